@@ -105,6 +105,7 @@ const WORKER: WorkerInfo = {
 
 export type Fake = {
   readonly channel: RpcChannel;
+  readonly port: number;
   readonly calls: unknown[][];
   isServing: boolean;
   reply: HeartbeatReply;
@@ -184,7 +185,7 @@ function fakeConfiguration({ calls }: Pick<Fake, "calls">): ConfigurationPort {
 
 /** Masters that record all calls, and return what the test sets. */
 function fakeMasters(
-  fake: Omit<Fake, "channel">,
+  fake: Omit<Fake, "channel" | "port">,
 ): Pick<MasterServicePorts, "fileSystem" | "blocks"> {
   const note =
     <R>(name: string, result: R) =>
@@ -287,7 +288,7 @@ export async function startMaster(
   own: Partial<FileSystemMaster> = {},
   user = "alice",
 ): Promise<Fake> {
-  const fake: Omit<Fake, "channel"> = {
+  const fake: Omit<Fake, "channel" | "port"> = {
     calls: [],
     isServing,
     reply: { kind: "nothing" },
@@ -373,7 +374,7 @@ export async function startMaster(
   const port = await server.listen("127.0.0.1", 0);
   const channel = openChannel({ host: "127.0.0.1", port, auth: { kind: "simple", user } });
   cleanups.push(() => channel.close());
-  return Object.assign(fake, { channel });
+  return Object.assign(fake, { channel, port });
 }
 
 /** Argument number `place` of call number `index`. */

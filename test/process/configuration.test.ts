@@ -161,8 +161,15 @@ describe("configuration of a cluster", () => {
   test("S0-65 S0-66.1 the doctor finds the master whose file differs, and prints the edit; after it all is well", async () => {
     const well =
       /^No server-side configuration errors or warnings\.\nAll worker storage paths are in working state\.\n$/;
-    const doctor = () => cluster.cli("fsadmin", "doctor");
-    await cluster.until("all have reported", async () => well.test(ok(await doctor())));
+    const untilWell = async () => {
+      let last = "";
+      const isWell = async () => {
+        last = ok(await cluster.cli("fsadmin", "doctor"));
+        return well.test(last);
+      };
+      await cluster.until("all is well", isWell).finally(() => assert.match(last, well));
+    };
+    await untilWell();
     const before = readFileSync(siteFile("master", 2), "utf8");
     const line = before.trimEnd().split("\n").length + 1;
     appendFileSync(siteFile("master", 2), `${UMASK}=077\n${TIMEOUT}=7min\n`);
@@ -192,7 +199,7 @@ describe("configuration of a cluster", () => {
     // Changes at run time are lost at a restart, and the doctor reports that, too.
     const again = [`${TIMEOUT}=5min`, `${WRITE_TYPE}=ASYNC_THROUGH`];
     ok(await cluster.cli("fsadmin", "updateConf", ...again));
-    await cluster.until("all is well again", async () => well.test(ok(await doctor())));
+    await untilWell();
     await refused(
       ["fsadmin", "doctor", "teeth"],
       /doctor knows configuration and storage, not "teeth"/,

@@ -35,8 +35,10 @@ export class StandbyReporter {
   readonly #options: StandbyReporterOptions;
   #channel: MasterChannel | null = null;
   #timer: Timer | null = null;
-  /** Address of the leader that has the current configuration; null: none. */
+  /** Address of the leader that has the last report; null: none. */
   #registeredWith: string | null = null;
+  /** Whether the configuration has changed since it was read for the last report. */
+  #hasChanged = false;
   #masterId: bigint | null = null;
   #isClosed = false;
 
@@ -50,7 +52,7 @@ export class StandbyReporter {
 
   /** The configuration has changed and must be reported again. */
   changed(): void {
-    this.#registeredWith = null;
+    this.#hasChanged = true;
   }
 
   close(): void {
@@ -86,7 +88,7 @@ export class StandbyReporter {
     const options = { deadlineMs: PATIENCE_MS };
     const isKnown =
       this.#registeredWith !== null && this.#registeredWith === this.#channel.leaderAddress();
-    if (isKnown && this.#masterId !== null) {
+    if (isKnown && !this.#hasChanged && this.#masterId !== null) {
       const beat = { masterId: this.#masterId, options: {} };
       const { command } = await this.#channel.unary(methods.MasterHeartbeat, beat, options);
       if (command !== MetaCommand.MetaCommand_Register) return;
@@ -94,6 +96,7 @@ export class StandbyReporter {
     const masterAddress = { host: address.host, rpcPort: address.port };
     const { masterId } = await this.#channel.unary(methods.GetMasterId, { masterAddress }, options);
     this.#masterId = masterId ?? null;
+    this.#hasChanged = false;
     const configs = [...configuration.entries()];
     const revision = revisionOfRules(RULES);
     const about = { configs, startTimeMs: startedMs, version, revision };
