@@ -5,7 +5,10 @@ import { afterEach, test } from "node:test";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { MASTER_CALLS_MAX } from "../common/limits.ts";
 import { BlockWorker } from "../proto/gen/block_worker.ts";
-import { FileSystemMasterClientService } from "../proto/gen/file_system_master.ts";
+import {
+  FileSystemMasterClientService,
+  type FileSystemMasterCommonPOptions,
+} from "../proto/gen/file_system_master.ts";
 import { ServiceVersionClientService } from "../proto/gen/version.ts";
 import { openChannel } from "./channel.ts";
 import { GrpcServer } from "./grpc_server.ts";
@@ -31,6 +34,8 @@ class FakeMaster {
   /** Calls about "/held" that wait for their answer. */
   readonly held: (() => void)[] = [];
   readonly writes: string[] = [];
+  /** The options of removals; the first one fails. */
+  readonly removals: (FileSystemMasterCommonPOptions | undefined)[] = [];
   readonly #server = new GrpcServer({
     authenticator: trustingAuthenticator("root"),
     messageBytesMax: 1_000_000,
@@ -63,6 +68,10 @@ class FakeMaster {
           if (path === "/no") throw new RockpoolError("NOT_FOUND", "none");
           if (path === "/away") throw new RockpoolError("UNAVAILABLE", "the store is away");
           return { exists: true };
+        }),
+        unary(fs.Remove, ({ options }) => {
+          if (this.removals.push(options?.commonOptions) > 1) return {};
+          throw new RockpoolError("UNAVAILABLE", "lost the lead");
         }),
         serverStream(fs.ListStatus, async ({ path }, out) => {
           this.streamsStarted++;
@@ -458,4 +467,14 @@ test("of many calls at once a bounded number is under way, and all are answered"
     for (const answer of master.held.splice(0)) answer();
   }
   for (const { exists } of await Promise.all(calls)) assert.equal(exists, true);
+});
+
+test("a repeated change has the same operation id, and tells its age", async () => {
+  const master = await new FakeMaster(true).start();
+  const operationId = { mostSignificantBits: 1n, leastSignificantBits: 2n };
+  const request = { path: "/out", options: { commonOptions: { operationId } } };
+  await channelTo([master]).unary(fs.Remove, request);
+  const [first, second] = master.removals;
+  assert.deepEqual([first?.operationId, second?.operationId], [operationId, operationId]);
+  assert.deepEqual([first?.ageMs, Math.sign(second?.ageMs ?? 0)], [undefined, 1]);
 });

@@ -1,8 +1,8 @@
 /**
  * Calls to the leading master.
  *
- * A call is encoded once, and the same bytes are sent until a leader answers or the retry policy
- * ends. The operation id in it makes repetitions harmless. With a single master there is no search.
+ * A call is sent until a leader answers or the retry policy ends. The operation id in it makes
+ * repetitions harmless. With a single master there is no search.
  * @module
  */
 import { setMaxListeners } from "node:events";
@@ -17,6 +17,7 @@ import {
   openChannel,
   type RpcChannel,
 } from "./channel.ts";
+import { isOperation, stopwatch, withAge } from "./operation_age.ts";
 import { pause } from "./pause.ts";
 import { PrimaryFinder } from "./primary_finder.ts";
 import { DEFAULT_RETRY_POLICY, Retries, type RetryPolicy } from "./retry.ts";
@@ -153,10 +154,13 @@ export class MasterChannel {
     options: CallOptions,
   ): Promise<S> {
     const encoded = { ...shape, request: ENCODED };
-    const bytes = shape.request.encode(request);
+    let bytes = shape.request.encode(request);
     const retries = this.#patience();
+    const ageMs = stopwatch();
     for (;;) {
       const index = await this.#find(retries.remainingMs(Date.now()), options.signal);
+      if (retries.failures > 0 && isOperation(request))
+        bytes = shape.request.encode(withAge(request, ageMs()));
       try {
         const answer = await this.#channelAt(index).unary(encoded, bytes, options);
         this.#heard(index);

@@ -97,6 +97,7 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.block.RegisterWorkerPOptions 1000 isDecommissioned optional bool -",
   "field alluxio.grpc.meta.BackupPOptions 1000 isForAlluxio optional bool -",
   "field alluxio.grpc.file.FileSystemMasterCommonPOptions 1000 writtenFileId optional int64 -",
+  "field alluxio.grpc.file.FileSystemMasterCommonPOptions 1002 ageMs optional int64 -",
   "field alluxio.grpc.file.FileSystemMasterCommonPOptions 1001 seen optional alluxio.grpc.file.SeenPath -",
   "message alluxio.grpc.file.SeenPath",
   "field alluxio.grpc.file.SeenPath 1 path optional string -",

@@ -3,15 +3,19 @@
  *
  * A result is kept for as long as clients repeat a call, and at least until enough later ones
  * came. If it were forgotten sooner, a repeated removal could remove a file that others have made
- * at its path since.
+ * at its path since. A call that waits for an under store may come again much later; it is refused
+ * when its result may be forgotten.
  * @module
  */
+import type { KeyValueReader } from "../../kv/kv.ts";
 import { type DedupeRow, dedupeRow, idKey, TABLE } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { resultOrderRow } from "../model/result_order.ts";
 
-/** Clients repeat a call for two minutes, and the clocks of leaders differ. */
-const KEPT_MS = 150_000;
+/** How much the clocks of leaders may differ. */
+const SKEW_MS = 30_000;
+/** Clients repeat a call for two minutes. */
+const KEPT_MS = 120_000 + SKEW_MS;
 /** Old results are looked for once in so many new ones, since a range of rows costs more. */
 const SWEEP_EVERY = 64;
 
@@ -35,6 +39,15 @@ export function rememberResult(
   if (!isTimed) forget(editor, newest, newest, Number.POSITIVE_INFINITY);
   else if (number % Math.min(SWEEP_EVERY, entriesMin) === 0)
     forget(editor, 0, newest, timeMs - KEPT_MS);
+}
+
+/** Whether the result of an operation that began `ageMs` ago may have been forgotten. */
+export function mayBeForgotten(rows: KeyValueReader, ageMs: number, nowMs: number): boolean {
+  if (ageMs + SKEW_MS < KEPT_MS) return false;
+  const start = idKey(TABLE.dedupeOrder, 0n);
+  const [oldest] = rows.range({ start, end: Uint8Array.of(TABLE.dedupeOrder + 1), limit: 1 });
+  if (oldest === undefined || rows.get(idKey(TABLE.dedupeOrder, 1n)) !== undefined) return false;
+  return resultOrderRow.decode(oldest.value).timeMs >= nowMs - ageMs - SKEW_MS;
 }
 
 /** Forgets results with these numbers, the oldest first, up to the first one that is too new. */

@@ -12,6 +12,7 @@ import type { Path } from "../../common/path.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { Clock } from "../../world/ports.ts";
 import { type ApplyResult, check, firstResult } from "../commands/apply.ts";
+import { mayBeForgotten } from "../commands/first_results.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { TreeMoves } from "../commands/tree_moves.ts";
 import type { Call, Principal } from "../model/api.ts";
@@ -89,7 +90,8 @@ export class Proposer {
    * Executes a user's command. A retry of an operation gets the result of the first execution.
    * @param prepare runs before the first check, unless the operation is a retry
    * @param onProposed called in the turn in which the command is proposed; not for a retry
-   * @throws RockpoolError the error of the check, or UNAVAILABLE when leadership was lost meanwhile
+   * @throws RockpoolError the error of the check; UNAVAILABLE when leadership was lost meanwhile;
+   * UNKNOWN for a retry whose first result may be forgotten
    */
   async change(
     call: Call,
@@ -104,6 +106,7 @@ export class Proposer {
       await this.#journal.readBarrier();
       return first;
     }
+    this.requireRemembered(call);
     const command = (await prepare()) ?? wanted;
     try {
       this.check(principal, command);
@@ -117,6 +120,16 @@ export class Proposer {
     const proposed = this.propose(principal, command, operationId, call.times);
     onProposed?.();
     return proposed;
+  }
+
+  /** @throws RockpoolError UNKNOWN when an earlier try of the call may have been carried out */
+  requireRemembered({ ageMs = 0 }: Call): void {
+    if (!mayBeForgotten(this.#state.store, ageMs, this.#clock.wallMs())) return;
+    throw new RockpoolError(
+      "UNKNOWN",
+      `This change was interrupted after ${Math.round(ageMs / 1000)} s, and the masters no longer know whether it was made`,
+      "Look at the path before you try again",
+    );
   }
 
   /** Checks a command against the current state of this master. */

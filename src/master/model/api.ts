@@ -36,6 +36,8 @@ export type SeenPath = {
 export type Call = {
   readonly principal: Principal;
   readonly operationId: OperationId | null;
+  /** Time since the first try of a repeated operation, if its client tells it. */
+  readonly ageMs?: number;
   /**
    * Maximum age of the last comparison with the under store before it is compared again: 0 compares
    * always, a negative value never. When the store is unreachable, the cached metadata is served.

@@ -459,6 +459,30 @@ test("the oldest results are forgotten first, once no client repeats them", asyn
   await rejects(make(1n), "ALREADY_EXISTS");
 });
 
+test("a removal that comes again after its result is forgotten takes no new directory", async () => {
+  const { fileSystem, world } = createMaster({ dedupeEntriesMax: 3 });
+  const call = (low: bigint) => callBy(ROOT_USER, { high: 1n, low });
+  const make = (low: bigint, path = `/${low}`) =>
+    fileSystem.createDirectory(call(low), at(path), CREATE_DIRECTORY);
+  const remove = (low: bigint, ageMs: number) =>
+    fileSystem.remove({ ...call(low), ageMs }, at("/out"), {
+      isRecursive: true,
+      isAlluxioOnly: false,
+    });
+  await make(1n, "/out");
+  await remove(2n, 600_000); // nothing is forgotten yet, so this is its first try that arrives
+  world.pass(200_000);
+  await make(3n, "/out");
+  await remove(2n, 200_000); // the first result
+  for (let low = 4n; low <= 10n; low++) await make(low);
+  await rejects(remove(2n, 200_000), "UNKNOWN", /interrupted after 200 s/);
+  await fileSystem.getStatus(root, at("/out"), STATUS);
+  // All results since this one began are there, and its own is not among them.
+  world.pass(300_000);
+  await remove(11n, 200_000);
+  await rejects(fileSystem.getStatus(root, at("/out"), STATUS), "NOT_FOUND");
+});
+
 test("a master that does not lead answers UNAVAILABLE", async () => {
   const { fileSystem, journal } = createMaster();
   await fileSystem.createDirectory(root, at("/d"), CREATE_DIRECTORY);

@@ -480,6 +480,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       await this.#journal.readBarrier();
       return true;
     }
+    this.#proposer.requireRemembered(call);
     for (const { path: inner } of this.#state.view.mounts().within(path)) {
       if (inner === "/") break; // cannot be removed; the check refuses it later
       // Only the mount at the path itself uses the call's operation id, since others must not get

@@ -123,7 +123,7 @@ export async function callOf(
   common: Partial<FileSystemMasterCommonPOptions> = {},
 ): Promise<Call> {
   if (context.caller === null) throw new RockpoolError("UNAUTHENTICATED", "The call needs a login");
-  const { syncIntervalMs, writtenFileId, seen } = common;
+  const { syncIntervalMs, writtenFileId, seen, ageMs } = common;
   const times = operationTimes(context);
   const { presence } = context.caller;
   const principal = await ports.principalOf(context.caller);
@@ -132,6 +132,7 @@ export async function callOf(
     principal,
     operationId: operationIdFromWire(common.operationId),
   };
+  if (ageMs !== undefined) call.ageMs = ageMs;
   if (syncIntervalMs !== undefined) call.syncIntervalMs = syncIntervalMs;
   if (presence !== undefined) call.client = presence;
   // Any number can be sent; one that is no file's is not found.
