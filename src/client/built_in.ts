@@ -19,6 +19,7 @@ export const BUILT_IN = {
   ttlAction: "FREE",
   persistsOnRename: false,
   persistWaitMs: 0,
+  mayOverflow: false,
 } as const satisfies Defaults;
 /** The masters know theirs of how old an answer may be. */
 export type Defaults = Readonly<Required<Omit<DefaultsAtPath, "syncIntervalMs">>>;

@@ -58,6 +58,8 @@ export type DefaultsAtPath = {
    * somebody persists it.
    */
   readonly persistWaitMs?: number;
+  /** Blocks of ASYNC_THROUGH files go to the under store when the cache has no room. */
+  readonly mayOverflow?: boolean;
   /** How old the masters' metadata of the under store may be; -1: any age. */
   readonly syncIntervalMs?: number;
 };
@@ -89,6 +91,7 @@ export function typedDefaults(properties: Properties): DefaultsAtPath {
     replicationMax: read("alluxio.user.file.replication.max", integerOf),
     persistsOnRename: read("alluxio.user.file.persist.on.rename", booleanOf),
     persistWaitMs: read("alluxio.user.file.persistence.initial.wait.time", parseDurationMs),
+    mayOverflow: read("alluxio.user.file.ufs.tier.enabled", booleanOf),
     syncIntervalMs: read("alluxio.user.file.metadata.sync.interval", parseDurationMs),
     ttlMs: read("alluxio.user.file.create.ttl", parseDurationMs),
     ttlAction: read("alluxio.user.file.create.ttl.action", (text) =>

@@ -41,6 +41,8 @@ type WriteOptions = {
    * persists it.
    */
   readonly persistWaitMs: number;
+  /** Whether blocks of an ASYNC_THROUGH file go to the under store when the cache has no room. */
+  readonly mayOverflow?: boolean;
 };
 
 /** Writes bytes to the places that the write type names. One call at a time. */
@@ -49,6 +51,7 @@ class FileWriter {
   #file: FileStatus;
   readonly #writeType: WriteType;
   readonly #persistWaitMs: number;
+  readonly #mayOverflow: boolean;
   readonly #cancelled = new AbortController();
   readonly #ufs: PlacedWrite | null;
   /** The current block, if it has a stream of its own. */
@@ -89,6 +92,7 @@ class FileWriter {
     this.#file = file;
     this.#writeType = writeType;
     this.#persistWaitMs = options.persistWaitMs;
+    this.#mayOverflow = options.mayOverflow === true && writeType === "ASYNC_THROUGH";
     this.#isCaching = storesOnWorkers(writeType);
     this.#ufs = storesInUfs(writeType)
       ? new PlacedWrite(context, {
@@ -308,6 +312,7 @@ class FileWriter {
     return blockCommand(id, {
       spaceBytes: this.#file.blockSizeBytes,
       isPinned: this.#writeType === "ASYNC_THROUGH",
+      mayOverflow: this.#mayOverflow,
     });
   }
 

@@ -283,7 +283,7 @@ export class FileSystem {
   async createFile(path: string, options: CreateFileOptions = {}): Promise<FileOutStream> {
     const signal = signalOf(options);
     const defaults = await this.#defaultsAt(path, signal);
-    const { persistWaitMs = defaults.persistWaitMs } = options;
+    const { persistWaitMs = defaults.persistWaitMs, mayOverflow = defaults.mayOverflow } = options;
     const writeType = options.writeType ?? defaults.writeType;
     const created = await this.#context.master.createFile(
       parsePath(path),
@@ -302,7 +302,8 @@ export class FileSystem {
       signal,
       this.#context.patience.settleMs,
     );
-    const out = new FileOutStream(this.#context, created, { writeType, persistWaitMs, signal });
+    const writing = { writeType, persistWaitMs, mayOverflow, signal };
+    const out = new FileOutStream(this.#context, created, writing);
     if (signal?.aborted === true) {
       // The signal fired while the master created the file.
       await closed(out);

@@ -115,6 +115,11 @@ export type CreateFileOptions = CallOptions & {
    * `persists`, or somebody persists it.
    */
   readonly persistWaitMs?: number;
+  /**
+   * With ASYNC_THROUGH: blocks for which the cache has no room go to the under store, instead of
+   * waiting for room. Default: `alluxio.user.file.ufs.tier.enabled`, false.
+   */
+  readonly mayOverflow?: boolean;
   readonly xattr?: Xattr;
 };
 

@@ -36,7 +36,11 @@ async function isRecycled(lostCount: number): Promise<boolean> {
     workers: { list: async () => workers, invalidate: () => {} },
     workerPort: { bidi: async () => streamTo(callCount++ < lostCount) },
   } as unknown as ClientContext;
-  const command = blockCommand(1n, { spaceBytes: CHUNK_BYTES, isPinned: false });
+  const command = blockCommand(1n, {
+    spaceBytes: CHUNK_BYTES,
+    isPinned: false,
+    mayOverflow: false,
+  });
   const placement = { what: "a block", command, spaceBytes: CHUNK_BYTES, isExtra: false };
   const write = new PlacedWrite(context, { ...placement, signal: null });
   const growing = new GrowingChunk(replayMemory, CHUNK_BYTES, CHUNK_BYTES);

@@ -397,10 +397,14 @@ const NO_BLOCK: WriteRequestCommandInit = { type: RequestType.ALLUXIO_BLOCK, id:
 /** The first message of a block's stream. */
 export function blockCommand(
   blockId: bigint,
-  options: { readonly spaceBytes: number; readonly isPinned: boolean },
+  options: {
+    readonly spaceBytes: number;
+    readonly isPinned: boolean;
+    readonly mayOverflow: boolean;
+  },
 ): WriteRequestCommandInit {
   return {
-    type: RequestType.ALLUXIO_BLOCK,
+    type: options.mayOverflow ? RequestType.UFS_FALLBACK_BLOCK : RequestType.ALLUXIO_BLOCK,
     id: blockId,
     tier: 0,
     pinOnCreate: options.isPinned,

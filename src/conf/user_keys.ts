@@ -70,6 +70,10 @@ export const UserKeys = {
     scope: "CLIENT",
     doc: "How long ASYNC_THROUGH leaves a new file in the cache alone; -1 until it is renamed or persisted by command",
   }),
+  ufsTierEnabled: keySpec("alluxio.user.file.ufs.tier.enabled", BOOLEAN, "false", {
+    scope: "CLIENT",
+    doc: "With ASYNC_THROUGH, write blocks to the under store when the cache has no room, instead of waiting",
+  }),
   replicationMin: keySpec("alluxio.user.file.replication.min", INTEGER, "0", {
     scope: "CLIENT",
     doc: "Fewest copies of a block",

@@ -14,7 +14,10 @@ import { arenaBytesOf } from "../kernels/slot_pool.ts";
 import type { BlockHeartbeatPRequest } from "../proto/gen/block_master.ts";
 import { BlockMasterClientService, BlockMasterWorkerService } from "../proto/gen/block_master.ts";
 import type { CommandInit, WorkerNetAddress } from "../proto/gen/common.ts";
-import { FileSystemMasterWorkerService } from "../proto/gen/file_system_master.ts";
+import {
+  type FileInfoInit,
+  FileSystemMasterWorkerService,
+} from "../proto/gen/file_system_master.ts";
 import { ClusterIdentity, FoundBlocks, WorkerFarewell } from "../proto/gen/rockpool_internal.ts";
 import { ServiceVersionClientService } from "../proto/gen/version.ts";
 import type { RpcServerEvent } from "../rpc/call_runner.ts";
@@ -79,8 +82,7 @@ export class FakeMaster {
   /** The fingerprint that the master reports for a file; undefined if it knows none. */
   fingerprintOf: (fileId: bigint) => string | undefined = () => undefined;
   /** Where the master says that a file is in the under store; undefined if it does not say it. */
-  placeOf: (fileId: bigint) => { readonly mountId: bigint; readonly ufsPath: string } | undefined =
-    () => undefined;
+  placeOf: (fileId: bigint) => FileInfoInit | undefined = () => undefined;
   /** Called when a worker asks to compare a file with the under store. */
   onCompare: (fileId: bigint) => void = () => {};
   /** Lengths of the blocks that came with a backup; null when there was none. */

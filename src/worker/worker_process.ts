@@ -50,6 +50,7 @@ import { CheckedAccess, OPEN_ACCESS } from "./streams/data_access.ts";
 import { blockWorkerTable, workerControlTable } from "./streams/data_service.ts";
 import { LocalWrites } from "./streams/local_writes.ts";
 import { Mounts } from "./streams/mounts.ts";
+import { overflowStores } from "./streams/overflow_stores.ts";
 import { Peers } from "./streams/peers.ts";
 import { Persister } from "./streams/persist_file.ts";
 import { StoreFiles } from "./streams/store_files.ts";
@@ -154,14 +155,14 @@ export interface WorkerProcess {
 }
 
 /**
- * Longest message: the longest chunk that any client sends, with its framing, and room for
- * commands.
- */
-/**
  * Slots of the kernels' arena that receive chunks of written blocks. The chunks get their checksums
  * there, and go from there to the disk. Other memory receives them when these are in use.
  */
 export const REQUEST_SLOTS = 16;
+/**
+ * Longest message: the longest chunk that any client sends, with its framing, and room for
+ * commands.
+ */
 const MESSAGE_BYTES_MAX = 2 * CHUNK_BYTES_MAX;
 const STOP_GRACE_MS = 2_000;
 /**
@@ -275,6 +276,7 @@ async function open(
   const peers = new Peers(options.credentials, timers);
   const committer = new Committer(store, leader, onEvent);
   const storeFiles = new StoreFiles(mounts, leaderCalls);
+  store.overflow.start(overflowStores({ mounts, storeFiles, leader }));
   const access = options.areUsersChecked ? new CheckedAccess(leaderCalls, world) : OPEN_ACCESS;
   const shared = {
     ...{ access, store, slots, mounts, storeFiles, peers, committer, counters, onEvent },

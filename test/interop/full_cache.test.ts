@@ -1,11 +1,12 @@
 /**
  * The unmodified Alluxio 2.9.4 client with `alluxio.user.file.ufs.tier.enabled`, while the cache is
- * full. The client writes into a file of the worker until there is no room, and sends the rest.
+ * full. On the worker's host the client writes into a file of the worker until there is no room,
+ * and sends the rest.
  * @module
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -67,20 +68,34 @@ describe("the Java client while the cache is full", { skip: java.kind === "missi
     for (const path of paths) await isWhole(path);
   });
 
-  test("a file is refused when there is no room for the rest of a block, and is never cut", async () => {
+  test("blocks without room go to the under store, until their file is there", async () => {
     const filler = join(folder, "filler");
-    writeFileSync(filler, Buffer.alloc(64 * MIB));
+    writeFileSync(filler, Buffer.alloc(70 * MIB));
     const type = "-Dalluxio.user.file.writetype.default=MUST_CACHE";
-    const filled = await cluster.cli("fs", "copyFromLocal", type, filler, "/filler");
+    const small = "-Dalluxio.user.block.size.bytes.default=10MB";
+    const filled = await cluster.cli("fs", "copyFromLocal", type, small, filler, "/filler");
     assert.equal(filled.exit, 0, filled.stderr);
-    await configure({ "alluxio.user.file.reserved.bytes": "1MB" });
-    const put = () => shell.fs("-put", "-f", local, "alluxio:///rest");
-    const refused = await put();
-    assert.notEqual(refused.exit, 0);
-    assert.match(refused.stderr, /Cannot reserve \d+ bytes/);
-    assert.equal((await cluster.cli("fs", "rm", "/filler")).exit, 0);
-    // The worker drops the blocks a moment later.
-    await cluster.until("there is room", async () => (await put()).exit === 0);
-    await isWhole("/rest");
+    const store = join(cluster.dir, "underFSStorage");
+    const hidden = () => readdirSync(store).filter((name) => name.includes(".block-"));
+    const ways = {
+      atOnce: {},
+      midway: {
+        "alluxio.user.file.reserved.bytes": "1MB",
+        "alluxio.user.file.buffer.bytes": "1MB",
+      },
+      sent: { "alluxio.user.short.circuit.enabled": "false" },
+      inSmallBlocks: { "alluxio.user.block.size.bytes.default": "4MB" },
+    };
+    for (const [name, settings] of Object.entries(ways)) {
+      await configure({ ...settings, "alluxio.user.file.persistence.initial.wait.time": "1h" });
+      const put = await shell.fs("-put", "-d", local, `alluxio:///${name}`);
+      assert.equal(put.exit, 0, put.stderr);
+      assert.notDeepEqual(hidden(), [], name);
+      await isWhole(`/${name}`);
+      assert.equal((await cluster.cli("fs", "persist", `/${name}`)).exit, 0);
+      await cluster.until("the hidden files are gone", () => hidden().length === 0);
+      assert.ok(readFileSync(join(store, name)).equals(bytes), name);
+      await isWhole(`/${name}`);
+    }
   });
 });

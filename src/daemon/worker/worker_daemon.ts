@@ -167,6 +167,7 @@ class WorkerDaemon implements Daemon {
     const log = telemetry.listen<WorkerEvent | RpcServerEvent>("worker", {
       blockCached: "debug",
       blockNotCached: "debug", // one for each cold read while there is no room
+      blockOverflowed: "debug",
       blocksEvicted: "debug",
       filePersisted: "debug",
       malformedMessage: "warn",

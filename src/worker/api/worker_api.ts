@@ -66,7 +66,35 @@ export interface PeerPort {
   ): Promise<void>;
 }
 
+/** A hidden file in an under store, with a block for which the cache had no room. */
+export type OverflowPlace = { readonly mountId: bigint; readonly ufsPath: string };
+
+export interface HiddenFileWriter {
+  write(bytes: Uint8Array): Promise<void>;
+  /** Resolves when the file is durable. */
+  commit(): Promise<unknown>;
+  abort(): Promise<void>;
+}
+
+export interface HiddenFileReader {
+  /** @returns bytes read; fewer than asked only at the end of the file */
+  read(into: Uint8Array, positionBytes: number): Promise<number>;
+  close(): Promise<void>;
+}
+
+/** The under stores as places for blocks. All calls throw NOT_FOUND for a mount that is gone. */
+export interface OverflowStores {
+  /** @param key random digits for the name */
+  placeFor(blockId: BlockId, key: string): Promise<OverflowPlace>;
+  create(place: OverflowPlace): Promise<HiddenFileWriter>;
+  open(place: OverflowPlace): Promise<HiddenFileReader>;
+  /** No error when there is no such file. */
+  remove(place: OverflowPlace): Promise<void>;
+}
+
 export type BlockStoreEvent =
+  /** The cache had no room for a block, which lies in the under store. */
+  | { readonly kind: "blockOverflowed"; readonly blockId: BlockId; readonly path: string }
   | { readonly kind: "blockFileDropped"; readonly path: string; readonly reason: string }
   | {
       readonly kind: "blockQuarantined";

@@ -41,7 +41,7 @@ export class Committer {
    */
   async commitWritten(blockId: BlockId, lengthBytes: number, isWithFile: boolean): Promise<void> {
     const hold = this.#store.hold(blockId);
-    if (hold === null)
+    if (!this.#store.has(blockId))
       throw new RockpoolError(
         "RESOURCE_EXHAUSTED",
         `Block ${blockId} was evicted before the master knew it`,
@@ -64,7 +64,7 @@ export class Committer {
       this.#onEvent({ kind: "blockCommitFailed", blockId, reason });
       throw error;
     } finally {
-      hold.release();
+      hold?.release();
       if (!isWanted) await this.#store.remove(blockId);
     }
   }

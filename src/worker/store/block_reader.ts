@@ -18,7 +18,10 @@ import type { PageChecksums } from "./page_checksums.ts";
 import { firstDamagedPage } from "./page_checksums.ts";
 
 export type OpenBlock = {
-  readonly file: DiskFile;
+  readonly file: Pick<DiskFile, "read" | "readNow" | "close"> & {
+    /** For a file in an under store: gets the bytes of the next `read` at this position. */
+    fetch?(positionBytes: number): Promise<unknown>;
+  };
   readonly checksums: PageChecksums;
   /** Left out: nobody knows which pages are in memory. */
   readonly cached?: CachedPages | undefined;
@@ -54,6 +57,16 @@ export class BlockReader {
     this.lengthBytes = options.open.checksums.lengthBytes;
     this.#kernels = options.kernels;
     this.#host = options.host;
+  }
+
+  /** Whether the block lies in an under store: `fetch` should then precede each `read`. */
+  get isFar(): boolean {
+    return this.#open.file.fetch !== undefined;
+  }
+
+  /** Waits for the bytes of the next read, so that its slot is not held meanwhile. */
+  async fetch(positionBytes: number): Promise<void> {
+    await this.#open.file.fetch?.(positionBytes - (positionBytes % PAGE_BYTES));
   }
 
   /**

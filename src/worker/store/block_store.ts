@@ -9,7 +9,7 @@
  * @module
  */
 
-import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, messageOf, type RockpoolError } from "../../common/errors.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import type { BlockChange } from "../api/worker_api.ts";
@@ -27,7 +27,9 @@ import { FoundBlocks } from "./found_blocks.ts";
 import { LocalBlock, type LocalWriterHost } from "./local_write.ts";
 import { RoomMaker } from "./make_room.ts";
 import { addMissingChecksums } from "./missing_checksums.ts";
+import { moveToMedium } from "./move_to_medium.ts";
 import { OpenBlocks } from "./open_blocks.ts";
+import { OVERFLOW_PLACE, OverflowBlocks } from "./overflow_blocks.ts";
 import { PageChecksumBuilder } from "./page_checksums.ts";
 import { type Reservation, Reservations } from "./reservations.ts";
 import { StorageTiers } from "./storage_tiers.ts";
@@ -48,6 +50,8 @@ export class BlockStore {
   readonly #mover: BlockMover;
   /** Blocks that came without checksums, and are not listed yet. */
   readonly found: FoundBlocks;
+  /** Blocks in under stores. They count as this worker's, but have no file on its disks. */
+  readonly overflow: OverflowBlocks;
   readonly #listeners = new Set<(change: BlockChange) => void>();
 
   private constructor(deps: BlockStoreDeps) {
@@ -81,8 +85,15 @@ export class BlockStore {
       ...{ tiers, directories, removals, onEvent },
       onListed: (id) => this.#tell("added", id),
     });
+    this.overflow = new OverflowBlocks({
+      ...deps,
+      onChange: ({ kind, blockId }) => {
+        if (tiers.get(blockId) === undefined) this.#tell(kind, blockId);
+      },
+    });
     this.#reservations = new Reservations({
       ...{ tiers, clock, evict, room: this.#room },
+      has: (id) => this.has(id),
       whenGone: (id) =>
         removals.of(id) ??
         this.#mover.of(id) ??
@@ -99,6 +110,7 @@ export class BlockStore {
   static async open(deps: BlockStoreDeps): Promise<BlockStore> {
     const store = new BlockStore(deps);
     await store.#recover();
+    await store.overflow.recover();
     return store;
   }
 
@@ -148,6 +160,7 @@ export class BlockStore {
 
   /** Closes all open files. The store must not be used after that. */
   async close(): Promise<void> {
+    this.overflow.close();
     await this.#mover.close();
     await this.#open.close();
     await this.#removals.close();
@@ -158,7 +171,7 @@ export class BlockStore {
   }
 
   get blockCount(): number {
-    return this.#tiers.blockCount;
+    return this.#tiers.blockCount + this.overflow.count;
   }
 
   /** Each tier, the highest first. */
@@ -169,7 +182,8 @@ export class BlockStore {
   /** Where a block lies; null when it is not here. */
   placeOf(id: BlockId): StoragePlace | null {
     const entry = this.#tiers.get(id);
-    return entry === undefined ? null : this.#directories.placeOf(entry.directory);
+    if (entry !== undefined) return this.#directories.placeOf(entry.directory);
+    return this.has(id) ? OVERFLOW_PLACE : null;
   }
 
   /**
@@ -219,23 +233,27 @@ export class BlockStore {
     for (const listener of this.#listeners) listener({ kind, blockId });
   }
 
+  #find(id: BlockId): ReturnType<OverflowBlocks["get"]> {
+    return this.#tiers.get(id) ?? this.overflow.get(id);
+  }
+
   has(id: BlockId): boolean {
-    return this.#tiers.get(id) !== undefined;
+    return this.#find(id) !== undefined;
   }
 
   /** Length of a block; null when the block is not here. */
   lengthOf(id: BlockId): number | null {
-    return this.#tiers.get(id)?.lengthBytes ?? null;
+    return this.#find(id)?.lengthBytes ?? null;
   }
 
   /** Whether the block is being read, or a client process was given the path of its file. */
   isInUse(id: BlockId): boolean {
-    return (this.#tiers.get(id)?.users ?? 0) > 0;
+    return (this.#find(id)?.users ?? 0) > 0;
   }
 
   /** How often the block was used since it came to its directory. */
   usesOf(id: BlockId): number {
-    return this.#tiers.get(id)?.uses ?? 0;
+    return this.#find(id)?.uses ?? 0;
   }
 
   isBeingWritten(id: BlockId): boolean {
@@ -243,7 +261,7 @@ export class BlockStore {
   }
 
   blockIds(): BlockId[] {
-    return [...this.#tiers.ids()];
+    return [...this.#tiers.ids(), ...this.overflow.ids()];
   }
 
   /** @param askedMs when the list was requested from the leader, on the store's clock */
@@ -278,7 +296,7 @@ export class BlockStore {
   /** Opens a block for verified reads. Null when it is not here. */
   async openReader(blockId: BlockId): Promise<BlockReader | null> {
     const entry = this.#tiers.get(blockId);
-    if (entry === undefined) return null;
+    if (entry === undefined) return this.overflow.openReader(blockId);
     this.#tiers.use(entry);
     let opened: Awaited<ReturnType<OpenBlocks["acquire"]>>;
     try {
@@ -319,7 +337,7 @@ export class BlockStore {
     else this.#nudge();
   }
 
-  /** Keeps a block from being evicted until `release`. Null when it is not here. */
+  /** Keeps a block from being evicted until `release`. Null when it is in no tier. */
   hold(blockId: BlockId): BlockHold | null {
     const entry = this.#tiers.get(blockId);
     if (entry === undefined) return null;
@@ -387,6 +405,7 @@ export class BlockStore {
         );
         this.#commit(reservation, checksums.lengthBytes);
       },
+      openTemp: () => directory.openTemp(path),
       discard: async () => {
         try {
           await directory.dropTemp(path);
@@ -400,7 +419,11 @@ export class BlockStore {
   /**
    * Begins a block that a client process writes by itself, into the file at the returned `path`.
    */
-  async createLocal(blockId: BlockId, options: WriterOptions): Promise<LocalBlock> {
+  async createLocal(
+    blockId: BlockId,
+    options: WriterOptions,
+    mayOverflow = false,
+  ): Promise<LocalBlock> {
     const reservation = { ...(await this.#reservations.open(blockId, options)), isExposed: true };
     const { directory: at, bytes } = reservation;
     const directory = this.#directoryOf(at);
@@ -415,14 +438,17 @@ export class BlockStore {
       throw error;
     }
     const block = new LocalBlock({
-      ...{ blockId, path, directory, host: this.#hostOf(reservation, path) },
+      ...{ blockId, path, directory, mayOverflow, host: this.#hostOf(reservation, path) },
       ...{
         kernels: this.#deps.kernels,
         slots: this.#deps.slots,
         isSynced: this.#deps.options.isSynced,
       },
     });
-    await block.makeFree(bytes);
+    await block.makeFree(bytes).catch(async (error: unknown) => {
+      await block.abort();
+      throw error;
+    });
     return block;
   }
 
@@ -448,40 +474,13 @@ export class BlockStore {
     if (this.#deps.options.tiers.length > 1) this.#mover.nudge();
   }
 
-  /**
-   * Moves a block to a directory of the given medium.
-   * @returns false when the block is not here
-   * @throws RockpoolError FAILED_PRECONDITION when the worker has no such medium,
-   * RESOURCE_EXHAUSTED when it has no room there
-   */
-  async moveTo(id: BlockId, mediumType: string): Promise<boolean> {
-    const { quotas } = this.#tiers;
-    await this.#mover.of(id);
-    const entry = this.#tiers.get(id);
-    if (entry === undefined) return false;
-    if (quotas.mediumOf(entry.directory) === mediumType) return true;
-    const fitting = quotas.all.filter((index) => quotas.mediumOf(index) === mediumType);
-    if (fitting.length === 0)
-      throw new RockpoolError(
-        "FAILED_PRECONDITION",
-        `Cannot move block ${id} to medium ${mediumType || "(none)"}: this worker has only ${[...new Set(quotas.all.map((index) => quotas.mediumOf(index)))].join(", ")}`,
-        "Move it to a worker that has such a tier",
-      );
-    const search = this.#room.newSearch();
-    for (;;) {
-      const times = { nowMs: this.#deps.clock.monotonicMs(), askBeforeMs: search.askBeforeMs };
-      const placement = this.#tiers.reserveMove(entry, fitting, "any", times);
-      if (placement?.kind === "asking") await search.ask(placement.blocks);
-      else if (placement !== null && (await this.#mover.move({ kind: "move", entry, placement })))
-        return true;
-      else if (!entry.isListed) return false;
-      else
-        throw new RockpoolError(
-          "RESOURCE_EXHAUSTED",
-          `Cannot move block ${id} to medium ${mediumType}: ${placement === null ? "there is no room" : "it is in use, or the disk failed"}`,
-          "Try again later, or give that medium a larger quota",
-        );
-    }
+  /** See `moveToMedium`. */
+  moveTo(id: BlockId, mediumType: string): Promise<boolean> {
+    return moveToMedium(
+      { tiers: this.#tiers, mover: this.#mover, room: this.#room, clock: this.#deps.clock },
+      id,
+      mediumType,
+    );
   }
 
   /**
@@ -499,8 +498,9 @@ export class BlockStore {
 
   /** Removes a block. Readers that have it open can finish. False when the block was not here. */
   async remove(blockId: BlockId): Promise<boolean> {
+    const wasInStore = this.overflow.remove(blockId);
     const entry = this.#tiers.get(blockId);
-    if (entry === undefined) return false;
+    if (entry === undefined) return wasInStore;
     this.#tiers.remove(entry);
     this.#room.noteChange();
     this.#tell("removed", blockId);

@@ -4,7 +4,8 @@
  *
  * A slot is held only while the disk writes it, not while the sender pauses: so slow senders cannot
  * occupy all slots. Only one call may run at a time, except `abort`, which may be called at any
- * time. `commit` or `abort` ends the writer. After a failed write only `abort` is possible.
+ * time. `commit` or `abort` ends the writer. After a failed write only `copyTo` and `abort` are
+ * possible.
  * @module
  */
 import { RockpoolError } from "../../common/errors.ts";
@@ -14,6 +15,8 @@ import { SLOT_BYTES } from "../../common/limits.ts";
 import type { SlotPool } from "../../kernels/slot_pool.ts";
 import type { TempFile } from "./block_meta.ts";
 import type { PlacementWish } from "./directory_quotas.ts";
+import type { DiskFile } from "./disk.ts";
+import { copyBegun, type OverflowWriter } from "./overflow_file.ts";
 import type { PageChecksumBuilder, PageChecksums } from "./page_checksums.ts";
 
 /** Disk writes that run at a time for one block. */
@@ -56,6 +59,8 @@ export interface WriterHost {
    */
   fit<T>(lengthBytes: number, work: () => Promise<T>): Promise<T>;
   publish(checksums: PageChecksums): Promise<void>;
+  /** Opens the temp file for reading. */
+  openTemp(): Promise<DiskFile>;
   /** Drops the temp file and gives the room back. */
   discard(): Promise<void>;
 }
@@ -145,6 +150,15 @@ export class BlockWriter {
       this.#state = "committed";
     });
     return this.#lengthBytes;
+  }
+
+  /**
+   * Copies the first bytes, which must have been flushed.
+   * @throws RockpoolError DATA_LOSS when they are not those that were appended
+   */
+  async copyTo(writer: OverflowWriter, lengthBytes: number): Promise<void> {
+    const written = this.#checksums.finish(this.blockId);
+    await copyBegun(await this.#host.openTemp(), writer, lengthBytes, written);
   }
 
   /**

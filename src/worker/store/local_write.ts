@@ -5,12 +5,14 @@
  */
 import { isRockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
+import { SLOT_BYTES } from "../../common/limits.ts";
 import type { Kernels } from "../../kernels/kernels.ts";
 import type { SlotPool } from "../../kernels/slot_pool.ts";
 import type { BlockDirectory } from "./block_meta.ts";
 import type { WriterHost } from "./block_writer.ts";
 import type { DiskFile } from "./disk.ts";
 import { checksumsOfFile } from "./local_checksums.ts";
+import { copyBegun, type OverflowWriter } from "./overflow_file.ts";
 import type { PageChecksums } from "./page_checksums.ts";
 
 export interface LocalWriterHost extends WriterHost {
@@ -25,6 +27,8 @@ export type LocalBlockParts = {
   readonly kernels: Kernels;
   readonly slots: SlotPool;
   readonly isSynced: boolean;
+  /** Whether the client sends the rest to the worker when it is refused more room. */
+  readonly mayOverflow: boolean;
 };
 
 export class LocalBlock {
@@ -51,13 +55,16 @@ export class LocalBlock {
    * Evicts blocks until the disk has the reserved room. Once the client writes, the worker cannot
    * make room for it, and a client that writes by a memory mapping may crash on a full disk. If no
    * room can be made, the client may go on all the same: it may need less than it reserved.
+   * @throws RockpoolError RESOURCE_EXHAUSTED instead, if the block may overflow
    */
   async makeFree(lengthBytes: number): Promise<void> {
-    const { host, directory } = this.#parts;
+    const { host, directory, mayOverflow } = this.#parts;
+    // The checksums need room, too, and at the commit the client cannot go on elsewhere.
+    const bytes = lengthBytes + (mayOverflow ? SLOT_BYTES : 0);
     try {
-      await host.fit(lengthBytes, () => directory.requireFree(lengthBytes));
+      await host.fit(bytes, () => directory.requireFree(bytes));
     } catch (error) {
-      if (!isRockpoolError(error, "RESOURCE_EXHAUSTED")) throw error;
+      if (mayOverflow || !isRockpoolError(error, "RESOURCE_EXHAUSTED")) throw error;
     }
   }
 
@@ -82,6 +89,10 @@ export class LocalBlock {
     await host.fit(bytes.length, () => file.write(bytes, positionBytes));
   }
 
+  async copyTo(writer: OverflowWriter, lengthBytes: number): Promise<void> {
+    await copyBegun(await this.#parts.host.openTemp(), writer, lengthBytes);
+  }
+
   async #closeRest(): Promise<void> {
     const rest = this.#rest;
     this.#rest = null;
@@ -99,8 +110,8 @@ export class LocalBlock {
   }
 
   async #checksums(): Promise<PageChecksums> {
-    const { blockId, directory, host, isSynced } = this.#parts;
-    const file = await directory.openTemp(this.path);
+    const { blockId, host, isSynced } = this.#parts;
+    const file = await host.openTemp();
     try {
       const lengthBytes = await file.lengthBytes();
       const missing = lengthBytes - host.reservedBytes();

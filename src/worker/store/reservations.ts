@@ -35,6 +35,8 @@ export type ReservationParts = {
   readonly tiers: StorageTiers;
   readonly room: RoomMaker;
   readonly clock: Clock;
+  /** Whether the worker has a complete block of this id. */
+  readonly has: (id: BlockId) => boolean;
   /** Resolves when older files of the block are gone; undefined when there are none. */
   readonly whenGone: (id: BlockId) => Promise<unknown> | undefined;
   /** Whether Alluxio left such a block, and no master has said yet what it is. */
@@ -69,9 +71,9 @@ export class Reservations {
 
   /** Begins a block. @throws RockpoolError ALREADY_EXISTS, RESOURCE_EXHAUSTED */
   async open(blockId: BlockId, options: WriterOptions): Promise<Reservation> {
-    const { tiers, room, whenGone, isFound, evict } = this.#parts;
+    const { tiers, room, has, whenGone, isFound, evict } = this.#parts;
     for (;;) {
-      const isHere = tiers.get(blockId) !== undefined || this.#writing.has(blockId);
+      const isHere = has(blockId) || this.#writing.has(blockId);
       // A found block is probably what would be cached. A new block of a client is another one.
       if (isHere || (options.isInUfs === true && isFound(blockId)))
         throw new RockpoolError(

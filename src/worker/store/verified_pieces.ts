@@ -103,6 +103,7 @@ export async function openVerifiedBlock(
           // Each read fills as much of a slot as it can: it wakes another thread, which costs more
           // than reading a hundred KiB.
           const next = endOf(at + SLOT_BYTES - range.pieceBytes, range);
+          if (reader.isFar) await reader.fetch(at);
           // The slot is held only for the disk's read, not while the caller of this generator
           // handles the piece.
           const slot = slots.take() ?? (await slots.whenFree());

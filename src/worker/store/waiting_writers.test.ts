@@ -44,7 +44,12 @@ class Cluster {
       });
       const reservations = new Reservations({
         ...{ tiers, room, clock: this.time.clock },
-        ...{ whenGone: () => undefined, isFound: () => false, spareBytes: () => 0 },
+        ...{
+          has: (id) => tiers.get(id) !== undefined,
+          whenGone: () => undefined,
+          isFound: () => false,
+          spareBytes: () => 0,
+        },
         ...{ evict: async () => {}, trim: async () => {} },
       });
       return { tiers, room, reservations };

@@ -85,6 +85,12 @@ export async function openSource(range: BlockRange, deps: ReadDeps): Promise<Blo
     deps.onEvent({ kind: "readFellBack", blockId, reason: error.message });
   }
   if (isInUfs(ufs)) return openUfsSource(range, ufs, deps);
+  const { blockInUfsTier, noCache } = range.ufs ?? {};
+  if (blockInUfsTier === true) {
+    // Alluxio's client opened the file before it was persisted, and does not look again.
+    const place = await deps.storeFiles.persistedPlaceOf(blockId);
+    if (place !== null) return openUfsSource(range, { ...place, noCache }, deps);
+  }
   throw new RockpoolError(
     "NOT_FOUND",
     `Block ${blockId} is not on this worker`,
@@ -109,6 +115,7 @@ function localSource(reader: BlockReader, range: BlockRange, deps: ReadDeps): Bl
     kind: "local",
     endBytes,
     async read(positionBytes) {
+      if (reader.isFar) await reader.fetch(positionBytes);
       const slot = slots.take() ?? (await slots.whenFree());
       let isKept = false;
       try {

@@ -18,8 +18,8 @@ import type {
 } from "../../proto/gen/block_worker.ts";
 import type { BidiHandler } from "../../rpc/service.ts";
 import type { BlockHold } from "../store/block_store.ts";
+import type { LocalBlock } from "../store/local_write.ts";
 import { ALLUXIO_WAIT_MAX_MS } from "../store/make_room.ts";
-import type { LocalWrite } from "./local_writes.ts";
 import { placeOf, type WriteDeps } from "./write_block.ts";
 
 function idOf(blockId: bigint | undefined): BlockId {
@@ -59,13 +59,8 @@ export function createLocalBlockHandler(
 ): BidiHandler<CreateLocalBlockRequest, CreateLocalBlockResponseInit> {
   const { access, committer, counters, localWrites, store } = deps;
   return async (requests, out, context) => {
-    let write: LocalWrite | null = null;
+    let write: LocalBlock | null = null;
     let blockId: BlockId | null = null;
-    const stop = new AbortController();
-    context.signal.addEventListener("abort", () => {
-      const isOver = write !== null && blockId !== null && !localWrites.has(blockId, write);
-      if (!isOver) stop.abort();
-    });
     let mayGoOn = false;
     counters.writesActive++;
     try {
@@ -75,19 +70,20 @@ export function createLocalBlockHandler(
           blockId = idOf(request.blockId);
           await access.write(context, blockId);
           const isPinned = request.pinOnCreate === true;
+          // Such a client does not wait for room: it goes on with UFS_FALLBACK_BLOCK.
+          const mayOverflow = request.cleanupOnFailure === false;
           const room = {
+            ...(!mayOverflow && { waitSignal: context.signal, waitMaxMs: ALLUXIO_WAIT_MAX_MS }),
             reserveBytes: bytes,
             isPinned,
-            waitSignal: stop.signal,
-            waitMaxMs: ALLUXIO_WAIT_MAX_MS,
             place: placeOf(request),
           };
-          write = { block: await store.createLocal(blockId, room), stop };
+          write = await store.createLocal(blockId, room, mayOverflow);
           localWrites.add(blockId, write);
-          out.send({ path: write.block.path });
+          out.send({ path: write.path });
         } else if (request.onlyReserveSpace === true) {
           mayGoOn = request.cleanupOnFailure === false;
-          await write.block.reserve(bytes);
+          await write.reserve(bytes);
           mayGoOn = false;
           out.send({});
         } else
@@ -98,14 +94,14 @@ export function createLocalBlockHandler(
           );
       }
       if (write !== null && blockId !== null && localWrites.has(blockId, write)) {
-        const lengthBytes = await write.block.commit();
+        const lengthBytes = await write.commit();
         counters.bytesWrittenLocal += lengthBytes;
         await committer.commitWritten(blockId, lengthBytes, false);
       }
     } finally {
       counters.writesActive--;
       if (write !== null && blockId !== null)
-        if (mayGoOn && !stop.signal.aborted) localWrites.endLater(blockId, write);
+        if (mayGoOn && !context.signal.aborted) localWrites.endLater(blockId, write);
         else await localWrites.end(blockId, write);
     }
   };

@@ -12,12 +12,11 @@ test("a block with which no stream goes on is given up, also when its disk fails
     throw new Error("EIO");
   };
   const block = new LocalBlock({ host: { discard } } as unknown as LocalBlockParts);
-  const write = { block, stop: new AbortController() };
   const time = new FakeTime();
   const writes = new LocalWrites(time);
   const blockId = 1n as BlockId;
-  writes.add(blockId, write);
-  writes.endLater(blockId, write);
+  writes.add(blockId, block);
+  writes.endLater(blockId, block);
   await time.pass(60_000);
   assert.equal(discardCount, 1);
   assert.equal(writes.takeOver(blockId), null);

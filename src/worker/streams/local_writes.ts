@@ -13,39 +13,33 @@ import type { LocalBlock } from "../store/local_write.ts";
 /** How long a block waits for the stream that goes on with it. Clients open that at once. */
 const KEPT_MS = 30_000;
 
-export type LocalWrite = {
-  readonly block: LocalBlock;
-  /** Ends a wait for room. */
-  readonly stop: AbortController;
-};
-
 export class LocalWrites {
   readonly #timers: Timers;
-  readonly #writes = new Map<BlockId, LocalWrite>();
+  readonly #writes = new Map<BlockId, LocalBlock>();
   readonly #kept = new Map<BlockId, Timer>();
 
   constructor(timers: Timers) {
     this.#timers = timers;
   }
 
-  add(blockId: BlockId, write: LocalWrite): void {
+  add(blockId: BlockId, write: LocalBlock): void {
     this.#writes.set(blockId, write);
   }
 
   /** False when another stream has taken the block over. */
-  has(blockId: BlockId, write: LocalWrite): boolean {
+  has(blockId: BlockId, write: LocalBlock): boolean {
     return this.#writes.get(blockId) === write;
   }
 
   /** Removes the block unless it is complete, or another stream has taken it over. */
-  async end(blockId: BlockId, write: LocalWrite): Promise<void> {
+  async end(blockId: BlockId, write: LocalBlock): Promise<void> {
     if (!this.has(blockId, write)) return;
     this.#writes.delete(blockId);
-    await write.block.abort();
+    await write.abort();
   }
 
   /** As `end`, but leaves some time to take the block over. */
-  endLater(blockId: BlockId, write: LocalWrite): void {
+  endLater(blockId: BlockId, write: LocalBlock): void {
     const end = () => {
       this.#kept.delete(blockId);
       // The next start of the worker removes a file that stays.
@@ -55,7 +49,7 @@ export class LocalWrites {
   }
 
   /** Null when no client writes the block by itself. */
-  takeOver(blockId: BlockId): LocalWrite | null {
+  takeOver(blockId: BlockId): LocalBlock | null {
     this.#kept.get(blockId)?.cancel();
     this.#kept.delete(blockId);
     const write = this.#writes.get(blockId) ?? null;

@@ -148,6 +148,7 @@ export class Persister {
     if (reader === null) return 0;
     try {
       while (position < block.lengthBytes) {
+        if (reader.isFar) await reader.fetch(position);
         // The slot is released before the write to the under store, which may be slow.
         const slot = this.#deps.slots.take() ?? (await this.#deps.slots.whenFree());
         let length: number;

@@ -56,16 +56,27 @@ export class StoreFiles {
       const mayBeElsewhere =
         isRockpoolError(error, "NOT_FOUND") || isRockpoolError(error, "UNAVAILABLE");
       if (!mayBeElsewhere) throw error;
-      const now = await this.#placeOf(blockId).catch(() => place);
+      const now = await this.placeOf(blockId).catch(() => place);
       if (now.ufsPath === undefined || now.ufsPath === place.ufsPath) throw error;
       return this.#openAt(blockId, now);
     }
   }
 
   /** The place that the masters know, since others may rename a file while a client reads it. */
-  async #placeOf(blockId: BlockId): Promise<Place> {
+  async placeOf(blockId: BlockId): Promise<Place> {
     const info = await this.#infoOf(fileIdOfBlock(blockId), false);
     return { mountId: info?.mountId, ufsPath: info?.ufsPath };
+  }
+
+  /** Where a block is in its file in the under store; null while the file is not persisted. */
+  async persistedPlaceOf(blockId: BlockId): Promise<OpenUfsBlockOptions | null> {
+    const info = await this.#infoOf(fileIdOfBlock(blockId), false);
+    const index = info?.blockIds.indexOf(blockId) ?? -1;
+    if (info?.persistenceState !== "PERSISTED" || index < 0) return null;
+    const { mountId, ufsPath, blockSizeBytes = 0, length = 0 } = info;
+    const offsetInFile = index * blockSizeBytes;
+    const blockSize = Math.min(blockSizeBytes, length - offsetInFile);
+    return { mountId, ufsPath, offsetInFile, blockSize };
   }
 
   async #openAt(blockId: BlockId, { mountId, ufsPath }: Place): Promise<UfsReader> {

@@ -7,28 +7,14 @@ import { blockIdOf } from "../../common/ids.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import type { RpcChannel } from "../../rpc/channel.ts";
-import { writeBlockShape } from "../../rpc/write_messages.ts";
 import { withWorker } from "../worker_fixture.ts";
+import { readBlock, writeBlock } from "./block_calls_fixture.ts";
 
 const id = blockIdOf(1n, 0);
-
-async function write(channel: RpcChannel, bytes: Uint8Array, isRepeat: boolean): Promise<void> {
-  const call = await channel.bidi(writeBlockShape);
-  call.send({ command: { id, spaceToReserve: SLOT_BYTES }, isCommitExplicit: true, isRepeat });
-  for (let at = 0; at < bytes.length; at += SLOT_BYTES)
-    call.send({ chunk: { data: bytes.subarray(at, at + SLOT_BYTES) } });
-  call.send({ commitLength: bytes.length });
-  call.end();
-  for await (const _ of call.responses);
-}
-
-async function read(channel: RpcChannel, length: number, blockId = id): Promise<Buffer> {
-  const call = await channel.bidi(BlockWorker.methods.ReadBlock);
-  call.send({ blockId, offset: 0, length, chunkSize: SLOT_BYTES });
-  const pieces: Uint8Array[] = [];
-  for await (const { chunk } of call.responses) pieces.push(chunk?.data ?? new Uint8Array());
-  return Buffer.concat(pieces);
-}
+const write = (channel: RpcChannel, bytes: Uint8Array, isRepeat: boolean) =>
+  writeBlock(channel, { id }, bytes, isRepeat);
+const read = (channel: RpcChannel, length: number, blockId = id) =>
+  readBlock(channel, { blockId, length });
 
 test("a block whose commit got no answer can be written again on the same worker", () =>
   withWorker(async ({ channel, master, worker }) => {

@@ -9,16 +9,15 @@
  * and known to the master, or that the file is visible and durable. If the stream ends in any other
  * way, such as a cancel or a broken connection, nothing is left.
  *
- * Alluxio's clients with `alluxio.user.file.ufs.tier.enabled` use UFS_FALLBACK_BLOCK when a worker
- * had no room for a block. Alluxio writes such blocks to the under store. Here they wait for room,
- * as every write does, while other files are being persisted. The stream may go on with a block
- * that the client began by itself; a command with `bytes_in_block_store` then says where.
+ * Clients with `alluxio.user.file.ufs.tier.enabled` use UFS_FALLBACK_BLOCK, for a block that goes
+ * to the under store if the cache has no room (overflow_write.ts). The stream may go on with a
+ * block that the client began by itself; a command with `bytes_in_block_store` then says where.
  *
  * In a stream for the under store, our clients name the blocks as which its bytes are also cached,
  * with the command that would begin a stream for such a block (see blocks_along.ts).
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
 import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/block_worker.ts";
@@ -28,11 +27,13 @@ import type { WriteMessage } from "../../rpc/write_messages.ts";
 import type { DataEvent, WorkerCounters } from "../api/worker_api.ts";
 import type { Committer } from "../masters/committer.ts";
 import type { BlockStore } from "../store/block_store.ts";
+import type { BlockWriter } from "../store/block_writer.ts";
 import { ALLUXIO_WAIT_MAX_MS, WAIT_MAX_MS } from "../store/make_room.ts";
 import { BlocksAlong } from "./blocks_along.ts";
 import type { DataAccess } from "./data_access.ts";
 import type { LocalWrites } from "./local_writes.ts";
 import type { Mounts } from "./mounts.ts";
+import { OverflowingWrite } from "./overflow_write.ts";
 import { openUfsSink, type Sink } from "./write_ufs_file.ts";
 
 export type WriteDeps = {
@@ -84,9 +85,9 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
           const waitMaxMs = mayCommit ? ALLUXIO_WAIT_MAX_MS : WAIT_MAX_MS;
           const wait = { waitSignal: context.signal, waitMaxMs };
           await checkWriter(command, context, deps.access);
-          const begun = await continueLocal(command, deps, context.signal);
+          const begun = await continueLocal(command, deps);
           positionBytes = begun?.lengthBytes ?? 0;
-          sink = begun ?? (await openSink(command, deps, wait, message.isRepeat === true));
+          sink = begun?.sink ?? (await openSink(command, deps, wait, message.isRepeat === true));
           if (command?.type !== RequestType.UFS_FILE) continue;
           const open = async (block: WriteRequestCommand) => {
             await checkWriter(block, context, deps.access);
@@ -144,7 +145,7 @@ async function checkWriter(
 ): Promise<void> {
   const ufsPath = command?.createUfsFileOptions?.ufsPath ?? "";
   if (command?.type === RequestType.UFS_FILE) await access.writeToStore(context, ufsPath);
-  else await access.write(context, (command?.id ?? -1n) as BlockId); // checked by `openBlockSink`
+  else await access.write(context, (command?.id ?? -1n) as BlockId); // checked by `createWriter`
 }
 
 function checkOffset(command: WriteRequestCommand, positionBytes: number): void {
@@ -165,17 +166,17 @@ async function openSink(
   if (command === undefined)
     throw new RockpoolError("INVALID_ARGUMENT", "A write begins with a command, not with bytes");
   const type = command.type ?? RequestType.ALLUXIO_BLOCK;
-  const open = () => openBlockSink(command, deps, wait);
   // Clients of the first release do not say that they repeat a write.
   const isKnown = isRepeat || deps.committer.isInDoubt((command.id ?? -1n) as BlockId);
+  const known = () => (isKnown ? openKnownBlock(command, deps) : null);
   switch (type) {
     case RequestType.ALLUXIO_BLOCK:
-      return (isKnown ? await openKnownBlock(command, deps) : null) ?? open();
+      return (await known()) ?? openBlockSink(command, deps, wait);
     case RequestType.UFS_FILE:
       checkOffset(command, 0);
       return openUfsSink(command, deps, isRepeat);
     case RequestType.UFS_FALLBACK_BLOCK:
-      return open();
+      return (await known()) ?? openOverflowSink(command, deps);
     default:
       throw new RockpoolError("INVALID_ARGUMENT", `Cannot write a request of type ${type}`);
   }
@@ -187,35 +188,18 @@ async function openSink(
  */
 async function continueLocal(
   command: WriteRequestCommand | undefined,
-  { localWrites, committer, counters }: WriteDeps,
-  signal: AbortSignal,
-): Promise<(Sink & { readonly lengthBytes: number }) | null> {
+  deps: WriteDeps,
+): Promise<{ readonly sink: Sink; readonly lengthBytes: number } | null> {
   if (command?.type !== RequestType.UFS_FALLBACK_BLOCK) return null;
   const blockId = (command.id ?? -1n) as BlockId; // for a number that is no block id there is none
-  const write = localWrites.takeOver(blockId);
-  if (write === null) return null;
-  const { block, stop } = write;
-  signal.addEventListener("abort", () => stop.abort());
-  const beganBytes = await block.lengthBytes().catch(async (error: unknown) => {
+  const block = deps.localWrites.takeOver(blockId);
+  if (block === null) return null;
+  const lengthBytes = await block.lengthBytes().catch(async (error: unknown) => {
     await block.abort();
     throw error;
   });
-  let lengthBytes = beganBytes;
-  return {
-    lengthBytes,
-    append: async (bytes) => {
-      await block.write(bytes, lengthBytes);
-      lengthBytes += bytes.length;
-      counters.bytesWritten += bytes.length;
-    },
-    flush: async () => {},
-    commit: async (isWithFile) => {
-      counters.bytesWrittenLocal += beganBytes;
-      await committer.commitWritten(blockId, await block.commit(), isWithFile);
-      return null;
-    },
-    abort: () => block.abort(),
-  };
+  deps.counters.bytesWrittenLocal += lengthBytes;
+  return { sink: new OverflowingWrite(deps, blockId, block, lengthBytes), lengthBytes };
 }
 
 /** Tier and medium that a client wants for a new block. */
@@ -261,22 +245,47 @@ async function openKnownBlock(
   };
 }
 
-async function openBlockSink(
+/** @throws RockpoolError ALREADY_EXISTS, RESOURCE_EXHAUSTED */
+function createWriter(
   command: WriteRequestCommand,
-  deps: WriteDeps,
-  wait: Wait,
-): Promise<Sink> {
+  { store }: WriteDeps,
+  wait?: Wait,
+): Promise<BlockWriter> {
   if (command.id === undefined || command.id < 0n)
     throw new RockpoolError("INVALID_ARGUMENT", `Cannot write block ${command.id ?? "(none)"}`);
   checkOffset(command, 0);
   const blockId = command.id as BlockId; // the client says that it is a block id; the master refuses a block that belongs to no file
-  const writer = await deps.store.createWriter(blockId, {
+  return store.createWriter(blockId, {
     reserveBytes: 0,
     expectedBytes: Math.max(0, command.spaceToReserve ?? SLOT_BYTES),
     isPinned: command.pinOnCreate === true,
     place: placeOf(command),
     ...wait,
   });
+}
+
+async function openOverflowSink(command: WriteRequestCommand, deps: WriteDeps): Promise<Sink> {
+  const blockId = (command.id ?? -1n) as BlockId; // checked by `createWriter`
+  try {
+    const writer = await createWriter(command, deps);
+    return new OverflowingWrite(deps, blockId, {
+      write: (bytes) => writer.append(bytes).then(() => writer.flush()),
+      commit: () => writer.commit(),
+      copyTo: (target, lengthBytes) => writer.copyTo(target, lengthBytes),
+      abort: () => writer.abort(),
+    });
+  } catch (error) {
+    if (!isRockpoolError(error, "RESOURCE_EXHAUSTED")) throw error;
+    return new OverflowingWrite(deps, blockId, null);
+  }
+}
+
+async function openBlockSink(
+  command: WriteRequestCommand,
+  deps: WriteDeps,
+  wait: Wait,
+): Promise<Sink> {
+  const writer = await createWriter(command, deps, wait);
   return {
     append: async (bytes) => {
       await writer.append(bytes);
@@ -285,7 +294,7 @@ async function openBlockSink(
     flush: () => writer.flush(),
     commit: async (isWithFile) => {
       const lengthBytes = await writer.commit();
-      await deps.committer.commitWritten(blockId, lengthBytes, isWithFile);
+      await deps.committer.commitWritten(writer.blockId, lengthBytes, isWithFile);
       return null;
     },
     abort: () => writer.abort(),

@@ -1,0 +1,39 @@
+/**
+ * Writes and reads whole blocks in the tests of a worker.
+ * @module
+ */
+import { SLOT_BYTES } from "../../common/limits.ts";
+import {
+  BlockWorker,
+  type ReadRequestInit,
+  type WriteRequestCommandInit,
+} from "../../proto/gen/block_worker.ts";
+import type { RpcChannel } from "../../rpc/channel.ts";
+import { writeBlockShape } from "../../rpc/write_messages.ts";
+
+export async function writeBlock(
+  channel: RpcChannel,
+  command: WriteRequestCommandInit,
+  bytes: Uint8Array,
+  isRepeat = false,
+): Promise<void> {
+  const call = await channel.bidi(writeBlockShape);
+  call.send({
+    command: { spaceToReserve: SLOT_BYTES, ...command },
+    isCommitExplicit: true,
+    isRepeat,
+  });
+  for (let at = 0; at < bytes.length; at += SLOT_BYTES)
+    call.send({ chunk: { data: bytes.subarray(at, at + SLOT_BYTES) } });
+  call.send({ commitLength: bytes.length });
+  call.end();
+  for await (const _ of call.responses);
+}
+
+export async function readBlock(channel: RpcChannel, request: ReadRequestInit): Promise<Buffer> {
+  const call = await channel.bidi(BlockWorker.methods.ReadBlock);
+  call.send({ offset: 0, chunkSize: SLOT_BYTES, ...request });
+  const pieces: Uint8Array[] = [];
+  for await (const { chunk } of call.responses) pieces.push(chunk?.data ?? new Uint8Array());
+  return Buffer.concat(pieces);
+}

@@ -1,0 +1,160 @@
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { blockIdOf } from "../../common/ids.ts";
+import { SLOT_BYTES } from "../../common/limits.ts";
+import { BlockWorker, RequestType } from "../../proto/gen/block_worker.ts";
+import { writeBlockShape } from "../../rpc/write_messages.ts";
+import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
+import { type MountedUfs, pathWithinStore } from "../../ufs/ufs_uri.ts";
+import { noteRow } from "../store/overflow_notes.ts";
+import { type Fixture, SLOT_COUNT, until, withWorker } from "../worker_fixture.ts";
+import { readBlock, writeBlock } from "./block_calls_fixture.ts";
+
+const blockId = blockIdOf(1n, 0);
+const COMMAND = { type: RequestType.UFS_FALLBACK_BLOCK, id: blockId };
+/** Longer than the cache, so that it begins there and has to move. */
+const bytes = randomBytes(3 * SLOT_BYTES + 77);
+const whole = { blockId, length: bytes.length };
+
+function withSmallCache(work: (fixture: Fixture) => Promise<void>, ufs?: MountedUfs) {
+  const prepared = (fixture: Fixture) => {
+    mkdirSync(fixture.ufsFolder, { recursive: true });
+    fixture.master.placeOf = () => ({ mountId: 1n });
+    return work(fixture);
+  };
+  return withWorker(prepared, { quotaBytes: 2 * SLOT_BYTES, ...(ufs && { ufs }) });
+}
+
+const hidden = ({ ufsFolder }: Fixture) =>
+  readdirSync(ufsFolder).map((name) => join(ufsFolder, name));
+const isClean = (fixture: Fixture) =>
+  hidden(fixture).length === 0 && readdirSync(join(fixture.blocksFolder, "overflow")).length === 0;
+
+test("a note of version 1 decodes as it was written", () => {
+  const stored = readFileSync("test/fixtures/worker/overflow_note_v1.bin");
+  const ufsPath = "s3://b/.rockpool.tmp.0123456789ab.block-16777216";
+  const note = { blockId, mountId: -5n, ufsPath, sideFile: Uint8Array.of(1, 2, 3) };
+  const read = noteRow.decode(stored);
+  assert.deepEqual({ ...read, sideFile: Uint8Array.from(read.sideFile) }, note);
+  assert.deepEqual(Buffer.from(noteRow.encode(note)), stored);
+});
+
+test("a block that has room stays in the cache", () =>
+  withSmallCache(async (fixture) => {
+    await writeBlock(fixture.channel, COMMAND, bytes.subarray(0, 100));
+    assert.deepEqual(hidden(fixture), []);
+    assert.equal(fixture.worker.status().tiers[0]?.usedBytes, 100);
+  }));
+
+test("a block without room is served from the under store, also after a restart, until its file is persisted", () =>
+  withSmallCache(async (fixture) => {
+    const { master } = fixture;
+    await writeBlock(fixture.channel, COMMAND, bytes);
+    assert.deepEqual(master.commits, [{ blockId, lengthBytes: bytes.length }]);
+    assert.equal(fixture.worker.status().tiers[0]?.usedBytes, 0);
+    assert.deepEqual(
+      hidden(fixture).map((path) => readFileSync(path).equals(bytes)),
+      [true],
+    );
+    await assert.rejects(writeBlock(fixture.channel, COMMAND, bytes), { status: "ALREADY_EXISTS" });
+    await writeBlock(fixture.channel, COMMAND, bytes, true);
+    await fixture.worker.stop();
+    master.blocks.clear();
+    await fixture.startWorker();
+    await until(() => master.blocks.has(blockId));
+    assert.ok((await readBlock(fixture.channel, whole)).equals(bytes));
+    const part = await readBlock(fixture.channel, { blockId, offset: SLOT_BYTES - 3, length: 9 });
+    assert.deepEqual(part, bytes.subarray(SLOT_BYTES - 3, SLOT_BYTES + 6));
+    master.persistenceOf = () => "PERSISTED";
+    await until(() => isClean(fixture) && !master.blocks.has(blockId));
+  }));
+
+test("a reader that opened the file before it was persisted gets the block from there", () =>
+  withSmallCache(async ({ master, channel, ufsFolder }) => {
+    const ufsPath = join(ufsFolder, "file");
+    writeFileSync(ufsPath, bytes);
+    const second = blockIdOf(1n, 1);
+    const layout = { blockIds: [blockId, second], blockSizeBytes: 2 * SLOT_BYTES };
+    master.placeOf = () => ({ mountId: 1n, ufsPath, length: bytes.length, ...layout });
+    const rest = bytes.subarray(2 * SLOT_BYTES);
+    const openUfsBlockOptions = { blockInUfsTier: true, offsetInFile: 0, mountId: 1n };
+    const read = () =>
+      readBlock(channel, { blockId: second, length: rest.length, openUfsBlockOptions });
+    await assert.rejects(read(), { status: "NOT_FOUND" });
+    master.persistenceOf = () => "PERSISTED";
+    assert.ok((await read()).equals(rest));
+  }));
+
+test("a block that was changed in the under store is never served, and stays until its file is gone", () =>
+  withSmallCache(async (fixture) => {
+    await writeBlock(fixture.channel, COMMAND, bytes);
+    const [path = ""] = hidden(fixture);
+    writeFileSync(path, "changed", { flag: "r+" });
+    await assert.rejects(readBlock(fixture.channel, whole), { status: "DATA_LOSS" });
+    await until(() => !fixture.master.blocks.has(blockId));
+    assert.deepEqual(hidden(fixture), [path]);
+    fixture.master.persistenceOf = () => null;
+    await until(() => isClean(fixture));
+  }));
+
+test("a block that is removed stays for its reader, and one that is given up leaves nothing", () =>
+  withSmallCache(async (fixture) => {
+    const { channel, worker } = fixture;
+    await writeBlock(channel, COMMAND, bytes);
+    const opened = await worker.openBlock(blockId);
+    await channel.unary(BlockWorker.methods.RemoveBlock, { blockId });
+    const call = await channel.bidi(writeBlockShape);
+    call.send({ command: { ...COMMAND, id: blockIdOf(2n, 0) } });
+    for (let count = 0; count < 3; count++)
+      call.send({ chunk: { data: bytes.subarray(0, SLOT_BYTES) } });
+    await until(() => hidden(fixture).length === 2);
+    call.cancel();
+    await until(() => readdirSync(join(fixture.blocksFolder, "overflow")).length === 1);
+    const range = { startBytes: 0, endBytes: bytes.length, pieceBytes: SLOT_BYTES / 4 };
+    const read: Buffer[] = [];
+    for await (const piece of opened?.pieces(range, (all) =>
+      Buffer.concat(all.map((one) => one.bytes)),
+    ) ?? [])
+      read.push(piece);
+    assert.ok(Buffer.concat(read).equals(bytes));
+    await until(() => isClean(fixture));
+  }));
+
+test("a write that the under store refuses says both reasons, and keeps no room", () =>
+  withSmallCache(async ({ channel, worker, ufsFolder }) => {
+    rmSync(ufsFolder, { recursive: true });
+    writeFileSync(ufsFolder, "no folder");
+    const message =
+      /^The cache has no room for block \d+, and it cannot be written to the under store: /;
+    await assert.rejects(writeBlock(channel, COMMAND, bytes), { message });
+    assert.equal(worker.status().tiers[0]?.usedBytes, 0);
+  }));
+
+test("readers of a store that hangs do not hold up those of cached blocks", () => {
+  const held: (() => void)[] = [];
+  class Hanging extends LocalUnderFileSystem {
+    override async open(path: string) {
+      await new Promise<void>((resolve) => held.push(resolve));
+      return super.open(path);
+    }
+  }
+  return withSmallCache(
+    async ({ channel }) => {
+      const cached = blockIdOf(2n, 0);
+      await writeBlock(channel, { id: cached }, bytes.subarray(0, 5));
+      await writeBlock(channel, COMMAND, bytes);
+      const reads = Array.from({ length: 2 * SLOT_COUNT }, () => readBlock(channel, whole));
+      await until(() => held.length === reads.length);
+      assert.deepEqual(
+        await readBlock(channel, { blockId: cached, length: 5 }),
+        bytes.subarray(0, 5),
+      );
+      for (const release of held) release();
+      for (const read of await Promise.all(reads)) assert.ok(read.equals(bytes));
+    },
+    (uri) => new Hanging(pathWithinStore(uri)),
+  );
+});

@@ -1,0 +1,84 @@
+/**
+ * Files that are larger than the cache, with `alluxio.user.file.ufs.tier.enabled`.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { FileSystem } from "../../src/library.ts";
+import { LocalCluster } from "./local_cluster.ts";
+import { reasonNotToMount } from "./this_host.ts";
+
+const MIB = 2 ** 20;
+const CACHE_BYTES = 12 * MIB;
+const bytes = randomBytes(3 * CACHE_BYTES + 5);
+
+async function start(t: TestContext, workers: number, ...more: readonly string[]) {
+  const definitions = [
+    "alluxio.user.file.ufs.tier.enabled=true",
+    "alluxio.user.block.size.bytes.default=4MB",
+    ...more,
+  ];
+  const cluster = await LocalCluster.start({
+    masters: 1,
+    workers,
+    workerBytes: CACHE_BYTES,
+    definitions,
+  });
+  const files = await FileSystem.connect({ masters: cluster.masters });
+  t.after(async () => {
+    await files.close();
+    await cluster.stop();
+  });
+  const store = join(cluster.dir, "underFSStorage");
+  const hidden = () => readdirSync(store).filter((name) => name.startsWith(".rockpool.tmp."));
+  const isWhole = async (path: string) => assert.ok(bytes.equals(await files.readFile(path)), path);
+  return { cluster, files, store, hidden, isWhole };
+}
+
+test("a file outlives kill -9 of its workers, is persisted under its new name, and leaves nothing", async (t) => {
+  const { cluster, files, store, hidden, isWhole } = await start(t, 2);
+  await files.writeFile("/out/part", bytes, { persistWaitMs: -1 });
+  const keptCount = hidden().length;
+  assert.ok(keptCount > 0);
+  await files.writeFile("/removed", bytes, { persistWaitMs: -1 });
+  await files.delete("/removed");
+  for (const number of [1, 2]) {
+    cluster.kill("worker", number, "SIGKILL");
+    await cluster.until("it has ended", () => !cluster.isRunning("worker", number));
+    await cluster.startProcess("worker", number);
+  }
+  await isWhole("/out/part");
+  await cluster.until("the removed file has left", () => hidden().length === keptCount);
+  await files.rename("/out", "/done", { persists: true });
+  await cluster.until("the blocks have left", () => hidden().length === 0);
+  assert.ok(readFileSync(join(store, "done", "part")).equals(bytes));
+  await isWhole("/done/part");
+});
+
+test("blocks move when a RAM disk ends before its quota", {
+  skip: reasonNotToMount(),
+}, async (t) => {
+  const ram = mkdtempSync(join(tmpdir(), "rockpool-ram-"));
+  execFileSync("mount", ["-t", "tmpfs", "-o", `size=${CACHE_BYTES}`, "tmpfs", ram]);
+  t.after(() => {
+    execFileSync("umount", ["--lazy", ram]);
+    rmSync(ram, { recursive: true });
+  });
+  const { cluster, files, store, hidden, isWhole } = await start(
+    t,
+    1,
+    `alluxio.worker.tieredstore.level0.dirs.path=${ram}`,
+  );
+  const names = ["a", "b", "c"];
+  await Promise.all(names.map((name) => files.writeFile(`/${name}`, bytes)));
+  assert.ok(readdirSync(join(ram, "alluxioworker")).includes("overflow"));
+  for (const name of names) await isWhole(`/${name}`);
+  const isDone = () => hidden().length === 0 && readdirSync(store).length === names.length;
+  await cluster.until("all are persisted", isDone);
+  for (const name of names) assert.ok(readFileSync(join(store, name)).equals(bytes), name);
+});
