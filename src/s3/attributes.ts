@@ -31,6 +31,7 @@ import type { Tags } from "./tags.ts";
 
 export const ATTRIBUTE = "rockpool.s3";
 const VERSION = 1;
+const DECODER = new TextDecoder();
 
 export type PartRun = readonly [count: number, lengthBytes: number];
 
@@ -106,6 +107,7 @@ function checksumOf(value: unknown): Checksum | null {
 }
 
 function lockOf(retain: unknown, hold: unknown): ObjectLock {
+  if (retain === undefined && hold === undefined) return NO_ATTRIBUTES.lock;
   const [name, until] = Array.isArray(retain) ? (retain as unknown[]) : [];
   const mode = lockModeOf(name);
   return {
@@ -128,7 +130,7 @@ export function decodeAttributes(xattr: Xattr): ObjectAttributes {
   if (bytes === undefined) return NO_ATTRIBUTES;
   let found: Readonly<Record<string, unknown>>;
   try {
-    found = Object(JSON.parse(Buffer.from(bytes).toString("utf8")));
+    found = Object(JSON.parse(DECODER.decode(bytes)));
   } catch (error) {
     if (error instanceof SyntaxError) return NO_ATTRIBUTES;
     throw error;

@@ -2,6 +2,7 @@
  * Requests about buckets, and listings.
  * @module
  */
+import type { FileStatus } from "../client/file_status.ts";
 import { decodeAttributes, encodeAttributes, NO_ATTRIBUTES } from "./attributes.ts";
 import {
   checkOwner,
@@ -11,7 +12,6 @@ import {
   limitOf,
   NO_CONTENT,
   ownerOf,
-  quoted,
   type S3Call,
   xmlReply,
 } from "./call.ts";
@@ -25,7 +25,16 @@ import { STAYS } from "./publish.ts";
 import { parameter } from "./request.ts";
 import { uriEncode } from "./signature.ts";
 import { BUCKET_TAGS_MAX, tagSet, tagsOfDocument, tagsOfSet } from "./tags.ts";
-import { childrenOf, parseXml, textOf, XML_HEAD, type XmlValue, xmlText } from "./xml.ts";
+import {
+  childrenOf,
+  elementOf,
+  Markup,
+  parseXml,
+  textOf,
+  XML_HEAD,
+  type XmlValue,
+  xmlText,
+} from "./xml.ts";
 
 const DOCUMENT_BYTES_MAX = 1024 * 1024;
 const KEYS_MAX = 1000;
@@ -194,8 +203,6 @@ type Page = { readonly entries: readonly Listed[]; readonly isTruncated: boolean
 async function pageOf(call: S3Call, after: string, limit: number): Promise<Page> {
   const { request, objects, bucket } = call;
   const root = bucketPath(bucket);
-  await objects.bucket(bucket);
-  if (limit === 0) return { entries: [], isTruncated: false };
   const entries: Listed[] = [];
   const keys = listKeys(objects.tree(root), {
     root,
@@ -203,10 +210,13 @@ async function pageOf(call: S3Call, after: string, limit: number): Promise<Page>
     delimiter: parameter(request, "delimiter") ?? "",
     after,
   });
-  for await (const page of keys) {
-    for (const entry of page) entries.push(entry);
-    if (entries.length > limit) break;
-  }
+  if (limit > 0)
+    for await (const page of keys) {
+      for (const entry of page) entries.push(entry);
+      if (entries.length > limit) break;
+    }
+  // A key shows that the bucket exists, which saves a call.
+  if (entries.length === 0) await objects.bucket(bucket);
   return { entries: entries.slice(0, limit), isTruncated: entries.length > limit };
 }
 
@@ -222,11 +232,25 @@ export function keyText({ request }: Pick<S3Call, "request">): (key: string) => 
   return encoding === "url" ? (key) => uriEncode(key).replaceAll("%2F", "/") : (key) => key;
 }
 
+type Listing = { readonly limit: number; readonly hasOwner: boolean; readonly isVersioned?: true };
+
+/** An object in a listing. It is written directly, since a listing spends most of its time here. */
+function rowOf(key: string, status: FileStatus, { hasOwner, isVersioned }: Listing): Markup {
+  const { attributes, modifiedMs, etag, lengthBytes } = objectOf(key, status);
+  const { checksum } = attributes;
+  let text = isVersioned ? "<VersionId>null</VersionId><IsLatest>true</IsLatest>" : "";
+  text += `<Key>${xmlText(key)}</Key><LastModified>${isoTime(modifiedMs)}</LastModified><ETag>&quot;${xmlText(etag)}&quot;</ETag>`;
+  if (checksum !== null)
+    text += `<ChecksumAlgorithm>${checksum.algorithm}</ChecksumAlgorithm><ChecksumType>${checksum.type}</ChecksumType>`;
+  text += `<Size>${lengthBytes}</Size><StorageClass>STANDARD</StorageClass>`;
+  return new Markup(hasOwner ? text + elementOf("Owner", ownerOf(status.owner)) : text);
+}
+
 /** The elements that all listings share. */
 function commonElements(
   call: S3Call,
   { entries, isTruncated }: Page,
-  options: { readonly limit: number; readonly hasOwner: boolean },
+  options: Listing,
 ): { readonly [name: string]: XmlValue } {
   const shown = keyText(call);
   const given = (name: string) => {
@@ -240,23 +264,9 @@ function commonElements(
     MaxKeys: options.limit,
     EncodingType: parameter(call.request, "encoding-type"),
     IsTruncated: isTruncated,
-    Contents: entries.flatMap((entry) => {
-      if (entry.kind === "prefix") return [];
-      const object = objectOf(entry.key, entry.status);
-      const { checksum } = object.attributes;
-      return [
-        {
-          Key: shown(entry.key),
-          LastModified: isoTime(object.modifiedMs),
-          ETag: quoted(object.etag),
-          ChecksumAlgorithm: checksum?.algorithm,
-          ChecksumType: checksum?.type,
-          Size: object.lengthBytes,
-          StorageClass: "STANDARD",
-          Owner: options.hasOwner ? ownerOf(entry.status.owner) : null,
-        },
-      ];
-    }),
+    [options.isVersioned ? "Version" : "Contents"]: entries
+      .filter((entry) => entry.kind === "object")
+      .map(({ key, status }) => rowOf(shown(key), status, options)),
     CommonPrefixes: entries.flatMap(({ kind, key }) =>
       kind === "prefix" ? [{ Prefix: shown(key) }] : [],
     ),
@@ -304,14 +314,11 @@ export const listVersions: Handler = async (call) => {
   const marker = parameter(request, "key-marker") ?? "";
   const shown = keyText(call);
   const page = await pageOf(call, marker, limit);
-  const { Contents, ...common } = commonElements(call, page, { limit, hasOwner: true });
-  const versions = Contents as readonly { readonly [name: string]: XmlValue }[];
   return xmlReply("ListVersionsResult", {
     KeyMarker: shown(marker),
     VersionIdMarker: "",
     NextKeyMarker: page.isTruncated ? shown(page.entries.at(-1)?.key ?? "") : null,
     NextVersionIdMarker: page.isTruncated ? "null" : null,
-    ...common,
-    Version: versions.map((version) => ({ VersionId: "null", IsLatest: true, ...version })),
+    ...commonElements(call, page, { limit, hasOwner: true, isVersioned: true }),
   });
 };

@@ -62,7 +62,19 @@ export const NO_CONTENT: S3Reply = { status: 204 };
 
 export const quoted = (etag: string) => `"${etag}"`;
 
-export const isoTime = (ms: number) => new Date(ms).toISOString();
+const DAY_MS = 86_400_000;
+/** The last day that was written, up to its "T". */
+let lastDay = { number: Number.NaN, text: "" };
+const digits = (value: number, count: number) => `${Math.floor(value)}`.padStart(count, "0");
+
+/** As `toISOString`, which takes a tenth of a listing's time. */
+export function isoTime(ms: number): string {
+  const number = Math.floor(ms / DAY_MS);
+  if (number !== lastDay.number)
+    lastDay = { number, text: new Date(ms).toISOString().slice(0, -"00:00:00.000Z".length) };
+  const rest = ms - number * DAY_MS;
+  return `${lastDay.text}${digits(rest / 3_600_000, 2)}:${digits((rest / 60_000) % 60, 2)}:${digits((rest / 1000) % 60, 2)}.${digits(rest % 1000, 3)}Z`;
+}
 
 /** S3 shows the name of a user as the id of an account. */
 export const ownerOf = (user: string) => ({ ID: user, DisplayName: user });

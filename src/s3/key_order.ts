@@ -12,7 +12,7 @@
  * @module
  */
 import type { FileStatus } from "../client/file_status.ts";
-import { HIDDEN } from "./names.ts";
+import { HIDDEN, parentOf } from "./names.ts";
 
 /** What a listing reads. */
 export type Tree = {
@@ -197,14 +197,21 @@ export async function* listKeys(
   const names = directory.split("/").slice(0, -1);
   // No path has such a key.
   if (names.some((name) => /^\.{0,2}$/.test(name) || name.startsWith(HIDDEN))) return;
-  const walk = new Walk(tree, query);
   const path = [root, ...names].join("/");
-  if (directory !== "" && slash === prefix.length - 1 && compareKeys(directory, query.after) > 0) {
-    // The prefix itself may be an object.
-    const status = await tree.child(path.slice(0, path.lastIndexOf("/")), names.at(-1) ?? "");
-    if (status?.isDirectory === true && tree.isObject(status))
-      yield [{ kind: "object", key: directory, status }];
+  const keys = new Walk(tree, query).keys(path, directory, prefix.slice(slash + 1));
+  const pages = delimiter === "" || delimiter === "/" ? keys : grouped(keys, query);
+  const mayBeObject =
+    directory !== "" && directory === prefix && compareKeys(prefix, query.after) > 0;
+  try {
+    const [own, first] = await Promise.all([
+      mayBeObject ? tree.child(parentOf(path), names.at(-1) ?? "") : null,
+      pages.next(),
+    ]);
+    if (own?.isDirectory === true && tree.isObject(own))
+      yield [{ kind: "object", key: directory, status: own }];
+    if (first.done !== true) yield first.value;
+    yield* pages;
+  } finally {
+    await pages.return(undefined);
   }
-  const keys = walk.keys(path, directory, prefix.slice(slash + 1));
-  yield* delimiter === "" || delimiter === "/" ? keys : grouped(keys, query);
 }

@@ -13,6 +13,15 @@ const NAMESPACE = "http://s3.amazonaws.com/doc/2006-03-01/";
 /** More than any document of S3 has. */
 const DEPTH_MAX = 16;
 
+/** The content of an element, already written. */
+export class Markup {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
 /** Null and undefined elements are left out; an array repeats its element. */
 export type XmlValue =
   | string
@@ -20,6 +29,7 @@ export type XmlValue =
   | boolean
   | null
   | undefined
+  | Markup
   | { readonly [name: string]: XmlValue }
   | readonly XmlValue[];
 
@@ -30,23 +40,33 @@ const ESCAPED: Readonly<Record<string, string>> = {
   '"': "&quot;",
 };
 
+/** By character code; "" for characters that stand for themselves. */
+const REFERENCES = Array.from({ length: 0x80 }, (_, code) => {
+  const isControl = (code < 0x20 && code !== 0x09 && code !== 0x0a) || code === 0x7f;
+  return ESCAPED[String.fromCharCode(code)] ?? (isControl ? `&#x${code.toString(16)};` : "");
+});
+
 /**
  * Text for a document. Control characters that XML cannot contain become references, as S3 writes
  * them; clients that cannot read those ask for encoded keys.
  */
 export function xmlText(text: string): string {
-  return text.replace(
-    // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what must be replaced
-    /[&<>"\u0000-\u0008\u000b-\u001f\u007f]/g,
-    (character) => ESCAPED[character] ?? `&#x${character.charCodeAt(0).toString(16)};`,
-  );
+  let escaped = "";
+  let from = 0;
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code >= REFERENCES.length || REFERENCES[code] === "") continue;
+    escaped += text.slice(from, at) + REFERENCES[code];
+    from = at + 1;
+  }
+  return from === 0 ? text : escaped + text.slice(from);
 }
 
-/** Makes no arrays on the way, since a listing spends much of its time here. */
-function elementOf(name: string, value: XmlValue): string {
+export function elementOf(name: string, value: XmlValue): string {
   if (value === null || value === undefined) return "";
   if (typeof value === "string") return `<${name}>${xmlText(value)}</${name}>`;
   if (typeof value !== "object") return `<${name}>${value}</${name}>`;
+  if (value instanceof Markup) return `<${name}>${value.text}</${name}>`;
   let text = "";
   if (isList(value)) {
     for (const one of value) text += elementOf(name, one);
