@@ -290,13 +290,12 @@ export class BlockReader {
    */
   async #isPersistedByNow(): Promise<boolean> {
     if (this.#ufs !== undefined) return false;
-    const { path, id } = this.#file;
+    const { master } = this.#context;
+    const { path: before, id } = this.#file;
     try {
-      const now = await this.#context.master.getStatus(
-        path,
-        { loadMetadata: "NEVER" },
-        this.#signal,
-      );
+      // Others may have moved it. The masters tell that only to users who may list its directory.
+      const path = await master.pathOf(id, this.#signal).catch(() => before);
+      const now = await master.getStatus(path, { loadMetadata: "NEVER" }, this.#signal);
       if (now.id === id)
         this.#ufs = ufsOptions(now, this.#range, this.#readType, this.#context.user);
     } catch (error) {

@@ -157,7 +157,9 @@ class FileWriter {
    */
   async #findRoom(addedBytes: number): Promise<void> {
     const { signal } = this.#cancelled;
-    const { quotas } = await this.#context.quotas.at(this.#file.path, { signal });
+    const { quotas } = await this.#following(() =>
+      this.#context.quotas.at(this.#file.path, { signal }),
+    );
     // The masters count the full blocks of this file already.
     const countedBytes = Math.max(0, this.#blockCount - 1) * this.#file.blockSizeBytes;
     this.#roomBytes = Infinity;
@@ -224,18 +226,28 @@ class FileWriter {
    * under store stays at its old place, so the writer of one does not follow.
    */
   async #following<T>(call: () => Promise<T>): Promise<T> {
-    try {
-      return await call();
-    } catch (error) {
-      if (this.#ufs !== null || !isRockpoolError(error, "NOT_FOUND")) throw error;
-      const { path: before, id } = this.#file;
-      const path = await this.#context.master
-        .pathOf(id, this.#cancelled.signal)
-        .catch(() => before); // it was removed
-      if (path === before) throw error;
-      this.#file = { ...this.#file, path };
-      return call();
-    }
+    for (;;)
+      try {
+        return await call();
+      } catch (error) {
+        const isMissing = this.#ufs === null && isRockpoolError(error, "NOT_FOUND");
+        if (!(isMissing && (await this.#locate()))) throw error;
+      }
+  }
+
+  /** @returns whether the file has another path by now */
+  async #locate(): Promise<boolean> {
+    const { path: before, id } = this.#file;
+    const path = await this.#context.master.pathOf(id, this.#cancelled.signal).catch(() => before); // it was removed
+    this.#file = { ...this.#file, path };
+    return path !== before;
+  }
+
+  /** Tells the masters that the file is still being written, wherever it is. */
+  async tell(): Promise<void> {
+    const { master } = this.#context;
+    const { id, path } = this.#file;
+    await master.stillWrites({ id, path: await master.pathOf(id, null).catch(() => path) });
   }
 
   async #closeInUfs(): Promise<void> {
@@ -383,7 +395,7 @@ export class FileOutStream extends Writable {
     this.#context = context;
     this.#writer = new FileWriter(context, created, options);
     // Otherwise a file that grows slowly would count as abandoned after a broken connection.
-    const tell = () => void context.master.stillWrites(this.status).catch(() => undefined);
+    const tell = () => void this.#writer.tell().catch(() => undefined);
     const telling = setInterval(tell, TELL_MS).unref();
     this.once("close", () => clearInterval(telling));
     // Must be last: a signal that has already fired destroys the stream here.
