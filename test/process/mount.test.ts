@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import {
   access,
   chmod,
@@ -106,10 +106,9 @@ describe("a mount", { skip: reasonNotToMount() }, () => {
     const { webPort } = cluster.node("master", await cluster.leader());
     await cluster.until("the used capacity is what lies on the worker's disk", async () => {
       const blocks = (await readdir(cache)).filter((name) => /^\d+$/.test(name));
-      const sizes = await Promise.all(
-        blocks.map(async (name) => (await stat(join(cache, name))).size),
-      );
-      const bytes = sizes.reduce((sum, size) => sum + size, 0);
+      // The worker deletes blocks of removed files at any moment.
+      const found = blocks.map((name) => statSync(join(cache, name), { throwIfNoEntry: false }));
+      const bytes = found.reduce((sum, block) => sum + (block?.size ?? 0), 0);
       const reply = await fetch(`http://localhost:${webPort}/api/v1/master/webui_overview`);
       const web = (await reply.json()) as Readonly<Record<string, unknown>>;
       const { stdout } = await cluster.cli("fsadmin", "report", "capacity");
