@@ -427,6 +427,12 @@ export class FakeCluster {
             leading();
             return { fileInfo: this.#info(path) };
           }),
+          unary(files.GetFilePath, ({ fileId }) => {
+            leading();
+            const [path] = [...this.files].find(([, { id }]) => id === fileId) ?? [];
+            if (path === undefined) throw new RockpoolError("NOT_FOUND", `No file ${fileId}`);
+            return { path };
+          }),
           unary(files.Exists, ({ path = "" }) => {
             leading();
             return { exists: this.files.has(path) };

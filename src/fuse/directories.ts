@@ -145,8 +145,8 @@ export class Directories {
 
   #begin(node: Node, caller: Caller): Run {
     const page = (after: string) => this.#view.page(node, after, caller);
-    const listing = new Listing(page, ({ path: left }) => {
-      for (const { hiddenPath } of this.#view.nodes.all()) if (hiddenPath === left) return;
+    const listing = new Listing(page, ({ id, path: left }) => {
+      if (this.#view.nodes.openOf(id) !== null) return;
       // When this fails, the next listing tries again.
       this.#view.as(caller, (files) => files.delete(left)).catch(() => undefined);
     });
@@ -166,18 +166,22 @@ export class Directories {
     const type = typeOf(status);
     const known = directory.children.get(name);
     // With an old length, the kernel would write what is appended over the end of the file.
+    const nowMs = performance.now();
     const isOld =
-      performance.now() - toldMs > validMs ||
+      nowMs - toldMs > validMs ||
       (known?.changedAt ?? 0) > askedAt ||
       (known?.known?.askedMs ?? 0) > toldMs;
     const isTooMany = known === undefined && nodes.count >= LISTED_NODES_MAX;
-    if (!isPlus || isOld || isTooMany)
+    // A lookup tells whether others have moved the file that is being written.
+    const isInDoubt = known?.isBeingWritten === true && known.fileId !== status.id;
+    if (!isPlus || isOld || isTooMany || isInDoubt)
       return answer.add({ name, inode: known?.inode ?? inodeOf(status), type, next }, null);
-    const node = nodes.at(directory, name, status, askedAt);
+    const node = this.#view.nodeAt(directory, name, status, askedAt);
     if (node.draft === null) this.#view.learn(node, status, caller, askedAt, toldMs);
     const attributes = await this.#view.attributesOf(node, status);
     const entry = { node: node.id, attributes, validMs: this.#view.validMsOf(node) };
     const isAdded = answer.add({ name, inode: node.inode, type, next }, entry);
+    node.namedMs = nowMs;
     // The kernel counts only what it was told.
     if (isAdded) node.lookups += 1;
     else nodes.forget(node.id, 0);

@@ -9,6 +9,7 @@ import type { StatusOptions } from "../client/options.ts";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import type { Path } from "../common/path.ts";
 import { decodeAttributes, encodeAttributes, NO_ATTRIBUTES } from "../s3/attributes.ts";
+import { orNull } from "./by_id.ts";
 import { Draft } from "./draft.ts";
 import { MEMORY_BYTES_MAX, Spool } from "./scratch.ts";
 
@@ -48,7 +49,17 @@ class FakeFiles {
     const file = this.#files.get(path);
     if (file === undefined) throw new RockpoolError("NOT_FOUND", `${path} is not there`);
     const { id, bytes } = file;
-    const facts = { path, id, lengthBytes: bytes.length, modifiedMs: 1, mode: 0o644, acl: [] };
+    const name = path.slice(1);
+    const facts = {
+      path,
+      name,
+      isCompleted: true,
+      id,
+      lengthBytes: bytes.length,
+      modifiedMs: 1,
+      mode: 0o644,
+      acl: [],
+    };
     return {
       ...facts,
       xattr: this.xattr.get(id) ?? new Map(),
@@ -112,7 +123,6 @@ class FakeFiles {
       setAttribute: async (at: string, { xattr }: Attributes) =>
         void this.xattr.set(this.status(at).id, xattr ?? new Map()),
       delete: async (at: string) => void this.#files.delete(at),
-      pathOf: async () => path,
       openKnown: ({ path: at }: FileStatus) => {
         const { bytes } = this.#files.get(at) ?? { bytes: Buffer.alloc(0) };
         if (this.isUnreadable) throw new RockpoolError("UNAVAILABLE", "No worker answers");
@@ -125,13 +135,19 @@ class FakeFiles {
     };
     const files = fake as unknown as FileSystem; // what a draft calls
     const spool = new Spool(tmpdir(), 16 * MEMORY_BYTES_MAX);
-    const parts = { files, ownFiles: async () => files, path: () => path, spool };
+    const place = async (_: unknown, options: StatusOptions) => ({
+      path,
+      status: await orNull(files.getStatus(path, options)),
+    });
+    const byId = async (id: bigint) =>
+      this.names.map((name) => this.status(name)).find((one) => one.id === id) ?? null;
+    const parts = { files, ownFiles: async () => files, place, byId, spool };
     const unfinished = {
       begin: (id: bigint) => void this.unfinished.add(id),
       end: (id: bigint) => void this.unfinished.delete(id),
     };
     return new Draft(
-      { ...parts, unfinished, onStored: () => {} },
+      { ...parts, unfinished, onCreated: () => {}, onStored: () => {} },
       this.status(path),
       created as FileOutStream | null, // what a draft uses of it
     );

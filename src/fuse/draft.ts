@@ -16,6 +16,8 @@
  * lose. If it has to be fetched from there, it gets a hidden name first, and an incomplete file
  * keeps its own one.
  *
+ * Others may move the file and its hidden versions at any time, so each step asks for their places.
+ *
  * All calls run one after the other.
  * @module
  */
@@ -27,9 +29,11 @@ import type { StatusOptions } from "../client/options.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { nameOf, type Path, parentOf, parsePath } from "../common/path.ts";
 import { Semaphore } from "../common/semaphore.ts";
+import { following, isOvertaken, orNull } from "./by_id.ts";
 import { FuseError } from "./errno.ts";
-import { hiddenIn } from "./hidden_files.ts";
-import { keptXattr } from "./object_attributes.ts";
+import { hiddenIn, isHidden } from "./hidden_files.ts";
+import { copyRules, inherit } from "./inheritance.ts";
+import type { Place } from "./places.ts";
 import type { Instant } from "./request.ts";
 import { MEMORY_BYTES_MAX, Scratch, type Spool } from "./scratch.ts";
 import { encodeTimes, instantOf, TIMES_ATTRIBUTE, type Times } from "./times.ts";
@@ -43,8 +47,10 @@ export type DraftParts = {
   readonly files: FileSystem;
   /** Acts as the user that runs the mount. */
   readonly ownFiles: () => Promise<FileSystem>;
-  /** Where the cluster has the file now. */
-  readonly path: () => Path;
+  /** Where the file belongs now, which is one of these versions; see `Places.of`. */
+  readonly place: (fileIds: readonly bigint[], options: StatusOptions) => Promise<Place>;
+  /** The status of a file wherever it is; null when it is gone. */
+  readonly byId: (fileId: bigint) => Promise<FileStatus | null>;
   readonly spool: Spool;
   /** Notes which files a killed process would leave behind. */
   readonly unfinished: {
@@ -55,6 +61,8 @@ export type DraftParts = {
     begin(fileId: bigint, hiddenName: string | null, place?: Path): void;
     end(fileId: bigint): void;
   };
+  /** Called when another incomplete file keeps the name of a new one. */
+  readonly onCreated: (fileId: bigint) => void;
   /** Called when the cluster has a new version. */
   readonly onStored: (fileId: bigint, lengthBytes: number) => void;
 };
@@ -177,9 +185,7 @@ export class Draft {
       const chunks =
         state.kind === "scratch" ? state.scratch.chunks() : await this.#storedChunks(state.fileId);
       const upload = await this.#begin();
-      if (!upload.isInPlace)
-        this.#parts.unfinished.begin(upload.status.id, nameOf(upload.path), this.#parts.path());
-      await this.#fill(upload, chunks);
+      await this.#fill(upload, chunks, { isLasting: true });
       this.#state = { kind: "upload", upload };
       if (state.kind === "scratch") await state.scratch.close();
     }
@@ -187,8 +193,17 @@ export class Draft {
     return true;
   }
 
-  async #fill(upload: Upload, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  /** `isLasting`: programs go on appending to it, so that a killed process leaves its blocks. */
+  async #fill(
+    upload: Upload,
+    chunks: AsyncIterable<Uint8Array>,
+    { isLasting = false } = {},
+  ): Promise<void> {
     try {
+      if (isLasting && !upload.isInPlace) {
+        const { path } = await this.#place();
+        this.#parts.unfinished.begin(upload.status.id, nameOf(upload.path), path);
+      }
       for await (const chunk of chunks) await upload.appendOwned(chunk);
     } catch (error) {
       await upload.discard();
@@ -201,9 +216,15 @@ export class Draft {
    * @throws FuseError ESTALE when others have written the file since
    */
   async #openStored(fileId: bigint): Promise<OpenedFile> {
-    const file = await openAt(this.#parts.files, this.#parts.path());
-    if (file.status.id !== fileId) throw new FuseError("ESTALE");
-    return file;
+    const { status } = await this.#place();
+    if (status?.id !== fileId) throw new FuseError("ESTALE");
+    // Programs that have it open may read it, whatever its mode.
+    return this.#parts.files.openKnown(status);
+  }
+
+  #place(options: StatusOptions = {}): Promise<Place> {
+    const tried = this.#triedId === null || this.#triedId === this.#knownId ? [] : [this.#triedId];
+    return this.#parts.place([this.#knownId, ...tried], options);
   }
 
   async #storedChunks(fileId: bigint): Promise<AsyncIterable<Uint8Array>> {
@@ -259,15 +280,12 @@ export class Draft {
 
   /** Fetches what has been uploaded. A hidden upload is removed then. */
   async #recall(upload: Upload, scratch: Scratch, neededBytes: number): Promise<void> {
+    if (upload.isInPlace || neededBytes > 0) await upload.checkCanFinish();
     if (upload.isInPlace) await this.#hide(upload);
     else if (neededBytes > 0) await upload.complete();
     const isRenamed = await this.#hasItsName(upload);
-    if (neededBytes > 0) {
-      const file = await (isRenamed
-        ? this.#openStored(upload.status.id)
-        : openAt(upload.files, upload.path));
-      await scratch.load(file, neededBytes);
-    }
+    if (neededBytes > 0)
+      await scratch.load(upload.files.openKnown(await upload.look()), neededBytes);
     if (isRenamed) this.#stored(upload);
     else await upload.discard();
   }
@@ -278,8 +296,7 @@ export class Draft {
    */
   async #hide(upload: Upload): Promise<void> {
     const { status } = upload;
-    // Others may have moved its directory.
-    const directory = parentOf(parsePath(await upload.files.pathOf(status.id)));
+    const directory = parentOf(parsePath((await upload.look()).path));
     const files = await this.#makerIn(directory);
     const hidden = hiddenIn(directory);
     this.#parts.unfinished.begin(status.id, nameOf(hidden));
@@ -293,8 +310,9 @@ export class Draft {
       return;
     }
     this.#parts.unfinished.begin(this.#created.status.id, null);
-    const next = this.#uploadTo(files, this.#created, true);
-    await this.#giveTo(next, await files.getStatus(hidden));
+    this.#knownId = this.#created.status.id;
+    this.#parts.onCreated(this.#knownId);
+    await inherit(this.#uploadTo(files, this.#created, true), await upload.look());
   }
 
   /** A client that may make files in a directory, which its user may no longer do. */
@@ -323,6 +341,7 @@ export class Draft {
 
   async #commit(state: State): Promise<void> {
     if (state.kind === "upload") {
+      await state.upload.checkCanFinish();
       await this.#publish(state.upload);
       const { status, lengthBytes } = state.upload;
       this.#state = { kind: "stored", fileId: status.id, lengthBytes };
@@ -338,21 +357,39 @@ export class Draft {
   prepare(): Promise<void> {
     return this.#inTurn(async () => {
       if (this.#isRemoved || this.#state.kind !== "scratch" || this.#prepared !== null) return;
-      this.#prepared = await this.#begin();
+      if (this.#created === null) this.#prepared = await this.#begin();
     });
   }
 
   async #begin(): Promise<Upload> {
     const prepared = this.#prepared;
-    this.#prepared = null;
-    if (prepared !== null) return prepared;
-    const created = this.#created;
-    this.#created = null;
-    if (created !== null && !created.destroyed)
-      return this.#uploadTo(this.#parts.files, created, true);
-    const { files, ownFiles, path } = this.#parts;
-    const place = path();
-    const old = await statusOrNull(files, place);
+    if (prepared !== null) {
+      const canFinish = await prepared.canFinish();
+      this.#prepared = null;
+      if (canFinish) return prepared;
+      await prepared.discard();
+    }
+    if (this.#created?.destroyed === false) {
+      const upload = this.#uploadTo(this.#parts.files, this.#created, true);
+      // Otherwise it keeps the name until a hidden version takes that.
+      if (await upload.canFinish()) {
+        this.#created = null;
+        return upload;
+      }
+    }
+    let place = await this.#place();
+    return following(
+      () => this.#beginBeside(place),
+      async () => {
+        const before = place;
+        place = await this.#place();
+        return place.path !== before.path;
+      },
+    );
+  }
+
+  async #beginBeside({ path: place, status: old }: Place): Promise<Upload> {
+    const { files, ownFiles } = this.#parts;
     try {
       return await this.#beginHidden(files, place, old);
     } catch (error) {
@@ -375,7 +412,7 @@ export class Draft {
 
   #uploadTo(files: FileSystem, out: FileOutStream, isInPlace: boolean): Upload {
     const onRemoved = () => this.#parts.unfinished.end(out.status.id);
-    return new Upload(files, out, { isInPlace, onRemoved });
+    return new Upload(files, out, { isInPlace, byId: this.#parts.byId, onRemoved });
   }
 
   async #publish(upload: Upload): Promise<void> {
@@ -383,7 +420,8 @@ export class Draft {
     if (!(await this.#hasItsName(upload))) {
       if (this.#times !== null) {
         const xattr = new Map([[TIMES_ATTRIBUTE, encodeTimes(this.#times, null)]]);
-        await upload.files.setAttribute(upload.path, { xattr });
+        const fileId = upload.status.id;
+        await upload.at((path) => upload.files.setAttribute(path, { xattr }, { fileId }));
       }
       if (!upload.isInPlace) await this.#replace(upload);
     }
@@ -391,9 +429,8 @@ export class Draft {
   }
 
   /** Whether an earlier attempt, of which no answer came, has renamed the upload. */
-  async #hasItsName({ files, status: { id } }: Upload): Promise<boolean> {
-    if (id !== this.#triedId) return false;
-    return (await statusOrNull(files, this.#parts.path()))?.id === id;
+  async #hasItsName(upload: Upload): Promise<boolean> {
+    return upload.status.id === this.#triedId && !isHidden((await upload.look()).name);
   }
 
   #stored({ status, lengthBytes }: Upload): void {
@@ -405,47 +442,39 @@ export class Draft {
   }
 
   async #replace(upload: Upload): Promise<void> {
-    const { path } = this.#parts;
-    const { files } = upload;
+    const find = () => this.#place(this.#isAnew ? {} : COMPARED);
     try {
-      const old = await statusOrNull(files, path(), this.#isAnew ? {} : COMPARED);
-      const isOurs = old === null || old.id === this.#knownId || old.id === this.#triedId;
-      // What others have written since would be lost.
-      if (!isOurs && !this.#isAnew) throw new FuseError("ESTALE");
-      // This attempt may fail without an effect after an earlier one has had its own.
-      if (isOurs && old !== null) this.#knownId = old.id;
-      if (old !== null) await this.#giveTo(upload, old);
-      const ifUnchanged = old === null || this.#isAnew ? undefined : { path: old.path, id: old.id };
-      const persists = upload.writesLater;
-      this.#triedId = upload.status.id;
-      const isOverwrite = old !== null || this.#isAnew;
-      await files.rename(upload.path, path(), { isOverwrite, persists, ifUnchanged });
+      let place = await find();
+      await following(
+        () => this.#putAt(place, upload),
+        async () => {
+          const before = place;
+          place = await find();
+          if (place.status?.id === upload.status.id) return false; // the under store has failed
+          const isSame = place.path === before.path && place.status?.id === before.status?.id;
+          return (await upload.locate()) || !isSame;
+        },
+      );
     } catch (error) {
       // Only the cluster has the bytes of an upload, and the program may sync again.
       if (this.#state.kind !== "upload") await upload.discard();
-      const isOfOthers =
-        isRockpoolError(error, "ABORTED") || isRockpoolError(error, "ALREADY_EXISTS");
-      throw isOfOthers ? new FuseError("ESTALE", error) : error;
+      throw isOvertaken(error) ? new FuseError("ESTALE", error) : error;
     }
   }
 
-  /** The new version belongs to whom the old one belonged, if this user may give it away. */
-  async #giveTo({ files, status, path }: Upload, old: FileStatus): Promise<void> {
-    const { acl, isPinned, mode } = old;
-    const xattr = keptXattr(old.xattr);
-    if (isPinned || xattr.size > 0 || mode !== status.mode)
-      await files.setAttribute(path, {
-        // To unpin a file would also take its minimum number of copies.
-        ...(isPinned ? { isPinned } : {}),
-        ...{ mode, xattr },
-      });
-    if (acl.length > 0) await files.setAcl(path, { action: "MODIFY", entries: acl });
-    if (old.owner === status.owner && old.group === status.group) return;
-    try {
-      await files.setAttribute(path, { owner: old.owner, group: old.group });
-    } catch (error) {
-      if (!isRockpoolError(error, "PERMISSION_DENIED")) throw error;
-    }
+  async #putAt({ path, status: old }: Place, upload: Upload): Promise<void> {
+    const isOurs = old === null || old.id === this.#knownId || old.id === this.#triedId;
+    // What others have written since would be lost.
+    if (!isOurs && !this.#isAnew) throw new FuseError("ESTALE");
+    // This attempt may fail without an effect after an earlier one has had its own.
+    if (isOurs && old !== null) this.#knownId = old.id;
+    if (old !== null) await inherit(upload, old);
+    this.#triedId = upload.status.id;
+    await upload.files.rename(upload.path, path, {
+      isOverwrite: old !== null,
+      persists: upload.writeType === "ASYNC_THROUGH",
+      ifUnchanged: old === null ? undefined : { path, id: old.id },
+    });
   }
 
   /** Brings the bytes to this host, so that the cluster's file can be replaced. */
@@ -485,7 +514,7 @@ export class Draft {
       await upload.complete();
     } catch {
       await upload.discard(); // programs that go on using it get the error
-      return (await statusOrNull(upload.files, upload.path)) !== null;
+      return (await orNull(upload.files.getStatus(upload.path))) !== null;
     }
     this.#keepStored(upload);
     return true;
@@ -528,27 +557,4 @@ export class Draft {
     this.#created = null;
     if (created !== null) await this.#uploadTo(this.#parts.files, created, true).discard();
   }
-}
-
-/** Opens a file for programs that may read it, since they have it open, whatever its mode. */
-async function openAt(files: FileSystem, path: Path): Promise<OpenedFile> {
-  return files.openKnown(await files.getStatus(path));
-}
-
-async function statusOrNull(
-  files: FileSystem,
-  path: Path,
-  options: StatusOptions = {},
-): Promise<FileStatus | null> {
-  try {
-    return await files.getStatus(path, options);
-  } catch (error) {
-    if (isRockpoolError(error, "NOT_FOUND")) return null;
-    throw error;
-  }
-}
-
-/** How a new version is kept: as the old one. */
-function copyRules({ ttlMs, ttlAction, replicationMin, replicationMax }: FileStatus) {
-  return { ttlMs, ttlAction, replicationMin, replicationMax };
 }

@@ -4,25 +4,25 @@
  * the whole file.
  * @module
  */
-import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import type { UserClients } from "../client/user_clients.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { childOf, nameOf, parentOf, parsePath } from "../common/path.ts";
+import { orNull, statusById } from "./by_id.ts";
 import type { UnfinishedFile } from "./unfinished.ts";
 
-async function statusOf(files: FileSystem, id: bigint): Promise<FileStatus | null> {
-  try {
-    const status = await files.getStatus(await files.pathOf(id));
-    return status.id === id ? status : null;
-  } catch (error) {
-    if (isRockpoolError(error, "NOT_FOUND")) return null;
-    throw error;
-  }
+/** Where a hidden file returns to: its directory may have moved. Null: nowhere. */
+async function homeOf(files: FileSystem, { back, directoryId }: UnfinishedFile) {
+  if (back === null) return null;
+  const path = parsePath(back);
+  const directory = directoryId === undefined ? null : await orNull(files.pathOf(directoryId));
+  if (directory !== null) return childOf(parsePath(directory), nameOf(path));
+  return (await files.exists(parentOf(path))) ? path : null;
 }
 
-async function finish(files: FileSystem, { id, hidden, back }: UnfinishedFile): Promise<void> {
-  const status = await statusOf(files, id);
+async function finish(files: FileSystem, file: UnfinishedFile): Promise<void> {
+  const { id, hidden, back } = file;
+  const status = await statusById(files, id);
   if (status === null) return;
   const { path, name, isCompleted } = status;
   // A file that was finished has its own name, or another mount has hidden it since.
@@ -35,9 +35,9 @@ async function finish(files: FileSystem, { id, hidden, back }: UnfinishedFile): 
     const isKept = place !== null && (await files.completeAbandoned(status, place));
     return isKept ? undefined : files.delete(path, { ifUnchanged });
   }
-  const isWanted = back !== null && (await files.exists(parentOf(parsePath(back))));
-  if (isWanted && !(await files.exists(back)))
-    await files.rename(path, back, { persists: false, ifUnchanged });
+  const home = await homeOf(files, file);
+  if (home !== null && !(await files.exists(home)))
+    await files.rename(path, home, { persists: false, ifUnchanged });
   else await files.delete(path, { ifUnchanged });
 }
 

@@ -57,6 +57,12 @@ export class Node {
   leaving: Promise<void> | null = null;
   /** Where the cluster keeps a removed file for the programs that have it open. */
   hiddenPath: Path | null = null;
+  /** Why nothing leads to it any more, if that is known. */
+  fate: "moved" | "removed" | null = null;
+  /** When the kernel was last told its name. */
+  namedMs = 0;
+  /** Counts when a rename of it by this mount begins, and when it ends. */
+  renameSteps = 0;
 
   constructor(id: number, parent: Node | null, name: string, status: FileStatus) {
     this.id = id;
@@ -70,6 +76,17 @@ export class Node {
   /** This mount has bytes for it that the cluster does not have yet. */
   get isBeingWritten(): boolean {
     return this.draft?.hasChanges === true;
+  }
+
+  /** A file that programs have open, or whose last commit is under way. */
+  get isUsedFile(): boolean {
+    return this.openCount > 0 || this.draft !== null;
+  }
+
+  /** Changes when this mount renames it or a directory above it; null while it does. */
+  get renameStamp(): number | null {
+    const above = this.parent === null ? 0 : this.parent.renameStamp;
+    return above === null || this.renameSteps % 2 === 1 ? null : above + this.renameSteps;
   }
 
   /** This host has all bytes for the programs that have it open. */
@@ -87,6 +104,7 @@ export class Nodes {
   readonly root: Node;
   readonly #rootPath: Path;
   readonly #byId = new Map<number, Node>();
+  readonly #openByFileId = new Map<bigint, Node>();
   #lastId = ROOT_NODE;
 
   /** @param rootPath the directory of the cluster that is mounted */
@@ -107,19 +125,45 @@ export class Nodes {
     return this.#byId.size;
   }
 
-  all(): IterableIterator<Node> {
-    return this.#byId.values();
-  }
-
   /**
    * Where the cluster has a node.
    * @throws FuseError ESTALE when nothing leads to it any more; then the kernel looks its name up
    */
   pathOf(node: Node): Path {
+    const path = this.pathOrNull(node);
+    if (path === null) throw new FuseError("ESTALE");
+    return path;
+  }
+
+  pathOrNull(node: Node): Path | null {
     if (node === this.root) return this.#rootPath;
     if (node.hiddenPath !== null) return node.hiddenPath;
-    if (node.parent === null) throw new FuseError("ESTALE");
-    return childOf(this.pathOf(node.parent), node.name);
+    const above = node.parent === null ? null : this.pathOrNull(node.parent);
+    return above === null ? null : childOf(above, node.name);
+  }
+
+  /** The node by which programs have a file open, under whatever name. */
+  openOf(fileId: bigint): Node | null {
+    return this.#openByFileId.size === 0 ? null : (this.#openByFileId.get(fileId) ?? null);
+  }
+
+  /** A program opens the file of a node. */
+  open(node: Node): void {
+    node.openCount += 1;
+    if (!this.#openByFileId.has(node.fileId)) this.#openByFileId.set(node.fileId, node);
+  }
+
+  close(node: Node): void {
+    node.openCount -= 1;
+    if (node.openCount === 0 && this.openOf(node.fileId) === node)
+      this.#openByFileId.delete(node.fileId);
+  }
+
+  /** The node shows another version, which this mount has made. */
+  setVersion(node: Node, fileId: bigint): void {
+    if (this.openOf(node.fileId) === node) this.#openByFileId.delete(node.fileId);
+    node.fileId = fileId;
+    if (node.openCount > 0) this.#openByFileId.set(fileId, node);
   }
 
   /**
@@ -165,6 +209,7 @@ export class Nodes {
     if (node.parent?.children.get(node.name) === node) node.parent.children.delete(node.name);
     node.parent = parent;
     node.name = name;
+    node.fate = null;
     parent.children.set(name, node);
   }
 

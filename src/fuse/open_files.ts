@@ -7,8 +7,9 @@ import type { FileOutStream } from "../client/file_out_stream.ts";
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import type { HeldClient } from "../client/user_clients.ts";
-import type { Path } from "../common/path.ts";
+import { nameOf, type Path } from "../common/path.ts";
 import { Semaphore } from "../common/semaphore.ts";
+import { orNull } from "./by_id.ts";
 import { COMPARED, Draft } from "./draft.ts";
 import { answering, FuseError } from "./errno.ts";
 import type { Node } from "./nodes.ts";
@@ -44,6 +45,9 @@ type Handle = {
   /** It was opened to empty the file, and not closed or written since. */
   hasEmptied: boolean;
 };
+
+/** The file behind a descriptor is gone, or this version of it. */
+const GONE = { NOT_FOUND: "ESTALE" } as const;
 
 const READ = 4;
 const WRITE = 2;
@@ -81,8 +85,6 @@ export class OpenFiles {
   /** Nodes with a draft, also while the last commit after a close is under way. */
   readonly #written = new Set<Node>();
   #lastHandle = 0;
-  /** Renames that are under way. */
-  #movingCount = 0;
   /** Renames that stop several drafts. Two of them could wait for each other. */
   readonly #largeMoves = new Semaphore(1);
 
@@ -118,7 +120,7 @@ export class OpenFiles {
     const client = await answering(this.#view.clients.hold(user));
     const created = isOfOthers ? await this.#createInstead(node, found, { user, client }) : null;
     const status = created?.status ?? found;
-    node.openCount += 1;
+    this.#view.nodes.open(node);
     const handle: Handle = {
       ...{ node, caller, user, client, hasChanged: false, hasEmptied: truncates },
       isWriter: isWriter || truncates,
@@ -151,7 +153,7 @@ export class OpenFiles {
         ALREADY_EXISTS: "EBUSY",
       });
       this.unfinished.begin({ id: out.status.id, user, hidden: null, back: null });
-      node.fileId = out.status.id;
+      this.#view.nodes.setVersion(node, out.status.id);
       this.#view.changed(node);
       return out;
     } catch (error) {
@@ -180,9 +182,10 @@ export class OpenFiles {
     if (isReplaced) throw this.#stale(node);
     const fresh = this.#view.freshOf(node);
     // For a large file, the question whether it is still there costs nothing beside its bytes.
+    // A writer always asks: it would follow a file that others have moved away from the name.
     const isKnown =
       fresh?.isCompleted === true &&
-      (!keepsBytes || node.draft !== null) &&
+      (bits & WRITE) === 0 &&
       fresh.lengthBytes <= WHOLE_BYTES_MAX &&
       node.known?.uid === caller.uid;
     if (isKnown && isAllowedByMode(fresh, user, bits)) return fresh;
@@ -202,13 +205,15 @@ export class OpenFiles {
         // Removed since the kernel looked it up. Who wants to make it then can do so. Or this mount
         // is moving it: then its writers keep it.
         const isGone = error instanceof FuseError && error.code === "ENOENT" && !node.isGone;
-        const isKept = node.draft !== null && this.#movingCount > 0;
+        const isKept = node.draft !== null && node.renameStamp === null;
         throw isGone && !isKept ? this.#stale(node) : error;
       });
     const isOld = node.changedAt > askedAt;
     if (isOld) return this.#permitted(node, caller, { user, bits, keepsBytes });
     // Another file has taken the name since the kernel looked it up, unless it is the draft's.
-    if (status.id !== node.fileId && !node.isBeingWritten) throw this.#stale(node);
+    const hasLeft = () => this.#view.as(caller, (files) => this.#view.places.hasLeft(node, files));
+    if (status.id !== node.fileId && (!node.isBeingWritten || (await hasLeft())))
+      throw this.#stale(node);
     if (hasGrown && status.isCompleted && node.draft === null) throw this.#stale(node);
     this.#view.learn(node, status, caller, askedAt);
     return status;
@@ -267,19 +272,24 @@ export class OpenFiles {
   /** Makes sure that the file of a writer has a draft. */
   #draftOf(handle: Handle, status: FileStatus, created: FileOutStream | null): Draft {
     const { node, client, user } = handle;
+    const { nodes, places } = this.#view;
     node.draft ??= new Draft(
       {
         files: client.files,
         ownFiles: () => this.#view.ownFiles(),
-        path: () => this.#view.nodes.pathOf(node),
+        place: (ids, options) => places.of(node, client.files, ids, options),
+        byId: (id) => places.byId(client.files, id),
         spool: this.#spool,
         unfinished: {
-          begin: (id, hidden, place) =>
-            this.unfinished.begin({ id, user, hidden, back: place ?? null }),
+          begin: (id, hidden, place) => {
+            const directoryId = node.parent?.fileId;
+            this.unfinished.begin({ id, user, hidden, back: place ?? null, directoryId });
+          },
           end: (id) => this.unfinished.end(id),
         },
+        onCreated: (fileId) => nodes.setVersion(node, fileId),
         onStored: (fileId, lengthBytes) => {
-          node.fileId = fileId;
+          nodes.setVersion(node, fileId);
           this.#view.changed(node);
           node.reader?.close();
           node.reader = null;
@@ -325,7 +335,7 @@ export class OpenFiles {
     const node = this.#view.nodes.made(parent, name, status);
     this.#view.learn(node, status, caller, askedAt);
     this.#view.changed(parent);
-    node.openCount += 1;
+    this.#view.nodes.open(node);
     const handle: Handle = {
       ...{ node, caller, user, client },
       ...{ isWriter: true, hasChanged: false, hasEmptied: false },
@@ -342,12 +352,12 @@ export class OpenFiles {
     const { node, caller, client } = this.#get(handle);
     const written = await answering(
       node.draft?.read(offsetBytes, lengthBytes) ?? Promise.resolve(null),
+      GONE,
     );
     if (written !== null) return [written];
     const reader =
       node.reader ?? this.#readerOf(node, client, await this.#view.statusOf(node, caller));
-    // The file has a name, but this version of it is gone.
-    return answering(reader.read(offsetBytes, lengthBytes), { NOT_FOUND: "ESTALE" });
+    return answering(reader.read(offsetBytes, lengthBytes), GONE);
   }
 
   /** @param data is copied before this returns its promise */
@@ -363,7 +373,7 @@ export class OpenFiles {
   /** Others have the name of a file that they have written meanwhile: it leads to theirs then. */
   async #yielding(node: Node, change: Promise<void>): Promise<void> {
     try {
-      await answering(change);
+      await answering(change, GONE);
     } catch (error) {
       if (error instanceof FuseError && error.code === "ESTALE") this.#stale(node);
       throw error;
@@ -404,7 +414,7 @@ export class OpenFiles {
     try {
       const found = this.#get(opened);
       found.hasChanged = true;
-      await answering(found.node.draft?.truncate(sizeBytes) ?? Promise.resolve());
+      await this.#yielding(found.node, found.node.draft?.truncate(sizeBytes) ?? Promise.resolve());
       if (handle === null) await this.sync(opened);
     } finally {
       if (handle === null) await this.release(opened);
@@ -419,7 +429,7 @@ export class OpenFiles {
   }
 
   async #close({ node, client, isWriter }: Handle): Promise<void> {
-    node.openCount -= 1;
+    this.#view.nodes.close(node);
     if (isWriter && node.draft !== null) await this.#leaveDraft(node, node.draft);
     await this.dropClosed(node, client.files);
     client.release();
@@ -488,7 +498,7 @@ export class OpenFiles {
   }
 
   #placeOf(node: Node): string {
-    return node.isGone && node.hiddenPath === null ? node.name : this.#view.nodes.pathOf(node);
+    return this.#view.nodes.pathOrNull(node) ?? node.name;
   }
 
   /** Removes a file that had only been kept for programs that had it open. */
@@ -497,7 +507,10 @@ export class OpenFiles {
     if (hiddenPath === null) return;
     node.hiddenPath = null;
     try {
-      await files.delete(hiddenPath);
+      if ((await orNull(files.delete(hiddenPath))) === null) {
+        const moved = await this.#view.places.byId(files, node.fileId); // with its directory
+        if (moved?.name === nameOf(hiddenPath)) await files.delete(moved.path);
+      }
       this.unfinished.end(node.fileId);
     } catch (error) {
       this.#onEvent({ kind: "requestFailed", operation: "removing a closed file", error });
@@ -546,11 +559,11 @@ export class OpenFiles {
   async #moving(node: Node, move: () => Promise<void>): Promise<void> {
     const drafts = this.#draftsBelow(node);
     const next = (at: number): Promise<void> => drafts[at]?.commit(() => next(at + 1)) ?? move();
-    this.#movingCount += 1;
+    node.renameSteps += 1;
     try {
       await answering(next(0));
     } finally {
-      this.#movingCount -= 1;
+      node.renameSteps += 1;
     }
   }
 }

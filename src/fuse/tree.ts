@@ -8,6 +8,7 @@ import type { Attributes as AttributeUpdate } from "../client/master_client.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { childOf, nameOf, type Path, parentOf } from "../common/path.ts";
 import type { Attributes, Statistics } from "./answer.ts";
+import { orNull } from "./by_id.ts";
 import { answering, FuseError } from "./errno.ts";
 import { isHidden, newHiddenName } from "./hidden_files.ts";
 import type { Node } from "./nodes.ts";
@@ -48,8 +49,7 @@ export class Tree {
     const status = await this.#view.statusOf(node, caller);
     const update = await this.#updateOf(node, change, status);
     if (Object.keys(update).length > 0) {
-      const path = this.#view.nodes.pathOf(node);
-      await this.#change(caller, (files) => files.setAttribute(path, update));
+      await this.#change(caller, (files) => this.#view.places.setAttribute(node, files, update));
       this.#view.changed(node);
     }
     return this.attributes(node, caller);
@@ -146,6 +146,7 @@ export class Tree {
   async unlink(parent: Node, name: string, caller: Caller): Promise<void> {
     const path = this.#view.childPath(parent, name);
     const node = parent.children.get(name) ?? null;
+    await this.#checkNamed(node, caller);
     await this.#files.whileRemoving(node, async () => {
       const isRemoved = node !== null && (await this.#keepForReaders(parent, node, caller, null));
       try {
@@ -155,8 +156,21 @@ export class Tree {
         throw error;
       }
     });
-    if (node !== null) this.#view.nodes.detach(node);
+    if (node !== null) {
+      node.fate = "removed";
+      this.#view.nodes.detach(node);
+    }
     this.#view.changed(parent);
+  }
+
+  /**
+   * Keeps what is meant for a name from an open file that others have moved away.
+   * @throws FuseError ESTALE; then the kernel looks the name up again
+   */
+  async #checkNamed(node: Node | null, caller: Caller): Promise<void> {
+    if (node?.isUsedFile !== true) return;
+    if (await this.#view.as(caller, (files) => this.#view.places.hasLeft(node, files)))
+      throw new FuseError("ESTALE");
   }
 
   /**
@@ -183,12 +197,12 @@ export class Tree {
   }
 
   async #note(
-    { fileId: id }: Node,
+    { fileId: id, parent }: Node,
     { uid }: Caller,
     place: Pick<UnfinishedFile, "hidden" | "back">,
   ): Promise<void> {
     const user = await this.#view.accounts.users.nameOf(uid);
-    this.#files.unfinished.begin({ id, user, ...place });
+    this.#files.unfinished.begin({ id, user, ...place, directoryId: parent?.fileId });
   }
 
   /** Below the mounted directory, so that the file's own one can be removed; else beside it. */
@@ -236,6 +250,7 @@ export class Tree {
     const isOverwrite = (flags & RENAME_FLAG.NO_REPLACE) === 0;
     const replaced = isOverwrite ? (toParent.children.get(toName) ?? null) : null;
     const user = await this.#view.accounts.users.nameOf(caller.uid);
+    for (const named of [node, replaced]) await this.#checkNamed(named, caller);
     const move = async () => {
       const from = this.#view.childPath(parent, name);
       const to = this.#view.childPath(toParent, toName);
@@ -249,6 +264,7 @@ export class Tree {
     await this.#files.moving(node, replaced, async () => {
       if (replaced === null) await move();
       else await this.#inPlaceOf(replaced, toParent, caller, move);
+      if (replaced !== null) replaced.fate = "removed";
       nodes.move(node, toParent, toName);
       for (const changed of [node, parent, toParent]) this.#view.changed(changed);
     });
@@ -263,12 +279,11 @@ export class Tree {
   ): Promise<void> {
     // The masters replace files only. An empty directory may be replaced by another, says POSIX.
     if (replaced.isDirectory) await this.removeDirectory(parent, replaced.name, caller);
-    const isUsed = replaced.openCount > 0 || replaced.draft !== null; // or still being committed
-    if (replaced.isDirectory || !isUsed) return move();
+    if (!replaced.isUsedFile) return move();
     const path = this.#view.childPath(parent, replaced.name);
     const isOpen = replaced.openCount > 0;
     // Otherwise the last program to close it would remove it before the move is done.
-    replaced.openCount += 1;
+    this.#view.nodes.open(replaced);
     try {
       // Then it never leaves its name. If there is no room, it is moved away first.
       if (isOpen) await this.#files.fetch(replaced, caller).catch(() => undefined);
@@ -284,7 +299,7 @@ export class Tree {
       if (replaced.hiddenPath !== null)
         await this.#note(replaced, caller, { hidden: nameOf(replaced.hiddenPath), back: null });
     } finally {
-      replaced.openCount -= 1;
+      this.#view.nodes.close(replaced);
       await this.#view.as(caller, (files) => this.#files.dropClosed(replaced, files));
     }
   }
@@ -352,18 +367,23 @@ export class Tree {
   }
 }
 
-/** Removes a directory that has at most hidden files: a mount that was killed has left them. */
+/** Removes a directory that has at most hidden files. */
 async function removeEmpty(files: FileSystem, path: Path): Promise<void> {
   try {
     await files.delete(path);
   } catch (error) {
     if (!isRockpoolError(error, "FAILED_PRECONDITION")) throw error;
-    const left: string[] = [];
+    const left: FileStatus[] = [];
     for await (const child of files.listStatus(path)) {
       if (!isHidden(child.name)) throw error;
-      left.push(child.path);
+      left.push(child);
     }
-    for (const one of left) await files.delete(one);
+    for (const { name, isCompleted } of left) {
+      const [from, above] = [childOf(path, name), childOf(parentOf(path), name)];
+      const remove = () => orNull(files.delete(from));
+      // An incomplete one may be the new version of a file that has moved. Its writer follows it.
+      await (isCompleted ? remove() : files.rename(from, above, { persists: false }).catch(remove));
+    }
     await files.delete(path);
   }
 }

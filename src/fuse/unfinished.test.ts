@@ -57,6 +57,12 @@ test("notes of every version are understood", async () => {
   const [name = ""] = readdirSync(folder).filter((one) => one.endsWith(".notes"));
   const about = { version: 1, cluster: "c", boot: "", host: hostname() };
   const lines = ['["12","ann"]', '["13","ann",".h"]', '["14","ann",".i","/x"]'];
+  lines.push('["15","ann",".j","/d/x","7"]');
   writeFileSync(join(folder, name), `${[JSON.stringify(about), ...lines].join("\n")}\n`);
-  assert.deepEqual(await found(), [ann(12n), ann(13n, ".h"), ann(14n, ".i", "/x")]);
+  assert.deepEqual(await found(), [
+    ann(12n),
+    ann(13n, ".h"),
+    ann(14n, ".i", "/x"),
+    { ...ann(15n, ".j", "/d/x"), directoryId: 7n },
+  ]);
 });

@@ -12,6 +12,7 @@
  *                                       its way, or a removed file that a program has open
  *     ["125","ann",".rockpool-…","/x"]  the same, while another file takes its place at /x, or while
  *                                       programs append to the new version of /x
+ *     ["126","ann",".rockpool-…","/d/x","7"]  the same; /d has the id 7, and others may move it
  *
  * `unfinished.test.ts` has notes that must be understood for ever.
  *
@@ -55,6 +56,8 @@ export type UnfinishedFile = {
    * Where it has to return to if nothing else is there, or would go; null: nobody needs its bytes.
    */
   readonly back: string | null;
+  /** The directory of `back`. */
+  readonly directoryId?: bigint | undefined;
 };
 
 type Header = {
@@ -70,8 +73,9 @@ function headerOf(cluster: string): Header {
 
 const lineOf = (value: unknown) => `${JSON.stringify(value)}\n`;
 
-function lineOfFile({ id, user, hidden, back }: UnfinishedFile): string {
-  return lineOf([String(id), user, hidden, back].filter((value) => value !== null));
+function lineOfFile({ id, user, hidden, back, directoryId }: UnfinishedFile): string {
+  const directory = back === null || directoryId === undefined ? null : String(directoryId);
+  return lineOf([String(id), user, hidden, back, directory].filter((value) => value !== null));
 }
 
 /** Notes of the files that this mount has begun and not finished. */
@@ -159,12 +163,13 @@ function hasEnded(pipe: string): boolean {
 function parseLine(line: string): UnfinishedFile | null {
   try {
     // By `lineOfFile`.
-    const [id, user, hidden = null, back = null] = JSON.parse(line) as [
+    const [id, user, hidden = null, back = null, directory] = JSON.parse(line) as [
       string,
       string,
       ...string[],
     ];
-    return { id: BigInt(id), user, hidden, back };
+    const file = { id: BigInt(id), user, hidden, back };
+    return directory === undefined ? file : { ...file, directoryId: BigInt(directory) };
   } catch {
     return null;
   }

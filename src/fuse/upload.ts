@@ -7,12 +7,22 @@
  */
 import { finished } from "node:stream/promises";
 import type { FileOutStream } from "../client/file_out_stream.ts";
-import type { FileStatus } from "../client/file_status.ts";
+import { type FileStatus, storesInUfs, type WriteType } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
-import { type Path, parsePath } from "../common/path.ts";
+import { nameOf, type Path, parsePath } from "../common/path.ts";
+import { following } from "./by_id.ts";
+import { FuseError } from "./errno.ts";
 
 /** Size of the pieces that are sent to a worker. */
 const PIECE_BYTES = 1024 * 1024;
+
+export type UploadParts = {
+  readonly isInPlace: boolean;
+  /** The status of a file wherever it is; null when it is gone. */
+  readonly byId: (fileId: bigint) => Promise<FileStatus | null>;
+  /** Called when the cluster has no file of a discarded upload. */
+  readonly onRemoved: () => void;
+};
 
 export class Upload {
   /** A client that may change and remove it. */
@@ -20,9 +30,9 @@ export class Upload {
   readonly #out: FileOutStream;
   /** True: the file already has its name. False: it must be renamed when it is complete. */
   #isInPlace: boolean;
-  /** The name that it got at its completion, if that is another one. */
+  /** Where it is, if that is not where its stream knows it. */
   #newPath: Path | null = null;
-  readonly #onRemoved: () => void;
+  readonly #parts: UploadParts;
   #piece: Buffer | null = null;
   /** The memory of a piece that was sent. */
   #spare: Buffer | null = null;
@@ -32,16 +42,11 @@ export class Upload {
   /** Nothing more can be appended. */
   isEnded = false;
 
-  /** @param onRemoved called when the cluster has no file of a discarded upload */
-  constructor(
-    files: FileSystem,
-    out: FileOutStream,
-    { isInPlace, onRemoved }: { readonly isInPlace: boolean; readonly onRemoved: () => void },
-  ) {
+  constructor(files: FileSystem, out: FileOutStream, parts: UploadParts) {
     this.#files = files;
     this.#out = out;
-    this.#isInPlace = isInPlace;
-    this.#onRemoved = onRemoved;
+    this.#isInPlace = parts.isInPlace;
+    this.#parts = parts;
     out.on("error", () => undefined); // the write that fails reports it
   }
 
@@ -67,8 +72,40 @@ export class Upload {
     return this.#newPath ?? parsePath(this.status.path);
   }
 
-  get writesLater(): boolean {
-    return this.#out.writeType === "ASYNC_THROUGH";
+  /** The file's status now. @throws FuseError ESTALE when others have removed it */
+  async look(): Promise<FileStatus> {
+    const status = await this.#parts.byId(this.status.id);
+    if (status === null) throw new FuseError("ESTALE");
+    return status;
+  }
+
+  /** False for a stream into the under store whose file has moved: it ends where it began. */
+  async canFinish(): Promise<boolean> {
+    return this.isEnded || !storesInUfs(this.writeType) || (await this.look()).path === this.path;
+  }
+
+  /** @throws FuseError ESTALE */
+  async checkCanFinish(): Promise<void> {
+    if (!(await this.canFinish())) throw new FuseError("ESTALE");
+  }
+
+  /** Follows a complete file that others may have moved. @returns whether they have */
+  async locate(): Promise<boolean> {
+    const before = this.path;
+    this.#newPath = parsePath((await this.look()).path);
+    return this.#newPath !== before;
+  }
+
+  /** Runs a call for the path of a complete file. */
+  at<T>(call: (path: Path) => Promise<T>): Promise<T> {
+    return following(
+      () => call(this.path),
+      () => this.locate(),
+    );
+  }
+
+  get writeType(): WriteType {
+    return this.#out.writeType;
   }
 
   /** @param bytes are copied before this returns its promise */
@@ -153,15 +190,24 @@ export class Upload {
 
   /** Ends the upload, and removes what there is of the file unless it has its name. */
   async discard(): Promise<void> {
-    if (this.#out.closed) {
-      // A later mount or listing removes a file that this call cannot.
-      if (!this.#isInPlace)
-        await this.#files.delete(this.path).then(this.#onRemoved, () => undefined);
-      return;
+    if (!this.#out.closed) {
+      const closed = new Promise<void>((resolve) => this.#out.once("close", resolve));
+      this.#out.destroy();
+      await closed;
     }
-    const closed = new Promise<void>((resolve) => this.#out.once("close", resolve));
-    this.#out.destroy();
-    await closed;
-    if (this.#out.fate === "removed") this.#onRemoved();
+    if (this.#isInPlace && this.#out.fate === "complete") return;
+    // A later mount or listing removes a file that this call cannot.
+    await this.#remove().catch(() => undefined);
+  }
+
+  /** A stream removes its file only at the path that it knows. */
+  async #remove(): Promise<void> {
+    const left = await this.#parts.byId(this.status.id);
+    if (left?.isCompleted === false) await this.#files.removeIncomplete(left);
+    else if (left !== null) {
+      if (this.#isInPlace || left.name !== nameOf(this.path)) return;
+      await this.#files.delete(left.path);
+    }
+    this.#parts.onRemoved();
   }
 }

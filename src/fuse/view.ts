@@ -8,13 +8,13 @@
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import type { HeldClient, UserClients } from "../client/user_clients.ts";
-import { isRockpoolError } from "../common/errors.ts";
 import { NAME_BYTES_MAX } from "../common/limits.ts";
 import { childOf, type Path } from "../common/path.ts";
 import type { Accounts } from "./accounts.ts";
 import type { Attributes, Entry } from "./answer.ts";
 import { answering, FuseError } from "./errno.ts";
 import type { Node, Nodes } from "./nodes.ts";
+import { Places } from "./places.ts";
 import { FILE_TYPE } from "./protocol.ts";
 import type { Caller } from "./request.ts";
 import { linkTargetOf, typeOf } from "./symbolic_links.ts";
@@ -29,6 +29,9 @@ const TOLD_MIN = 10_000;
 const LOOKUPS_IN_A_ROW = 8;
 /** The masters send so many names at once. */
 const PAGE_NAMES = 1000;
+
+/** The kernel counts the time of a name from when the program that asked runs again. */
+const NAME_LATE_MS = 100;
 
 /** Some children of a directory, as the masters told of them. */
 export type Page = {
@@ -64,6 +67,7 @@ export function versionOf(fileId: bigint, lengthBytes: number): string {
 
 export class View {
   readonly nodes: Nodes;
+  readonly places: Places;
   readonly accounts: Accounts;
   readonly clients: UserClients;
   readonly validMs: number;
@@ -76,6 +80,7 @@ export class View {
 
   constructor(parts: ViewParts) {
     this.nodes = parts.nodes;
+    this.places = new Places(parts.nodes, () => this.ownFiles());
     this.accounts = parts.accounts;
     this.clients = parts.clients;
     this.validMs = parts.validMs;
@@ -154,13 +159,34 @@ export class View {
     const child = parent.children.get(name);
     if (child !== undefined) {
       await this.#lookAhead(parent, name, caller);
-      if (this.freshOf(child) !== null && child.known?.uid === caller.uid) return child;
+      const isKnown = this.freshOf(child) !== null && child.known?.uid === caller.uid;
+      const isOnlyNode = (this.nodes.openOf(child.fileId) ?? child) === child;
+      if (isKnown && isOnlyNode && child.parent === parent) return child;
     }
     const askedAt = this.#changeCount;
     const status = await this.as(caller, (files) => files.getStatus(path));
-    const node = this.nodes.at(parent, name, status, askedAt);
+    // A file that is being written keeps its name against others, unless they have moved it.
+    if (child?.isBeingWritten === true && child.fileId !== status.id)
+      await this.as(caller, (files) => this.places.locate(child, files));
+    const node = this.nodeAt(parent, name, status, askedAt);
     this.learn(node, status, caller, askedAt);
     return node;
+  }
+
+  /** As `Nodes.at`. An open file that others have moved to this name keeps its node. */
+  nodeAt(parent: Node, name: string, status: FileStatus, askedAt: number): Node {
+    const open = this.nodes.openOf(status.id);
+    const isMovedHere =
+      open !== null &&
+      parent.children.get(name)?.isUsedFile !== true &&
+      open.changedAt <= askedAt &&
+      open.renameStamp !== null &&
+      open.fate !== "removed" &&
+      open.hiddenPath === null &&
+      // While the kernel uses the old name, a program that empties that would empty this file.
+      performance.now() - open.namedMs > this.validMs + NAME_LATE_MS;
+    if (isMovedHere) this.nodes.move(open, parent, name);
+    return this.nodes.at(parent, name, status, askedAt);
   }
 
   /**
@@ -203,30 +229,33 @@ export class View {
    * programs have it open.
    */
   async statusOf(node: Node, caller: Caller): Promise<FileStatus> {
-    const fresh = this.freshOf(node);
+    const isLost = node.isGone && node.isUsedFile && node.hiddenPath === null;
+    const fresh = isLost && node.fate === null ? null : this.freshOf(node);
     if (fresh !== null) return fresh;
     const last = node.known?.status ?? null;
-    if (node.isGone && last !== null) return last;
-    const path = this.nodes.pathOf(node);
+    if (node.isGone && last !== null && !(isLost && node.fate !== "removed")) return last;
     const askedAt = this.#changeCount;
-    try {
-      const status = await this.clients.use(await this.accounts.users.nameOf(caller.uid), (files) =>
-        files.getStatus(path),
-      );
-      // With the length of before the change, the kernel would append at a wrong place.
-      if (!node.isDirectory && node.changedAt > askedAt) return await this.statusOf(node, caller);
-      if (status.id !== node.fileId && !node.isBeingWritten && node !== this.nodes.root) {
-        this.nodes.detach(node);
-        if (last !== null && node.openCount > 0) return last;
-        throw new FuseError("ESTALE");
-      }
-      this.learn(node, status, caller, askedAt);
-      return status;
-    } catch (error) {
-      const isGone = isRockpoolError(error, "NOT_FOUND");
-      if (isGone && last !== null && node.openCount > 0) return last;
-      return answering(Promise.reject(error));
+    const status = await this.as(caller, (files) =>
+      node.isUsedFile ? this.#statusOfUsed(node, files) : files.getStatus(this.nodes.pathOf(node)),
+    );
+    // With the length of before the change, the kernel would append at a wrong place.
+    if (!node.isDirectory && node.changedAt > askedAt) return this.statusOf(node, caller);
+    const isOther = status?.id !== node.fileId && !node.isBeingWritten && node !== this.nodes.root;
+    if (status === null || isOther) {
+      if (status !== null) this.nodes.detach(node);
+      if (node.isGone && !node.isBeingWritten) node.fate = "removed";
+      if (last !== null && node.openCount > 0) return last;
+      throw new FuseError("ESTALE");
     }
+    this.learn(node, status, caller, askedAt);
+    return status;
+  }
+
+  /** The status of a file wherever it is; if it is gone, that of what has its name. */
+  async #statusOfUsed(node: Node, files: FileSystem): Promise<FileStatus | null> {
+    const named = await this.places.named(node, files);
+    if (named?.id === node.fileId) return named;
+    return (await this.places.locate(node, files)) ?? named;
   }
 
   async attributesOf(node: Node, status: FileStatus): Promise<Attributes> {
@@ -256,7 +285,8 @@ export class View {
       modified,
       changed: modified,
       mode: target === null ? mode | typeOf(status) : 0o777 | FILE_TYPE.SYMBOLIC_LINK,
-      linkCount: node.isGone ? 0 : 1, // for a directory: nobody has counted
+      // For a directory: nobody has counted.
+      linkCount: node.isGone && node.fate !== "moved" ? 0 : 1,
     };
   }
 
@@ -264,6 +294,7 @@ export class View {
   async entryOf(node: Node, status: FileStatus): Promise<Entry> {
     const attributes = await this.attributesOf(node, status);
     node.lookups += 1;
+    node.namedMs = performance.now();
     return { node: node.id, attributes, validMs: this.validMsOf(node) };
   }
 }

@@ -82,8 +82,7 @@ export class Xattrs {
     change: { xattr?: ReadonlyMap<string, Uint8Array>; removedXattr?: readonly string[] },
     caller: Caller,
   ): Promise<void> {
-    const path = this.#view.nodes.pathOf(node);
-    await this.#view.as(caller, (files) => files.setAttribute(path, change));
+    await this.#view.as(caller, (files) => this.#view.places.setAttribute(node, files, change));
     this.#view.changed(node);
   }
 }

@@ -1,0 +1,32 @@
+/**
+ * What a new version of a file takes over from the old one.
+ * @module
+ */
+import type { FileStatus } from "../client/file_status.ts";
+import { isRockpoolError } from "../common/errors.ts";
+import { keptXattr } from "./object_attributes.ts";
+import type { Upload } from "./upload.ts";
+
+/** How a new version is kept: as the old one. */
+export function copyRules({ ttlMs, ttlAction, replicationMin, replicationMax }: FileStatus) {
+  return { ttlMs, ttlAction, replicationMin, replicationMax };
+}
+
+/** The new version belongs to whom the old one belonged, if this user may give it away. */
+export async function inherit({ files, status, path }: Upload, old: FileStatus): Promise<void> {
+  const { acl, isPinned, mode } = old;
+  const xattr = keptXattr(old.xattr);
+  if (isPinned || xattr.size > 0 || mode !== status.mode)
+    await files.setAttribute(path, {
+      // To unpin a file would also take its minimum number of copies.
+      ...(isPinned ? { isPinned } : {}),
+      ...{ mode, xattr },
+    });
+  if (acl.length > 0) await files.setAcl(path, { action: "MODIFY", entries: acl });
+  if (old.owner === status.owner && old.group === status.group) return;
+  try {
+    await files.setAttribute(path, { owner: old.owner, group: old.group });
+  } catch (error) {
+    if (!isRockpoolError(error, "PERMISSION_DENIED")) throw error;
+  }
+}

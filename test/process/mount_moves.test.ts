@@ -1,0 +1,343 @@
+/**
+ * Files that programs have open in a mount while another client moves them, or their directories.
+ * @module
+ */
+import assert from "node:assert/strict";
+import {
+  type FileHandle,
+  mkdir,
+  mkdtemp,
+  open as openFile,
+  readFile,
+  rename,
+  rm,
+  rmdir,
+  stat,
+  unlink,
+  writeFile,
+} from "node:fs/promises";
+import { constants, tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { FileSystem } from "../../src/client/file_system.ts";
+import { mountAt } from "../../src/fuse/mount_point.ts";
+import { LocalCluster } from "./local_cluster.ts";
+import { reasonNotToMount } from "./this_host.ts";
+
+const MiB = 1024 * 1024;
+const STALE = { errno: -constants.errno.ESTALE };
+/** More than a mount keeps in memory, and than a block of these tests. */
+const LARGE = "0123456789abcde".repeat(0.15 * MiB);
+
+/** A way to write a file: what the program does before others move it, and after that. */
+type Way = {
+  readonly old: string | null;
+  readonly flags: string;
+  readonly begin: (file: FileHandle) => Promise<unknown>;
+  readonly end: (file: FileHandle) => Promise<unknown>;
+  readonly result: string;
+  /** Bytes are on their way to the cluster at the time of the move. */
+  readonly isStreaming?: true;
+};
+
+const nothing = async () => {};
+const writes = (text: string, at?: number) => (file: FileHandle) => file.write(text, at);
+const syncs = (text: string) => (file: FileHandle) => file.write(text).then(() => file.sync());
+const rewritesFront = async (file: FileHandle) => {
+  await file.write(LARGE);
+  await file.write("X", 0);
+};
+
+function way(old: string | null, flags: string, steps: readonly Way["end"][], result: string): Way {
+  const [begin = nothing, end = nothing] = steps;
+  return { old, flags, begin, end, result };
+}
+
+const streaming = (one: Way): Way => ({ ...one, isStreaming: true });
+
+const WAYS: Readonly<Record<string, Way>> = {
+  new: way(null, "w", [writes("a"), writes("b")], "ab"),
+  "new, large later": way(null, "w", [writes("a"), writes(LARGE)], `a${LARGE}`),
+  "new, large": streaming(way(null, "w", [writes(LARGE), writes(LARGE)], LARGE + LARGE)),
+  "new, changed later": streaming(
+    way(null, "w", [writes(LARGE), writes("X", 0)], `X${LARGE.slice(1)}`),
+  ),
+  "new, changed": way(null, "w", [rewritesFront, writes("Y", 1)], `XY${LARGE.slice(2)}`),
+  "new, synced": way(null, "w", [syncs("a"), syncs("b")], "ab"),
+  "new, large, synced": way(null, "w", [syncs(LARGE), writes("b")], `${LARGE}b`),
+  rewritten: way("old", "w", [writes("a"), writes("b")], "ab"),
+  "rewritten, large": streaming(way("old", "w", [writes(LARGE), writes(LARGE)], LARGE + LARGE)),
+  "rewritten, changed later": streaming(
+    way("old", "w", [writes(LARGE), writes("X", 0)], `X${LARGE.slice(1)}`),
+  ),
+  changed: way(LARGE, "r+", [writes("Y", 1), writes("X", 0)], `XY${LARGE.slice(2)}`),
+  "changed later": way(LARGE, "r+", [nothing, writes("X", 0)], `X${LARGE.slice(1)}`),
+  cut: way(LARGE, "r+", [nothing, (file) => file.truncate(3)], "012"),
+  appended: way("old", "a", [writes("a"), writes("b")], "oldab"),
+  "appended, large": streaming(way(LARGE, "a", [writes("a"), writes("b")], `${LARGE}ab`)),
+  "appended later": way(LARGE, "a", [nothing, writes("b")], `${LARGE}b`),
+};
+
+describe("open files of a mount that others move", { skip: reasonNotToMount() }, () => {
+  let cluster: LocalCluster;
+  let files: FileSystem;
+  let folder: string;
+  const at = (path: string) => join(folder, path);
+  const text = async (path: string) => Buffer.from(await files.readFile(path)).toString();
+
+  /** A descriptor that a failed test leaves would keep the mount, and this process, from ending. */
+  const descriptors: FileHandle[] = [];
+  async function open(path: string, flags = "r"): Promise<FileHandle> {
+    const file = await openFile(path, flags);
+    descriptors.push(file);
+    return file;
+  }
+
+  before(async () => {
+    cluster = await LocalCluster.start({ masters: 1, workers: 1 });
+    files = await FileSystem.connect({ masters: cluster.masters });
+    await files.setPathDefaults("/", new Map([["alluxio.user.block.size.bytes.default", "1MB"]]));
+    const through = new Map([["alluxio.user.file.writetype.default", "CACHE_THROUGH"]]);
+    await files.setPathDefaults("/through", through);
+    folder = await mkdtemp(join(tmpdir(), "rockpool-mount-"));
+    const result = await cluster.cli("mount", "/", folder);
+    assert.equal(result.exit, 0, result.stdout + result.stderr);
+  });
+  after(async () => {
+    await Promise.allSettled(descriptors.map((file) => file.close()));
+    if (folder !== undefined && mountAt(folder) !== null)
+      await cluster.cli("unmount", "--lazy", folder);
+    await files?.close();
+    await cluster?.stop();
+    if (folder !== undefined) await rm(folder, { recursive: true });
+  });
+
+  /** All files below a directory, hidden ones too. */
+  async function filesBelow(directory: string): Promise<readonly string[]> {
+    const paths: string[] = [];
+    for await (const { path, isDirectory } of files.listStatus(directory, { isRecursive: true }))
+      if (!isDirectory) paths.push(path.slice(directory.length + 1));
+    return paths.sort();
+  }
+
+  /** Opens a file for each way in `top`/a/b/c, and writes the first part. */
+  async function begin(top: string, ways: readonly (readonly [string, Way])[]) {
+    await mkdir(at(`${top}/a/b/c`), { recursive: true });
+    const opened = [];
+    for (const [name, one] of ways) {
+      if (one.old !== null) await files.writeFile(`${top}/a/b/c/${name}`, one.old);
+      const file = await open(at(`${top}/a/b/c/${name}`), one.flags);
+      await one.begin(file);
+      opened.push({ ...one, name, file });
+    }
+    return opened;
+  }
+
+  /** Writes the rest, and closes the file. @returns the first error */
+  async function finish({ file, end }: Way & { readonly file: FileHandle }): Promise<unknown> {
+    const failure = (step: Promise<unknown>) =>
+      step.then(
+        () => null,
+        (error: unknown) => error,
+      );
+    const [ofWrite, ofClose] = [await failure(end(file)), await failure(file.close())];
+    return ofWrite ?? ofClose;
+  }
+
+  const moveDirectory = async (top: string) => {
+    await files.rename(`${top}/a`, `${top}/moved`);
+    return "moved/b/c";
+  };
+  const moveFiles = async (top: string, names: readonly string[]) => {
+    await files.createDirectory(`${top}/moved`);
+    for (const name of names) await files.rename(`${top}/a/b/c/${name}`, `${top}/moved/${name}`);
+    return "moved";
+  };
+  const MOVES = [
+    ["directory", moveDirectory],
+    ["file", moveFiles],
+  ] as const;
+
+  for (const [what, move] of MOVES)
+    for (const oldName of ["free", "taken", "taken and seen"])
+      for (const store of oldName === "taken" ? ["later", "through"] : ["later"])
+        test(`writes follow a moved ${what} whose old name is ${oldName} (${store})`, async () => {
+          const top = `/${store}/${what} ${oldName}`;
+          const ways = Object.entries(WAYS).filter(
+            ([, { isStreaming }]) => store === "later" || isStreaming !== true,
+          );
+          const names = ways.map(([name]) => name);
+          const opened = await begin(top, ways);
+          const place = await move(top, names);
+          const theirs = oldName === "free" ? [] : names.map((name) => `a/b/c/${name}`);
+          for (const path of theirs) await files.writeFile(`${top}/${path}`, "theirs");
+          if (oldName === "taken and seen")
+            for (const path of theirs)
+              await cluster.until(`the mount shows their ${path}`, async () => {
+                return (await readFile(at(`${top}/${path}`), "utf8")) === "theirs";
+              });
+          const wrong: string[] = [];
+          for (const one of opened) {
+            const error = await finish(one);
+            if (error !== null) wrong.push(`${one.name}: ${error}`);
+            else if ((await text(`${top}/${place}/${one.name}`)) !== one.result)
+              wrong.push(`${one.name}: other bytes`);
+          }
+          for (const path of theirs)
+            if ((await text(`${top}/${path}`)) !== "theirs") wrong.push(`${path} was replaced`);
+          assert.deepEqual(wrong, []);
+          const ours = names.map((name) => `${place}/${name}`);
+          assert.deepEqual(await filesBelow(top), [...theirs, ...ours].sort());
+        });
+
+  for (const oldName of ["free", "taken"])
+    test(`writes into a removed directory whose name is ${oldName} end with ESTALE`, async () => {
+      const top = `/removed ${oldName}`;
+      const opened = await begin(top, Object.entries(WAYS));
+      await files.delete(`${top}/a`, { isRecursive: true, isUnchecked: true });
+      if (oldName === "taken") await files.createDirectory(`${top}/a/b/c`);
+      const outcomes: [string, unknown][] = [];
+      for (const one of opened)
+        outcomes.push([one.name, ((await finish(one)) as NodeJS.ErrnoException | null)?.errno]);
+      assert.deepEqual(
+        outcomes,
+        opened.map(({ name }) => [name, STALE.errno]),
+      );
+      assert.deepEqual(await filesBelow(top), []);
+    });
+
+  for (const [what, move] of MOVES)
+    test(`a stream into the under store follows a moved ${what}, or ends with ESTALE`, async () => {
+      const top = `/through/streams of a ${what}`;
+      const ways = Object.entries(WAYS).filter(([, { isStreaming }]) => isStreaming);
+      const names = ways.map(([name]) => name);
+      const opened = await begin(top, ways);
+      const place = await move(top, names);
+      const kept = names.map((name) => `a/b/c/${name}`);
+      for (const path of kept) await files.writeFile(`${top}/${path}`, "theirs");
+      for (const one of opened) {
+        const error = (await finish(one)) as NodeJS.ErrnoException | null;
+        if (error !== null) assert.equal(error.errno, STALE.errno, one.name);
+        const theirs = join(cluster.dir, "underFSStorage", top, "a/b/c", one.name);
+        assert.ok((await readFile(theirs, "utf8")) === "theirs", one.name);
+        const wanted = error === null ? one.result : one.old;
+        if (wanted === null) continue;
+        assert.ok((await text(`${top}/${place}/${one.name}`)) === wanted, one.name);
+        kept.push(`${place}/${one.name}`);
+      }
+      await cluster.until("nothing is left half written", async () => {
+        return (await filesBelow(top)).length === kept.length;
+      });
+    });
+
+  test("a program syncs while its directory moves all the time", async () => {
+    await mkdir(at("/restless/0"), { recursive: true });
+    const log = await open(at("/restless/0/log"), "a");
+    let turns = 0;
+    const moves = (async () => {
+      for (; turns < 40; turns++) {
+        await files.rename(`/restless/${turns}`, `/restless/${turns + 1}`);
+        await files.createDirectory(`/restless/${turns}`);
+      }
+    })();
+    let lines = "";
+    while (turns < 40) {
+      await syncs("line\n")(log);
+      lines += "line\n";
+    }
+    await moves;
+    await log.close();
+    assert.equal(await text("/restless/40/log"), lines);
+    assert.deepEqual(await filesBelow("/restless"), ["40/log"]);
+  });
+
+  test("a moved file is read, asked for and changed by its descriptor", async () => {
+    await mkdir(at("/held/a"), { recursive: true });
+    await files.writeFile("/held/a/stored", LARGE, { writeType: "THROUGH" });
+    const reader = await open(at("/held/a/stored"));
+    const file = await open(at("/held/a/f"), "w+");
+    await syncs(LARGE)(file);
+    await files.rename("/held/a", "/held/b");
+    await files.writeFile("/held/a/f", "theirs", { mode: 0o644 });
+    await file.chmod(0o600);
+    await file.utimes(1000, 2000);
+    const { size, nlink, mode, mtimeMs } = await file.stat();
+    assert.deepEqual([size, nlink, mode & 0o777, mtimeMs], [LARGE.length, 1, 0o600, 2_000_000]);
+    assert.equal((await file.read(Buffer.alloc(3), 0, 3, 0)).buffer.toString(), "012");
+    assert.ok((await reader.readFile("utf8")) === LARGE);
+    for (const one of [file, reader]) await one.close();
+    const modes = [await files.getStatus("/held/a/f"), await files.getStatus("/held/b/f")];
+    assert.deepEqual(
+      modes.map((status) => status.mode),
+      [0o644, 0o600],
+    );
+  });
+
+  test("what programs do to the old name leaves a moved file alone", async () => {
+    const deeds: Record<string, (path: string) => Promise<void>> = {
+      emptied: (path) => writeFile(path, "next"),
+      appended: (path) => writeFile(path, "next", { flag: "a" }),
+      removed: (path) => unlink(path),
+      renamed: (path) => rename(path, `${path}.2`),
+      replaced: (path) => writeFile(`${path}~`, "next").then(() => rename(`${path}~`, path)),
+    };
+    await mkdir(at("/rotated"));
+    for (const [name, deed] of Object.entries(deeds))
+      for (const isOpen of [true, false]) {
+        const path = `/rotated/${name} ${isOpen}`;
+        await files.writeFile(path, "old ");
+        const log = await open(at(path), "a");
+        await log.write("mine");
+        if (!isOpen) await log.close();
+        await stat(at(path));
+        await files.rename(path, `${path}.1`);
+        await files.writeFile(path, "");
+        await deed(at(path));
+        await log.close();
+        assert.equal(await text(`${path}.1`), "old mine", path);
+        if (name === "removed" || name === "renamed") assert.ok(!(await files.exists(path)), path);
+        else assert.equal(await text(path), "next", path);
+      }
+  });
+
+  test("programs of this host share a moved file under its new name", async () => {
+    await files.writeFile("/shared/a/log", "old ");
+    const log = await open(at("/shared/a/log"), "a");
+    await log.write("one ");
+    await files.rename("/shared/a", "/shared/b");
+    await cluster.until("the new name leads to the open file", async () => {
+      return (await readFile(at("/shared/b/log"), "utf8")) === "old one ";
+    });
+    await writeFile(at("/shared/b/log"), "two ", { flag: "a" });
+    await log.write("three");
+    await log.close();
+    assert.equal(await text("/shared/b/log"), "old one two three");
+  });
+
+  test("a new version on its way outlives the directory that its file has left", async () => {
+    await files.writeFile("/left/a/log", LARGE);
+    const log = await open(at("/left/a/log"), "a");
+    await log.write("one");
+    await files.rename("/left/a/log", "/left/log");
+    await rmdir(at("/left/a"));
+    await log.write("two");
+    await log.close();
+    assert.ok((await text("/left/log")) === `${LARGE}onetwo`);
+    assert.deepEqual(await filesBelow("/left"), ["log"]);
+  });
+
+  test("a removed file that is kept in a moved directory goes when it is closed", async () => {
+    // A file of another under store is kept in its own directory.
+    const store = join(cluster.dir, "other");
+    await mkdir(join(store, "a"), { recursive: true });
+    await writeFile(join(store, "a", "f"), LARGE);
+    await files.mount("/other", store);
+    const file = await open(at("/other/a/f"), "r+");
+    await unlink(at("/other/a/f"));
+    await files.rename("/other/a", "/other/b");
+    await file.write("X", 0);
+    assert.ok((await file.readFile("utf8")) === `X${LARGE.slice(1)}`);
+    await file.close();
+    await cluster.until("it is gone", async () => (await filesBelow("/other")).length === 0);
+  });
+});
