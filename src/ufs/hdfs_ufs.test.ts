@@ -163,10 +163,13 @@ test("listInPieces() passes each answer on before it asks for the next", async (
   hdfs.listedAtOnce = 2;
   for (const name of ["a", "b", ".rockpool.tmp.1", "c", "d"]) hdfs.put(`/many/${name}`);
   const pieces: string[][] = [];
-  const isThere = await ufs.listInPieces("/many", async (children) => {
+  const limits: (string | undefined)[] = [];
+  const isThere = await ufs.listInPieces("/many", async (children, before) => {
+    limits.push(before);
     pieces.push(children.map(({ name }) => name));
     if (pieces.length === 1) hdfs.put("/many/late");
   });
   assert.deepEqual([isThere, pieces], [true, [["a"], ["b", "c"], ["d", "late"]]]);
+  assert.deepEqual(limits, ["a", "c", undefined]);
   assert.equal(await ufs.listInPieces("/none", async () => {}), false);
 });

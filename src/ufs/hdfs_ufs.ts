@@ -98,8 +98,11 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
   }
 
   listInPieces(path: string, take: TakePiece): Promise<boolean> {
-    return this.#listAll(this.#check(path), (children) =>
-      take(children.filter(({ name }) => !name.startsWith(TEMPORARY_PREFIX))),
+    return this.#listAll(this.#check(path), (children, before) =>
+      take(
+        children.filter(({ name }) => !name.startsWith(TEMPORARY_PREFIX)),
+        before,
+      ),
     );
   }
 
@@ -119,9 +122,11 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
       const statuses = Array.isArray(files) ? files : [];
       const nameIn = (status: unknown) => String(objectOf(status)["pathSuffix"] ?? "");
       if (statuses.some((one) => nameIn(one) === "")) return false; // a file lists itself
-      await take(statuses.map((one) => statusOf(nameIn(one), one)));
-      if (Number(listing["remainingEntries"] ?? 0) === 0 || statuses.length === 0) return true;
+      const isLast = Number(listing["remainingEntries"] ?? 0) === 0 || statuses.length === 0;
       startAfter = nameIn(statuses.at(-1));
+      const children = statuses.map((one) => statusOf(nameIn(one), one));
+      await take(children, isLast ? undefined : startAfter);
+      if (isLast) return true;
     }
   }
 

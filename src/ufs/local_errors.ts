@@ -51,6 +51,11 @@ export function leadsNowhere(error: unknown): boolean {
   return /^(ENOENT|ENOTDIR|ELOOP)$/.test(codeOf(error));
 }
 
+export function nullIfNowhere(error: unknown): null {
+  if (leadsNowhere(error)) return null;
+  throw error;
+}
+
 /** The path inside a tree that caused the error, for the message; "" when it is the tree itself. */
 function placeOf(error: unknown, path: string): string {
   const at = (error as NodeJS.ErrnoException | null)?.path;

@@ -22,7 +22,7 @@ import { basename, dirname } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import { holdFolder } from "./held_folder.ts";
 import type { TreeEntry, TreeStore } from "./known_tree.ts";
-import { codeOf, leadsNowhere } from "./local_errors.ts";
+import { codeOf, leadsNowhere, nullIfNowhere } from "./local_errors.ts";
 import { versionOf } from "./local_reader.ts";
 import type { UfsConfirming } from "./under_file_system.ts";
 
@@ -189,11 +189,6 @@ function kindOf(entry: Dirent<Buffer>): TreeEntry["kind"] {
   if (entry.isDirectory()) return "directory";
   if (entry.isSymbolicLink()) return "link";
   return entry.isFile() ? "file" : "other";
-}
-
-function nullIfNowhere(error: unknown): null {
-  if (leadsNowhere(error)) return null;
-  throw error;
 }
 
 export const localTree: TreeStore = {

@@ -20,14 +20,13 @@ import {
   lstat,
   mkdir,
   open,
-  opendir,
   realpath,
   rename,
   rmdir,
   stat,
   unlink,
 } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { basename, dirname } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import { Accounts } from "./accounts.ts";
 import { ExactFolders } from "./exact_folders.ts";
@@ -36,7 +35,8 @@ import type { KnownDisks } from "./known_disks.ts";
 import { findUnknownIn, type KnownDirectory, removeKnownIn, type TreeStore } from "./known_tree.ts";
 import { moveAcross } from "./local_across.ts";
 import { describeFile, makeTemporary } from "./local_creation.ts";
-import { codeOf, leadsNowhere, told, translated } from "./local_errors.ts";
+import { codeOf, leadsNowhere, nullIfNowhere, told, translated } from "./local_errors.ts";
+import { type ListedStore, listFolder } from "./local_listing.ts";
 import {
   changeInside,
   isInside,
@@ -51,14 +51,12 @@ import {
 import { LocalReader, versionOf } from "./local_reader.ts";
 import { spaceOf } from "./local_space.ts";
 import { LocalWriter } from "./local_writer.ts";
-import { SortedNames } from "./sorted_names.ts";
 import { StoreLanes } from "./store_lanes.ts";
 import type { TemporaryNotes } from "./temporary_files.ts";
 import {
   joinPieces,
   othersStay,
   type TakePiece,
-  TEMPORARY_PREFIX,
   type UfsCreateOptions,
   type UfsFounding,
   type UfsMoving,
@@ -73,23 +71,14 @@ import {
 
 /** Somebody may let a link to the root lead elsewhere. */
 const ROOT_KNOWN_MS = 1000;
-/** Status calls of one listing that run at a time. */
-const STATUS_BATCH = 64;
-/** Names of one listing that are read and passed on at a time. */
-const LIST_PIECE = 1024;
 
 function rootStays(path: string): RockpoolError {
   return new RockpoolError("INVALID_ARGUMENT", `${path} is the root of the under store`, "");
 }
 
-function nothing(error: unknown): null {
-  if (leadsNowhere(error)) return null;
-  throw error;
-}
-
 /** Whether a path exists. A link without a target counts, too. */
 async function isTaken(path: string): Promise<boolean> {
-  return (await lstat(path).catch(nothing)) !== null;
+  return (await lstat(path).catch(nullIfNowhere)) !== null;
 }
 
 async function kindOf(path: string): Promise<"folder" | "other" | "nothing"> {
@@ -173,7 +162,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         const folder = await realpath(at);
         if (performance.now() < this.#rootUntilMs && isInside(this.#realRoot, folder))
           return isThere;
-        const root = await realpath(this.#root).catch(nothing);
+        const root = await realpath(this.#root).catch(nullIfNowhere);
         if (root === null) return false;
         if (!isInside(root, folder)) throw leadsOut(this.#root, path);
         this.#realRoot = root;
@@ -293,49 +282,12 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     // Checked like a file in the folder, so that the folder itself must be inside, even if it is a
     // link.
     const folder = dirname(await this.#inTurn("list", path, () => this.#locate(`${path}/file`)));
-    const names = await this.#inTurn("list", path, () => this.#namesIn(folder));
-    if (names === null) return false;
-    let piece: string[] = [];
-    for (const name of names.take()) {
-      piece.push(name);
-      if (piece.length < LIST_PIECE) continue;
-      await take(await this.#statusesIn(folder, piece));
-      piece = [];
-    }
-    await take(await this.#statusesIn(folder, piece));
-    return true;
-  }
-
-  /** Null when there is no such folder. */
-  async #namesIn(folder: string): Promise<SortedNames | null> {
-    const entries = await opendir(folder, { bufferSize: LIST_PIECE }).catch(nothing);
-    if (entries === null) return null;
-    // Sorted, because the masters then store the entries side by side.
-    const names = new SortedNames();
-    let isEmpty = true;
-    // The loop closes `entries`, also after an error.
-    for await (const { name } of entries) {
-      if (name.startsWith(TEMPORARY_PREFIX)) continue;
-      names.add(name);
-      isEmpty = false;
-    }
-    if (!isEmpty) await this.#disks?.noteWithin(this.#root, folder);
-    return names;
-  }
-
-  async #statusesIn(folder: string, names: readonly string[]): Promise<UfsStatus[]> {
-    const found: UfsStatus[] = [];
-    for (let at = 0; at < names.length; at += STATUS_BATCH) {
-      const batch = names.slice(at, at + STATUS_BATCH);
-      const statuses = await Promise.all(
-        // Files that were removed since the names were read are left out.
-        batch.map((name) =>
-          this.#inTurn("look at", name, () => this.#statusIn(join(folder, name))),
-        ),
-      );
-      for (const status of statuses) if (status !== null) found.push(status);
-    }
-    return found;
+    const store: ListedStore = {
+      inTurn: (what, at, work) => this.#inTurn(what, at, work),
+      statusOf: (child) => this.#statusIn(child),
+      noteFiles: () => this.#disks?.noteWithin(this.#root, folder),
+    };
+    return listFolder(store, folder, take);
   }
 
   /**
@@ -392,7 +344,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         file.forget();
         await parent.sync();
         // Others may have taken or replaced it already: theirs is not the version that was written.
-        const there = (await lstat(clean).catch(nothing)) ?? written;
+        const there = (await lstat(clean).catch(nullIfNowhere)) ?? written;
         await this.#noteDisk(clean, there);
         const isSame = there.ino === written.ino || there.mtimeMs === written.mtimeMs;
         return this.#statusOf(clean, isSame && there.size === written.size ? there : written);
@@ -521,7 +473,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     const clean = this.#check(path);
     const stats = await this.#inTurn("look into", path, async () => {
       await this.#checkLinks(clean);
-      return lstat(clean).catch(nothing);
+      return lstat(clean).catch(nullIfNowhere);
     });
     // Only the link itself would be removed, not its target.
     if (stats === null || stats.isSymbolicLink()) return null;
@@ -533,12 +485,12 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return told("remove", path, async () => {
       const clean = await this.#locateToChange(path);
       if (clean === this.#root) throw rootStays(path);
-      const stats = await lstat(clean).catch(nothing);
+      const stats = await lstat(clean).catch(nullIfNowhere);
       if (stats === null) return null;
       if (!stats.isDirectory() && !stats.isSymbolicLink()) return clean;
       const left = stats.isDirectory() ? await removeKnownIn(this.#tree, clean, known) : null;
       if (stats.isSymbolicLink()) await unlink(clean);
-      await syncFolder(dirname(clean)).catch(nothing);
+      await syncFolder(dirname(clean)).catch(nullIfNowhere);
       return left;
     });
   }

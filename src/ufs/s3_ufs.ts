@@ -20,6 +20,7 @@ import { exists, IN_THE_WAY, isWithin, keyOf, nameOf, prefixOf } from "./s3_keys
 import { findUnknownBelow, removeKnownBelow, versionOf } from "./s3_known.ts";
 import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
 import { isCopyOf, S3Mover } from "./s3_move.ts";
+import { NameOrder } from "./s3_name_order.ts";
 import { S3Remover } from "./s3_remover.ts";
 import { S3Writer } from "./s3_upload.ts";
 import { SequentialReader } from "./sequential_reader.ts";
@@ -164,17 +165,30 @@ export class S3UnderFileSystem implements UnderFileSystem {
     if (key !== this.#root && (await this.#bucket.head(key)) !== null) return false;
     const prefix = prefixOf(key);
     let isThere = key === this.#root;
-    for await (const { objects, prefixes } of this.#bucket.list(prefix)) {
+    const order = new NameOrder(prefix, (name) => this.#hasKeys(`${prefix}${name}/`));
+    for await (const page of this.#bucket.list(prefix)) {
+      const { objects, prefixes } = page;
+      const { directories, before } = await order.take(page);
       isThere ||= objects.length > 0 || prefixes.length > 0;
       const children = [
         ...objects
           .filter((object) => object.key !== prefix)
           .map((object) => this.#fileStatus(object.key, object)),
-        ...prefixes.map((below) => this.#directoryStatus(below.replace(/\/$/, ""))),
+        ...directories.map((name) => this.#directoryStatus(prefix + name)),
       ];
-      await take(children.filter(({ name }) => name !== "" && !name.startsWith(TEMPORARY_PREFIX)));
+      const shown = children.filter(
+        ({ name }) => name !== "" && !name.startsWith(TEMPORARY_PREFIX),
+      );
+      await take(shown, before);
     }
     return isThere;
+  }
+
+  /** Whether a listing would show a prefix. */
+  async #hasKeys(prefix: string): Promise<boolean> {
+    for await (const { objects, prefixes } of this.#bucket.list(prefix, { atOnce: 2 }))
+      if (objects.length > 0 || prefixes.length > 0) return true;
+    return false;
   }
 
   async createDirectory(path: string, _options: UfsCreateOptions): Promise<void> {

@@ -132,7 +132,11 @@ export interface UfsReader {
   close(): Promise<void>;
 }
 
-export type TakePiece = (children: readonly UfsStatus[]) => Promise<void>;
+/**
+ * @param before promises that no later piece has a name that comes before it, in the order of UTF-8
+ * or of UTF-16. Left out by stores that list in no order, and for the last piece.
+ */
+export type TakePiece = (children: readonly UfsStatus[], before?: string) => Promise<void>;
 
 /** Joins a list that comes in pieces, and sorts it; null when the path is not a directory. */
 export async function joinPieces(
@@ -174,7 +178,7 @@ export interface UnderFileSystem {
    * Like `list`, for directories of any size: passes the children in pieces, in any order, and
    * waits for `take` before it reads the next. If a file and a directory have the same name, the
    * file comes first. For stores without this method `list` is used.
-   * @returns false when the path is not a directory
+   * @returns false when the path is not a directory, or no longer after some pieces
    */
   listInPieces?(path: string, take: TakePiece): Promise<boolean>;
   /**

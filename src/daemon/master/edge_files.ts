@@ -167,6 +167,7 @@ export class EdgeFiles implements EdgeFilesPort {
         offset: after === "" ? { kind: "start" } : { kind: "afterName", name: after },
         batchSize: limit,
         prefix: "",
+        withoutCount: true,
       }),
     );
     const entries = page.fileInfos.map(edgeStatus);

@@ -108,12 +108,12 @@ export class StorePatience {
       missingDisk: (path) => this.#ask(place, store.missingDisk?.(path) ?? Promise.resolve(null)),
       listInPieces: (path, take) => {
         const taking: Taking = { isBusy: false, isOver: false };
-        const takeInTime: TakePiece = async (children) => {
+        const takeInTime: TakePiece = async (children, before) => {
           if (taking.isOver)
             throw new RockpoolError("CANCELLED", "The call that needed this listing has ended");
           taking.isBusy = true;
           try {
-            await take(children);
+            await take(children, before);
           } finally {
             taking.isBusy = false;
           }

@@ -29,7 +29,7 @@ const TIME_MS_MAX = 8.64e15;
 
 const utf8 = new TextEncoder();
 
-function isUsableName(name: string): boolean {
+export function isUsableName(name: string): boolean {
   if (name === "" || name === "." || name === ".." || name.startsWith(TEMPORARY_PREFIX))
     return false;
   // Bytes that are not UTF-8 were decoded as U+FFFD, so the store would not find that name.

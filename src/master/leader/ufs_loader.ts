@@ -20,6 +20,7 @@ import type { UfsFact } from "../model/command.ts";
 import type { DirectoryInode } from "../model/inode.ts";
 import { lastOf, type Walk } from "../model/inode_tree.ts";
 import { wasListedBefore, wasOnlyCached } from "../model/listed_before.ts";
+import type { Prepared } from "../model/listing.ts";
 import { SYSTEM } from "./proposer.ts";
 import { RestoredDirectories } from "./restored_directories.ts";
 import { ATTEMPTS_MAX, changesTooFast, factOf } from "./ufs_facts.ts";
@@ -49,6 +50,11 @@ export function freshnessFor(
 /** Whether the call must not query any store. */
 function isBarred({ load, syncIntervalMs = -1 }: Freshness): boolean {
   return load === "never" && syncIntervalMs < 0;
+}
+
+/** Whether neither this cluster nor that of a backup has known all children. */
+function isUnknown(directory: DirectoryInode): boolean {
+  return !directory.isListed && !wasOnlyCached(directory) && !wasListedBefore(directory);
 }
 
 /** For internal work of the masters. */
@@ -113,14 +119,21 @@ export class UfsLoader {
     const { view } = this.#parts.state;
     const directory = view.inode(directoryId);
     if (directory?.kind !== "directory") return;
-    const isKnown = wasOnlyCached(directory) || wasListedBefore(directory);
-    if (!directory.isListed && !isKnown) return this.#sync.ensureListed(directoryId, -1);
+    if (isUnknown(directory)) return this.#sync.ensureListed(directoryId, -1);
     const path = view.pathOf(directoryId);
     if (path === null) return;
     const list = (intervalMs: number) => this.#sync.ensureListed(directoryId, intervalMs);
     if (directory.isListed) return this.#synced(path, freshness, list);
     if (freshness.load === "always") return this.#restored.find(path).then(() => list(0));
     return this.#restored.ensureListed(path, () => list(-1));
+  }
+
+  /** Like `ensureListed`, but a first listing answers as soon as the first children are loaded. */
+  follow(directoryId: InodeId, freshness: Freshness): Prepared {
+    const directory = this.#parts.state.view.inode(directoryId);
+    const isFirst = directory?.kind === "directory" && isUnknown(directory);
+    if (isFirst && !isBarred(freshness)) return this.#sync.follow(directoryId);
+    return this.ensureListed(directoryId, freshness);
   }
 
   #intervalAt(path: Path, { syncIntervalMs }: Freshness): number {

@@ -8,25 +8,30 @@
  * stay, and so do the directories above them. Only files that were known before the query can count
  * as missing, and names that the masters changed since then are ignored.
  *
+ * Readers follow a first listing while it is journaled: see listing_progress.ts.
+ *
  * The times of comparisons are kept in memory, and only the latest {@link TIMES_MAX}; a lost one
  * costs another query.
  * @module
  */
+import { backoffMs } from "../../common/backoff.ts";
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { isOfDate } from "../../common/dated_version.ts";
-import { RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { LIST_BATCH } from "../../common/limits.ts";
 import { childOf, type Path } from "../../common/path.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
-import type { UfsStatus } from "../../ufs/under_file_system.ts";
+import type { TakePiece, UfsStatus } from "../../ufs/under_file_system.ts";
 import type { World } from "../../world/ports.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { hasRoomFor } from "../commands/tree_moves.ts";
 import type { UfsFact } from "../model/command.ts";
 import type { DirectoryInode, Inode } from "../model/inode.ts";
 import { lastOf } from "../model/inode_tree.ts";
+import type { Prepared } from "../model/listing.ts";
 import { isUfsWithin, type MountedPath, trimUfsUri } from "../model/mount_table.ts";
+import { followLoads, ListingProgress, limitOf } from "./listing_progress.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { MovedObjects } from "./moved_objects.ts";
 import type { PlaceChanges } from "./place_changes.ts";
@@ -37,6 +42,7 @@ import {
   changesTooFast,
   FACTS_MAX,
   factOf,
+  isUsableName,
   LINE_MAX,
   OF_OBJECTS,
 } from "./ufs_facts.ts";
@@ -44,6 +50,13 @@ import type { UfsIntents } from "./ufs_intents.ts";
 
 /** Same as the default of Alluxio's `alluxio.master.ufs.path.cache.capacity`. */
 const TIMES_MAX = 100_000;
+/**
+ * Attempts for an entry once readers have names of the directory, over some 20 s. They may change
+ * the directory for each name, until they have none left.
+ */
+const FOLLOWED = { attemptsMax: 30, minMs: 10, maxMs: 1000 };
+/** Ends a listing whose further pieces would be ignored. */
+const OUTDATED = new RockpoolError("CANCELLED", "The directory has changed during its listing");
 
 /** A child that differs from the store: the inode to remove, and the metadata to add. */
 type Difference = {
@@ -62,6 +75,8 @@ type Target = {
   readonly isTouched: (name: string) => boolean;
   /** Whether the directory is complete after the last difference. */
   readonly isWhole: () => boolean;
+  /** Whether readers have names of the directory already. */
+  readonly isFollowed?: () => boolean;
 };
 
 /** Differences that are being journaled. */
@@ -142,6 +157,8 @@ export class UfsSync {
   /** When all children of each directory were last compared. */
   readonly #listedMs = new Moments();
   readonly #running = new Map<string, Promise<void>>();
+  /** The running comparisons of children. */
+  readonly #listings = new Map<InodeId, ListingProgress>();
   readonly #moved = new MovedObjects();
 
   constructor(parts: UfsSyncParts) {
@@ -169,12 +186,35 @@ export class UfsSync {
   /** Compares the children of a directory in the same way; always if they were never listed. */
   ensureListed(directoryId: InodeId, intervalMs: number): Promise<void> | void {
     const sinceMs = this.#nowMs() - intervalMs;
-    const isDone = () => {
-      const directory = this.#parts.state.view.inode(directoryId);
-      if (directory?.kind !== "directory" || !directory.isInUfs) return true;
-      return directory.isListed && (intervalMs < 0 || this.#listedMs.get(directoryId) > sinceMs);
-    };
-    return this.#round(`list ${directoryId}`, isDone, () => this.#compareChildren(directoryId));
+    const isDone = () =>
+      this.#isListed(directoryId, intervalMs < 0 || this.#listedMs.get(directoryId) > sinceMs);
+    const work = () => this.#list(directoryId, new ListingProgress());
+    return this.#round(`list ${directoryId}`, isDone, work);
+  }
+
+  /** Loads the children of a directory that was never listed, and tells how far that has come. */
+  follow(directoryId: InodeId): Prepared {
+    return followLoads({
+      isDone: () => this.#isListed(directoryId, true),
+      running: () => this.#listings.get(directoryId),
+      start: () => {
+        const progress = new ListingProgress();
+        const work = this.#start(`list ${directoryId}`, () => this.#list(directoryId, progress));
+        work.catch(() => {}); // reported through `progress`
+        return progress;
+      },
+    });
+  }
+
+  #isListed(directoryId: InodeId, isFresh: boolean): boolean {
+    const directory = this.#parts.state.view.inode(directoryId);
+    return directory?.kind !== "directory" || !directory.isInUfs || (directory.isListed && isFresh);
+  }
+
+  #list(directoryId: InodeId, progress: ListingProgress): Promise<void> {
+    this.#listings.set(directoryId, progress);
+    const work = this.#compareChildren(directoryId, progress);
+    return progress.during(work.finally(() => this.#listings.delete(directoryId)));
   }
 
   #nowMs(): number {
@@ -190,14 +230,17 @@ export class UfsSync {
     const next = async () => {
       await this.#running.get(key)?.catch(() => {}); // reported to the earlier call
       if (isDone()) return;
-      let running = this.#running.get(key);
-      if (running === undefined) {
-        running = work().finally(() => this.#running.delete(key));
-        this.#running.set(key, running);
-      }
-      await running;
+      await (this.#running.get(key) ?? this.#start(key, work));
     };
     return next();
+  }
+
+  #start(key: string, work: () => Promise<void>): Promise<void> {
+    const running: Promise<void> = work().finally(() => {
+      if (this.#running.get(key) === running) this.#running.delete(key);
+    });
+    this.#running.set(key, running);
+    return running;
   }
 
   #factOf(status: UfsStatus, mount: MountedPath["mount"]): UfsFact | null {
@@ -234,7 +277,7 @@ export class UfsSync {
     });
   }
 
-  #compareChildren(directoryId: InodeId): Promise<void> {
+  #compareChildren(directoryId: InodeId, progress: ListingProgress): Promise<void> {
     const { view } = this.#parts.state;
     return this.#visit(directoryId, async (place) => {
       const { store, within, watch } = place;
@@ -252,16 +295,44 @@ export class UfsSync {
           isThere &&
           !watch.isMoved &&
           [...watch.names].every((name) => view.childId(directoryId, name) !== null),
+        isFollowed: () => progress.hasBegun,
       };
       const settling = settlingOf(target);
-      isThere = await store.listInPieces(within, async (children) => {
+      let hasPieces = false;
+      let promised = "";
+      const take: TakePiece = async (children, before) => {
+        if (watch.isMoved) throw OUTDATED;
+        hasPieces ||= children.length > 0;
         const inodeOf = (name: string) => {
           const id = known.get(name);
           return id === undefined ? null : view.inode(id);
         };
+        if (children.some(({ name }) => name < promised && isUsableName(name)))
+          progress.noteDisorder();
         const found = await this.#moved.recognizeAll(store, within, children, inodeOf);
         await this.#add(settling, this.#differences(directory, known, found, place));
-      });
+        if (before === undefined || directory.isListed) return;
+        // A known child that the store has not shown is removed at the end, so readers wait there.
+        const [unseen = before] = known.keys();
+        const limit = [limitOf(before), limitOf(unseen)].sort()[0] ?? "";
+        promised = limit;
+        if (!(await this.#send(settling))) throw OUTDATED;
+        const reach = (isApplied: boolean) => {
+          if (isApplied && !watch.isMoved) progress.reach(limit);
+        };
+        settling.sent.then(reach, () => {}); // reported at the next await
+      };
+      try {
+        isThere = await store.listInPieces(within, take);
+      } catch (error) {
+        if (error === OUTDATED || (watch.isMoved && isRockpoolError(error))) return false;
+        throw error;
+      }
+      // The directory has vanished half way. The next attempt finds out what became of it.
+      if (hasPieces && !isThere) {
+        await settling.sent;
+        return false;
+      }
       if (known.size > 0) await (isThere ? this.#requireDisk(place) : this.#requireRoot(place));
       await this.#add(settling, this.#missing(known));
       if (!(await this.#finish(settling)) || watch.isMoved) return false;
@@ -428,12 +499,17 @@ export class UfsSync {
   }
 
   async #propose(
-    { directoryId, isTouched, isWhole }: Target,
+    { directoryId, isTouched, isWhole, isFollowed }: Target,
     found: readonly Difference[],
     isLast: boolean,
   ): Promise<boolean> {
-    const { state, proposer, blockSizeBytes } = this.#parts;
-    for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
+    const { state, proposer, blockSizeBytes, world } = this.#parts;
+    const attemptsMax = isFollowed?.() === true ? FOLLOWED.attemptsMax : ATTEMPTS_MAX;
+    for (let attempts = 0; attempts < attemptsMax; attempts++) {
+      if (attempts >= ATTEMPTS_MAX) {
+        const pauseMs = backoffMs(attempts - ATTEMPTS_MAX + 1, FOLLOWED);
+        await new Promise<void>((resolve) => world.timers.after(pauseMs, resolve));
+      }
       const directory = state.view.inode(directoryId);
       if (directory?.kind !== "directory") return true;
       const differences = found.filter(({ name }) => !isTouched(name));

@@ -234,12 +234,14 @@ export type ListPageOptions = ListOptions & {
   readonly offset: ListOffset;
   readonly batchSize: number;
   readonly prefix: string;
+  /** Whether the caller does without `fileCount`, so that a page need not wait for later ones. */
+  readonly withoutCount?: boolean;
 };
 
 export type ListPage = {
   readonly fileInfos: readonly FileInfo[];
   readonly isTruncated: boolean;
-  /** Number of entries in the directory; -1 for recursive listings, which do not count them. */
+  /** Number of entries in the directory; -1 for recursive listings, and while it is being loaded. */
   readonly fileCount: number;
 };
 

@@ -28,10 +28,32 @@ export type Frame = {
   afterName: string | null;
 };
 
+/** A directory whose children are being loaded from its under store. */
+export type Loading = {
+  /** All children whose names compare as less than this string are in the namespace. */
+  readonly before: string;
+  /** Waits for more children. @returns nothing when all are there */
+  readonly next: () => Promise<Loading | undefined>;
+};
+
+/** The result of preparing a directory: nothing when all its children are in the namespace. */
+export type Prepared = Promise<Loading | undefined> | Promise<void> | void;
+
+type OpenFrame = Frame & {
+  /** Entries that were read and not yet listed, the next one last. */
+  page: ChildEntry[];
+  isPrepared: boolean;
+  loading: Loading | null;
+};
+
+function opened(frame: Frame): OpenFrame {
+  return { ...frame, page: [], isPrepared: false, loading: null };
+}
+
 export type ListingParts = {
   readonly view: NamespaceView;
   /** Called before a directory's children are read. */
-  readonly prepare: (directoryId: InodeId) => Promise<void> | void;
+  readonly prepare: (directoryId: InodeId) => Prepared;
   /** Whether to go into a subdirectory. */
   readonly mayEnter: (directory: DirectoryInode) => boolean;
   /**
@@ -64,31 +86,33 @@ export async function* walkTree(
   frames: readonly Frame[],
   options: { readonly isRecursive: boolean; readonly batchSize: number },
 ): AsyncGenerator<readonly Listed[]> {
-  const stack = frames.map((frame) => ({ ...frame, page: [] as ChildEntry[], isPrepared: false }));
+  const stack = frames.map(opened);
   let batch: Listed[] = [];
   let seenCount = 0;
   let blockCount = 0;
   for (let frame = stack.at(-1); frame !== undefined; frame = stack.at(-1)) {
     if (!frame.isPrepared) {
       frame.isPrepared = true;
-      await prepare(frame.directoryId);
+      frame.loading = (await prepare(frame.directoryId)) ?? null;
     }
     if (frame.page.length === 0) {
       if (onRemoved !== undefined && view.chainOf(frame.directoryId) === null) {
         stack.pop();
         const directoryId = await onRemoved(frame);
         if (directoryId !== null)
-          stack.push({
-            directoryId,
-            path: frame.path,
-            afterName: null,
-            page: [],
-            isPrepared: false,
-          });
+          stack.push(opened({ directoryId, path: frame.path, afterName: null }));
         continue;
       }
-      // Reversed, to take from the end.
-      frame.page = view.children(frame.directoryId, frame.afterName, PAGE).reverse();
+      const { loading } = frame;
+      const page = view.children(frame.directoryId, frame.afterName, PAGE).reverse();
+      frame.page = loading === null ? page : page.filter(({ name }) => name < loading.before);
+      if (frame.page.length === 0 && loading !== null) {
+        if (batch.length > 0) yield batch;
+        batch = [];
+        blockCount = 0;
+        frame.loading = (await loading.next()) ?? null;
+        continue;
+      }
       if (frame.page.length === 0) {
         stack.pop();
         continue;
@@ -104,7 +128,7 @@ export async function* walkTree(
     const path = childOf(frame.path, entry.name);
     batch.push({ path, inode });
     if (options.isRecursive && inode.kind === "directory" && mayEnter(inode))
-      stack.push({ directoryId: inode.id, path, afterName: null, page: [], isPrepared: false });
+      stack.push(opened({ directoryId: inode.id, path, afterName: null }));
     if (inode.kind === "file") blockCount += inode.blockCount;
     if (batch.length < options.batchSize && blockCount < BATCH_BLOCKS_MAX) continue;
     yield batch;

@@ -6,6 +6,7 @@
 import { isRockpoolError, type RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
+import type { Loading, Prepared } from "../model/listing.ts";
 
 /** A mount that refuses so many directories is not asked for others. */
 const REFUSALS_MAX = 16;
@@ -26,16 +27,26 @@ export class ListingRefusals {
   }
 
   /** Prepares a directory, if its mount may be asked, and notes a refusal. */
-  prepare(directoryId: InodeId, work: () => Promise<void> | void): Promise<void> | void {
+  prepare(directoryId: InodeId, work: () => Prepared): Prepared {
     const isRefused =
       this.#first !== null && (this.#counts.get(this.#mountOf(directoryId)) ?? 0) >= REFUSALS_MAX;
     if (isRefused) return;
-    return work()?.catch((error: unknown) => {
+    const prepared = work();
+    if (prepared !== undefined) return this.#noting(directoryId, prepared);
+  }
+
+  async #noting(directoryId: InodeId, step: Prepared): Promise<Loading | undefined> {
+    try {
+      const loading = await step;
+      if (loading === undefined) return;
+      return { before: loading.before, next: () => this.#noting(directoryId, loading.next()) };
+    } catch (error) {
       if (!isRockpoolError(error, "PERMISSION_DENIED")) throw error;
       this.#first ??= error;
       const mount = this.#mountOf(directoryId);
       this.#counts.set(mount, (this.#counts.get(mount) ?? 0) + 1);
-    });
+      return undefined;
+    }
   }
 
   /** @throws RockpoolError the first refusal */

@@ -158,7 +158,7 @@ export class NamespaceReader {
     const frames = [{ directoryId: inode.id, path, afterName: null }];
     const options = { isRecursive, batchSize: LIST_BATCH };
     const onRemoved = this.#replacements(call, path, loadMetadata);
-    const { prepare, ...listing } = this.listingParts(call, loadMetadata);
+    const { prepare, ...listing } = this.#followingParts(call, loadMetadata);
     const refusals = new ListingRefusals(this.#state.view);
     const prepareOrNote = (id: InodeId) =>
       id === inode.id ? prepare(id) : refusals.prepare(id, () => prepare(id));
@@ -184,6 +184,12 @@ export class NamespaceReader {
       mayEnter: (directory: DirectoryInode) => mayAccess(call.principal, directory, READ | EXECUTE),
       pause: () => this.#journal.readBarrier(),
     };
+  }
+
+  /** As `listingParts`; the walk goes through a directory while it is being loaded. */
+  #followingParts(call: Call, loadMetadata: LoadMetadata): ListingParts {
+    const prepare = (id: InodeId) => this.#loader.follow(id, freshnessFor(call, loadMetadata));
+    return { ...this.listingParts(call, loadMetadata), prepare };
   }
 
   /**
@@ -225,9 +231,13 @@ export class NamespaceReader {
     const inode = await this.beginListing(call, path, loadMetadata);
     if (inode.kind === "file")
       return { fileInfos: [this.infoOf(inode, path)], isTruncated: false, fileCount: 1 };
-    await this.#loader.ensureListed(inode.id, freshnessFor(call, loadMetadata));
+    const freshness = freshnessFor(call, loadMetadata);
+    // A position in a tree is looked up in the directory, which must be complete for that.
+    const loading = await (options.withoutCount === true && !isRecursive
+      ? this.#loader.follow(inode.id, freshness)
+      : this.#loader.ensureListed(inode.id, freshness));
     const after = this.#startOf(path, options.offset);
-    const { prepare, ...listing } = this.listingParts(call, loadMetadata);
+    const { prepare, ...listing } = this.#followingParts(call, loadMetadata);
     const frames = framesAfter(listing, inode.id, path, { after, isRecursive });
     let toSkip = options.offset.kind === "skip" ? options.offset.count : 0;
     const batchSize = Math.max(1, Math.min(options.batchSize || LIST_BATCH, LIST_BATCH * 10));
@@ -238,12 +248,12 @@ export class NamespaceReader {
     const isCounted = options.offset.kind === "skip";
     const { prepare: prepareNew } = isCounted
       ? { prepare }
-      : this.listingParts(caller, options.loadMetadata);
+      : this.#followingParts(caller, options.loadMetadata);
     const parts = {
       ...listing,
       onRemoved: this.#replacements(call, path, loadMetadata),
       prepare: (id: InodeId) => {
-        if (id === inode.id) return;
+        if (id === inode.id) return Promise.resolve(loading ?? undefined);
         return begun.has(id) ? prepare(id) : prepareNew(id);
       },
     };
@@ -259,10 +269,11 @@ export class NamespaceReader {
       if (found.length > batchSize) break;
     }
     const now = this.#state.view.inode(inode.id);
+    const isKnown = now?.kind === "directory" && (loading === undefined || now.isListed);
     return {
       fileInfos: await this.#places.addTo(this.#infosOf(found.slice(0, batchSize))),
       isTruncated: found.length > batchSize,
-      fileCount: isRecursive || now?.kind !== "directory" ? -1 : now.childCount,
+      fileCount: isKnown && !isRecursive ? now.childCount : -1,
     };
   }
 

@@ -184,6 +184,7 @@ function listings(ports: MasterServicePorts) {
             offset: offsetOf(directory, options),
             batchSize: wanted > 0 ? Math.min(wanted, PAGE_ENTRIES_MAX) : PAGE_ENTRIES_MAX,
             prefix: options?.prefix ?? "",
+            withoutCount: options?.startAfter !== undefined,
           },
         );
         return encodePage(page, options?.options?.withoutBlocks !== true);

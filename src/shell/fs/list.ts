@@ -129,7 +129,7 @@ async function listOne(
   const listing = toldWhenLate(found, LATE_MS, () => {
     const path = visible(target.path);
     session.console.err(
-      `No names of ${path} yet. The leader may be busy, or this is a first listing, which takes minutes for a million files of the under store — Ctrl-C to stop\n`,
+      `No names of ${path} yet. The leader may be busy, or the under store may be slow to list it — Ctrl-C to stop\n`,
     );
   });
   // Without sorting, a listing is printed while it arrives; otherwise it must be kept in memory.
