@@ -8,6 +8,7 @@
  */
 import { RockpoolError } from "../common/errors.ts";
 import { nameTaken } from "./local_places.ts";
+import type { StepCheck } from "./lost_calls.ts";
 import type { UfsReader, UfsStatus, UnderFileSystem } from "./under_file_system.ts";
 
 const PIECE_BYTES = 1024 * 1024;
@@ -23,7 +24,7 @@ export async function moveAcross(
   store: Store,
   from: string,
   to: string,
-  { replaces }: { readonly replaces: boolean },
+  { replaces, check }: { readonly replaces: boolean; readonly check: StepCheck },
 ): Promise<void> {
   /** The only version of `to` that may be replaced; null: none. */
   let ours: string | null = null;
@@ -34,10 +35,10 @@ export async function moveAcross(
     if (isTaken && !(await haveSameBytes(store, [from, file], [to, there]))) throw nameTaken(to);
     const moved: Moved = isTaken
       ? { version: file.fingerprint, copy: there.fingerprint }
-      : await copy(store, from, to, { ...file, replaces: replaces || there !== null });
+      : await copy(store, from, to, { ...file, replaces: replaces || there !== null }, check);
     ours = moved.copy;
     if ((await store.status(from))?.fingerprint !== moved.version) continue;
-    await store.remove(from, false);
+    await store.remove(from, false, { confirm: check });
     return;
   }
   throw new RockpoolError("UNAVAILABLE", `${from} is written all the time while it is moved`);
@@ -48,12 +49,15 @@ async function copy(
   from: string,
   to: string,
   options: Parameters<Store["create"]>[1],
+  check: StepCheck,
 ): Promise<Moved> {
   const reader = await store.open(from);
   try {
+    check();
     const writer = await store.create(to, options);
     try {
       for await (const piece of piecesOf(reader)) await writer.write(piece);
+      check();
       const made = await writer.commit();
       return { version: reader.version.fingerprint, copy: made.fingerprint };
     } finally {

@@ -9,6 +9,7 @@ import { basename, dirname, join } from "node:path";
 import type { Accounts } from "./accounts.ts";
 import type { HeldFolder } from "./held_folder.ts";
 import type { UnfinishedFile } from "./local_writer.ts";
+import type { StepCheck } from "./lost_calls.ts";
 import type { TemporaryNotes } from "./temporary_files.ts";
 import { TEMPORARY_PREFIX, type UfsCreateOptions } from "./under_file_system.ts";
 
@@ -24,6 +25,7 @@ export async function makeTemporary(
   path: string,
   mode: number,
   notes: TemporaryNotes | null,
+  check: StepCheck,
 ): Promise<UnfinishedFile> {
   const name = basename(path);
   const key = randomBytes(6).toString("hex");
@@ -33,6 +35,7 @@ export async function makeTemporary(
   try {
     await notes?.note(key, temporary);
     const firstMode = (mode & OTHERS_READ) === 0 ? OWN_MODE : mode & 0o777;
+    check();
     const handle = await open(temporary, FLAGS, firstMode);
     return { handle, temporary, folder, path, forget };
   } catch (error) {

@@ -14,7 +14,6 @@ import {
   readlink,
   realpath,
   rename,
-  rm,
   rmdir,
   unlink,
 } from "node:fs/promises";
@@ -24,7 +23,7 @@ import { holdFolder } from "./held_folder.ts";
 import type { TreeEntry, TreeStore } from "./known_tree.ts";
 import { codeOf, leadsNowhere, nullIfNowhere } from "./local_errors.ts";
 import { versionOf } from "./local_reader.ts";
-import type { UfsConfirming } from "./under_file_system.ts";
+import type { StepCheck } from "./lost_calls.ts";
 
 /** Flag of Linux: opens a file of any kind only to refer to it, not to read or write it. */
 export const O_PATH = 0o10000000;
@@ -63,35 +62,24 @@ export async function changeInside(
   root: string,
   path: string,
   change: (itself: string) => Promise<void>,
+  check: StepCheck,
 ): Promise<void> {
   const realRoot = await realpath(root);
   if (process.platform !== "linux") {
     const target = await realpath(path);
     if (!isInside(realRoot, target)) throw leadsOut(root, path);
+    check();
     return change(target);
   }
   const handle = await open(path, O_PATH);
   try {
     const itself = `/proc/self/fd/${handle.fd}`;
     if (!isInside(realRoot, await readlink(itself))) throw leadsOut(root, path);
+    check();
     await change(itself);
   } finally {
     await handle.close();
   }
-}
-
-/**
- * Removes a folder with everything in it.
- * @param confirm called before each entry of the folder, since a large tree takes long
- */
-export async function removeTree(path: string, confirm: UfsConfirming["confirm"]): Promise<void> {
-  // Names need not be UTF-8.
-  for (const name of await readdir(path, { encoding: "buffer" })) {
-    await confirm?.();
-    await rm(Buffer.concat([Buffer.from(`${path}/`), name]), { recursive: true, force: true });
-  }
-  await confirm?.();
-  await rm(path, { recursive: true, force: true });
 }
 
 /** Makes new names in a folder durable. */
@@ -108,11 +96,11 @@ export async function syncFolder(path: string): Promise<void> {
  * Renames a file, without replacing an existing one.
  * @throws RockpoolError ALREADY_EXISTS; other errors of the file system as they are
  */
-export async function moveToFree(from: string, to: string): Promise<void> {
+export async function moveToFree(from: string, to: string, check: StepCheck): Promise<void> {
   try {
     await link(from, to);
   } catch (error) {
-    if (NO_LINKS.test(codeOf(error))) return moveToClaimed(from, to);
+    if (NO_LINKS.test(codeOf(error))) return moveToClaimed(from, to, check);
     if (codeOf(error) !== "EEXIST") throw error;
     // An earlier call may have been cut off between `link` and `unlink`: then both names are the
     // same file. Inode numbers of network file systems need all 64 bits.
@@ -121,6 +109,7 @@ export async function moveToFree(from: string, to: string): Promise<void> {
     if (source.ino !== there.ino || source.dev !== there.dev) throw nameTaken(to);
     if (source.nlink === 1n || (await isOneEntry(from, to))) return;
   }
+  check();
   await unlink(from);
 }
 
@@ -134,12 +123,16 @@ async function isOneEntry(from: string, to: string): Promise<boolean> {
 /**
  * Reserves the name with an empty file, then renames over it. For file systems without hard links.
  */
-export async function moveToClaimed(from: string, to: string): Promise<void> {
+export async function moveToClaimed(from: string, to: string, check: StepCheck): Promise<void> {
+  check();
   await claim(from, to);
+  check();
   try {
     await rename(from, to);
   } catch (error) {
-    if (await isClaim(from, to).catch(nullIfNowhere)) await rm(to, { force: true });
+    const isOurs = await isClaim(from, to).catch(nullIfNowhere);
+    check();
+    if (isOurs) await unlink(to).catch(nullIfNowhere);
     throw error;
   }
 }
@@ -191,7 +184,7 @@ function kindOf(entry: Dirent<Buffer>): TreeEntry["kind"] {
   return entry.isFile() ? "file" : "other";
 }
 
-export const localTree: TreeStore = {
+export const localTree = (check: StepCheck): TreeStore => ({
   async entries(path) {
     try {
       const entries = await readdir(path, { withFileTypes: true, encoding: "buffer" });
@@ -207,10 +200,12 @@ export const localTree: TreeStore = {
       // A link has no bytes to lose.
       if (stats?.isFile() && !isMeant(versionOf(stats))) return false;
     }
-    await rm(path, { force: true });
+    check();
+    await unlink(path).catch(nullIfNowhere);
     return true;
   },
   async removeEmpty(path) {
+    check();
     try {
       await rmdir(path);
       return true;
@@ -220,4 +215,4 @@ export const localTree: TreeStore = {
       throw error;
     }
   },
-};
+});

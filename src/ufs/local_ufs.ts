@@ -11,21 +11,11 @@
  * - While the disk of the root is unmounted, nothing is changed in the folder that it leaves.
  * - A folder that hangs gets few calls at a time (`store_lanes.ts`). Renames and removals are not
  *   counted, since they may take long, and wait for other calls. Their caller limits them.
+ * - A call fails when the folder is unmounted under it, and takes no further step (`lost_calls.ts`).
  * @module
  */
 import { constants, type Stats } from "node:fs";
-import {
-  chmod,
-  chown,
-  lstat,
-  mkdir,
-  open,
-  realpath,
-  rename,
-  rmdir,
-  stat,
-  unlink,
-} from "node:fs/promises";
+import { chmod, chown, lstat, open, realpath, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import { Accounts } from "./accounts.ts";
@@ -36,6 +26,7 @@ import { findUnknownIn, type KnownDirectory, removeKnownIn, type TreeStore } fro
 import { moveAcross } from "./local_across.ts";
 import { describeFile, makeTemporary } from "./local_creation.ts";
 import { codeOf, leadsNowhere, nullIfNowhere, told, translated } from "./local_errors.ts";
+import { makeFolders, removeTree } from "./local_folders.ts";
 import { type ListedStore, listFolder } from "./local_listing.ts";
 import {
   changeInside,
@@ -45,12 +36,12 @@ import {
   lookAnew,
   moveToFree,
   nameTaken,
-  removeTree,
   syncFolder,
 } from "./local_places.ts";
 import { LocalReader, versionOf } from "./local_reader.ts";
 import { spaceOf } from "./local_space.ts";
 import { LocalWriter } from "./local_writer.ts";
+import { LostCalls, type MountLook, type StepCheck } from "./lost_calls.ts";
 import { StoreLanes } from "./store_lanes.ts";
 import type { TemporaryNotes } from "./temporary_files.ts";
 import {
@@ -72,6 +63,9 @@ import {
 /** Somebody may let a link to the root lead elsewhere. */
 const ROOT_KNOWN_MS = 1000;
 
+type Work<T> = (check: StepCheck) => Promise<T>;
+type Discard<T> = (result: T) => Promise<void>;
+
 function rootStays(path: string): RockpoolError {
   return new RockpoolError("INVALID_ARGUMENT", `${path} is the root of the under store`, "");
 }
@@ -79,15 +73,6 @@ function rootStays(path: string): RockpoolError {
 /** Whether a path exists. A link without a target counts, too. */
 async function isTaken(path: string): Promise<boolean> {
   return (await lstat(path).catch(nullIfNowhere)) !== null;
-}
-
-async function kindOf(path: string): Promise<"folder" | "other" | "nothing"> {
-  try {
-    return (await stat(path)).isDirectory() ? "folder" : "other";
-  } catch (error) {
-    if (codeOf(error) === "ENOENT" || codeOf(error) === "ENOTDIR") return "nothing";
-    throw error;
-  }
 }
 
 export class LocalUnderFileSystem implements UnderFileSystem {
@@ -98,8 +83,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   readonly #disks: KnownDisks | null;
   readonly #lanes: StoreLanes;
   readonly #exact = new ExactFolders();
-  /** For calls that read or remove whole trees. */
-  readonly #tree: TreeStore;
+  readonly #lost: LostCalls;
   /** The root without links, as it was until lately. */
   #realRoot = "";
   #rootUntilMs = 0;
@@ -114,6 +98,8 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       readonly accounts?: Accounts;
       readonly notes?: TemporaryNotes | null;
       readonly disks?: KnownDisks | null;
+      /** For tests. */
+      readonly mountLook?: MountLook;
     } = {},
   ) {
     this.#accounts = options.accounts ?? new Accounts();
@@ -122,17 +108,51 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     this.#root = root.length > 1 ? root.replace(/\/+$/, "") || "/" : root;
     this.#check(this.#root);
     this.#lanes = new StoreLanes(this.#root);
-    const lanes = this.#lanes;
-    this.#tree = {
-      entries: (path) => lanes.run(() => localTree.entries(path)),
-      removeFile: (path, isMeant) => lanes.run(() => localTree.removeFile(path, isMeant)),
-      removeEmpty: (path) => lanes.run(() => localTree.removeEmpty(path)),
-    };
+    this.#lost = new LostCalls(this.#root, options.mountLook);
   }
 
-  /** As `told`, when it is the call's turn. */
-  #inTurn<T>(what: string, path: string, work: () => Promise<T>): Promise<T> {
-    return this.#lanes.run(() => told(what, path, work));
+  /** A path as the table of mounts has it. */
+  #real(path: string): string {
+    const isSame = this.#realRoot === "" || this.#realRoot === this.#root;
+    return isSame ? path : this.#realRoot + path.slice(this.#root.length);
+  }
+
+  /** Runs a call that fails when its mount is lost. See `LostCalls.run`. */
+  #watched<T>(paths: readonly string[], work: Work<T>, discard?: Discard<T>): Promise<T> {
+    return this.#lost.run(
+      paths.map((path) => this.#real(path)),
+      work,
+      discard,
+    );
+  }
+
+  /** As `#watched` and `told`, when it is the call's turn. */
+  #inTurn<T>(what: string, path: string, work: Work<T>, discard?: Discard<T>): Promise<T> {
+    return this.#lanes.run(() => told(what, path, () => this.#watched([path], work, discard)));
+  }
+
+  /** As `#watched` and `told`, for calls that take no turn. */
+  #atOnce<T>(what: string, paths: readonly string[], work: Work<T>): Promise<T> {
+    return told(what, paths.join(" to "), () => this.#watched(paths, work));
+  }
+
+  /** For a call that reads or removes a whole tree. @param check that of this call */
+  #treeFor(check: StepCheck): TreeStore {
+    const inTurn = <T>(path: string, work: (tree: TreeStore) => Promise<T>) =>
+      this.#lanes.run(() =>
+        this.#watched([path], (checkOwn) => {
+          const checkBoth = () => {
+            check();
+            checkOwn();
+          };
+          return work(localTree(checkBoth));
+        }),
+      );
+    return {
+      entries: (path) => inTurn(path, (tree) => tree.entries(path)),
+      removeFile: (path, isMeant) => inTurn(path, (tree) => tree.removeFile(path, isMeant)),
+      removeEmpty: (path) => inTurn(path, (tree) => tree.removeEmpty(path)),
+    };
   }
 
   /** Refuses a path that lies outside of the root by its name. Does not look at links. */
@@ -290,39 +310,14 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return listFolder(store, folder, take);
   }
 
-  /**
-   * Makes a folder and its missing parents, each level once (world/folders.ts explains why). They
-   * are durable on return. Does not use that module's function, which is synchronous: a store that
-   * hangs would block the whole process.
-   */
-  async #makeFolders(path: string): Promise<void> {
-    const missing: string[] = [];
-    let at = path;
-    let kind = await kindOf(at);
-    // A file that stands where a parent should be ends the search; `mkdir` then fails below it.
-    for (; kind === "nothing" || (kind === "other" && at === path); kind = await kindOf(at)) {
-      missing.push(at);
-      at = dirname(at);
-    }
-    for (const folder of missing.toReversed()) {
-      try {
-        await mkdir(folder);
-      } catch (error) {
-        // Another program may make the folder at the same moment.
-        if (codeOf(error) !== "EEXIST" || (await kindOf(folder)) !== "folder") throw error;
-      }
-      await syncFolder(dirname(folder));
-    }
-  }
-
   async createDirectory(path: string, options: UfsCreateOptions): Promise<void> {
-    await this.#inTurn("create directory", path, async () => {
+    await this.#inTurn("create directory", path, async (check) => {
       const clean = await this.#locateToChange(path);
       const before = await this.#stats(clean);
       if (before?.isDirectory()) return;
-      await this.#makeFolders(clean);
-      await this.#changeMode(clean, options.mode);
-      await this.#give(clean, options.owner, options.group);
+      await makeFolders(clean, check);
+      await this.#changeMode(clean, options.mode, check);
+      await this.#give(clean, options, check);
     });
   }
 
@@ -330,17 +325,19 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     path: string,
     options: UfsCreateOptions & UfsReplacing & UfsFounding,
   ): Promise<UfsWriter> {
-    return this.#inTurn("create", path, async () => {
+    const begin = async (check: StepCheck) => {
       const clean = await this.#locate(path);
-      const parent = await this.#holdParent(clean, options);
-      const file = await makeTemporary(parent, clean, options.mode, this.#notes);
+      const parent = await this.#holdParent(clean, options, check);
+      const file = await makeTemporary(parent, clean, options.mode, this.#notes, check);
       const { handle, temporary } = file;
-      const writer = new LocalWriter(file, async () => {
+      return new LocalWriter(file, async (checkCommit) => {
         const written = await describeFile(handle, options, this.#accounts);
         // Before it has its name: a repeated write trusts what it finds there.
         await handle.sync();
         await handle.close();
-        await (options.replaces === true ? rename : moveToFree)(temporary, clean);
+        checkCommit();
+        if (options.replaces === true) await rename(temporary, clean);
+        else await moveToFree(temporary, clean, checkCommit);
         file.forget();
         await parent.sync();
         // Others may have taken or replaced it already: theirs is not the version that was written.
@@ -349,7 +346,12 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         const isSame = there.ino === written.ino || there.mtimeMs === written.mtimeMs;
         return this.#statusOf(clean, isSame && there.size === written.size ? there : written);
       });
-      return this.#lanes.writer(writer);
+    };
+    const writer = await this.#inTurn("create", path, begin, (late) => late.abort());
+    return this.#lanes.writer({
+      write: (bytes) => writer.write(bytes),
+      commit: () => this.#watched([path], (check) => writer.commit(check)),
+      abort: () => writer.abort(),
     });
   }
 
@@ -357,13 +359,17 @@ export class LocalUnderFileSystem implements UnderFileSystem {
    * Opens the folder of a new file, which is made if it is missing.
    * @throws RockpoolError ALREADY_EXISTS, so that the caller does not write all bytes for nothing
    */
-  async #holdParent(path: string, options: UfsReplacing & UfsFounding): Promise<HeldFolder> {
+  async #holdParent(
+    path: string,
+    options: UfsReplacing & UfsFounding,
+    check: StepCheck,
+  ): Promise<HeldFolder> {
     const folder = dirname(path);
     const there = await this.#holdToChange(path);
     try {
       if (options.replaces !== true && (await isTaken(path))) throw nameTaken(path);
       if (there !== null) return there;
-      if (options.makesParents !== false || folder === this.#root) await this.#makeFolders(folder);
+      if (options.makesParents !== false || folder === this.#root) await makeFolders(folder, check);
       return await holdFolder(folder);
     } catch (error) {
       await there?.close();
@@ -372,7 +378,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   }
 
   async open(path: string): Promise<UfsReader> {
-    return this.#inTurn("open", path, async () => {
+    const begin = async () => {
       const clean = await this.#locate(path);
       const stats = await this.#stats(clean);
       if (stats === null || !stats.isFile())
@@ -385,12 +391,13 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       try {
         const now = await handle.stat();
         await this.#noteDisk(clean, now);
-        return this.#lanes.reader(new LocalReader(handle, path, versionOf(now)));
+        return new LocalReader(handle, path, versionOf(now));
       } catch (error) {
         await handle.close();
         throw error;
       }
-    });
+    };
+    return this.#lanes.reader(await this.#inTurn("open", path, begin, (late) => late.close()));
   }
 
   async rename(
@@ -398,7 +405,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     to: string,
     { replaces = false, confirm, onVisible }: UfsMoving = {},
   ): Promise<void> {
-    await told("rename", `${from} to ${to}`, async () => {
+    await this.#atOnce("rename", [from, to], async (check) => {
       const source = await this.#locate(from);
       const folder = await this.#holdToChange(source);
       try {
@@ -412,18 +419,20 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         if (there?.isDirectory())
           throw nameTaken(to, "exists in the under store and is a directory");
         await confirm?.();
-        if (!isBeside) await this.#makeFolders(dirname(target));
+        if (!isBeside) await makeFolders(dirname(target), check);
         const isElsewhere = there?.isFile() === true && there.dev !== stats.dev;
         if (isElsewhere && stats.isFile() && !replaces)
-          return moveAcross(this, source, target, { replaces });
+          return moveAcross(this, source, target, { replaces, check });
+        check();
         try {
           if (replaces && !stats.isDirectory()) await rename(source, target);
-          else if (!stats.isDirectory()) await moveToFree(source, target);
-          else await this.#moveFolder(source, target);
+          else if (!stats.isDirectory()) await moveToFree(source, target, check);
+          else await this.#moveFolder(source, target, check);
         } catch (error) {
           if (codeOf(error) !== "EXDEV" || !stats.isFile()) throw error;
-          return moveAcross(this, source, target, { replaces });
+          return moveAcross(this, source, target, { replaces, check });
         }
+        check();
         onVisible?.();
         if (!isBeside) await syncFolder(dirname(target));
         await (folder?.sync() ?? syncFolder(dirname(source)));
@@ -434,8 +443,9 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   }
 
   /** Moves a folder. One that appears at the target meanwhile is replaced only if it is empty. */
-  async #moveFolder(source: string, target: string): Promise<void> {
+  async #moveFolder(source: string, target: string, check: StepCheck): Promise<void> {
     if (await isTaken(target)) throw nameTaken(target);
+    check();
     try {
       await rename(source, target);
     } catch (error) {
@@ -449,15 +459,16 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     isRecursive: boolean,
     { isMeant, confirm }: UfsRemoval = {},
   ): Promise<boolean> {
-    return told("remove", path, async () => {
+    return this.#atOnce("remove", [path], async (check) => {
       const clean = await this.#locateToChange(path);
       if (clean === this.#root) throw rootStays(path);
       await confirm?.();
       try {
         const stats = await lstat(clean);
         if (stats.isFile() && isMeant?.(versionOf(stats)) === false) throw othersStay(path);
+        check();
         if (!stats.isDirectory()) await unlink(clean);
-        else if (isRecursive) await removeTree(clean, confirm);
+        else if (isRecursive) await removeTree(Buffer.from(clean), { confirm, check });
         else await rmdir(clean);
         await syncFolder(dirname(clean));
         return true;
@@ -478,17 +489,21 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     // Only the link itself would be removed, not its target.
     if (stats === null || stats.isSymbolicLink()) return null;
     if (!stats.isDirectory()) return clean;
-    return told("look into", path, () => findUnknownIn(this.#tree, clean, known));
+    return this.#atOnce("look into", [path], (check) =>
+      findUnknownIn(this.#treeFor(check), clean, known),
+    );
   }
 
   async removeKnown(path: string, known: KnownDirectory): Promise<string | null> {
-    return told("remove", path, async () => {
+    return this.#atOnce("remove", [path], async (check) => {
       const clean = await this.#locateToChange(path);
       if (clean === this.#root) throw rootStays(path);
       const stats = await lstat(clean).catch(nullIfNowhere);
       if (stats === null) return null;
       if (!stats.isDirectory() && !stats.isSymbolicLink()) return clean;
-      const left = stats.isDirectory() ? await removeKnownIn(this.#tree, clean, known) : null;
+      const tree = this.#treeFor(check);
+      const left = stats.isDirectory() ? await removeKnownIn(tree, clean, known) : null;
+      check();
       if (stats.isSymbolicLink()) await unlink(clean);
       await syncFolder(dirname(clean)).catch(nullIfNowhere);
       return left;
@@ -496,30 +511,34 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   }
 
   async setMode(path: string, mode: number): Promise<void> {
-    await this.#inTurn("change the mode of", path, async () =>
-      this.#changeMode(await this.#locateToChange(path), mode),
+    await this.#inTurn("change the mode of", path, async (check) =>
+      this.#changeMode(await this.#locateToChange(path), mode, check),
     );
   }
 
-  async #changeMode(path: string, mode: number): Promise<void> {
-    await changeInside(this.#root, path, (itself) => chmod(itself, mode));
+  async #changeMode(path: string, mode: number, check: StepCheck): Promise<void> {
+    await changeInside(this.#root, path, (itself) => chmod(itself, mode), check);
   }
 
   async setOwner(path: string, owner: string, group: string): Promise<void> {
-    await this.#inTurn("change the owner of", path, async () =>
-      this.#give(await this.#locateToChange(path), owner, group),
+    await this.#inTurn("change the owner of", path, async (check) =>
+      this.#give(await this.#locateToChange(path), { owner, group }, check),
     );
   }
 
-  #give(path: string, owner: string, group: string): Promise<void> {
+  #give(
+    path: string,
+    to: Pick<UfsCreateOptions, "owner" | "group">,
+    check: StepCheck,
+  ): Promise<void> {
     const give = (uid: number, gid: number) =>
-      changeInside(this.#root, path, (itself) => chown(itself, uid, gid));
-    return this.#accounts.give(give, owner, group);
+      changeInside(this.#root, path, (itself) => chown(itself, uid, gid), check);
+    return this.#accounts.give(give, to.owner, to.group);
   }
 
   async space(): Promise<UfsSpace | null> {
     try {
-      return await this.#lanes.run(() => spaceOf(this.#root));
+      return await this.#lanes.run(() => this.#watched([this.#root], () => spaceOf(this.#root)));
     } catch (error) {
       if (codeOf(error) === "ENOENT") return null;
       throw translated(error, "measure", this.#root);

@@ -8,6 +8,7 @@ import { type FileHandle, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import type { HeldFolder } from "./held_folder.ts";
 import { told } from "./local_errors.ts";
+import type { StepCheck } from "./lost_calls.ts";
 import type { UfsStatus, UfsWriter } from "./under_file_system.ts";
 
 /** A sync begins when so many bytes are new, and none runs. */
@@ -31,7 +32,7 @@ export type UnfinishedFile = {
 export class LocalWriter implements UfsWriter {
   static #syncCount = 0;
   readonly #file: UnfinishedFile;
-  readonly #finish: () => Promise<UfsStatus>;
+  readonly #finish: (check: StepCheck) => Promise<UfsStatus>;
   #isOpen = true;
   /** Written since the last sync began. */
   #unsyncedBytes = 0;
@@ -40,7 +41,7 @@ export class LocalWriter implements UfsWriter {
   /** The system reports a failed write of the disk only once. */
   #syncFailure: unknown = null;
 
-  constructor(file: UnfinishedFile, finish: () => Promise<UfsStatus>) {
+  constructor(file: UnfinishedFile, finish: (check: StepCheck) => Promise<UfsStatus>) {
     this.#file = file;
     this.#finish = finish;
   }
@@ -75,12 +76,12 @@ export class LocalWriter implements UfsWriter {
     if (this.#syncFailure !== null) throw this.#syncFailure;
   }
 
-  async commit(): Promise<UfsStatus> {
+  async commit(check: StepCheck = () => {}): Promise<UfsStatus> {
     this.#isOpen = false;
     try {
       const status = await told("write", this.#file.path, async () => {
         await this.#synced();
-        return this.#finish();
+        return this.#finish(check);
       });
       await this.#file.folder.close();
       return status;

@@ -5,6 +5,8 @@
  */
 import { readFileSync } from "node:fs";
 
+const TABLE = "/proc/self/mountinfo";
+
 export type MountEntry = {
   /** Number by which the kernel knows the mount. */
   readonly id: string;
@@ -35,21 +37,41 @@ export function parseMounts(text: string): readonly MountEntry[] {
 
 /** @throws the system's error where there is no such list */
 export function readMounts(): readonly MountEntry[] {
-  return parseMounts(readFileSync("/proc/self/mountinfo", "utf8"));
+  return parseMounts(readFileSync(TABLE, "utf8"));
 }
 
-/** Tells the mount that holds a path from all earlier ones; "" where the system has no list. */
-export function mountOver(path: string): string {
-  let mounts: readonly MountEntry[];
+/** The table is read at most once in this time: that takes milliseconds for thousands of mounts. */
+const RECENT_MS = 250;
+let recent = { text: "", mounts: [] as readonly MountEntry[], readMs: Number.NEGATIVE_INFINITY };
+
+function tableText(): string {
   try {
-    mounts = readMounts();
+    return readFileSync(TABLE, "utf8");
   } catch {
-    return ""; // not on Linux
+    return ""; // not on Linux, or out of descriptors
   }
+}
+
+/** The mounts of a moment ago; the same list while they stay the same, and none without a table. */
+export function recentMounts(): readonly MountEntry[] {
+  const readMs = performance.now();
+  if (readMs - recent.readMs < RECENT_MS) return recent.mounts;
+  const text = tableText() || recent.text;
+  recent = { text, mounts: text === recent.text ? recent.mounts : parseMounts(text), readMs };
+  return recent.mounts;
+}
+
+/** The mount that holds a path. */
+export function mountIn(mounts: readonly MountEntry[], path: string): MountEntry | undefined {
   const holding = mounts.filter(
     ({ folder }) => folder === "/" || path === folder || path.startsWith(`${folder}/`),
   );
   // The last of several mounts on one folder is on top.
-  const [top] = holding.toReversed().sort((one, other) => other.folder.length - one.folder.length);
+  return holding.toReversed().sort((one, other) => other.folder.length - one.folder.length)[0];
+}
+
+/** Tells the mount that holds a path from all earlier ones; "" where the system has no list. */
+export function mountOver(path: string): string {
+  const top = mountIn(parseMounts(tableText()), path);
   return top === undefined ? "" : `${top.id} ${top.device} ${top.source}`;
 }

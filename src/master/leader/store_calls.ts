@@ -127,7 +127,7 @@ export class StoreCalls {
       if (kind === "rename") await store.remove(pathWithinStore(toUfsPath), false, { confirm });
       return;
     }
-    if (!(await this.#hasReplaced(file, fromUfsPath))) return;
+    if (!(await this.#hasReplaced(file, fromUfsPath))) return this.#requireDisk(fromUfsPath);
     if (kind === "renameNew" || !(await this.#hasReplaced(file, toUfsPath))) {
       await this.#rename(fromUfsPath, toUfsPath, { replaces: false, confirm });
       return;
@@ -135,6 +135,17 @@ export class StoreCalls {
     // The file now replaces the one at its new path, which stays there until then.
     const isMeant = (found: UfsVersion) => file.replaces.some((one) => isVersionOf(one, found));
     await store.remove(pathWithinStore(fromUfsPath), false, { confirm, isMeant });
+  }
+
+  /** @throws RockpoolError UNAVAILABLE when a path only seems to be free, since its disk is away */
+  async #requireDisk(ufsPath: string): Promise<void> {
+    const disk = (await this.#ufs(ufsPath).missingDisk?.(pathWithinStore(ufsPath))) ?? null;
+    if (disk === null) return;
+    throw new RockpoolError(
+      "UNAVAILABLE",
+      `The folder of ${ufsPath} is empty, and the disk of ${disk} is not there`,
+      "Mount that disk again",
+    );
   }
 
   /** Whether the store has a version that a file is to replace. */

@@ -1,0 +1,30 @@
+import assert from "node:assert/strict";
+import { mkdirSync, readdirSync, renameSync, rmdirSync } from "node:fs";
+import { test } from "node:test";
+import { at, until } from "../namespace/master_fixture.ts";
+import { createMaster, list, root, writeAsync } from "./ufs_fixture.ts";
+
+test("the rename of a file that replaces another one waits for the disk that has that one", async () => {
+  const master = createMaster();
+  const away = `${master.root}-away`;
+  master.put("old");
+  await list(master, "/");
+  await writeAsync(master, "/old", [1], true);
+  master.ufs.before = (call) => {
+    if (master.ufs.mountPoint !== null || !call.endsWith("/old")) return;
+    renameSync(master.root, away);
+    mkdirSync(master.root);
+    master.ufs.mountPoint = "/";
+  };
+  const options = { isOverwrite: false, persists: false };
+  const renamed = master.fileSystem.rename(root, at("/old"), at("/new"), options);
+  const isDelayed = until(() => master.events.some(({ kind }) => kind === "intentDelayed"));
+  await Promise.race([isDelayed, renamed.then(() => assert.fail("it counts as done"))]);
+  master.ufs.before = () => {};
+  rmdirSync(master.root);
+  renameSync(away, master.root);
+  master.ufs.mountPoint = null;
+  master.world.pass(100);
+  await renamed;
+  assert.deepEqual(readdirSync(master.root), ["new"]);
+});

@@ -1,0 +1,98 @@
+/**
+ * Makes and removes trees of local folders, step by step.
+ * @module
+ */
+import { lstat, mkdir, readdir, rmdir, stat, unlink } from "node:fs/promises";
+import { dirname } from "node:path";
+import { codeOf, leadsNowhere, nullIfNowhere } from "./local_errors.ts";
+import { syncFolder } from "./local_places.ts";
+import type { StepCheck } from "./lost_calls.ts";
+import type { UfsConfirming } from "./under_file_system.ts";
+
+/** Files of one tree that are removed at a time. */
+const REMOVED_AT_ONCE = 8;
+/** How often a folder is emptied while others put files into it. */
+const SWEEPS_MAX = 3;
+
+async function kindOf(path: string): Promise<"folder" | "other" | "nothing"> {
+  try {
+    return (await stat(path)).isDirectory() ? "folder" : "other";
+  } catch (error) {
+    if (codeOf(error) === "ENOENT" || codeOf(error) === "ENOTDIR") return "nothing";
+    throw error;
+  }
+}
+
+/**
+ * Makes a folder and its missing parents, each level once (world/folders.ts explains why). They are
+ * durable on return. Does not use that module's function, which is synchronous: a store that hangs
+ * would block the whole process.
+ */
+export async function makeFolders(path: string, check: StepCheck): Promise<void> {
+  const missing: string[] = [];
+  let at = path;
+  let kind = await kindOf(at);
+  // A file that stands where a parent should be ends the search; `mkdir` then fails below it.
+  for (; kind === "nothing" || (kind === "other" && at === path); kind = await kindOf(at)) {
+    missing.push(at);
+    at = dirname(at);
+  }
+  for (const folder of missing.toReversed()) {
+    check();
+    try {
+      await mkdir(folder);
+    } catch (error) {
+      // Another program may make the folder at the same moment.
+      if (codeOf(error) !== "EEXIST" || (await kindOf(folder)) !== "folder") throw error;
+    }
+    await syncFolder(dirname(folder));
+  }
+}
+
+type Steps = UfsConfirming & { readonly check: StepCheck };
+
+/** Removes anything but a folder. @returns false for a folder */
+async function removeLeaf(path: Buffer, check: StepCheck): Promise<boolean> {
+  check();
+  try {
+    await unlink(path);
+    return true;
+  } catch (error) {
+    if (leadsNowhere(error)) return true;
+    // The error for a folder differs by system and by rights.
+    const stats = await lstat(path).catch(nullIfNowhere);
+    if (stats?.isDirectory() === false) throw error;
+    return stats === null;
+  }
+}
+
+async function emptyFolder(folder: Buffer, steps: Steps): Promise<void> {
+  // Names need not be UTF-8.
+  const names = (await readdir(folder, { encoding: "buffer" }).catch(nullIfNowhere)) ?? [];
+  for (let at = 0; at < names.length; at += REMOVED_AT_ONCE) {
+    const some = names.slice(at, at + REMOVED_AT_ONCE);
+    const paths = some.map((name) => Buffer.concat([folder, Buffer.from("/"), name]));
+    await steps.confirm?.();
+    const ends = await Promise.allSettled(paths.map((path) => removeLeaf(path, steps.check)));
+    for (const [number, path] of paths.entries()) {
+      const end = ends[number];
+      if (end?.status === "rejected") throw end.reason;
+      if (end?.value === false) await removeTree(path, steps);
+    }
+  }
+}
+
+/** Removes a folder with everything in it. Follows no links. */
+export async function removeTree(folder: Buffer, steps: Steps): Promise<void> {
+  for (let sweeps = 1; ; sweeps++) {
+    await emptyFolder(folder, steps);
+    await steps.confirm?.();
+    steps.check();
+    try {
+      return await rmdir(folder);
+    } catch (error) {
+      if (codeOf(error) === "ENOENT") return;
+      if (codeOf(error) !== "ENOTEMPTY" || sweeps === SWEEPS_MAX) throw error;
+    }
+  }
+}
