@@ -11,7 +11,7 @@
  * - While the disk of the root is unmounted, nothing is changed in the folder that it leaves.
  * - A folder that hangs gets few calls at a time (`store_lanes.ts`). Renames and removals are not
  *   counted, since they may take long, and wait for other calls. Their caller limits them.
- * - A call fails when the folder is unmounted under it, and takes no further step (`lost_calls.ts`).
+ * - A call whose folder is unmounted fails, and takes no further step (`lost_calls.ts`).
  * @module
  */
 import { constants, type Stats } from "node:fs";

@@ -14,7 +14,7 @@ const ASKED_MAX = 4;
 
 /** A page in the order of names. */
 export type NamedPage = {
-  /** Names of its directories, and of those that were found ahead of their turn. Each comes once. */
+  /** Names of its directories, and of those found ahead of their turn. Each comes once. */
   readonly directories: readonly string[];
   /** See `TakePiece`. */
   readonly before: string | undefined;

@@ -241,7 +241,7 @@ export type ListPageOptions = ListOptions & {
 export type ListPage = {
   readonly fileInfos: readonly FileInfo[];
   readonly isTruncated: boolean;
-  /** Number of entries in the directory; -1 for recursive listings, and while it is being loaded. */
+  /** Number of entries in the directory; -1 for recursive listings, and during its load. */
   readonly fileCount: number;
 };
 
