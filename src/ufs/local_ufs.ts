@@ -48,6 +48,7 @@ import {
   joinPieces,
   othersStay,
   type TakePiece,
+  type UfsConfirming,
   type UfsCreateOptions,
   type UfsFounding,
   type UfsMoving,
@@ -323,7 +324,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
 
   async create(
     path: string,
-    options: UfsCreateOptions & UfsReplacing & UfsFounding,
+    options: UfsCreateOptions & UfsReplacing & UfsFounding & UfsConfirming,
   ): Promise<UfsWriter> {
     const begin = async (check: StepCheck) => {
       const clean = await this.#locate(path);
@@ -335,6 +336,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         // Before it has its name: a repeated write trusts what it finds there.
         await handle.sync();
         await handle.close();
+        await options.confirm?.();
         checkCommit();
         if (options.replaces === true) await rename(temporary, clean);
         else await moveToFree(temporary, clean, checkCommit);

@@ -188,7 +188,11 @@ export interface UnderFileSystem {
   placesOf?(path: string): Promise<readonly UfsPlace[]>;
   /** Makes a directory with its parents. No error when it exists. */
   createDirectory(path: string, options: UfsCreateOptions): Promise<void>;
-  create(path: string, options: UfsCreateOptions & UfsReplacing & UfsFounding): Promise<UfsWriter>;
+  /** Stores that sync a file before they name it call `confirm` in between. */
+  create(
+    path: string,
+    options: UfsCreateOptions & UfsReplacing & UfsFounding & UfsConfirming,
+  ): Promise<UfsWriter>;
   open(path: string): Promise<UfsReader>;
   /**
    * Renames a file or directory, and makes the parents of `to`. A file appears at `to` in one step.

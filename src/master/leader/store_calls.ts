@@ -233,7 +233,8 @@ export class StoreCalls {
       const before = await emptyFile();
       if (before !== null) return before.fingerprint;
       try {
-        const writer = await keepTrying(store.create(path, { owner, group, mode, replaces }));
+        const options = { owner, group, mode, replaces, confirm };
+        const writer = await keepTrying(store.create(path, options));
         return (await keepTrying(writer.commit())).fingerprint;
       } catch (error) {
         // An earlier leader may have made it just now.
