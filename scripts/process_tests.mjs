@@ -20,7 +20,11 @@ const TIMEOUT_MS = 900_000;
 const CONCURRENCY = "--test-concurrency=";
 
 const words = process.argv.slice(2).filter((argument) => !argument.startsWith("--"));
-const wanted = words.length > 0 ? words : ["test/process/"];
+// `npm run test:process -- FILE` names the folder and then the file.
+const narrowest = words.filter(
+  (word) => !word.endsWith("/") || !words.some((other) => other !== word && other.startsWith(word)),
+);
+const wanted = words.length > 0 ? narrowest : ["test/process/"];
 const options = process.argv.slice(2).filter((argument) => argument.startsWith("--"));
 const concurrency = Number(
   options.findLast((flag) => flag.startsWith(CONCURRENCY))?.slice(CONCURRENCY.length) ?? 1,
