@@ -208,7 +208,7 @@ export class OpenFiles {
         const isKept = node.draft !== null && node.renameStamp === null;
         throw isGone && !isKept ? this.#stale(node) : error;
       });
-    const isOld = node.changedAt > askedAt;
+    const isOld = node.changedAt > askedAt || (node.isGone && node.hiddenPath === null);
     if (isOld) return this.#permitted(node, caller, { user, bits, keepsBytes });
     // Another file has taken the name since the kernel looked it up, unless it is the draft's.
     const hasLeft = () => this.#view.as(caller, (files) => this.#view.places.hasLeft(node, files));
@@ -414,6 +414,7 @@ export class OpenFiles {
     try {
       const found = this.#get(opened);
       found.hasChanged = true;
+      found.hasEmptied = false;
       await this.#yielding(found.node, found.node.draft?.truncate(sizeBytes) ?? Promise.resolve());
       if (handle === null) await this.sync(opened);
     } finally {
@@ -461,10 +462,13 @@ export class OpenFiles {
     const { draft } = node;
     if (draft === null || draft.writerCount > 0) return;
     if (draft.isRemoved && draft.hasBytes && node.openCount > 0) return;
-    // The kernel's pages may have bytes that the cluster did not get.
     const isLost = draft.hasChanges && !draft.isRemoved;
-    if (isLost) node.cachedVersion = "";
     node.draft = null;
+    if (isLost) {
+      // The kernel has pages and a length that the cluster did not get, and would append there.
+      node.cachedVersion = "";
+      this.#view.nodes.detach(node);
+    }
     this.#written.delete(node);
     const closing = draft.close();
     const leaving = closing.catch(() => undefined); // whoever gives the draft up reports it

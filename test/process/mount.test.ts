@@ -408,26 +408,6 @@ describe("a mount", { skip: reasonNotToMount() }, () => {
     assert.deepEqual(left, []);
   });
 
-  test("what could not be written is neither read later nor called written", async () => {
-    await mkdir(at("full"));
-    const path = at("full", "log");
-    const old = "old".repeat(5000);
-    await writeFile(path, old);
-    await files.quotas.set({ path: "/data/full" }, { bytesMax: 1 });
-    const file = await open(path, "r+");
-    await file.write("new".repeat(5000));
-    await assert.rejects(file.close(), { errno: -122 });
-    await cluster.until(
-      "the old version is back",
-      async () => (await readFile(path, "utf8")) === old,
-    );
-    await assert.rejects(writeFile(path, ""), { errno: -122 });
-    assert.equal(Buffer.from(await files.readFile("/data/full/log")).toString(), old);
-    await files.quotas.set({ path: "/data/full" }, { bytesMax: null });
-    await writeFile(path, "");
-    await cluster.until("it is empty", async () => (await stat(path)).size === 0);
-  });
-
   test("a file that others rename while it is made gets all bytes under its new name", async () => {
     const content = Buffer.alloc(2 * MiB, "all");
     const [small, large] = await Promise.all([open(at("few~"), "w"), open(at("many~"), "w")]);

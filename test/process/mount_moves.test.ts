@@ -6,22 +6,19 @@ import assert from "node:assert/strict";
 import {
   type FileHandle,
   mkdir,
-  mkdtemp,
-  open as openFile,
   readFile,
   rename,
-  rm,
   rmdir,
   stat,
   unlink,
   writeFile,
 } from "node:fs/promises";
-import { constants, tmpdir } from "node:os";
+import { constants } from "node:os";
 import { join } from "node:path";
-import { after, before, describe, test } from "node:test";
-import { FileSystem } from "../../src/client/file_system.ts";
-import { mountAt } from "../../src/fuse/mount_point.ts";
-import { LocalCluster } from "./local_cluster.ts";
+import { before, describe, test } from "node:test";
+import type { FileSystem } from "../../src/client/file_system.ts";
+import type { LocalCluster } from "./local_cluster.ts";
+import { useMount } from "./mounted_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
 
 const MiB = 1024 * 1024;
@@ -79,37 +76,16 @@ const WAYS: Readonly<Record<string, Way>> = {
 };
 
 describe("open files of a mount that others move", { skip: reasonNotToMount() }, () => {
+  const mounted = useMount();
+  const { at, open, text } = mounted;
   let cluster: LocalCluster;
   let files: FileSystem;
-  let folder: string;
-  const at = (path: string) => join(folder, path);
-  const text = async (path: string) => Buffer.from(await files.readFile(path)).toString();
-
-  /** A descriptor that a failed test leaves would keep the mount, and this process, from ending. */
-  const descriptors: FileHandle[] = [];
-  async function open(path: string, flags = "r"): Promise<FileHandle> {
-    const file = await openFile(path, flags);
-    descriptors.push(file);
-    return file;
-  }
 
   before(async () => {
-    cluster = await LocalCluster.start({ masters: 1, workers: 1 });
-    files = await FileSystem.connect({ masters: cluster.masters });
+    ({ cluster, files } = mounted);
     await files.setPathDefaults("/", new Map([["alluxio.user.block.size.bytes.default", "1MB"]]));
     const through = new Map([["alluxio.user.file.writetype.default", "CACHE_THROUGH"]]);
     await files.setPathDefaults("/through", through);
-    folder = await mkdtemp(join(tmpdir(), "rockpool-mount-"));
-    const result = await cluster.cli("mount", "/", folder);
-    assert.equal(result.exit, 0, result.stdout + result.stderr);
-  });
-  after(async () => {
-    await Promise.allSettled(descriptors.map((file) => file.close()));
-    if (folder !== undefined && mountAt(folder) !== null)
-      await cluster.cli("unmount", "--lazy", folder);
-    await files?.close();
-    await cluster?.stop();
-    if (folder !== undefined) await rm(folder, { recursive: true });
   });
 
   /** All files below a directory, hidden ones too. */

@@ -1,0 +1,65 @@
+/**
+ * A cluster of one master and one worker whose root is mounted, for the tests of one suite.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync } from "node:fs";
+import { type FileHandle, mkdtemp, open, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before } from "node:test";
+import { FileSystem } from "../../src/client/file_system.ts";
+import { mountAt } from "../../src/fuse/mount_point.ts";
+import { LocalCluster } from "./local_cluster.ts";
+
+/**
+ * Starts it before the tests of the calling suite, and ends it after them.
+ * @param options of `rockpool mount`
+ */
+export function useMount(options: readonly string[] = []) {
+  let cluster: LocalCluster;
+  let files: FileSystem;
+  let folder: string;
+  const descriptors: FileHandle[] = [];
+  const logs = () => join(cluster.dir, "mount-logs");
+  const cli = (verb: string, ...words: readonly string[]) =>
+    cluster.cli(verb, `-Dalluxio.logs.dir=${logs()}`, ...words);
+  before(async () => {
+    cluster = await LocalCluster.start({ masters: 1, workers: 1 });
+    files = await FileSystem.connect({ masters: cluster.masters });
+    folder = await mkdtemp(join(tmpdir(), "rockpool-mount-"));
+    const result = await cli("mount", ...options, "/", folder);
+    assert.equal(result.exit, 0, result.stdout + result.stderr);
+  });
+  after(async () => {
+    // A descriptor that a failed test leaves would keep the mount, and this process, from ending.
+    await Promise.allSettled(descriptors.map((file) => file.close()));
+    if (folder !== undefined && mountAt(folder) !== null) await cli("unmount", "--lazy", folder);
+    await files?.close();
+    await cluster?.stop();
+    if (folder !== undefined) await rm(folder, { recursive: true });
+  });
+  return {
+    get cluster() {
+      return cluster;
+    },
+    /** Another client than the mount. */
+    get files() {
+      return files;
+    },
+    /** Where this host has a path of the cluster. */
+    at: (path: string) => join(folder, path),
+    /** What the cluster has in a file. */
+    text: async (path: string) => Buffer.from(await files.readFile(path)).toString(),
+    async open(path: string, flags = "r"): Promise<FileHandle> {
+      const file = await open(path, flags);
+      descriptors.push(file);
+      return file;
+    },
+    /** The log of the mount's process. */
+    log(): string {
+      const name = readdirSync(logs()).find((one) => one.endsWith(".out"));
+      return readFileSync(join(logs(), name ?? ""), "utf8");
+    },
+  };
+}
