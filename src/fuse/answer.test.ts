@@ -70,3 +70,12 @@ test("a listing takes entries while there is room, each at a multiple of 8 bytes
     ),
   );
 });
+
+test("a long listing has all its entries, up to the length that the kernel takes", () => {
+  const answer = new DirectoryAnswer(3, 100_000, false);
+  let count = 0;
+  while (answer.add({ name: "name", inode: count, type: 0o100000, next: count + 1 }, null)) count++;
+  const bytes = answer.end();
+  assert.deepEqual([count, bytes.readUInt32LE(0), bytes.readUInt32LE(8)], [3125, 100_016, 3]);
+  for (let at = 0; at < count; at++) assert.equal(bytes.readUInt32LE(16 + 32 * at), at);
+});

@@ -61,6 +61,7 @@ const HEADER_BYTES = 16;
 const ATTRIBUTE_BYTES = 88;
 const ENTRY_BYTES = 40 + ATTRIBUTE_BYTES;
 const DIRECTORY_ENTRY_BYTES = 24;
+const DIRECTORY_FIRST_BYTES = 8192;
 const PREFERRED_BLOCK_BYTES = TRANSFER_BYTES_MAX;
 const STATISTICS_BLOCK_BYTES = 4096;
 
@@ -107,10 +108,12 @@ function writeAttributes(into: Buffer, at: number, attributes: Attributes): void
   writeU64(into, attributes.inode, at);
   writeU64(into, attributes.sizeBytes, at + 8);
   writeU64(into, Math.ceil(attributes.sizeBytes / 512), at + 16);
-  for (const [index, time] of [accessed, modified, changed].entries()) {
-    writeI64(into, time.seconds, at + 24 + index * 8);
-    into.writeUInt32LE(time.nanoseconds, at + 48 + index * 4);
-  }
+  writeI64(into, accessed.seconds, at + 24);
+  writeI64(into, modified.seconds, at + 32);
+  writeI64(into, changed.seconds, at + 40);
+  into.writeUInt32LE(accessed.nanoseconds, at + 48);
+  into.writeUInt32LE(modified.nanoseconds, at + 52);
+  into.writeUInt32LE(changed.nanoseconds, at + 56);
   into.writeUInt32LE(attributes.mode, at + 60);
   into.writeUInt32LE(attributes.linkCount, at + 64);
   into.writeUInt32LE(attributes.uid, at + 68);
@@ -221,12 +224,14 @@ export type DirectoryName = {
 
 /** Fills the answer to a READDIR or READDIRPLUS. */
 export class DirectoryAnswer {
-  readonly #into: Buffer;
+  #into: Buffer;
+  readonly #bytesMax: number;
   readonly #isPlus: boolean;
   #at = HEADER_BYTES;
 
   constructor(unique: number, lengthBytes: number, isPlus: boolean) {
-    this.#into = message(unique, lengthBytes);
+    this.#into = message(unique, 0);
+    this.#bytesMax = HEADER_BYTES + lengthBytes;
     this.#isPlus = isPlus;
   }
 
@@ -238,7 +243,8 @@ export class DirectoryAnswer {
     const nameBytes = Buffer.byteLength(name);
     const entryBytes = this.#isPlus ? ENTRY_BYTES : 0;
     const lengthBytes = entryBytes + Math.ceil((DIRECTORY_ENTRY_BYTES + nameBytes) / 8) * 8;
-    if (this.#at + lengthBytes > this.#into.length) return false;
+    if (this.#at + lengthBytes > this.#bytesMax) return false;
+    if (this.#at + lengthBytes > this.#into.length) this.#grow(this.#at + lengthBytes);
     if (this.#isPlus && entry !== null) writeEntry(this.#into, this.#at, entry);
     const at = this.#at + entryBytes;
     writeU64(this.#into, inode, at);
@@ -248,6 +254,14 @@ export class DirectoryAnswer {
     this.#into.write(name, at + DIRECTORY_ENTRY_BYTES);
     this.#at += lengthBytes;
     return true;
+  }
+
+  /** The kernel offers up to a MiB. To allocate that takes longer than to fill most answers. */
+  #grow(neededBytes: number): void {
+    const wanted = Math.max(DIRECTORY_FIRST_BYTES, neededBytes * 4);
+    const larger = Buffer.alloc(Math.min(this.#bytesMax, wanted));
+    this.#into.copy(larger, 0, 0, this.#at);
+    this.#into = larger;
   }
 
   end(): Buffer {
