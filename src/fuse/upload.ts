@@ -10,7 +10,7 @@ import type { FileOutStream } from "../client/file_out_stream.ts";
 import { type FileStatus, storesInUfs, type WriteType } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import { nameOf, type Path, parsePath } from "../common/path.ts";
-import { following } from "./by_id.ts";
+import { following, orNull } from "./by_id.ts";
 import { FuseError } from "./errno.ts";
 
 /** Size of the pieces that are sent to a worker. */
@@ -81,7 +81,9 @@ export class Upload {
 
   /** False for a stream into the under store whose file has moved: it ends where it began. */
   async canFinish(): Promise<boolean> {
-    return this.isEnded || !storesInUfs(this.writeType) || (await this.look()).path === this.path;
+    if (this.isEnded || !storesInUfs(this.writeType)) return true;
+    const path = (await orNull(this.#files.pathOf(this.status.id))) ?? (await this.look()).path;
+    return path === this.path;
   }
 
   /** @throws FuseError ESTALE */

@@ -3,6 +3,8 @@
  * @module
  */
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import {
   type FileHandle,
   mkdir,
@@ -205,6 +207,30 @@ describe("open files of a mount that others move", { skip: reasonNotToMount() },
         return (await filesBelow(top)).length === kept.length;
       });
     });
+
+  test("writes follow when a file takes the old name of their directory", async () => {
+    await files.writeFile("/blocked/a/log", "old ");
+    const log = await open(at("/blocked/a/log"), "a");
+    await files.rename("/blocked/a", "/blocked/b");
+    await files.writeFile("/blocked/a", "theirs");
+    await log.write("new");
+    await log.close();
+    assert.equal(await text("/blocked/b/log"), "old new");
+  });
+
+  test("writes follow into a directory that their user may not enter", async () => {
+    await files.createDirectory("/closed", { mode: 0o700 });
+    await files.createDirectory("/open", { mode: 0o777 });
+    const script = `echo old >"$0"; exec 3>>"$0"; echo opened; read go; echo new >&3; exec 3>&-`;
+    const nobody = { uid: 65534, gid: 65534, cwd: "/" };
+    const shell = spawn("sh", ["-ec", script, at("/open/log")], nobody);
+    const ended = once(shell, "exit");
+    await Promise.race([once(shell.stdout, "data"), ended]);
+    await files.rename("/open", "/closed/open").finally(() => shell.stdin.end("\n"));
+    assert.deepEqual(await ended, [0, null]);
+    assert.equal(await text("/closed/open/log"), "old\nnew\n");
+    assert.equal((await files.getStatus("/closed/open/log")).owner, "nobody");
+  });
 
   test("a program syncs while its directory moves all the time", async () => {
     await mkdir(at("/restless/0"), { recursive: true });
