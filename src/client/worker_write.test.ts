@@ -22,20 +22,25 @@ function streamTo(isLost: boolean) {
   return { send: () => false, drained, end, cancel: end, responses: responses() };
 }
 
-/** Writes a chunk. @returns whether its memory is used again */
-async function isRecycled(lostCount: number): Promise<boolean> {
-  const replayMemory = new ReplayMemory();
+/** A client with two workers, whose streams are opened by `bidi`. */
+function contextWith(bidi: () => Promise<ReturnType<typeof streamTo>>): ClientContext {
   const workers = [1, 2].map((dataPort) => ({
     ...{ isLive: true, capacityBytes: CHUNK_BYTES },
     address: { host: "worker", containerHost: "", dataPort, tiers: [] },
   }));
-  let callCount = 0;
-  const context = {
-    ...{ replayMemory, here: new Set(), random: { uint32: () => 0 } },
+  return {
+    ...{ replayMemory: new ReplayMemory(), here: new Set(), random: { uint32: () => 0 } },
     patience: { streamStallMs: 5000, commitMs: 5000, workerSearchMs: 5000, workerAbsenceMs: 5000 },
     workers: { list: async () => workers, invalidate: () => {} },
-    workerPort: { bidi: async () => streamTo(callCount++ < lostCount) },
+    workerPort: { bidi },
   } as unknown as ClientContext;
+}
+
+/** Writes a chunk. @returns whether its memory is used again */
+async function isRecycled(lostCount: number): Promise<boolean> {
+  let callCount = 0;
+  const context = contextWith(async () => streamTo(callCount++ < lostCount));
+  const { replayMemory } = context;
   const command = blockCommand(1n, {
     spaceBytes: CHUNK_BYTES,
     isPinned: false,
@@ -54,4 +59,21 @@ async function isRecycled(lostCount: number): Promise<boolean> {
 test("memory that the connection to a lost worker may still send is not used again", async () => {
   assert.equal(await isRecycled(0), true);
   assert.equal(await isRecycled(1), false);
+});
+
+test("a block that may overflow is given up when workers take long to refuse it", async (t) => {
+  let nowMs = 0;
+  t.mock.method(performance, "now", () => nowMs);
+  const refuse = async () => {
+    nowMs += 20_000;
+    assert.ok(nowMs < 100_000, "it is tried again and again");
+    throw new RockpoolError("RESOURCE_EXHAUSTED", "The under store is full");
+  };
+  const context = contextWith(refuse);
+  const spaceBytes = CHUNK_BYTES;
+  const command = blockCommand(1n, { spaceBytes, isPinned: true, mayOverflow: true });
+  const placement = { what: "a block", command, spaceBytes, isExtra: false, signal: null };
+  const growing = new GrowingChunk(context.replayMemory, CHUNK_BYTES, CHUNK_BYTES);
+  growing.add(Buffer.alloc(CHUNK_BYTES));
+  await assert.rejects(new PlacedWrite(context, placement).write(growing.finish(1)), /is full/);
 });

@@ -298,8 +298,9 @@ export class PlacedWrite {
       } catch (error) {
         last = error;
         // A full worker refuses at once, unless it is moving files out. If it waited, room may
-        // still appear.
-        const hasWaited = performance.now() - begunMs >= ROOM_HOPE_MS;
+        // still appear. A block that may go to the under store never waits, however long it takes.
+        const mayWait = this.#placement.command.type !== RequestType.UFS_FALLBACK_BLOCK;
+        const hasWaited = mayWait && performance.now() - begunMs >= ROOM_HOPE_MS;
         if (isRockpoolError(error, "RESOURCE_EXHAUSTED") && (hasWaited || this.#placement.isExtra))
           deadlineMs = this.#searchEnd(error);
       }
