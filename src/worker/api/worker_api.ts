@@ -82,7 +82,7 @@ export interface HiddenFileReader {
   close(): Promise<void>;
 }
 
-/** The under stores as places for blocks. All calls throw NOT_FOUND for a mount that is gone. */
+/** The under stores as places for blocks. All calls throw NOT_FOUND for an unknown mount. */
 export interface OverflowStores {
   /** @param key random digits for the name */
   placeFor(blockId: BlockId, key: string): Promise<OverflowPlace>;

@@ -9,7 +9,7 @@
 import { randomBytes } from "node:crypto";
 import { DecodeError } from "../../common/bytes.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
+import { type BlockId, fileIdOfBlock } from "../../common/ids.ts";
 import type { Timer } from "../../world/ports.ts";
 import type { BlockChange, OverflowStores } from "../api/worker_api.ts";
 import { BlockReader } from "./block_reader.ts";
@@ -22,6 +22,8 @@ import { decodePageChecksums, encodePageChecksums, type PageChecksums } from "./
 export const OVERFLOW_PLACE: StoragePlace = { tierAlias: "UFS", mediumType: "UFS" };
 
 const SWEEP_EVERY_MS = 1000;
+/** A sweep asks the leader about each file, so many files make the pause after it longer. */
+const SWEEP_MS_PER_FILE = 10;
 /** A full disk has room for a note once other writers have moved their blocks off it. */
 const NOTE_TRIES = 80;
 const NOTE_PAUSE_MS = 250;
@@ -35,6 +37,8 @@ type Stored = {
   users: number;
   /** Whether it is removed as soon as nobody reads it. */
   isUnwanted: boolean;
+  /** Whether a removal has failed. */
+  hasFailed?: boolean;
 };
 
 type Listed = Stored & {
@@ -56,8 +60,8 @@ export class OverflowBlocks {
   readonly #listed = new Map<BlockId, Listed>();
   /** Mounts in which files are being removed. A store that hangs holds up only its own. */
   readonly #clearing = new Set<bigint>();
-  /** The last error of each mount, which is reported once. */
-  readonly #failures = new Map<bigint, string>();
+  /** Mounts whose last removal failed. Only the first of such failures is reported. */
+  readonly #failing = new Set<bigint>();
   #stores: OverflowStores | null = null;
   #timer: Timer | null = null;
 
@@ -190,7 +194,11 @@ export class OverflowBlocks {
 
   #sweepSoon(): void {
     if (this.#timer !== null || this.#stores === null || this.#stored.size === 0) return;
-    this.#timer = this.#deps.timers.after(SWEEP_EVERY_MS, () => {
+    const files = new Set(
+      [...this.#stored.values()].map(({ note }) => fileIdOfBlock(note.blockId)),
+    );
+    const pauseMs = Math.max(SWEEP_EVERY_MS, files.size * SWEEP_MS_PER_FILE);
+    this.#timer = this.#deps.timers.after(pauseMs, () => {
       void this.#sweep().then(() => {
         this.#timer = null;
         this.#sweepSoon();
@@ -213,19 +221,25 @@ export class OverflowBlocks {
 
   async #clear(mountId: bigint): Promise<void> {
     this.#clearing.add(mountId);
-    for (const { key, note, users, isUnwanted } of this.#stored.values()) {
+    for (const stored of this.#stored.values()) {
+      const { key, note, users, isUnwanted } = stored;
       if (note.mountId !== mountId || !isUnwanted || users > 0) continue;
       try {
         await this.#requireStores().remove(note);
-        this.#failures.delete(mountId);
+        this.#failing.delete(mountId);
       } catch (error) {
         unlessExpected(error);
         const message = `${note.ufsPath}: ${messageOf(error)}`;
-        if (this.#stores !== null && this.#failures.get(mountId) !== message)
+        if (this.#stores !== null && !stored.hasFailed && !this.#failing.has(mountId))
           this.#deps.onEvent({ kind: "blockCleanupFailed", blockId: note.blockId, message });
-        this.#failures.set(mountId, message);
-        // The next sweep tries again, unless the store is no longer mounted.
-        if (!isRockpoolError(error, "NOT_FOUND")) break;
+        stored.hasFailed = true;
+        this.#failing.add(mountId);
+        // Later sweeps try it again after all others, unless its store is unknown.
+        if (!isRockpoolError(error, "NOT_FOUND")) {
+          this.#stored.delete(key);
+          this.#stored.set(key, stored);
+          break;
+        }
       }
       this.#stored.delete(key);
       await this.#notes.remove(key);

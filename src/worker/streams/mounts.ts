@@ -61,13 +61,14 @@ export class Mounts {
   /**
    * @param intent "persist" is for files that the leader wants persisted; it is allowed on a
    * read-only mount, since they may have been written before the mount became read-only
+   * ("remove" is for the worker's hidden files, and is also allowed after an unmount)
    * @throws RockpoolError PERMISSION_DENIED when the path is not below the mount's root, or the
    * mount is read-only; NOT_FOUND when there is no mount of that id any more
    */
   async locate(
     mountId: bigint | undefined,
     ufsPath: string | undefined,
-    intent: "read" | "write" | "persist",
+    intent: "read" | "write" | "persist" | "remove",
   ): Promise<UfsLocation> {
     if (mountId === undefined || ufsPath === undefined || ufsPath === "")
       throw new RockpoolError(
@@ -75,7 +76,7 @@ export class Mounts {
         "A request for the under store names no mount or no path",
         "Use a client of version 2.9",
       );
-    const mount = await this.#mountOf(mountId);
+    const mount = await (intent === "remove" ? this.#lastOf(mountId) : this.#mountOf(mountId));
     const { ufsUri, isReadOnly } = mount.facts;
     if (!isBelow(ufsUri, ufsPath))
       throw new RockpoolError(
@@ -90,6 +91,17 @@ export class Mounts {
         "Mount the under store without --readonly, or write elsewhere",
       );
     return { ufs: mount.ufs, path: `/${canonicalLocation(ufsPath).names.join("/")}` };
+  }
+
+  /** The mount, or the last answer about one that is gone. */
+  async #lastOf(mountId: bigint): Promise<Mount> {
+    try {
+      return await this.#mountOf(mountId);
+    } catch (error) {
+      const known = this.#mounts.get(mountId);
+      if (known === undefined) throw error;
+      return known;
+    }
   }
 
   #mountOf(mountId: bigint): Mount | Promise<Mount> {

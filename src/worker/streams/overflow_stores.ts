@@ -18,10 +18,10 @@ export function overflowStores(parts: {
   readonly leader: LeaderPort;
 }): OverflowStores {
   const { mounts, storeFiles, leader } = parts;
-  const locate = ({ mountId, ufsPath }: OverflowPlace) => {
+  const locate = ({ mountId, ufsPath }: OverflowPlace, intent: "persist" | "remove") => {
     // Notes are read from a disk, and must never lead to a file of a user.
     if (ufsPath.slice(ufsPath.lastIndexOf("/") + 1).startsWith(TEMPORARY_PREFIX))
-      return mounts.locate(mountId, ufsPath, "persist");
+      return mounts.locate(mountId, ufsPath, intent);
     throw new RockpoolError("NOT_FOUND", `${ufsPath} is not the file of a block`);
   };
   return {
@@ -33,15 +33,15 @@ export function overflowStores(parts: {
       return { mountId, ufsPath: `${root}/${TEMPORARY_PREFIX}${key}.block-${blockId}` };
     },
     async create(place) {
-      const { ufs, path } = await locate(place);
+      const { ufs, path } = await locate(place, "persist");
       return ufs.create(path, CREATION);
     },
     async open(place) {
-      const { ufs, path } = await locate(place);
+      const { ufs, path } = await locate(place, "persist");
       return ufs.open(path);
     },
     async remove(place) {
-      const { ufs, path } = await locate(place);
+      const { ufs, path } = await locate(place, "remove");
       await ufs.remove(path, false);
     },
   };

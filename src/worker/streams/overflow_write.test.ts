@@ -3,9 +3,11 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { RockpoolError } from "../../common/errors.ts";
 import { blockIdOf } from "../../common/ids.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
 import { BlockWorker, RequestType } from "../../proto/gen/block_worker.ts";
+import { WorkerControl } from "../../proto/gen/rockpool_internal.ts";
 import { writeBlockShape } from "../../rpc/write_messages.ts";
 import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
 import { type MountedUfs, pathWithinStore } from "../../ufs/ufs_uri.ts";
@@ -158,3 +160,41 @@ test("readers of a store that hangs do not hold up those of cached blocks", () =
     (uri) => new Hanging(pathWithinStore(uri)),
   );
 });
+
+test("a block that cannot be read from the under store is persisted from another copy, or called lost", () =>
+  withSmallCache(async (fixture) => {
+    await writeBlock(fixture.channel, COMMAND, bytes);
+    for (const path of hidden(fixture)) rmSync(path);
+    const persisted = fixture.channel.unary(WorkerControl.methods.PersistFile, {
+      ...{ fileId: 1n, mountId: 1n, tempUfsPath: join(fixture.ufsFolder, "file") },
+      blocks: [{ blockId, length: bytes.length }],
+    });
+    await assert.rejects(persisted, { status: "DATA_LOSS", message: /^No worker has bytes 0 to/ });
+  }));
+
+test("a hidden file that the store does not give up keeps no others there", () => {
+  class Keeping extends LocalUnderFileSystem {
+    override async remove(path: string, isRecursive: boolean) {
+      if (path.endsWith(`-${blockId}`)) throw new RockpoolError("PERMISSION_DENIED", "not yours");
+      return super.remove(path, isRecursive);
+    }
+  }
+  return withSmallCache(
+    async (fixture) => {
+      await writeBlock(fixture.channel, COMMAND, bytes);
+      await writeBlock(fixture.channel, { ...COMMAND, id: blockIdOf(1n, 1) }, bytes);
+      fixture.master.persistenceOf = () => null;
+      await until(() => hidden(fixture).length === 1);
+    },
+    (uri) => new Keeping(pathWithinStore(uri)),
+  );
+});
+
+test("hidden files are removed from a store that was just unmounted", () =>
+  withSmallCache(async (fixture) => {
+    const { master } = fixture;
+    await writeBlock(fixture.channel, COMMAND, bytes);
+    master.mounts.clear();
+    master.persistenceOf = () => null;
+    await until(() => isClean(fixture));
+  }));

@@ -148,7 +148,12 @@ export class Persister {
     if (reader === null) return 0;
     try {
       while (position < block.lengthBytes) {
-        if (reader.isFar) await reader.fetch(position);
+        try {
+          if (reader.isFar) await reader.fetch(position);
+        } catch (error) {
+          this.#fallBack(block.blockId, error);
+          return position;
+        }
         // The slot is released before the write to the under store, which may be slow.
         const slot = this.#deps.slots.take() ?? (await this.#deps.slots.whenFree());
         let length: number;
