@@ -127,7 +127,7 @@ test("a note that does not match the file's name removes nothing", async () => {
   const files = await openNotes(notes);
   assert.deepEqual(await files.removeLeftovers(), { removed: [], failures: [] });
   assert.ok(existsSync(precious) && existsSync(foreign));
-  assert.deepEqual(readdirSync(notes).sort(), ["README", "lock", "paths"]);
+  assert.deepEqual(readdirSync(notes).sort(), ["README", "lock", "lock.room", "paths"]);
   await files.close();
 });
 

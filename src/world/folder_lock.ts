@@ -12,6 +12,8 @@
  * Several processes may want to take over a lock at the same moment. The one that makes the file
  * `<lock>.<digest of the old content>.new` may replace the lock, if it still has that content. The
  * other ones then find the lock of a live process.
+ *
+ * That takes two pages of the disk. On a disk that gets full, the file `<lock>.room` keeps them.
  * @module
  */
 import { createHash, randomBytes } from "node:crypto";
@@ -22,6 +24,7 @@ import {
   readlinkSync,
   renameSync,
   rmSync,
+  statfsSync,
   statSync,
   utimes,
   writeFileSync,
@@ -41,6 +44,7 @@ const CLOCKS_DIFFER_MS = 60_000;
 const ATTEMPTS_MAX = 1000;
 /** Errors of file systems that have no hard links, or allow only the owner to make them. */
 const NO_LINKS = /^(EPERM|EOPNOTSUPP|ENOTSUP|ENOSYS|EMLINK)$/;
+const IS_FULL = /^(ENOSPC|EDQUOT)$/;
 
 /**
  * Start time of a process from its /proc/PID/stat, in the kernel's units; null when it has ended.
@@ -84,6 +88,8 @@ export type FolderLockOptions = {
    * Called with the pid of the process that left its lock behind; 0 when the lock does not name it.
    */
   readonly onTakenOver: (pid: number) => void;
+  /** Whether room is kept for the next process to take the lock over. Default: false. */
+  readonly keepsRoom?: boolean;
 };
 
 function codeOf(error: unknown): string {
@@ -193,6 +199,36 @@ function takeOver(path: string, old: string, mine: string): boolean {
  * @throws RockpoolError UNAVAILABLE when a live process has the lock
  */
 export function lockFolderAt(path: string, options: FolderLockOptions): () => void {
+  const room = `${path}.room`;
+  let unlock: () => void;
+  try {
+    unlock = lock(path, options);
+  } catch (error) {
+    if (!IS_FULL.test(codeOf(error)) || !existsSync(room)) throw error;
+    rmSync(room, { force: true });
+    try {
+      unlock = lock(path, options);
+    } finally {
+      keepRoom(room, path);
+    }
+  }
+  if (options.keepsRoom === true) keepRoom(room, path);
+  return () => {
+    rmSync(room, { force: true });
+    unlock();
+  };
+}
+
+/** Takes as much of two pages as the disk of a lock has. */
+function keepRoom(room: string, lockPath: string): void {
+  try {
+    writeFileSync(room, Buffer.alloc(2 * statfsSync(lockPath).bsize));
+  } catch (error) {
+    if (codeOf(error) === "") throw error;
+  }
+}
+
+function lock(path: string, options: FolderLockOptions): () => void {
   const start = startOf(process.pid) ?? "unknown";
   const mine = `${process.pid} ${start} ${placeOfThisProcess()}`.trimEnd();
   const held = () => {

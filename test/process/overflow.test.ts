@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -60,20 +60,21 @@ test("a file outlives kill -9 of its workers, is persisted under its new name, a
   await isWhole("/done/part");
 });
 
-test("blocks move when a RAM disk ends before its quota", {
-  skip: reasonNotToMount(),
-}, async (t) => {
+/** One worker whose blocks lie on a RAM disk of this size. */
+async function startOnRamDisk(t: TestContext, sizeBytes: number) {
   const ram = mkdtempSync(join(tmpdir(), "rockpool-ram-"));
-  execFileSync("mount", ["-t", "tmpfs", "-o", `size=${CACHE_BYTES}`, "tmpfs", ram]);
+  execFileSync("mount", ["-t", "tmpfs", "-o", `size=${sizeBytes}`, "tmpfs", ram]);
   t.after(() => {
     execFileSync("umount", ["--lazy", ram]);
     rmSync(ram, { recursive: true });
   });
-  const { cluster, files, store, hidden, isWhole } = await start(
-    t,
-    1,
-    `alluxio.worker.tieredstore.level0.dirs.path=${ram}`,
-  );
+  return { ram, ...(await start(t, 1, `alluxio.worker.tieredstore.level0.dirs.path=${ram}`)) };
+}
+
+test("blocks move when a RAM disk ends before its quota", {
+  skip: reasonNotToMount(),
+}, async (t) => {
+  const { ram, cluster, files, store, hidden, isWhole } = await startOnRamDisk(t, CACHE_BYTES);
   const names = ["a", "b", "c"];
   await Promise.all(names.map((name) => files.writeFile(`/${name}`, bytes)));
   assert.ok(readdirSync(join(ram, "alluxioworker")).includes("overflow"));
@@ -81,4 +82,20 @@ test("blocks move when a RAM disk ends before its quota", {
   const isDone = () => hidden().length === 0 && readdirSync(store).length === names.length;
   await cluster.until("all are persisted", isDone);
   for (const name of names) assert.ok(readFileSync(join(store, name)).equals(bytes), name);
+});
+
+test("a RAM disk without a free page takes more files, and its worker starts after kill -9", {
+  skip: reasonNotToMount(),
+}, async (t) => {
+  const { ram, cluster, files, isWhole } = await startOnRamDisk(t, MIB / 8);
+  const small = bytes.subarray(0, 1000);
+  const paths = Array.from({ length: 24 }, (_, number) => `/${number}`);
+  for (const path of paths) await files.writeFile(path, small, { persistWaitMs: -1 });
+  assert.equal(statfsSync(ram).bavail, 0);
+  await files.writeFile("/large", bytes, { persistWaitMs: -1 });
+  cluster.kill("worker", 1, "SIGKILL");
+  await cluster.until("it has ended", () => !cluster.isRunning("worker", 1));
+  await cluster.startProcess("worker", 1);
+  await isWhole("/large");
+  for (const path of paths) assert.ok(small.equals(await files.readFile(path)), path);
 });
