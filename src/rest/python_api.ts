@@ -21,7 +21,7 @@ import { json, plainText, type WebReply, type WebRequest } from "../web/server.t
 import { copyTree } from "./copy_tree.ts";
 import { namedPath } from "./named_path.ts";
 import { bytesReply } from "./paths_api.ts";
-import type { StorePaths } from "./store_paths.ts";
+import { fsspecName, type StorePaths } from "./store_paths.ts";
 import { writeWhole } from "./write_whole.ts";
 
 /** The package's default, which it cannot change. */
@@ -41,7 +41,7 @@ const DONE = json(true);
 
 const encodedPath = (path: string) => path.split("/").map(encodeURIComponent).join("/");
 
-const infoOf = (status: FileStatus, path = status.path) => ({
+const infoOf = (status: FileStatus, path: string) => ({
   mType: status.isDirectory ? "directory" : "file",
   mName: status.name,
   mPath: path,
@@ -94,9 +94,12 @@ async function load(call: Call): Promise<WebReply> {
 }
 
 const READS: Readonly<Record<string, Action>> = {
-  async files({ files, path }) {
+  async files({ files, path, request }) {
+    const listed = await path("path");
+    const name = fsspecName(request.query.get("path") ?? "");
     const found = [];
-    for await (const status of files.listStatus(await path("path"))) found.push(infoOf(status));
+    for await (const status of files.listStatus(listed))
+      found.push(infoOf(status, status.path === listed ? name : `${name}/${status.name}`));
     return json(found);
   },
   async info({ files, path }) {

@@ -24,6 +24,16 @@ function pathBelow({ path, ufsUri }: MountPoint, location: CanonicalLocation): s
   return `${withoutSlash(path)}${below.join("")}` || "/";
 }
 
+/**
+ * A location as fsspec names it in listings, without a slash at its end. Programs compare these
+ * names with the directory that they have listed, and open them. Those in buckets and local folders
+ * have no scheme, which `target_protocol` adds again.
+ */
+export function fsspecName(uri: string): string {
+  const keepsScheme = /^(alluxio|\w*hdfs|https?):/i.test(uri);
+  return withoutSlash(keepsScheme ? uri : uri.replace(/^[a-z0-9+.-]+:\/\//i, ""));
+}
+
 export class StorePaths {
   readonly #mounts: () => Promise<readonly MountPoint[]>;
   readonly #nowMs: () => number;

@@ -14,7 +14,13 @@ import { LocalCluster } from "../process/local_cluster.ts";
 import { S3Proxy } from "../process/s3_proxy.ts";
 
 const run = promisify(execFile);
-const PACKAGES = ["boto3==1.45.5", "alluxiofs==1.1.17", "pandas==3.1.2", "pyarrow==26.0.1"];
+const PACKAGES = [
+  "boto3==1.45.5",
+  "alluxiofs==1.1.17",
+  "pandas==3.1.2",
+  "pyarrow==26.0.1",
+  "duckdb==2.0.1",
+];
 const CACHE = resolve(process.env["ROCKPOOL_CACHE"] ?? ".cache", "services");
 const INSTALLED = join(
   CACHE,
@@ -76,5 +82,6 @@ describe("programs in Python", { skip: missing() }, () => {
   }
 
   test("every case of boto3 ends as in S3", () => check("python_boto3.py"));
-  test("pandas reads and writes by alluxiofs", () => check("python_alluxiofs.py", `${HOST}:28080`));
+  test("pandas, PyArrow and DuckDB work by alluxiofs", () =>
+    check("python_alluxiofs.py", `${HOST}:28080`));
 });

@@ -1,12 +1,14 @@
-"""What pandas, PyArrow and scripts do with the cluster's files by alluxiofs.
+"""What pandas, PyArrow, DuckDB and scripts do with the cluster's files by alluxiofs.
 
 Prints each case that ends in another way than wanted. The first argument is the address."""
 
 import sys
 
 import alluxiofs
+import duckdb
 import fsspec
 import pandas
+import pyarrow.dataset
 
 fsspec.register_implementation("alluxiofs", alluxiofs.AlluxioFileSystem)
 files = fsspec.filesystem("alluxiofs", worker_hosts=sys.argv[1])
@@ -41,10 +43,22 @@ files.upload("frame.parquet", f"{ROOT}/new/frame.parquet")
 with files.open(f"{ROOT}/new/frame.parquet") as file:
     case("parquet", True, pandas.read_parquet(file).equals(frame))
 
+# Programs that are given a directory open the names that its listing has.
+SALES = f"{ROOT}/new/sales"
+for part in ("2023/a b", "2024/c"):
+    files.upload("frame.parquet", f"{SALES}/{part}.parquet")
+case("glob", [f"{SALES}/2024/c.parquet"], files.glob(f"{SALES}/*4/*.parquet"))
+sales = pyarrow.dataset.dataset(SALES, filesystem=files)
+case("PyArrow", 100_000, sales.count_rows())
+case("DuckDB", [(2 * int(frame.n.sum()),)], duckdb.sql("SELECT sum(n) FROM sales").fetchall())
+by_store = fsspec.filesystem("alluxiofs", worker_hosts=sys.argv[1], target_protocol="file")
+stored = files.info(SALES)["ufs_path"].removeprefix("file://")
+case("by the store", 100_000, pyarrow.dataset.dataset(stored, filesystem=by_store).count_rows())
+
 files.copy(f"{ROOT}/big", f"{ROOT}/copy")
 files.mv(f"{ROOT}/copy", f"{ROOT}/moved")
 names = sorted(entry["name"] for entry in files.ls(ROOT, detail=True))
-case("names", [f"/python/{name}" for name in ("a+b c", "big", "moved", "new", "plain.csv")], names)
+case("names", [f"{ROOT}/{name}" for name in ("a+b c", "big", "moved", "new", "plain.csv")], names)
 case("missing", False, files.exists(f"{ROOT}/copy"))
 case("load", True, files.alluxio.load(f"{ROOT}/new"))
 files.rm(ROOT, recursive=True)
