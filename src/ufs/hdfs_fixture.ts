@@ -11,6 +11,12 @@ type File = { readonly fileId: number; length: number };
 
 export type RenameFate = "done" | "lost" | "doneAndLost" | "lostAndDoneLater";
 
+/** The order of HDFS: by signed bytes. */
+function compareNames(left: string, right: string): number {
+  const signed = (name: string) => Buffer.from(name).map((byte) => byte ^ 0x80);
+  return Buffer.compare(signed(left), signed(right));
+}
+
 export class FakeHdfs {
   readonly files = new Map<string, File>();
   /** Outcomes of the next renames, in order; "done" when the list is empty. */
@@ -85,8 +91,8 @@ export class FakeHdfs {
     const rest = [...this.files]
       .filter(([path]) => path.startsWith(`${folder}/`))
       .map(([path, file]) => ({ ...file, type: "FILE", pathSuffix: path.slice(folder.length + 1) }))
-      .filter(({ pathSuffix }) => pathSuffix > startAfter)
-      .sort((left, right) => (left.pathSuffix < right.pathSuffix ? -1 : 1));
+      .filter(({ pathSuffix }) => compareNames(pathSuffix, startAfter) > 0)
+      .sort((left, right) => compareNames(left.pathSuffix, right.pathSuffix));
     const FileStatus = rest.slice(0, this.listedAtOnce);
     const remainingEntries = rest.length - FileStatus.length;
     return { partialListing: { FileStatuses: { FileStatus } }, remainingEntries };

@@ -173,3 +173,14 @@ test("listInPieces() passes each answer on before it asks for the next", async (
   assert.deepEqual(limits, ["a", "c", undefined]);
   assert.equal(await ufs.listInPieces("/none", async () => {}), false);
 });
+
+test("the limits of a listing hold although HDFS gives names beyond ASCII first", async () => {
+  const { hdfs, ufs } = await start();
+  hdfs.listedAtOnce = 1;
+  for (const name of ["a", "bé", "b1", "c", "é", "\u{1f600}"]) hdfs.put(`/many/${name}`);
+  const pieces: string[] = [];
+  await ufs.listInPieces("/many", async (children, before = "") => {
+    pieces.push(`${children[0]?.name}<${before}`);
+  });
+  assert.deepEqual(pieces, ["é<", "\u{1f600}<", "a<a", "bé<b", "b1<b1", "c<"]);
+});

@@ -62,6 +62,15 @@ const IN_THE_WAY = "is not to be replaced";
 type Renaming = { readonly source: string; readonly target: string };
 type HdfsStatus = UfsStatus & { readonly fileId: number };
 
+/**
+ * The limit of a page that ends with a name. HDFS compares signed bytes, so `é` comes before `a`:
+ * later names may have any character where this one has its first beyond ASCII.
+ */
+function limitAfter(name: string): string {
+  const at = name.search(/[\u0080-\uffff]/);
+  return at === -1 ? name : name.slice(0, at);
+}
+
 export class HdfsUnderFileSystem implements UnderFileSystem {
   readonly type = "hdfs";
   readonly #client: WebHdfsClient;
@@ -125,7 +134,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
       const isLast = Number(listing["remainingEntries"] ?? 0) === 0 || statuses.length === 0;
       startAfter = nameIn(statuses.at(-1));
       const children = statuses.map((one) => statusOf(nameIn(one), one));
-      await take(children, isLast ? undefined : startAfter);
+      await take(children, isLast ? undefined : limitAfter(startAfter));
       if (isLast) return true;
     }
   }
