@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { rmSync } from "node:fs";
+import { existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
@@ -12,7 +12,7 @@ import {
   STATUS,
   until,
 } from "../namespace/master_fixture.ts";
-import { createMaster, list, rejects, root } from "./ufs_fixture.ts";
+import { createMaster, list, REMOVE, rejects, root } from "./ufs_fixture.ts";
 
 const NAMES = ["a", "b", "c", "d", "e", "f"];
 const pathsOf = (names: readonly string[]) => names.map((name) => `/d/${name}`);
@@ -212,4 +212,26 @@ test("a load outlasts readers that keep changing the directory", async () => {
     return master.isListed();
   });
   assert.deepEqual(await rest, pathsOf(NAMES.slice(2)));
+});
+
+test("a directory that others move away half way gives an error, also in pages", async () => {
+  const master = createSlowStore();
+  const reader = readerOf(master);
+  await reader.next();
+  renameSync(join(master.root, "d"), join(master.root, "e"));
+  master.store.onPiece = () => false;
+  master.allowAll();
+  await rejects(reader.rest(), "NOT_FOUND");
+  await rejects(pageOf(master, "b"), "NOT_FOUND");
+});
+
+test("a tree that a reader has begun to list is removed once it is loaded", async () => {
+  const master = createSlowStore();
+  await readerOf(master).next();
+  const removed = master.fileSystem.remove(root, at("/d"), REMOVE);
+  // Two comparisons with the store fit into these calls.
+  for (let count = 0; count < 50; count++) await master.ufs.list(master.root);
+  master.allowAll();
+  await removed;
+  assert.equal(existsSync(join(master.root, "d")), false);
 });

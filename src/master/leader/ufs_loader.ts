@@ -136,6 +136,11 @@ export class UfsLoader {
     return this.ensureListed(directoryId, freshness);
   }
 
+  /** Called before a tree is compared with its store: a directory may be listed, and not loaded. */
+  whenLoadedWithin(top: Path): Promise<void> {
+    return this.#sync.whenLoadedWithin(top);
+  }
+
   #intervalAt(path: Path, { syncIntervalMs }: Freshness): number {
     if (syncIntervalMs !== undefined) return syncIntervalMs;
     const { state, syncIntervalMs: otherwise } = this.#parts;

@@ -20,7 +20,7 @@ import { isOfDate } from "../../common/dated_version.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { LIST_BATCH } from "../../common/limits.ts";
-import { childOf, type Path } from "../../common/path.ts";
+import { childOf, isWithin, type Path } from "../../common/path.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { TakePiece, UfsStatus } from "../../ufs/under_file_system.ts";
 import type { World } from "../../world/ports.ts";
@@ -206,6 +206,15 @@ export class UfsSync {
     });
   }
 
+  /** Waits for the end of the loads in a tree whose readers have names already. */
+  async whenLoadedWithin(top: Path): Promise<void> {
+    for (const [id, { hasBegun }] of [...this.#listings]) {
+      const path = hasBegun ? this.#parts.state.view.pathOf(id) : null;
+      if (path === null || !isWithin(top, path)) continue;
+      await this.#running.get(`list ${id}`)?.catch(() => {}); // reported to its readers
+    }
+  }
+
   #isListed(directoryId: InodeId, isFresh: boolean): boolean {
     const directory = this.#parts.state.view.inode(directoryId);
     return directory?.kind !== "directory" || !directory.isInUfs || (directory.isListed && isFresh);
@@ -277,9 +286,10 @@ export class UfsSync {
     });
   }
 
-  #compareChildren(directoryId: InodeId, progress: ListingProgress): Promise<void> {
+  async #compareChildren(directoryId: InodeId, progress: ListingProgress): Promise<void> {
     const { view } = this.#parts.state;
-    return this.#visit(directoryId, async (place) => {
+    let hasVanished = false;
+    await this.#visit(directoryId, async (place) => {
       const { store, within, watch } = place;
       const begunMs = this.#nowMs();
       const directory = view.inode(directoryId);
@@ -330,6 +340,7 @@ export class UfsSync {
       }
       // The directory has vanished half way. The next attempt finds out what became of it.
       if (hasPieces && !isThere) {
+        hasVanished = true;
         await settling.sent;
         return false;
       }
@@ -339,6 +350,8 @@ export class UfsSync {
       this.#listedMs.note(directoryId, begunMs);
       return true;
     });
+    // In an empty directory, readers would take the names that they have for all.
+    if (hasVanished && progress.hasBegun) await this.#compare(directoryId);
   }
 
   /**

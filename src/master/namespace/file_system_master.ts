@@ -453,7 +453,10 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const takesTree = isRecursive && !isAlluxioOnly;
     const isChecked = takesTree && !isUnchecked;
     await this.#begin();
-    if (unmounts && isChecked) await this.#unseen.checkNone(path);
+    if (unmounts && isChecked) {
+      await this.#loader.whenLoadedWithin(path);
+      await this.#unseen.checkNone(path);
+    }
     if (unmounts && (await this.#unmountWithin(call, path))) return;
     const takesAll = takesTree && isUnchecked && this.#state.view.rules() >= 1;
     const command: Command = takesAll

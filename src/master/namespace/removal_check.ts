@@ -15,7 +15,7 @@ import { EXECUTE, mayAccess, WRITE } from "../model/permissions.ts";
 
 export type RemovalParts = {
   readonly state: MasterState;
-  readonly loader: Pick<UfsLoader, "ensureLoaded" | "ensureListed">;
+  readonly loader: Pick<UfsLoader, "ensureLoaded" | "ensureListed" | "whenLoadedWithin">;
   readonly unseen: Pick<UnseenFiles, "checkNone" | "noteFolderOf">;
   readonly mayRemoveTree: (
     call: Call,
@@ -41,11 +41,12 @@ export async function checkRemoval(
     return;
   if (target.kind === "directory") {
     const takesTree = isRecursive && !isAlluxioOnly;
+    const isChecked = takesTree && !isUnchecked;
+    if (isChecked) await loader.whenLoadedWithin(path);
     if (!isRecursive) await loader.ensureListed(target.id, freshnessFor(call));
     else if (!call.principal.isSuperuser)
       await mayRemoveTree(call, target, takesTree && isUnchecked ? "once" : "never");
     // A directory with mounts is refused later, so it is not checked here.
-    const isChecked = takesTree && !isUnchecked;
     if (isChecked && view.mounts().within(path).length === 0) await unseen.checkNone(path);
   } else if (!target.isCompleted) await unseen.noteFolderOf(path);
   // Last, since files may be completed meanwhile.
