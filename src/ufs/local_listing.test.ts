@@ -36,5 +36,8 @@ test("a listing fails when an empty folder takes the place of its own half way",
     renameSync(folder, away);
     mkdirSync(folder);
   });
-  await assert.rejects(listing, { status: "UNAVAILABLE", message: /unmounted or replaced/ });
+  await assert.rejects(listing, {
+    status: "UNAVAILABLE",
+    message: / was replaced while it was listed$/,
+  });
 });

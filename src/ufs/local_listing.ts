@@ -81,10 +81,11 @@ export async function listFolder(
     // The files of a disk that was unmounted seem to be removed, too.
     const now = found.length === piece.length ? identity : await identify();
     if (now === null) return false;
+    // Clients know the end of this message, and do not go on in the other folder.
     if (now !== identity)
       throw new RockpoolError(
         "UNAVAILABLE",
-        `${folder} was unmounted or replaced in the under store during its listing`,
+        `The folder ${folder} of the under store was unmounted, or was replaced while it was listed`,
         "List it again",
       );
     await take(found, before);
