@@ -9,10 +9,11 @@ import { syncFolder } from "./local_places.ts";
 import type { StepCheck } from "./lost_calls.ts";
 import type { UfsConfirming } from "./under_file_system.ts";
 
-/** Files of one tree that are removed at a time. */
+/** Calls at a time for one tree. */
 const REMOVED_AT_ONCE = 8;
 /** How often a folder is emptied while others put files into it. */
 const SWEEPS_MAX = 3;
+const SLASH = Buffer.from("/");
 
 async function kindOf(path: string): Promise<"folder" | "other" | "nothing"> {
   try {
@@ -51,6 +52,9 @@ export async function makeFolders(path: string, check: StepCheck): Promise<void>
 
 type Steps = UfsConfirming & { readonly check: StepCheck };
 
+/** The removal of one tree. Each of its lanes makes one call at a time. */
+type Removal = Steps & { freeCount: number; failure: { readonly error: unknown } | null };
+
 /** Removes anything but a folder. @returns false for a folder */
 async function removeLeaf(path: Buffer, check: StepCheck): Promise<boolean> {
   check();
@@ -66,28 +70,42 @@ async function removeLeaf(path: Buffer, check: StepCheck): Promise<boolean> {
   }
 }
 
-async function emptyFolder(folder: Buffer, steps: Steps): Promise<void> {
+/** Free lanes join in, and go back when the folder has no more names for them. */
+async function emptyFolder(folder: Buffer, removal: Removal): Promise<void> {
   // Names need not be UTF-8.
   const names = (await readdir(folder, { encoding: "buffer" }).catch(nullIfNowhere)) ?? [];
-  for (let at = 0; at < names.length; at += REMOVED_AT_ONCE) {
-    const some = names.slice(at, at + REMOVED_AT_ONCE);
-    const paths = some.map((name) => Buffer.concat([folder, Buffer.from("/"), name]));
-    await steps.confirm?.();
-    const ends = await Promise.allSettled(paths.map((path) => removeLeaf(path, steps.check)));
-    for (const [number, path] of paths.entries()) {
-      const end = ends[number];
-      if (end?.status === "rejected") throw end.reason;
-      if (end?.value === false) await removeTree(path, steps);
+  names.reverse();
+  const joined: Promise<void>[] = [];
+  const removeNames = async () => {
+    try {
+      for (let name = names.pop(); name && removal.failure === null; name = names.pop()) {
+        if (names.length > 0 && removal.freeCount > 0) {
+          removal.freeCount -= 1;
+          joined.push(removeNames().then(() => void removal.freeCount++));
+        }
+        const path = Buffer.concat([folder, SLASH, name]);
+        await removal.confirm?.();
+        if (!(await removeLeaf(path, removal.check))) await removeFolder(path, removal);
+      }
+    } catch (error) {
+      removal.failure ??= { error };
     }
-  }
+  };
+  await removeNames();
+  await Promise.all(joined);
+  if (removal.failure !== null) throw removal.failure.error;
 }
 
 /** Removes a folder with everything in it. Follows no links. */
-export async function removeTree(folder: Buffer, steps: Steps): Promise<void> {
+export function removeTree(folder: Buffer, steps: Steps): Promise<void> {
+  return removeFolder(folder, { ...steps, freeCount: REMOVED_AT_ONCE - 1, failure: null });
+}
+
+async function removeFolder(folder: Buffer, removal: Removal): Promise<void> {
   for (let sweeps = 1; ; sweeps++) {
-    await emptyFolder(folder, steps);
-    await steps.confirm?.();
-    steps.check();
+    await emptyFolder(folder, removal);
+    await removal.confirm?.();
+    removal.check();
     try {
       return await rmdir(folder);
     } catch (error) {
