@@ -9,7 +9,7 @@
 import { RockpoolError } from "../common/errors.ts";
 import { nameTaken } from "./local_places.ts";
 import type { StepCheck } from "./lost_calls.ts";
-import type { UfsReader, UfsStatus, UnderFileSystem } from "./under_file_system.ts";
+import type { UfsReader, UfsStatus, UfsVersion, UnderFileSystem } from "./under_file_system.ts";
 
 const PIECE_BYTES = 1024 * 1024;
 /** How often a file may be written while it is moved, before the move fails with UNAVAILABLE. */
@@ -38,10 +38,27 @@ export async function moveAcross(
       : await copy(store, from, to, { ...file, replaces: replaces || there !== null }, check);
     ours = moved.copy;
     if ((await store.status(from))?.fingerprint !== moved.version) continue;
-    await store.remove(from, false, { confirm: check });
-    return;
+    if (await removeVersion(store, from, moved.version, check)) return;
   }
   throw new RockpoolError("UNAVAILABLE", `${from} is written all the time while it is moved`);
+}
+
+/** @returns false when the file has another version, which stays */
+async function removeVersion(
+  store: Store,
+  path: string,
+  version: string,
+  check: StepCheck,
+): Promise<boolean> {
+  let isSame = true;
+  const isMeant = ({ fingerprint }: UfsVersion) => {
+    isSame = fingerprint === version;
+    return isSame;
+  };
+  await store.remove(path, false, { confirm: check, isMeant }).catch((error: unknown) => {
+    if (isSame) throw error;
+  });
+  return isSame;
 }
 
 async function copy(
