@@ -113,6 +113,17 @@ export class UfsLoader {
     return found === undefined ? load(walk) : found.then(() => load(view.walk(path)));
   }
 
+  /**
+   * Called before a listing says that its path is missing, which S3 shows as an empty listing.
+   * @throws RockpoolError UNAVAILABLE when only the store can know that, and it is away
+   */
+  async confirmMissing(path: Path, freshness: Freshness): Promise<void> {
+    const next = isBarred(freshness)
+      ? null
+      : this.#askable(this.#parts.state.view.walk(path), true);
+    if (next !== null) await this.#sync.requireStore(next.directory.id);
+  }
+
   /** Loads the direct children of a directory; with "once", only if this was never done. */
   ensureListed(directoryId: InodeId, freshness: Freshness = ONCE): Promise<void> | void {
     if (isBarred(freshness)) return;

@@ -485,3 +485,30 @@ test("files stay when the disk of their store is unmounted and its empty folder 
   master.ufs.mountPoint = null;
   assert.deepEqual(await names(master, "/"), []);
 });
+
+for (const isFolderLeft of [false, true])
+  test(`a first listing fails while its store's ${isFolderLeft ? "disk" : "folder"} is away`, async () => {
+    const master = createMaster();
+    master.put("d/e/f");
+    assert.deepEqual(await list(master, "/"), ["/d"]);
+    renameSync(master.root, `${master.root}.away`);
+    if (isFolderLeft) {
+      mkdirSync(master.root);
+      master.ufs.mountPoint = "/";
+    }
+    for (const path of ["/d", "/d/e"])
+      await rejects(list(master, path), "UNAVAILABLE", /not there/);
+    await rejects(list(master, "/other"), "NOT_FOUND");
+    rmSync(master.root, { recursive: true, force: true });
+    renameSync(`${master.root}.away`, master.root);
+    master.ufs.mountPoint = null;
+    await rejects(list(master, "/d/other"), "NOT_FOUND");
+    assert.deepEqual(await list(master, "/d/e"), ["/d/e/f"]);
+  });
+
+test("the root is empty while the folder of its store is not made yet", async () => {
+  const master = createMaster();
+  rmSync(master.root, { recursive: true });
+  await rejects(list(master, "/d"), "NOT_FOUND");
+  assert.deepEqual(await list(master, "/"), []);
+});

@@ -20,7 +20,7 @@ import { isOfDate } from "../../common/dated_version.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { LIST_BATCH } from "../../common/limits.ts";
-import { childOf, isWithin, type Path } from "../../common/path.ts";
+import { childOf, isWithin, type Path, ROOT_PATH } from "../../common/path.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { TakePiece, UfsStatus } from "../../ufs/under_file_system.ts";
 import type { World } from "../../world/ports.ts";
@@ -215,6 +215,11 @@ export class UfsSync {
     }
   }
 
+  /** @throws RockpoolError UNAVAILABLE when the folder or disk of its mount is away */
+  requireStore(directoryId: InodeId): Promise<void> {
+    return this.#visit(directoryId, (place) => this.#requireStore(place).then(() => true));
+  }
+
   #isListed(directoryId: InodeId, isFresh: boolean): boolean {
     const directory = this.#parts.state.view.inode(directoryId);
     return directory?.kind !== "directory" || !directory.isInUfs || (directory.isListed && isFresh);
@@ -345,6 +350,8 @@ export class UfsSync {
         return false;
       }
       if (known.size > 0) await (isThere ? this.#requireDisk(place) : this.#requireRoot(place));
+      else if (!hasPieces && !directory.isListed)
+        await (isThere ? this.#requireDisk(place) : this.#requireStore(place));
       await this.#add(settling, this.#missing(known));
       if (!(await this.#finish(settling)) || watch.isMoved) return false;
       this.#listedMs.note(directoryId, begunMs);
@@ -394,6 +401,12 @@ export class UfsSync {
       `${mount.ufsUri}, which is mounted at ${mount.path}, is not there`,
       "Check the under store",
     );
+  }
+
+  /** The folder of the root's store is missing until the first file is written there. */
+  #requireStore(place: Place): Promise<void> {
+    const mayBeNew = place.isMountPoint && place.mount.path === ROOT_PATH;
+    return mayBeNew ? this.#requireDisk(place) : this.#requireRoot(place);
   }
 
   async #requireDisk({ mount, store, within }: Place): Promise<void> {

@@ -6,7 +6,7 @@
  * walks trees in the same way.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { LIST_BATCH } from "../../common/limits.ts";
 import type { Path } from "../../common/path.ts";
@@ -170,11 +170,17 @@ export class NamespaceReader {
 
   async beginListing(call: Call, path: Path, loadMetadata: LoadMetadata): Promise<Inode> {
     await this.#begin();
-    await this.#loader.ensureLoaded(path, freshnessFor(call, loadMetadata));
-    const walk = walkToExisting(this.contextOf(call), path);
-    const inode = lastOf(walk);
-    checkAccessTo(call.principal, walk, inode, READ);
-    return inode;
+    const freshness = freshnessFor(call, loadMetadata);
+    await this.#loader.ensureLoaded(path, freshness);
+    try {
+      const walk = walkToExisting(this.contextOf(call), path);
+      const inode = lastOf(walk);
+      checkAccessTo(call.principal, walk, inode, READ);
+      return inode;
+    } catch (error) {
+      if (isRockpoolError(error, "NOT_FOUND")) await this.#loader.confirmMissing(path, freshness);
+      throw error;
+    }
   }
 
   listingParts(call: Call, loadMetadata: LoadMetadata): ListingParts {
