@@ -197,7 +197,14 @@ async function clusterSources(session: Session, argument: string): Promise<Sourc
   };
 }
 
-async function copyAll(copy: TreeCopy, sources: Sources, to: Place): Promise<number> {
+/** @param argument the target as it was given; a slash at its end means a folder */
+async function copyAll(
+  copy: TreeCopy,
+  sources: Sources,
+  to: Place,
+  argument: string,
+): Promise<number> {
+  if (argument.endsWith("/") && to.kind !== "standard") await copy.refuseFile(to);
   if (sources.needFolder && to.kind !== "standard") await copy.makeFolderFor(to);
   await forEachOf(sources.places, (from) => copy.copy(from, to));
   return EXIT_OK;
@@ -227,7 +234,7 @@ const cp: Command = {
     const target = isLocal(to) ? localTarget(session, to) : await clusterTarget(session, to);
     const copy = copyOf(session, given, given.has("R"));
     const sources = await (isLocal(from) ? localSources : clusterSources)(session, from);
-    return copyAll(copy, sources, await byOneClient(session, sources.places[0], target));
+    return copyAll(copy, sources, await byOneClient(session, sources.places[0], target), to);
   },
 };
 
@@ -243,7 +250,7 @@ const copyFromLocal: Command = {
     const [from = "", to = ""] = given.positional;
     const copy = copyOf(session, given, true);
     const target = await clusterTarget(session, to);
-    return copyAll(copy, await localSources(session, from), target);
+    return copyAll(copy, await localSources(session, from), target, to);
   },
 };
 
@@ -257,7 +264,7 @@ const copyToLocal: Command = {
   async run(session, given) {
     const [from = "", to = ""] = given.positional;
     const copy = copyOf(session, given, true);
-    return copyAll(copy, await clusterSources(session, from), localTarget(session, to));
+    return copyAll(copy, await clusterSources(session, from), localTarget(session, to), to);
   },
 };
 

@@ -261,6 +261,16 @@ export class TreeCopy {
     return target;
   }
 
+  /** @throws RockpoolError FAILED_PRECONDITION when a target that is named as a folder is a file */
+  async refuseFile(to: Place): Promise<void> {
+    if ((await this.#entryOf(to))?.isDirectory !== false) return;
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      `${quoted(to)} is a file, but is named as a folder`,
+      "Name a folder, or leave out the last slash to replace the file",
+    );
+  }
+
   /** Creates the target folder for the files of a wildcard, if it does not exist. */
   async makeFolderFor(to: Place): Promise<void> {
     const found = await this.#entryOf(to);
