@@ -234,6 +234,8 @@ export type ListPageOptions = ListOptions & {
   readonly offset: ListOffset;
   readonly batchSize: number;
   readonly prefix: string;
+  /** Whether the infos say where their blocks are. Default: true. */
+  readonly hasPlaces?: boolean;
   /** Whether the caller does without `fileCount`, so that a page need not wait for later ones. */
   readonly withoutCount?: boolean;
 };

@@ -57,6 +57,7 @@ import { ListingRefusals } from "./listing_refusals.ts";
 const SPACE_WAIT_MS = 3000;
 /** Directories that may be replaced during one listing. */
 const REPLACED_MAX = 100;
+const NOWHERE: BlockLocations = { locationsOf: () => [] };
 
 type NamespaceReaderParts = {
   readonly journal: JournalSystem<ApplyResult>;
@@ -102,8 +103,8 @@ export class NamespaceReader {
     return fileInfoOf(inode, path, { mounts: this.#state.view.mounts(), blocks: this.#blocks });
   }
 
-  #infosOf(listed: readonly Listed[]): FileInfo[] {
-    const parts = { mounts: this.#state.view.mounts(), blocks: this.#blocks };
+  #infosOf(listed: readonly Listed[], blocks = this.#blocks): FileInfo[] {
+    const parts = { mounts: this.#state.view.mounts(), blocks };
     return listed.map(({ inode, path }) => fileInfoOf(inode, path, parts));
   }
 
@@ -275,9 +276,13 @@ export class NamespaceReader {
       if (found.length > batchSize) break;
     }
     const now = this.#state.view.inode(inode.id);
+    const page = found.slice(0, batchSize);
     const isKnown = now?.kind === "directory" && (loading === undefined || now.isListed);
     return {
-      fileInfos: await this.#places.addTo(this.#infosOf(found.slice(0, batchSize))),
+      fileInfos:
+        options.hasPlaces === false
+          ? this.#infosOf(page, NOWHERE)
+          : await this.#places.addTo(this.#infosOf(page)),
       isTruncated: found.length > batchSize,
       fileCount: isKnown && !isRecursive ? now.childCount : -1,
     };

@@ -176,6 +176,7 @@ function listings(ports: MasterServicePorts) {
       async ({ path, options }, context) => {
         const directory = pathOf(path);
         const wanted = options?.batchSize ?? 0;
+        const hasBlocks = options?.options?.withoutBlocks !== true;
         const page = await fileSystem.listStatusPartial(
           await callOf(ports, context, options?.options?.commonOptions),
           directory,
@@ -184,10 +185,11 @@ function listings(ports: MasterServicePorts) {
             offset: offsetOf(directory, options),
             batchSize: wanted > 0 ? Math.min(wanted, PAGE_ENTRIES_MAX) : PAGE_ENTRIES_MAX,
             prefix: options?.prefix ?? "",
+            ...(!hasBlocks && { hasPlaces: false }),
             withoutCount: options?.startAfter !== undefined,
           },
         );
-        return encodePage(page, options?.options?.withoutBlocks !== true);
+        return encodePage(page, hasBlocks);
       },
     ),
   ];
