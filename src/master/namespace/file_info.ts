@@ -13,6 +13,8 @@ import { copiesMin, isHeld } from "../model/replication_index.ts";
 
 const MEMORY_TIER = "MEM";
 
+export type BlockFinder = Pick<BlockLocations, "locationsOf">;
+
 type Cached = {
   readonly blocks: readonly BlockInfo[];
   readonly inAlluxioPercentage: number;
@@ -21,7 +23,7 @@ type Cached = {
 
 const NO_BLOCKS: Cached = { blocks: [], inAlluxioPercentage: 0, inMemoryPercentage: 0 };
 
-function blocksOf(file: FileInode, locations: BlockLocations): Cached {
+function blocksOf(file: FileInode, locations: BlockFinder): Cached {
   let cachedBytes = 0;
   let memoryBytes = 0;
   const blocks = blockIdsOf(file).map((blockId, index): BlockInfo => {
@@ -45,7 +47,7 @@ function blocksOf(file: FileInode, locations: BlockLocations): Cached {
 export function fileInfoOf(
   inode: Inode,
   path: Path,
-  parts: { readonly mounts: MountTable; readonly blocks: BlockLocations },
+  parts: { readonly mounts: MountTable; readonly blocks: BlockFinder },
 ): FileInfo {
   const { mount, ufsPath } = parts.mounts.resolve(path);
   const isFile = inode.kind === "file";

@@ -50,14 +50,14 @@ import {
   READ,
 } from "../model/permissions.ts";
 import { BlockPlaces } from "./block_places.ts";
-import { fileInfoOf } from "./file_info.ts";
+import { type BlockFinder, fileInfoOf } from "./file_info.ts";
 import { ListingRefusals } from "./listing_refusals.ts";
 
 /** Timeout for the free space of a store; a working store answers sooner. */
 const SPACE_WAIT_MS = 3000;
 /** Directories that may be replaced during one listing. */
 const REPLACED_MAX = 100;
-const NOWHERE: BlockLocations = { locationsOf: () => [] };
+const NOWHERE: BlockFinder = { locationsOf: () => [] };
 
 type NamespaceReaderParts = {
   readonly journal: JournalSystem<ApplyResult>;
@@ -103,7 +103,7 @@ export class NamespaceReader {
     return fileInfoOf(inode, path, { mounts: this.#state.view.mounts(), blocks: this.#blocks });
   }
 
-  #infosOf(listed: readonly Listed[], blocks = this.#blocks): FileInfo[] {
+  #infosOf(listed: readonly Listed[], blocks: BlockFinder = this.#blocks): FileInfo[] {
     const parts = { mounts: this.#state.view.mounts(), blocks };
     return listed.map(({ inode, path }) => fileInfoOf(inode, path, parts));
   }
