@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { Writable } from "node:stream";
 import { test } from "node:test";
 import type { FileOutStream } from "../client/file_out_stream.ts";
-import type { FileStatus } from "../client/file_status.ts";
+import type { FileStatus, WriteType } from "../client/file_status.ts";
 import type { Attributes, FileSystem, RenameOptions } from "../client/file_system.ts";
 import type { StatusOptions } from "../client/options.ts";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
@@ -18,7 +18,10 @@ const isStale = { code: "ESTALE" };
 
 /** A cluster in memory, whose next rename can fail, with or without an effect. */
 class FakeFiles {
-  readonly #files = new Map<string, { readonly id: bigint; bytes: Buffer }>();
+  readonly #files = new Map<
+    string,
+    { readonly id: bigint; bytes: Buffer; isCompleted?: boolean }
+  >();
   #lastId = 0n;
   nextRename: "done" | "failed" | "doneAndLost" = "done";
   /** Extended attributes by file id. */
@@ -28,6 +31,11 @@ class FakeFiles {
   /** Files that a killed process would leave behind. */
   readonly unfinished = new Set<bigint>();
   readCount = 0;
+  /** How often the masters were asked where a file is. */
+  askCount = 0;
+  writeType: WriteType = "MUST_CACHE";
+  /** Called when a worker gets bytes. */
+  onBytes: (() => void) | null = null;
   /** Workers do not answer. */
   isUnreadable = false;
 
@@ -48,12 +56,12 @@ class FakeFiles {
   status(path: string): FileStatus {
     const file = this.#files.get(path);
     if (file === undefined) throw new RockpoolError("NOT_FOUND", `${path} is not there`);
-    const { id, bytes } = file;
+    const { id, bytes, isCompleted = true } = file;
     const name = path.slice(1);
     const facts = {
       path,
       name,
-      isCompleted: true,
+      isCompleted,
       id,
       lengthBytes: bytes.length,
       modifiedMs: 1,
@@ -69,14 +77,18 @@ class FakeFiles {
 
   create(path: string) {
     const status = this.put(path, "");
+    this.#files.set(path, { id: status.id, bytes: Buffer.alloc(0), isCompleted: false });
     const pieces: Buffer[] = [];
     let place = path;
     const out = new Writable({
       write: (bytes: Buffer, _, done) => {
+        this.onBytes?.();
         pieces.push(Buffer.from(bytes));
         done();
       },
       final: (done) => {
+        if (this.writeType === "THROUGH" && this.#files.get(path)?.id !== status.id)
+          return done(new RockpoolError("NOT_FOUND", `${path} was moved`));
         if (place !== path) this.#files.delete(path);
         this.#files.set(place, { id: status.id, bytes: Buffer.concat(pieces) });
         done();
@@ -91,7 +103,15 @@ class FakeFiles {
       place = to;
       return true;
     };
-    return Object.assign(out, { status, writeType: "MUST_CACHE", fate: "removed", completeAt });
+    return Object.assign(out, { status, writeType: this.writeType, fate: "removed", completeAt });
+  }
+
+  move(from: string, to: string): void {
+    this.#rename(from, to, {});
+  }
+
+  #byId(id: bigint): FileStatus | null {
+    return this.names.map((name) => this.status(name)).find((one) => one.id === id) ?? null;
   }
 
   #rename(from: string, to: string, { ifUnchanged }: RenameOptions): void {
@@ -117,6 +137,11 @@ class FakeFiles {
         if (syncIntervalMs === 0) this.unseen = null;
         return this.status(at);
       },
+      pathOf: async (id: bigint) => {
+        this.askCount += 1;
+        return this.#byId(id)?.path;
+      },
+      removeIncomplete: async ({ path: at }: FileStatus) => void this.#files.delete(at),
       createFile: async (at: string) => this.create(at),
       rename: async (from: string, to: string, options: RenameOptions) =>
         this.#rename(from, to, options),
@@ -135,12 +160,12 @@ class FakeFiles {
     };
     const files = fake as unknown as FileSystem; // what a draft calls
     const spool = new Spool(tmpdir(), 16 * MEMORY_BYTES_MAX);
-    const place = async (_: unknown, options: StatusOptions) => ({
-      path,
-      status: await orNull(files.getStatus(path, options)),
-    });
-    const byId = async (id: bigint) =>
-      this.names.map((name) => this.status(name)).find((one) => one.id === id) ?? null;
+    const place = async (ids: readonly bigint[], options: StatusOptions) => {
+      this.askCount += 1;
+      const at = (ids.map((id) => this.#byId(id)).find(Boolean)?.path ?? path) as Path;
+      return { path: at, status: await orNull(files.getStatus(at, options)) };
+    };
+    const byId = async (id: bigint) => this.#byId(id);
     const parts = { files, ownFiles: async () => files, place, byId, spool };
     const unfinished = {
       begin: (id: bigint) => void this.unfinished.add(id),
@@ -325,4 +350,36 @@ test("what is written to a file is kept when its removal fails", async () => {
   );
   await draft.commit();
   assert.equal(cluster.text(LOG), "old new");
+});
+
+test("a file that is overwritten at once is looked for only before the rename", async (t) => {
+  const clock = t.mock.method(performance, "now", () => 0);
+  const cluster = new FakeFiles();
+  cluster.put(LOG, "old");
+  const asksAfter = async (openMs: number) => {
+    cluster.askCount = 0;
+    const draft = cluster.open(LOG);
+    await draft.truncate(0);
+    await append(draft, "new");
+    clock.mock.mockImplementationOnce(() => openMs);
+    await draft.commit();
+    return cluster.askCount;
+  };
+  assert.deepEqual([await asksAfter(1), await asksAfter(1000)], [1, 2]);
+});
+
+test("a small file that others move on its way to the under store is written again", async () => {
+  const cluster = new FakeFiles();
+  cluster.writeType = "THROUGH";
+  const draft = cluster.open(LOG, cluster.create(LOG));
+  await append(draft, "mine");
+  cluster.onBytes = () => {
+    cluster.onBytes = null;
+    cluster.move(LOG, "/moved");
+    cluster.put(LOG, "theirs");
+  };
+  await draft.commit();
+  await draft.close();
+  assert.deepEqual([cluster.text("/moved"), cluster.text(LOG)], ["mine", "theirs"]);
+  assert.deepEqual(cluster.names.sort(), [LOG, "/moved"]);
 });

@@ -42,6 +42,9 @@ import { Upload } from "./upload.ts";
 /** Finds what others have written past the cluster. */
 export const COMPARED: StatusOptions = { syncIntervalMs: 0 };
 
+/** For so long, a new version is begun beside the place at which its file was opened. */
+const JUST_OPENED_MS = 20;
+
 export type DraftParts = {
   /** Acts as the user that writes. */
   readonly files: FileSystem;
@@ -78,6 +81,8 @@ export class Draft {
   #turnCount = 0;
   readonly #mode: number;
   #state: State;
+  /** What the masters said when the file was opened; null after a commit or a rename. */
+  #opened: { readonly status: FileStatus; readonly atMs: number } | null;
   /** An incomplete file that has the name until the first version is complete. */
   #created: FileOutStream | null;
   /** The cluster's version that the bytes here come from. */
@@ -100,6 +105,7 @@ export class Draft {
   constructor(parts: DraftParts, status: FileStatus, created: FileOutStream | null) {
     this.#parts = parts;
     this.#mode = status.mode;
+    this.#opened = { status, atMs: performance.now() };
     this.#modified = created === null ? null : instantOf(status.modifiedMs);
     this.#created = created;
     this.#knownId = status.id;
@@ -185,7 +191,7 @@ export class Draft {
       const chunks =
         state.kind === "scratch" ? state.scratch.chunks() : await this.#storedChunks(state.fileId);
       const upload = await this.#begin();
-      await this.#fill(upload, chunks, { isLasting: true });
+      await this.#fill(upload, chunks);
       this.#state = { kind: "upload", upload };
       if (state.kind === "scratch") await state.scratch.close();
     }
@@ -193,14 +199,10 @@ export class Draft {
     return true;
   }
 
-  /** `isLasting`: programs go on appending to it, so that a killed process leaves its blocks. */
-  async #fill(
-    upload: Upload,
-    chunks: AsyncIterable<Uint8Array>,
-    { isLasting = false } = {},
-  ): Promise<void> {
+  /** Begins an upload to which programs go on appending. A killed process leaves its blocks. */
+  async #fill(upload: Upload, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     try {
-      if (isLasting && !upload.isInPlace) {
+      if (!upload.isInPlace) {
         const { path } = await this.#place();
         this.#parts.unfinished.begin(upload.status.id, nameOf(upload.path), path);
       }
@@ -334,20 +336,38 @@ export class Draft {
    */
   commit(then: () => Promise<void> = async () => {}): Promise<void> {
     return this.#inTurn(async () => {
-      if (!this.#isRemoved && this.hasChanges) await this.#commit(this.#state);
+      const opened = this.#opened;
+      this.#opened = null;
+      const isFresh =
+        opened?.status.id === this.#knownId && performance.now() - opened.atMs < JUST_OPENED_MS;
+      if (!this.#isRemoved && this.hasChanges)
+        await this.#commit(this.#state, isFresh ? opened.status : null);
       await then();
     });
   }
 
-  async #commit(state: State): Promise<void> {
+  /** @param fresh the file's status of a moment ago, which saves asking for its place */
+  async #commit(state: State, fresh: FileStatus | null): Promise<void> {
     if (state.kind === "upload") {
       await state.upload.checkCanFinish();
+      await state.upload.complete();
       await this.#publish(state.upload);
       const { status, lengthBytes } = state.upload;
       this.#state = { kind: "stored", fileId: status.id, lengthBytes };
     } else if (state.kind === "scratch") {
-      const upload = await this.#begin();
-      await this.#fill(upload, state.scratch.chunks());
+      const created = this.#created;
+      const upload = await this.#begin(fresh);
+      try {
+        for await (const chunk of state.scratch.chunks()) await upload.appendOwned(chunk);
+        await upload.complete();
+      } catch (error) {
+        const hasMoved = await upload.hasMovedAway();
+        // The incomplete file keeps the name until a hidden version takes that.
+        if (hasMoved && upload.isInPlace) this.#created = created?.destroy() ?? null;
+        else await upload.discard();
+        if (!hasMoved) throw error;
+        return this.#commit(state, null);
+      }
       await this.#publish(upload);
       this.#state = { ...state, isChanged: false };
     }
@@ -361,7 +381,7 @@ export class Draft {
     });
   }
 
-  async #begin(): Promise<Upload> {
+  async #begin(fresh: FileStatus | null = null): Promise<Upload> {
     const prepared = this.#prepared;
     if (prepared !== null) {
       const canFinish = await prepared.canFinish();
@@ -377,7 +397,8 @@ export class Draft {
         return upload;
       }
     }
-    let place = await this.#place();
+    let place =
+      fresh === null ? await this.#place() : { path: parsePath(fresh.path), status: fresh };
     return following(
       () => this.#beginBeside(place),
       async () => {
@@ -415,8 +436,8 @@ export class Draft {
     return new Upload(files, out, { isInPlace, byId: this.#parts.byId, onRemoved });
   }
 
+  /** Makes a complete upload the file's version. */
   async #publish(upload: Upload): Promise<void> {
-    await upload.complete();
     if (!(await this.#hasItsName(upload))) {
       if (this.#times !== null) {
         const xattr = new Map([[TIMES_ATTRIBUTE, encodeTimes(this.#times, null)]]);

@@ -91,6 +91,13 @@ export class Upload {
     if (!(await this.canFinish())) throw new FuseError("ESTALE");
   }
 
+  /** Whether a failed stream into the under store has lost its file to a move by others. */
+  async hasMovedAway(): Promise<boolean> {
+    if (!storesInUfs(this.writeType)) return false;
+    const now = await this.#parts.byId(this.status.id).catch(() => null); // the first error counts
+    return now?.isCompleted === false && now.path !== this.path;
+  }
+
   /** Follows a complete file that others may have moved. @returns whether they have */
   async locate(): Promise<boolean> {
     const before = this.path;
