@@ -174,10 +174,12 @@ export class BlockReader {
       throwIfAborted(this.#signal);
       const source = sources.find((one) => !this.#failed.has(addressKey(one.address)));
       if (source === undefined) {
-        const limitMs = await this.#patienceMs(sources.length);
-        if (performance.now() - lastProgressMs > limitMs && !(await this.#isPersistedByNow()))
-          throw this.#unreadable();
-        await pause(pauseMs, this.#signal);
+        if (await this.#isPersistedByNow()) lastProgressMs = performance.now();
+        else {
+          const limitMs = await this.#patienceMs(sources.length);
+          if (performance.now() - lastProgressMs > limitMs) throw this.#unreadable();
+          await pause(pauseMs, this.#signal);
+        }
         pauseMs = Math.min(pauseMs * 2, ROUND_PAUSE_MAX_MS);
         this.#failed.clear();
         sources = await this.#sources(true);

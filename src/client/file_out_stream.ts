@@ -335,6 +335,7 @@ class FileWriter {
       what: `block ${this.#blockId} of ${path}`,
       command,
       spaceBytes: blockSizeBytes,
+      isSpaceOptional: this.#mayOverflow,
       isExtra: this.#ufs !== null,
       signal: this.#cancelled.signal,
     });

@@ -10,7 +10,7 @@ import type { ConnectOptions } from "../client/options.ts";
 import { masterRpcAddresses, masterWebAddresses } from "../conf/cluster.ts";
 import { CommonKeys } from "../conf/common_keys.ts";
 import type { Configuration } from "../conf/configuration.ts";
-import { formatHostPort } from "../conf/key_spec.ts";
+import { formatHostPort, type KeySpec } from "../conf/key_spec.ts";
 import { dialTls } from "../conf/security_keys.ts";
 import { UserKeys } from "../conf/user_keys.ts";
 import { LogFiles } from "../web/log_files.ts";
@@ -63,6 +63,10 @@ export class LazyClient {
   async #connect(): Promise<FileSystem> {
     const configuration = this.#configuration;
     const client = await import("../client/file_system.ts");
+    // What this host does not set is left to the masters' defaults.
+    const own = <T>(spec: KeySpec<T>) =>
+      configuration.setNames().includes(spec.key) ? configuration.get(spec) : undefined;
+    const [blockSizeBytes, mayOverflow] = [own(UserKeys.blockSize), own(UserKeys.ufsTierEnabled)];
     return client.FileSystem.connect({
       masters:
         masterInquiry(configuration, nodeWorld()) ??
@@ -71,7 +75,10 @@ export class LazyClient {
       authentication: configuration.get(CommonKeys.authenticationType),
       tls: dialTls(configuration),
       callTimeoutMs: CALL_TIMEOUT_MS,
-      blockSizeBytes: configuration.get(UserKeys.blockSize),
+      defaults: {
+        ...(blockSizeBytes !== undefined && { blockSizeBytes }),
+        ...(mayOverflow !== undefined && { mayOverflow }),
+      },
       ...this.#options,
     });
   }

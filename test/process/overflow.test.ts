@@ -8,9 +8,12 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
+import { PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
 import { FileSystem } from "../../src/library.ts";
 import { LocalCluster } from "./local_cluster.ts";
+import { S3Proxy } from "./s3_proxy.ts";
 import { reasonNotToMount } from "./this_host.ts";
 
 const MIB = 2 ** 20;
@@ -54,10 +57,39 @@ test("a file outlives kill -9 of its workers, is persisted under its new name, a
   }
   await isWhole("/out/part");
   await cluster.until("the removed file has left", () => hidden().length === keptCount);
+  const opened = await files.openFile("/out/part");
   await files.rename("/out", "/done", { persists: true });
   await cluster.until("the blocks have left", () => hidden().length === 0);
   assert.ok(readFileSync(join(store, "done", "part")).equals(bytes));
   await isWhole("/done/part");
+  assert.ok(bytes.equals(await buffer(opened.chunks())), "for a reader that opened it before");
+  await files.writeFile("/one block", bytes, { blockSizeBytes: 64 * MIB });
+  await isWhole("/one block");
+});
+
+test("the S3 API writes such files, in blocks of the masters' size", async (t) => {
+  const { cluster, files, isWhole } = await start(
+    t,
+    1,
+    "alluxio.user.file.writetype.default=ASYNC_THROUGH",
+  );
+  const proxy = await S3Proxy.start(cluster);
+  const credentials = { accessKeyId: cluster.user, secretAccessKey: proxy.secret };
+  const s3 = new S3Client({
+    endpoint: proxy.endpoint,
+    region: "us-east-1",
+    forcePathStyle: true,
+    credentials,
+  });
+  try {
+    await files.createDirectory("/bucket");
+    await s3.send(new PutObjectCommand({ Bucket: "bucket", Key: "large", Body: bytes }));
+  } finally {
+    s3.destroy();
+    await proxy.stop();
+  }
+  await isWhole("/bucket/large");
+  assert.equal((await files.getStatus("/bucket/large")).blockSizeBytes, 4 * MIB);
 });
 
 /** One worker whose blocks lie on a RAM disk of this size. */
