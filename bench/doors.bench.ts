@@ -35,6 +35,8 @@ const LISTED_COUNT = 200;
 const ROUNDS = numberFlag("rounds", 3);
 /** The warm-up of reads that cannot be repeated. */
 const FIRST_READS = 6;
+/** One such read takes 0.1 s, and varies threefold. So there are more rounds of them. */
+const FIRST_READ_ROUNDS = 5 * ROUNDS;
 const WARM_UP_MS = numberFlag("warm-up", 6) * 1000;
 
 /** One rival in one round. @returns a figure per second */
@@ -42,7 +44,7 @@ type Measure = () => Promise<number>;
 type Workload = {
   readonly name: string;
   readonly of: (place: Place) => Measure;
-  /** It reads a new file each time. There are `ROUNDS + FIRST_READS` of them. */
+  /** It reads a new file each time. There are `FIRST_READ_ROUNDS + FIRST_READS` of them. */
   readonly isOnce?: true;
 };
 type Place = { readonly name: string; readonly client: S3Client; readonly folder: string };
@@ -178,7 +180,7 @@ async function compare(
       else
         for (const begunMs = performance.now(); performance.now() - begunMs < WARM_UP_MS; )
           await measure();
-    for (let round = 0; round < ROUNDS; round++)
+    for (let round = 0; round < (isOnce ? FIRST_READ_ROUNDS : ROUNDS); round++)
       for (const { measure, found } of all) found.push(await measure());
     const figures = all.map(
       ({ place, found }) => [place.name, Number(percentile(found, 0.5).toPrecision(3))] as const,
@@ -201,7 +203,7 @@ async function prepare(rival: Rival, folder: string, mounts: boolean): Promise<P
   mkdirSync(folder);
   if (mounts) {
     // Before the mount, since rclone's does not see new files for minutes.
-    for (let file = 0; file < ROUNDS + FIRST_READS; file++)
+    for (let file = 0; file < FIRST_READ_ROUNDS + FIRST_READS; file++)
       await client.send("PUT", `${BUCKET}/new-${file}`, LARGE);
     await rival.mount(folder);
   }
