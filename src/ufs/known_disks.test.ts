@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import {
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -165,4 +166,58 @@ test("disks that are noted at the same time are all kept", async () => {
     const { disks: noted } = JSON.parse(readFileSync(file, "utf8"));
     assert.deepEqual(Object.keys(noted).sort(), roots);
   }
+});
+
+const IS_MISSED = { status: "UNAVAILABLE", message: /had files, and is not there/ };
+
+/** A store whose folder was renamed after it got a file. */
+async function createMovedStore() {
+  const root = join(home, `moved-${made++}`);
+  const openAgain = () => new LocalUnderFileSystem(root, { disks: new KnownDisks(`${root}.json`) });
+  const ufs = openAgain();
+  await (await ufs.create(`${root}/a`, OPTIONS)).commit();
+  renameSync(root, `${root}.away`);
+  return { root, ufs, openAgain };
+}
+
+test("a folder that had files and was moved away is not made again", async () => {
+  const { root, ufs, openAgain } = await createMovedStore();
+  const told = new LocalUnderFileSystem(root, { disks: new KnownDisks(null) });
+  await told.expectDisk(await ufs.knownDisk());
+  for (const store of [ufs, openAgain(), told]) {
+    await assert.rejects(store.create(`${root}/b`, OPTIONS), IS_MISSED);
+    await assert.rejects(store.createDirectory(`${root}/d/e`, OPTIONS), IS_MISSED);
+    await assert.rejects(store.createDirectory(root, OPTIONS), IS_MISSED);
+    await assert.rejects(store.remove(`${root}/a`, false), IS_MISSED);
+    await assert.rejects(store.rename(`${root}/a`, `${root}/b`), IS_MISSED);
+  }
+  assert.equal(existsSync(root), false);
+  mkdirSync(root);
+  await (await ufs.create(`${root}/d/b`, OPTIONS)).commit();
+});
+
+test("a folder that is moved away during a rename is not made again", async () => {
+  const { root, ufs } = await createMovedStore();
+  renameSync(`${root}.away`, root);
+  const confirm = async () => renameSync(root, `${root}.away`);
+  await assert.rejects(ufs.rename(`${root}/a`, `${root}/d/a`, { confirm }), IS_MISSED);
+  assert.equal(existsSync(root), false);
+});
+
+test("a worker makes the folder of an earlier cluster when the leader has seen no files", async () => {
+  const { root, openAgain } = await createMovedStore();
+  const worker = openAgain();
+  await worker.expectDisk(null);
+  await (await worker.create(`${root}/b`, OPTIONS)).commit();
+});
+
+test("beginAnew() makes the folder of an earlier cluster, unless its disk is missing", async () => {
+  const moved = await createMovedStore();
+  await moved.openAgain().beginAnew();
+  assert.deepEqual(readdirSync(moved.root), []);
+  const { ufs, root, openAgain, unmount } = createStore();
+  await (await ufs.create(`${root}/a`, OPTIONS)).commit();
+  unmount(false);
+  await openAgain().beginAnew();
+  assert.equal(existsSync(root), false);
 });

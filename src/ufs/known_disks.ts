@@ -6,6 +6,8 @@
  * holds the folder tells the difference. Unlike the numbers of devices and inodes it is the same
  * after a restart, in a new container and on an overlay.
  *
+ * A folder that had files and was moved away is missed, too: made again, it would seem emptied.
+ *
  *     {"version":1,"disks":{"/mnt/a/data":"/mnt/a"}}     folder → mount point
  * @module
  */
@@ -61,6 +63,8 @@ export class KnownDisks {
   readonly #file: string | null;
   readonly #look: DiskLook;
   readonly #devices = new Map<string, number>();
+  /** Stores in which the leader has seen no files. Notes of them may be from an earlier cluster. */
+  readonly #unused = new Set<string>();
   #disks: Promise<Map<string, string>> | null = null;
   #written: Promise<void> = Promise.resolve();
 
@@ -73,9 +77,14 @@ export class KnownDisks {
     this.#look = look;
   }
 
-  /** Whether a device is noted since the process began. */
-  isNoted(device: number): boolean {
-    return [...this.#devices.values()].includes(device);
+  /** Whether a store, and a device in it, are noted since the process began. */
+  isNoted(root: string, device: number): boolean {
+    return this.#devices.has(root) && [...this.#devices.values()].includes(device);
+  }
+
+  /** As `note`, unless the store is noted since the process began. */
+  async noteOnce(root: string): Promise<void> {
+    if (!this.#devices.has(root)) await this.note(root);
   }
 
   /** As `note`. Also notes a disk that is mounted within the store, and holds this folder. */
@@ -136,8 +145,13 @@ export class KnownDisks {
     return (await this.#known()).get(root) ?? null;
   }
 
-  /** Takes over what another host knows of a store, unless files were seen here. */
-  async expect(root: string, disk: string): Promise<void> {
+  /**
+   * Takes over what the leader knows of a store, unless files were seen here.
+   * @param disk null when it has seen no files there
+   */
+  async expect(root: string, disk: string | null): Promise<void> {
+    if (disk === null) return void this.#unused.add(root);
+    this.#unused.delete(root);
     const disks = await this.#known();
     if (!disks.has(root)) disks.set(root, disk);
   }
@@ -160,6 +174,22 @@ export class KnownDisks {
    */
   async require(root: string, path = root): Promise<void> {
     for (const folder of await this.#holding(root, path)) await this.#requireFor(folder);
+  }
+
+  /** Whether the folder of a store had files, and is not there. */
+  async isMissed(root: string): Promise<boolean> {
+    const isKnown = (await this.#known()).has(root) && !this.#unused.has(root);
+    return (isKnown || this.#devices.has(root)) && (await this.#look.deviceOf(root)) === null;
+  }
+
+  /** @throws RockpoolError UNAVAILABLE while the folder of a store is missed */
+  async requireFolder(root: string): Promise<void> {
+    if (!(await this.isMissed(root))) return;
+    throw new RockpoolError(
+      "UNAVAILABLE",
+      `The folder ${root} of the under store had files, and is not there`,
+      "Bring it back. If its files are gone for good, make an empty folder of that name",
+    );
   }
 
   async #requireFor(root: string): Promise<void> {

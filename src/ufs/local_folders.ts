@@ -28,8 +28,13 @@ async function kindOf(path: string): Promise<"folder" | "other" | "nothing"> {
  * Makes a folder and its missing parents, each level once (world/folders.ts explains why). They are
  * durable on return. Does not use that module's function, which is synchronous: a store that hangs
  * would block the whole process.
+ * @param approve gets the missing folders before any is made, and may throw
  */
-export async function makeFolders(path: string, check: StepCheck): Promise<void> {
+export async function makeFolders(
+  path: string,
+  check: StepCheck,
+  approve?: (missing: readonly string[]) => Promise<void>,
+): Promise<void> {
   const missing: string[] = [];
   let at = path;
   let kind = await kindOf(at);
@@ -38,6 +43,7 @@ export async function makeFolders(path: string, check: StepCheck): Promise<void>
     missing.push(at);
     at = dirname(at);
   }
+  await approve?.(missing);
   for (const folder of missing.toReversed()) {
     check();
     try {

@@ -9,6 +9,7 @@
  *   links that lead out of the root. A link is listed, as its target, only if the target is inside.
  * - Only the system's root user can change owners: for others setOwner does nothing.
  * - While the disk of the root is unmounted, nothing is changed in the folder that it leaves.
+ * - A root that had files and is missing is not made again, and changes in it fail.
  * - A folder that hangs gets few calls at a time (`store_lanes.ts`). Renames and removals are not
  *   counted, since they may take long, and wait for other calls. Their caller limits them.
  * - A call whose folder is unmounted fails, and takes no further step (`lost_calls.ts`).
@@ -203,7 +204,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
 
   /** Called when the store has shown a file. */
   async #noteDisk(path: string, { dev }: Stats): Promise<void> {
-    if (this.#disks?.isNoted(dev) === false)
+    if (this.#disks?.isNoted(this.#root, dev) === false)
       await this.#disks.noteWithin(this.#root, dirname(path));
   }
 
@@ -220,11 +221,19 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     try {
       if (folder === null) await lookAnew(dirname(path));
       await this.#disks?.require(this.#root, path);
+      if (folder === null) await this.#disks?.requireFolder(this.#root);
       return folder;
     } catch (error) {
       await folder?.close();
       throw error;
     }
+  }
+
+  /** The root may have been moved away since the change began. */
+  #makeFolders(path: string, check: StepCheck): Promise<void> {
+    return makeFolders(path, check, async (missing) => {
+      if (missing.includes(this.#root)) await this.#disks?.requireFolder(this.#root);
+    });
   }
 
   /**
@@ -267,6 +276,8 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       const clean = this.#check(path);
       const look = async () => ((await this.#checkLinks(clean)) ? this.#statusIn(clean) : null);
       const there = await look();
+      // The leader learns in this way of the first file that a worker has written.
+      if (there !== null && clean !== this.#root) await this.#disks?.noteOnce(this.#root);
       if (there !== null || (await this.#exact.has(dirname(clean)))) return there;
       await lookAnew(dirname(clean));
       return look();
@@ -295,8 +306,15 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return (await this.#disks?.diskOf(this.#root)) ?? null;
   }
 
-  async expectDisk(mountPoint: string): Promise<void> {
+  async expectDisk(mountPoint: string | null): Promise<void> {
     await this.#disks?.expect(this.#root, mountPoint);
+  }
+
+  async beginAnew(): Promise<void> {
+    await this.#inTurn("create directory", this.#root, async (check) => {
+      if (this.#disks === null || !(await this.#disks.isMissed(this.#root))) return;
+      if ((await this.#disks.missingFor(this.#root)) === null) await makeFolders(this.#root, check);
+    });
   }
 
   async listInPieces(path: string, take: TakePiece): Promise<boolean> {
@@ -316,7 +334,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       const clean = await this.#locateToChange(path);
       const before = await this.#stats(clean);
       if (before?.isDirectory()) return;
-      await makeFolders(clean, check);
+      await this.#makeFolders(clean, check);
       await this.#changeMode(clean, options.mode, check);
       await this.#give(clean, options, check);
     });
@@ -371,7 +389,8 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     try {
       if (options.replaces !== true && (await isTaken(path))) throw nameTaken(path);
       if (there !== null) return there;
-      if (options.makesParents !== false || folder === this.#root) await makeFolders(folder, check);
+      if (options.makesParents !== false || folder === this.#root)
+        await this.#makeFolders(folder, check);
       return await holdFolder(folder);
     } catch (error) {
       await there?.close();
@@ -421,7 +440,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         if (there?.isDirectory())
           throw nameTaken(to, "exists in the under store and is a directory");
         await confirm?.();
-        if (!isBeside) await makeFolders(dirname(target), check);
+        if (!isBeside) await this.#makeFolders(dirname(target), check);
         const isElsewhere = there?.isFile() === true && there.dev !== stats.dev;
         if (isElsewhere && stats.isFile() && !replaces)
           return moveAcross(this, source, target, { replaces, check });

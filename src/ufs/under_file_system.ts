@@ -233,8 +233,10 @@ export interface UnderFileSystem {
    * the same stores. Looks at no disk.
    */
   knownDisk?(): Promise<string | null>;
-  /** Notes what another host calls its `knownDisk`, unless files were seen here. */
-  expectDisk?(mountPoint: string): Promise<void>;
+  /** Notes what the leader calls its `knownDisk`, unless files were seen here. */
+  expectDisk?(mountPoint: string | null): Promise<void>;
+  /** Makes the store's folder for a new cluster, if it had files of an earlier one and is gone. */
+  beginAnew?(): Promise<void>;
   /** Space as `df` counts it; null when the store does not tell. */
   space(): Promise<UfsSpace | null>;
 }

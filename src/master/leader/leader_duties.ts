@@ -10,12 +10,14 @@
 import { messageOf, RockpoolError } from "../../common/errors.ts";
 import type { Path } from "../../common/path.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
+import type { MountedUfs } from "../../ufs/ufs_uri.ts";
 import type { Random } from "../../world/ports.ts";
 import type { ApplyResult } from "../commands/apply.ts";
 import { restoreRefusal, restoreText } from "../commands/restore.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { RULES } from "../model/rules.ts";
 import type { NamespaceEvent } from "./master_event.ts";
+import { storeIfUsable } from "./mounted_stores.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { Reclaimer } from "./reclaimer.ts";
 import type { TtlChecker } from "./ttl_checker.ts";
@@ -44,6 +46,7 @@ export type LeaderDutiesParts = {
   readonly reclaimer: Pick<Reclaimer, "start" | "stop">;
   readonly ttl: Pick<TtlChecker, "start" | "stop">;
   readonly options: InitialNamespaceOptions;
+  readonly openUfs: MountedUfs;
   readonly onEvent: (event: NamespaceEvent) => void;
 };
 
@@ -138,11 +141,17 @@ export class LeaderDuties {
   }
 
   async #proposeInitialization(): Promise<void> {
-    const { proposer, options, world, onEvent } = this.#parts;
+    const { proposer, options, world, openUfs, onEvent } = this.#parts;
     const { rootOwner, rootGroup, rootMode, rootUfsUri } = options;
     const words = Array.from({ length: 4 }, () =>
       world.random.uint32().toString(16).padStart(8, "0"),
     );
+    // The cluster does not wait for a store that hangs.
+    const begun = storeIfUsable((uri) => openUfs(uri, null), rootUfsUri)?.beginAnew?.();
+    begun?.catch((error: unknown) => {
+      const what = "make the folder of the under store";
+      onEvent({ kind: "backgroundFailed", what, message: messageOf(error) });
+    });
     // All masters of a new cluster run the same build, so the newest rules apply at once.
     await proposer.propose(SYSTEM, { kind: "adoptRules", rules: RULES });
     await proposer.propose(SYSTEM, {

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, renameSync, rmdirSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, renameSync, rmdirSync } from "node:fs";
 import { test } from "node:test";
-import { at, until } from "../namespace/master_fixture.ts";
-import { createMaster, list, root, writeAsync } from "./ufs_fixture.ts";
+import { KnownDisks } from "../../ufs/known_disks.ts";
+import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
+import { at, createMasterFixture, until } from "../namespace/master_fixture.ts";
+import { createMaster, list, newFolder, root, writeAsync } from "./ufs_fixture.ts";
 
 test("the rename of a file that replaces another one waits for the disk that has that one", async () => {
   const master = createMaster();
@@ -27,4 +29,13 @@ test("the rename of a file that replaces another one waits for the disk that has
   master.world.pass(100);
   await renamed;
   assert.deepEqual(readdirSync(master.root), ["new"]);
+});
+
+test("a new cluster makes the folder of its root, which had files of an earlier one", async () => {
+  const folder = newFolder();
+  const ufs = new LocalUnderFileSystem(folder, { disks: new KnownDisks(null) });
+  await (await ufs.create(`${folder}/f`, { owner: "", group: "", mode: 0o644 })).commit();
+  renameSync(folder, `${folder}-away`);
+  createMasterFixture({ ufs, rootUfsUri: folder });
+  await until(() => existsSync(folder));
 });

@@ -109,6 +109,9 @@ export class WatchedUfs implements UnderFileSystem {
   missingDisk(path: string) {
     return this.#work(() => this.#inner.missingDisk(path));
   }
+  knownDisk() {
+    return this.#inner.knownDisk();
+  }
   space() {
     return this.#inner.space();
   }

@@ -512,3 +512,11 @@ test("the root is empty while the folder of its store is not made yet", async ()
   await rejects(list(master, "/d"), "NOT_FOUND");
   assert.deepEqual(await list(master, "/"), []);
 });
+
+test("the first listing of the root fails while its folder, which had files, is away", async () => {
+  const master = createMaster();
+  master.put("f");
+  await master.ufs.status(join(master.root, "f"));
+  renameSync(master.root, `${master.root}.away`);
+  await rejects(list(master, "/"), "UNAVAILABLE", /not there/);
+});

@@ -404,8 +404,10 @@ export class UfsSync {
   }
 
   /** The folder of the root's store is missing until the first file is written there. */
-  #requireStore(place: Place): Promise<void> {
-    const mayBeNew = place.isMountPoint && place.mount.path === ROOT_PATH;
+  async #requireStore(place: Place): Promise<void> {
+    const { path, ufsUri } = place.mount;
+    const isRoot = place.isMountPoint && path === ROOT_PATH;
+    const mayBeNew = isRoot && ((await this.#parts.ufs(ufsUri).knownDisk?.()) ?? null) === null;
     return mayBeNew ? this.#requireDisk(place) : this.#requireRoot(place);
   }
 

@@ -129,7 +129,7 @@ export class Mounts {
         const properties = mountId === ROOT_MOUNT_ID ? null : facts.properties;
         const store = this.#registry(facts.ufsUri, properties);
         // Otherwise a worker that has never used the store would write into the bare folder.
-        if (facts.disk !== undefined) await store.expectDisk?.(facts.disk);
+        await store.expectDisk?.(facts.disk ?? null);
         return this.#keep(mountId, { facts, ufs: store });
       })
       .finally(() => this.#asking.delete(mountId));
