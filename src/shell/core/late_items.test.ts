@@ -2,6 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { toldWhenLate, toldWhenSlow } from "./late_items.ts";
 
+/** Timers fire in order, so those of 1 ms come first. */
+const afterLateTimers = () => new Promise((resolve) => setTimeout(resolve, 2));
+
 test("toldWhenLate() notifies once when the first item is late, and never for a fast list", async () => {
   let toldCount = 0;
   let tell = () => {};
@@ -21,17 +24,19 @@ test("toldWhenLate() notifies once when the first item is late, and never for a 
 
   async function* prompt() {
     yield 1;
-    assert.equal(process.getActiveResourcesInfo().includes("Timeout"), false);
+    await afterLateTimers();
   }
-  for await (const _ of toldWhenLate(prompt(), 60_000, tell));
+  for await (const _ of toldWhenLate(prompt(), 1, tell));
+  assert.equal(toldCount, 1);
   async function* broken() {
     yield* [];
     throw new Error("no list");
   }
   await assert.rejects(async () => {
-    for await (const _ of toldWhenLate(broken(), 60_000, tell));
+    for await (const _ of toldWhenLate(broken(), 1, tell));
   });
-  assert.equal(process.getActiveResourcesInfo().includes("Timeout"), false);
+  await afterLateTimers();
+  assert.equal(toldCount, 1);
 });
 
 test("toldWhenSlow() notifies of work that takes long, and passes on its result", async () => {
