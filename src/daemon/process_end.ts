@@ -17,6 +17,9 @@ export type EndOptions = {
   readonly onHang?: (afterMs: number) => void;
 };
 
+const callCount = () =>
+  process.getActiveResourcesInfo().filter((name) => name.startsWith("FSReq")).length;
+
 /**
  * Tells whether calls to file systems still run that were under way when it was created. Others do
  * not count: a start that was interrupted begins new ones all the time.
@@ -27,10 +30,7 @@ function watchCalls(): () => boolean {
     init: (id, type) => void (type.startsWith("FSREQ") && later.add(id)),
     destroy: (id) => void later.delete(id),
   }).enable();
-  return () => {
-    const running = process.getActiveResourcesInfo().filter((name) => name.startsWith("FSReq"));
-    return running.length > later.size;
-  };
+  return () => callCount() > later.size;
 }
 
 /** Ends this process without waiting for anything, by SIGKILL, after its exit handlers. */
@@ -52,6 +52,8 @@ export async function endProcess(
     }
     await delay(LOOK_EVERY_MS);
   }
+  // Calls that began meanwhile may hang, too.
+  if (callCount() > 0) endAtOnce(exitCode, callsMs);
   process.exit(exitCode);
 }
 
