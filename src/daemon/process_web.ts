@@ -63,7 +63,7 @@ export class LazyClient {
   async #connect(): Promise<FileSystem> {
     const configuration = this.#configuration;
     const client = await import("../client/file_system.ts");
-    // What this host does not set is left to the masters' defaults.
+    // Properties that this host does not set have the masters' defaults.
     const own = <T>(spec: KeySpec<T>) =>
       configuration.setNames().includes(spec.key) ? configuration.get(spec) : undefined;
     const [blockSizeBytes, mayOverflow] = [own(UserKeys.blockSize), own(UserKeys.ufsTierEnabled)];

@@ -81,7 +81,7 @@ export class Draft {
   #turnCount = 0;
   readonly #mode: number;
   #state: State;
-  /** What the masters said when the file was opened; null after a commit or a rename. */
+  /** The status when the file was opened; null after a commit or a rename. */
   #opened: { readonly status: FileStatus; readonly atMs: number } | null;
   /** An incomplete file that has the name until the first version is complete. */
   #created: FileOutStream | null;
@@ -485,7 +485,7 @@ export class Draft {
 
   async #putAt({ path, status: old }: Place, upload: Upload): Promise<void> {
     const isOurs = old === null || old.id === this.#knownId || old.id === this.#triedId;
-    // What others have written since would be lost.
+    // Bytes that others have written since would be lost.
     if (!isOurs && !this.#isAnew) throw new FuseError("ESTALE");
     // This attempt may fail without an effect after an earlier one has had its own.
     if (isOurs && old !== null) this.#knownId = old.id;

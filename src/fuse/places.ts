@@ -67,7 +67,7 @@ export class Places {
     return node.isUsedFile && (await this.locate(node, files)) !== null && node.isGone;
   }
 
-  /** What has the name of a node. Null also when the user may no longer go there. */
+  /** The file that has the name of a node. Null also when the user may no longer go there. */
   async named(node: Node, files: FileSystem, options?: StatusOptions): Promise<FileStatus | null> {
     const path = this.#nodes.pathOrNull(node);
     try {

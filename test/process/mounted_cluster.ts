@@ -49,7 +49,7 @@ export function useMount(options: readonly string[] = []) {
     },
     /** Where this host has a path of the cluster. */
     at: (path: string) => join(folder, path),
-    /** What the cluster has in a file. */
+    /** The text of a file in the cluster. */
     text: async (path: string) => Buffer.from(await files.readFile(path)).toString(),
     async open(path: string, flags = "r"): Promise<FileHandle> {
       const file = await open(path, flags);
