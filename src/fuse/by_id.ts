@@ -7,20 +7,11 @@ import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import type { StatusOptions } from "../client/options.ts";
 import { isRockpoolError } from "../common/errors.ts";
+import { orNull } from "../common/or_null.ts";
 import { FuseError } from "./errno.ts";
 
 /** How often a file may have moved again before its status comes. */
 const MOVES_MAX = 100;
-
-/** Null for NOT_FOUND. */
-export async function orNull<T>(call: Promise<T>): Promise<T | null> {
-  try {
-    return await call;
-  } catch (error) {
-    if (isRockpoolError(error, "NOT_FOUND")) return null;
-    throw error;
-  }
-}
 
 /** Null when it was removed or replaced, or lies in a directory that the user may not list. */
 export async function statusById(

@@ -7,9 +7,9 @@ import type { FileStatus, WriteType } from "../client/file_status.ts";
 import type { Attributes, FileSystem, RenameOptions } from "../client/file_system.ts";
 import type { StatusOptions } from "../client/options.ts";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
+import { orNull } from "../common/or_null.ts";
 import type { Path } from "../common/path.ts";
 import { decodeAttributes, encodeAttributes, NO_ATTRIBUTES } from "../s3/attributes.ts";
-import { orNull } from "./by_id.ts";
 import { Draft } from "./draft.ts";
 import { MEMORY_BYTES_MAX, Spool } from "./scratch.ts";
 

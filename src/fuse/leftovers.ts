@@ -7,8 +7,9 @@
 import type { FileSystem } from "../client/file_system.ts";
 import type { UserClients } from "../client/user_clients.ts";
 import { isRockpoolError } from "../common/errors.ts";
+import { orNull } from "../common/or_null.ts";
 import { childOf, nameOf, parentOf, parsePath } from "../common/path.ts";
-import { orNull, statusById } from "./by_id.ts";
+import { statusById } from "./by_id.ts";
 import type { UnfinishedFile } from "./unfinished.ts";
 
 /** Where a hidden file returns to: its directory may have moved. Null: nowhere. */

@@ -9,8 +9,9 @@ import { finished } from "node:stream/promises";
 import type { FileOutStream } from "../client/file_out_stream.ts";
 import { type FileStatus, storesInUfs, type WriteType } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
+import { orNull } from "../common/or_null.ts";
 import { nameOf, type Path, parsePath } from "../common/path.ts";
-import { following, orNull } from "./by_id.ts";
+import { following } from "./by_id.ts";
 import { FuseError } from "./errno.ts";
 
 /** Size of the pieces that are sent to a worker. */

@@ -1,12 +1,11 @@
 /**
- * Helpers for clients of stores: the pause before a call is tried again, null instead of NOT_FOUND,
- * and several calls at a time.
+ * Helpers for clients of stores: the pause before a call is tried again, and several calls at a
+ * time.
  * @module
  */
 
 import { setTimeout as delay } from "node:timers/promises";
 import { backoffMs, jittered } from "../common/backoff.ts";
-import { isRockpoolError } from "../common/errors.ts";
 
 /**
  * Waits before the next attempt: twice as long each time, times a random factor from 0.5 to 1.5, so
@@ -14,16 +13,6 @@ import { isRockpoolError } from "../common/errors.ts";
  */
 export function pauseAfter(attempt: number, minMs: number, maxMs = Infinity): Promise<void> {
   return delay(jittered(backoffMs(attempt + 1, { minMs, maxMs }), Math.random() * 2 ** 32));
-}
-
-/** Null when `work` fails with NOT_FOUND. */
-export async function orNull<T>(work: Promise<T>): Promise<T | null> {
-  try {
-    return await work;
-  } catch (error) {
-    if (isRockpoolError(error, "NOT_FOUND")) return null;
-    throw error;
-  }
 }
 
 /**

@@ -16,7 +16,7 @@ import type {
   S3ClientConfig,
 } from "@aws-sdk/client-s3";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
-import { orNull } from "./attempts.ts";
+import { orNull } from "../common/or_null.ts";
 import { formerEtagsOf, withEtag } from "./former_etags.ts";
 import { s3Agents } from "./s3_agents.ts";
 import { type S3Dialect, speak } from "./s3_dialect.ts";

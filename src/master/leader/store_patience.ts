@@ -10,7 +10,7 @@
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { orNull } from "../../ufs/attempts.ts";
+import { orNull } from "../../common/or_null.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type {
   TakePiece,

@@ -3,8 +3,8 @@
  * @module
  */
 import { dirname } from "node:path";
+import { orNull } from "../../common/or_null.ts";
 import type { FindFileRequest } from "../../proto/gen/rockpool_internal.ts";
-import { orNull } from "../../ufs/attempts.ts";
 import { lookAnew } from "../../ufs/local_places.ts";
 import type { Mounts } from "./mounts.ts";
 

@@ -8,8 +8,8 @@
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { orNull } from "../../common/or_null.ts";
 import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/block_worker.ts";
-import { orNull } from "../../ufs/attempts.ts";
 import type { UfsReader } from "../../ufs/under_file_system.ts";
 import type { WorkerCounters } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
