@@ -142,11 +142,17 @@ class FakeFiles {
         return this.#byId(id)?.path;
       },
       removeIncomplete: async ({ path: at }: FileStatus) => void this.#files.delete(at),
-      createFile: async (at: string) => this.create(at),
+      createFile: async (at: string, { xattr = new Map() }: Attributes) => {
+        const out = this.create(at);
+        this.xattr.set(out.status.id, xattr);
+        return out;
+      },
       rename: async (from: string, to: string, options: RenameOptions) =>
         this.#rename(from, to, options),
-      setAttribute: async (at: string, { xattr }: Attributes) =>
-        void this.xattr.set(this.status(at).id, xattr ?? new Map()),
+      setAttribute: async (at: string, { xattr = new Map() }: Attributes) => {
+        const before = this.status(at);
+        this.xattr.set(before.id, new Map([...before.xattr, ...xattr]));
+      },
       delete: async (at: string) => void this.#files.delete(at),
       openKnown: ({ path: at }: FileStatus) => {
         const { bytes } = this.#files.get(at) ?? { bytes: Buffer.alloc(0) };
@@ -193,6 +199,22 @@ test("of two hosts that append to a file at once, the second one hears of it", a
   await append(there, "again ");
   await there.commit();
   assert.equal(cluster.text(LOG), "old there again ");
+  assert.deepEqual(cluster.names, [LOG], "nothing is left");
+});
+
+test("of hosts that write a file anew at once, the last one wins", async () => {
+  const cluster = new FakeFiles();
+  cluster.put(LOG, "old");
+  const rewrite = async (text: string) => {
+    const draft = cluster.open(LOG);
+    await draft.truncate(0);
+    await append(draft, text);
+    return draft;
+  };
+  const slow = await rewrite("slow");
+  for (const text of ["quick", "quick again"]) await (await rewrite(text)).commit();
+  await slow.commit();
+  assert.equal(cluster.text(LOG), "slow");
   assert.deepEqual(cluster.names, [LOG], "nothing is left");
 });
 

@@ -34,6 +34,7 @@ import { following, isOvertaken } from "./by_id.ts";
 import { FuseError } from "./errno.ts";
 import { hiddenIn, isHidden } from "./hidden_files.ts";
 import { copyRules, inherit } from "./inheritance.ts";
+import { lineageOf, lineageXattr } from "./lineage.ts";
 import type { Place } from "./places.ts";
 import type { Instant } from "./request.ts";
 import { MEMORY_BYTES_MAX, Scratch, type Spool } from "./scratch.ts";
@@ -81,6 +82,7 @@ export class Draft {
   readonly #turns = new Semaphore(1);
   #turnCount = 0;
   readonly #mode: number;
+  readonly #lineage: string;
   #state: State;
   /** The status when the file was opened; null after a commit or a rename. */
   #opened: { readonly status: FileStatus; readonly atMs: number } | null;
@@ -106,6 +108,7 @@ export class Draft {
   constructor(parts: DraftParts, status: FileStatus, created: FileOutStream | null) {
     this.#parts = parts;
     this.#mode = status.mode;
+    this.#lineage = lineageOf(status);
     this.#opened = { status, atMs: performance.now() };
     this.#modified = created === null ? null : instantOf(status.modifiedMs);
     this.#created = created;
@@ -143,6 +146,15 @@ export class Draft {
   get hasChanges(): boolean {
     const state = this.#state;
     return state.kind === "upload" || (state.kind === "scratch" && state.isChanged);
+  }
+
+  /** Whether a file of the cluster is a version of this one, from whatever mount. */
+  hasVersion(status: FileStatus): boolean {
+    return this.#isOurs(status) || lineageOf(status) === this.#lineage;
+  }
+
+  #isOurs({ id }: FileStatus): boolean {
+    return id === this.#knownId || id === this.#triedId;
   }
 
   /** Programs that had it open at its removal go on using it. */
@@ -306,11 +318,11 @@ export class Draft {
     const place = await upload.completeAt(hidden, files);
     try {
       const options = { isRecursive: false, mode: status.mode, ...copyRules(status) };
-      this.#created = await files.createFile(place, options);
+      const xattr = lineageXattr(this.#lineage);
+      this.#created = await files.createFile(place, { ...options, xattr });
     } catch (error) {
-      // The version that is committed later takes the name from others, as they did.
       if (!isRockpoolError(error, "ALREADY_EXISTS")) throw error;
-      return;
+      return; // others have taken the name, which the commit reports
     }
     this.#parts.unfinished.begin(this.#created.status.id, null);
     this.#knownId = this.#created.status.id;
@@ -426,6 +438,7 @@ export class Draft {
       isRecursive: false,
       persistWaitMs: -1, // a store such as S3 would have to copy it when it is renamed
       mode: old?.mode ?? this.#mode,
+      xattr: lineageXattr(this.#lineage),
       ...(old === null ? {} : copyRules(old)),
     });
     this.#parts.unfinished.begin(out.status.id, out.status.name);
@@ -485,12 +498,13 @@ export class Draft {
   }
 
   async #putAt({ path, status: old }: Place, upload: Upload): Promise<void> {
-    const isOurs = old === null || old.id === this.#knownId || old.id === this.#triedId;
-    // Bytes that others have written since would be lost.
-    if (!isOurs && !this.#isAnew) throw new FuseError("ESTALE");
-    // This attempt may fail without an effect after an earlier one has had its own.
-    if (isOurs && old !== null) this.#knownId = old.id;
-    if (old !== null) await inherit(upload, old);
+    if (old !== null) {
+      // This attempt may fail without an effect after an earlier one has had its own.
+      if (this.#isOurs(old)) this.#knownId = old.id;
+      // Bytes of others give way only to a program that has emptied that very file.
+      else if (!(this.#isAnew && this.hasVersion(old))) throw new FuseError("ESTALE");
+      await inherit(upload, old);
+    }
     this.#triedId = upload.status.id;
     await upload.files.rename(upload.path, path, {
       isOverwrite: old !== null,

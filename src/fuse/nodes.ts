@@ -78,6 +78,12 @@ export class Node {
     return this.draft?.hasChanges === true;
   }
 
+  /** Whether a file of the cluster is its version, or one that its draft goes on from. */
+  shows(status: FileStatus): boolean {
+    const { draft } = this;
+    return status.id === this.fileId || (draft?.hasChanges === true && draft.hasVersion(status));
+  }
+
   /** A file that programs have open, or whose last commit is under way. */
   get isUsedFile(): boolean {
     return this.openCount > 0 || this.draft !== null;
@@ -176,7 +182,7 @@ export class Nodes {
     const found = parent.children.get(name);
     if (found !== undefined) {
       const isOld = found.changedAt > askedAt;
-      if (found.fileId === status.id || found.isBeingWritten || isOld) return found;
+      if (found.shows(status) || isOld) return found;
       this.detach(found);
     }
     this.#lastId += 1;

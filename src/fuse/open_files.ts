@@ -113,8 +113,7 @@ export class OpenFiles {
     const truncates = (flags & OPEN_MODE.TRUNCATE) !== 0;
     const bits = (access === OPEN_MODE.WRITE_ONLY ? 0 : READ) | (isWriter || truncates ? WRITE : 0);
     const user = await this.#view.accounts.users.nameOf(caller.uid);
-    const keepsBytes = isWriter && !truncates;
-    const found = await this.#permitted(node, caller, { user, bits, keepsBytes });
+    const found = await this.#permitted(node, caller, user, bits);
     const isOfOthers = !found.isCompleted && node.draft === null; // they write it, or have ended
     if (isOfOthers && !truncates) throw new FuseError("EBUSY");
     const client = await answering(this.#view.clients.hold(user));
@@ -163,20 +162,12 @@ export class OpenFiles {
   }
 
   /**
-   * The status of a file that the user may use so.
-   * @param keepsBytes whether the file is to be changed. Then what others have written until now
-   * must be known, also in the under store, or it would be lost
+   * The status of a file that the user may use so. A writer learns what others have written until
+   * now, also in the under store: a later discovery would end its write with ESTALE.
    * @throws FuseError EACCES
    */
-  async #permitted(
-    node: Node,
-    caller: Caller,
-    {
-      user,
-      bits,
-      keepsBytes,
-    }: { readonly user: string; readonly bits: number; readonly keepsBytes: boolean },
-  ): Promise<FileStatus> {
+  async #permitted(node: Node, caller: Caller, user: string, bits: number): Promise<FileStatus> {
+    const writes = (bits & WRITE) !== 0;
     const isKept = node.draft?.isRemoved === true || node.reader?.isKept === true;
     const isReplaced = node.isGone && node.hiddenPath === null && !isKept;
     if (isReplaced) throw this.#stale(node);
@@ -185,7 +176,7 @@ export class OpenFiles {
     // A writer always asks: it would follow a file that others have moved away from the name.
     const isKnown =
       fresh?.isCompleted === true &&
-      (bits & WRITE) === 0 &&
+      !writes &&
       fresh.lengthBytes <= WHOLE_BYTES_MAX &&
       node.known?.uid === caller.uid;
     if (isKnown && isAllowedByMode(fresh, user, bits)) return fresh;
@@ -199,7 +190,7 @@ export class OpenFiles {
     const hasGrown = isGrowing(node);
     const status = await this.#view
       .as(caller, (files) =>
-        files.getStatus(path, { accessBits: bits, ...(keepsBytes ? COMPARED : {}) }),
+        files.getStatus(path, { accessBits: bits, ...(writes ? COMPARED : {}) }),
       )
       .catch((error: unknown) => {
         // Removed since the kernel looked it up. Who wants to make it then can do so. Or this mount
@@ -209,10 +200,10 @@ export class OpenFiles {
         throw isGone && !isKept ? this.#stale(node) : error;
       });
     const isOld = node.changedAt > askedAt || (node.isGone && node.hiddenPath === null);
-    if (isOld) return this.#permitted(node, caller, { user, bits, keepsBytes });
+    if (isOld) return this.#permitted(node, caller, user, bits);
     // Another file has taken the name since the kernel looked it up, unless it is the draft's.
     const hasLeft = () => this.#view.as(caller, (files) => this.#view.places.hasLeft(node, files));
-    if (status.id !== node.fileId && (!node.isBeingWritten || (await hasLeft())))
+    if (!node.shows(status) || (status.id !== node.fileId && (await hasLeft())))
       throw this.#stale(node);
     if (hasGrown && status.isCompleted && node.draft === null) throw this.#stale(node);
     this.#view.learn(node, status, caller, askedAt);

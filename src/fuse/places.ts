@@ -117,7 +117,9 @@ export class Places {
     if (await isChangedAt(this.#nodes.pathOrNull(node))) return;
     if (await isChangedAt((await this.locate(node, files, fileId))?.path ?? null)) return;
     if (node.fileId !== fileId) return this.setAttribute(node, files, change); // a new version
-    if (node.isBeingWritten) return files.setAttribute(this.#nodes.pathOf(node), change);
+    const named = node.isBeingWritten ? await this.named(node, files) : null;
+    if (named !== null && node.shows(named))
+      return files.setAttribute(named.path, change, { fileId: named.id });
     this.#nodes.detach(node);
     throw new FuseError("ESTALE");
   }

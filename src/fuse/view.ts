@@ -240,7 +240,7 @@ export class View {
     );
     // With the length of before the change, the kernel would append at a wrong place.
     if (!node.isDirectory && node.changedAt > askedAt) return this.statusOf(node, caller);
-    const isOther = status?.id !== node.fileId && !node.isBeingWritten && node !== this.nodes.root;
+    const isOther = status !== null && !node.shows(status) && node !== this.nodes.root;
     if (status === null || isOther) {
       if (status !== null) this.nodes.detach(node);
       if (node.isGone && !node.isBeingWritten) node.fate = "removed";

@@ -270,8 +270,8 @@ describe("a mount", { skip: reasonNotToMount() }, () => {
     const whole = await open(path, "w");
     await whole.write("anew");
     await others("theirs again");
-    await whole.close();
-    assert.equal(await seen(), "anew", "who writes the whole file and closes it last wins");
+    await assert.rejects(whole.close(), stale);
+    assert.equal(await seen(), "theirs again");
   });
 
   test("what is appended stays while others list the directory, or rename the file", async () => {

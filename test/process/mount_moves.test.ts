@@ -184,6 +184,49 @@ describe("open files of a mount that others move", { skip: reasonNotToMount() },
       assert.deepEqual(await filesBelow(top), []);
     });
 
+  for (const isSeen of [false, true])
+    test(`a new file of the old name stays when the moved one is gone (seen: ${isSeen})`, async () => {
+      const top = `/moved and gone ${isSeen}`;
+      const names = Object.keys(WAYS);
+      const opened = await begin(top, Object.entries(WAYS));
+      await moveFiles(top, names);
+      await files.delete(`${top}/moved`, { isRecursive: true, isUnchecked: true });
+      for (const name of names)
+        await files.writeFile(`${top}/a/b/c/${name}`, "theirs", { mode: 0o644 });
+      for (const one of opened) {
+        const path = `${top}/a/b/c/${one.name}`;
+        if (isSeen)
+          await cluster.until(`the mount shows their ${path}`, async () => {
+            return (await readFile(at(path), "utf8")) === "theirs";
+          });
+        await assert.rejects(one.file.chmod(0o600), STALE, one.name);
+        assert.equal(((await finish(one)) as NodeJS.ErrnoException)?.errno, STALE.errno, one.name);
+        assert.equal(await text(path), "theirs", one.name);
+        assert.equal((await files.getStatus(path)).mode, 0o644, one.name);
+      }
+    });
+
+  test("a program writes a file anew that others have replaced, whoever has the old one open", async () => {
+    await files.writeFile("/replaced/f", "old");
+    const first = await open(at("/replaced/f"), "w");
+    await first.write("first");
+    await files.writeFile("/replaced/f", "theirs", { isOverwrite: true });
+    await writeFile(at("/replaced/f"), "second");
+    await assert.rejects(first.close(), STALE);
+    assert.equal(await text("/replaced/f"), "second");
+  });
+
+  test("a program writes a file anew that others have changed in the under store before", async () => {
+    for (const top of ["/later", "/through"]) {
+      const path = `${top}/changed in the store`;
+      await files.writeFile(path, "old", { writeType: "THROUGH" });
+      await stat(at(path));
+      await writeFile(join(cluster.dir, "underFSStorage", path), "theirs");
+      await writeFile(at(path), "mine");
+      assert.equal(await text(path), "mine");
+    }
+  });
+
   for (const [what, move] of MOVES)
     test(`a stream into the under store follows a moved ${what}, or ends with ESTALE`, async () => {
       const top = `/through/streams of a ${what}`;
