@@ -17,7 +17,7 @@ import {
   rmdir,
   unlink,
 } from "node:fs/promises";
-import { basename, dirname } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import { holdFolder } from "./held_folder.ts";
 import type { TreeEntry, TreeStore } from "./known_tree.ts";
@@ -118,6 +118,12 @@ async function isOneEntry(from: string, to: string): Promise<boolean> {
   if (basename(from) !== basename(to)) return false;
   const [source, target] = await Promise.all([realpath(dirname(from)), realpath(dirname(to))]);
   return source === target;
+}
+
+/** Whether a link ends at the file that has a name, which is no link itself. */
+export async function leadsTo(alias: string, path: string): Promise<boolean> {
+  const end = await realpath(alias).catch(nullIfNowhere);
+  return end === join(await realpath(dirname(path)), basename(path));
 }
 
 /**

@@ -146,6 +146,16 @@ test("local: a file stays when it is moved to the place that it has by another n
   }
 });
 
+test("local: a file keeps its bytes when a link to it is renamed to its name", async () => {
+  const { ufs, root } = createStore();
+  mkdirSync(root, { recursive: true });
+  writeFileSync(join(root, "f"), "only copy");
+  symlinkSync("f", join(root, "latest"));
+  await ufs.rename(`${root}/latest`, `${root}/f`, { replaces: true });
+  assert.deepEqual(readdirSync(root), ["f"]);
+  assert.equal(readFileSync(join(root, "f"), "utf8"), "only copy");
+});
+
 test("local: links without a target are hidden, and other files are not", async () => {
   const { ufs, root } = createStore();
   mkdirSync(root, { recursive: true });

@@ -33,6 +33,7 @@ import {
   changeInside,
   isInside,
   leadsOut,
+  leadsTo,
   localTree,
   lookAnew,
   moveToFree,
@@ -444,9 +445,12 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         const isElsewhere = there?.isFile() === true && there.dev !== stats.dev;
         if (isElsewhere && stats.isFile() && !replaces)
           return moveAcross(this, source, target, { replaces, check });
+        // In the place of its own target, a link would lead to itself, and the bytes would be gone.
+        const isAlias = replaces && stats.isSymbolicLink() && (await leadsTo(source, target));
         check();
         try {
-          if (replaces && !stats.isDirectory()) await rename(source, target);
+          if (isAlias) await unlink(source);
+          else if (replaces && !stats.isDirectory()) await rename(source, target);
           else if (!stats.isDirectory()) await moveToFree(source, target, check);
           else await this.#moveFolder(source, target, check);
         } catch (error) {
