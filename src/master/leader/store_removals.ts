@@ -74,7 +74,10 @@ export async function removeFrom(
       const newer =
         mayBeDone && !isTemporary(path) ? await findNewer(store, path, attempt.madeMs) : null;
       if (newer !== null) throw othersStay(newer);
-      await store.remove(path, action.isRecursive, { confirm });
+      // Since rules 1 this is for directories and temporary files: any other file is of others.
+      const isDirectory = !action.isRecursive && !isTemporary(path) && view.rules() >= 1;
+      const isMeant = isDirectory ? () => false : undefined;
+      await store.remove(path, action.isRecursive, { confirm, isMeant });
     }
   }
 }
