@@ -201,9 +201,12 @@ export class TtlChecker {
     for (const action of ["DELETE", "DELETE_ALLUXIO"] as const) {
       const ended = found.filter(({ inode }) => inode.ttlAction === action);
       const toRemove = action === "DELETE" ? ended : await this.#withoutPending(ended, pending);
-      const [trees, others] = apart(toRemove, (one) => action === "DELETE_ALLUXIO" && isTree(one));
+      const [unsure, others] = apart(
+        toRemove,
+        (one) => action === "DELETE_ALLUXIO" && this.#mayGetPending(one),
+      );
       if (others.length > 0) await this.#remove(others, action, throughMs);
-      if (trees.length > 0) await this.#removePersisted(trees, action, throughMs);
+      if (unsure.length > 0) await this.#removePersisted(unsure, action, throughMs);
     }
     const toFree = found.filter(({ inode }) => inode.ttlAction === "FREE");
     for (const { path, inode } of toFree)
@@ -250,18 +253,27 @@ export class TtlChecker {
     return ids === null ? sure : [...sure, ...doubtful.filter(({ inode }) => !ids.has(inode.id))];
   }
 
-  /** Removes directories from the cluster alone, unless a file below them is to be persisted. */
+  /**
+   * Whether an inode may be, or hold, a file that is to be persisted when its removal is applied.
+   * The entry itself passes over queued files only, not delayed ones.
+   */
+  #mayGetPending({ inode }: Listed): boolean {
+    if (inode.kind === "directory" || !inode.isCompleted) return true;
+    return inode.persistence === "NOT_PERSISTED" && hasPersistWaits(this.#parts.state.store);
+  }
+
+  /** Removes paths from the cluster alone, unless a file at or below them is to be persisted. */
   async #removePersisted(
-    trees: readonly Listed[],
+    listed: readonly Listed[],
     action: TtlAction,
     throughMs: number,
   ): Promise<void> {
     const { state, proposer, world } = this.#parts;
-    const paths = trees.map(({ path }) => path);
+    const paths = listed.map(({ path }) => path);
     // Nothing is completed there between the search and the change.
     await proposer.hold(paths, async () => {
       const ids = await pendingPersists(state, new Turns(world).pause);
-      const persisted = trees.filter(({ inode }) => !ids.has(inode.id));
+      const persisted = listed.filter(({ inode }) => !ids.has(inode.id));
       if (persisted.length > 0) await this.#remove(persisted, action, throughMs);
     });
   }

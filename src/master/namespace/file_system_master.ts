@@ -74,7 +74,7 @@ import { checkMayRemoveTree, freeTree, inconsistentPaths, type Tree } from "./fr
 import { JournaledBlocks } from "./journaled_blocks.ts";
 import { FILE_SYSTEM_MASTER_DEFAULTS, type FileSystemMasterOptions } from "./namespace_options.ts";
 import { NamespaceReader } from "./namespace_reader.ts";
-import { checkRemoval } from "./removal_check.ts";
+import { removeChecked } from "./removal_check.ts";
 import { Renames } from "./renames.ts";
 
 /** Maximum number of paths in one result of checkConsistency. */
@@ -464,9 +464,10 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       : { kind: "remove", path, isRecursive, isAlluxioOnly };
     const parts = {
       ...{ state: this.#state, loader: this.#loader, unseen: this.#unseen, pause: this.#pause },
-      mayRemoveTree: this.#checkMayRemoveTree.bind(this),
+      ...{ proposer: this.#proposer, mayRemoveTree: this.#checkMayRemoveTree.bind(this) },
     };
-    await this.#change(call, command, () => checkRemoval(parts, call, path, options));
+    const change = (prepare: Prepare) => this.#change(call, command, prepare);
+    await removeChecked(parts, { call, path, options }, change);
     this.#reclaimer.wake();
   }
 

@@ -6,6 +6,7 @@
 import type { Path } from "../../common/path.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { checkPersisted } from "../leader/pending_persists.ts";
+import type { Prepare, Proposer } from "../leader/proposer.ts";
 import { freshnessFor, type UfsLoader } from "../leader/ufs_loader.ts";
 import type { UnseenFiles } from "../leader/unseen_files.ts";
 import type { Call, LoadMetadata, RemoveOptions } from "../model/api.ts";
@@ -13,10 +14,13 @@ import type { DirectoryInode } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import { EXECUTE, mayAccess, WRITE } from "../model/permissions.ts";
 
+type Removal = { readonly call: Call; readonly path: Path; readonly options: RemoveOptions };
+
 export type RemovalParts = {
   readonly state: MasterState;
   readonly loader: Pick<UfsLoader, "ensureLoaded" | "ensureListed" | "whenLoadedWithin">;
   readonly unseen: Pick<UnseenFiles, "checkNone" | "noteFolderOf">;
+  readonly proposer: Pick<Proposer, "hold">;
   readonly mayRemoveTree: (
     call: Call,
     directory: DirectoryInode,
@@ -25,20 +29,48 @@ export type RemovalParts = {
   readonly pause: () => Promise<void>;
 };
 
-/** @throws RockpoolError PERMISSION_DENIED, FAILED_PRECONDITION */
-export async function checkRemoval(
-  { state, loader, unseen, mayRemoveTree, pause }: RemovalParts,
-  call: Call,
-  path: Path,
-  { isRecursive, isAlluxioOnly, isUnchecked = false }: RemoveOptions,
+/**
+ * @param remove journals the removal after `prepare`
+ * @throws RockpoolError PERMISSION_DENIED, FAILED_PRECONDITION
+ */
+export async function removeChecked(
+  parts: RemovalParts,
+  { call, path, options }: Removal,
+  remove: (prepare: Prepare) => Promise<unknown>,
 ): Promise<void> {
+  const { state, proposer, pause } = parts;
+  let release = () => {};
+  const untilReleased = () =>
+    new Promise<void>((resolve) => {
+      release = resolve;
+    });
+  const prepare = async () => {
+    if (!(await checkTaken(parts, { call, path, options }))) return;
+    // No file is completed there, or moved there, between the search and the removal.
+    await new Promise<void>((onHeld) => {
+      void proposer.hold([path], () => {
+        onHeld();
+        return untilReleased();
+      });
+    });
+    await checkPersisted(state, path, pause);
+  };
+  await remove(prepare).finally(() => release());
+}
+
+/** @returns whether files that are on their way to the under store must be searched for */
+async function checkTaken(
+  { state, loader, unseen, mayRemoveTree }: RemovalParts,
+  { call, path, options: { isRecursive, isAlluxioOnly, isUnchecked = false } }: Removal,
+): Promise<boolean> {
   await loader.ensureLoaded(path, freshnessFor(call));
   const { view } = state;
   const target = targetOf(view.walk(path));
   const parent = target === null ? null : view.inode(target.parentId);
+  // The path may appear before the removal is journaled.
+  if (target === null) return isAlluxioOnly;
   // The check will refuse the removal, whatever is there.
-  if (target === null || (parent !== null && !mayAccess(call.principal, parent, WRITE | EXECUTE)))
-    return;
+  if (parent !== null && !mayAccess(call.principal, parent, WRITE | EXECUTE)) return false;
   if (target.kind === "directory") {
     const takesTree = isRecursive && !isAlluxioOnly;
     const isChecked = takesTree && !isUnchecked;
@@ -49,7 +81,6 @@ export async function checkRemoval(
     // A directory with mounts is refused later, so it is not checked here.
     if (isChecked && view.mounts().within(path).length === 0) await unseen.checkNone(path);
   } else if (!target.isCompleted) await unseen.noteFolderOf(path);
-  // Last, since files may be completed meanwhile.
   const isReplacing = target.kind === "file" && target.replaces.length > 0;
-  if (isAlluxioOnly && !(isUnchecked && isReplacing)) await checkPersisted(state, path, pause);
+  return isAlluxioOnly && !(isUnchecked && isReplacing);
 }

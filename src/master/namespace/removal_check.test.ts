@@ -1,0 +1,85 @@
+import assert from "node:assert/strict";
+import { readFileSync, rmdirSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { COMPLETE, createMaster, list, rejects, root } from "../leader/ufs_fixture.ts";
+import { at, CREATE_DIRECTORY, CREATE_FILE, NO_CHANGE, until } from "./master_fixture.ts";
+
+const HOUR_MS = 3_600_000;
+
+type Fixture = ReturnType<typeof createMaster>;
+
+/** Begins `work`, whose next journal entry waits. @returns lets the entry through */
+async function delayedIn({ journal }: Fixture, work: () => void): Promise<() => void> {
+  const { propose } = journal;
+  return new Promise((resolve) => {
+    journal.propose = async (payload) => {
+      journal.propose = propose;
+      await new Promise<void>((release) => resolve(release));
+      return journal.propose(payload);
+    };
+    work();
+  });
+}
+
+/** Lets all work run that waits for neither a disk nor a timer. */
+const settled = () => new Promise(setImmediate);
+
+async function beginFile({ fileSystem, blockNamespace }: Fixture, ttlMs = -1): Promise<void> {
+  const options = { ...CREATE_FILE, ttlMs, ttlAction: "DELETE_ALLUXIO" } as const;
+  await fileSystem.createFile(root, at("/d/f"), options);
+  await blockNamespace.commitBlock(await fileSystem.newBlockId(root, at("/d/f")), 5);
+}
+
+for (const path of ["/d", "/d/f"])
+  test(`a file is not completed while ${path} is removed from the cluster alone`, async () => {
+    const fixture = createMaster();
+    const { fileSystem } = fixture;
+    await beginFile(fixture);
+    let removal: Promise<void> = Promise.resolve();
+    const release = await delayedIn(fixture, () => {
+      removal = fileSystem.remove(root, at(path), { isRecursive: true, isAlluxioOnly: true });
+    });
+    const options = { ...COMPLETE, isAsyncPersist: true };
+    const refused = rejects(fileSystem.completeFile(root, at("/d/f"), options), "NOT_FOUND");
+    await settled();
+    release();
+    await Promise.all([removal, refused]);
+  });
+
+test("a file with a persist delay is not completed while DELETE_ALLUXIO removes it", async () => {
+  const fixture = createMaster();
+  await beginFile(fixture, HOUR_MS);
+  const release = await delayedIn(fixture, () => fixture.world.pass(2 * HOUR_MS));
+  const options = { ...COMPLETE, isAsyncPersist: true, persistWaitMs: HOUR_MS };
+  const refused = rejects(fixture.fileSystem.completeFile(root, at("/d/f"), options), "NOT_FOUND");
+  await settled();
+  release();
+  await refused;
+});
+
+test("a file that others put in the place of an empty directory stays when that is removed", async () => {
+  const fixture = createMaster();
+  const { fileSystem, put, root: folder, events } = fixture;
+  for (const name of ["removed", "expired"]) {
+    await fileSystem.createDirectory(root, at(`/${name}`), {
+      ...CREATE_DIRECTORY,
+      isPersisted: true,
+    });
+    rmdirSync(join(folder, name));
+    put(name, "theirs");
+  }
+  const removal = fileSystem.remove(root, at("/removed"), {
+    isRecursive: false,
+    isAlluxioOnly: false,
+  });
+  await rejects(removal, "FAILED_PRECONDITION", /stays in the under store/);
+  const ttl = { ttlMs: HOUR_MS, ttlAction: "DELETE" } as const;
+  await fileSystem.setAttribute(root, at("/expired"), { ...NO_CHANGE, ...ttl });
+  fixture.world.pass(2 * HOUR_MS);
+  await until(() => events.some(({ kind }) => kind === "ttlExpired"));
+  await until(() => fixture.state.view.intents(0, 10).every(({ row }) => row.refusal !== null));
+  assert.deepEqual(await list(fixture, "/"), ["/expired", "/removed"]);
+  for (const name of ["removed", "expired"])
+    assert.equal(readFileSync(join(folder, name), "utf8"), "theirs");
+});
