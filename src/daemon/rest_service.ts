@@ -57,7 +57,7 @@ export async function startRest(context: DaemonContext): Promise<RestService | n
   const client = clientOf(configuration, user, { via: "rest", localBlocks: new LocalBlocks() });
   const files = () => client.get();
   const nowMs = () => world.clock.wallMs();
-  const streams = new OpenStreams(nowMs);
+  const streams = new OpenStreams(nowMs, world.random);
   const paths = new PathsApi(files, streams);
   const mounts = async () => (await files()).getMountTable();
   const python = new PythonApi(files, new StorePaths(mounts, nowMs));

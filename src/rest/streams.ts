@@ -6,10 +6,13 @@ import { finished } from "node:stream/promises";
 import type { FileOutStream } from "../client/file_out_stream.ts";
 import type { OpenedFile } from "../client/opened_file.ts";
 import { RockpoolError } from "../common/errors.ts";
+import type { Random } from "../world/ports.ts";
 
 const STREAMS_MAX = 1024;
 /** A file that is written and left alone for this long is given up, which leaves no file. */
 const IDLE_MAX_MS = 3_600_000;
+/** Numbers begin below this, which leaves as many again that fit the `int` of Java's clients. */
+const FIRST_MAX = 2 ** 30;
 
 type Open = ({ readonly in: OpenedFile; isRead: boolean } | { readonly out: FileOutStream }) & {
   usedMs: number;
@@ -19,10 +22,12 @@ export class OpenStreams {
   readonly #nowMs: () => number;
   /** By number; the longest unused is first. */
   readonly #open = new Map<number, Open>();
-  #last = 0;
+  #last: number;
 
-  constructor(nowMs: () => number) {
+  constructor(nowMs: () => number, random: Random) {
     this.#nowMs = nowMs;
+    // With the same numbers in each process, a client of another one would write into a file here.
+    this.#last = random.uint32() % FIRST_MAX;
   }
 
   addReader(file: OpenedFile): number {
