@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { namedPath } from "./named_path.ts";
+import { namedPath, newName } from "./named_path.ts";
 
 const idOf = (path: string) => createHash("sha256").update(path).digest("hex");
 /** The search part as `requests` sends it: without a fragment, illegal characters encoded. */
@@ -24,4 +24,11 @@ test("a path that was cut is refused for changes", () => {
 test("without a hash, the usual reading counts", () => {
   assert.equal(namedPath("?ufsFullPath=/a%20b&x=1", "ufsFullPath", "1", true), "/a b");
   assert.throws(() => namedPath("?x=1", "ufsFullPath", "1", true), /ufsFullPath= is missing/);
+});
+
+test("a new name, which has no hash, ends at the next parameter only", () => {
+  for (const rest of ["", "&recursive=False&forced=True"])
+    assert.equal(newName(`?srcPath=/a&dstPath=/R&D%20x.csv${rest}`), "/R&D x.csv");
+  assert.equal(newName("?dstPath=/b&srcPath=/a"), "/b");
+  assert.throws(() => newName("?srcPath=/a"), /dstPath= is missing/);
 });

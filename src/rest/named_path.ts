@@ -38,6 +38,16 @@ function* readingsOf(text: string): Generator<string> {
   }
 }
 
+const missing = (name: string) =>
+  new RockpoolError("INVALID_ARGUMENT", `?${name}= is missing`, "Name a file");
+
+/** The target of a move or copy. No hash tells of it, so it ends where a parameter begins. */
+export function newName(search: string): string {
+  const [, text = ""] = /[?&]dstPath=(.*?)(?:&\w+=|$)/.exec(search) ?? [];
+  if (text === "") throw missing("dstPath");
+  return decoded(text);
+}
+
 /**
  * @param id the hash of the path; others, which no caller of the package sends, tell nothing
  * @param isSure whether another path than the caller's must be refused
@@ -45,8 +55,7 @@ function* readingsOf(text: string): Generator<string> {
 export function namedPath(search: string, name: string, id: string, isSure: boolean): string {
   const text = new RegExp(`[?&]${name}=(.*)`).exec(search)?.[1] ?? "";
   const [usual = ""] = readingsOf(text);
-  if (usual === "")
-    throw new RockpoolError("INVALID_ARGUMENT", `?${name}= is missing`, "Name a file");
+  if (usual === "") throw missing(name);
   if (!/^[0-9a-f]{64}$/.test(id)) return usual;
   for (const reading of readingsOf(text)) if (hashOf(reading) === id) return reading;
   if (!isSure) return usual;

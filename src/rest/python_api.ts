@@ -19,7 +19,7 @@ import { formatSize } from "../common/units.ts";
 import { S3Error } from "../s3/errors.ts";
 import { json, plainText, type WebReply, type WebRequest } from "../web/server.ts";
 import { copyTree } from "./copy_tree.ts";
-import { namedPath } from "./named_path.ts";
+import { namedPath, newName } from "./named_path.ts";
 import { bytesReply } from "./paths_api.ts";
 import { fsspecName, type StorePaths } from "./store_paths.ts";
 import { writeWhole } from "./write_whole.ts";
@@ -213,12 +213,12 @@ export class PythonApi {
     if (action === undefined) return null;
     try {
       // The package encodes `path` as forms do, and sends the others as they are.
-      const path = (parameter: string) =>
-        this.#paths.pathOf(
-          parameter === "path"
-            ? (request.query.get(parameter) ?? "")
-            : namedPath(request.search, parameter, parameter === "dstPath" ? "" : id, isChange),
-        );
+      const textOf = (parameter: string) => {
+        if (parameter === "path") return request.query.get(parameter) ?? "";
+        if (parameter === "dstPath") return newName(request.search);
+        return namedPath(request.search, parameter, id, isChange);
+      };
+      const path = (parameter: string) => this.#paths.pathOf(textOf(parameter));
       return await action({ files: await this.#files(), request, path });
     } catch (error) {
       return refusalOf(error);
