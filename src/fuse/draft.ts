@@ -31,13 +31,14 @@ import { orNull } from "../common/or_null.ts";
 import { nameOf, type Path, parentOf, parsePath } from "../common/path.ts";
 import { Semaphore } from "../common/semaphore.ts";
 import { following, isOvertaken } from "./by_id.ts";
+import { type DraftParts, makerIn } from "./draft_parts.ts";
 import { FuseError } from "./errno.ts";
 import { hiddenIn, isHidden } from "./hidden_files.ts";
 import { copyRules, inherit } from "./inheritance.ts";
 import { lineageOf, lineageXattr } from "./lineage.ts";
 import type { Place } from "./places.ts";
 import type { Instant } from "./request.ts";
-import { MEMORY_BYTES_MAX, Scratch, type Spool } from "./scratch.ts";
+import { MEMORY_BYTES_MAX, Scratch } from "./scratch.ts";
 import { encodeTimes, instantOf, TIMES_ATTRIBUTE, type Times } from "./times.ts";
 import { Upload } from "./upload.ts";
 
@@ -46,31 +47,6 @@ export const COMPARED: StatusOptions = { syncIntervalMs: 0 };
 
 /** For so long, a new version is begun beside the place at which its file was opened. */
 const JUST_OPENED_MS = 20;
-
-export type DraftParts = {
-  /** Acts as the user that writes. */
-  readonly files: FileSystem;
-  /** Acts as the user that runs the mount. */
-  readonly ownFiles: () => Promise<FileSystem>;
-  /** Where the file belongs now, which is one of these versions; see `Places.of`. */
-  readonly place: (fileIds: readonly bigint[], options: StatusOptions) => Promise<Place>;
-  /** The status of a file wherever it is; null when it is gone. */
-  readonly byId: (fileId: bigint) => Promise<FileStatus | null>;
-  readonly spool: Spool;
-  /** Notes which files a killed process would leave behind. */
-  readonly unfinished: {
-    /**
-     * @param hiddenName null: it is made in its place
-     * @param place where a hidden file will be whose bytes are nowhere else
-     */
-    begin(fileId: bigint, hiddenName: string | null, place?: Path): void;
-    end(fileId: bigint): void;
-  };
-  /** Called when another incomplete file keeps the name of a new one. */
-  readonly onCreated: (fileId: bigint) => void;
-  /** Called when the cluster has a new version. */
-  readonly onStored: (fileId: bigint, lengthBytes: number) => void;
-};
 
 type State =
   | { readonly kind: "stored"; readonly fileId: bigint; readonly lengthBytes: number }
@@ -312,7 +288,7 @@ export class Draft {
   async #hide(upload: Upload): Promise<void> {
     const { status } = upload;
     const directory = parentOf(parsePath((await upload.look()).path));
-    const files = await this.#makerIn(directory);
+    const files = await makerIn(this.#parts, directory);
     const hidden = hiddenIn(directory);
     this.#parts.unfinished.begin(status.id, nameOf(hidden));
     const place = await upload.completeAt(hidden, files);
@@ -328,18 +304,6 @@ export class Draft {
     this.#knownId = this.#created.status.id;
     this.#parts.onCreated(this.#knownId);
     await inherit(this.#uploadTo(files, this.#created, true), await upload.look());
-  }
-
-  /** A client that may make files in a directory, which its user may no longer do. */
-  async #makerIn(directory: Path): Promise<FileSystem> {
-    const { files, ownFiles } = this.#parts;
-    try {
-      await files.getStatus(directory, { accessBits: 3 });
-      return files;
-    } catch (error) {
-      if (!isRockpoolError(error, "PERMISSION_DENIED")) throw error;
-      return ownFiles();
-    }
   }
 
   /**

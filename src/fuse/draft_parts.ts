@@ -1,0 +1,50 @@
+/**
+ * What a draft uses of the mount and of the cluster.
+ * @module
+ */
+import type { FileStatus } from "../client/file_status.ts";
+import type { FileSystem } from "../client/file_system.ts";
+import type { StatusOptions } from "../client/options.ts";
+import { isRockpoolError } from "../common/errors.ts";
+import type { Path } from "../common/path.ts";
+import type { Place } from "./places.ts";
+import type { Spool } from "./scratch.ts";
+
+export type DraftParts = {
+  /** Acts as the user that writes. */
+  readonly files: FileSystem;
+  /** Acts as the user that runs the mount. */
+  readonly ownFiles: () => Promise<FileSystem>;
+  /** Where the file belongs now, which is one of these versions; see `Places.of`. */
+  readonly place: (fileIds: readonly bigint[], options: StatusOptions) => Promise<Place>;
+  /** The status of a file wherever it is; null when it is gone. */
+  readonly byId: (fileId: bigint) => Promise<FileStatus | null>;
+  readonly spool: Spool;
+  /** Notes which files a killed process would leave behind. */
+  readonly unfinished: {
+    /**
+     * @param hiddenName null: it is made in its place
+     * @param place where a hidden file will be whose bytes are nowhere else
+     */
+    begin(fileId: bigint, hiddenName: string | null, place?: Path): void;
+    end(fileId: bigint): void;
+  };
+  /** Called when another incomplete file keeps the name of a new one. */
+  readonly onCreated: (fileId: bigint) => void;
+  /** Called when the cluster has a new version. */
+  readonly onStored: (fileId: bigint, lengthBytes: number) => void;
+};
+
+/** A client that may make files in a directory, which the writer may no longer do. */
+export async function makerIn(
+  { files, ownFiles }: DraftParts,
+  directory: Path,
+): Promise<FileSystem> {
+  try {
+    await files.getStatus(directory, { accessBits: 3 });
+    return files;
+  } catch (error) {
+    if (!isRockpoolError(error, "PERMISSION_DENIED")) throw error;
+    return ownFiles();
+  }
+}
