@@ -202,20 +202,60 @@ test("of two hosts that append to a file at once, the second one hears of it", a
   assert.deepEqual(cluster.names, [LOG], "nothing is left");
 });
 
+/** A program that has emptied the file, and has written a text. */
+async function rewriting(cluster: FakeFiles, text: string): Promise<Draft> {
+  const draft = cluster.open(LOG);
+  await draft.truncate(0);
+  await append(draft, text);
+  return draft;
+}
+
 test("of hosts that write a file anew at once, the last one wins", async () => {
   const cluster = new FakeFiles();
   cluster.put(LOG, "old");
-  const rewrite = async (text: string) => {
-    const draft = cluster.open(LOG);
-    await draft.truncate(0);
-    await append(draft, text);
-    return draft;
-  };
-  const slow = await rewrite("slow");
-  for (const text of ["quick", "quick again"]) await (await rewrite(text)).commit();
+  const slow = await rewriting(cluster, "slow");
+  for (const text of ["quick", "quick again"]) await (await rewriting(cluster, text)).commit();
   await slow.commit();
   assert.equal(cluster.text(LOG), "slow");
   assert.deepEqual(cluster.names, [LOG], "nothing is left");
+});
+
+test("emptying an empty file gives no right to replace what others write after its close", async () => {
+  const cluster = new FakeFiles();
+  cluster.put(LOG, "");
+  const [here, there] = [cluster.open(LOG), cluster.open(LOG)];
+  await here.truncate(0);
+  await here.commit();
+  await append(there, "theirs");
+  await there.commit();
+  await append(here, "mine");
+  await assert.rejects(here.commit(), isStale);
+  assert.equal(cluster.text(LOG), "theirs");
+});
+
+test("a file that appears again under its name is another one than that which was moved", async () => {
+  const cluster = new FakeFiles();
+  cluster.put(LOG, "old");
+  const slow = await rewriting(cluster, "slow");
+  await (await rewriting(cluster, "theirs")).commit();
+  cluster.move(LOG, "/kept");
+  await slow.commit();
+  const next = await rewriting(cluster, "next");
+  await (await rewriting(cluster, "quick")).commit();
+  await next.commit();
+  await next.truncate(0);
+  cluster.move("/kept", LOG);
+  await assert.rejects(next.commit(), isStale);
+  assert.equal(cluster.text(LOG), "theirs");
+});
+
+test("a file that others put into the under store stays, although the old one was emptied", async () => {
+  const cluster = new FakeFiles();
+  cluster.put(LOG, "old");
+  const draft = await rewriting(cluster, "mine");
+  cluster.unseen = "theirs";
+  await assert.rejects(draft.commit(), isStale);
+  assert.equal(cluster.text(LOG), "theirs");
 });
 
 test("what others write into the under store is not replaced by a part of the old bytes", async () => {

@@ -58,7 +58,7 @@ export class Draft {
   readonly #turns = new Semaphore(1);
   #turnCount = 0;
   readonly #mode: number;
-  readonly #lineage: string;
+  #lineage: string;
   #state: State;
   /** The status when the file was opened; null after a commit or a rename. */
   #opened: { readonly status: FileStatus; readonly atMs: number } | null;
@@ -124,9 +124,9 @@ export class Draft {
     return state.kind === "upload" || (state.kind === "scratch" && state.isChanged);
   }
 
-  /** Whether a file of the cluster is a version of this one, from whatever mount. */
-  hasVersion(status: FileStatus): boolean {
-    return this.#isOurs(status) || lineageOf(status) === this.#lineage;
+  /** Bytes of others give way only to a program that has emptied that very file. */
+  mayReplace(status: FileStatus): boolean {
+    return this.#isOurs(status) || (this.#isAnew && lineageOf(status) === this.#lineage);
   }
 
   #isOurs({ id }: FileStatus): boolean {
@@ -319,6 +319,7 @@ export class Draft {
         opened?.status.id === this.#knownId && performance.now() - opened.atMs < JUST_OPENED_MS;
       if (!this.#isRemoved && this.hasChanges)
         await this.#commit(this.#state, isFresh ? opened.status : null);
+      this.#isAnew = false; // also for a file that was empty before, and has no new version
       await then();
     });
   }
@@ -441,7 +442,7 @@ export class Draft {
   }
 
   async #replace(upload: Upload): Promise<void> {
-    const find = () => this.#place(this.#isAnew ? {} : COMPARED);
+    const find = () => this.#place(COMPARED);
     try {
       let place = await find();
       await following(
@@ -462,11 +463,11 @@ export class Draft {
   }
 
   async #putAt({ path, status: old }: Place, upload: Upload): Promise<void> {
-    if (old !== null) {
+    if (old === null) await this.#beginLineage(upload);
+    else {
+      if (!this.mayReplace(old)) throw new FuseError("ESTALE");
       // This attempt may fail without an effect after an earlier one has had its own.
       if (this.#isOurs(old)) this.#knownId = old.id;
-      // Bytes of others give way only to a program that has emptied that very file.
-      else if (!(this.#isAnew && this.hasVersion(old))) throw new FuseError("ESTALE");
       await inherit(upload, old);
     }
     this.#triedId = upload.status.id;
@@ -475,6 +476,12 @@ export class Draft {
       persists: upload.writeType === "ASYNC_THROUGH",
       ifUnchanged: old === null ? undefined : { path, id: old.id },
     });
+  }
+
+  /** A file that comes to a free name is a new one: a version of the old one may be elsewhere. */
+  async #beginLineage({ files, path, status: { id } }: Upload): Promise<void> {
+    this.#lineage = lineageOf({ id, xattr: new Map() });
+    await files.setAttribute(path, { xattr: lineageXattr(this.#lineage) }, { fileId: id });
   }
 
   /** Brings the bytes to this host, so that the cluster's file can be replaced. */

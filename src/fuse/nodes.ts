@@ -78,10 +78,10 @@ export class Node {
     return this.draft?.hasChanges === true;
   }
 
-  /** Whether a file of the cluster is its version, or one that its draft goes on from. */
+  /** Whether a file of the cluster is its version, or one that its draft will replace. */
   shows(status: FileStatus): boolean {
     const { draft } = this;
-    return status.id === this.fileId || (draft?.hasChanges === true && draft.hasVersion(status));
+    return status.id === this.fileId || (draft?.hasChanges === true && draft.mayReplace(status));
   }
 
   /** A file that programs have open, or whose last commit is under way. */
@@ -165,7 +165,7 @@ export class Nodes {
       this.#openByFileId.delete(node.fileId);
   }
 
-  /** The node shows another version, which this mount has made. */
+  /** The node shows another version, which this mount has made or is about to empty. */
   setVersion(node: Node, fileId: bigint): void {
     if (this.openOf(node.fileId) === node) this.#openByFileId.delete(node.fileId);
     node.fileId = fileId;
