@@ -46,6 +46,9 @@ type Handle = {
   hasEmptied: boolean;
 };
 
+/** What an open asks for. */
+type Access = { readonly user: string; readonly bits: number; readonly truncates: boolean };
+
 /** The file behind a descriptor is gone, or this version of it. */
 const GONE = { NOT_FOUND: "ESTALE" } as const;
 
@@ -108,12 +111,12 @@ export class OpenFiles {
   /** @returns the number of the handle, and `OPEN_FLAG`s */
   async open(node: Node, flags: number, caller: Caller): Promise<readonly [number, number]> {
     await node.leaving;
-    const access = flags & OPEN_MODE.ACCESS_MASK;
-    const isWriter = access !== OPEN_MODE.READ_ONLY;
+    const mode = flags & OPEN_MODE.ACCESS_MASK;
+    const isWriter = mode !== OPEN_MODE.READ_ONLY;
     const truncates = (flags & OPEN_MODE.TRUNCATE) !== 0;
-    const bits = (access === OPEN_MODE.WRITE_ONLY ? 0 : READ) | (isWriter || truncates ? WRITE : 0);
+    const bits = (mode === OPEN_MODE.WRITE_ONLY ? 0 : READ) | (isWriter || truncates ? WRITE : 0);
     const user = await this.#view.accounts.users.nameOf(caller.uid);
-    const found = await this.#permitted(node, caller, user, bits);
+    const found = await this.#permitted(node, caller, { user, bits, truncates });
     const isOfOthers = !found.isCompleted && node.draft === null; // they write it, or have ended
     if (isOfOthers && !truncates) throw new FuseError("EBUSY");
     const client = await answering(this.#view.clients.hold(user));
@@ -166,7 +169,8 @@ export class OpenFiles {
    * now, also in the under store: a later discovery would end its write with ESTALE.
    * @throws FuseError EACCES
    */
-  async #permitted(node: Node, caller: Caller, user: string, bits: number): Promise<FileStatus> {
+  async #permitted(node: Node, caller: Caller, access: Access): Promise<FileStatus> {
+    const { user, bits, truncates } = access;
     const writes = (bits & WRITE) !== 0;
     const isKept = node.draft?.isRemoved === true || node.reader?.isKept === true;
     const isReplaced = node.isGone && node.hiddenPath === null && !isKept;
@@ -200,7 +204,8 @@ export class OpenFiles {
         throw isGone && !isKept ? this.#stale(node) : error;
       });
     const isOld = node.changedAt > askedAt || (node.isGone && node.hiddenPath === null);
-    if (isOld) return this.#permitted(node, caller, user, bits);
+    if (isOld) return this.#permitted(node, caller, access);
+    if (truncates && this.#view.advance(node, status, caller)) return status;
     // Another file has taken the name since the kernel looked it up, unless it is the draft's.
     const hasLeft = () => this.#view.as(caller, (files) => this.#view.places.hasLeft(node, files));
     if (!node.shows(status) || (status.id !== node.fileId && (await hasLeft())))

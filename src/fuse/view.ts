@@ -13,6 +13,7 @@ import { childOf, type Path } from "../common/path.ts";
 import type { Accounts } from "./accounts.ts";
 import type { Attributes, Entry } from "./answer.ts";
 import { answering, FuseError } from "./errno.ts";
+import { lineageOf } from "./lineage.ts";
 import type { Node, Nodes } from "./nodes.ts";
 import { Places } from "./places.ts";
 import { FILE_TYPE } from "./protocol.ts";
@@ -136,6 +137,21 @@ export class View {
     for (const one of this.#told) if (isOld(one) && one.openCount === 0) one.known = null;
     this.#told = this.#told.filter(({ known }) => known !== null);
     this.#dropAt = Math.max(TOLD_MIN, this.#told.length * 2);
+  }
+
+  /**
+   * Lets an unused node show a later version of its file, for a program that empties it. The kernel
+   * repeats an open only once after ESTALE, and another host may write the file more often.
+   * @returns false when the status is of no such version
+   */
+  advance(node: Node, status: FileStatus, caller: Caller): boolean {
+    const last = node.known?.status;
+    if (last === undefined || node.isUsedFile || status.id === node.fileId) return false;
+    if (!status.isCompleted || lineageOf(status) !== lineageOf(last)) return false;
+    this.nodes.setVersion(node, status.id);
+    this.changed(node);
+    this.learn(node, status, caller, this.#changeCount);
+    return true;
   }
 
   /** The known status of a node, if it is young enough to count. */

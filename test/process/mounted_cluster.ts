@@ -15,11 +15,12 @@ import { LocalCluster } from "./local_cluster.ts";
 /**
  * Starts it before the tests of the calling suite, and ends it after them.
  * @param options of `rockpool mount`
+ * @param hostCount how many mounts there are
  */
-export function useMount(options: readonly string[] = []) {
+export function useMount(options: readonly string[] = [], hostCount = 1) {
   let cluster: LocalCluster;
   let files: FileSystem;
-  let folder: string;
+  const folders: string[] = [];
   const descriptors: FileHandle[] = [];
   const logs = () => join(cluster.dir, "mount-logs");
   const cli = (verb: string, ...words: readonly string[]) =>
@@ -27,17 +28,21 @@ export function useMount(options: readonly string[] = []) {
   before(async () => {
     cluster = await LocalCluster.start({ masters: 1, workers: 1 });
     files = await FileSystem.connect({ masters: cluster.masters });
-    folder = await mkdtemp(join(tmpdir(), "rockpool-mount-"));
-    const result = await cli("mount", ...options, "/", folder);
-    assert.equal(result.exit, 0, result.stdout + result.stderr);
+    while (folders.length < hostCount) {
+      const folder = await mkdtemp(join(tmpdir(), "rockpool-mount-"));
+      folders.push(folder);
+      const result = await cli("mount", ...options, "/", folder);
+      assert.equal(result.exit, 0, result.stdout + result.stderr);
+    }
   });
   after(async () => {
     // A descriptor that a failed test leaves would keep the mount, and this process, from ending.
     await Promise.allSettled(descriptors.map((file) => file.close()));
-    if (folder !== undefined && mountAt(folder) !== null) await cli("unmount", "--lazy", folder);
+    for (const folder of folders)
+      if (mountAt(folder) !== null) await cli("unmount", "--lazy", folder);
     await files?.close();
     await cluster?.stop();
-    if (folder !== undefined) await rm(folder, { recursive: true });
+    for (const folder of folders) await rm(folder, { recursive: true });
   });
   return {
     get cluster() {
@@ -47,11 +52,11 @@ export function useMount(options: readonly string[] = []) {
     get files() {
       return files;
     },
-    /** Where this host has a path of the cluster. */
-    at: (path: string) => join(folder, path),
+    /** Where a host has a path of the cluster. */
+    at: (path: string, host = 0) => join(folders[host] ?? assert.fail("no such host"), path),
     /** The text of a file in the cluster. */
     text: async (path: string) => Buffer.from(await files.readFile(path)).toString(),
-    async open(path: string, flags = "r"): Promise<FileHandle> {
+    async open(path: string, flags: string | number = "r"): Promise<FileHandle> {
       const file = await open(path, flags);
       descriptors.push(file);
       return file;
