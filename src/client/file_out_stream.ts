@@ -15,9 +15,11 @@
  */
 import { addAbortSignal, Writable } from "node:stream";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
+import { orNull } from "../common/or_null.ts";
 import { parsePath } from "../common/path.ts";
 import { isQuotaExceeded, quotaExceeded } from "../common/quota_error.ts";
 import { formatSize } from "../common/units.ts";
+import { notTheWrittenFile } from "../common/written_file_error.ts";
 import type { WriteRequestCommandInit } from "../proto/gen/block_worker.ts";
 import { type Chunk, GrowingChunk } from "./chunk_memory.ts";
 import { type ClientContext, within } from "./context.ts";
@@ -237,21 +239,26 @@ class FileWriter {
 
   /** @returns whether the file has another path by now */
   async #locate(): Promise<boolean> {
-    const { path: before, id } = this.#file;
-    const path = await this.#context.master.pathOf(id, this.#cancelled.signal).catch(() => before); // it was removed
+    const { path: before } = this.#file;
+    const path = await this.pathNow(this.#cancelled.signal);
     this.#file = { ...this.#file, path };
     return path !== before;
   }
 
+  /** Where the file is; its last known path when it was removed, or the masters do not tell. */
+  pathNow(signal: Signal): Promise<string> {
+    const { id, path } = this.#file;
+    return this.#context.master.pathOf(id, signal).catch(() => path);
+  }
+
   /** Tells the masters that the file is still being written, wherever it is. */
   async tell(): Promise<void> {
-    const { master } = this.#context;
-    const { id, path } = this.#file;
-    await master.stillWrites({ id, path: await master.pathOf(id, null).catch(() => path) });
+    await this.#context.master.stillWrites({ id: this.#file.id, path: await this.pathNow(null) });
   }
 
   async #closeInUfs(): Promise<void> {
     if (this.#ufs === null) return;
+    if (this.#lengthBytes > CHUNK_BYTES) await this.#checkInPlace();
     try {
       await this.#ufs.close(this.#isAlong);
       this.#isInUfs = true;
@@ -259,6 +266,24 @@ class FileWriter {
       this.#isInUfs = this.#ufs.mayBeDone;
       throw error;
     }
+  }
+
+  /**
+   * Keeps bytes out of the store whose file others have moved or removed. Small files save this
+   * call, as they are rarely open for long.
+   * @throws RockpoolError NOT_FOUND; the completion reports all else
+   */
+  async #checkInPlace(): Promise<void> {
+    const { path } = this.#file;
+    const found = await this.findAt(path, this.#cancelled.signal).catch(() => this.#file);
+    if (found === null) throw notTheWrittenFile(path);
+  }
+
+  /** The file's status; null when it is not at that path. */
+  async findAt(path: string, signal: Signal): Promise<FileStatus | null> {
+    const asked = { loadMetadata: "NEVER", syncIntervalMs: -1 } as const;
+    const found = await orNull(this.#context.master.getStatus(path, asked, signal));
+    return found?.id === this.#file.id ? found : null;
   }
 
   cancel(): void {
@@ -382,6 +407,7 @@ export class FileOutStream extends Writable {
   /** The current chunk. Its streams must end before the file is removed. */
   #current: Promise<void> = Promise.resolve();
   #isCompleting = false;
+  #keepsMoved = false;
 
   constructor(
     context: ClientContext,
@@ -434,6 +460,11 @@ export class FileOutStream extends Writable {
    */
   completeAfter(change: Promise<void>): void {
     this.#writer.completeAfter(change);
+  }
+
+  /** Leaves the incomplete file to the caller if the stream fails after others have moved it. */
+  keepMoved(): void {
+    this.#keepsMoved = true;
   }
 
   /** Final once the stream is closed. */
@@ -500,27 +531,25 @@ export class FileOutStream extends Writable {
     return this.#fate === "complete";
   }
 
-  /**
-   * Removes the incomplete file, unless it is complete after all or the path now names another
-   * file.
-   */
+  /** Removes the incomplete file wherever it is, unless it is complete after all. */
   async #removeIncomplete(): Promise<FileFate> {
     const { master } = this.#context;
+    const writer = this.#writer;
     // The file may be in the under store under its name although no master knows it. Masters may
     // find it there later.
-    const { isInUfs } = this.#writer;
+    const { isInUfs } = writer;
     try {
       // Masters of the first release remove whatever the path names, so it is looked at before.
-      const found = await master.getStatus(this.status.path, { loadMetadata: "NEVER" }, null);
-      if (found.id !== this.status.id) return "removed";
-      if (found.isCompleted) return "complete";
-      await master.removeIncomplete(this.status, null);
-      if (!isInUfs) return "removed";
+      let found = await writer.findAt(this.status.path, null);
+      if (!this.#keepsMoved) found ??= await writer.findAt(await writer.pathNow(null), null);
+      if (found?.isCompleted === true) return "complete";
+      if (found !== null) await master.removeIncomplete(found, null);
+      if (found !== null && !isInUfs) return "removed";
     } catch (error) {
       if (isRockpoolError(error, "ALREADY_EXISTS")) return "complete";
       if (!isRockpoolError(error, "NOT_FOUND")) throw error;
     }
-    return isInUfs || this.#writer.hasNewPlace ? "unknown" : "removed";
+    return isInUfs || writer.hasNewPlace ? "unknown" : "removed";
   }
 }
 

@@ -103,7 +103,13 @@ class FakeFiles {
       place = to;
       return true;
     };
-    return Object.assign(out, { status, writeType: this.writeType, fate: "removed", completeAt });
+    return Object.assign(out, {
+      status,
+      writeType: this.writeType,
+      fate: "removed",
+      completeAt,
+      keepMoved() {},
+    });
   }
 
   move(from: string, to: string): void {

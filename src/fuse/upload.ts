@@ -49,6 +49,7 @@ export class Upload {
     this.#isInPlace = parts.isInPlace;
     this.#parts = parts;
     out.on("error", () => undefined); // the write that fails reports it
+    out.keepMoved(); // a later version may take its name
   }
 
   get lengthBytes(): number {

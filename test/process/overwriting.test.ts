@@ -97,6 +97,43 @@ describe("clients that overwrite one path", () => {
     const stored = join(cluster.dir, "underFSStorage", "late");
     assert.equal(readFileSync(stored, "utf8"), "newer");
   });
+
+  for (const lengthBytes of [4, 8 * BLOCK_BYTES])
+    test(`a file is persisted at a path from which ${lengthBytes} bytes in writing were moved`, async () => {
+      const [first, second] = clients;
+      assert.ok(first !== undefined && second !== undefined);
+      const top = `/moved-${lengthBytes}`;
+      const late = await first.createFile(`${top}/a/f`, { writeType: "THROUGH" });
+      await new Promise((resolve) => late.write(Buffer.alloc(lengthBytes), resolve));
+      await second.rename(`${top}/a`, `${top}/b`);
+      const options = { writeType: "ASYNC_THROUGH", persistWaitMs: 300 } as const;
+      await second.writeFile(`${top}/a/f`, "newer", options);
+      late.end();
+      await assert.rejects(finished(late));
+      await cluster.until("the file is persisted", async () => {
+        return (await second.getStatus(`${top}/a/f`)).persistence === "PERSISTED";
+      });
+      assert.equal(readFileSync(join(cluster.dir, "underFSStorage", top, "a/f"), "utf8"), "newer");
+      assert.ok(!(await second.exists(`${top}/b/f`)), "no incomplete file stays");
+    });
+
+  test("a large file that others remove or move while it is written leaves nothing in the store", async () => {
+    const [first, second] = clients;
+    assert.ok(first !== undefined && second !== undefined);
+    const deeds = [() => second.delete("/taken/f"), () => second.rename("/taken/f", "/taken/g")];
+    for (const deed of deeds) {
+      const late = await first.createFile("/taken/f", { writeType: "THROUGH" });
+      await new Promise((resolve) => late.write(Buffer.alloc(8 * BLOCK_BYTES), resolve));
+      await deed();
+      late.end();
+      await assert.rejects(finished(late), { status: "NOT_FOUND" });
+      assert.equal(late.fate, "removed");
+      for (const path of ["/taken/f", "/taken/g"]) {
+        assert.ok(!existsSync(join(cluster.dir, "underFSStorage", path)), path);
+        assert.ok(!(await second.exists(path)), path);
+      }
+    }
+  });
 });
 
 test("a file whose new version is lost with its worker can be brought back as it was", async () => {

@@ -3,6 +3,7 @@
  * commands/context.ts for what a check and a change may do.
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import {
   type BlockId,
@@ -15,6 +16,7 @@ import {
 } from "../../common/ids.ts";
 import { FILE_BLOCKS_MAX } from "../../common/limits.ts";
 import type { Path } from "../../common/path.ts";
+import { notTheWrittenFile } from "../../common/written_file_error.ts";
 import { inheritedList } from "../model/acl.ts";
 import type { CommandOf } from "../model/command.ts";
 import {
@@ -261,22 +263,13 @@ function checkBeingWritten(context: CheckContext, path: CommandOf<"newBlock">["p
   return file;
 }
 
-/** The error for a path that does not name the file any more that a client writes. */
-export function replaced(path: Path): RockpoolError {
-  return new RockpoolError(
-    "NOT_FOUND",
-    `${path} is not the file any more that was being written: it was removed, moved or replaced`,
-    "Write it again, or to another path",
-  );
-}
-
 /**
  * @throws RockpoolError NOT_FOUND when the path does not name the file that the client writes;
  * ALREADY_EXISTS when that file is complete
  */
 export function checkIsWriting({ view }: CheckContext, fileId: InodeId, path: Path): void {
   const file = targetOf(view.walk(path));
-  if (file === null || file.id !== fileId) throw replaced(path);
+  if (file === null || file.id !== fileId) throw notTheWrittenFile(path);
   if (file.kind === "file" && file.isCompleted)
     throw new RockpoolError(
       "ALREADY_EXISTS",

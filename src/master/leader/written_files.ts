@@ -9,6 +9,7 @@
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import type { InodeId } from "../../common/ids.ts";
 import { type Path, parentOf } from "../../common/path.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { World } from "../../world/ports.ts";
@@ -26,6 +27,8 @@ const AGAIN_MS = [100, 400, 1500];
 const COARSE_MS = 2000;
 /** Clocks of a master and of a file server may differ by this much. */
 const CLOCKS_MS = 60_000;
+/** Stands in a report for bytes that belong to no file. */
+const NO_FILE = -1n as InodeId;
 
 type Completion = Pick<CommandOf<"completeFile">, "path" | "ufsLengthBytes" | "contentHash">;
 
@@ -132,8 +135,8 @@ export class WrittenFiles {
   }
 
   /**
-   * Called when the completion of a file was refused. If another client has overwritten it, its
-   * worker may still have put it into the store, where the new file could not get its name.
+   * Called when the completion of a file was refused. If another client has overwritten or moved
+   * it, its worker may still have put it into the store, where a new file could not get that name.
    * @throws the error
    */
   async refused(
@@ -142,15 +145,17 @@ export class WrittenFiles {
     error: unknown,
   ): Promise<never> {
     const { view } = this.#parts.state;
-    // A file that was moved is not replaced.
-    const isGone = fileId !== undefined && view.pathOf(fileId) === null;
-    if (!isGone || !isRockpoolError(error, "NOT_FOUND")) throw error;
+    if (fileId === undefined || !isRockpoolError(error, "NOT_FOUND")) throw error;
+    const now = view.pathOf(fileId);
+    const file = view.inode(fileId);
+    const isMovedUnfinished = now !== path && file?.kind === "file" && !file.isCompleted;
+    if (now !== null && !isMovedUnfinished) throw error;
     if (ufsLengthBytes === null || contentHash === "" || view.rules() < 5) throw error;
     const there = targetOf(view.walk(path));
     const removal = { kind: "remove", path, isRecursive: false, isAlluxioOnly: false } as const;
     const isAwaited = there?.kind === "file" && there.persistence !== "PERSISTED";
     if (!isAwaited || !this.#isAllowed(principal, removal)) throw error;
-    const report = { fileId, lengthBytes: ufsLengthBytes, ufsFingerprint: contentHash };
+    const report = { fileId: NO_FILE, lengthBytes: ufsLengthBytes, ufsFingerprint: contentHash };
     const { ufsPath: tempUfsPath } = view.mounts().resolve(path);
     await this.#parts.proposer.propose(SYSTEM, { kind: "filePersisted", ...report, tempUfsPath });
     throw error;

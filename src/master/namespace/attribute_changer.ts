@@ -7,11 +7,11 @@ import { isRockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { LIST_BATCH } from "../../common/limits.ts";
 import { type Path, ROOT_PATH } from "../../common/path.ts";
+import { notTheWrittenFile } from "../../common/written_file_error.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { ApplyResult } from "../commands/apply.ts";
 import { NO_ATTRIBUTES } from "../commands/change.ts";
 import { checkMayChangeEntries, walkToExisting } from "../commands/context.ts";
-import { replaced } from "../commands/create.ts";
 import { aclCommands } from "../commands/set_acl.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { freshnessFor, type UfsLoader } from "../leader/ufs_loader.ts";
@@ -50,7 +50,8 @@ export class AttributeChanger {
     const attributes = { ...given, replicationMin };
     const { change } = this.#parts;
     const target = await this.#existing(call, path);
-    if (call.writtenFileId !== undefined && call.writtenFileId !== target.id) throw replaced(path);
+    if (call.writtenFileId !== undefined && call.writtenFileId !== target.id)
+      throw notTheWrittenFile(path);
     checkNumbers(target, attributes);
     await this.#checkMayEnd(call, path, target, attributes);
     const hasOthers = Object.values(attributes).some((value) => value !== null);
