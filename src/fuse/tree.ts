@@ -9,7 +9,7 @@ import { isRockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import { childOf, nameOf, type Path, parentOf } from "../common/path.ts";
 import type { Attributes, Statistics } from "./answer.ts";
-import { answering, FuseError } from "./errno.ts";
+import { answering, FuseError, fuseErrorOf } from "./errno.ts";
 import { isHidden, newHiddenName } from "./hidden_files.ts";
 import type { Node } from "./nodes.ts";
 import type { OpenFiles } from "./open_files.ts";
@@ -24,6 +24,8 @@ import type { View } from "./view.ts";
 const STATISTICS_MS = 5000;
 
 type Rename = Extract<Operation, { kind: "rename" }>;
+/** What the kernel takes a name for. Others may have given it to something else since. */
+type Seen = { readonly path: Path; readonly id: bigint };
 
 export class Tree {
   readonly #view: View;
@@ -189,7 +191,15 @@ export class Tree {
     await this.#view.statusOf(node, caller);
     const name = newHiddenName();
     await this.#note(node, caller, { hidden: name, back });
-    node.hiddenPath = await this.#hide(this.#view.childPath(parent, node.name), name, caller);
+    const seen = { path: this.#view.childPath(parent, node.name), id: node.fileId };
+    try {
+      node.hiddenPath = await this.#hide(seen, name, caller);
+    } catch (error) {
+      if (!(error instanceof FuseError && isRockpoolError(error.cause, "ABORTED"))) throw error;
+      // Others have replaced the file, perhaps by a directory.
+      this.#files.unfinished.end(seen.id);
+      return false;
+    }
     // The last program may have closed it meanwhile.
     if (node.openCount === 0)
       await this.#view.as(caller, (files) => this.#files.removeHidden(node, files));
@@ -206,13 +216,15 @@ export class Tree {
   }
 
   /** Below the mounted directory, so that the file's own one can be removed; else beside it. */
-  async #hide(path: Path, name: string, caller: Caller): Promise<Path> {
+  async #hide(seen: Seen, name: string, caller: Caller): Promise<Path> {
+    const { path } = seen;
+    const options = { persists: false, ifUnchanged: seen };
     const { nodes } = this.#view;
     const root = nodes.pathOf(nodes.root);
     const places = [childOf(root, name), childOf(parentOf(path), name)] as const;
     return this.#view.as(caller, async (files) => {
       try {
-        await files.rename(path, places[0], { persists: false });
+        await files.rename(path, places[0], options);
         return places[0];
       } catch (error) {
         // The masters have moved it, and only the store is late. Nobody else has this name.
@@ -220,7 +232,7 @@ export class Tree {
         // This user may not write there, or it is in another under store.
         const isRefused = ["PERMISSION_DENIED", "INVALID_ARGUMENT"] as const;
         if (!isRefused.some((status) => isRockpoolError(error, status))) throw error;
-        await files.rename(path, places[1], { persists: false });
+        await files.rename(path, places[1], options);
         return places[1];
       }
     });
@@ -229,12 +241,16 @@ export class Tree {
   async removeDirectory(parent: Node, name: string, caller: Caller): Promise<void> {
     const path = this.#view.childPath(parent, name);
     const user = await this.#view.accounts.users.nameOf(caller.uid);
-    await answering(
-      this.#view.clients.use(user, (files) => removeEmpty(files, path)),
-      { FAILED_PRECONDITION: "ENOTEMPTY" },
-    );
-    const node = parent.children.get(name);
-    if (node !== undefined) this.#view.nodes.detach(node);
+    const node = parent.children.get(name) ?? (await this.#view.lookup(parent, name, caller));
+    if (!node.isDirectory) throw new FuseError("ENOTDIR");
+    try {
+      await this.#view.clients.use(user, (files) => removeEmpty(files, { path, id: node.fileId }));
+    } catch (error) {
+      // After ESTALE, the kernel looks the name up again.
+      if (isRockpoolError(error, "ABORTED")) this.#view.changed(node);
+      throw fuseErrorOf(error, { FAILED_PRECONDITION: "ENOTEMPTY", ABORTED: "ESTALE" });
+    }
+    this.#view.nodes.detach(node);
     this.#view.changed(parent);
   }
 
@@ -368,9 +384,10 @@ export class Tree {
 }
 
 /** Removes a directory that has at most hidden files. */
-async function removeEmpty(files: FileSystem, path: Path): Promise<void> {
+async function removeEmpty(files: FileSystem, seen: Seen): Promise<void> {
+  const { path } = seen;
   try {
-    await files.delete(path);
+    await files.delete(path, { ifUnchanged: seen });
   } catch (error) {
     if (!isRockpoolError(error, "FAILED_PRECONDITION")) throw error;
     const left: FileStatus[] = [];
@@ -384,7 +401,7 @@ async function removeEmpty(files: FileSystem, path: Path): Promise<void> {
       // An incomplete one may be the new version of a file that has moved. Its writer follows it.
       await (isCompleted ? remove() : files.rename(from, above, { persists: false }).catch(remove));
     }
-    await files.delete(path);
+    await files.delete(path, { ifUnchanged: seen });
   }
 }
 

@@ -1,0 +1,55 @@
+/**
+ * Names that the kernel still knows, while others have given them to something of another kind.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { mkdir, rename, rmdir, unlink } from "node:fs/promises";
+import { describe, test } from "node:test";
+import { useMount } from "./mounted_cluster.ts";
+import { reasonNotToMount } from "./this_host.ts";
+
+describe("names of a mount that others have taken", { skip: reasonNotToMount() }, () => {
+  const mounted = useMount(["-o", "attr_timeout=600"]);
+  const { at, open, text } = mounted;
+
+  /** Makes a directory through the mount, which others replace by a file. */
+  async function turnIntoFile(path: string): Promise<void> {
+    await mkdir(at(path));
+    await mounted.files.delete(path);
+    await mounted.files.writeFile(path, "theirs");
+  }
+
+  test("rmdir leaves a file alone", async () => {
+    await turnIntoFile("/removed");
+    await assert.rejects(rmdir(at("/removed")), { code: "ENOTDIR" });
+    assert.equal(await text("/removed"), "theirs");
+  });
+
+  test("rmdir removes another empty directory", async () => {
+    await mkdir(at("/again"));
+    await mounted.files.delete("/again");
+    await mounted.files.createDirectory("/again");
+    await rmdir(at("/again"));
+    assert.equal(await mounted.files.exists("/again"), false);
+  });
+
+  test("a directory is not renamed over a file", async () => {
+    await mkdir(at("/mine"));
+    await turnIntoFile("/target");
+    await assert.rejects(rmdir(at("/unseen")), { code: "ENOENT" });
+    await mounted.files.writeFile("/unseen", "theirs");
+    for (const path of ["/target", "/unseen"]) {
+      await assert.rejects(rename(at("/mine"), at(path)), path);
+      assert.equal(await text(path), "theirs");
+    }
+  });
+
+  test("the removal of an open file leaves a directory alone", async () => {
+    await mounted.files.writeFile("/open", "old");
+    await open(at("/open"));
+    await mounted.files.delete("/open");
+    await mounted.files.writeFile("/open/f", "theirs");
+    await assert.rejects(unlink(at("/open")));
+    assert.equal(await text("/open/f"), "theirs");
+  });
+});
