@@ -420,8 +420,7 @@ export class Draft {
     if (!(await this.#hasItsName(upload))) {
       if (this.#times !== null) {
         const xattr = new Map([[TIMES_ATTRIBUTE, encodeTimes(this.#times, null)]]);
-        const fileId = upload.status.id;
-        await upload.at((path) => upload.files.setAttribute(path, { xattr }, { fileId }));
+        await upload.at(() => upload.setAttribute({ xattr }));
       }
       if (!upload.isInPlace) await this.#replace(upload);
     }
@@ -479,9 +478,9 @@ export class Draft {
   }
 
   /** A file that comes to a free name is a new one: a version of the old one may be elsewhere. */
-  async #beginLineage({ files, path, status: { id } }: Upload): Promise<void> {
-    this.#lineage = lineageOf({ id, xattr: new Map() });
-    await files.setAttribute(path, { xattr: lineageXattr(this.#lineage) }, { fileId: id });
+  async #beginLineage(upload: Upload): Promise<void> {
+    this.#lineage = lineageOf({ id: upload.status.id, xattr: new Map() });
+    await upload.setAttribute({ xattr: lineageXattr(this.#lineage) });
   }
 
   /** Brings the bytes to this host, so that the cluster's file can be replaced. */

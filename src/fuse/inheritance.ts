@@ -13,11 +13,12 @@ export function copyRules({ ttlMs, ttlAction, replicationMin, replicationMax }: 
 }
 
 /** The new version belongs to whom the old one belonged, if this user may give it away. */
-export async function inherit({ files, status, path }: Upload, old: FileStatus): Promise<void> {
+export async function inherit(upload: Upload, old: FileStatus): Promise<void> {
+  const { files, status, path } = upload;
   const { acl, isPinned, mode } = old;
   const xattr = keptXattr(old.xattr);
   if (isPinned || xattr.size > 0 || mode !== status.mode)
-    await files.setAttribute(path, {
+    await upload.setAttribute({
       // To unpin a file would also take its minimum number of copies.
       ...(isPinned ? { isPinned } : {}),
       ...{ mode, xattr },

@@ -9,6 +9,7 @@ import { isRockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import { childOf, nameOf, type Path, parentOf } from "../common/path.ts";
 import type { Attributes, Statistics } from "./answer.ts";
+import { setDespiteMode } from "./despite_mode.ts";
 import { answering, FuseError, fuseErrorOf } from "./errno.ts";
 import { isHidden, newHiddenName } from "./hidden_files.ts";
 import type { Node } from "./nodes.ts";
@@ -51,7 +52,14 @@ export class Tree {
     const status = await this.#view.statusOf(node, caller);
     const update = await this.#updateOf(node, change, status);
     if (Object.keys(update).length > 0) {
-      await this.#change(caller, (files) => this.#view.places.setAttribute(node, files, update));
+      await this.#change(caller, (files) => {
+        const set = (one: AttributeUpdate) => this.#view.places.setAttribute(node, files, one);
+        const look = () => {
+          this.#view.changed(node); // the known mode may be old
+          return this.#view.statusOf(node, caller);
+        };
+        return setDespiteMode({ set, look }, update);
+      });
       this.#view.changed(node);
     }
     return this.attributes(node, caller);

@@ -8,10 +8,11 @@
 import { finished } from "node:stream/promises";
 import type { FileOutStream } from "../client/file_out_stream.ts";
 import { type FileStatus, storesInUfs, type WriteType } from "../client/file_status.ts";
-import type { FileSystem } from "../client/file_system.ts";
+import type { Attributes, FileSystem } from "../client/file_system.ts";
 import { orNull } from "../common/or_null.ts";
 import { nameOf, type Path, parsePath } from "../common/path.ts";
 import { following } from "./by_id.ts";
+import { setDespiteMode } from "./despite_mode.ts";
 import { FuseError } from "./errno.ts";
 
 /** Size of the pieces that are sent to a worker. */
@@ -113,6 +114,13 @@ export class Upload {
       () => call(this.path),
       () => this.locate(),
     );
+  }
+
+  /** Changes the file at the path that is known of it. */
+  setAttribute(change: Attributes): Promise<void> {
+    const fileId = this.status.id;
+    const set = (one: Attributes) => this.#files.setAttribute(this.path, one, { fileId });
+    return setDespiteMode({ set, look: () => this.look() }, change);
   }
 
   get writeType(): WriteType {

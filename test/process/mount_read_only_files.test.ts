@@ -1,0 +1,62 @@
+/**
+ * Files in a mount whose mode lets nobody write them, and whose owner is not root.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { stat } from "node:fs/promises";
+import { before, describe, test } from "node:test";
+import { promisify } from "node:util";
+import { useMount } from "./mounted_cluster.ts";
+import { reasonNotToMount } from "./this_host.ts";
+
+const run = promisify(execFile);
+
+describe("read-only files of a user in a mount", { skip: reasonNotToMount() }, () => {
+  const mounted = useMount();
+  const { at, text } = mounted;
+  const nobody = { uid: 65534, gid: 65534, cwd: "/" };
+  const wordsOf = (script: string) => ["-ec", `cd "$0"; ${script}`, at("/own")];
+  const shell = (script: string) => run("sh", wordsOf(script), nobody);
+
+  before(() => mounted.files.createDirectory("/own", { mode: 0o777 }));
+
+  test("their owner sets their times, and copies them with these", async () => {
+    await shell("echo text >a; chmod 444 a; touch -d @1000 a; cp -p a b");
+    for (const path of ["/own/a", "/own/b"]) {
+      const { mode, mtimeMs } = await stat(at(path));
+      assert.deepEqual([mode & 0o777, mtimeMs, await text(path)], [0o444, 1_000_000, "text\n"]);
+    }
+  });
+
+  test("others do not set their times", async () => {
+    await mounted.files.writeFile("/own/theirs", "", { mode: 0o444 });
+    await assert.rejects(shell("touch -d @1000 theirs"));
+    assert.equal((await mounted.files.getStatus("/own/theirs")).mode, 0o444);
+  });
+
+  /** The user has a file open, which becomes read-only. Others act, and the user appends. */
+  async function appendAfter(name: string, deed: (path: string) => Promise<void>) {
+    const script = `umask 222; exec 3>>${name}; echo a >&3; echo opened; read go; echo b >&3`;
+    const writer = spawn("sh", wordsOf(script), nobody);
+    const ended = once(writer, "exit");
+    await Promise.race([once(writer.stdout, "data"), ended]);
+    await deed(`/own/${name}`).finally(() => writer.stdin.end("\n"));
+    await ended;
+    assert.equal(await text(`/own/${name}`), "a\nb\n");
+    const status = await mounted.files.getStatus(`/own/${name}`);
+    assert.equal(status.mode, 0o444);
+    return status;
+  }
+
+  test("a new version keeps their extended attributes", async () => {
+    const xattr = new Map([["color", Buffer.from("red")]]);
+    const now = await appendAfter("red", (path) => mounted.files.setAttribute(path, { xattr }));
+    assert.ok(now.xattr.has("color"));
+  });
+
+  test("they appear again after others have removed them", async () => {
+    await appendAfter("removed", (path) => mounted.files.delete(path));
+  });
+});
