@@ -303,6 +303,10 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return this.#inTurn("look at", path, look);
   }
 
+  realRoot(): Promise<string | null> {
+    return this.#inTurn("look at", this.#root, () => realpath(this.#root).catch(nullIfNowhere));
+  }
+
   async knownDisk(): Promise<string | null> {
     return (await this.#disks?.diskOf(this.#root)) ?? null;
   }

@@ -237,6 +237,8 @@ export interface UnderFileSystem {
   expectDisk?(mountPoint: string | null): Promise<void>;
   /** Makes the store's folder for a new cluster, if it had files of an earlier one and is gone. */
   beginAnew?(): Promise<void>;
+  /** The store's folder without symbolic links; null when it is gone. Missing in other stores. */
+  realRoot?(): Promise<string | null>;
   /** Space as `df` counts it; null when the store does not tell. */
   space(): Promise<UfsSpace | null>;
 }

@@ -25,6 +25,8 @@ import { walkTree } from "../model/listing.ts";
 import { modeUnder } from "../model/mount_table.ts";
 import { checkSuperuser } from "../model/permissions.ts";
 import type { NamespaceEvent } from "./master_event.ts";
+import { checkNoAlias } from "./mount_aliases.ts";
+import { storeIfUsable } from "./mounted_stores.ts";
 import { INTENT_WAIT_MS, type UfsIntents } from "./ufs_intents.ts";
 import type { UfsLoader } from "./ufs_loader.ts";
 
@@ -96,6 +98,7 @@ export class Mounter {
     const location = checkedLocation(ufsUri);
     await this.#checkNothingHidden(path);
     const { owner, group, mode } = await this.#folderAt(location, options);
+    await this.#checkNoAlias(path, location, options);
     const { isReadOnly, isShared } = options;
     const command = {
       kind: "mount" as const,
@@ -158,6 +161,17 @@ export class Mounter {
       `Ufs path ${ufsUri} does not exist`,
       "Create the folder there first. A local folder must have the same path on all masters and workers",
     );
+  }
+
+  /** Leaves out the mount at the path: it is replaced, or is that of an earlier try of the call. */
+  #checkNoAlias(path: Path, ufsUri: string, { properties }: MountOptions): Promise<void> {
+    const { state, ufs, openUfs, world } = this.#parts;
+    const mounted = state.view
+      .mounts()
+      .rows.filter((row) => row.path !== path)
+      .map((row) => ({ ...row, store: storeIfUsable(ufs, row.ufsUri) }));
+    const wanted = { path, ufsUri, store: openUfs(ufsUri, properties) };
+    return checkNoAlias(wanted, mounted, world.timers);
   }
 
   /**
