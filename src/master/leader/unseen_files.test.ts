@@ -222,6 +222,16 @@ test("a file of others stays when a writer has failed at its name, and is listed
   assert.deepEqual(readdirSync(path), []);
 });
 
+test("a file of others stays that has the name of one being written to the cache", async () => {
+  const { root: path, fileSystem, put, ...fixture } = await withKilledTask();
+  await fileSystem.createFile(root, at("/out/f"), { ...CREATE_FILE, isAsyncPersist: true });
+  put("out/f", "precious");
+  const removal = fileSystem.remove(root, at("/out"), REMOVE);
+  await rejects(removal, "FAILED_PRECONDITION", /UFS dir not in sync.*\/out\/f/);
+  assert.equal(readFileSync(join(path, "out/f"), "utf8"), "precious");
+  assert.ok((await list({ fileSystem, ...fixture }, "/out")).includes("/out/f"));
+});
+
 test("what is removed from the cluster alone is listed again, since the store has it", async () => {
   const { put, ...fixture } = createMaster();
   for (const name of ["d/f", "d/sub/g"]) put(name);

@@ -19,6 +19,7 @@ import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { StorePatience } from "./store_patience.ts";
 import { isVersionAt } from "./stored_version.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
+import type { Writers } from "./writers.ts";
 
 /**
  * Number of attempts, since the namespace may learn of a file just after it was written to the
@@ -103,6 +104,7 @@ export class UnseenFiles {
   readonly #ufs: UfsRegistry;
   readonly #patience: StorePatience;
   readonly #timers: World["timers"];
+  readonly #writers: Pick<Writers, "isCachedFirst">;
 
   constructor(parts: {
     readonly state: MasterState;
@@ -111,6 +113,7 @@ export class UnseenFiles {
     readonly ufs: UfsRegistry;
     readonly patience: StorePatience;
     readonly timers: World["timers"];
+    readonly writers: Pick<Writers, "isCachedFirst">;
   }) {
     this.#state = parts.state;
     this.#intents = parts.intents;
@@ -118,6 +121,7 @@ export class UnseenFiles {
     this.#ufs = parts.ufs;
     this.#patience = parts.patience;
     this.#timers = parts.timers;
+    this.#writers = parts.writers;
   }
 
   #placeOf(path: Path) {
@@ -208,7 +212,7 @@ export class UnseenFiles {
   /**
    * Whether what the store has under a file's name is that file, or one that it is to replace. The
    * store takes a new file only under a free name. So a file there under the name of an incomplete
-   * one is that of its writer, unless it is older, or the name was taken.
+   * one is that of its writer, unless it is older, the name was taken, or that writes to the cache.
    */
   async #isOwn(id: InodeId): Promise<boolean> {
     const { view } = this.#state;
@@ -221,7 +225,8 @@ export class UnseenFiles {
     for (const known of versionsInStore(file))
       if (await isVersionAt(store, within, known, there)) return true;
     const isNew = there.lastModifiedMs + CLOCKS_MS >= file.createdMs;
-    return !file.isCompleted && file.replaces.length === 0 && isNew;
+    const mayWriteThere = !file.isCompleted && !this.#writers.isCachedFirst(id);
+    return mayWriteThere && file.replaces.length === 0 && isNew;
   }
 
   /** Whether a file at the path, or above it, is incomplete or being persisted. */

@@ -73,6 +73,8 @@ export class Writers {
   #created = new WeakMap<object, BoundedMap<Path, InodeId>>();
   /** Files in `#created` that nobody has completed: a process may use several connections. */
   readonly #unfinished = new BoundedMap<InodeId, true>(FILES_MAX);
+  /** Files of ASYNC_THROUGH that are being written. */
+  readonly #cachedFirst = new BoundedMap<InodeId, true>(FILES_MAX);
   #leadsSinceMs: number;
   #lookedMs: number;
 
@@ -101,6 +103,15 @@ export class Writers {
   isReplacing(id: InodeId): boolean {
     const file = this.#parts.state.view.inode(id);
     return file !== null && versionsInStore(file).length > 0;
+  }
+
+  /** Whether the writer of an incomplete file is known to put nothing into the under store. */
+  isCachedFirst(id: InodeId): boolean {
+    return this.#cachedFirst.get(id) === true;
+  }
+
+  noteCachedFirst(id: InodeId): void {
+    this.#cachedFirst.set(id, true);
   }
 
   /** The file that is being written at a path. */
@@ -150,7 +161,9 @@ export class Writers {
 
   noteCompleted({ client }: Caller, path: Path, id: InodeId | null): void {
     if (client !== undefined) this.#created.get(client)?.delete(path);
-    if (id !== null) this.#unfinished.delete(id);
+    if (id === null) return;
+    this.#unfinished.delete(id);
+    this.#cachedFirst.delete(id);
   }
 
   /**
@@ -293,6 +306,7 @@ export function noticeWriters(
       }
     };
     const created = await writers.create(call, path, make, options.tellsOfWriting);
+    if (options.isAsyncPersist === true) writers.noteCachedFirst(created.id);
     // Other clients send the id themselves.
     if (options.tellsOfWriting !== true) writers.noteCreated(call, path, created.id);
     return created;

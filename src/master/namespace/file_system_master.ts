@@ -168,7 +168,9 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       ...{ state, proposer, ufs, patience, timers, onEvent, onJournaled },
     });
     this.#intents = intents;
-    this.#unseen = new UnseenFiles({ state, intents, proposer, ufs, patience, timers });
+    const writers = new Writers({ journal, state, proposer, world, onEvent });
+    this.writers = writers;
+    this.#unseen = new UnseenFiles({ state, intents, proposer, ufs, patience, timers, writers });
     this.storeChanges = new StoreChanges({ state, proposer, intents, ufs });
     const blockSizeBytes = options.loadedBlockSizeBytes;
     this.#written = new WrittenFiles({ ...parts, proposer, ufs, patience, timers });
@@ -188,10 +190,8 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     this.persistQueue = new JournaledPersistQueue({ state, proposer, intents });
     this.#waits = new PersistWaits({ state, proposer, world });
     const waits = this.#waits;
-    this.writers = new Writers({ journal, state, proposer, world, onEvent });
     this.ttl = new TtlChecker({
-      ...{ state, proposer, intents, reclaimer, waits, world, onEvent },
-      writers: this.writers,
+      ...{ state, proposer, intents, reclaimer, waits, world, onEvent, writers },
     });
     this.#attributes = new AttributeChanger({
       ...{ journal, state, loader, reader: this.#reader, begin },
