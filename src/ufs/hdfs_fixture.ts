@@ -80,10 +80,10 @@ export class FakeHdfs {
     }));
   }
 
-  /** Whether there are files in the folder of a path. */
+  /** Whether the folder of a path is the root, or has files. */
   #hasFolderOf(path: string): boolean {
     const folder = path.slice(0, path.lastIndexOf("/") + 1);
-    return [...this.files.keys()].some((name) => name.startsWith(folder));
+    return folder === "/" || [...this.files.keys()].some((name) => name.startsWith(folder));
   }
 
   /** The next files of a folder. */

@@ -7,6 +7,8 @@
  * - When the answer of a rename is lost, the file's id in HDFS tells whether it was done. So a
  *   rename that was done is not reported as failed, and none is done twice. A reader uses the id to
  *   notice that its file was replaced.
+ * - A root that was there and is missing is not made again, and changes in it fail
+ *   (`hdfs_folder.ts`).
  * @module
  */
 import { randomBytes } from "node:crypto";
@@ -14,7 +16,9 @@ import type { IncomingMessage } from "node:http";
 import { setTimeout as delay } from "node:timers/promises";
 import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
 import { pauseAfter } from "./attempts.ts";
+import { HdfsFolder } from "./hdfs_folder.ts";
 import { HdfsWriter } from "./hdfs_writer.ts";
+import { KnownDisks } from "./known_disks.ts";
 import {
   findUnknownIn,
   type KnownDirectory,
@@ -44,6 +48,7 @@ import {
 import {
   objectOf,
   openHdfsStream,
+  type Parameters,
   UnknownOutcome,
   WebHdfsClient,
   type WebHdfsOptions,
@@ -75,11 +80,17 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
   readonly type = "hdfs";
   readonly #client: WebHdfsClient;
   readonly #root: string;
+  readonly #folder: HdfsFolder;
 
-  /** @param root absolute path of the mount's root within HDFS */
-  constructor(root: string, options: WebHdfsOptions) {
+  /**
+   * @param root absolute path of the mount's root within HDFS
+   * @param disks remembers that the root was there; null: only this object does
+   */
+  constructor(root: string, options: WebHdfsOptions, disks: KnownDisks | null = null) {
     this.#client = new WebHdfsClient(options);
     this.#root = root.replace(/\/+$/, "") || "/";
+    const exists = async () => this.#root === "/" || (await this.status(this.#root)) !== null;
+    this.#folder = new HdfsFolder(options.uri + this.#root, disks ?? new KnownDisks(null), exists);
   }
 
   #check(path: string): string {
@@ -99,7 +110,38 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
   async status(path: string): Promise<HdfsStatus | null> {
     const clean = this.#check(path);
     const answer = await orNothing(() => this.#client.call("GET", clean, "GETFILESTATUS"));
-    return answer === null ? null : statusOf(nameOf(clean), objectOf(answer)["FileStatus"]);
+    if (answer === null) return null;
+    await this.#folder.noteSeen();
+    return statusOf(nameOf(clean), objectOf(answer)["FileStatus"]);
+  }
+
+  /** As `status`. @throws RockpoolError UNAVAILABLE when the path is missing with the root */
+  async #find(path: string): Promise<HdfsStatus | null> {
+    const status = await this.status(path);
+    if (status === null) await this.#folder.require();
+    return status;
+  }
+
+  /** Whether the folder of a path is missing, and may be made. */
+  async #lacksParent(path: string): Promise<boolean> {
+    const parent = parentOf(path);
+    return parent !== "" && path !== this.#root && (await this.#find(parent)) === null;
+  }
+
+  knownDisk(): Promise<string | null> {
+    return this.#folder.known();
+  }
+
+  expectDisk(known: string | null): Promise<void> {
+    return this.#folder.expect(known);
+  }
+
+  async beginAnew(): Promise<void> {
+    if (await this.#folder.isAway()) await this.#makeFolders(this.#root);
+  }
+
+  async #makeFolders(path: string): Promise<void> {
+    await this.#client.call("PUT", path, "MKDIRS", { permission: "755" });
   }
 
   list(path: string): Promise<readonly UfsStatus[] | null> {
@@ -126,6 +168,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
         this.#client.call("GET", clean, "LISTSTATUS_BATCH", parameters),
       );
       if (answer === null) return false;
+      await this.#folder.noteSeen();
       const listing = objectOf(objectOf(answer)["DirectoryListing"]);
       const files = objectOf(objectOf(listing["partialListing"])["FileStatuses"])["FileStatus"];
       const statuses = Array.isArray(files) ? files : [];
@@ -154,11 +197,12 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
 
   async createDirectory(path: string, options: UfsCreateOptions): Promise<void> {
     const clean = this.#check(path);
-    const there = await this.status(clean);
+    const there = await this.#find(clean);
     if (there?.isDirectory === true) return;
     if (there !== null) throw exists(path, "is a file");
     const permission = options.mode.toString(8);
     await this.#client.call("PUT", clean, "MKDIRS", { permission });
+    await this.#folder.noteSeen();
     await this.#give(clean, options.owner, options.group);
   }
 
@@ -170,14 +214,20 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     // Checked here as well as at `commit`, so that the caller does not write all bytes for nothing.
     if (options.replaces !== true && (await this.status(clean)) !== null)
       throw exists(path, IN_THE_WAY);
-    for (let attempt = 1; ; attempt++)
+    const mayMake = options.makesParents !== false || (parentOf(clean) || "/") === this.#root;
+    for (let attempt = 1; ; attempt++) {
+      // Only when they are missing: the root may be renamed before the data node makes the file.
+      const makesParents = (await this.#lacksParent(clean)) && mayMake;
       try {
-        return await this.#begin(clean, options);
+        return await this.#begin(clean, { ...options, makesParents });
       } catch (error) {
         // The name node may have named a data node that is gone. The next attempt excludes it.
-        if (!isRockpoolError(error, "UNAVAILABLE") || attempt >= CREATE_ATTEMPTS_MAX) throw error;
+        const isPassing =
+          isRockpoolError(error, "UNAVAILABLE") || (mayMake && isRockpoolError(error, "NOT_FOUND"));
+        if (!isPassing || attempt >= CREATE_ATTEMPTS_MAX) throw error;
         await pauseAfter(attempt, PAUSE_MIN_MS);
       }
+    }
   }
 
   async #begin(
@@ -188,7 +238,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     const suffix = Buffer.byteLength(name) > NAME_BYTES_MAX - 32 ? "long" : name;
     const temporary = `${parentOf(path)}/${TEMPORARY_PREFIX}${randomBytes(6).toString("hex")}.${suffix}`;
     const permission = options.mode.toString(8);
-    const createparent = options.makesParents !== false || (parentOf(path) || "/") === this.#root;
+    const createparent = options.makesParents === true;
     const parameters = { overwrite: false, createparent, permission };
     const location = await this.#client.location("PUT", temporary, "CREATE", parameters);
     const body = this.#client.toDataNode(location, "PUT", {
@@ -234,7 +284,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     { owner, group, mode, replaces = false }: UfsCreateOptions & UfsReplacing,
     lengthBytes: number,
   ): Promise<UfsStatus> {
-    const written = await this.status(temporary);
+    const written = await this.#find(temporary);
     if (written === null || written.lengthBytes !== lengthBytes)
       throw new RockpoolError(
         "UNAVAILABLE",
@@ -244,7 +294,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     if (written.mode !== mode) await this.setMode(temporary, mode);
     await this.#give(temporary, owner, group);
     await this.#rename(written, { source: temporary, target: path, replaces });
-    const status = await this.status(path);
+    const status = await this.#find(path);
     if (status === null)
       throw new RockpoolError("NOT_FOUND", `${path} was removed while it was written`, "");
     // Others may have replaced it already: theirs is not the version that was written.
@@ -261,7 +311,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
 
   async open(path: string): Promise<UfsReader> {
     const clean = this.#check(path);
-    const status = await this.status(clean);
+    const status = await this.#find(clean);
     if (status === null || status.isDirectory)
       throw new RockpoolError(
         "NOT_FOUND",
@@ -317,10 +367,10 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
   ): Promise<void> {
     const source = this.#check(from);
     const target = this.#check(to);
-    const status = await this.status(source);
+    const status = await this.#find(source);
     if (status === null)
       throw new RockpoolError("NOT_FOUND", `${from} does not exist in the under store`, "");
-    await this.#client.call("PUT", parentOf(target), "MKDIRS", { permission: "755" });
+    if (await this.#lacksParent(target)) await this.#makeFolders(parentOf(target));
     await confirm?.();
     await this.#rename(status, { source, target, replaces });
   }
@@ -360,7 +410,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     if (clean === this.#root)
       throw new RockpoolError("INVALID_ARGUMENT", `${path} is the root of the under store`, "");
     await confirm?.();
-    const before = await this.status(clean);
+    const before = await this.#find(clean);
     if (before === null) return false;
     if (!before.isDirectory && isMeant?.(versionOf(before)) === false) throw othersStay(path);
     return this.#remove(clean, isRecursive, before.fileId);
@@ -393,9 +443,13 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
 
   async removeKnown(path: string, known: KnownDirectory): Promise<string | null> {
     const clean = this.#check(path);
-    const status = await this.status(clean);
+    const status = await this.#find(clean);
     if (status === null) return null;
-    return status.isDirectory ? removeKnownIn(this.#tree, clean, known) : clean;
+    if (!status.isDirectory) return clean;
+    const left = await removeKnownIn(this.#tree, clean, known);
+    // Files that went away with the root half way only seem to be removed.
+    await this.#folder.require();
+    return left;
   }
 
   readonly #tree: TreeStore = {
@@ -431,11 +485,20 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
 
   async setMode(path: string, mode: number): Promise<void> {
     const permission = mode.toString(8);
-    await this.#client.call("PUT", this.#check(path), "SETPERMISSION", { permission });
+    await this.#change(this.#check(path), "SETPERMISSION", { permission });
   }
 
   async setOwner(path: string, owner: string, group: string): Promise<void> {
     await this.#give(this.#check(path), owner, group);
+  }
+
+  async #change(path: string, op: string, parameters: Parameters): Promise<void> {
+    try {
+      await this.#client.call("PUT", path, op, parameters);
+    } catch (error) {
+      if (isRockpoolError(error, "NOT_FOUND")) await this.#folder.require();
+      throw error;
+    }
   }
 
   /** Changes owner and group if HDFS allows it. Only its superuser may change owners. */
@@ -443,7 +506,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     if (owner === "" && group === "") return;
     const parameters = { ...(owner === "" ? {} : { owner }), ...(group === "" ? {} : { group }) };
     try {
-      await this.#client.call("PUT", path, "SETOWNER", parameters);
+      await this.#change(path, "SETOWNER", parameters);
     } catch (error) {
       if (!isRockpoolError(error, "PERMISSION_DENIED")) throw error;
     }

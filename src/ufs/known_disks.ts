@@ -9,6 +9,8 @@
  * A folder that had files and was moved away is missed, too: made again, it would seem emptied.
  *
  *     {"version":1,"disks":{"/mnt/a/data":"/mnt/a"}}     folder → mount point
+ *
+ * A folder in HDFS is noted by its location, which stands for the mount point, too.
  * @module
  */
 import { opendir, readFile, realpath, rename, stat, writeFile } from "node:fs/promises";
@@ -140,6 +142,19 @@ export class KnownDisks {
     }
   }
 
+  /** Notes that a folder in HDFS was there. Fails never, as `note`. */
+  async noteFolder(location: string): Promise<void> {
+    const disks = await this.#known();
+    if (disks.has(location)) return;
+    disks.set(location, location);
+    await this.#write(disks).catch(onlySystem);
+  }
+
+  /** Whether a store is noted, unless the leader has said that it is unused. */
+  async isExpected(root: string): Promise<boolean> {
+    return (await this.#known()).has(root) && !this.#unused.has(root);
+  }
+
   /** The mount point of the disk on which a store had files; null when none were seen. */
   async diskOf(root: string): Promise<string | null> {
     return (await this.#known()).get(root) ?? null;
@@ -178,8 +193,8 @@ export class KnownDisks {
 
   /** Whether the folder of a store had files, and is not there. */
   async isMissed(root: string): Promise<boolean> {
-    const isKnown = (await this.#known()).has(root) && !this.#unused.has(root);
-    return (isKnown || this.#devices.has(root)) && (await this.#look.deviceOf(root)) === null;
+    const hadFiles = this.#devices.has(root) || (await this.isExpected(root));
+    return hadFiles && (await this.#look.deviceOf(root)) === null;
   }
 
   /** @throws RockpoolError UNAVAILABLE while the folder of a store is missed */

@@ -229,8 +229,8 @@ export interface UnderFileSystem {
    */
   missingDisk?(path: string): Promise<string | null>;
   /**
-   * Mount point of the disk on which the store's files were seen; null when none were. Missing in
-   * the same stores. Looks at no disk.
+   * Mount point of the disk on which the store's files were seen, or the location of a folder in
+   * HDFS that was seen; null before. Missing in stores without a folder. Looks at no disk.
    */
   knownDisk?(): Promise<string | null>;
   /** Notes what the leader calls its `knownDisk`, unless files were seen here. */

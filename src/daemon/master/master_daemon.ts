@@ -30,7 +30,7 @@ import { groupMapping } from "../users.ts";
 import { ExpiredObjects } from "./expired_objects.ts";
 import { FirstBackup } from "./first_backup.ts";
 import { masterReadings } from "./metrics.ts";
-import { MountDisks } from "./mount_disks.ts";
+import { MountDisks, storeNotes } from "./mount_disks.ts";
 import { MasterObservers } from "./observers.ts";
 import { createParts, type MasterParts } from "./parts.ts";
 import { requireSoundBackup } from "./restore.ts";
@@ -148,7 +148,8 @@ class MasterDaemon implements Daemon {
     const [rootGroup = user] = await groups.groupsOf(user).catch((): readonly string[] => []);
     const parts = createParts(this.#context, { place, store, stores, backup, groups, rootGroup });
     this.#parts = parts;
-    this.#disks = new MountDisks(disks, () => parts.state.view.mounts(), world.clock);
+    const note = storeNotes(disks, (uri, properties) => stores.at(uri, properties));
+    this.#disks = new MountDisks(note, () => parts.state.view.mounts(), world.clock);
     const objects = new ExpiredObjects({
       view: parts.state.view,
       fileSystem: parts.namespace.fileSystem,

@@ -7,7 +7,7 @@ import type { Path } from "../../common/path.ts";
 import { INITIALIZE, mountCommand, Replica } from "../../master/commands/state_fixture.ts";
 import { KnownDisks } from "../../ufs/known_disks.ts";
 import { FakeTime } from "../../world/time_fixture.ts";
-import { MountDisks, REST_MS } from "./mount_disks.ts";
+import { MountDisks, REST_MS, storeNotes } from "./mount_disks.ts";
 
 let home = "";
 beforeEach(() => {
@@ -20,7 +20,9 @@ function createStandby(disks: Pick<KnownDisks, "note">) {
   const { state, run } = bound(new Replica());
   const time = new FakeTime();
   run({ ...INITIALIZE, rootUfsUri: "s3://bucket" });
-  return { run, time, watch: new MountDisks(disks, () => state.view.mounts(), time.clock) };
+  const notes = { note: (root: string) => disks.note(root), noteFolder: async () => {} };
+  const note = storeNotes(notes, () => assert.fail("no store is opened"));
+  return { run, time, watch: new MountDisks(note, () => state.view.mounts(), time.clock) };
 }
 const bound = (replica: Replica) => ({
   state: replica.state,

@@ -1,15 +1,18 @@
 /**
- * Notes the disks of all local under stores on every master, so that each one would miss them when
- * it leads.
+ * Notes the disks of all local under stores, and the folders of those in HDFS, on every master, so
+ * that each one would miss them when it leads.
  *
  * A master learns of a mount soon after it has applied it, also by a checkpoint. Stores are looked
  * at beside all other work, and few at a time: one that hangs holds a thread, and only delays the
  * others.
  * @module
  */
-import { canonicalLocation } from "../../common/store_location.ts";
+import { isRockpoolError } from "../../common/errors.ts";
+import { ROOT_PATH } from "../../common/path.ts";
+import type { MountRow } from "../../master/model/inode.ts";
 import type { MountTable } from "../../master/model/mount_table.ts";
 import type { KnownDisks } from "../../ufs/known_disks.ts";
+import type { MountedUfs } from "../../ufs/ufs_uri.ts";
 import type { Clock } from "../../world/ports.ts";
 import { locate } from "../stores/under_stores.ts";
 
@@ -22,25 +25,42 @@ const HANGING_MAX = 8;
 /** Pause before stores that showed no files are looked at again. */
 export const REST_MS = 30_000;
 
-function localRoots({ rows }: MountTable): string[] {
-  return rows
-    .filter(({ ufsUri }) => canonicalLocation(ufsUri).store === "file://")
-    .map(({ ufsUri }) => locate(ufsUri).path);
+/** Notes the store of a mount. Never rejects. @returns false when it has to be looked at again */
+export type NoteStore = (mount: Pick<MountRow, "path" | "ufsUri">) => Promise<boolean>;
+
+export function storeNotes(
+  disks: Pick<KnownDisks, "note" | "noteFolder">,
+  open: MountedUfs,
+): NoteStore {
+  return async ({ path: mountPath, ufsUri }) => {
+    try {
+      const { kind, store, path } = locate(ufsUri);
+      if (kind === "local") return await disks.note(path);
+      if (kind !== "hdfs") return true;
+      // Other folders than that of the root were there when they were mounted.
+      if (mountPath === ROOT_PATH && (await open(ufsUri, null).status(path)) === null) return false;
+      await disks.noteFolder(store + path);
+      return true;
+    } catch (error) {
+      if (isRockpoolError(error)) return false; // calls that need the store report it
+      throw error;
+    }
+  };
 }
 
 export class MountDisks {
-  readonly #disks: Pick<KnownDisks, "note">;
+  readonly #note: NoteStore;
   readonly #mounts: () => MountTable;
   readonly #clock: Clock;
   #table: MountTable | null = null;
   #lookedMs = 0;
-  /** Roots of stores whose disks are not noted yet. */
-  #wanted = new Set<string>();
+  /** Mounts whose stores are not noted yet, by location. */
+  #wanted = new Map<string, MountRow>();
   /** Stores that are looked at, and since when. */
   readonly #asked = new Map<string, number>();
 
-  constructor(disks: Pick<KnownDisks, "note">, mounts: () => MountTable, clock: Clock) {
-    this.#disks = disks;
+  constructor(note: NoteStore, mounts: () => MountTable, clock: Clock) {
+    this.#note = note;
     this.#mounts = mounts;
     this.#clock = clock;
   }
@@ -49,18 +69,18 @@ export class MountDisks {
   look(): void {
     const table = this.#mounts();
     const nowMs = this.#clock.monotonicMs();
-    if (table !== this.#table) this.#wanted = new Set(localRoots(table));
+    if (table !== this.#table) this.#wanted = new Map(table.rows.map((row) => [row.ufsUri, row]));
     else if (nowMs - this.#lookedMs < REST_MS) return;
     this.#table = table;
     this.#lookedMs = nowMs;
-    this.#askNext([...this.#wanted]);
+    this.#askNext([...this.#wanted.values()]);
   }
 
-  #askNext(roots: string[]): void {
+  #askNext(mounts: MountRow[]): void {
     while (this.#mayAsk()) {
-      const root = roots.shift();
-      if (root === undefined) return;
-      if (!this.#asked.has(root)) void this.#ask(root).then(() => this.#askNext(roots));
+      const mount = mounts.shift();
+      if (mount === undefined) return;
+      if (!this.#asked.has(mount.ufsUri)) void this.#ask(mount).then(() => this.#askNext(mounts));
     }
   }
 
@@ -70,10 +90,11 @@ export class MountDisks {
     return working.length < LOOKS_MAX && this.#asked.size < HANGING_MAX;
   }
 
-  async #ask(root: string): Promise<void> {
-    this.#asked.set(root, this.#clock.monotonicMs());
-    const isNoted = await this.#disks.note(root);
-    this.#asked.delete(root);
-    if (isNoted) this.#wanted.delete(root);
+  async #ask(mount: MountRow): Promise<void> {
+    const { ufsUri } = mount;
+    this.#asked.set(ufsUri, this.#clock.monotonicMs());
+    const isNoted = await this.#note(mount);
+    this.#asked.delete(ufsUri);
+    if (isNoted) this.#wanted.delete(ufsUri);
   }
 }

@@ -38,7 +38,7 @@ type Role = "master" | "worker";
 export type UnderStoreOptions = {
   /** Records unfinished files for a later cleanup; null when a crash may leave them. */
   readonly notes?: TemporaryNotes | null;
-  /** Remembers the disks of local stores. */
+  /** Remembers the disks of local stores, and the folders of those in HDFS. */
   readonly disks?: KnownDisks | null;
   /** Hadoop's site files; missing ones are ignored. */
   readonly hdfsSiteFiles?: readonly string[];
@@ -288,7 +288,7 @@ function open({ kind, store, path }: Location, options: UnderStoreOptions): Unde
         ...{ notes: options.notes ?? null, disks: options.disks ?? null },
       });
     case "hdfs":
-      return new HdfsUnderFileSystem(path, hdfsOptionsOf(store, options));
+      return new HdfsUnderFileSystem(path, hdfsOptionsOf(store, options), options.disks ?? null);
     case "s3":
       return new S3UnderFileSystem(path, s3OptionsOf(store, options));
     case "azure": {

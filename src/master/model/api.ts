@@ -262,7 +262,7 @@ export type MountOptions = {
 /** Address, options and credentials by which a worker reads and writes a mounted store. */
 export type MountedStore = MountOptions & {
   readonly ufsUri: string;
-  /** Where the disk of a local store is mounted; null when it is not known. */
+  /** See `UnderFileSystem.knownDisk`. */
   readonly disk: string | null;
 };
 

@@ -39,7 +39,7 @@ export type MountFacts = {
   readonly ufsUri: string;
   readonly isReadOnly: boolean;
   readonly properties: ReadonlyMap<string, string>;
-  /** Where the masters have seen the disk of a local store mounted. */
+  /** The leader's `UnderFileSystem.knownDisk`. */
   readonly disk?: string | undefined;
 };
 
