@@ -128,6 +128,10 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     return parent !== "" && path !== this.#root && (await this.#find(parent)) === null;
   }
 
+  requireFolder(): Promise<void> {
+    return this.#folder.require();
+  }
+
   knownDisk(): Promise<string | null> {
     return this.#folder.known();
   }

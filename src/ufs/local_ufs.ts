@@ -307,6 +307,10 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return this.#inTurn("look at", this.#root, () => realpath(this.#root).catch(nullIfNowhere));
   }
 
+  async requireFolder(): Promise<void> {
+    await this.#inTurn("look at", this.#root, async () => this.#disks?.requireFolder(this.#root));
+  }
+
   async knownDisk(): Promise<string | null> {
     return (await this.#disks?.diskOf(this.#root)) ?? null;
   }

@@ -233,6 +233,11 @@ export interface UnderFileSystem {
    * HDFS that was seen; null before. Missing in stores without a folder. Looks at no disk.
    */
   knownDisk?(): Promise<string | null>;
+  /**
+   * Called before a path counts as free. Missing in stores without a folder.
+   * @throws RockpoolError UNAVAILABLE while the folder of the store is away
+   */
+  requireFolder?(): Promise<void>;
   /** Notes what the leader calls its `knownDisk`, unless files were seen here. */
   expectDisk?(mountPoint: string | null): Promise<void>;
   /** Makes the store's folder for a new cluster, if it had files of an earlier one and is gone. */

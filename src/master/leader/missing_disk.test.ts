@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readdirSync, renameSync, rmdirSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { KnownDisks } from "../../ufs/known_disks.ts";
 import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
@@ -29,6 +29,27 @@ test("the rename of a file that replaces another one waits for the disk that has
   master.world.pass(100);
   await renamed;
   assert.deepEqual(readdirSync(master.root), ["new"]);
+});
+
+test("the rename of a file that replaces another one waits for the folder that has that one", async () => {
+  const folder = newFolder();
+  const away = `${folder}-away`;
+  const ufs = new LocalUnderFileSystem(folder, { disks: new KnownDisks(null) });
+  writeFileSync(`${folder}/old`, "x");
+  const master = createMasterFixture({ ufs, rootUfsUri: folder });
+  await list(master, "/");
+  await writeAsync(master, "/old", [1], true);
+  renameSync(folder, away);
+  const options = { isOverwrite: false, persists: false };
+  const renamed = master.fileSystem.rename(root, at("/old"), at("/new"), options);
+  let isDone = false;
+  void renamed.then(() => (isDone = true));
+  await until(() => isDone || master.events.some(({ kind }) => kind === "intentDelayed"));
+  assert.equal(isDone, false);
+  renameSync(away, folder);
+  master.world.pass(100);
+  await renamed;
+  assert.deepEqual(readdirSync(folder), ["new"]);
 });
 
 test("a new cluster makes the folder of its root, which had files of an earlier one", async () => {

@@ -127,7 +127,11 @@ export class StoreCalls {
       if (kind === "rename") await store.remove(pathWithinStore(toUfsPath), false, { confirm });
       return;
     }
-    if (!(await this.#hasReplaced(file, fromUfsPath))) return this.#requireDisk(fromUfsPath);
+    if (!(await this.#hasReplaced(file, fromUfsPath))) {
+      await this.#requireStore(fromUfsPath);
+      // The store may have come back since the first look.
+      if (!(await this.#hasReplaced(file, fromUfsPath))) return;
+    }
     if (kind === "renameNew" || !(await this.#hasReplaced(file, toUfsPath))) {
       await this.#rename(fromUfsPath, toUfsPath, { replaces: false, confirm });
       return;
@@ -137,10 +141,11 @@ export class StoreCalls {
     await store.remove(pathWithinStore(fromUfsPath), false, { confirm, isMeant });
   }
 
-  /** @throws RockpoolError UNAVAILABLE when a path only seems to be free, since its disk is away */
-  async #requireDisk(ufsPath: string): Promise<void> {
-    const disk = (await this.#ufs(ufsPath).missingDisk?.(pathWithinStore(ufsPath))) ?? null;
-    if (disk === null) return;
+  /** @throws RockpoolError UNAVAILABLE while the disk of a path, or its store's folder, is away */
+  async #requireStore(ufsPath: string): Promise<void> {
+    const store = this.#ufs(ufsPath);
+    const disk = (await store.missingDisk?.(pathWithinStore(ufsPath))) ?? null;
+    if (disk === null) return store.requireFolder?.();
     throw new RockpoolError(
       "UNAVAILABLE",
       `The folder of ${ufsPath} is empty, and the disk of ${disk} is not there`,
