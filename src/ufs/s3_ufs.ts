@@ -52,6 +52,8 @@ export type OtherStore = { readonly type: string; readonly bucket: ObjectBucket 
 const MODE = 0o700;
 /** Limit of S3. */
 const KEY_BYTES_MAX = 1024;
+/** Comes last in the order of keys. */
+const LAST_CHARACTER = "\u{10fffd}";
 
 export class S3UnderFileSystem implements UnderFileSystem {
   readonly type: string;
@@ -165,7 +167,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     if (key !== this.#root && (await this.#bucket.head(key)) !== null) return false;
     const prefix = prefixOf(key);
     let isThere = key === this.#root;
-    const order = new NameOrder(prefix, (name) => this.#hasKeys(`${prefix}${name}/`));
+    const order = new NameOrder(prefix, (name) => this.#isListed(prefix + name));
     for await (const page of this.#bucket.list(prefix)) {
       const { objects, prefixes } = page;
       const { directories, before } = await order.take(page);
@@ -184,11 +186,16 @@ export class S3UnderFileSystem implements UnderFileSystem {
     return isThere;
   }
 
-  /** Whether a listing would show a prefix. */
-  async #hasKeys(prefix: string): Promise<boolean> {
+  /** Whether the listing of its parent would show a directory. */
+  async #isListed(key: string): Promise<boolean> {
+    const prefix = prefixOf(key);
     for await (const { objects, prefixes } of this.#bucket.list(prefix, { atOnce: 2 }))
       if (objects.length > 0 || prefixes.length > 0) return true;
-    return false;
+    // An empty folder behind a gateway has no key, and only shows from above. One page is read,
+    // since some stores ignore `after`.
+    const after = `${key}.${LAST_CHARACTER}`;
+    const { done, value } = await this.#bucket.list(key, { after, atOnce: 2 }).next();
+    return done !== true && value.prefixes.includes(prefix);
   }
 
   async createDirectory(path: string, _options: UfsCreateOptions): Promise<void> {
@@ -235,12 +242,15 @@ export class S3UnderFileSystem implements UnderFileSystem {
   async open(path: string): Promise<UfsReader> {
     const key = this.#check(path);
     const object = key === "" ? null : await this.#bucket.head(key);
-    if (object === null)
+    if (object === null) {
+      // An answer to HEAD is the same when the bucket is gone. A listing fails then.
+      await this.#bucket.list(key, { atOnce: 1 }).next();
       throw new RockpoolError(
         "NOT_FOUND",
         `${path} is not a file in the under store ${this.#bucket.uri}`,
         "It may have been removed there",
       );
+    }
     return new SequentialReader({
       lengthBytes: object.lengthBytes,
       fingerprint: object.etag,

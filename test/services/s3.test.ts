@@ -83,6 +83,38 @@ describe("S3", { skip }, () => {
       new S3LogStore(`/logs/${folder}`, optionsOf({ endpoint: server.endpoint, bucket: "log" })),
   );
 
+  test("a bucket that is gone is never taken for an empty one", async () => {
+    const ufs = ufsOf({ endpoint: server.endpoint, bucket: "gone" });
+    const known = { child: () => null };
+    for (const call of [
+      () => ufs.list("/"),
+      () => ufs.list("/d"),
+      () => ufs.status("/"),
+      () => ufs.status("/d/f"),
+      () => ufs.create("/d/f", OWNER),
+      () => ufs.createDirectory("/d", OWNER),
+      () => ufs.rename("/d/f", "/d/g"),
+      () => ufs.remove("/d/f", false),
+      () => ufs.findUnknown("/d", known),
+      () => ufs.removeKnown("/d", known),
+      () => ufs.open("/d/f"),
+    ])
+      await assert.rejects(call, { message: /NoSuchBucket/ }, String(call));
+  });
+
+  test("an empty folder of the gateway is listed beside pages of keys that begin with its name", async () => {
+    const folder = join(server.folder("under"), "beside");
+    mkdirSync(join(folder, "b"), { recursive: true });
+    for (let at = 0; at < 2100; at++) writeFileSync(join(folder, `b-${at}`), "");
+    const names: string[] = [];
+    let limit = "";
+    await ufsOf(server).listInPieces("/beside", async (children, before = limit) => {
+      for (const { name } of children) if (name >= limit) names.push(name);
+      limit = before;
+    });
+    assert.deepEqual([names.length, names.includes("b")], [2101, true]);
+  });
+
   test("a large file goes up in parts, and is renamed and read at any place", async () => {
     const ufs = ufsOf(server);
     const bytes = pattern(LARGE_BYTES);
