@@ -60,6 +60,8 @@ export class FakeWorker {
   /** Blocks are refused, since there is no room. */
   isFull = false;
   failCommit = false;
+  /** Commits fail with this error. */
+  writeFailure: RockpoolError | null = null;
   /** Once: the file is there, and nobody hears of it. */
   losesCommit = false;
   /** Reads end with OK after this many bytes. */
@@ -186,6 +188,7 @@ export class FakeWorker {
       }
       if (!mayCommit) throw new RockpoolError("CANCELLED", "Nothing was committed");
       await this.cluster.atPoint?.("WriteBlock", "came");
+      if (this.writeFailure !== null) throw this.writeFailure;
       if (this.failCommit) throw new RockpoolError("UNAVAILABLE", `${this.name} cannot commit`);
     } catch (error) {
       this.droppedWrites += 1;

@@ -177,7 +177,9 @@ export class BlockReader {
         if (await this.#isPersistedByNow()) lastProgressMs = performance.now();
         else {
           const limitMs = await this.#patienceMs(sources.length);
-          if (performance.now() - lastProgressMs > limitMs) throw this.#unreadable();
+          const leftMs = lastProgressMs + limitMs - performance.now();
+          if (leftMs < 0) throw this.#unreadable();
+          if (this.#hasHope) this.#context.onRetry?.(this.#lastFailure, Date.now() + leftMs);
           await pause(pauseMs, this.#signal);
         }
         pauseMs = Math.min(pauseMs * 2, ROUND_PAUSE_MAX_MS);

@@ -2,11 +2,13 @@
  * Objects and time limits that all streams of one file system share.
  * @module
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
 import { TIMER_MS_MAX } from "../common/limits.ts";
 import type { Semaphores } from "../common/semaphore.ts";
+import type { RetryListener } from "../rpc/master_channel.ts";
 import type { Random } from "../world/ports.ts";
 import type { Locality, WorkerView } from "./block_policy.ts";
 import type { MasterClient, Signal } from "./master_client.ts";
@@ -69,6 +71,8 @@ export type ClientContext = {
   readonly smallFileTurns: Semaphores<bigint | null>;
   /** The user for reads of the under store. */
   readonly user: string;
+  /** Called when all workers have failed a read or a write, and are tried again. */
+  readonly onRetry?: RetryListener | undefined;
   /** Registers background work. Only `close()` waits for it, for a moment. Errors are ignored. */
   inBackground(work: Promise<unknown>): void;
 };

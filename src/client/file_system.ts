@@ -187,6 +187,7 @@ export class FileSystem {
       here,
       random: nodeWorld().random,
       patience: { ...DEFAULT_PATIENCE, ...options.patience },
+      onRetry: options.onRetry,
       user: options.user ?? userInfo().username,
       replayMemory: new ReplayMemory(),
       readTurns: new Semaphores(READS_MAX),

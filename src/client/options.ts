@@ -49,8 +49,8 @@ export type ConnectOptions = {
    */
   readonly callTimeoutMs?: number;
   /**
-   * Called when a failed call to the masters is retried, with the reason and the time limit (wall
-   * clock).
+   * Called when a failed call to the masters is retried, or a read or write that all workers have
+   * failed, with the reason and the time limit (wall clock).
    */
   readonly onRetry?: RetryListener;
   readonly writeType?: WriteType;

@@ -373,6 +373,7 @@ export class PlacedWrite {
       if (address !== null) return address;
       const limitMs = this.#failed.size === 0 ? absentUntilMs : deadlineMs;
       if (performance.now() >= limitMs) throw this.#noWorker(last);
+      if (last !== null) this.#context.onRetry?.(last, Date.now() + limitMs - performance.now());
       // All workers have failed once. A restarted one may work now, and a full one may have room
       // after a pause.
       this.#failed.clear();

@@ -46,8 +46,8 @@ export class HdfsFolder {
     if (!(await this.isAway())) return;
     throw new RockpoolError(
       "UNAVAILABLE",
-      `The folder ${this.#location} of the under store is not there any more`,
-      "Bring it back. If its files are gone for good, make an empty folder of that name",
+      `The folder ${this.#location} of the under store is not there any more: bring it back`,
+      "If its files are gone for good, make an empty folder of that name",
     );
   }
 }

@@ -189,6 +189,7 @@ test("a folder that had files and was moved away is not made again", async () =>
     await assert.rejects(store.createDirectory(`${root}/d/e`, OPTIONS), IS_MISSED);
     await assert.rejects(store.createDirectory(root, OPTIONS), IS_MISSED);
     await assert.rejects(store.remove(`${root}/a`, false), IS_MISSED);
+    await assert.rejects(store.open(`${root}/a`), IS_MISSED);
     await assert.rejects(store.rename(`${root}/a`, `${root}/b`), IS_MISSED);
   }
   assert.equal(existsSync(root), false);

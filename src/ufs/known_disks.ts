@@ -202,8 +202,8 @@ export class KnownDisks {
     if (!(await this.isMissed(root))) return;
     throw new RockpoolError(
       "UNAVAILABLE",
-      `The folder ${root} of the under store had files, and is not there`,
-      "Bring it back. If its files are gone for good, make an empty folder of that name",
+      `The folder ${root} of the under store had files, and is not there: bring it back`,
+      "If its files are gone for good, make an empty folder of that name",
     );
   }
 

@@ -411,6 +411,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     const begin = async () => {
       const clean = await this.#locate(path);
       const stats = await this.#stats(clean);
+      if (stats === null) await this.#disks?.requireFolder(this.#root);
       if (stats === null || !stats.isFile())
         throw new RockpoolError(
           "NOT_FOUND",

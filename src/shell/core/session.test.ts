@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { FakeCluster, until } from "../../../test/fake_cluster.ts";
+import type { FileSystem } from "../../client/file_system.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import type { Console } from "./console.ts";
 import { Session } from "./session.ts";
@@ -63,5 +64,36 @@ test("a call that waits for an under store says so after some seconds, and once"
   } finally {
     await session.close();
     await cluster.stop();
+  }
+});
+
+test("listings, reads and writes say that they wait for a store whose folder is away", async (context) => {
+  const cluster = await FakeCluster.start({ masters: 1, workers: ["w1"] });
+  context.after(() => cluster.stop());
+  const worker = cluster.worker("w1");
+  const away = new RockpoolError("UNAVAILABLE", "/u, which is mounted at /, is not there");
+  const bytes = Buffer.from("bytes");
+  const calls: readonly ((files: FileSystem) => Promise<unknown>)[] = [
+    (files) => files.writeFile("/f", bytes, { writeType: "CACHE_THROUGH" }),
+    (files) => files.readFile("/f"),
+    (files) => files.listStatus("/").next(),
+  ];
+  const failWith = (error: RockpoolError | null) => {
+    cluster.listFailure = worker.readFailure = worker.writeFailure = error;
+  };
+  let seconds = 0;
+  context.mock.method(Date, "now", () => 1000 * seconds++);
+  for (const call of calls) {
+    const told: string[] = [];
+    const err = (text: string) => {
+      told.push(text);
+      failWith(null);
+    };
+    const masters = `alluxio.master.rpc.addresses=${cluster.masters}`;
+    const session = new Session({ ...CONSOLE, err }, [masters]);
+    context.after(() => session.close());
+    failWith(away);
+    await call(await session.files());
+    assert.match(told.join(), /^\/u, which is mounted at \/, is not there; trying until /);
   }
 });

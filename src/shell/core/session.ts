@@ -31,6 +31,8 @@ import type { SavedLogin } from "./saved_login.ts";
 /** Time without a leader until a notice is printed; an election is usually faster. */
 const NOTICE_AFTER_MS = 2000;
 const NOTICE_EVERY_MS = 30_000;
+/** Messages about an under store, or about its missing folder or disk. */
+const ABOUT_STORE = /under store|is not there|\b(s3|gs|oss|cos|obs|wasb|abfs|https?|hdfs):\/\//;
 
 /** Remedy when localhost was asked because the configuration names no masters. */
 const NO_MASTERS =
@@ -223,7 +225,7 @@ export class Session {
    */
   #tellOfStore(error: unknown, untilMs: number): void {
     const text = messageOf(error);
-    if (!/under store|\b(s3|gs|oss|cos|obs|wasb|abfs|https?|hdfs):\/\//.test(text)) return;
+    if (!ABOUT_STORE.test(text)) return;
     const nowMs = Date.now();
     this.#storeToldMs ??= nowMs + NOTICE_AFTER_MS - NOTICE_EVERY_MS;
     if (nowMs - this.#storeToldMs < NOTICE_EVERY_MS) return;
