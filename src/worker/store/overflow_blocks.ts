@@ -11,7 +11,7 @@ import { DecodeError } from "../../common/bytes.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock } from "../../common/ids.ts";
 import type { Timer } from "../../world/ports.ts";
-import type { BlockChange, OverflowStores } from "../api/worker_api.ts";
+import type { BlockChange, HiddenFileReader, OverflowStores } from "../api/worker_api.ts";
 import { BlockReader } from "./block_reader.ts";
 import type { BlockStoreDeps } from "./block_store_options.ts";
 import type { StoragePlace } from "./directories.ts";
@@ -58,6 +58,9 @@ export class OverflowBlocks {
    */
   readonly #stored = new Map<string, Stored>();
   readonly #listed = new Map<BlockId, Listed>();
+  /** Blocks whose files were not found. They are listed again when those are back. */
+  readonly #missing = new Set<Listed>();
+  #isSearching = false;
   /** Mounts in which files are being removed. A store that hangs holds up only its own. */
   readonly #clearing = new Set<bigint>();
   /** Mounts whose last removal failed. Only the first of such failures is reported. */
@@ -162,7 +165,7 @@ export class OverflowBlocks {
     const listed = this.#listed.get(blockId);
     if (listed === undefined) return null;
     const stores = this.#requireStores();
-    const file = new OverflowFile(() => stores.open(listed.note));
+    const file = new OverflowFile(() => this.#open(stores, listed));
     listed.users++;
     listed.uses++;
     return new BlockReader({
@@ -181,6 +184,39 @@ export class OverflowBlocks {
         },
       },
     });
+  }
+
+  async #open(stores: OverflowStores, listed: Listed): Promise<HiddenFileReader> {
+    try {
+      return await stores.open(listed.note);
+    } catch (error) {
+      const { blockId, ufsPath: path } = listed.note;
+      if (isRockpoolError(error, "NOT_FOUND") && this.#listed.get(blockId) === listed) {
+        this.#unlist(listed);
+        this.#missing.add(listed);
+        this.#deps.onEvent({ kind: "blockQuarantined", blockId, path, reason: error.message });
+      }
+      throw error;
+    }
+  }
+
+  /** Lists the blocks again whose files are back, as after a disk was mounted again. */
+  async #searchMissing(): Promise<void> {
+    this.#isSearching = true;
+    for (const listed of this.#missing) {
+      const { blockId } = listed.note;
+      try {
+        if (!listed.isUnwanted) await (await this.#requireStores().open(listed.note)).close();
+      } catch (error) {
+        unlessExpected(error);
+        continue;
+      }
+      this.#missing.delete(listed);
+      if (listed.isUnwanted || this.#listed.has(blockId) || this.#stores === null) continue;
+      this.#listed.set(blockId, listed);
+      this.#deps.onChange({ kind: "added", blockId });
+    }
+    this.#isSearching = false;
   }
 
   /** Readers that have the block open can finish. @returns false when it was not here */
@@ -215,6 +251,7 @@ export class OverflowBlocks {
       stored.isUnwanted = true;
       this.#unlist(stored);
     }
+    if (!this.#isSearching) void this.#searchMissing();
     for (const { isUnwanted, note } of this.#stored.values())
       if (isUnwanted && !this.#clearing.has(note.mountId)) void this.#clear(note.mountId);
   }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
@@ -100,6 +100,20 @@ test("a block that was changed in the under store is never served, and stays unt
     assert.deepEqual(hidden(fixture), [path]);
     fixture.master.persistenceOf = () => null;
     await until(() => isClean(fixture));
+  }));
+
+test("a block whose hidden file is missing is not reported until that is back", () =>
+  withSmallCache(async (fixture) => {
+    const { channel, master, worker } = fixture;
+    await writeBlock(channel, COMMAND, bytes);
+    const [path = ""] = hidden(fixture);
+    renameSync(path, `${path}-away`);
+    await assert.rejects(readBlock(channel, whole), { status: "NOT_FOUND" });
+    assert.equal(await worker.openBlock(blockId), null);
+    await until(() => !master.blocks.has(blockId));
+    renameSync(`${path}-away`, path);
+    await until(() => master.blocks.has(blockId));
+    assert.ok((await readBlock(channel, whole)).equals(bytes));
   }));
 
 test("a block that is removed stays for its reader, and one that is given up leaves nothing", () =>
