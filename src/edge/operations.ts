@@ -46,7 +46,7 @@ export async function serveRequest(
     case "readMany":
       return readMany(request.ranges, call, deps);
     case "locate":
-      return call.reply((await files.open(user, request.path)).places());
+      return call.reply((await files.open(user, request.path, request.id)).places());
     case "watch":
       return watch(request, call, deps);
     case "write":

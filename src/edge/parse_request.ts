@@ -9,6 +9,7 @@ const RANGES_MAX = 1024;
 const LIST_DEFAULT = 1000;
 const LIST_MAX = 2000;
 const TOKEN_LENGTH_MAX = 4096;
+const FILE_ID = /^\d{1,19}$/;
 const OPERATION = /^[0-9a-f]{32}$/;
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -64,6 +65,13 @@ function etagOf(fields: Fields): { readonly etag?: string } {
   return fields["etag"] === undefined ? {} : { etag: text(fields, "etag") };
 }
 
+function idOf(fields: Fields): { readonly id?: string } {
+  if (fields["id"] === undefined) return {};
+  const id = text(fields, "id");
+  if (!FILE_ID.test(id)) throw badRequest('has an "id" that is not the number of a file');
+  return { id };
+}
+
 function operationOf(fields: Fields): { readonly operation?: string } {
   if (fields["operation"] === undefined) return {};
   const operation = text(fields, "operation");
@@ -101,8 +109,9 @@ export function parseRequest(payload: Uint8Array): EdgeRequest {
   const path = text(fields, "path");
   switch (op) {
     case "status":
-    case "locate":
       return { op, path };
+    case "locate":
+      return { op, path, ...idOf(fields) };
     case "list": {
       const limit = fields["limit"] === undefined ? LIST_DEFAULT : count(fields, "limit");
       const after = fields["after"] === undefined ? "" : text(fields, "after");

@@ -45,10 +45,11 @@ export interface EdgeFiles {
   status(user: string, path: string): Promise<EdgeStatus>;
   list(user: string, path: string, after: string, limit: number): Promise<EdgeListing>;
   /**
+   * @param id of a file that is opened instead, if the user may find it
    * @throws RockpoolError PERMISSION_DENIED; FAILED_PRECONDITION for a directory or a file still
    * being written
    */
-  open(user: string, path: string): Promise<EdgeFile>;
+  open(user: string, path: string, id?: string): Promise<EdgeFile>;
   /**
    * Fails when the user may not list the directory.
    * @returns a function that tells whether the user may see a name below it, by the permissions of

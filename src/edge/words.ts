@@ -88,7 +88,12 @@ export type EdgeRequest =
       readonly etag?: string;
     }
   | { readonly op: "readMany"; readonly ranges: readonly Range[] }
-  | { readonly op: "locate"; readonly path: string }
+  | {
+      readonly op: "locate";
+      readonly path: string;
+      /** Locates the file of this id instead, if the user may find it. */
+      readonly id?: string;
+    }
   | {
       readonly op: "write";
       readonly path: string;

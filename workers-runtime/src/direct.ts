@@ -8,7 +8,7 @@
  * @module
  */
 import { ChecksummedChunkReader, type Memory } from "../../src/edge/stretches.ts";
-import type { EdgePlaces } from "../../src/edge/words.ts";
+import type { EdgePlaces, EdgeStatus } from "../../src/edge/words.ts";
 import type { RockpoolClient } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
 import { type Patience, patienceOf } from "./patience.ts";
@@ -100,17 +100,18 @@ class DirectRead {
   }
 
   /** @throws EdgeError ABORTED when the file has changed */
-  async locate(etag?: string): Promise<EdgePlaces> {
-    const request = { op: "locate", path: this.#path } as const;
+  async locate(known?: EdgeStatus): Promise<EdgePlaces> {
+    const request = { op: "locate", path: this.#path, ...(known && { id: known.id }) } as const;
     const places: EdgePlaces = await this.#client.call(request, this.#options.signal);
-    if (etag !== undefined && places.status.etag !== etag)
+    const { id, lengthBytes } = places.status;
+    if (known !== undefined && (id !== known.id || lengthBytes !== known.lengthBytes))
       throw new EdgeError("ABORTED", `${this.#path} was replaced`, "Read it from the beginning");
     return places;
   }
 
   async *run(): AsyncGenerator<Uint8Array, void, undefined> {
     let places = await this.locate();
-    const { etag } = places.status;
+    const { status } = places;
     for (const [index, { offset, length }] of places.blocks.entries()) {
       let done = 0;
       let isAnew = false;
@@ -124,10 +125,10 @@ class DirectRead {
         if (!given.isTooLate || isAnew) continue;
         // The URLs have expired. The new ones are used for the later blocks, too.
         isAnew = true;
-        places = await this.locate(etag);
+        places = await this.locate(status);
         urls.splice(0, urls.length, ...(places.blocks[index]?.urls ?? []));
       }
-      if (done < length) yield* this.#relayed(offset + done, length - done, etag);
+      if (done < length) yield* this.#relayed(offset + done, length - done, status);
     }
   }
 
@@ -168,14 +169,30 @@ class DirectRead {
     }
   }
 
+  /** Opens a range at the master. A file that was moved has another path and another etag. */
+  async #stream(
+    offset: number,
+    length: number,
+    known: EdgeStatus,
+  ): Promise<ReadableStream<Uint8Array>> {
+    const { signal } = this.#options;
+    const { path, etag } = known;
+    try {
+      return await this.#client.stream(path, { offset, length, etag, ...(signal && { signal }) });
+    } catch (error) {
+      if (!(error instanceof EdgeError && /^(NOT_FOUND|ABORTED)$/.test(error.status))) throw error;
+      const { status } = await this.locate(known);
+      if (status.path === path && status.etag === etag) throw error;
+      return this.#stream(offset, length, status);
+    }
+  }
+
   async *#relayed(
     offset: number,
     length: number,
-    etag: string,
+    status: EdgeStatus,
   ): AsyncGenerator<Uint8Array, void, undefined> {
-    const { signal } = this.#options;
-    const options = { offset, length, etag, ...(signal === undefined ? {} : { signal }) };
-    const reader = (await this.#client.stream(this.#path, options)).getReader();
+    const reader = (await this.#stream(offset, length, status)).getReader();
     try {
       for (;;) {
         const { done, value } = await reader.read();

@@ -6,6 +6,8 @@
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import type { InodeId } from "../../common/ids.ts";
+import { orNull } from "../../common/or_null.ts";
 import { isWithin, parsePath } from "../../common/path.ts";
 import type { Configuration } from "../../conf/configuration.ts";
 import { formatHostPort } from "../../conf/key_spec.ts";
@@ -174,8 +176,16 @@ export class EdgeFiles implements EdgeFilesPort {
     return { entries, next: page.isTruncated ? (entries.at(-1)?.name ?? null) : null };
   }
 
-  async open(user: string, path: string): Promise<EdgeFile> {
-    const info = await this.#info(user, path, READ_BIT);
+  /** The path that a file has now; null when it is gone, or the user may not find it. */
+  async #pathOf(user: string, id: string): Promise<string | null> {
+    const { fileSystem } = this.#deps.parts.namespace;
+    const fileId = BigInt(id) as InodeId; // unknown ids are not found
+    return orNull(fileSystem.getFilePath(await this.#call(user, null), fileId));
+  }
+
+  async open(user: string, path: string, id?: string): Promise<EdgeFile> {
+    const now = id === undefined ? null : await this.#pathOf(user, id);
+    const info = await this.#info(user, now ?? path, READ_BIT);
     if (info.isDirectory)
       throw new RockpoolError(
         "FAILED_PRECONDITION",

@@ -1,0 +1,84 @@
+/**
+ * An edge client that reads from workers, with real processes, while others move its file.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { pathToFileURL } from "node:url";
+import { FileSystem } from "../../src/client/file_system.ts";
+import { LocalCluster } from "./local_cluster.ts";
+
+type EdgeClient = { close(): void };
+/** The built edge package. Its sources need the types of browsers. */
+const {
+  connect,
+  readDirect,
+}: {
+  connect(options: { masters: readonly string[]; token: string }): EdgeClient;
+  readDirect(client: EdgeClient, path: string): AsyncIterable<Uint8Array>;
+} = await import(pathToFileURL(resolve("workers-runtime/dist/index.js")).href);
+
+const TOKEN = "the-token-of-ann";
+const BLOCK_BYTES = 1 << 20;
+const BYTES = randomBytes(2 * BLOCK_BYTES);
+
+describe("readDirect() of a file that is moved meanwhile", () => {
+  const folder = mkdtempSync(join(tmpdir(), "rockpool-edge-reads-"));
+  let cluster: LocalCluster;
+  let files: FileSystem;
+  let edge: EdgeClient;
+
+  before(async () => {
+    writeFileSync(join(folder, "tokens"), `ann read ${TOKEN}\n`);
+    writeFileSync(join(folder, "secret"), randomBytes(32).toString("hex"));
+    cluster = await LocalCluster.start({
+      masters: 1,
+      workers: 1,
+      definitions: [
+        `rockpool.edge.tokens.path=${join(folder, "tokens")}`,
+        `rockpool.edge.secret.path=${join(folder, "secret")}`,
+      ],
+    });
+    files = await FileSystem.connect({ masters: cluster.masters });
+    edge = connect({
+      masters: [`http://localhost:${cluster.node("master", 1).webPort}`],
+      token: TOKEN,
+    });
+  });
+  after(async () => {
+    edge?.close();
+    await files?.close();
+    await cluster?.stop();
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  /** Reads a new file whose blocks are on no worker. It is changed after the first piece. */
+  async function readWhile(path: string, change: () => Promise<unknown>): Promise<Buffer> {
+    await files.writeFile(path, BYTES, { writeType: "THROUGH", blockSizeBytes: BLOCK_BYTES });
+    const pieces: Uint8Array[] = [];
+    for await (const piece of readDirect(edge, path)) if (pieces.push(piece) === 1) await change();
+    return Buffer.concat(pieces);
+  }
+
+  test("gives all of it", async () => {
+    assert.ok(BYTES.equals(await readWhile("/a", () => files.rename("/a", "/b"))));
+  });
+
+  test("gives all of it when another file has taken its name", async () => {
+    const change = async () => {
+      await files.rename("/c", "/d");
+      await files.writeFile("/c", randomBytes(BYTES.length));
+    };
+    assert.ok(BYTES.equals(await readWhile("/c", change)));
+  });
+
+  test("does not follow it to where the user may not look", async () => {
+    await files.createDirectory("/closed", { mode: 0o700 });
+    const read = readWhile("/e", () => files.rename("/e", "/closed/e"));
+    await assert.rejects(read, { message: /^(?!.*closed).*"?\/e"? does not exist/ });
+  });
+});
