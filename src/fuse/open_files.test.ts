@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { lineageXattr } from "./lineage.ts";
 import { CALLER, mountFake } from "./mount_fixture.ts";
 import { OPEN_MODE } from "./protocol.ts";
+import { VersionReader } from "./version_reader.ts";
 
 const KB = 1024;
 
@@ -54,4 +56,28 @@ test("a file that is fetched before it is replaced can be opened again by who ha
   const [bytes] = await files.read(again, 1199 * KB, 4096);
   assert.equal(bytes?.length, KB);
   for (const one of [handle, again]) await files.release(one);
+});
+
+test("a reader that comes too late for a version leaves the name to a program that has emptied the file", async (t) => {
+  const { cluster, clients, files, view, open } = await mountFake();
+  const { files: client, release } = await clients.hold("root");
+  t.after(release);
+  const getStatus = client.getStatus.bind(client);
+  t.mock.method(client, "getStatus", async (path: string) => ({
+    ...(await getStatus(path)),
+    xattr: lineageXattr("the same for all"),
+  }));
+  await client.writeFile("/f", "old");
+  const node = await view.lookup(view.nodes.root, "f", CALLER);
+  let writer = 0;
+  t.mock.method(VersionReader.prototype, "prefetch", async () => {
+    writer = await open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE);
+    cluster.files.delete("/f");
+    await client.writeFile("/f", "theirs");
+    throw new Error("The old version is gone");
+  });
+  const [reader] = await files.open(node, OPEN_MODE.READ_ONLY, CALLER);
+  await files.write(writer, 0, Buffer.from("mine"));
+  for (const one of [writer, reader]) await files.release(one);
+  assert.equal(Buffer.from(await client.readFile("/f")).toString(), "mine");
 });

@@ -247,7 +247,7 @@ export class OpenFiles {
       if (node.isGone && node.hiddenPath === null) throw this.#stale(node);
       const path = this.#view.nodes.pathOf(node);
       const now = await this.#view.as(caller, (files) => files.getStatus(path));
-      if (now.id !== node.fileId) throw this.#stale(node);
+      if (!node.shows(now)) throw this.#stale(node);
     }
   }
 
