@@ -203,3 +203,25 @@ test("a process may write a new file of an old name by another connection", asyn
   await fileSystem.createFile(other, at("/f"), { ...CREATE_FILE, isOverwrite: true });
   await fileSystem.newBlockId(one, at("/f"));
 });
+
+for (const first of ["moved", "new"] as const)
+  test(`the writer of a moved file does not complete a new one of its connection (${first} one closed first)`, async () => {
+    const { fileSystem, blockNamespace } = createMaster(`rotated-${first}`);
+    const call = { ...callBy(ROOT_USER), client: { leftMs: null } };
+    const path = at("/log");
+    const begin = async (lengthBytes: number) => {
+      await fileSystem.createFile(call, path, CREATE_FILE);
+      const blockId = await fileSystem.newBlockId(call, path);
+      return async () => {
+        await blockNamespace.commitBlock(blockId, lengthBytes);
+        await fileSystem.completeFile(call, path, COMPLETE);
+      };
+    };
+    const closeMoved = await begin(3);
+    await fileSystem.rename(call, path, at("/log.1"), { isOverwrite: false });
+    const closeNew = await begin(5);
+    if (first === "new") await closeNew();
+    await assert.rejects(closeMoved());
+    if (first === "moved") await closeNew();
+    assert.equal((await fileSystem.getStatus(call, path, STATUS)).lengthBytes, 5);
+  });

@@ -26,6 +26,7 @@ import type { ApplyResult } from "../commands/apply.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import type { Call, FileSystemMaster } from "../model/api.ts";
 import type { Command, CommandOf } from "../model/command.ts";
+import { blockIdsOf } from "../model/file_blocks.ts";
 import { type FileInode, versionsInStore } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import type { NamespaceEvent } from "./master_event.ts";
@@ -75,6 +76,8 @@ export class Writers {
   readonly #unfinished = new BoundedMap<InodeId, true>(FILES_MAX);
   /** Files of ASYNC_THROUGH that are being written. */
   readonly #cachedFirst = new BoundedMap<InodeId, true>(FILES_MAX);
+  /** By new file: the moved one that its connection has created at that path, and not closed. */
+  readonly #movedBefore = new BoundedMap<InodeId, InodeId>(FILES_MAX);
   #leadsSinceMs: number;
   #lookedMs: number;
 
@@ -89,6 +92,7 @@ export class Writers {
       this.#signs.clear();
       this.#created = new WeakMap();
       this.#unfinished.clear();
+      this.#movedBefore.clear();
       this.#leadsSinceMs = world.clock.monotonicMs();
     });
   }
@@ -154,6 +158,9 @@ export class Writers {
     if (client === undefined) return;
     const created = this.#created.get(client) ?? new BoundedMap<Path, InodeId>(CREATED_MAX);
     this.#created.set(client, created);
+    const before = created.get(path);
+    if (before !== undefined && before !== id && this.#stageOf(before) === "open")
+      this.#movedBefore.set(id, before);
     created.delete(path);
     created.set(path, id);
     this.#unfinished.set(id, true);
@@ -164,6 +171,27 @@ export class Writers {
     if (id === null) return;
     this.#unfinished.delete(id);
     this.#cachedFirst.delete(id);
+    this.#movedBefore.delete(id);
+  }
+
+  /** Alluxio's clients commit blocks only when they close the file. */
+  #stageOf(id: InodeId): "open" | "closing" | "over" {
+    const { view } = this.#parts.state;
+    const file = view.inode(id);
+    if (file?.kind !== "file" || file.isCompleted || view.pathOf(id) === null) return "over";
+    return blockIdsOf(file).some((block) => view.blockRow(block) !== null) ? "closing" : "open";
+  }
+
+  /** As `meant`, also when the connection has created the path again since its file was moved. */
+  meantToComplete(given: Call, path: Path): Call {
+    const call = this.meant(given, path);
+    if (call.writtenFileId !== undefined || call.client === undefined) return call;
+    const id = this.#created.get(call.client)?.get(path);
+    if (id === undefined) return call;
+    const moved = this.#movedBefore.get(id);
+    if (moved === undefined || this.#stageOf(moved) !== "closing") return call;
+    this.#movedBefore.delete(id);
+    return { ...call, writtenFileId: moved };
   }
 
   /**
@@ -316,7 +344,7 @@ export function noticeWriters(
     return writers.write(call, path, () => newBlockId(call, path));
   };
   master.completeFile = async (given, path, options) => {
-    const call = writers.meant(given, path);
+    const call = writers.meantToComplete(given, path);
     const id = call.writtenFileId ?? writers.idAt(path);
     await writers.write(call, path, () => completeFile(call, path, options));
     writers.noteCompleted(call, path, id);
