@@ -9,6 +9,7 @@ import {
   openSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   rmSync,
   statSync,
   symlinkSync,
@@ -21,7 +22,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { after, test } from "node:test";
-import { expandLocal, readLocalStream, writeLocal } from "./local_files.ts";
+import { expandLocal, readLocalStream, resolveLocal, writeLocal } from "./local_files.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "rockpool-local-files-"));
 after(() => rmSync(folder, { recursive: true, force: true }));
@@ -55,6 +56,18 @@ test("expandLocal() expands wildcards, and finds names that contain a star", asy
     const inFolder = join(folder, "names \\*", argument);
     if (argument.includes("*")) assert.deepEqual(await expandLocal("/", inFolder), expected);
   }
+});
+
+test('".." after a link leads to the parent of its target', async () => {
+  const cwd = join(realpathSync(folder), "dots");
+  mkdirSync(join(cwd, "releases/7"), { recursive: true });
+  symlinkSync("releases/7", join(cwd, "current"));
+  const meant = join(cwd, "releases/x");
+  for (const path of [meant, join(cwd, "x")]) writeFileSync(path, "");
+  for (const argument of ["current/../x", "current/../x*", "cur*/../x"])
+    assert.deepEqual(await expandLocal(cwd, argument), [meant], argument);
+  assert.equal(await resolveLocal("/", `${cwd}/current/../new`), join(cwd, "releases/new"));
+  assert.equal(await resolveLocal(cwd, "current/new/"), join(cwd, "current/new"));
 });
 
 test("writeLocal() follows links, keeps permissions, and replaces a file only by a complete one", async () => {

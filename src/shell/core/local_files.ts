@@ -27,6 +27,16 @@ async function found(look: Promise<Stats>): Promise<Stats | null> {
   }
 }
 
+/** The absolute path. As for the system, ".." after a link leads to the parent of its target. */
+export async function resolveLocal(cwd: string, argument: string): Promise<string> {
+  let path = resolve(cwd, argument.startsWith("/") ? "/" : ".");
+  for (const name of argument.split("/")) {
+    if (name === ".." && (await found(stat(path))) !== null) path = await realpath(path);
+    path = resolve(path, name);
+  }
+  return path;
+}
+
 /** Names in a folder that match the pattern. */
 async function namesIn(folder: string, pattern: string): Promise<readonly string[]> {
   if ((await found(stat(folder)))?.isDirectory() !== true) return [];
@@ -38,8 +48,9 @@ async function namesIn(folder: string, pattern: string): Promise<readonly string
  * wildcards, the result is the path, even if it does not exist.
  */
 export async function expandLocal(cwd: string, argument: string): Promise<readonly string[]> {
-  const path = resolve(cwd, argument);
-  if (!hasWildcard(argument) || (await found(lstat(path))) !== null) return [path];
+  const path = await resolveLocal(cwd, argument);
+  const asGiven = argument.startsWith("/") ? argument : `${cwd}/${argument}`;
+  if (!hasWildcard(argument) || (await found(lstat(asGiven))) !== null) return [path];
   let paths = [resolve(cwd, argument.startsWith("/") ? "/" : ".")];
   for (const component of argument.split("/").filter((name) => name !== "")) {
     const below: string[] = [];
@@ -47,7 +58,7 @@ export async function expandLocal(cwd: string, argument: string): Promise<readon
       const names = hasWildcard(component)
         ? await namesIn(folder, component)
         : [literal(component)];
-      below.push(...names.map((name) => join(folder, name)));
+      for (const name of names) below.push(await resolveLocal(folder, name));
     }
     paths = below;
   }

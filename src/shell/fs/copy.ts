@@ -11,7 +11,7 @@ import { visible } from "../../common/visible.ts";
 import type { FlagSpec, ParsedArguments } from "../core/arguments.ts";
 import { type Command, type CommandTable, countOf, forEachOf, RECURSIVE } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
-import { descriptorOf, expandLocal } from "../core/local_files.ts";
+import { descriptorOf, expandLocal, resolveLocal } from "../core/local_files.ts";
 import { expand, fileStatusOf, hasWildcard, missing, type Target } from "../core/paths.ts";
 import { Progress } from "../core/progress.ts";
 import { isSameCluster } from "../core/same_cluster.ts";
@@ -136,10 +136,10 @@ function localPath(argument: string): string {
   return decode(scheme, path);
 }
 
-function localTarget({ console }: Session, argument: string): Place {
+async function localTarget({ console }: Session, argument: string): Promise<Place> {
   const path = localPath(argument);
   if (isStandard(path)) return STANDARD;
-  return { kind: "local", path: resolve(console.cwd, path) };
+  return { kind: "local", path: await resolveLocal(console.cwd, path) };
 }
 
 /** Only URIs have percent escapes; a plain path is used unchanged. */
@@ -231,7 +231,7 @@ const cp: Command = {
     const isLocal = (argument: string) => parseUri(argument).scheme === "file";
     if (isLocal(from) && isLocal(to))
       throw new RockpoolError("INVALID_ARGUMENT", "Both paths are local", "Use the system's cp");
-    const target = isLocal(to) ? localTarget(session, to) : await clusterTarget(session, to);
+    const target = await (isLocal(to) ? localTarget : clusterTarget)(session, to);
     const copy = copyOf(session, given, given.has("R"));
     const sources = await (isLocal(from) ? localSources : clusterSources)(session, from);
     return copyAll(copy, sources, await byOneClient(session, sources.places[0], target), to);
@@ -264,7 +264,8 @@ const copyToLocal: Command = {
   async run(session, given) {
     const [from = "", to = ""] = given.positional;
     const copy = copyOf(session, given, true);
-    return copyAll(copy, await clusterSources(session, from), localTarget(session, to), to);
+    const sources = await clusterSources(session, from);
+    return copyAll(copy, sources, await localTarget(session, to), to);
   },
 };
 
