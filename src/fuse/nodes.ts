@@ -48,6 +48,8 @@ export class Node {
   cachedVersion = "";
   /** The kernel has these bytes from writes, which leave out the end of the last page. */
   isCacheWritten = false;
+  /** The kernel may have bytes in its cache that the file does not have there. */
+  isCacheWrong = false;
   /** For a directory: the last of its names that had to be looked up, and how many in a row. */
   lookedUp = { name: "", count: 0 };
   reader: VersionReader | null = null;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lineageXattr } from "./lineage.ts";
 import { CALLER, mountFake } from "./mount_fixture.ts";
-import { OPEN_MODE } from "./protocol.ts";
+import { OPEN_FLAG, OPEN_MODE } from "./protocol.ts";
 import { VersionReader } from "./version_reader.ts";
 
 const KB = 1024;
@@ -80,4 +80,19 @@ test("a reader that comes too late for a version leaves the name to a program th
   await files.write(writer, 0, Buffer.from("mine"));
   for (const one of [writer, reader]) await files.release(one);
   assert.equal(Buffer.from(await client.readFile("/f")).toString(), "mine");
+});
+
+test("the kernel drops its pages at the next open after a write that the spool has refused", async () => {
+  const { clients, files, view, open } = await mountFake();
+  await clients.use("root", (client) => client.writeFile("/f", "old"));
+  const node = await view.lookup(view.nodes.root, "f", CALLER);
+  const keepsPages = async () => {
+    const [reader, flags] = await files.open(node, OPEN_MODE.READ_ONLY, CALLER);
+    await files.release(reader);
+    return (flags & OPEN_FLAG.KEEP_CACHE) !== 0;
+  };
+  const writer = await open("f", OPEN_MODE.WRITE_ONLY);
+  await assert.rejects(files.write(writer, 1, Buffer.alloc(5000 * KB)), { code: "ENOSPC" });
+  await files.release(writer);
+  assert.deepEqual([await keepsPages(), await keepsPages()], [false, true]);
 });

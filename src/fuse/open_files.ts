@@ -137,7 +137,9 @@ export class OpenFiles {
       await this.#close(handle);
       throw error;
     }
-    return [this.#add(handle), openFlags];
+    const { isCacheWrong } = node;
+    node.isCacheWrong = false;
+    return [this.#add(handle), isCacheWrong ? openFlags & ~OPEN_FLAG.KEEP_CACHE : openFlags];
   }
 
   /**
@@ -363,7 +365,12 @@ export class OpenFiles {
     if (draft === null || !found.isWriter) throw new FuseError("EBADF");
     found.hasChanged = true;
     found.hasEmptied = false;
-    await this.#yielding(found.node, draft.write(offsetBytes, data));
+    try {
+      await this.#yielding(found.node, draft.write(offsetBytes, data));
+    } catch (error) {
+      found.node.isCacheWrong = true; // the kernel fills its pages before it sends them
+      throw error;
+    }
   }
 
   /** Others have the name of a file that they have written meanwhile: it leads to theirs then. */
