@@ -79,6 +79,8 @@ export class Draft {
   #times: Times | null = null;
   /** Descriptors that may write. */
   writerCount = 0;
+  /** The kernel does not lock the file during such an open. */
+  isEmptiedByOpen = false;
 
   /** @param created the stream of a new file; null: `status` is that of a stored one */
   constructor(parts: DraftParts, status: FileStatus, created: FileOutStream | null) {
@@ -138,11 +140,14 @@ export class Draft {
     return this.#isRemoved;
   }
 
-  /** @param bytes are copied before this returns its promise */
-  write(offsetBytes: number, bytes: Uint8Array): Promise<void> {
+  /**
+   * @param bytes are copied before this returns its promise
+   * @param isAppended `at` is the length that the kernel knows
+   */
+  write(at: number, bytes: Uint8Array, { isAppended = false } = {}): Promise<void> {
     const state = this.#state;
-    const isAppended = offsetBytes === this.lengthBytes;
-    if (state.kind === "upload" && isAppended && !state.upload.isEnded && this.#turnCount === 0)
+    const isAtEnd = at === this.lengthBytes;
+    if (state.kind === "upload" && isAtEnd && !state.upload.isEnded && this.#turnCount === 0)
       return this.#inTurn(() => {
         this.#touch();
         return state.upload.append(bytes);
@@ -150,10 +155,20 @@ export class Draft {
     const own = Buffer.from(bytes);
     return this.#inTurn(async () => {
       this.#touch();
+      const offsetBytes = isAppended && this.isEmptiedByOpen ? await this.#endFor(at) : at;
       if (await this.#append(offsetBytes, own)) return;
       const scratch = await this.#toScratch(this.lengthBytes);
       await scratch.write(offsetBytes, own);
     });
+  }
+
+  /**
+   * Where bytes are appended after an open has emptied the file. The kernel goes on with the old
+   * length until that open ends, and then with 0: what was appended in between is emptied, too.
+   */
+  async #endFor(kernelBytes: number): Promise<number> {
+    if (kernelBytes === 0 && this.lengthBytes > 0) await (await this.#toScratch(0)).truncate(0);
+    return this.lengthBytes;
   }
 
   /** Runs a call after those before it; at once if there are none. */

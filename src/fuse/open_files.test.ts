@@ -96,3 +96,20 @@ test("the kernel drops its pages at the next open after a write that the spool h
   await files.release(writer);
   assert.deepEqual([await keepsPages(), await keepsPages()], [false, true]);
 });
+
+test("bytes are appended at the end while another program empties the file", async () => {
+  const { clients, files, open } = await mountFake();
+  await clients.use("root", (client) => client.writeFile("/log", "old "));
+  const writer = await open("log", OPEN_MODE.WRITE_ONLY | OPEN_MODE.APPEND);
+  const append = (offsetBytes: number, text: string) =>
+    files.write(writer, offsetBytes, Buffer.from(text), { isAppended: true });
+  const emptier = await open("log", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE);
+  const text = async () => Buffer.concat(await files.read(writer, 0, 100)).toString();
+  await append(4, "a long line"); // before the kernel has the answer to that open
+  assert.equal(await text(), "a long line");
+  await append(0, "first "); // after it has taken the length for 0
+  assert.equal(await text(), "first ");
+  await append(6, "second");
+  assert.equal(await text(), "first second");
+  for (const one of [emptier, writer]) await files.release(one);
+});

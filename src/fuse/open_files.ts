@@ -132,7 +132,10 @@ export class OpenFiles {
       const isCached = (openFlags & OPEN_FLAG.KEEP_CACHE) !== 0 && !node.isCacheWritten;
       if (!(handle.isWriter || isCached || node.isHere)) await this.#prefetch(handle, status);
       if (handle.isWriter) this.#draftOf(handle, status, created);
-      if (truncates) await answering(node.draft?.truncate(0) ?? Promise.resolve());
+      if (truncates && node.draft !== null) {
+        node.draft.isEmptiedByOpen = true;
+        await answering(node.draft.truncate(0));
+      }
     } catch (error) {
       await this.#close(handle);
       throw error;
@@ -359,14 +362,21 @@ export class OpenFiles {
   }
 
   /** @param data is copied before this returns its promise */
-  async write(handle: number, offsetBytes: number, data: Uint8Array): Promise<void> {
+  async write(
+    handle: number,
+    offsetBytes: number,
+    data: Uint8Array,
+    { isAppended = false } = {},
+  ): Promise<void> {
     const found = this.#get(handle);
     const { draft } = found.node;
     if (draft === null || !found.isWriter) throw new FuseError("EBADF");
     found.hasChanged = true;
     found.hasEmptied = false;
+    const endBytes = offsetBytes + data.length;
     try {
-      await this.#yielding(found.node, draft.write(offsetBytes, data));
+      await this.#yielding(found.node, draft.write(offsetBytes, data, { isAppended }));
+      if (isAppended && draft.lengthBytes !== endBytes) found.node.isCacheWrong = true;
     } catch (error) {
       found.node.isCacheWrong = true; // the kernel fills its pages before it sends them
       throw error;

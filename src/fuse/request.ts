@@ -15,7 +15,7 @@
  * @module
  */
 import { FuseError } from "./errno.ts";
-import { ATTRIBUTE_FLAG, OPCODE } from "./protocol.ts";
+import { ATTRIBUTE_FLAG, OPCODE, OPEN_MODE } from "./protocol.ts";
 
 /** A point in time as programs see it. */
 export type Instant = { readonly seconds: number; readonly nanoseconds: number };
@@ -75,6 +75,8 @@ export type Operation =
       readonly handle: number;
       readonly offsetBytes: number;
       readonly data: Uint8Array;
+      /** By O_APPEND: the offset is the length that the kernel knows. */
+      readonly isAppended: boolean;
     }
   | { readonly kind: "flush"; readonly handle: number }
   | { readonly kind: "fsync"; readonly handle: number }
@@ -240,7 +242,8 @@ function operationOf(opcode: number, node: number, body: Buffer): Operation {
     }
     case OPCODE.WRITE: {
       const data = body.subarray(40, 40 + body.readUInt32LE(16));
-      return { kind: "write", handle: u64(body, 0), offsetBytes: u64(body, 8), data };
+      const isAppended = (body.readUInt32LE(32) & OPEN_MODE.APPEND) !== 0;
+      return { kind: "write", handle: u64(body, 0), offsetBytes: u64(body, 8), data, isAppended };
     }
     case OPCODE.FLUSH:
       return { kind: "flush", handle: u64(body, 0) };
