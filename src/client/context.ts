@@ -2,7 +2,6 @@
  * Objects and time limits that all streams of one file system share.
  * @module
  */
-
 import { setTimeout as sleep } from "node:timers/promises";
 import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";

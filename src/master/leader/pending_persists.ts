@@ -88,8 +88,7 @@ export async function pendingPersists(
 }
 
 /**
- * Refuses to remove files from the cluster alone whose only copies it has, unless their mount is
- * read only, so that they can never be persisted.
+ * Refuses to remove files from the cluster alone whose only copies it has.
  * @throws RockpoolError FAILED_PRECONDITION
  */
 export async function checkPersisted(
@@ -99,12 +98,15 @@ export async function checkPersisted(
 ): Promise<void> {
   const { view } = state;
   const target = targetOf(view.walk(path));
-  if (target === null || view.mounts().resolve(path).mount.isReadOnly) return;
+  if (target === null) return;
   const file = await pendingPersistWithin(state, target, pause);
   if (file === null) return;
+  const remedy = view.mounts().resolve(path).mount.isReadOnly
+    ? `Make its mount writable with \`rockpool fs updateMount\`, or give up ${file} by adding -U`
+    : `Try again when it is persisted, or give up ${file} with \`rockpool fs rm\` first`;
   throw new RockpoolError(
     "FAILED_PRECONDITION",
     `Cannot remove ${path} from the cluster alone: ${file} is still on its way to the under store`,
-    `Try again when it is persisted, or give up ${file} with \`rockpool fs rm\` first`,
+    remedy,
   );
 }

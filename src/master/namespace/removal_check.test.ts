@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { COMPLETE, createMaster, list, rejects, root } from "../leader/ufs_fixture.ts";
+import { COMPLETE, createMaster, list, newFolder, rejects, root } from "../leader/ufs_fixture.ts";
 import { at, CREATE_DIRECTORY, CREATE_FILE, NO_CHANGE, until } from "./master_fixture.ts";
 
 const HOUR_MS = 3_600_000;
@@ -56,6 +56,22 @@ test("a file with a persist delay is not completed while DELETE_ALLUXIO removes 
   await settled();
   release();
   await refused;
+});
+
+test("a file that waits for its mount to be writable leaves the cluster only unchecked", async () => {
+  const fixture = createMaster();
+  const { fileSystem } = fixture;
+  const mount = { isReadOnly: false, isShared: false, properties: new Map<string, string>() };
+  await fileSystem.mount(root, at("/d"), { ...mount, isRemount: false, ufsUri: newFolder() });
+  await beginFile(fixture);
+  await fileSystem.completeFile(root, at("/d/f"), { ...COMPLETE, isAsyncPersist: true });
+  await fileSystem.updateMount(root, at("/d"), { ...mount, isReadOnly: true });
+  const remove = (isUnchecked: boolean) =>
+    fileSystem.remove(root, at("/d/f"), { isRecursive: false, isAlluxioOnly: true, isUnchecked });
+  await rejects(remove(false), "FAILED_PRECONDITION", /on its way to the under store/);
+  assert.deepEqual(await list(fixture, "/d"), ["/d/f"]);
+  await remove(true);
+  assert.deepEqual(await list(fixture, "/d"), []);
 });
 
 test("a file that others put in the place of an empty directory stays when that is removed", async () => {

@@ -82,5 +82,7 @@ async function checkTaken(
     if (isChecked && view.mounts().within(path).length === 0) await unseen.checkNone(path);
   } else if (!target.isCompleted) await unseen.noteFolderOf(path);
   const isReplacing = target.kind === "file" && target.replaces.length > 0;
-  return isAlluxioOnly && !(isUnchecked && isReplacing);
+  // Below a read-only mount, no other removal gives a file up.
+  const { isReadOnly } = view.mounts().resolve(path).mount;
+  return isAlluxioOnly && !(isUnchecked && (isReplacing || isReadOnly));
 }
