@@ -194,6 +194,19 @@ test("an empty path is refused, and does not mean the root", async () => {
   }
 });
 
+test("an empty local path is refused, and does not mean the root of the disk", async () => {
+  for (const words of [
+    ["fs", "copyToLocal", "unread", ""],
+    ["fs", "copyFromLocal", "", "unread"],
+    ["fs", "cp", "unread", "file://"],
+    ["fs", "cp", "unread", "file://name"],
+  ]) {
+    const { exit, err } = await run(...words);
+    assert.match(err, /^A local path is empty/, words.join(" "));
+    assert.equal(exit, 255);
+  }
+});
+
 test("fs test requires a property to test", async () => {
   const { exit, err } = await run("fs", "test", "/f");
   assert.match(err, /^Command test takes one of -d, -f, -e, -s and -z\nUsage: test /);

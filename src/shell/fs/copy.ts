@@ -130,6 +130,13 @@ function isStandard(path: string): boolean {
 }
 
 function localPath(argument: string): string {
+  // An unset variable in a script leaves no path, which must not mean the root of the disk.
+  if (/^(\s*file:(\/\/[^/]*)?)?$/i.test(argument))
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      "A local path is empty",
+      'Write "." for the current folder, or a URI as file:///path',
+    );
   const { scheme, path } = parseUri(argument);
   if (scheme !== "" && scheme !== "file")
     throw new RockpoolError("INVALID_ARGUMENT", `"${visible(argument)}" is not a local path`);
@@ -249,8 +256,8 @@ const copyFromLocal: Command = {
   async run(session, given) {
     const [from = "", to = ""] = given.positional;
     const copy = copyOf(session, given, true);
-    const target = await clusterTarget(session, to);
-    return copyAll(copy, await localSources(session, from), target, to);
+    const sources = await localSources(session, from);
+    return copyAll(copy, sources, await clusterTarget(session, to), to);
   },
 };
 
@@ -264,8 +271,8 @@ const copyToLocal: Command = {
   async run(session, given) {
     const [from = "", to = ""] = given.positional;
     const copy = copyOf(session, given, true);
-    const sources = await clusterSources(session, from);
-    return copyAll(copy, sources, await localTarget(session, to), to);
+    const target = await localTarget(session, to);
+    return copyAll(copy, await clusterSources(session, from), target, to);
   },
 };
 
