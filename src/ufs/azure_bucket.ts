@@ -315,7 +315,8 @@ export class AzureBucket implements ObjectBucket {
   ): AsyncGenerator<S3Page> {
     const isBehind = (key: string) => after === "" || isAfter(key, after);
     const marker = prefix.endsWith("/") && isBehind(prefix) ? await this.head(prefix) : null;
-    if (marker !== null) yield { objects: [{ key: prefix, ...marker }], prefixes: [] };
+    if (marker !== null)
+      yield { objects: [{ key: prefix, ...marker, lengthBytes: 0 }], prefixes: [] };
     /** Directories that come later in the order of keys than their blobs in that of names. */
     let folders: ListedKey[] = [];
     const shown = new Set<string>();
@@ -409,7 +410,8 @@ function objectIn(blob: Element, key: string): ListedKey {
   const properties = child(blob, "Properties");
   return {
     key,
-    lengthBytes: Number(child(properties, "Content-Length")?.text ?? 0),
+    // Directories count as empty, so that they are made anew instead of copied.
+    lengthBytes: key.endsWith("/") ? 0 : Number(child(properties, "Content-Length")?.text ?? 0),
     lastModifiedMs: Date.parse(child(properties, "Last-Modified")?.text ?? "") || 0,
     etag: bare(child(properties, "Etag")?.text),
   };

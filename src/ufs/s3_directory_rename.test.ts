@@ -106,3 +106,17 @@ test("a new file with the name of a removed original stays when a rename goes on
     assert.deepEqual(s3.texts, { ...MOVED, [name]: "new" });
   }
 });
+
+test("the object of a directory keeps its bytes, also when the rename is undone or repeated", async () => {
+  const bytes = { "from/": "of the top", "from/b/": "of b" };
+  for (const [key, text] of Object.entries(bytes)) s3.put(key, text);
+  const before = s3.texts;
+  meet("to/d", "denied");
+  await assert.rejects(rename(), DENIED);
+  assert.deepEqual(s3.texts, before);
+  meet("to/d", "busy");
+  await assert.rejects(rename(), { status: "UNAVAILABLE" });
+  s3.onAsk = () => {};
+  await rename();
+  assert.deepEqual(s3.texts, { ...MOVED, "to/": "of the top", "to/b/": "of b" });
+});

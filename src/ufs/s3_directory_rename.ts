@@ -265,8 +265,8 @@ export class S3DirectoryRename {
 
   async #copy({ object, mayHaveCopy }: Source): Promise<void> {
     const to = this.#newKeyOf(object.key);
-    // Objects of directories are written anew: some stores cannot copy them.
-    if (to.endsWith("/")) return this.#bucket.put(to, new Uint8Array());
+    // Empty objects of directories are written anew: some stores cannot copy them.
+    if (to.endsWith("/") && object.lengthBytes === 0) return this.#bucket.put(to, new Uint8Array());
     const there = mayHaveCopy ? await this.#bucket.head(to) : null;
     if (there !== null && !(await this.#isOlderCopy(there, object.key)))
       throw exists(`/${to}`, IN_THE_WAY);
