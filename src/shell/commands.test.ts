@@ -200,11 +200,18 @@ test("an empty local path is refused, and does not mean the root of the disk", a
     ["fs", "copyFromLocal", "", "unread"],
     ["fs", "cp", "unread", "file://"],
     ["fs", "cp", "unread", "file://name"],
+    ["copyDir", ""],
   ]) {
     const { exit, err } = await run(...words);
     assert.match(err, /^A local path is empty/, words.join(" "));
     assert.equal(exit, 255);
   }
+});
+
+test("a local URI with two slashes is refused, and does not lose its first folder", async () => {
+  const { exit, err } = await run("fs", "copyToLocal", "unread", "file://tmp/x");
+  assert.match(err, /^"file:\/\/tmp\/x" names a host/);
+  assert.equal(exit, 255);
 });
 
 test("fs test requires a property to test", async () => {

@@ -137,6 +137,12 @@ function localPath(argument: string): string {
       "A local path is empty",
       'Write "." for the current folder, or a URI as file:///path',
     );
+  if (/^\s*file:\/\/(?!localhost\/)[^/]/i.test(argument))
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      `"${visible(argument)}" names a host`,
+      "Write a local URI with three slashes, as file:///path",
+    );
   const { scheme, path } = parseUri(argument);
   if (scheme !== "" && scheme !== "file")
     throw new RockpoolError("INVALID_ARGUMENT", `"${visible(argument)}" is not a local path`);

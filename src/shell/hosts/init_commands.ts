@@ -247,7 +247,14 @@ function copyDir(parts: ProcessParts): Command {
     argumentsMax: 1,
     async run(session, given) {
       const { console } = session;
-      const path = resolve(console.cwd, given.positional[0] ?? "");
+      const [named = ""] = given.positional;
+      if (named === "")
+        throw new RockpoolError(
+          "INVALID_ARGUMENT",
+          "A local path is empty",
+          'Write "." for the current folder',
+        );
+      const path = resolve(console.cwd, named);
       if (!existsSync(path))
         throw new RockpoolError(
           "NOT_FOUND",
