@@ -79,8 +79,6 @@ export class Draft {
   #times: Times | null = null;
   /** Descriptors that may write. */
   writerCount = 0;
-  /** The kernel does not lock the file during such an open. */
-  isEmptiedByOpen = false;
 
   /** @param created the stream of a new file; null: `status` is that of a stored one */
   constructor(parts: DraftParts, status: FileStatus, created: FileOutStream | null) {
@@ -142,9 +140,9 @@ export class Draft {
 
   /**
    * @param bytes are copied before this returns its promise
-   * @param isAppended `at` is the length that the kernel knows
+   * @param isDoubted they are appended, and `at` is a length that the kernel may have wrong
    */
-  write(at: number, bytes: Uint8Array, { isAppended = false } = {}): Promise<void> {
+  write(at: number, bytes: Uint8Array, { isDoubted = false } = {}): Promise<void> {
     const state = this.#state;
     const isAtEnd = at === this.lengthBytes;
     if (state.kind === "upload" && isAtEnd && !state.upload.isEnded && this.#turnCount === 0)
@@ -155,7 +153,7 @@ export class Draft {
     const own = Buffer.from(bytes);
     return this.#inTurn(async () => {
       this.#touch();
-      const offsetBytes = isAppended && this.isEmptiedByOpen ? await this.#endFor(at) : at;
+      const offsetBytes = isDoubted ? await this.#endFor(at) : at;
       if (await this.#append(offsetBytes, own)) return;
       const scratch = await this.#toScratch(this.lengthBytes);
       await scratch.write(offsetBytes, own);

@@ -113,3 +113,29 @@ test("bytes are appended at the end while another program empties the file", asy
   assert.equal(await text(), "first second");
   for (const one of [emptier, writer]) await files.release(one);
 });
+
+test("bytes that were appended while the file was emptied are not mixed with a later program's", async () => {
+  const { clients, files, view, open } = await mountFake();
+  await clients.use("root", (client) => client.writeFile("/log", "old "));
+  (await view.lookup(view.nodes.root, "log", CALLER)).lookups += 1; // the kernel keeps its length
+  const early = await open("log", OPEN_MODE.WRITE_ONLY | OPEN_MODE.APPEND);
+  const emptier = await open("log", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE);
+  await files.write(early, 4, Buffer.from("a long line"), { isAppended: true });
+  for (const one of [emptier, early]) await files.release(one);
+  const late = await open("log", OPEN_MODE.WRITE_ONLY | OPEN_MODE.APPEND);
+  await files.write(late, 0, Buffer.from("short"), { isAppended: true });
+  await files.release(late);
+  const stored = await clients.use("root", (client) => client.readFile("/log"));
+  assert.equal(Buffer.from(stored).toString(), "short");
+});
+
+test("a program that has emptied a file writes its front with RWF_NOAPPEND, and the rest stays", async () => {
+  const { clients, files, open } = await mountFake();
+  await clients.use("root", (client) => client.writeFile("/f", "old"));
+  const writer = await open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.APPEND | OPEN_MODE.TRUNCATE);
+  // The kernel names the flags of the descriptor, whatever the call has asked for.
+  for (const text of ["---- body", "head"])
+    await files.write(writer, 0, Buffer.from(text), { isAppended: true });
+  assert.equal(Buffer.concat(await files.read(writer, 0, 100)).toString(), "head body");
+  await files.release(writer);
+});

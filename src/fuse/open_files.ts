@@ -11,6 +11,7 @@ import { orNull } from "../common/or_null.ts";
 import { nameOf, type Path } from "../common/path.ts";
 import { Semaphore } from "../common/semaphore.ts";
 import { COMPARED, Draft } from "./draft.ts";
+import { Emptyings } from "./emptyings.ts";
 import { answering, FuseError } from "./errno.ts";
 import type { Node } from "./nodes.ts";
 import { OPEN_FLAG, OPEN_MODE } from "./protocol.ts";
@@ -87,6 +88,7 @@ export class OpenFiles {
   readonly #handles = new Map<number, Handle>();
   /** Nodes with a draft, also while the last commit after a close is under way. */
   readonly #written = new Set<Node>();
+  readonly #emptyings = new Emptyings();
   #lastHandle = 0;
   /** Renames that stop several drafts. Two of them could wait for each other. */
   readonly #largeMoves = new Semaphore(1);
@@ -105,6 +107,7 @@ export class OpenFiles {
   #get(handle: number): Handle {
     const found = this.#handles.get(handle);
     if (found === undefined) throw new FuseError("EBADF");
+    this.#emptyings.end(found);
     return found;
   }
 
@@ -132,11 +135,10 @@ export class OpenFiles {
       const isCached = (openFlags & OPEN_FLAG.KEEP_CACHE) !== 0 && !node.isCacheWritten;
       if (!(handle.isWriter || isCached || node.isHere)) await this.#prefetch(handle, status);
       if (handle.isWriter) this.#draftOf(handle, status, created);
-      if (truncates && node.draft !== null) {
-        node.draft.isEmptiedByOpen = true;
-        await answering(node.draft.truncate(0));
-      }
+      if (truncates) this.#emptyings.begin(handle);
+      if (truncates) await answering(node.draft?.truncate(0) ?? Promise.resolve());
     } catch (error) {
+      this.#emptyings.end(handle);
       await this.#close(handle);
       throw error;
     }
@@ -374,9 +376,11 @@ export class OpenFiles {
     found.hasChanged = true;
     found.hasEmptied = false;
     const endBytes = offsetBytes + data.length;
+    const isDoubted = this.#emptyings.writing(found.node) && isAppended;
     try {
-      await this.#yielding(found.node, draft.write(offsetBytes, data, { isAppended }));
-      if (isAppended && draft.lengthBytes !== endBytes) found.node.isCacheWrong = true;
+      await this.#yielding(found.node, draft.write(offsetBytes, data, { isDoubted }));
+      if (isDoubted && draft.lengthBytes === endBytes) this.#emptyings.agreed(found.node);
+      else if (isDoubted) found.node.isCacheWrong = true;
     } catch (error) {
       found.node.isCacheWrong = true; // the kernel fills its pages before it sends them
       throw error;
@@ -428,6 +432,7 @@ export class OpenFiles {
       const found = this.#get(opened);
       found.hasChanged = true;
       found.hasEmptied = false;
+      this.#emptyings.writing(node);
       await this.#yielding(found.node, found.node.draft?.truncate(sizeBytes) ?? Promise.resolve());
       if (handle === null) await this.sync(opened);
     } finally {

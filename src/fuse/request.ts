@@ -75,7 +75,7 @@ export type Operation =
       readonly handle: number;
       readonly offsetBytes: number;
       readonly data: Uint8Array;
-      /** By O_APPEND: the offset is the length that the kernel knows. */
+      /** By O_APPEND: the offset is the kernel's length, unless the call has RWF_NOAPPEND. */
       readonly isAppended: boolean;
     }
   | { readonly kind: "flush"; readonly handle: number }
