@@ -5,23 +5,21 @@
  * others have written meanwhile. It keeps that length when the file is closed.
  * @module
  */
+import type { Handle } from "./handle.ts";
 import type { Node } from "./nodes.ts";
-
-/** A descriptor of a file. */
-type Open = { readonly node: Node };
 
 export class Emptyings {
   /** Opens that the kernel may not have ended. */
-  readonly #opens = new WeakMap<Node, Set<Open>>();
+  readonly #opens = new WeakMap<Node, Set<Handle>>();
   /** Files that were written during such an open. */
   readonly #doubted = new WeakSet<Node>();
 
-  begin(open: Open): void {
-    this.#opens.set(open.node, (this.#opens.get(open.node) ?? new Set<Open>()).add(open));
+  begin(open: Handle): void {
+    this.#opens.set(open.node, (this.#opens.get(open.node) ?? new Set<Handle>()).add(open));
   }
 
   /** The first request for a descriptor shows that its open has ended. */
-  end(open: Open): void {
+  end(open: Handle): void {
     const opens = this.#opens.get(open.node);
     if (opens?.delete(open) === true && opens.size === 0) this.#opens.delete(open.node);
   }

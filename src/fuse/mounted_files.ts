@@ -80,9 +80,9 @@ export class MountedFiles {
         for (const { node, count } of operation.nodes) this.#view.nodes.forget(node, count);
         return null;
       case "write": {
-        const { handle, offsetBytes, data, isAppended } = operation;
+        const { handle, offsetBytes, data, isAppended, isMapped } = operation;
         const count = data.length;
-        await this.#files.write(handle, offsetBytes, data, { isAppended });
+        await this.#files.write(handle, offsetBytes, data, { isAppended, isMapped });
         return { header: countAnswer(unique, count) };
       }
       case "read": {

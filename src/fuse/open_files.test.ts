@@ -139,3 +139,32 @@ test("a program that has emptied a file writes its front with RWF_NOAPPEND, and 
   assert.equal(Buffer.concat(await files.read(writer, 0, 100)).toString(), "head body");
   await files.release(writer);
 });
+
+test("close waits for the pages of a mapping, by whichever descriptor they came", async () => {
+  const { clients, files, open } = await mountFake();
+  await clients.use("root", (client) => client.writeFile("/f", "old"));
+  const mapper = await open("f", OPEN_MODE.READ_WRITE);
+  const other = await open("f", OPEN_MODE.READ_WRITE);
+  await files.write(other, 0, Buffer.from("new"), { isMapped: true });
+  await files.flush(mapper, CALLER);
+  const stored = await clients.use("root", (client) => client.readFile("/f"));
+  assert.equal(Buffer.from(stored).toString(), "new");
+  for (const one of [mapper, other]) await files.release(one);
+});
+
+test("each close of a program that may have mapped a file reports refused pages", async () => {
+  const { clients, files, open } = await mountFake();
+  await clients.use("root", (client) => client.writeFile("/f", "old"));
+  const mapper = await open("f", OPEN_MODE.READ_WRITE);
+  const other = await open("f", OPEN_MODE.READ_WRITE);
+  const appender = await open("f", OPEN_MODE.WRITE_ONLY);
+  await clients.use("root", async (client) => {
+    await client.writeFile("/theirs", "theirs");
+    await client.rename("/theirs", "/f", { isOverwrite: true });
+  });
+  await assert.rejects(files.write(other, 0, Buffer.from("new"), { isMapped: true }));
+  for (const one of [other, mapper, mapper])
+    await assert.rejects(files.flush(one, CALLER), { code: "ESTALE" });
+  await files.flush(appender, CALLER);
+  for (const one of [mapper, other, appender]) await files.release(one);
+});

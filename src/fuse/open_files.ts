@@ -2,7 +2,6 @@
  * Open files: reads from the cluster, and writes into drafts.
  * @module
  */
-import { existsSync } from "node:fs";
 import type { FileOutStream } from "../client/file_out_stream.ts";
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
@@ -13,6 +12,7 @@ import { Semaphore } from "../common/semaphore.ts";
 import { COMPARED, Draft } from "./draft.ts";
 import { Emptyings } from "./emptyings.ts";
 import { answering, FuseError } from "./errno.ts";
+import { type Handle, isSameProcess, mayMap } from "./handle.ts";
 import type { Node } from "./nodes.ts";
 import { OPEN_FLAG, OPEN_MODE } from "./protocol.ts";
 import type { AttributeChange, Caller } from "./request.ts";
@@ -31,22 +31,6 @@ export type MountEvent =
 /** Notes which files a killed process would leave behind. */
 export type UnfinishedNotes = { begin(file: UnfinishedFile): void; end(fileId: bigint): void };
 
-/** A descriptor that a program has, or several that were copied from one. */
-type Handle = {
-  readonly node: Node;
-  readonly caller: Caller;
-  /** The caller's name in the cluster. */
-  readonly user: string;
-  readonly client: HeldClient;
-  readonly isWriter: boolean;
-  /**
-   * Whether a program waits for a commit when it closes this: it has written since the last one.
-   */
-  hasChanged: boolean;
-  /** It was opened to empty the file, and not closed or written since. */
-  hasEmptied: boolean;
-};
-
 /** What an open asks for. */
 type Access = { readonly user: string; readonly bits: number; readonly truncates: boolean };
 
@@ -55,19 +39,6 @@ const GONE = { NOT_FOUND: "ESTALE" } as const;
 
 const READ = 4;
 const WRITE = 2;
-
-/**
- * Whether a flush comes from the process that opened the file. A shell opens a file for the
- * commands that it starts, and each of them closes it at its end.
- */
-function isSameProcess(opener: number, closer: number): boolean {
-  // Requests name threads. A thread that has ended may have belonged to the same process.
-  return (
-    opener === closer ||
-    existsSync(`/proc/${closer}/task/${opener}`) ||
-    !existsSync(`/proc/${opener}`)
-  );
-}
 
 /** Whether the mode alone gives a user these rights, whatever groups the user is in. */
 function isAllowedByMode({ owner, mode, acl }: FileStatus, user: string, bits: number): boolean {
@@ -128,7 +99,7 @@ export class OpenFiles {
     this.#view.nodes.open(node);
     const handle: Handle = {
       ...{ node, caller, user, client, hasChanged: false, hasEmptied: truncates },
-      isWriter: isWriter || truncates,
+      ...{ isWriter: isWriter || truncates, mayMap: mayMap(flags) },
     };
     const openFlags = this.#openFlags(handle, status);
     try {
@@ -341,7 +312,7 @@ export class OpenFiles {
     this.#view.nodes.open(node);
     const handle: Handle = {
       ...{ node, caller, user, client },
-      ...{ isWriter: true, hasChanged: false, hasEmptied: false },
+      ...{ isWriter: true, mayMap: mayMap(flags), hasChanged: false, hasEmptied: false },
     };
     this.#draftOf(handle, status, out);
     return { node, status, handle: this.#add(handle) };
@@ -368,13 +339,16 @@ export class OpenFiles {
     handle: number,
     offsetBytes: number,
     data: Uint8Array,
-    { isAppended = false } = {},
+    { isAppended = false, isMapped = false } = {},
   ): Promise<void> {
     const found = this.#get(handle);
     const { draft } = found.node;
     if (draft === null || !found.isWriter) throw new FuseError("EBADF");
-    found.hasChanged = true;
-    found.hasEmptied = false;
+    const writers = isMapped ? this.#mappersOf(found.node) : [found];
+    for (const writer of writers) {
+      writer.hasChanged = true;
+      writer.hasEmptied = false;
+    }
     const endBytes = offsetBytes + data.length;
     const isDoubted = this.#emptyings.writing(found.node) && isAppended;
     try {
@@ -383,8 +357,14 @@ export class OpenFiles {
       else if (isDoubted) found.node.isCacheWrong = true;
     } catch (error) {
       found.node.isCacheWrong = true; // the kernel fills its pages before it sends them
+      if (isMapped) for (const writer of writers) writer.refusal = error;
       throw error;
     }
+  }
+
+  /** The kernel sends the pages of all mappings by one descriptor, which need not be theirs. */
+  #mappersOf(node: Node): readonly Handle[] {
+    return [...this.#handles.values()].filter((one) => one.node === node && one.mayMap);
   }
 
   /** Others have the name of a file that they have written meanwhile: it leads to theirs then. */
@@ -400,6 +380,7 @@ export class OpenFiles {
   /** A program closes a descriptor, and learns whether everything was written. */
   async flush(handle: number, { pid }: Caller): Promise<void> {
     const found = this.#get(handle);
+    if (found.refusal !== undefined && isSameProcess(found.caller.pid, pid)) throw found.refusal;
     if (!(found.hasChanged || found.hasEmptied) || !isSameProcess(found.caller.pid, pid)) return;
     if (!found.hasEmptied) return this.sync(handle);
     // A shell closes a copy of the descriptor before its command writes. Readers keep the old bytes

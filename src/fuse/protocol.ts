@@ -64,6 +64,12 @@ export const INIT_FLAG = {
   HANDLE_KILLPRIV_V2: 1 << 28,
 } as const;
 
+/** Flags of a WRITE. */
+export const WRITE_FLAG = {
+  /** The kernel writes changed pages back, and has guessed the descriptor. */
+  CACHE: 1 << 0,
+} as const;
+
 /** Flags in the answer to OPEN and CREATE. */
 export const OPEN_FLAG = {
   DIRECT_IO: 1 << 0,

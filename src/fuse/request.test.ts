@@ -39,11 +39,36 @@ test("decodeRequest() reads the bodies of the kernel's requests", () => {
     ],
     [
       `${HEADER("54", "10")} 0900000000000000 0000000000000000 04000000 00000000 0000000000000000 0180000000000000 6162630a`,
-      { kind: "write", handle: 9, offsetBytes: 0, data: Buffer.from("abc\n"), isAppended: false },
+      {
+        kind: "write",
+        handle: 9,
+        offsetBytes: 0,
+        data: Buffer.from("abc\n"),
+        isAppended: false,
+        isMapped: false,
+      },
     ],
     [
       `${HEADER("54", "10")} 0900000000000000 0400000000000000 04000000 00000000 0000000000000000 0184000000000000 6162630a`,
-      { kind: "write", handle: 9, offsetBytes: 4, data: Buffer.from("abc\n"), isAppended: true },
+      {
+        kind: "write",
+        handle: 9,
+        offsetBytes: 4,
+        data: Buffer.from("abc\n"),
+        isAppended: true,
+        isMapped: false,
+      },
+    ],
+    [
+      `${HEADER("54", "10")} 0900000000000000 0000000000000000 04000000 01000000 0000000000000000 0000000000000000 6162630a`,
+      {
+        kind: "write",
+        handle: 9,
+        offsetBytes: 0,
+        data: Buffer.from("abc\n"),
+        isAppended: false,
+        isMapped: true,
+      },
     ],
     [
       `${HEADER("32", "09")} e8010000 12000000 6400`,

@@ -15,7 +15,7 @@
  * @module
  */
 import { FuseError } from "./errno.ts";
-import { ATTRIBUTE_FLAG, OPCODE, OPEN_MODE } from "./protocol.ts";
+import { ATTRIBUTE_FLAG, OPCODE, OPEN_MODE, WRITE_FLAG } from "./protocol.ts";
 
 /** A point in time as programs see it. */
 export type Instant = { readonly seconds: number; readonly nanoseconds: number };
@@ -77,6 +77,8 @@ export type Operation =
       readonly data: Uint8Array;
       /** By O_APPEND: the offset is the kernel's length, unless the call has RWF_NOAPPEND. */
       readonly isAppended: boolean;
+      /** Pages that programs have changed through mappings. */
+      readonly isMapped: boolean;
     }
   | { readonly kind: "flush"; readonly handle: number }
   | { readonly kind: "fsync"; readonly handle: number }
@@ -243,7 +245,9 @@ function operationOf(opcode: number, node: number, body: Buffer): Operation {
     case OPCODE.WRITE: {
       const data = body.subarray(40, 40 + body.readUInt32LE(16));
       const isAppended = (body.readUInt32LE(32) & OPEN_MODE.APPEND) !== 0;
-      return { kind: "write", handle: u64(body, 0), offsetBytes: u64(body, 8), data, isAppended };
+      const isMapped = (body.readUInt32LE(20) & WRITE_FLAG.CACHE) !== 0;
+      const [handle, offsetBytes] = [u64(body, 0), u64(body, 8)];
+      return { kind: "write", handle, offsetBytes, data, isAppended, isMapped };
     }
     case OPCODE.FLUSH:
       return { kind: "flush", handle: u64(body, 0) };
