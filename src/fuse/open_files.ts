@@ -179,7 +179,8 @@ export class OpenFiles {
         // is moving it: then its writers keep it.
         const isGone = error instanceof FuseError && error.code === "ENOENT" && !node.isGone;
         const isKept = node.draft !== null && node.renameStamp === null;
-        throw isGone && !isKept ? this.#stale(node) : error;
+        if (!isGone) throw error;
+        throw isKept ? new FuseError("ESTALE") : this.#stale(node);
       });
     const isOld = node.changedAt > askedAt || (node.isGone && node.hiddenPath === null);
     if (isOld) return this.#permitted(node, caller, access);

@@ -59,3 +59,22 @@ test("the spool gets back the room of a file whose last writer closes it as it i
   await replaceY();
   spool.take(4096 * KB); // all of it
 });
+
+test("the kernel looks again for a log that is renamed as a second writer opens it", async (t) => {
+  const { files, tree, view, folder, open } = await setUp();
+  const node = await view.lookup(folder, "x", CALLER);
+  const writer = await open("x", OPEN_MODE.WRITE_ONLY, folder);
+  const opens: Promise<unknown>[] = [];
+  const client = await view.ownFiles();
+  const rename = client.rename.bind(client);
+  t.mock.method(client, "rename", async (...words: Parameters<typeof rename>) => {
+    await rename(...words);
+    opens.push(files.open(node, OPEN_MODE.WRITE_ONLY, CALLER));
+    await Promise.allSettled(opens);
+  });
+  const move = { kind: "rename", name: "x", toNode: folder.id, toName: "x.1", flags: 0 } as const;
+  await tree.rename(folder, move, CALLER);
+  await assert.rejects(Promise.all(opens), { code: "ESTALE" }); // ENOENT would end an O_CREAT
+  assert.equal(folder.children.get("x.1"), node);
+  await files.release(writer);
+});
