@@ -46,6 +46,8 @@ export async function following<T>(
     try {
       return await call();
     } catch (error) {
-      if (!(isOvertaken(error) && (await locate()))) throw error;
+      // The masters refuse a path that leads through a file as invalid.
+      const mayHaveMoved = isOvertaken(error) || isRockpoolError(error, "INVALID_ARGUMENT");
+      if (!(mayHaveMoved && (await locate()))) throw error;
     }
 }
