@@ -168,3 +168,12 @@ test("each close of a program that may have mapped a file reports refused pages"
   await files.flush(appender, CALLER);
   for (const one of [mapper, other, appender]) await files.release(one);
 });
+
+test("the kernel looks again for each of two programs that open a removed name at once", async () => {
+  const { clients, files, view } = await mountFake();
+  await clients.use("root", (client) => client.writeFile("/log", "old"));
+  const node = await view.lookup(view.nodes.root, "log", CALLER);
+  await clients.use("root", (client) => client.delete("/log"));
+  const open = () => files.open(node, OPEN_MODE.WRITE_ONLY, CALLER);
+  await Promise.all([open(), open()].map((one) => assert.rejects(one, { code: "ESTALE" })));
+});

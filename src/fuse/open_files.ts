@@ -177,9 +177,8 @@ export class OpenFiles {
       .catch((error: unknown) => {
         // Removed since the kernel looked it up. Who wants to make it then can do so. Or this mount
         // is moving it: then its writers keep it.
-        const isGone = error instanceof FuseError && error.code === "ENOENT" && !node.isGone;
-        const isKept = node.draft !== null && node.renameStamp === null;
-        if (!isGone) throw error;
+        if (!(error instanceof FuseError && error.code === "ENOENT")) throw error;
+        const isKept = node.isGone || (node.draft !== null && node.renameStamp === null);
         throw isKept ? new FuseError("ESTALE") : this.#stale(node);
       });
     const isOld = node.changedAt > askedAt || (node.isGone && node.hiddenPath === null);
