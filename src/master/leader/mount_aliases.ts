@@ -8,6 +8,7 @@ import { canonicalLocation, isLocationWithin } from "../../common/store_location
 import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
 import type { Timers } from "../../world/ports.ts";
 import { invalid } from "../commands/context.ts";
+import { inTime } from "./in_time.ts";
 
 /** A store that is silent for so long is left out, so that it does not hold up other mounts. */
 const ANSWER_MS = 2000;
@@ -23,10 +24,9 @@ export type NamedStore = {
 function realRootOf({ store }: NamedStore, timers: Timers): Promise<string | null> {
   const asked = store?.realRoot?.();
   if (asked === undefined) return Promise.resolve(null);
-  return new Promise((resolve, reject) => {
-    const timer = timers.after(ANSWER_MS, () => resolve(null));
-    const failed = (error: unknown) => (isRockpoolError(error) ? resolve(null) : reject(error));
-    void asked.then(resolve, failed).finally(() => timer.cancel());
+  return inTime(asked, ANSWER_MS, timers).catch((error: unknown) => {
+    if (isRockpoolError(error)) return null;
+    throw error;
   });
 }
 

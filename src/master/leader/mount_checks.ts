@@ -24,6 +24,7 @@ import { targetOf } from "../model/inode_tree.ts";
 import { walkTree } from "../model/listing.ts";
 import { modeUnder } from "../model/mount_table.ts";
 import { checkSuperuser } from "../model/permissions.ts";
+import { inTime } from "./in_time.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { checkNoAlias } from "./mount_aliases.ts";
 import { storeIfUsable } from "./mounted_stores.ts";
@@ -174,16 +175,8 @@ export class Mounter {
     return checkNoAlias(wanted, mounted, world.timers);
   }
 
-  /**
-   * Limits the time of a store's answer: a wrong address often leads to a host that never answers.
-   */
   #inTime<T>(answer: Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      const timer = this.#parts.world.timers.after(STORE_WAIT_MS, () =>
-        reject(new RockpoolError("UNAVAILABLE", `No answer within ${STORE_WAIT_MS} ms`)),
-      );
-      answer.then(resolve, reject).finally(() => timer.cancel());
-    });
+    return inTime(answer, STORE_WAIT_MS, this.#parts.world.timers);
   }
 
   /**
