@@ -540,8 +540,10 @@ export class FileOutStream extends Writable {
     const { isInUfs } = writer;
     try {
       // Masters of the first release remove whatever the path names, so it is looked at before.
-      let found = await writer.findAt(this.status.path, null);
-      if (!this.#keepsMoved) found ??= await writer.findAt(await writer.pathNow(null), null);
+      const { path } = this.status;
+      let found = await writer.findAt(path, null);
+      const now = found !== null || this.#keepsMoved ? path : await writer.pathNow(null);
+      if (now !== path) found = await writer.findAt(now, null);
       if (found?.isCompleted === true) return "complete";
       if (found !== null) await master.removeIncomplete(found, null);
       if (found !== null && !isInUfs) return "removed";
