@@ -31,7 +31,7 @@ export type MountEvent =
 /** Notes which files a killed process would leave behind. */
 export type UnfinishedNotes = { begin(file: UnfinishedFile): void; end(fileId: bigint): void };
 
-/** What an open asks for. */
+/** The user of an open, the rights that it needs, and whether it empties the file. */
 type Access = { readonly user: string; readonly bits: number; readonly truncates: boolean };
 
 /** The file behind a descriptor is gone, or this version of it. */

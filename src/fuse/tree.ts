@@ -3,11 +3,11 @@
  * @module
  */
 import type { FileStatus } from "../client/file_status.ts";
-import type { FileSystem } from "../client/file_system.ts";
+import type { FileSystem, SeenPath } from "../client/file_system.ts";
 import type { Attributes as AttributeUpdate } from "../client/master_client.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
-import { childOf, nameOf, type Path, parentOf } from "../common/path.ts";
+import { childOf, nameOf, type Path, parentOf, parsePath } from "../common/path.ts";
 import type { Attributes, Statistics } from "./answer.ts";
 import { setDespiteMode } from "./despite_mode.ts";
 import { answering, FuseError, fuseErrorOf } from "./errno.ts";
@@ -25,8 +25,6 @@ import type { View } from "./view.ts";
 const STATISTICS_MS = 5000;
 
 type Rename = Extract<Operation, { kind: "rename" }>;
-/** What the kernel takes a name for. Others may have given it to something else since. */
-type Seen = { readonly path: Path; readonly id: bigint };
 
 export class Tree {
   readonly #view: View;
@@ -224,8 +222,8 @@ export class Tree {
   }
 
   /** Below the mounted directory, so that the file's own one can be removed; else beside it. */
-  async #hide(seen: Seen, name: string, caller: Caller): Promise<Path> {
-    const { path } = seen;
+  async #hide(seen: SeenPath, name: string, caller: Caller): Promise<Path> {
+    const path = parsePath(seen.path);
     const options = { persists: false, ifUnchanged: seen };
     const { nodes } = this.#view;
     const root = nodes.pathOf(nodes.root);
@@ -392,8 +390,8 @@ export class Tree {
 }
 
 /** Removes a directory that has at most hidden files. */
-async function removeEmpty(files: FileSystem, seen: Seen): Promise<void> {
-  const { path } = seen;
+async function removeEmpty(files: FileSystem, seen: SeenPath): Promise<void> {
+  const path = parsePath(seen.path);
   try {
     await files.delete(path, { ifUnchanged: seen });
   } catch (error) {

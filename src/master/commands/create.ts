@@ -3,7 +3,6 @@
  * commands/context.ts for what a check and a change may do.
  * @module
  */
-
 import { RockpoolError } from "../../common/errors.ts";
 import {
   type BlockId,
