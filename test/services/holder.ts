@@ -14,8 +14,10 @@ let wasStopped = false;
 let aliveAfterStop = 0;
 
 function look(): void {
-  wasStopped ||= performance.now() - turnMs > sessionTimeoutMs / 2;
-  turnMs = performance.now();
+  // One reading of the clock: a stop between two would go unnoticed.
+  const nowMs = performance.now();
+  wasStopped ||= nowMs - turnMs > sessionTimeoutMs / 2;
+  turnMs = nowMs;
   if (wasStopped && keeper.isAliveFor(0)) aliveAfterStop += 1;
   if (wasStopped && keeper.state !== "connected" && keeper.state !== "connecting") {
     process.send?.({ aliveAfterStop, expired: keeper.state === "expired" });

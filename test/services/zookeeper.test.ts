@@ -72,11 +72,12 @@ async function insist<T>(act: () => Promise<T>): Promise<T> {
     }
 }
 
-/** The next message of a child process; an error when it ends instead. */
+/** The next message of a child process; an error when it ends or stays silent instead. */
 function said<T>(child: ChildProcess): Promise<T> {
   return new Promise((resolve, reject) => {
     child.once("message", (message) => resolve(message as T)); // our own script sends it
     child.once("exit", (code) => reject(new Error(`The holder ended with ${code}`)));
+    setTimeout(() => reject(new Error("The holder says nothing")), CONDITION_WITHIN_MS).unref();
   });
 }
 
