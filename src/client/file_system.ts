@@ -279,7 +279,7 @@ export class FileSystem {
    *
    * A signal that fires before the last byte leaves no file, even if it fires during the creation.
    * @throws RockpoolError ALREADY_EXISTS unless `isOverwrite`; UNKNOWN when the signal fired and it
-   * is unknown whether the file was created
+   * is unknown whether the file was created; ABORTED when others removed it before the answer
    */
   async createFile(path: string, options: CreateFileOptions = {}): Promise<FileOutStream> {
     const signal = signalOf(options);

@@ -1,5 +1,5 @@
 /**
- * The refusal of a write whose file others have taken away, by masters and by clients. Pure.
+ * The refusals of a write whose file others have taken away, by masters and by clients. Pure.
  * @module
  */
 import { RockpoolError } from "./errors.ts";
@@ -9,6 +9,18 @@ export function notTheWrittenFile(path: string): RockpoolError {
   return new RockpoolError(
     "NOT_FOUND",
     `${path} is not the file any more that was being written: it was removed, moved or replaced`,
+    "Write it again, or to another path",
+  );
+}
+
+/**
+ * The error for a file that was removed between its creation and the answer. NOT_FOUND would say
+ * that nothing was changed.
+ */
+export function removedOnceCreated(path: string): RockpoolError {
+  return new RockpoolError(
+    "ABORTED",
+    `${path} was created, but others have removed or replaced it since`,
     "Write it again, or to another path",
   );
 }

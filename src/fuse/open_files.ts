@@ -294,6 +294,7 @@ export class OpenFiles {
     try {
       out = await answering(
         client.files.createFile(path, { isRecursive: false, mode: mode & 0o777 }),
+        { ABORTED: "ESTALE" }, // removed at once: the kernel repeats the open
       );
     } catch (error) {
       client.release();

@@ -136,7 +136,8 @@ async function create(
       if (tries > 1) await makeParents(files, root, path);
       return await files.createFile(place, { isRecursive: false, ...described, signal });
     } catch (error) {
-      if (!isRockpoolError(error, "NOT_FOUND") || tries === TRIES) throw error;
+      const isRemoved = isRockpoolError(error, "NOT_FOUND") || isRockpoolError(error, "ABORTED");
+      if (!isRemoved || tries === TRIES) throw error;
     }
   }
 }

@@ -31,12 +31,7 @@ const CREATE: Omit<CreateFileOptions, "isRecursive"> = {
 const MKDIR = { mode: 0o755, ttlMs: -1, ttlAction: "FREE", xattr: {} } as const;
 const NAMES = ["a", "b", "c"];
 /** Errors after which a client tries again, because they do not concern the operation. */
-const TRY_AGAIN = new Set<string>([
-  "UNAVAILABLE",
-  "DEADLINE_EXCEEDED",
-  "RESOURCE_EXHAUSTED",
-  "ABORTED",
-]);
+const TRY_AGAIN = new Set<string>(["UNAVAILABLE", "DEADLINE_EXCEEDED", "RESOURCE_EXHAUSTED"]);
 const READS = new Set<string>(["status", "list"]);
 const BACKOFF_MAX_MS = 400;
 
@@ -332,8 +327,7 @@ export class SimClient {
     if (reply.kind === "error" && TRY_AGAIN.has(reply.status)) return;
     this.#stats.repeats += 1;
     // A file that was deleted meanwhile cannot be described any more.
-    if (reply.kind === "error" && reply.status === "NOT_FOUND" && operation.kind === "create")
-      return;
+    if (reply.kind === "error" && reply.status === "ABORTED" && operation.kind === "create") return;
     const isEqual = reply.kind === "ok" && reply.value.id === first.id;
     if (isEqual) return;
     const now = reply.kind === "ok" ? `id ${reply.value.id}` : `${reply.status} ${reply.message}`;

@@ -189,8 +189,8 @@ export function step(
   const { status, after } = effect(state, operation);
   if (outcome === null) return [after];
   // If another client deleted the file at once, the master cannot describe it to its creator.
-  if (operation.kind === "create" && outcome.status === "NOT_FOUND")
-    return status === "ok" || status === "NOT_FOUND" ? [after] : [];
+  if (operation.kind === "create" && outcome.status === "ABORTED")
+    return status === "ok" ? [after] : [];
   if (status !== outcome.status) return [];
   if (status !== "ok") return [state];
   if (operation.kind === "list") {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import { encodeEntry } from "../model/command.ts";
-import { at, CREATE_FILE, ROOT_USER, STATUS, until } from "../namespace/master_fixture.ts";
+import { at, CREATE_FILE, callBy, ROOT_USER, STATUS, until } from "../namespace/master_fixture.ts";
 import {
   COMPLETE,
   createMaster,
@@ -42,6 +42,18 @@ test("a file is not created under the name of one that came with another directo
   await rejects(fileSystem.createFile(root, at("/d/f"), CREATE_FILE), "ALREADY_EXISTS");
   await swap;
   assert.deepEqual(await list({ fileSystem }, "/d"), ["/d/f"]);
+});
+
+test("a repeated creation whose file others have removed says that it was made", async () => {
+  const first = createMaster();
+  const call = callBy(ROOT_USER, { high: 1n, low: 1n });
+  await list(first, "/");
+  first.journal.weather = "lostAfterApply";
+  await rejects(first.fileSystem.createFile(call, at("/f"), CREATE_FILE), "UNAVAILABLE");
+  const { fileSystem } = first.takeOver();
+  await fileSystem.remove(root, at("/f"), REMOVE);
+  await rejects(fileSystem.createFile(call, at("/f"), CREATE_FILE), "ABORTED", /was created/);
+  assert.deepEqual(await list({ fileSystem }, "/"), []);
 });
 
 test("an overwrite replaces what the writer before it left in the store as it gave up", async () => {

@@ -10,12 +10,12 @@
 import { RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
 import { nameOf, type Path } from "../../common/path.ts";
+import { removedOnceCreated } from "../../common/written_file_error.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { MountedUfs, UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { World } from "../../world/ports.ts";
 import { type ApplyResult, firstResult } from "../commands/apply.ts";
 import { unpinning } from "../commands/change.ts";
-import { notFound } from "../commands/context.ts";
 import { ifUnchanged } from "../commands/if_unchanged.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { FirstBlocks } from "../leader/first_blocks.ts";
@@ -383,8 +383,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const { view } = this.#state;
     const inode = value.kind === "inode" ? view.inode(view.currentId(value.id)) : null;
     const now = inode === null ? null : view.pathOf(inode.id);
-    // Another client has removed the file since.
-    if (inode === null || now === null) throw notFound(path);
+    if (inode === null || now === null) throw removedOnceCreated(path);
     const isOwnBlock = blockId !== null && fileIdOfBlock(blockId) === inode.id;
     // A client that gets it so may send `lastBlock` and `place`, which need rules 1.
     const isGiven = firstBlock === "given" && view.rules() >= 1;
