@@ -20,9 +20,14 @@ test("a folder is not mounted twice by way of a symbolic link", async () => {
   symlinkSync(rootUfsUri, join(links, "root"));
   await mount("/a", join(links, "data"));
   for (const ufsUri of [data, join(data, "inner"), join(links, "root")])
-    await rejects(mount("/b", ufsUri), "INVALID_ARGUMENT", /is a prefix of/);
+    await rejects(mount("/b", ufsUri), "INVALID_ARGUMENT", /by way of a symbolic link/);
   await mount("/a", data, true);
-  await rejects(mount("/b", join(links, "data")), "INVALID_ARGUMENT", /is a prefix of/);
+  await rejects(
+    mount("/b", join(links, "data")),
+    "INVALID_ARGUMENT",
+    /overlaps .* mounted at \/a,/,
+  );
+  await rejects(mount("/b", join(data, "inner")), "INVALID_ARGUMENT", /is a prefix of/);
 });
 
 test("a mounted folder that hangs does not hold up another mount", async () => {

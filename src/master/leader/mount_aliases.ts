@@ -30,6 +30,11 @@ function realRootOf({ store }: NamedStore, timers: Timers): Promise<string | nul
   });
 }
 
+function overlap(one: string, other: string): boolean {
+  const [left, right] = [canonicalLocation(one), canonicalLocation(other)];
+  return isLocationWithin(left, right) || isLocationWithin(right, left);
+}
+
 /** @throws RockpoolError INVALID_ARGUMENT when the folder is, holds, or lies in a mounted one */
 export async function checkNoAlias(
   wanted: NamedStore,
@@ -41,12 +46,11 @@ export async function checkNoAlias(
   const roots = await Promise.all(mounted.map((one) => realRootOf(one, timers)));
   for (const [at, { path, ufsUri }] of mounted.entries()) {
     const other = roots[at] ?? null;
-    if (other === null) continue;
-    const [outer, inner] = other.length <= own.length ? [other, own] : [own, other];
-    if (!isLocationWithin(canonicalLocation(outer), canonicalLocation(inner))) continue;
+    // Names that overlap are refused by the command, in Alluxio's words.
+    if (other === null || !overlap(own, other) || overlap(wanted.ufsUri, ufsUri)) continue;
     throw invalid(
-      `Mount point ${outer} is a prefix of ${inner}`,
-      `${ufsUri} is mounted at ${path}: no place of an under store can be mounted twice, not by a symbolic link either`,
+      `${wanted.ufsUri} overlaps ${ufsUri}, which is mounted at ${path}, by way of a symbolic link`,
+      "Use that mount, or unmount it first: no place of an under store can be mounted twice",
     );
   }
 }
