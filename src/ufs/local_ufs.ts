@@ -307,6 +307,14 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return this.#inTurn("look at", this.#root, () => realpath(this.#root).catch(nullIfNowhere));
   }
 
+  isLink(path: string): Promise<boolean> {
+    return this.#inTurn("look at", path, async () => {
+      const clean = await this.#locate(path);
+      if (clean === this.#root) return false;
+      return (await lstat(clean).catch(nullIfNowhere))?.isSymbolicLink() === true;
+    });
+  }
+
   async requireFolder(): Promise<void> {
     await this.#inTurn("look at", this.#root, async () => this.#disks?.requireFolder(this.#root));
   }

@@ -244,6 +244,8 @@ export interface UnderFileSystem {
   beginAnew?(): Promise<void>;
   /** The store's folder without symbolic links; null when it is gone. Missing in other stores. */
   realRoot?(): Promise<string | null>;
+  /** Whether a path below the root is a symbolic link. Missing in stores without links. */
+  isLink?(path: string): Promise<boolean>;
   /** Space as `df` counts it; null when the store does not tell. */
   space(): Promise<UfsSpace | null>;
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
+import { readdirSync, symlinkSync } from "node:fs";
 import { test } from "node:test";
 import { type BlockId, ROOT_INODE_ID } from "../../common/ids.ts";
 import { LIST_BATCH } from "../../common/limits.ts";
@@ -527,4 +527,23 @@ test("no TTL action is applied in a store with thousands of pending changes, or 
   world.pass(1000);
   await until(() => world.timerCount > 0);
   assert.deepEqual(await list(fixture, "/"), ["/other"]);
+});
+
+test("a time to live takes symbolic links, and leaves the files behind them", async () => {
+  const fixture = createMaster();
+  const { put, root: folder, fileSystem } = fixture;
+  for (const path of ["data/inner/kept", "scratch/own"]) put(path);
+  symlinkSync("../data", `${folder}/scratch/input`);
+  symlinkSync("../data/inner/kept", `${folder}/scratch/file`);
+  symlinkSync("data", `${folder}/current`);
+  const wanted = { ...DELETE_IN_AN_HOUR, isRecursive: true };
+  await list(fixture, "/", { isRecursive: true });
+  for (const path of ["/scratch", "/current"])
+    await fileSystem.setAttribute(root, at(path), wanted);
+  for (const path of ["/scratch/input/inner", "/scratch/input/inner/kept", "/current/inner/kept"])
+    assert.equal((await fileSystem.getStatus(root, at(path), STATUS)).ttlMs, -1, path);
+  fixture.world.pass(Math.max(0, Date.now() - fixture.world.clock.wallMs()));
+  await pass(fixture, 2 * HOUR_MS);
+  assert.deepEqual(readdirSync(folder), ["data"]);
+  assert.deepEqual(readdirSync(`${folder}/data/inner`), ["kept"]);
 });

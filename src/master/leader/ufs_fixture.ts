@@ -109,6 +109,9 @@ export class WatchedUfs implements UnderFileSystem {
   missingDisk(path: string) {
     return this.#work(() => this.#inner.missingDisk(path));
   }
+  isLink(path: string) {
+    return this.#work(() => this.#inner.isLink(path));
+  }
   knownDisk() {
     return this.#inner.knownDisk();
   }

@@ -20,7 +20,8 @@ import type { UfsFact } from "../model/command.ts";
 import type { DirectoryInode } from "../model/inode.ts";
 import { lastOf, type Walk } from "../model/inode_tree.ts";
 import { wasListedBefore, wasOnlyCached } from "../model/listed_before.ts";
-import type { Prepared } from "../model/listing.ts";
+import type { Listed, Prepared } from "../model/listing.ts";
+import { storeIfUsable } from "./mounted_stores.ts";
 import { SYSTEM } from "./proposer.ts";
 import { RestoredDirectories } from "./restored_directories.ts";
 import { ATTEMPTS_MAX, changesTooFast, factOf } from "./ufs_facts.ts";
@@ -122,6 +123,13 @@ export class UfsLoader {
       ? null
       : this.#askable(this.#parts.state.view.walk(path), true);
     if (next !== null) await this.#sync.requireStore(next.directory.id);
+  }
+
+  /** Whether a directory is a symbolic link in its store. The namespace does not record that. */
+  async isLink({ path, inode }: Listed): Promise<boolean> {
+    const { state, ufs } = this.#parts;
+    const store = storeIfUsable(ufs, state.view.mounts().resolve(path).mount.ufsUri);
+    return inode.isInUfs && store?.isLink !== undefined && this.#sync.isLink(inode.id);
   }
 
   /** Loads the direct children of a directory; with "once", only if this was never done. */

@@ -361,6 +361,15 @@ export class UfsSync {
     if (hasVanished && progress.hasBegun) await this.#compare(directoryId);
   }
 
+  async isLink(id: InodeId): Promise<boolean> {
+    let isLink = false;
+    await this.#visit(id, async ({ store, within, watch }) => {
+      isLink = await store.isLink(within);
+      return !watch.isMoved;
+    });
+    return isLink;
+  }
+
   /**
    * Queries the location of an inode in its store, after pending changes there or above are done.
    * Repeats this when the inode was moved meanwhile.

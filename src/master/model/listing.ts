@@ -56,6 +56,8 @@ export type ListingParts = {
   readonly prepare: (directoryId: InodeId) => Prepared;
   /** Whether to go into a subdirectory. */
   readonly mayEnter: (directory: DirectoryInode) => boolean;
+  /** Like `mayEnter`, where the under store is asked: true keeps the walk out. */
+  readonly endsAt?: ((directory: Listed) => Promise<boolean>) | undefined;
   /**
    * Called after each `batchSize` entries, so that other work can run; throws to end the listing.
    */
@@ -82,7 +84,7 @@ function childNow(view: NamespaceView, parentId: InodeId, { id, name }: ChildEnt
  * @yields up to `batchSize` entries at a time, never none
  */
 export async function* walkTree(
-  { view, prepare, mayEnter, pause, onRemoved }: ListingParts,
+  { view, prepare, mayEnter, endsAt, pause, onRemoved }: ListingParts,
   frames: readonly Frame[],
   options: { readonly isRecursive: boolean; readonly batchSize: number },
 ): AsyncGenerator<readonly Listed[]> {
@@ -127,7 +129,8 @@ export async function* walkTree(
     if (inode === null) continue;
     const path = childOf(frame.path, entry.name);
     batch.push({ path, inode });
-    if (options.isRecursive && inode.kind === "directory" && mayEnter(inode))
+    const isOpen = options.isRecursive && inode.kind === "directory" && mayEnter(inode);
+    if (isOpen && (endsAt === undefined || !(await endsAt({ path, inode }))))
       stack.push(opened({ directoryId: inode.id, path, afterName: null }));
     if (inode.kind === "file") blockCount += inode.blockCount;
     if (batch.length < options.batchSize && blockCount < BATCH_BLOCKS_MAX) continue;

@@ -19,14 +19,14 @@ import type { Call, SetAclOptions, SetAttributeOptions } from "../model/api.ts";
 import type { Command } from "../model/command.ts";
 import type { DirectoryInode, Inode } from "../model/inode.ts";
 import { lastOf, targetOf } from "../model/inode_tree.ts";
-import { walkTree } from "../model/listing.ts";
+import { type ListingParts, walkTree } from "../model/listing.ts";
 import { checkNumbers } from "../model/replication_index.ts";
 import type { NamespaceReader } from "./namespace_reader.ts";
 
 export type AttributeChangerParts = {
   readonly journal: Pick<JournalSystem<ApplyResult>, "readBarrier">;
   readonly state: Pick<MasterState, "view">;
-  readonly loader: Pick<UfsLoader, "ensureLoaded">;
+  readonly loader: Pick<UfsLoader, "ensureLoaded" | "isLink">;
   readonly reader: Pick<NamespaceReader, "contextOf" | "listingParts">;
   /** Throws unless this master serves. */
   readonly begin: () => Promise<void>;
@@ -48,7 +48,7 @@ export class AttributeChanger {
     // Unpinning also removes the minimum number of copies.
     const replicationMin = given.replicationMin ?? (given.isPinned === false ? 0 : null);
     const attributes = { ...given, replicationMin };
-    const { change } = this.#parts;
+    const { change, loader } = this.#parts;
     const target = await this.#existing(call, path);
     if (call.writtenFileId !== undefined && call.writtenFileId !== target.id)
       throw notTheWrittenFile(path);
@@ -68,12 +68,17 @@ export class AttributeChanger {
     const asksForCopies = isPinned !== null || replicationMin !== null || replicationMax !== null;
     if (!isRecursive && !asksForCopies) return;
     const copies = { ...NO_ATTRIBUTES, isPinned, replicationMin, replicationMax };
-    await this.#changeBelow(call, path, target, (inodes) => {
+    const commandsBelow = (inodes: readonly Inode[]): Command[] => {
       const ids = inodes.map(({ id }) => id);
       if (isRecursive) return commandsFor(ids, attributes);
       const pinned = { kind: "setAttribute" as const, ids, ...copies };
       return media.length === 0 ? [pinned] : [pinned, { kind: "setMedia", ids, media }];
-    });
+    };
+    // Like `rm`, a TTL takes a symbolic link, not the files behind it.
+    const setsTtl = isRecursive && (attributes.ttlMs ?? -1) >= 0;
+    const endsAt = setsTtl ? loader.isLink.bind(loader) : undefined;
+    if (await endsAt?.({ path, inode: target })) return;
+    await this.#changeBelow(call, path, target, commandsBelow, endsAt);
   }
 
   /**
@@ -121,8 +126,10 @@ export class AttributeChanger {
     path: Path,
     target: DirectoryInode,
     commandsFor: (inodes: readonly Inode[]) => readonly Command[],
+    endsAt?: ListingParts["endsAt"],
   ): Promise<void> {
-    const parts = { ...this.#parts.reader.listingParts(call, "once"), mayEnter: () => true };
+    const listing = this.#parts.reader.listingParts(call, "once");
+    const parts = { ...listing, mayEnter: () => true, endsAt };
     const frames = [{ directoryId: target.id, path, afterName: null }];
     const walk = walkTree(parts, frames, { isRecursive: true, batchSize: LIST_BATCH });
     for await (const batch of walk) {
