@@ -4,7 +4,7 @@
  * @module
  */
 import { setMaxListeners } from "node:events";
-import { existsSync, readFileSync } from "node:fs";
+import { createReadStream, existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline/promises";
 import { Writable } from "node:stream";
@@ -60,7 +60,10 @@ function makeConsole(): Console {
       else if (!isOutputGone && !stdout.write(text)) await roomInOutput();
     },
     err: (text) => stderr.write(text),
-    input: () => stdin,
+    input: () =>
+      stdin.isTTY !== true && isFile(stdin.fd)
+        ? createReadStream("", { fd: stdin.fd, autoClose: false })
+        : stdin,
     isTerminal,
     ask:
       isTerminal && stdin.isTTY === true

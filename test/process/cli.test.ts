@@ -4,11 +4,11 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, type StdioOptions, spawn } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
-import { mkdir, symlink, writeFile } from "node:fs/promises";
+import { mkdir, open, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -363,6 +363,25 @@ describe("the command line", () => {
     await run("fs copyFromLocal @half /half", /not whole: .*--overwrite takes its place/, 255);
     await run("fs copyFromLocal --overwrite @half /half", /^Copied/);
     await run("fs stat -f %z /half", "1024\n");
+  });
+
+  test("standard streams that cannot be used fail a copy, and do not count as empty", async () => {
+    await writeFile(join(folder, "kept"), "kept");
+    await run("fs copyFromLocal @kept /kept", /^Copied/);
+    const env = { ...process.env, ALLUXIO_CONF_DIR: join(cluster.dir, "conf") };
+    const exitOf = async (stdio: StdioOptions, ...words: string[]) =>
+      (await once(spawn(process.execPath, [CLI, "fs", ...words], { env, stdio }), "close"))[0];
+    // Node treats a directory as it treats a disk, which only root could use here.
+    const directory = await open(folder);
+    try {
+      const { fd } = directory;
+      const overwrite = ["copyFromLocal", "--overwrite", "-", "/kept"];
+      assert.equal(await exitOf([fd, "ignore", "ignore"], ...overwrite), 255);
+      assert.equal(await exitOf(["ignore", fd, "ignore"], "cat", "/kept"), 255);
+    } finally {
+      await directory.close();
+    }
+    await run("fs cat /kept", "kept");
   });
 
   test("names stay text at a terminal, and are themselves to programs", async () => {

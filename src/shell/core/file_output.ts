@@ -31,8 +31,11 @@ export function writeWhole(
   }
 }
 
-/** Whether a descriptor is a file, or a device that is no terminal. */
+/**
+ * Whether a descriptor is neither a pipe nor a socket. For a disk or a directory, Node's own
+ * streams read nothing and drop what is written, without an error.
+ */
 export function isFile(descriptor: number): boolean {
   const status = fstatSync(descriptor);
-  return status.isFile() || status.isCharacterDevice();
+  return !status.isFIFO() && !status.isSocket();
 }
