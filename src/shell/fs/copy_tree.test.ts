@@ -12,13 +12,14 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { after, test } from "node:test";
 import { FakeCluster } from "../../../test/fake_cluster.ts";
 import { FileSystem } from "../../client/file_system.ts";
 import { isRockpoolError } from "../../common/errors.ts";
 import type { Console } from "../core/console.ts";
 import { Progress } from "../core/progress.ts";
-import type { Place } from "./copy_places.ts";
+import { type Place, STANDARD } from "./copy_places.ts";
 import { TreeCopy } from "./copy_tree.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "rockpool-copy-tree-"));
@@ -149,6 +150,33 @@ test("directories of a copy get no default time to live, which would end that of
       ["/kept", -1],
       ["/kept/in", -1],
     ]);
+  } finally {
+    await files.close();
+    await cluster.stop();
+  }
+});
+
+test("input that ends by the same Ctrl-C as its copy replaces no file", async () => {
+  const cluster = await FakeCluster.start({ masters: 1, workers: ["w1"] });
+  const files = await FileSystem.connect({ masters: cluster.masters });
+  const aborter = new AbortController();
+  // Node reports a signal after the input that is ready at the same time.
+  const input = () =>
+    new Readable({
+      read() {
+        setImmediate(() => aborter.abort());
+        this.push(null);
+      },
+    });
+  try {
+    await files.writeFile("/dump", "whole");
+    const interrupted = { ...console, input, signal: aborter.signal };
+    const tree = new TreeCopy(interrupted, new Progress(console), {
+      ...OPTIONS,
+      isOverwriting: true,
+    });
+    await assert.rejects(tree.copy(STANDARD, { kind: "cluster", path: "/dump", files }));
+    assert.equal(Buffer.from(await files.readFile("/dump")).toString(), "whole");
   } finally {
     await files.close();
     await cluster.stop();

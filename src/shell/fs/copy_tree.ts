@@ -16,6 +16,7 @@ import { createReadStream } from "node:fs";
 import { dirname } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { FileOutStream } from "../../client/file_out_stream.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { makeFolder } from "../../world/folders.ts";
@@ -427,7 +428,7 @@ export class TreeCopy {
     const source = await this.#source(from, entry);
     if (to.kind === "cluster") return this.#upload(source, { from, to, entry });
     if (to.kind === "standard") return this.#print(source);
-    const fill = (sink: Writable) => pipeline(source, this.#counted(), sink, { signal });
+    const fill = (sink: Writable) => pipeline(source, this.#counted(entry), sink, { signal });
     try {
       await writeLocal(to.path, this.#options.isPreserving ? entry.mode : null, fill);
     } finally {
@@ -486,7 +487,7 @@ export class TreeCopy {
       throw there?.isWhole === false ? alreadyExists(to, there) : error;
     }
     try {
-      await pipeline(source, this.#counted(), sink, { signal });
+      await pipeline(source, this.#counted(entry), sink, { signal });
     } catch (error) {
       if (!sink.closed) await once(sink, "close");
       if (signal.aborted && sink.fate === "unknown") throw leftBehind(to, error);
@@ -506,15 +507,27 @@ export class TreeCopy {
     throw new RockpoolError("INVALID_ARGUMENT", "There is no standard input", "Name a file");
   }
 
-  #counted() {
+  #counted({ isStream }: Entry) {
     const progress = this.#progress;
+    const { signal } = this.#console;
     return async function* (chunks: AsyncIterable<Uint8Array>) {
       for await (const chunk of chunks) {
         yield chunk;
         progress.add(chunk.length);
       }
+      if (isStream) await checkNotInterrupted(signal);
     };
   }
+}
+
+/**
+ * Ctrl-C also ends the program that fills a pipe. Node may report the end of the pipe first, and
+ * the signal only in the turn after the present one.
+ */
+async function checkNotInterrupted(signal: AbortSignal): Promise<void> {
+  await nextTurn();
+  await nextTurn();
+  signal.throwIfAborted();
 }
 
 const LOOK_REMEDY = "Check with fs ls, and remove incomplete files";
