@@ -167,7 +167,8 @@ class FakeFiles {
         const chunks = async function* ({ lengthBytes = bytes.length } = {}) {
           yield Buffer.from(bytes.subarray(0, lengthBytes));
         };
-        return { status: this.status(at), lengthBytes: bytes.length, chunks };
+        const readAt = async (from: number, count: number) => bytes.subarray(from, from + count);
+        return { status: this.status(at), lengthBytes: bytes.length, chunks, readAt };
       },
     };
     const files = fake as unknown as FileSystem; // what a draft calls
@@ -377,9 +378,10 @@ test("a large new file that cannot be fetched when a part of it changes keeps wh
   const change = () => draft.write(0, Buffer.from("X"));
   await assert.rejects(change(), (error) => isRockpoolError(error, "UNAVAILABLE"));
   assert.equal(cluster.text(LOG), "", "others see no part of it");
+  await assert.rejects(draft.commit(), (error) => isRockpoolError(error, "UNAVAILABLE"));
+  cluster.isUnreadable = false;
   await draft.commit();
   assert.ok(cluster.text(LOG) === LARGE);
-  cluster.isUnreadable = false;
   await change();
   await draft.commit();
   await draft.close();

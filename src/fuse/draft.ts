@@ -341,7 +341,7 @@ export class Draft {
   async #commit(state: State, fresh: FileStatus | null): Promise<void> {
     if (state.kind === "upload") {
       await state.upload.checkCanFinish();
-      await state.upload.complete();
+      await state.upload.completeWhole();
       await this.#publish(state.upload);
       const { status, lengthBytes } = state.upload;
       this.#state = { kind: "stored", fileId: status.id, lengthBytes };
@@ -350,7 +350,7 @@ export class Draft {
       const upload = await this.#begin(fresh);
       try {
         for await (const chunk of state.scratch.chunks()) await upload.appendOwned(chunk);
-        await upload.complete();
+        await upload.completeWhole();
       } catch (error) {
         const hasMoved = await upload.hasMovedAway();
         // The incomplete file keeps the name until a hidden version takes that.

@@ -177,3 +177,30 @@ test("the kernel looks again for each of two programs that open a removed name a
   const open = () => files.open(node, OPEN_MODE.WRITE_ONLY, CALLER);
   await Promise.all([open(), open()].map((one) => assert.rejects(one, { code: "ESTALE" })));
 });
+
+for (const isNew of [false, true])
+  test(`a sync fails when a worker has lost a block of ${isNew ? "a new file" : "a new version"}`, async () => {
+    const { cluster, clients, files, view, open } = await mountFake();
+    if (!isNew) await clients.use("root", (client) => client.writeFile("/log", "old"));
+    const how = { mode: 0o644, flags: OPEN_MODE.WRITE_ONLY };
+    const writer = isNew
+      ? (await files.create(view.nodes.root, "log", how, CALLER)).handle
+      : await open("log", how.flags);
+    await files.write(writer, isNew ? 0 : 3, Buffer.alloc(1200 * KB));
+    const { blocks } = cluster.worker("w1");
+    const lost = new Map<bigint, Buffer>();
+    cluster.atPoint = (method, point) => {
+      if (method !== "CompleteFile" || point !== "done") return undefined;
+      const [id, bytes] = [...blocks].at(-3) ?? assert.fail("no blocks");
+      lost.set(id, bytes);
+      blocks.delete(id);
+      return undefined;
+    };
+    const stored = () => clients.use("root", (client) => client.readFile("/log"));
+    await assert.rejects(files.sync(writer), { code: "EIO" });
+    if (!isNew) assert.equal(Buffer.from(await stored()).toString(), "old");
+    for (const [id, bytes] of lost) blocks.set(id, bytes); // the worker is back
+    await files.sync(writer);
+    assert.equal((await stored()).length, 1200 * KB + (isNew ? 0 : 3));
+    await files.release(writer);
+  });

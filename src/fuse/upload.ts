@@ -9,6 +9,7 @@ import { finished } from "node:stream/promises";
 import type { FileOutStream } from "../client/file_out_stream.ts";
 import { type FileStatus, storesInUfs, type WriteType } from "../client/file_status.ts";
 import type { Attributes, FileSystem } from "../client/file_system.ts";
+import { isRockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import { nameOf, type Path, parsePath } from "../common/path.ts";
 import { following } from "./by_id.ts";
@@ -188,6 +189,28 @@ export class Upload {
     await this.#sending;
     this.#out.end();
     await finished(this.#out);
+  }
+
+  /**
+   * Completes the file, and reads a byte of each block that only workers have. The masters also
+   * complete a file whose earlier blocks were lost with their worker.
+   * @throws RockpoolError UNAVAILABLE, DATA_LOSS when a block is missing
+   */
+  async completeWhole(): Promise<void> {
+    const { id, blockSizeBytes } = this.status;
+    const hasOldBlocks = this.isEnded || this.#lengthBytes > blockSizeBytes;
+    await this.complete();
+    if (!hasOldBlocks || storesInUfs(this.writeType)) return;
+    const status = await this.#parts.byId(id);
+    if (status === null) return; // others have removed it since
+    const file = this.#files.openKnown(status, "NO_CACHE");
+    try {
+      for (let at = 0; at < file.lengthBytes; at += blockSizeBytes) await file.readAt(at, 1);
+    } catch (error) {
+      // A user may write a file without the right to read it.
+      if (isRockpoolError(error, "PERMISSION_DENIED")) return;
+      if ((await this.#parts.byId(id)) !== null) throw error;
+    }
   }
 
   /**
