@@ -129,6 +129,11 @@ export class Draft {
     return this.#isOurs(status) || (this.#isAnew && lineageOf(status) === this.#lineage);
   }
 
+  /** An emptied file without new bytes no longer replaces what others write. */
+  giveWayIfEmpty(): void {
+    if (this.lengthBytes === 0) this.#isAnew = false;
+  }
+
   #isOurs({ id }: FileStatus): boolean {
     return id === this.#knownId || id === this.#triedId;
   }

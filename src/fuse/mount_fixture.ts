@@ -25,7 +25,8 @@ after(async () => {
   for (const cleanup of cleanups.reverse()) await cleanup();
 });
 
-export async function mountFake() {
+/** @param mayLose whether the test expects writes that are lost; they are listed in `lost` */
+export async function mountFake({ mayLose = false } = {}) {
   const cluster = await FakeCluster.start({ masters: 1, workers: ["w1"] });
   cleanups.push(() => cluster.stop());
   const { masters } = cluster;
@@ -43,7 +44,11 @@ export async function mountFake() {
     end: (id: bigint) => void unfinished.delete(id),
   };
   const spool = new Spool(tmpdir(), 4096 * KB);
-  const files = new OpenFiles(view, { spool, unfinished: notes }, ({ kind }) => assert.fail(kind));
+  const lost: string[] = [];
+  const files = new OpenFiles(view, { spool, unfinished: notes }, (event) => {
+    if (!mayLose || event.kind !== "writeLost") assert.fail(event.kind);
+    lost.push(event.path);
+  });
   /** Opens a file as a program does that names it. */
   const open = async (name: string, flags: number, parent = nodes.root) => {
     const node = await view.lookup(parent, name, CALLER);
@@ -51,5 +56,5 @@ export async function mountFake() {
     return handle;
   };
   const tree = new Tree(view, files);
-  return { cluster, clients, files, tree, view, spool, unfinished, open };
+  return { cluster, clients, files, tree, view, spool, unfinished, lost, open };
 }

@@ -204,3 +204,29 @@ for (const isNew of [false, true])
     assert.equal((await stored()).length, 1200 * KB + (isNew ? 0 : 3));
     await files.release(writer);
   });
+
+test("a file that was emptied and closed keeps what another host writes after that close", async (t) => {
+  const { clients, files, lost, open } = await mountFake({ mayLose: true });
+  const { files: client, release } = await clients.hold("root");
+  t.after(release);
+  const getStatus = client.getStatus.bind(client);
+  t.mock.method(client, "getStatus", async (path: string) => ({
+    ...(await getStatus(path)),
+    xattr: lineageXattr("the same for all"),
+  }));
+  const closeBeforeTheirs = async (closeCount: number) => {
+    await client.writeFile("/f", "old");
+    const writer = await open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE);
+    await files.flush(writer, CALLER);
+    await client.writeFile("/theirs", "theirs");
+    await client.rename("/theirs", "/f", { isOverwrite: true });
+    if (closeCount === 2) await files.flush(writer, CALLER);
+    await files.release(writer);
+    const text = Buffer.from(await client.readFile("/f")).toString();
+    await client.delete("/f");
+    return text;
+  };
+  assert.equal(await closeBeforeTheirs(1), "theirs");
+  assert.equal(lost.length, 1);
+  assert.equal(await closeBeforeTheirs(2), "", "the last to close it wins");
+});

@@ -426,6 +426,11 @@ export class OpenFiles {
   async release(handle: number): Promise<void> {
     const found = this.#get(handle);
     this.#handles.delete(handle);
+    // Its close has returned without a commit, so others may have written the file after that.
+    const isPending = (one: Handle) =>
+      one.node === found.node && (one.hasChanged || one.hasEmptied);
+    if (isPending(found) && ![...this.#handles.values()].some(isPending))
+      found.node.draft?.giveWayIfEmpty();
     await this.#close(found);
   }
 
