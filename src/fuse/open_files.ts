@@ -170,15 +170,16 @@ export class OpenFiles {
     const path = this.#view.nodes.pathOf(node);
     const askedAt = this.#view.changeCount;
     const hasGrown = isGrowing(node);
+    const renames = node.renameStamp;
     const status = await this.#view
       .as(caller, (files) =>
         files.getStatus(path, { accessBits: bits, ...(writes ? COMPARED : {}) }),
       )
       .catch((error: unknown) => {
         // Removed since the kernel looked it up. Who wants to make it then can do so. Or this mount
-        // is moving it: then its writers keep it.
+        // has moved it, or a directory above it: then all its programs keep one node.
         if (!(error instanceof FuseError && error.code === "ENOENT")) throw error;
-        const isKept = node.isGone || (node.draft !== null && node.renameStamp === null);
+        const isKept = node.isGone || renames === null || renames !== node.renameStamp;
         throw isKept ? new FuseError("ESTALE") : this.#stale(node);
       });
     const isOld = node.changedAt > askedAt || (node.isGone && node.hiddenPath === null);

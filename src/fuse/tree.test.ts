@@ -78,3 +78,20 @@ test("the kernel looks again for a log that is renamed as a second writer opens 
   assert.equal(folder.children.get("x.1"), node);
   await files.release(writer);
 });
+
+test("a log stays one file for its writers when its directory is renamed during an open", async (t) => {
+  const { files, tree, view, root, folder, open } = await setUp();
+  const node = await view.lookup(folder, "x", CALLER);
+  const writer = await open("x", OPEN_MODE.WRITE_ONLY, folder);
+  const client = await view.ownFiles();
+  const getStatus = client.getStatus.bind(client);
+  const move = { kind: "rename", name: "d", toNode: root.id, toName: "e", flags: 0 } as const;
+  const late = t.mock.method(client, "getStatus", async (path: string) => {
+    late.mock.restore();
+    await tree.rename(root, move, CALLER);
+    return getStatus(path);
+  });
+  await assert.rejects(files.open(node, OPEN_MODE.WRITE_ONLY, CALLER), { code: "ESTALE" });
+  assert.equal(folder.children.get("x")?.id, node.id);
+  await files.release(writer);
+});
