@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { RockpoolError } from "../common/errors.ts";
 import { lineageXattr } from "./lineage.ts";
 import { CALLER, mountFake } from "./mount_fixture.ts";
 import { OPEN_FLAG, OPEN_MODE } from "./protocol.ts";
@@ -229,4 +230,15 @@ test("a file that was emptied and closed keeps what another host writes after th
   assert.equal(await closeBeforeTheirs(1), "theirs");
   assert.equal(lost.length, 1);
   assert.equal(await closeBeforeTheirs(2), "", "the last to close it wins");
+});
+
+test("a user who may not read a large file can write it", async () => {
+  const { cluster, files, view } = await mountFake();
+  const how = { mode: 0o200, flags: OPEN_MODE.WRITE_ONLY };
+  const { handle } = await files.create(view.nodes.root, "drop", how, CALLER);
+  cluster.worker("w1").readFailure = new RockpoolError("PERMISSION_DENIED", "Not for this user");
+  await files.write(handle, 0, Buffer.alloc(1200 * KB));
+  await files.sync(handle);
+  await files.release(handle);
+  assert.equal(cluster.files.get("/drop")?.lengthBytes, 1200 * KB);
 });
