@@ -34,6 +34,12 @@ export interface KeyValueReader {
  */
 export interface KeyValueSnapshot extends KeyValueReader {
   /**
+   * Makes sure that no row is damaged or missing.
+   * @param pause called between batches of rows
+   * @throws RockpoolError DATA_LOSS
+   */
+  check(pause: () => Promise<void>): Promise<void>;
+  /**
    * Must be called soon: until then the store cannot reuse the space of removed and overwritten
    * rows.
    */

@@ -11,7 +11,7 @@
  *
  *     value, u32 CRC-32C (little-endian) of the key followed by the value
  *
- * and checked when it is read. A mismatch, or an error of LMDB about its tree, is DATA_LOSS, and
+ * and checked when it is read. A mismatch, or other damage (`lmdb_damage.ts`), is DATA_LOSS, and
  * makes the next start delete the store.
  * @module
  */
@@ -30,7 +30,7 @@ import { constants } from "node:os";
 import { join } from "node:path";
 import { setTimeout as rest } from "node:timers/promises";
 import { open, type RootDatabase, type Transaction } from "lmdb";
-import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
 import { crc32c } from "../kernels/fallback.ts";
 import { bootId } from "../world/boot_id.ts";
@@ -42,6 +42,7 @@ import type {
   KeyValueTransaction,
   RangeOptions,
 } from "./kv.ts";
+import { checkRows, damageOf } from "./lmdb_damage.ts";
 import { headerFlaw } from "./lmdb_header.ts";
 import { copyPages, type ImageDisk, nodeImageDisk } from "./lmdb_image.ts";
 import { lockLmdb } from "./lmdb_lock.ts";
@@ -68,35 +69,13 @@ const INCOMING = "incoming.mdb";
 /** Contains both meta pages, whatever the page size of this machine. */
 const HEAD_BYTES = 128 * 1024;
 /**
- * Rows that are read and checked without a pause: two tenths of a millisecond. With the pause, this
- * takes a sixth of the thread's time, and five seconds for a million files.
+ * Pause between the batches of rows that are checked for an image. So the check takes a sixth of
+ * the thread's time, and five seconds for a million files.
  */
-const CHECKED_ROWS = 500;
 const CHECK_REST_MS = 1;
-/** Greater than every key, since all are shorter. */
-const KEYS_END = new Uint8Array(1978).fill(0xff);
-/**
- * Range of LMDB's error codes for a damaged file: from MDB_PAGE_NOTFOUND to MDB_INVALID in lmdb.h.
- */
-const LMDB_DAMAGE_MIN = -30_797;
-const LMDB_DAMAGE_MAX = -30_793;
-/**
- * LMDB's error codes for inconsistent pages: MDB_CURSOR_FULL, MDB_PAGE_FULL, MDB_INCOMPATIBLE,
- * MDB_BAD_TXN (a transaction that met such a page), MDB_PROBLEM. The operations used here cause
- * them only for damaged files.
- */
-const LMDB_MISFITS: ReadonlySet<number> = new Set([-30_787, -30_786, -30_784, -30_782, -30_779]);
 
 const REMEDY =
   "Start this master again: it then throws its metadata away and rebuilds it from its checkpoint and journal. Check the disk under alluxio.master.metastore.dir";
-
-/** LMDB's message when the error means damage; null for every other error. */
-function damageOf(error: unknown): string | null {
-  const code = error instanceof Error && "code" in error ? error.code : null;
-  if (typeof code !== "number") return null;
-  const isDamage = code >= LMDB_DAMAGE_MIN && code <= LMDB_DAMAGE_MAX;
-  return isDamage || LMDB_MISFITS.has(code) ? messageOf(error) : null;
-}
 
 /** LMDB's errors have the error numbers of the operating system. */
 function isNoSpace(error: unknown): boolean {
@@ -132,6 +111,11 @@ function openFile(path: string, isReadOnly: boolean): Opened {
     readOnly: isReadOnly,
   });
   return { database, codec };
+}
+
+/** The number of rows in the latest commit. */
+function rowCountOf({ database }: Opened): number {
+  return (database.getStats() as { entryCount: number }).entryCount; // its type names no field
 }
 
 /** Reads and checks rows: the current ones, or those of a given transaction. */
@@ -269,7 +253,9 @@ class LmdbKeyValueStore implements KeyValueStore {
     // commit.
     const transaction = this.#opened.database.useReadTransaction();
     const reader = new LmdbReader(this.#opened, (what) => this.#damaged(what), transaction);
+    const rowCount = rowCountOf(this.#opened);
     const snapshot: KeyValueSnapshot = {
+      check: (pause) => this.#checkRows(snapshot, rowCount, pause),
       get: (key) => this.#checkTaken(snapshot) ?? reader.get(key),
       range: (options) => this.#checkTaken(snapshot) ?? reader.range(options),
       close: () => {
@@ -284,7 +270,8 @@ class LmdbKeyValueStore implements KeyValueStore {
     const snapshot = this.snapshot();
     try {
       const { head, lengthBytes } = this.#headNow();
-      await this.#checkRows(snapshot);
+      // Pages are copied as they are, and the log before the image is then trimmed.
+      await snapshot.check(() => rest(CHECK_REST_MS));
       await copyPages(this.#folder.disk, {
         from: join(this.#folder.path, STORE),
         to: path,
@@ -350,9 +337,9 @@ class LmdbKeyValueStore implements KeyValueStore {
    * Reads all rows. If a damaged page crashes the process during this, the trial file tells the
    * next start.
    */
-  async #checkRows(snapshot: KeyValueSnapshot): Promise<void> {
+  async #checkRows(rows: KeyValueReader, count: number, pause: () => Promise<void>): Promise<void> {
     writeTrial(this.#folder.path, "used");
-    await checkRows(snapshot);
+    for (const _ of checkRows(rows, count, (what) => this.#damaged(what))) await pause();
     if (this.#isProven) writeTrial(this.#folder.path, null);
   }
 
@@ -434,22 +421,6 @@ function syncFile(path: string): number {
     return fstatSync(file).size;
   } finally {
     closeSync(file);
-  }
-}
-
-/**
- * Reads all rows in batches, and so checks them. An image copies pages without checking them, and
- * the log before it is then trimmed, so corrupt rows must be found first.
- * @throws RockpoolError DATA_LOSS
- */
-async function checkRows(rows: KeyValueReader): Promise<void> {
-  let start = Uint8Array.of(0);
-  for (;;) {
-    let last: Uint8Array | null = null;
-    for (const { key } of rows.range({ start, end: KEYS_END, limit: CHECKED_ROWS })) last = key;
-    if (last === null) return;
-    start = Uint8Array.of(...last, 0);
-    await rest(CHECK_REST_MS);
   }
 }
 
@@ -557,9 +528,9 @@ function openLocked(path: string, options: LmdbOptions, unlock: () => void): Ope
 /** Reads all rows. If they are damaged, the store is replaced by an empty one. */
 function openChecked(file: string): { readonly opened: Opened; readonly flaw: string | null } {
   const opened = openFile(file, false);
-  const reader = new LmdbReader(opened, (what) => new RockpoolError("DATA_LOSS", what));
+  const damaged = (what: string) => new RockpoolError("DATA_LOSS", what);
   try {
-    for (const _ of reader.range({ start: Uint8Array.of(0), end: KEYS_END }));
+    for (const _ of checkRows(new LmdbReader(opened, damaged), rowCountOf(opened), damaged));
     return { opened, flaw: null };
   } catch (error) {
     if (!isRockpoolError(error, "DATA_LOSS")) throw error;

@@ -191,6 +191,7 @@ export class MemoryKeyValueStore implements KeyValueStore {
     return {
       get: (key) => rows.get(key),
       range: (options) => rows.range(options),
+      check: async () => {}, // memory has no pages that could be damaged
       close: () => {},
     };
   }

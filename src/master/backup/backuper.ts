@@ -84,6 +84,7 @@ export class Backuper {
     const snapshot = state.store.snapshot();
     const turns = new Turns(world);
     try {
+      await snapshot.check(turns.pause);
       const writer = new BackupWriter(impatient(sink, world.timers));
       const { index, term } = position;
       const madeAtMs = world.clock.wallMs();

@@ -229,6 +229,7 @@ class Export {
 export async function exportToAlluxio(options: ExportOptions): Promise<number> {
   const snapshot = await settledSnapshot(options);
   try {
+    await snapshot.check(new Turns(options.world).pause);
     return await new Export(options, snapshot).run();
   } finally {
     snapshot.close();
