@@ -414,11 +414,15 @@ export class ChaosCluster {
     });
   }
 
-  /** True when the last exit code in its log was permitted. */
+  /** True when the exit code in the last line of its log, or its lack, was permitted. */
   #hasEndedAsAllowed(name: string): boolean {
-    const [, code] =
+    const [, code = CRASH] =
       /\bFATAL\b.*exitCode"?[=:](\d+)\s*$/.exec(lastLineOf(this.logText(name))) ?? [];
-    return (this.#allowed.get(name) ?? []).includes(Number(code));
+    return this.isAllowed(name, Number(code));
+  }
+
+  isAllowed(name: string, exitCode: number): boolean {
+    return (this.#allowed.get(name) ?? []).includes(exitCode);
   }
 
   /** Records processes that ended although nobody stopped them. */
@@ -483,6 +487,9 @@ export class ChaosCluster {
     if (options.keepsFolder !== true) await rm(this.dir, { recursive: true, force: true });
   }
 }
+
+/** Stands for the exit code of a process that ended without logging one. */
+export const CRASH = -1;
 
 const listenHost = (net: string, node: LocalNode) => `${net}.${10 + node.number}`;
 const bindHost = (net: string, node: LocalNode) => `${net}.${100 + node.number}`;

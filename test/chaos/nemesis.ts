@@ -9,7 +9,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { EXIT } from "../../src/common/errors.ts";
 import { invariant } from "../../src/common/invariant.ts";
-import type { ChaosCluster } from "./chaos_cluster.ts";
+import { type ChaosCluster, CRASH } from "./chaos_cluster.ts";
 import { damageMark, damageMiddle, damageStore, tearTail } from "./damage.ts";
 import type { Direction } from "./fault_proxy.ts";
 import { fillJournal } from "./fill_journal.ts";
@@ -435,8 +435,11 @@ const corrupt: Nemesis = {
       mark: () => damageMark(folder, chance),
     }[damage]();
     cluster.startProcess("master", number);
-    // Damage in a rarely read row may end the process later. The next start rebuilds the store.
-    if (damage === "store") cluster.mayEndAtSomeTime("master", number, EXIT.metadataDamaged);
+    // Damage in a rarely read row may end the process later, and that in a page may crash LMDB. A
+    // later start rebuilds the store.
+    if (damage === "store")
+      for (const exitCode of [EXIT.metadataDamaged, CRASH])
+        cluster.mayEndAtSomeTime("master", number, exitCode);
     await cluster.untilHealthy();
     return { detail: `master ${number}: ${detail}`, isFailover: false };
   },

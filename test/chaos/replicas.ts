@@ -10,7 +10,8 @@ import { createHash } from "node:crypto";
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { open } from "lmdb";
-import { type ChaosCluster, until } from "./chaos_cluster.ts";
+import { writeTrial } from "../../src/kv/lmdb_mark.ts";
+import { type ChaosCluster, CRASH, until } from "./chaos_cluster.ts";
 
 /**
  * Name of the store's file. Other files may be beside it: damaged stores, and those of other
@@ -68,6 +69,18 @@ async function untilQuiet(cluster: ChaosCluster): Promise<void> {
   });
 }
 
+/** Has each master whose store was damaged check all rows, as its next checkpoint would. */
+async function checkDamagedStores(cluster: ChaosCluster): Promise<void> {
+  for (const { number, name } of cluster.nodes("master")) {
+    if (!cluster.isAllowed(name, CRASH)) continue;
+    cluster.kill("master", number);
+    await cluster.untilDown("master", number);
+    writeTrial(cluster.metastoreFolder(number), "used");
+    cluster.startProcess("master", number);
+    await cluster.untilHealthy();
+  }
+}
+
 /**
  * Ends all processes of the cluster, and compares their stores.
  * @returns the differences, one per line
@@ -76,6 +89,7 @@ export async function compareReplicas(
   cluster: ChaosCluster,
   say: (line: string) => void,
 ): Promise<string[]> {
+  await checkDamagedStores(cluster);
   // This also waits until workers have persisted their files.
   await untilQuiet(cluster);
   for (const { number } of cluster.nodes("worker")) cluster.kill("worker", number);
