@@ -26,13 +26,11 @@ after(async () => {
 });
 
 /** @param mayLose whether the test expects writes that are lost; they are listed in `lost` */
-export async function mountFake({ mayLose = false } = {}) {
+export async function mountFake({ mayLose = false, blockSizeBytes = 256 * KB } = {}) {
   const cluster = await FakeCluster.start({ masters: 1, workers: ["w1"] });
   cleanups.push(() => cluster.stop());
   const { masters } = cluster;
-  const clients = new UserClients((user) =>
-    FileSystem.connect({ masters, user, blockSizeBytes: 256 * KB }),
-  );
+  const clients = new UserClients((user) => FileSystem.connect({ masters, user, blockSizeBytes }));
   cleanups.push(() => clients.close());
   const root = await clients.use("root", (files) => files.getStatus("/"));
   const accounts = new Accounts();

@@ -242,3 +242,15 @@ test("a user who may not read a large file can write it", async () => {
   await files.release(handle);
   assert.equal(cluster.files.get("/drop")?.lengthBytes, 1200 * KB);
 });
+
+test("a sync fails when a worker has lost the one full block of a new version", async () => {
+  const blockSizeBytes = 2048 * KB;
+  const { cluster, clients, files, open } = await mountFake({ mayLose: true, blockSizeBytes });
+  await clients.use("root", (client) => client.writeFile("/f", "old"));
+  const writer = await open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE);
+  await files.write(writer, 0, Buffer.alloc(blockSizeBytes));
+  cluster.worker("w1").readFailure = new RockpoolError("DATA_LOSS", "The block is gone");
+  await assert.rejects(files.sync(writer), { code: "EIO" });
+  await files.release(writer);
+  assert.equal(cluster.files.get("/f")?.lengthBytes, 3);
+});

@@ -198,7 +198,8 @@ export class Upload {
    */
   async completeWhole(): Promise<void> {
     const { id, blockSizeBytes } = this.status;
-    const hasOldBlocks = this.isEnded || this.#lengthBytes > blockSizeBytes;
+    // A block is stored as soon as it is full.
+    const hasOldBlocks = this.isEnded || this.#lengthBytes >= blockSizeBytes;
     await this.complete();
     if (!hasOldBlocks || storesInUfs(this.writeType)) return;
     const status = await this.#parts.byId(id);
