@@ -335,9 +335,13 @@ export class Draft {
       this.#opened = null;
       const isFresh =
         opened?.status.id === this.#knownId && performance.now() - opened.atMs < JUST_OPENED_MS;
-      if (!this.#isRemoved && this.hasChanges)
-        await this.#commit(this.#state, isFresh ? opened.status : null);
-      this.#isAnew = false; // also for a file that was empty before, and has no new version
+      try {
+        if (!this.#isRemoved && this.hasChanges)
+          await this.#commit(this.#state, isFresh ? opened.status : null);
+      } finally {
+        // Also without a new version: others may write the file once its close has returned.
+        this.#isAnew = false;
+      }
       await then();
     });
   }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
+import type { FileSystem } from "../client/file_system.ts";
 import { RockpoolError } from "../common/errors.ts";
 import { lineageXattr } from "./lineage.ts";
 import { CALLER, mountFake } from "./mount_fixture.ts";
@@ -7,6 +8,15 @@ import { OPEN_FLAG, OPEN_MODE } from "./protocol.ts";
 import { VersionReader } from "./version_reader.ts";
 
 const KB = 1024;
+
+/** Makes all files look like versions of one file that mounts have written. */
+function keepLineage(t: TestContext, client: FileSystem): void {
+  const getStatus = client.getStatus.bind(client);
+  t.mock.method(client, "getStatus", async (path: string) => ({
+    ...(await getStatus(path)),
+    xattr: lineageXattr("the same for all"),
+  }));
+}
 
 test("open() makes a file anew whose writer has ended, and leaves that of a living one", async () => {
   const { cluster, clients, files, unfinished, open } = await mountFake();
@@ -63,11 +73,7 @@ test("a reader that comes too late for a version leaves the name to a program th
   const { cluster, clients, files, view, open } = await mountFake();
   const { files: client, release } = await clients.hold("root");
   t.after(release);
-  const getStatus = client.getStatus.bind(client);
-  t.mock.method(client, "getStatus", async (path: string) => ({
-    ...(await getStatus(path)),
-    xattr: lineageXattr("the same for all"),
-  }));
+  keepLineage(t, client);
   await client.writeFile("/f", "old");
   const node = await view.lookup(view.nodes.root, "f", CALLER);
   let writer = 0;
@@ -210,11 +216,7 @@ test("a file that was emptied and closed keeps what another host writes after th
   const { clients, files, lost, open } = await mountFake({ mayLose: true });
   const { files: client, release } = await clients.hold("root");
   t.after(release);
-  const getStatus = client.getStatus.bind(client);
-  t.mock.method(client, "getStatus", async (path: string) => ({
-    ...(await getStatus(path)),
-    xattr: lineageXattr("the same for all"),
-  }));
+  keepLineage(t, client);
   const closeBeforeTheirs = async (closeCount: number) => {
     await client.writeFile("/f", "old");
     const writer = await open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE);
@@ -253,4 +255,23 @@ test("a sync fails when a worker has lost the one full block of a new version", 
   await assert.rejects(files.sync(writer), { code: "EIO" });
   await files.release(writer);
   assert.equal(cluster.files.get("/f")?.lengthBytes, 3);
+});
+
+test("a file whose close has failed keeps what another host writes after that close", async (t) => {
+  const { cluster, clients, files, lost, open } = await mountFake({ mayLose: true });
+  const { files: client, release } = await clients.hold("root");
+  t.after(release);
+  keepLineage(t, client);
+  await client.writeFile("/f", "old");
+  const writer = await open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE);
+  await files.write(writer, 0, Buffer.alloc(1200 * KB));
+  const worker = cluster.worker("w1");
+  worker.readFailure = new RockpoolError("DATA_LOSS", "The block is gone");
+  await assert.rejects(files.flush(writer, CALLER), { code: "EIO" });
+  worker.readFailure = null;
+  await client.writeFile("/theirs", "theirs");
+  await client.rename("/theirs", "/f", { isOverwrite: true });
+  await files.release(writer);
+  assert.equal(cluster.files.get("/f")?.lengthBytes, "theirs".length);
+  assert.deepEqual(lost, ["/f"]);
 });
