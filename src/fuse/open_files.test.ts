@@ -275,3 +275,18 @@ test("a file whose close has failed keeps what another host writes after that cl
   assert.equal(cluster.files.get("/f")?.lengthBytes, "theirs".length);
   assert.deepEqual(lost, ["/f"]);
 });
+
+test("a sync fails when a later block is lost of a file that its writer may not read", async () => {
+  const { cluster, clients, files, open } = await mountFake({ mayLose: true });
+  await clients.use("root", (client) => client.writeFile("/f", "old"));
+  const writer = await open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE);
+  await files.write(writer, 0, Buffer.alloc(1200 * KB));
+  const worker = cluster.worker("w1");
+  worker.onRead = () => {
+    const status = worker.reads.length === 1 ? "PERMISSION_DENIED" : "DATA_LOSS";
+    worker.readFailure = new RockpoolError(status, "No bytes");
+  };
+  await assert.rejects(files.sync(writer), { code: "EIO" });
+  await files.release(writer);
+  assert.equal(cluster.files.get("/f")?.lengthBytes, 3);
+});

@@ -205,13 +205,15 @@ export class Upload {
     const status = await this.#parts.byId(id);
     if (status === null) return; // others have removed it since
     const file = this.#files.openKnown(status, "NO_CACHE");
-    try {
-      for (let at = 0; at < file.lengthBytes; at += blockSizeBytes) await file.readAt(at, 1);
-    } catch (error) {
-      // A user may write a file without the right to read it.
-      if (isRockpoolError(error, "PERMISSION_DENIED")) return;
-      if ((await this.#parts.byId(id)) !== null) throw error;
-    }
+    for (let at = 0; at < file.lengthBytes; at += blockSizeBytes)
+      try {
+        await file.readAt(at, 1);
+      } catch (error) {
+        // A user may write a file without the right to read it. The worker that refuses is there.
+        if (isRockpoolError(error, "PERMISSION_DENIED")) continue;
+        if ((await this.#parts.byId(id)) === null) return;
+        throw error;
+      }
   }
 
   /**
