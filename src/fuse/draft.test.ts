@@ -179,7 +179,7 @@ class FakeFiles {
       return { path: at, status: await orNull(files.getStatus(at, options)) };
     };
     const byId = async (id: bigint) => this.#byId(id);
-    const parts = { files, ownFiles: async () => files, place, byId, spool };
+    const parts = { files, ownFiles: async () => files, place, byId, spool, workerWaitMs: 0 };
     const unfinished = {
       begin: (id: bigint) => void this.unfinished.add(id),
       end: (id: bigint) => void this.unfinished.delete(id),

@@ -434,7 +434,8 @@ export class Draft {
 
   #uploadTo(files: FileSystem, out: FileOutStream, isInPlace: boolean): Upload {
     const onRemoved = () => this.#parts.unfinished.end(out.status.id);
-    return new Upload(files, out, { isInPlace, byId: this.#parts.byId, onRemoved });
+    const { byId, workerWaitMs } = this.#parts;
+    return new Upload(files, out, { isInPlace, byId, workerWaitMs, onRemoved });
   }
 
   /** Makes a complete upload the file's version. */

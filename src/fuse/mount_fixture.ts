@@ -26,7 +26,11 @@ after(async () => {
 });
 
 /** @param mayLose whether the test expects writes that are lost; they are listed in `lost` */
-export async function mountFake({ mayLose = false, blockSizeBytes = 256 * KB } = {}) {
+export async function mountFake({
+  mayLose = false,
+  blockSizeBytes = 256 * KB,
+  workerWaitMs = 0,
+} = {}) {
   const cluster = await FakeCluster.start({ masters: 1, workers: ["w1"] });
   cleanups.push(() => cluster.stop());
   const { masters } = cluster;
@@ -43,7 +47,7 @@ export async function mountFake({ mayLose = false, blockSizeBytes = 256 * KB } =
   };
   const spool = new Spool(tmpdir(), 4096 * KB);
   const lost: string[] = [];
-  const files = new OpenFiles(view, { spool, unfinished: notes }, (event) => {
+  const files = new OpenFiles(view, { spool, unfinished: notes, workerWaitMs }, (event) => {
     if (!mayLose || event.kind !== "writeLost") assert.fail(event.kind);
     lost.push(event.path);
   });

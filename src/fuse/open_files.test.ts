@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { FileSystem } from "../client/file_system.ts";
+import { OpenedFile } from "../client/opened_file.ts";
 import { RockpoolError } from "../common/errors.ts";
 import { lineageXattr } from "./lineage.ts";
 import { CALLER, mountFake } from "./mount_fixture.ts";
@@ -289,4 +290,17 @@ test("a sync fails when a later block is lost of a file that its writer may not 
   await assert.rejects(files.sync(writer), { code: "EIO" });
   await files.release(writer);
   assert.equal(cluster.files.get("/f")?.lengthBytes, 3);
+});
+
+test("a close waits for a worker that restarts with blocks of the file", async (t) => {
+  const { cluster, clients, files, open } = await mountFake({ workerWaitMs: Infinity });
+  await clients.use("root", (client) => client.writeFile("/f", "old"));
+  const writer = await open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE);
+  await files.write(writer, 0, Buffer.alloc(1200 * KB));
+  t.mock.method(OpenedFile.prototype, "readAt").mock.mockImplementationOnce(async () => {
+    throw new RockpoolError("DATA_LOSS", "No worker has it");
+  });
+  await files.flush(writer, CALLER);
+  assert.equal(cluster.files.get("/f")?.lengthBytes, 1200 * KB);
+  await files.release(writer);
 });

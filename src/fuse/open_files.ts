@@ -2,6 +2,7 @@
  * Open files: reads from the cluster, and writes into drafts.
  * @module
  */
+import { DEFAULT_PATIENCE } from "../client/context.ts";
 import type { FileOutStream } from "../client/file_out_stream.ts";
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
@@ -31,6 +32,12 @@ export type MountEvent =
 /** Notes which files a killed process would leave behind. */
 export type UnfinishedNotes = { begin(file: UnfinishedFile): void; end(fileId: bigint): void };
 
+type Parts = {
+  readonly spool: Spool;
+  readonly unfinished: UnfinishedNotes;
+  readonly workerWaitMs?: number;
+};
+
 /** The user of an open, the rights that it needs, and whether it empties the file. */
 type Access = { readonly user: string; readonly bits: number; readonly truncates: boolean };
 
@@ -54,6 +61,7 @@ function isOnlyInStore({ isPersisted, blocks }: FileStatus): boolean {
 export class OpenFiles {
   readonly #view: View;
   readonly #spool: Spool;
+  readonly #workerWaitMs: number;
   readonly unfinished: UnfinishedNotes;
   readonly #onEvent: (event: MountEvent) => void;
   readonly #handles = new Map<number, Handle>();
@@ -66,11 +74,12 @@ export class OpenFiles {
 
   constructor(
     view: View,
-    { spool, unfinished }: { readonly spool: Spool; readonly unfinished: UnfinishedNotes },
+    { spool, unfinished, workerWaitMs = DEFAULT_PATIENCE.workerSearchMs }: Parts,
     onEvent: (event: MountEvent) => void,
   ) {
     this.#view = view;
     this.#spool = spool;
+    this.#workerWaitMs = workerWaitMs;
     this.unfinished = unfinished;
     this.#onEvent = onEvent;
   }
@@ -255,6 +264,7 @@ export class OpenFiles {
         place: (ids, options) => places.of(node, client.files, ids, options),
         byId: (id) => places.byId(client.files, id),
         spool: this.#spool,
+        workerWaitMs: this.#workerWaitMs,
         unfinished: {
           begin: (id, hidden, place) => {
             const directoryId = node.parent?.fileId;

@@ -9,6 +9,7 @@ import { finished } from "node:stream/promises";
 import type { FileOutStream } from "../client/file_out_stream.ts";
 import { type FileStatus, storesInUfs, type WriteType } from "../client/file_status.ts";
 import type { Attributes, FileSystem } from "../client/file_system.ts";
+import type { OpenedFile } from "../client/opened_file.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import { nameOf, type Path, parsePath } from "../common/path.ts";
@@ -23,6 +24,8 @@ export type UploadParts = {
   readonly isInPlace: boolean;
   /** The status of a file wherever it is; null when it is gone. */
   readonly byId: (fileId: bigint) => Promise<FileStatus | null>;
+  /** How long a commit waits for the worker that has one of its blocks. */
+  readonly workerWaitMs: number;
   /** Called when the cluster has no file of a discarded upload. */
   readonly onRemoved: () => void;
 };
@@ -206,13 +209,27 @@ export class Upload {
     if (status === null) return; // others have removed it since
     const file = this.#files.openKnown(status, "NO_CACHE");
     for (let at = 0; at < file.lengthBytes; at += blockSizeBytes)
+      if (!(await this.#findBlock(file, at))) return;
+  }
+
+  /**
+   * Waits until a worker answers for a block. The masters forget a worker that is stopped, so that
+   * its blocks look lost while it restarts.
+   * @returns false when others have removed the file
+   */
+  async #findBlock(file: OpenedFile, atBytes: number): Promise<boolean> {
+    const untilMs = performance.now() + this.#parts.workerWaitMs;
+    for (;;)
       try {
-        await file.readAt(at, 1);
+        await file.readAt(atBytes, 1); // searches for a while before it fails
+        return true;
       } catch (error) {
-        // A user may write a file without the right to read it. The worker that refuses is there.
-        if (isRockpoolError(error, "PERMISSION_DENIED")) continue;
-        if ((await this.#parts.byId(id)) === null) return;
-        throw error;
+        // A user may write a file without the right to read it.
+        if (isRockpoolError(error, "PERMISSION_DENIED")) return true;
+        if ((await this.#parts.byId(this.status.id)) === null) return false;
+        const isMissing =
+          isRockpoolError(error, "DATA_LOSS") || isRockpoolError(error, "UNAVAILABLE");
+        if (!isMissing || performance.now() >= untilMs) throw error;
       }
   }
 
