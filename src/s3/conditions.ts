@@ -85,6 +85,11 @@ export function checkWrite(condition: WriteCondition, current: Version | null): 
   if (!matches(condition.header, current.etag)) throw preconditionFailed("If-Match");
 }
 
+export const hasRemovalCondition = (headers: Headers) =>
+  ["if-match", "x-amz-if-match-size", "x-amz-if-match-last-modified-time"].some((name) =>
+    headers.has(name),
+  );
+
 /** Checks the conditions of a deletion; an absent object meets them all. */
 export function checkRemoval(
   headers: Headers,

@@ -214,8 +214,21 @@ export class Objects {
     }
   }
 
+  /**
+   * Has the masters compare an object with its under store. Called before a change that depends on
+   * what the object is, since other programs may have written another one there.
+   */
+  async compareWithStore(bucket: string, key: string): Promise<void> {
+    try {
+      await this.files.getStatus(keyPath(bucket, key), { syncIntervalMs: 0 });
+    } catch (error) {
+      if (!isMissing(error)) throw error;
+    }
+  }
+
   /** The object that a write may replace. @throws S3Error PreconditionFailed, NoSuchKey */
   async #matching(bucket: string, key: string, condition: WriteCondition): Promise<SeenPath> {
+    await this.compareWithStore(bucket, key);
     const object = await this.get(bucket, key);
     checkWrite(condition, object);
     await this.#requireUnlocked(bucket, object.status);

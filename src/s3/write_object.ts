@@ -19,6 +19,7 @@ import { requiredAlgorithm } from "./complete_request.ts";
 import {
   checkRemoval,
   checkWrite,
+  hasRemovalCondition,
   preconditionFailed,
   readRefusal,
   writeCondition,
@@ -130,6 +131,9 @@ export function copySourceOf(headers: Headers): CopySource {
 export async function openSource(call: S3Call): Promise<StoredObject & CopySource> {
   const source = copySourceOf(call.request.headers);
   await checkOwner(call, source.bucket, "x-amz-source-expected-bucket-owner");
+  // A copy onto itself would put cached bytes over newer ones.
+  if (source.bucket === call.bucket && source.key === call.key)
+    await call.objects.compareWithStore(source.bucket, source.key);
   const object = await call.objects.get(source.bucket, source.key);
   if (readRefusal(call.request.headers, object, `${SOURCE}-`) !== null)
     throw preconditionFailed("x-amz-copy-source conditions");
@@ -248,10 +252,15 @@ export function checkVersion(versionId: string | null): void {
     throw invalidArgument("versionId", versionId, "Invalid version id specified");
 }
 
+/** Removes an object, if it meets the conditions among the headers. */
+async function removeIf({ objects, bucket }: S3Call, key: string, headers: Headers): Promise<void> {
+  if (hasRemovalCondition(headers)) await objects.compareWithStore(bucket, key);
+  await objects.remove(bucket, key, (object) => checkRemoval(headers, object));
+}
+
 export const deleteObject: Handler = async (call) => {
-  const { request, bucket, key, objects } = call;
-  await checkOwner(call, bucket);
-  await objects.remove(bucket, key, (object) => checkRemoval(request.headers, object));
+  await checkOwner(call, call.bucket);
+  await removeIf(call, call.key, call.request.headers);
   return NO_CONTENT;
 };
 
@@ -290,7 +299,7 @@ export const deleteObjects: Handler = async (call) => {
   const remove = async ({ key, versionId, headers }: Deletion) => {
     try {
       checkVersion(versionId);
-      await objects.remove(bucket, key, (object) => checkRemoval(headers, object));
+      await removeIf(call, key, headers);
       if (!results.has(key)) results.set(key, null);
     } catch (error) {
       results.set(key, s3ErrorOf(error));

@@ -372,6 +372,44 @@ describe("the S3 API", () => {
     await client.send(new DeleteObjectCommand({ Bucket, Key: "marker/" }));
   });
 
+  describe("what others wrote into the under store over an object", () => {
+    const Key = "rewritten";
+    const CopySource = `${Bucket}/${Key}`;
+    /** Makes a request with the ETag from before. @returns the name of its error, if any */
+    const outcomeOf = async (request: (etag: string) => Promise<unknown>) => {
+      const { ETag = "" } = await client.send(new PutObjectCommand({ Bucket, Key, Body: "old" }));
+      const local = (await files.getStatus(`/${CopySource}`)).ufsPath.replace("file://", "");
+      writeFileSync(local, "theirs");
+      const outcome = await request(ETag).then(
+        () => null,
+        (error: Error) => error.name,
+      );
+      assert.equal(readFileSync(local, "utf8"), "theirs");
+      return outcome;
+    };
+    after(() => client.send(new DeleteObjectCommand({ Bucket, Key })));
+
+    test("fails the condition of a write", async () => {
+      const put = (IfMatch: string) =>
+        client.send(new PutObjectCommand({ Bucket, Key, Body: "new", IfMatch }));
+      assert.equal(await outcomeOf(put), "PreconditionFailed");
+    });
+
+    test("fails the condition of a deletion", async () => {
+      const remove = (IfMatch: string) =>
+        client.send(new DeleteObjectCommand({ Bucket, Key, IfMatch }));
+      assert.equal(await outcomeOf(remove), "PreconditionFailed");
+      const removeMany = (ETag: string) =>
+        client.send(new DeleteObjectsCommand({ Bucket, Delete: { Objects: [{ Key, ETag }] } }));
+      await outcomeOf(removeMany);
+    });
+
+    test("stays when the object is copied onto itself to change its metadata", async () => {
+      const copy = new CopyObjectCommand({ Bucket, Key, CopySource, MetadataDirective: "REPLACE" });
+      assert.equal(await outcomeOf(() => client.send(copy)), null);
+    });
+  });
+
   test("a locked object can be neither removed nor replaced", async () => {
     const locked = { Bucket: "kept-for-years", Key: "a" };
     const at = { Bucket: locked.Bucket };
