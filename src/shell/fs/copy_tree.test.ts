@@ -208,3 +208,23 @@ test("copy() refuses it within the cluster too", async () => {
     await other.stop();
   }
 });
+
+test("copy() refuses to put a file of the cluster over itself", async () => {
+  const cluster = await FakeCluster.start({ masters: 1, workers: ["w1"] });
+  const files = await FileSystem.connect({ masters: cluster.masters });
+  const place = (path: string): Place => ({ kind: "cluster", path, files });
+  try {
+    await files.createDirectory("/t");
+    await files.writeFile("/t/f", "cached");
+    for (const to of ["/t/f", "/t"]) {
+      const tree = new TreeCopy(console, new Progress(console), {
+        ...OPTIONS,
+        isOverwriting: true,
+      });
+      await assert.rejects(tree.copy(place("/t/f"), place(to)), /onto itself/, to);
+    }
+  } finally {
+    await files.close();
+    await cluster.stop();
+  }
+});

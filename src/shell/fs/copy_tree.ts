@@ -225,6 +225,13 @@ export class TreeCopy {
     const isInTheWay = inTheWay?.isWhole === true && !this.#mayReplace(target);
     if (inTheWay !== null && (inTheWay.isDirectory || isInTheWay))
       throw alreadyExists(target, inTheWay);
+    // Its cached bytes would replace what others have written into the under store since.
+    if (from.kind === "cluster" && isInside(from, target) && isInside(target, from))
+      throw new RockpoolError(
+        "INVALID_ARGUMENT",
+        `Cannot copy ${quoted(from)} onto itself`,
+        "Copy to a path beside it",
+      );
     return target;
   }
 
