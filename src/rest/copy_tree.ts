@@ -13,7 +13,7 @@ export type CopyOptions = {
   readonly signal: AbortSignal;
 };
 
-/** @throws RockpoolError ALREADY_EXISTS; INVALID_ARGUMENT for a directory below itself */
+/** @throws RockpoolError ALREADY_EXISTS; INVALID_ARGUMENT for a copy onto or below itself */
 export async function copyTree(
   files: FileSystem,
   from: string,
@@ -23,6 +23,13 @@ export async function copyTree(
   const source = await files.getStatus(from);
   if (!source.isDirectory) {
     const { isOverwrite, signal } = options;
+    // Its cached bytes would replace what others have written into the under store since.
+    if (isOverwrite && parsePath(from) === parsePath(to))
+      throw new RockpoolError(
+        "INVALID_ARGUMENT",
+        `Cannot copy ${from} onto itself`,
+        "Choose another place for the copy",
+      );
     const file = await files.openFile(from);
     await writeWhole(files, to, file.chunks({ signal }), { isOverwrite, signal });
     return;
