@@ -315,8 +315,10 @@ export class BlockReader {
     const what = `Block ${this.#range.id} of ${path}`;
     const why = cause === null ? "no worker has it" : cause.message;
     if (this.#isLost) {
+      // The masters forget a worker that is stopped in order, so it does not count as missing.
       const remedy =
-        `Write ${path} again, or remove it. What is left of a damaged copy is in the quarantine ` +
+        "First start workers that are stopped: one of them may have it. Otherwise write " +
+        `${path} again, or remove it. What is left of a damaged copy is in the quarantine ` +
         "folder below the directory of the worker that had it";
       return new RockpoolError(
         "DATA_LOSS",

@@ -261,7 +261,7 @@ test("a block whose only copy is damaged or gone is DATA_LOSS soon, and the mess
     await assert.rejects(files.readFile("/f"), (error: unknown) => {
       assert.ok(isRockpoolError(error, "DATA_LOSS"), String(error));
       assert.ok(error.message.includes(`Block ${block?.id} of /f is lost`), error.message);
-      assert.match(error.remedy, /Write \/f again, or remove it.*quarantine/);
+      assert.match(error.remedy, /start workers.*write \/f again, or remove it.*quarantine/);
       return true;
     });
   }
