@@ -75,7 +75,10 @@ export type SeenPath = {
   readonly xattr?: Xattr;
 };
 
-/** The call fails with ABORTED when something else is at this path by now. */
+/**
+ * The call fails with ABORTED when something else is at this path by now. Only the namespace is
+ * compared: `getStatus` with `syncIntervalMs: 0` first finds what others wrote to the under store.
+ */
 export type IfUnchanged = { readonly ifUnchanged?: SeenPath | undefined };
 
 export type AttributeTarget = IfUnchanged & {
