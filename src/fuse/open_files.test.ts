@@ -304,3 +304,18 @@ test("a close waits for a worker that restarts with blocks of the file", async (
   assert.equal(cluster.files.get("/f")?.lengthBytes, 1200 * KB);
   await files.release(writer);
 });
+
+test("a sync fails when the worker that refuses to read a file has lost its blocks", async () => {
+  const { cluster, clients, files, open } = await mountFake({ mayLose: true });
+  await clients.use("root", (client) => client.writeFile("/f", "old"));
+  const writer = await open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE);
+  await files.write(writer, 0, Buffer.alloc(1200 * KB));
+  const worker = cluster.worker("w1");
+  worker.onRead = () => {
+    worker.blocks.clear();
+    worker.readFailure = new RockpoolError("PERMISSION_DENIED", "No bytes");
+  };
+  await assert.rejects(files.sync(writer), { code: "EIO" });
+  await files.release(writer);
+  assert.equal(cluster.files.get("/f")?.lengthBytes, 3);
+});

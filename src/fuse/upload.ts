@@ -9,7 +9,6 @@ import { finished } from "node:stream/promises";
 import type { FileOutStream } from "../client/file_out_stream.ts";
 import { type FileStatus, storesInUfs, type WriteType } from "../client/file_status.ts";
 import type { Attributes, FileSystem } from "../client/file_system.ts";
-import type { OpenedFile } from "../client/opened_file.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import { nameOf, type Path, parsePath } from "../common/path.ts";
@@ -197,7 +196,7 @@ export class Upload {
   /**
    * Completes the file, and reads a byte of each block that only workers have. The masters also
    * complete a file whose earlier blocks were lost with their worker.
-   * @throws RockpoolError UNAVAILABLE, DATA_LOSS when a block is missing
+   * @throws RockpoolError UNAVAILABLE, DATA_LOSS, or FuseError EIO when a block is missing
    */
   async completeWhole(): Promise<void> {
     const { id, blockSizeBytes } = this.status;
@@ -207,9 +206,8 @@ export class Upload {
     if (!hasOldBlocks || storesInUfs(this.writeType)) return;
     const status = await this.#parts.byId(id);
     if (status === null) return; // others have removed it since
-    const file = this.#files.openKnown(status, "NO_CACHE");
-    for (let at = 0; at < file.lengthBytes; at += blockSizeBytes)
-      if (!(await this.#findBlock(file, at))) return;
+    for (let at = 0; at < status.lengthBytes; at += blockSizeBytes)
+      if (!(await this.#findBlock(status, at))) return;
   }
 
   /**
@@ -217,16 +215,25 @@ export class Upload {
    * its blocks look lost while it restarts.
    * @returns false when others have removed the file
    */
-  async #findBlock(file: OpenedFile, atBytes: number): Promise<boolean> {
+  async #findBlock(status: FileStatus, atBytes: number): Promise<boolean> {
     const untilMs = performance.now() + this.#parts.workerWaitMs;
-    for (;;)
+    for (let known = status; ; )
       try {
-        await file.readAt(atBytes, 1); // searches for a while before it fails
+        // Searches for a while before it fails.
+        await this.#files.openKnown(known, "NO_CACHE").readAt(atBytes, 1);
         return true;
       } catch (error) {
-        // A user may write a file without the right to read it.
-        if (isRockpoolError(error, "PERMISSION_DENIED")) return true;
-        if ((await this.#parts.byId(this.status.id)) === null) return false;
+        const now = await this.#parts.byId(status.id);
+        if (now === null) return false;
+        known = now;
+        // A user may write a file without the right to read it. A worker refuses that user also
+        // after it has lost the block, so the masters must still know a copy.
+        if (isRockpoolError(error, "PERMISSION_DENIED")) {
+          const copies = now.blocks[atBytes / now.blockSizeBytes]?.locations ?? [];
+          if (now.isPersisted || copies.length > 0) return true;
+          if (performance.now() >= untilMs) throw new FuseError("EIO", error);
+          continue;
+        }
         const isMissing =
           isRockpoolError(error, "DATA_LOSS") || isRockpoolError(error, "UNAVAILABLE");
         if (!isMissing || performance.now() >= untilMs) throw error;
