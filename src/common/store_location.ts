@@ -46,3 +46,9 @@ export function isLocationWithin(
     ancestor.names.every((name, at) => location.names[at] === name)
   );
 }
+
+/** Whether two URIs name the same location, or one lies below the other. */
+export function locationsOverlap(one: string, other: string): boolean {
+  const [left, right] = [canonicalLocation(one), canonicalLocation(other)];
+  return isLocationWithin(left, right) || isLocationWithin(right, left);
+}

@@ -4,7 +4,7 @@
  * @module
  */
 import { isRockpoolError } from "../../common/errors.ts";
-import { canonicalLocation, isLocationWithin } from "../../common/store_location.ts";
+import { locationsOverlap } from "../../common/store_location.ts";
 import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
 import type { Timers } from "../../world/ports.ts";
 import { invalid } from "../commands/context.ts";
@@ -30,11 +30,6 @@ function realRootOf({ store }: NamedStore, timers: Timers): Promise<string | nul
   });
 }
 
-function overlap(one: string, other: string): boolean {
-  const [left, right] = [canonicalLocation(one), canonicalLocation(other)];
-  return isLocationWithin(left, right) || isLocationWithin(right, left);
-}
-
 /** @throws RockpoolError INVALID_ARGUMENT when the folder is, holds, or lies in a mounted one */
 export async function checkNoAlias(
   wanted: NamedStore,
@@ -46,8 +41,9 @@ export async function checkNoAlias(
   const roots = await Promise.all(mounted.map((one) => realRootOf(one, timers)));
   for (const [at, { path, ufsUri }] of mounted.entries()) {
     const other = roots[at] ?? null;
+    if (other === null || !locationsOverlap(own, other)) continue;
     // Names that overlap are refused by the command, in Alluxio's words.
-    if (other === null || !overlap(own, other) || overlap(wanted.ufsUri, ufsUri)) continue;
+    if (locationsOverlap(wanted.ufsUri, ufsUri)) continue;
     throw invalid(
       `${wanted.ufsUri} overlaps ${ufsUri}, which is mounted at ${path}, by way of a symbolic link`,
       "Use that mount, or unmount it first: no place of an under store can be mounted twice",

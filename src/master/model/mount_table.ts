@@ -8,7 +8,11 @@
 import { RockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { isWithin, nameOf, namesOf, type Path, parsePath } from "../../common/path.ts";
-import { canonicalLocation, isLocationWithin } from "../../common/store_location.ts";
+import {
+  canonicalLocation,
+  isLocationWithin,
+  locationsOverlap,
+} from "../../common/store_location.ts";
 import { MASKED } from "../../conf/configuration.ts";
 import { isSecretName } from "../../conf/keys.ts";
 import { TEMPORARY_PREFIX } from "../../ufs/under_file_system.ts";
@@ -114,12 +118,7 @@ export class MountTable {
 
   /** A mount whose location contains the given one or is below it, in whatever notation. */
   overlapping(ufsUri: string): MountRow | null {
-    const wanted = canonicalLocation(ufsUri);
-    const overlaps = (row: MountRow) => {
-      const mounted = canonicalLocation(row.ufsUri);
-      return isLocationWithin(mounted, wanted) || isLocationWithin(wanted, mounted);
-    };
-    return this.rows.find(overlaps) ?? null;
+    return this.rows.find((row) => locationsOverlap(row.ufsUri, ufsUri)) ?? null;
   }
 
   /** @throws RockpoolError INVALID_ARGUMENT when no mount covers the location */
