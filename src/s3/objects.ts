@@ -28,6 +28,7 @@ import { bucketPath, HIDDEN, isDirectoryKey, keyPath } from "./names.ts";
 import {
   CHANGED_TRIES,
   hasNoObjects,
+  isChanged,
   makeParents,
   type Publication,
   publish,
@@ -76,10 +77,6 @@ const READ = 4;
 
 const isMissing = (error: unknown) =>
   isRockpoolError(error, "NOT_FOUND") || isRockpoolError(error, "INVALID_ARGUMENT");
-
-/** Others have changed, replaced or removed it. */
-const isChanged = (error: unknown) =>
-  isRockpoolError(error, "ABORTED") || isRockpoolError(error, "NOT_FOUND");
 
 /** What decides whether an object may be changed: which one it is, and its attributes and lock. */
 function seen({ path, id, xattr }: FileStatus): SeenPath {

@@ -124,6 +124,10 @@ function written(out: FileOutStream, bytes: Uint8Array): Promise<void> {
   });
 }
 
+/** Others have changed, replaced or removed it. */
+export const isChanged = (error: unknown) =>
+  isRockpoolError(error, "ABORTED") || isRockpoolError(error, "NOT_FOUND");
+
 /** Creates a file at `place`, in the directory of the new one, which may have to be made. */
 async function create(
   files: FileSystem,
@@ -136,8 +140,7 @@ async function create(
       if (tries > 1) await makeParents(files, root, path);
       return await files.createFile(place, { isRecursive: false, ...described, signal });
     } catch (error) {
-      const isRemoved = isRockpoolError(error, "NOT_FOUND") || isRockpoolError(error, "ABORTED");
-      if (!isRemoved || tries === TRIES) throw error;
+      if (!isChanged(error) || tries === TRIES) throw error;
     }
   }
 }
