@@ -19,6 +19,15 @@ function keepLineage(t: TestContext, client: FileSystem): void {
   }));
 }
 
+/** A mount on which a program has emptied /f, which held "old", and has written new bytes. */
+async function rewriting(lengthBytes: number, options: Parameters<typeof mountFake>[0]) {
+  const { cluster, clients, files, open } = await mountFake(options);
+  await clients.use("root", (client) => client.writeFile("/f", "old"));
+  const writer = await open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE);
+  await files.write(writer, 0, Buffer.alloc(lengthBytes));
+  return { cluster, files, writer };
+}
+
 test("open() makes a file anew whose writer has ended, and leaves that of a living one", async () => {
   const { cluster, clients, files, unfinished, open } = await mountFake();
   cluster.replace("/f", 256 * KB); // incomplete
@@ -248,10 +257,10 @@ test("a user who may not read a large file can write it", async () => {
 
 test("a sync fails when a worker has lost the one full block of a new version", async () => {
   const blockSizeBytes = 2048 * KB;
-  const { cluster, clients, files, open } = await mountFake({ mayLose: true, blockSizeBytes });
-  await clients.use("root", (client) => client.writeFile("/f", "old"));
-  const writer = await open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE);
-  await files.write(writer, 0, Buffer.alloc(blockSizeBytes));
+  const { cluster, files, writer } = await rewriting(blockSizeBytes, {
+    mayLose: true,
+    blockSizeBytes,
+  });
   cluster.worker("w1").readFailure = new RockpoolError("DATA_LOSS", "The block is gone");
   await assert.rejects(files.sync(writer), { code: "EIO" });
   await files.release(writer);
@@ -278,10 +287,7 @@ test("a file whose close has failed keeps what another host writes after that cl
 });
 
 test("a sync fails when a later block is lost of a file that its writer may not read", async () => {
-  const { cluster, clients, files, open } = await mountFake({ mayLose: true });
-  await clients.use("root", (client) => client.writeFile("/f", "old"));
-  const writer = await open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE);
-  await files.write(writer, 0, Buffer.alloc(1200 * KB));
+  const { cluster, files, writer } = await rewriting(1200 * KB, { mayLose: true });
   const worker = cluster.worker("w1");
   worker.onRead = () => {
     const status = worker.reads.length === 1 ? "PERMISSION_DENIED" : "DATA_LOSS";
@@ -293,10 +299,7 @@ test("a sync fails when a later block is lost of a file that its writer may not 
 });
 
 test("a close waits for a worker that restarts with blocks of the file", async (t) => {
-  const { cluster, clients, files, open } = await mountFake({ workerWaitMs: Infinity });
-  await clients.use("root", (client) => client.writeFile("/f", "old"));
-  const writer = await open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE);
-  await files.write(writer, 0, Buffer.alloc(1200 * KB));
+  const { cluster, files, writer } = await rewriting(1200 * KB, { workerWaitMs: Infinity });
   t.mock.method(OpenedFile.prototype, "readAt").mock.mockImplementationOnce(async () => {
     throw new RockpoolError("DATA_LOSS", "No worker has it");
   });
@@ -306,10 +309,7 @@ test("a close waits for a worker that restarts with blocks of the file", async (
 });
 
 test("a sync fails when the worker that refuses to read a file has lost its blocks", async () => {
-  const { cluster, clients, files, open } = await mountFake({ mayLose: true });
-  await clients.use("root", (client) => client.writeFile("/f", "old"));
-  const writer = await open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE);
-  await files.write(writer, 0, Buffer.alloc(1200 * KB));
+  const { cluster, files, writer } = await rewriting(1200 * KB, { mayLose: true });
   const worker = cluster.worker("w1");
   worker.onRead = () => {
     worker.blocks.clear();
