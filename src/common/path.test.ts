@@ -27,6 +27,12 @@ test("parsePath() refuses relative, parent, NUL and overlong paths", () => {
     );
 });
 
+test("parsePath() refuses half a character, which would name another file", () => {
+  assert.equal(parsePath("/\u{1f600}/\ufffd"), "/\ud83d\ude00/\ufffd");
+  for (const input of ["/a\ud83d", "/\ude00a", "/\ude00\ud83d", "/\ud83d/\ude00"])
+    assert.throws(() => parsePath(input), { message: /half a surrogate pair$/ });
+});
+
 test("parsePath() takes names and paths up to their limits, in bytes, and says which is passed", () => {
   const long = `${`/${"ü".repeat(127)}x`.repeat(15)}/${"x".repeat(199)}/${"ü".repeat(27)}x`;
   const cases: readonly (readonly [string, string, RegExp])[] = [

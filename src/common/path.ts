@@ -21,12 +21,15 @@ function refuse(input: string, why: string, remedy: string): never {
 
 /**
  * Checks and normalises a path. Removes repeated and trailing slashes, and "." components.
- * @throws RockpoolError INVALID_ARGUMENT for a relative path, "..", NUL, or a path beyond the
- * limits
+ * @throws RockpoolError INVALID_ARGUMENT for a relative path, "..", NUL, half a character, or a
+ * path beyond the limits
  */
 export function parsePath(input: string): Path {
   if (!input.startsWith("/")) refuse(input, "it is not absolute", "Begin the path with a slash");
   if (input.includes("\0")) refuse(input, "it contains a NUL character", "Remove the character");
+  // UTF-8 has no bytes for it: it would become U+FFFD, and name another file.
+  if (/\p{Surrogate}/u.test(input))
+    refuse(input, "it contains half a surrogate pair", "Give whole characters");
   const names = input.split("/").filter((name) => name !== "" && name !== ".");
   if (names.length > PATH_DEPTH_MAX)
     refuse(input, `it has more than ${PATH_DEPTH_MAX} components`, "Use a flatter tree");
