@@ -410,6 +410,26 @@ describe("the command line", () => {
     await runHere("fs stat -f %z /fed", "0\n");
   });
 
+  test("a copy takes only descriptors that its caller has opened", async () => {
+    await writeFile(join(folder, "held"), "held");
+    await run("fs copyFromLocal @held /held", /^Copied/);
+    const env = { ...process.env, ALLUXIO_CONF_DIR: join(cluster.dir, "conf") };
+    const fs = (line: string) => {
+      const words = ["-c", `"$@" fs ${line}`, "bash", process.execPath, CLI];
+      return spawnSync("bash", words, { env, encoding: "utf8", timeout: 60_000 });
+    };
+    // Node's event queue, both ends of a pipe to itself, and an unused number.
+    for (const path of [3, 4, 5, 999].map((number) => `/dev/fd/${number}`))
+      for (const line of [`copyFromLocal --overwrite ${path} /held`, `copyToLocal /held ${path}`]) {
+        const { status, stderr } = fs(line);
+        assert.match(stderr, new RegExp(`^${path} is not open`), line);
+        assert.equal(status, 255, line);
+      }
+    assert.equal(fs("copyToLocal /held /dev/fd/4 4>&1 >/dev/null | cat").stdout, "held");
+    assert.equal(fs("copyFromLocal --overwrite <(printf piped) /held").status, 0);
+    await runHere("fs cat /held", "piped");
+  });
+
   test("names stay text at a terminal, and are themselves to programs", async () => {
     const name = "/odd/a\u001b[2J\nb ";
     await run("fs mkdir /odd", /created/);

@@ -12,6 +12,7 @@ import { Readable, type Writable } from "node:stream";
 import { closed } from "../../client/closed.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
+import { descriptorOf, refuseUnopened } from "./descriptors.ts";
 import { hasWildcard, literal, matcher } from "./paths.ts";
 import { refuseLinkToClosed } from "./standard_input.ts";
 
@@ -69,17 +70,6 @@ export async function expandLocal(cwd: string, argument: string): Promise<readon
 }
 
 /**
- * The number of a file that this process has open, from a name like /dev/fd/3; null for any other
- * path. A shell makes such files with `3>file` and `>(command)`.
- */
-export function descriptorOf(path: string): number | null {
-  const [, number] = /^\/(?:dev|proc\/self)\/fd\/(\d{1,9})$/.exec(path) ?? [];
-  const named = ["/dev/stdin", "/dev/stdout", "/dev/stderr"].indexOf(path);
-  if (number === undefined) return named === -1 ? null : named;
-  return Number(number);
-}
-
-/**
  * The content of a pipe or device, which another process reads. A process that waits for a pipe
  * without a writer cannot exit, and Ctrl-C must end this one.
  */
@@ -115,14 +105,9 @@ export async function writeLocal(
   mode: number | null,
   fill: (sink: Writable) => Promise<void>,
 ): Promise<void> {
+  refuseUnopened(path, ">");
   const replaced = await found(stat(path));
   const fd = descriptorOf(path);
-  if (fd !== null && replaced === null)
-    throw new RockpoolError(
-      "NOT_FOUND",
-      `${path} is not open`,
-      `Let the shell open it: ${fd}>FILE`,
-    );
   // Opened by its name, the file would lose what other writers of the descriptor have written.
   if (fd !== null && replaced?.isFile() === true)
     return fill(createWriteStream(path, { fd, autoClose: false }));

@@ -11,7 +11,8 @@ import { visible } from "../../common/visible.ts";
 import type { FlagSpec, ParsedArguments } from "../core/arguments.ts";
 import { type Command, type CommandTable, countOf, forEachOf, RECURSIVE } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
-import { descriptorOf, expandLocal, resolveLocal } from "../core/local_files.ts";
+import { descriptorOf, refuseUnopened } from "../core/descriptors.ts";
+import { expandLocal, resolveLocal } from "../core/local_files.ts";
 import { expand, fileStatusOf, hasWildcard, missing, type Target } from "../core/paths.ts";
 import { Progress } from "../core/progress.ts";
 import { isSameCluster } from "../core/same_cluster.ts";
@@ -195,6 +196,7 @@ type Sources = {
 async function localSources({ console }: Session, argument: string): Promise<Sources> {
   const path = localPath(argument);
   if (isStandard(path)) return { places: [STANDARD], needFolder: false };
+  refuseUnopened(path, "<");
   const found = await expandLocal(console.cwd, path);
   if (found.length === 0) throw missing(`file://${resolve(console.cwd, path)}`);
   const places = found.map((one): Place => ({ kind: "local", path: one }));

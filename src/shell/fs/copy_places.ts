@@ -9,7 +9,7 @@ import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
-import { descriptorOf } from "../core/local_files.ts";
+import { descriptorOf } from "../core/descriptors.ts";
 
 export type LocalPlace = { readonly kind: "local"; readonly path: string };
 export type ClusterPlace = {
