@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { freePorts } from "../../../test/services/ports.ts";
 import { readProcess, signalProcess } from "../../processes/process_table.ts";
 import { Session } from "../core/session.ts";
 import { HostDaemon } from "./host_daemon.ts";
@@ -29,23 +29,12 @@ let ports: readonly number[] = [];
 
 before(async () => {
   mkdirSync(join(home, "conf"));
-  const servers = [createServer(), createServer()];
-  ports = await Promise.all(servers.map(portOf));
-  for (const server of servers) server.close();
+  ports = await freePorts(2);
   writeFileSync(join(home, "main.mjs"), WORKER);
   mkdirSync(join(home, "ending"));
   writeFileSync(join(home, "ending", "main.mjs"), ENDING);
 });
 after(() => rmSync(home, { recursive: true }));
-
-function portOf(server: Server): Promise<number> {
-  return new Promise((resolve) => {
-    server.listen(0, () => {
-      const address = server.address();
-      resolve(typeof address === "object" && address !== null ? address.port : 0);
-    });
-  });
-}
 
 function worker(webPort = ports[1] ?? 0): HostDaemon {
   const console = {
