@@ -7,6 +7,7 @@
 import { constants } from "node:os";
 import { isRockpoolError, type StatusName } from "../common/errors.ts";
 import { isQuotaExceeded } from "../common/quota_error.ts";
+import { isDiskFull } from "../world/full_disk.ts";
 
 export type ErrnoName = keyof typeof constants.errno;
 
@@ -43,11 +44,6 @@ const BY_STATUS: Readonly<Record<StatusName, ErrnoName>> = {
   DATA_LOSS: "EIO",
   UNAUTHENTICATED: "EACCES",
 };
-
-/** Whether the local disk with the spool has refused bytes. */
-function isDiskFull(error: unknown): boolean {
-  return error instanceof Error && "code" in error && error.code === "ENOSPC";
-}
 
 /**
  * What a program is told of a failure. Anything that is not an expected one is EIO.
