@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { tmpdir } from "node:os";
 import { after } from "node:test";
 import { FakeCluster } from "../../test/fake_cluster.ts";
+import type { WriteType } from "../client/file_status.ts";
 import { FileSystem } from "../client/file_system.ts";
 import { UserClients } from "../client/user_clients.ts";
 import { ROOT_PATH } from "../common/path.ts";
@@ -25,14 +26,19 @@ after(async () => {
   for (const cleanup of cleanups.reverse()) await cleanup();
 });
 
-/** @param mayLose whether the test expects writes that are lost; they are listed in `lost` */
-export async function mountFake({ mayLose = false } = {}) {
+type Options = {
+  /** Whether the test expects writes that are lost; they are listed in `lost`. */
+  readonly mayLose?: boolean;
+  readonly writeType?: WriteType;
+};
+
+export async function mountFake({ mayLose = false, ...defaults }: Options = {}) {
   const cluster = await FakeCluster.start({ masters: 1, workers: ["w1"] });
   cleanups.push(() => cluster.stop());
   const { masters } = cluster;
   const blockSizeBytes = 256 * KB;
   const clients = new UserClients((user) =>
-    FileSystem.connect({ masters, user, blockSizeBytes, comparesWithStore: false }),
+    FileSystem.connect({ masters, user, blockSizeBytes, comparesWithStore: false, ...defaults }),
   );
   cleanups.push(() => clients.close());
   const root = await clients.use("root", (files) => files.getStatus("/"));

@@ -119,3 +119,26 @@ test("a file is changed with the rights of its writer, not of who has opened it 
   await files.release(writer);
   assert.equal(Buffer.from(await client.readFile("/f")).toString(), "old new");
 });
+
+test("while the store is away, a file is written anew, but not appended to", async (t) => {
+  // With ASYNC_THROUGH, no close needs the store.
+  const { files, view, open } = await mountFake({ writeType: "MUST_CACHE" });
+  const client = await view.ownFiles();
+  await client.writeFile("/f", "old");
+  const getStatus = client.getStatus.bind(client);
+  const away = t.mock.method(client, "getStatus", (path: string, options?: StatusOptions) =>
+    options?.loadMetadata === "ALWAYS"
+      ? Promise.reject(new RockpoolError("UNAVAILABLE", "The store is away"))
+      : getStatus(path, options),
+  );
+  const writer = await open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE);
+  await files.write(writer, 0, Buffer.from("new"));
+  await files.flush(writer, CALLER);
+  await files.release(writer);
+  const appender = await open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.APPEND);
+  await files.write(appender, 3, Buffer.from(" more"), { isAppended: true });
+  await assert.rejects(files.flush(appender, CALLER), { code: "EIO" });
+  assert.equal(Buffer.from(await client.readFile("/f")).toString(), "new");
+  away.mock.restore();
+  await files.release(appender);
+});
