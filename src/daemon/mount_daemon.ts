@@ -35,6 +35,7 @@ import { Spool } from "../fuse/scratch.ts";
 import { finishOthers, UnfinishedFiles } from "../fuse/unfinished.ts";
 import { View } from "../fuse/view.ts";
 import { type NeededLogin, neededLogin } from "../shell/core/credentials.ts";
+import type { MountEntry } from "../world/mount_table.ts";
 import { nodeWorld } from "../world/node_world.ts";
 import { type Daemon, type DaemonContext, processUser } from "./daemon.ts";
 import { LocalBlocks } from "./local_blocks.ts";
@@ -86,7 +87,12 @@ class MountDaemon implements Daemon {
   readonly #path: Path;
   readonly #clients: UserClients;
   readonly #login: NeededLogin | null;
-  #mounted: { readonly files: MountedFiles; readonly device: FuseDevice } | null = null;
+  #mounted: {
+    readonly files: MountedFiles;
+    readonly device: FuseDevice;
+    /** Another mount may have the folder later. */
+    readonly entry: MountEntry | null;
+  } | null = null;
   #unfinished: UnfinishedFiles | null = null;
   #isStopping = false;
   /** The kernel sends no more requests. */
@@ -143,7 +149,7 @@ class MountDaemon implements Daemon {
       });
     });
     device.start();
-    this.#mounted = { files, device };
+    this.#mounted = { files, device, entry: mountAt(folder) };
     await readFurtherAhead(folder);
     void this.#endWith(device);
     return { path: this.#path, folder };
@@ -188,16 +194,17 @@ class MountDaemon implements Daemon {
     this.#isStopping = true;
     const mounted = this.#mounted;
     if (mounted === null) return;
-    const entry = mountAt(this.#folder);
-    const isBusy = entry !== null && !(await unmount(this.#folder));
-    const isAborted = isBusy && this.#hasEnded; // as by `umount -f`: programs still have their files
-    if (isBusy) await detach(this.#folder);
+    const { entry } = mounted;
+    const hasFolder = entry !== null && mountAt(this.#folder)?.device === entry.device;
+    const isAborted = hasFolder && this.#hasEnded; // as by `umount -f`: programs had their files
+    if (hasFolder && !(await unmount(this.#folder))) await detach(this.#folder);
     // Programs may also use it after a lazy unmount, or in another mount namespace.
     await Promise.race([mounted.device.ended, sleep(CLOSE_WITHIN_MS)]);
     await mounted.files.close({ areClosed: this.#hasEnded && !isAborted });
     this.#unfinished?.close();
     await this.#clients.close();
-    if (entry !== null) await abort(entry);
+    // The number of a mount that has ended may be another one's.
+    if (entry !== null && !this.#hasEnded) await abort(entry);
     await mounted.device.ended;
   }
 }

@@ -332,20 +332,32 @@ export class Draft {
    * @throws the reason it cannot; FuseError ESTALE when others have written the file since
    */
   commit(then: () => Promise<void> = async () => {}): Promise<void> {
+    return this.#inTurn(() => this.#commitChanges().then(then));
+  }
+
+  /** Keeps the file as it is during a move. Commits only what could not follow that. */
+  hold(move: () => Promise<void>): Promise<void> {
     return this.#inTurn(async () => {
-      const opened = this.#opened;
+      const state = this.#state;
       this.#opened = null;
-      const isFresh =
-        opened?.status.id === this.#knownId && performance.now() - opened.atMs < JUST_OPENED_MS;
-      try {
-        if (!this.#isRemoved && this.hasChanges)
-          await this.#commit(this.#state, isFresh ? opened.status : null);
-      } finally {
-        // Also without a new version: others may write the file once its close has returned.
-        this.#isAnew = false;
-      }
-      await then();
+      if (this.#created !== null || (state.kind === "upload" && !state.upload.mayStayOpen))
+        await this.#commitChanges();
+      await move();
     });
+  }
+
+  async #commitChanges(): Promise<void> {
+    const opened = this.#opened;
+    this.#opened = null;
+    const isFresh =
+      opened?.status.id === this.#knownId && performance.now() - opened.atMs < JUST_OPENED_MS;
+    try {
+      if (!this.#isRemoved && this.hasChanges)
+        await this.#commit(this.#state, isFresh ? opened.status : null);
+    } finally {
+      // Also without a new version: others may write the file once its close has returned.
+      this.#isAnew = false;
+    }
   }
 
   /** @param fresh the file's status of a moment ago, which saves asking for its place */

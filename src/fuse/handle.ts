@@ -24,9 +24,16 @@ export type Handle = {
   hasChanged: boolean;
   /** It was opened to empty the file, and not closed or written since. */
   hasEmptied: boolean;
+  /** Commits that are under way for it. One goes on when a signal has ended its `fsync`. */
+  syncCount: number;
   /** Why pages of a mapping were refused. The kernel tells only the first `close` of the file. */
   refusal?: unknown;
 };
+
+/** Whether an open has changes for which no commit has begun. */
+export function isPending({ hasChanged, hasEmptied }: Handle): boolean {
+  return hasChanged || hasEmptied;
+}
 
 /** A mapping through which a program writes needs a descriptor that also reads. */
 export function mayMap(flags: number): boolean {

@@ -6,24 +6,28 @@ import { Semaphore } from "../common/semaphore.ts";
 import type { Draft } from "./draft.ts";
 import { answering } from "./errno.ts";
 import type { Node } from "./nodes.ts";
+import type { Caller } from "./request.ts";
+import type { Rewriters } from "./rewriters.ts";
 
 export class Moves {
   readonly #written: ReadonlySet<Node>;
+  readonly #rewriters: Rewriters;
   /** Renames that stop several drafts. Two of them could wait for each other. */
   readonly #large = new Semaphore(1);
 
   /** @param written the nodes that have a draft, at any time */
-  constructor(written: ReadonlySet<Node>) {
+  constructor(written: ReadonlySet<Node>, rewriters: Rewriters) {
     this.#written = written;
+    this.#rewriters = rewriters;
   }
 
   /**
-   * Moves a node. What is written at and below it is committed before, and does not change
-   * meanwhile, because its path does.
+   * Moves a node. What is written at and below it does not change meanwhile, because its path does.
+   * It is committed before, unless another process is in the middle of it.
    * @param replaced what has the new name
    */
-  run(node: Node, replaced: Node | null, move: () => Promise<void>): Promise<void> {
-    const work = () => this.#run(node, move);
+  run(node: Node, replaced: Node | null, caller: Caller, move: () => Promise<void>): Promise<void> {
+    const work = () => this.#run(node, caller, move);
     const stoppedCount = this.#draftsBelow(node).length + ((replaced?.draft ?? null) ? 1 : 0);
     return stoppedCount > 1 ? this.#large.run(work) : work();
   }
@@ -33,15 +37,21 @@ export class Moves {
     return this.#draftsBelow(node).length > 0;
   }
 
-  #draftsBelow(node: Node): readonly Draft[] {
+  #draftsBelow(node: Node): readonly (readonly [Node, Draft])[] {
     return [...this.#written].flatMap((one) =>
-      one.draft !== null && isBelow(one, node) ? [one.draft] : [],
+      one.draft !== null && isBelow(one, node) ? [[one, one.draft] as const] : [],
     );
   }
 
-  async #run(node: Node, move: () => Promise<void>): Promise<void> {
+  async #run(node: Node, caller: Caller, move: () => Promise<void>): Promise<void> {
     const drafts = this.#draftsBelow(node);
-    const next = (at: number): Promise<void> => drafts[at]?.commit(() => next(at + 1)) ?? move();
+    const next = (at: number): Promise<void> => {
+      const found = drafts[at];
+      if (found === undefined) return move();
+      const [file, draft] = found;
+      const then = () => next(at + 1);
+      return this.#rewriters.isMidway(file, caller) ? draft.hold(then) : draft.commit(then);
+    };
     node.renameSteps += 1;
     try {
       await answering(next(0));

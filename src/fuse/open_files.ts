@@ -9,14 +9,16 @@ import type { HeldClient } from "../client/user_clients.ts";
 import { RockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import { nameOf, type Path } from "../common/path.ts";
+import { type Access, isAllowedByMode, READ, WRITE } from "./access.ts";
 import { COMPARED, Draft } from "./draft.ts";
 import { Emptyings } from "./emptyings.ts";
 import { answering, FuseError } from "./errno.ts";
-import { type Handle, isSameProcess, mayMap } from "./handle.ts";
+import { type Handle, isPending, isSameProcess, mayMap } from "./handle.ts";
 import { Moves } from "./moves.ts";
 import type { Node } from "./nodes.ts";
 import { OPEN_FLAG, OPEN_MODE } from "./protocol.ts";
 import type { AttributeChange, Caller } from "./request.ts";
+import { type Change, Rewriters } from "./rewriters.ts";
 import type { Spool } from "./scratch.ts";
 import { overwritesUnseen } from "./stale_reads.ts";
 import type { UnfinishedFile } from "./unfinished.ts";
@@ -33,20 +35,8 @@ export type MountEvent =
 /** Notes which files a killed process would leave behind. */
 export type UnfinishedNotes = { begin(file: UnfinishedFile): void; end(fileId: bigint): void };
 
-/** The user of an open, the rights that it needs, and whether it empties the file. */
-type Access = { readonly user: string; readonly bits: number; readonly truncates: boolean };
-
 /** The file behind a descriptor is gone, or this version of it. */
 const GONE = { NOT_FOUND: "ESTALE" } as const;
-
-const READ = 4;
-const WRITE = 2;
-
-/** Whether the mode alone gives a user these rights, whatever groups the user is in. */
-function isAllowedByMode({ owner, mode, acl }: FileStatus, user: string, bits: number): boolean {
-  const has = (shift: number) => ((mode >> shift) & bits) === bits;
-  return user === owner ? has(6) : acl.length === 0 && has(3) && has(0);
-}
 
 /** Whether no worker has the beginning of a file. */
 function isOnlyInStore({ isPersisted, blocks }: FileStatus): boolean {
@@ -61,13 +51,12 @@ export class OpenFiles {
   readonly #handles = new Map<number, Handle>();
   /** Nodes with a draft, also while the last commit after a close is under way. */
   readonly #written = new Set<Node>();
-  /** Opens that have done more than append with `O_APPEND`, also those without an answer yet. */
-  readonly #rewriters = new Set<Handle>();
+  readonly #rewriters = new Rewriters();
   /** The open with whose rights a draft acts: the one that has begun its changes. */
   readonly #authors = new WeakMap<Node, Handle>();
   readonly #emptyings = new Emptyings();
   #lastHandle = 0;
-  readonly moves = new Moves(this.#written);
+  readonly moves = new Moves(this.#written, this.#rewriters);
 
   constructor(
     view: View,
@@ -105,14 +94,14 @@ export class OpenFiles {
     this.#view.nodes.open(node);
     const handle: Handle = {
       ...{ node, caller, user, client, hasChanged: false, hasEmptied: truncates },
-      ...{ isWriter: isWriter || truncates, mayMap: mayMap(flags) },
+      ...{ isWriter: isWriter || truncates, mayMap: mayMap(flags), syncCount: 0 },
     };
     const openFlags = this.#openFlags(handle, status);
     try {
       const isCached = (openFlags & OPEN_FLAG.KEEP_CACHE) !== 0 && !node.isCacheWritten;
       if (!(handle.isWriter || isCached || node.isHere)) await this.#prefetch(handle, status);
       if (handle.isWriter) this.#draftOf(handle, status, created);
-      if (truncates) this.#changing(handle, { isRewrite: true });
+      if (truncates) this.#changing(handle, "other");
       if (truncates) this.#emptyings.begin(handle);
       if (truncates) await answering(node.draft?.truncate(0) ?? Promise.resolve());
     } catch (error) {
@@ -325,11 +314,11 @@ export class OpenFiles {
     this.#view.changed(parent);
     this.#view.nodes.open(node);
     const handle: Handle = {
-      ...{ node, caller, user, client },
+      ...{ node, caller, user, client, syncCount: 0 },
       ...{ isWriter: true, mayMap: mayMap(flags), hasChanged: false, hasEmptied: false },
     };
     this.#draftOf(handle, status, out);
-    if ((flags & OPEN_MODE.APPEND) === 0) this.#rewriters.add(handle);
+    if ((flags & OPEN_MODE.APPEND) === 0) this.#rewriters.changing(handle, "other");
     return { node, status, handle: this.#add(handle) };
   }
 
@@ -360,10 +349,11 @@ export class OpenFiles {
     const { draft } = found.node;
     if (draft === null || !found.isWriter) throw new FuseError("EBADF");
     const writers = isMapped ? this.#mappersOf(found.node) : [found];
+    const change = isAppended ? "append" : "other";
     for (const writer of writers) {
       writer.hasChanged = true;
       writer.hasEmptied = false;
-      this.#changing(writer, { isRewrite: isMapped || !isAppended });
+      this.#changing(writer, isMapped ? "mapped" : change);
     }
     const endBytes = offsetBytes + data.length;
     const isDoubted = this.#emptyings.writing(found.node) && isAppended;
@@ -379,9 +369,9 @@ export class OpenFiles {
   }
 
   /** Notes an open that is about to change its file. */
-  #changing(handle: Handle, { isRewrite }: { readonly isRewrite: boolean }): void {
+  #changing(handle: Handle, change: Change): void {
     if (!handle.node.isBeingWritten) this.#authors.set(handle.node, handle);
-    if (isRewrite) this.#rewriters.add(handle);
+    this.#rewriters.changing(handle, change);
   }
 
   /** The kernel sends the pages of all mappings by one descriptor, which need not be theirs. */
@@ -402,8 +392,9 @@ export class OpenFiles {
   /** A program closes a descriptor, and learns whether everything was written. */
   async flush(handle: number, { pid }: Caller): Promise<void> {
     const found = this.#get(handle);
+    this.#rewriters.flushed(found);
     if (found.refusal !== undefined && isSameProcess(found.caller.pid, pid)) throw found.refusal;
-    if (!(found.hasChanged || found.hasEmptied) || !isSameProcess(found.caller.pid, pid)) return;
+    if (!(isPending(found) || found.syncCount > 0) || !isSameProcess(found.caller.pid, pid)) return;
     if (!found.hasEmptied) return this.sync(handle);
     // A shell closes a copy of the descriptor before its command writes. Readers keep the old bytes
     // until then, but the program learns now if there can be no new version.
@@ -415,11 +406,14 @@ export class OpenFiles {
   async sync(handle: number): Promise<void> {
     const found = this.#get(handle);
     found.hasChanged = false;
+    found.syncCount += 1;
     try {
       await this.#yielding(found.node, found.node.draft?.commit() ?? Promise.resolve());
     } catch (error) {
       found.hasChanged = true;
       throw error;
+    } finally {
+      found.syncCount -= 1;
     }
   }
 
@@ -435,7 +429,7 @@ export class OpenFiles {
       const found = this.#get(opened);
       found.hasChanged = true;
       found.hasEmptied = false;
-      this.#changing(found, { isRewrite: true });
+      this.#changing(found, "other");
       this.#emptyings.writing(node);
       await this.#yielding(found.node, found.node.draft?.truncate(sizeBytes) ?? Promise.resolve());
       if (handle === null) await this.sync(opened);
@@ -448,21 +442,22 @@ export class OpenFiles {
   async release(handle: number): Promise<void> {
     const found = this.#get(handle);
     this.#handles.delete(handle);
+    const isOfOthers =
+      found.isWriter &&
+      [...this.#handles.values()].some((one) => one.node === found.node && isPending(one));
     // Its close has returned without a commit, so others may have written the file after that.
-    const isPending = (one: Handle) =>
-      one.node === found.node && (one.hasChanged || one.hasEmptied);
-    if (isPending(found) && ![...this.#handles.values()].some(isPending))
-      found.node.draft?.giveWayIfEmpty();
-    await this.#close(found);
+    if (isPending(found) && !isOfOthers) found.node.draft?.giveWayIfEmpty();
+    await this.#close(found, { commits: isPending(found) || !isOfOthers });
   }
 
-  async #close(handle: Handle): Promise<void> {
+  /** @param commits false: the changes are those of other opens, whose end commits them */
+  async #close(handle: Handle, { commits = true } = {}): Promise<void> {
     const { node, client, isWriter } = handle;
-    this.#rewriters.delete(handle);
+    this.#rewriters.released(handle);
     this.#view.nodes.close(node);
     const { draft } = node;
     if (isWriter && draft !== null) {
-      await draft.commit().catch((error: unknown) => this.#lost(node, error));
+      if (commits) await draft.commit().catch((error: unknown) => this.#lost(node, error));
       await this.#leaveDraft(node, draft);
     }
     await this.dropClosed(node, client.files);
@@ -568,8 +563,7 @@ export class OpenFiles {
    * @param areClosed programs have closed all files; the kernel drops releases at an unmount
    */
   async close({ areClosed }: { readonly areClosed: boolean }): Promise<void> {
-    const cutOff = areClosed ? [] : [...this.#rewriters];
-    const abandoned = [...new Set(cutOff.map(({ node }) => node))].map((one) => this.#abandon(one));
+    const abandoned = this.#rewriters.cutOff(areClosed).map((one) => this.#abandon(one));
     // Files that are being closed already are waited for by their drafts.
     const closing = [...this.#written].map(({ draft }) => draft?.commit());
     const released = [...this.#handles.keys()].map((handle) => this.release(handle));

@@ -289,7 +289,7 @@ export class Tree {
       );
       if (node.isDirectory) nodes.moveHidden(from, to);
     };
-    await this.#files.moves.run(node, replaced, async () => {
+    await this.#files.moves.run(node, replaced, caller, async () => {
       if (replaced === null) await move();
       else await this.#inPlaceOf(replaced, toParent, caller, move);
       if (replaced !== null) replaced.fate = "removed";

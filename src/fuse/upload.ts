@@ -65,6 +65,11 @@ export class Upload {
     return this.#isInPlace;
   }
 
+  /** Whether it is a hidden version that can be finished wherever its directory moves. */
+  get mayStayOpen(): boolean {
+    return !(this.#isInPlace || this.isEnded || storesInUfs(this.writeType));
+  }
+
   /** The file at its creation. */
   get status(): FileStatus {
     return this.#out.status;

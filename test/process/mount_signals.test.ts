@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
+import { constants } from "node:os";
 import { describe, type TestContext, test } from "node:test";
 import { useMount } from "./mounted_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
@@ -13,11 +14,16 @@ const WRITER = `use POSIX; $| = 1; $SIG{$_} = sub {} for qw(INT USR1);
   my $file = POSIX::open($ARGV[0], O_WRONLY | O_CREAT, 0644); POSIX::write($file, "new", 3);
   print "closing "; print defined POSIX::close($file) ? "done" : "errno " . ($! + 0);`;
 
+/** Changes a file, syncs it when its input ends, and closes it whatever has come of that. */
+const SYNCER = `use POSIX; use IO::Handle; $| = 1; $SIG{USR1} = sub {};
+  open(F, "+<", $ARGV[0]); syswrite(F, "new"); print "syncing "; <STDIN>; F->sync;
+  print "closing "; print close(F) ? "done" : "errno " . ($! + 0);`;
+
 describe("a close that waits", { skip: reasonNotToMount() }, () => {
   const mounted = useMount();
 
-  function startWriter(t: TestContext, path: string) {
-    const child = spawn("perl", ["-e", WRITER, mounted.at(path)]);
+  function startWriter(t: TestContext, path: string, script = WRITER) {
+    const child = spawn("perl", ["-e", script, mounted.at(path)]);
     t.after(() => child.kill("SIGKILL"));
     const writer = { child, said: "" };
     child.stdout.on("data", (text) => {
@@ -42,5 +48,23 @@ describe("a close that waits", { skip: reasonNotToMount() }, () => {
     await cluster.until("the other has closed", () => patient.said !== "closing ");
     assert.equal(patient.said, "closing done");
     assert.equal(await mounted.text("/patient"), "new");
+  });
+
+  test("reports the failure of a sync that a signal has ended", async (t) => {
+    const { cluster, files } = mounted;
+    for (const path of ["/synced", "/theirs"]) await files.writeFile(path, "old");
+    const writer = startWriter(t, "/synced", SYNCER);
+    await cluster.until("it has written", () => writer.said !== "");
+    cluster.kill("worker", 1, "SIGSTOP");
+    t.after(() => cluster.kill("worker", 1, "SIGCONT"));
+    writer.child.stdin.end();
+    await cluster.until("the sync has ended", () => {
+      writer.child.kill("SIGUSR1");
+      return writer.said !== "syncing ";
+    });
+    await files.rename("/theirs", "/synced", { isOverwrite: true });
+    cluster.kill("worker", 1, "SIGCONT");
+    await cluster.until("it has closed", () => writer.said !== "syncing closing ");
+    assert.equal(writer.said, `syncing closing errno ${constants.errno.ESTALE}`);
   });
 });

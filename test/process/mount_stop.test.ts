@@ -3,7 +3,7 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
@@ -15,6 +15,10 @@ import { reasonNotToMount } from "./this_host.ts";
 
 const WRITE_TYPES = ["ASYNC_THROUGH", "CACHE_THROUGH", "THROUGH", "MUST_CACHE"];
 const LARGE = "n".repeat(1_500_000);
+
+/** Writes a file anew until that fails. */
+const ENDLESS_WRITER = `open(F, ">", $ARGV[0]); syswrite(F, "n"); syswrite(STDOUT, "begun");
+  select(undef, undef, undef, 0.01) while syswrite(F, "n");`;
 
 /** A file's old text, how it is opened, and what is written. */
 const WRITES = {
@@ -41,7 +45,7 @@ const LEFT = {
 };
 
 describe("a mount that is stopped", { skip: reasonNotToMount() }, () => {
-  const mounted = useMount([], 2);
+  const mounted = useMount([], 3);
   const { at, open, text } = mounted;
   const withoutNumber = (name: string) => name.replace(/-\d+$/, "");
 
@@ -82,6 +86,37 @@ describe("a mount that is stopped", { skip: reasonNotToMount() }, () => {
         return names.map(withoutNumber).sort().join() === Object.keys(LEFT).join();
       });
     }
+  });
+
+  for (const flags of ["-f", "-fl"])
+    test(`umount ${flags} replaces no file by a half-written one`, async (t) => {
+      const pid = await mounted.pid(2);
+      t.after(() => mounted.mount(2));
+      await writeFile(at("forced", 2), "old");
+      const writer = spawn("perl", ["-e", ENDLESS_WRITER, at("forced", 2)]);
+      const ended = once(writer, "exit");
+      await once(writer.stdout, "data");
+      // The mount goes on when the writer has left, so that the folder is no longer busy.
+      process.kill(pid, "SIGSTOP");
+      spawnSync("umount", ["-i", "-c", flags, at("", 2)]);
+      await ended;
+      process.kill(pid, "SIGCONT");
+      await mounted.cluster.until("the process has ended", () => !existsSync(`/proc/${pid}`));
+      assert.equal(await text("/forced"), "old");
+    });
+
+  test("the end of a lazy unmount leaves a later mount on the folder alone", async () => {
+    const pid = await mounted.pid(2);
+    const early = await open(at("early", 2), "w");
+    assert.equal((await mounted.unmount(2, "--lazy")).exit, 0);
+    await mounted.mount(2);
+    const late = await open(at("late", 2), "w");
+    await late.write("late");
+    await early.close();
+    await mounted.cluster.until("the process has ended", () => !existsSync(`/proc/${pid}`));
+    assert.notEqual(mountAt(at("", 2)), null);
+    await late.close();
+    assert.equal(await text("/late"), "late");
   });
 
   test("unmount fails when a commit that it waits for is lost", async () => {

@@ -58,7 +58,9 @@ export function useMount(options: readonly string[] = [], hostCount = 1) {
     },
     /** Where a host has a path of the cluster. */
     at: (path: string, host = 0) => join(folderOf(host), path),
-    unmount: (host: number) => cli("unmount", folderOf(host)),
+    mount: (host: number) => mount(folderOf(host)),
+    unmount: (host: number, ...flags: readonly string[]) =>
+      cli("unmount", ...flags, folderOf(host)),
     async mountAgain(host: number): Promise<void> {
       assert.equal((await cli("unmount", folderOf(host))).exit, 0);
       await mount(folderOf(host));
