@@ -3,8 +3,10 @@
  * Rockpool's WorkerControl for masters.
  * @module
  */
+
 import { isRockpoolError, messageOf, RockpoolError, STATUS_CODES } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
+import { Semaphore } from "../../common/semaphore.ts";
 import type { AsyncCacheRequest, CacheRequest, LoadRequest } from "../../proto/gen/block_worker.ts";
 import { BlockWorker, TaskStatus } from "../../proto/gen/block_worker.ts";
 import { HeldBlocks, WorkerControl } from "../../proto/gen/rockpool_internal.ts";
@@ -153,7 +155,12 @@ export function blockWorkerTable(deps: DataServiceDeps): ServiceTable {
 export async function canOpen(store: Pick<BlockStore, "openReader">, id: BlockId) {
   try {
     const reader = await store.openReader(id);
-    await reader?.close();
+    try {
+      // The file of a block in an under store is opened by its first read.
+      await reader?.fetch(reader.lengthBytes - 1);
+    } finally {
+      await reader?.close();
+    }
     return reader !== null;
   } catch (error) {
     if (isRockpoolError(error, "DATA_LOSS") || isRockpoolError(error, "NOT_FOUND")) return false;
@@ -161,15 +168,19 @@ export async function canOpen(store: Pick<BlockStore, "openReader">, id: BlockId
   }
 }
 
+/** Blocks in a distant under store would take longer one by one than clients wait. */
+const OPENED_AT_ONCE = 25;
+
 export function heldBlocksTable(isHeld: (id: BlockId) => Promise<boolean>): ServiceTable {
   return {
     name: HeldBlocks.name,
     isAuthenticated: true,
     methods: [
       unary(HeldBlocks.methods.FindMissing, async (request) => {
-        const blockIds: bigint[] = [];
-        for (const id of request.blockIds) if (!(await isHeld(required(id)))) blockIds.push(id);
-        return { blockIds };
+        const turns = new Semaphore(OPENED_AT_ONCE);
+        const ask = (id: bigint) => turns.run(() => isHeld(required(id)));
+        const held = await Promise.all(request.blockIds.map(ask));
+        return { blockIds: request.blockIds.filter((_, at) => !held[at]) };
       }),
     ],
   };

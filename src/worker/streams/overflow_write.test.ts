@@ -7,7 +7,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import { blockIdOf } from "../../common/ids.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
 import { BlockWorker, RequestType } from "../../proto/gen/block_worker.ts";
-import { WorkerControl } from "../../proto/gen/rockpool_internal.ts";
+import { HeldBlocks, WorkerControl } from "../../proto/gen/rockpool_internal.ts";
 import { writeBlockShape } from "../../rpc/write_messages.ts";
 import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
 import { type MountedUfs, pathWithinStore } from "../../ufs/ufs_uri.ts";
@@ -114,6 +114,17 @@ test("a block whose hidden file is missing is not reported until that is back", 
     renameSync(`${path}-away`, path);
     await until(() => master.blocks.has(blockId));
     assert.ok((await readBlock(channel, whole)).equals(bytes));
+  }));
+
+test("FindMissing names a block whose hidden file others have removed", () =>
+  withSmallCache(async (fixture) => {
+    const missing = async () =>
+      (await fixture.channel.unary(HeldBlocks.methods.FindMissing, { blockIds: [blockId] }))
+        .blockIds;
+    await writeBlock(fixture.channel, COMMAND, bytes);
+    assert.deepEqual(await missing(), []);
+    for (const path of hidden(fixture)) rmSync(path);
+    assert.deepEqual(await missing(), [blockId]);
   }));
 
 test("a block that is removed stays for its reader, and one that is given up leaves nothing", () =>
