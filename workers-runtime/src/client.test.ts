@@ -214,6 +214,20 @@ test("writeFile() sends all; remove() and rename() reach the masters; who may on
   assert.deepEqual(masters.files.operations, ["ann renames /new to /newer", "ann removes /newer"]);
 });
 
+test("writeFile() writes the bytes of buffers and of typed arrays, not their elements", async () => {
+  const masters = cluster(1);
+  const client = masters.client();
+  const floats = Float32Array.of(1.5, 300, -2);
+  for (const [content, offset] of [
+    [floats.subarray(1), 4],
+    [floats.buffer, 0],
+  ] as const) {
+    await writeFile(client, "/floats", content, { overwrite: true });
+    assert.deepEqual(await client.read("/floats"), new Uint8Array(floats.buffer, offset));
+  }
+  await assert.rejects(writeFile(client, "/floats", [] as never), failsWith("INVALID_ARGUMENT"));
+});
+
 test("writeFile() that may not overwrite is not sent twice", async () => {
   const masters = cluster(1);
   const client = masters.client();

@@ -14,6 +14,17 @@ import { documentOf } from "./session.ts";
 
 export type WriteOptions = { readonly overwrite?: boolean; readonly signal?: AbortSignal };
 
+type Content = string | ArrayBuffer | ArrayBufferView;
+
+/** The memory of the content. The elements of most typed arrays are longer than a byte. */
+function bytesOf(content: Content): Uint8Array {
+  if (typeof content === "string") return new TextEncoder().encode(content);
+  if (content instanceof ArrayBuffer) return new Uint8Array(content);
+  if (ArrayBuffer.isView(content))
+    return new Uint8Array(content.buffer, content.byteOffset, content.byteLength);
+  throw new EdgeError("INVALID_ARGUMENT", "The content is neither a string nor bytes");
+}
+
 const operationOf = () =>
   [...crypto.getRandomValues(new Uint8Array(16))]
     .map((byte) => byte.toString(16).padStart(2, "0"))
@@ -23,13 +34,13 @@ const operationOf = () =>
  * Writes a whole file, and creates missing directories. @throws EdgeError ALREADY_EXISTS unless
  * `overwrite`
  */
-export function writeFile(
+export async function writeFile(
   client: RockpoolClient,
   path: string,
-  content: Uint8Array | string,
+  content: Content,
   { overwrite = false, signal }: WriteOptions = {},
 ): Promise<EdgeStatus> {
-  const bytes = typeof content === "string" ? new TextEncoder().encode(content) : content;
+  const bytes = bytesOf(content);
   const { length } = bytes;
   // The same for every try. Undefined fields are not sent.
   const operation = overwrite ? operationOf() : undefined;
