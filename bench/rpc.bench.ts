@@ -66,7 +66,11 @@ async function round({ cluster, files }: Rival, content: Uint8Array): Promise<re
   const worker = cluster.pid("worker", 1);
   const master = cluster.pid("master", 1);
   const [written, writingMs] = await cpuOf(worker, () =>
-    files.writeFile("/file", content, { writeType: "MUST_CACHE", isOverwrite: true }),
+    files.writeFile("/file", content, {
+      writeType: "MUST_CACHE",
+      isOverwrite: true,
+      replacesAtEnd: false,
+    }),
   );
   const [read, readingMs] = await cpuOf(worker, async () => {
     const file = await files.openFile("/file");

@@ -15,8 +15,7 @@
  */
 
 import { hostname, userInfo } from "node:os";
-import type { Readable } from "node:stream";
-import { finished } from "node:stream/promises";
+import { addAbortSignal, type Readable } from "node:stream";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
 import { READS_MAX, SMALL_FILES_MAX, WHOLE_WRITES_MAX } from "../common/limits.ts";
@@ -69,7 +68,9 @@ import type {
 } from "./options.ts";
 import type { MasterPort, WorkerPort } from "./ports.ts";
 import { Quotas } from "./quotas.ts";
+import { isLostByCreation, ReplacingStream, uploadPathFor } from "./replacing_stream.ts";
 import { ReplayMemory } from "./replay_memory.ts";
+import { writeContent } from "./whole_write.ts";
 
 export type { AclEntry } from "../common/acl.ts";
 // biome-ignore lint/performance/noBarrelFile: this file is the package's entry, users import these words from it
@@ -287,11 +288,16 @@ export class FileSystem {
     const defaults = await this.#defaultsAt(path, signal);
     const { persistWaitMs = defaults.persistWaitMs, mayOverflow = defaults.mayOverflow } = options;
     const writeType = options.writeType ?? defaults.writeType;
-    const created = await this.#context.master.createFile(
-      parsePath(path),
+    const writing = { writeType, persistWaitMs, mayOverflow, signal };
+    const { master } = this.#context;
+    const target = parsePath(path);
+    const mayBeBeside = options.isOverwrite === true && options.replacesAtEnd === true;
+    const isBeside = mayBeBeside && (await isLostByCreation(master, target, writing));
+    const created = await master.createFile(
+      isBeside ? uploadPathFor(target) : target,
       {
         isRecursive: options.isRecursive ?? true,
-        isOverwrite: options.isOverwrite ?? false,
+        isOverwrite: !isBeside && (options.isOverwrite ?? false),
         mode: options.mode ?? 0o666 & ~defaults.umask,
         blockSizeBytes: options.blockSizeBytes ?? defaults.blockSizeBytes,
         writeType,
@@ -304,8 +310,10 @@ export class FileSystem {
       signal,
       this.#context.patience.settleMs,
     );
-    const writing = { writeType, persistWaitMs, mayOverflow, signal };
-    const out = new FileOutStream(this.#context, created, writing);
+    const out = isBeside
+      ? new ReplacingStream(target, this.#context, created, { ...writing, signal: null })
+      : new FileOutStream(this.#context, created, writing);
+    if (isBeside && signal !== null) addAbortSignal(signal, out);
     if (signal?.aborted === true) {
       // The signal fired while the master created the file.
       await closed(out);
@@ -327,24 +335,9 @@ export class FileSystem {
     content: string | Uint8Array,
     options: CreateFileOptions = {},
   ): Promise<void> {
-    return this.#wholeWrites.run(() => this.#writeWhole(path, content, options), options.signal);
-  }
-
-  async #writeWhole(
-    path: string,
-    content: string | Uint8Array,
-    options: CreateFileOptions,
-  ): Promise<void> {
-    const out = await this.createFile(path, options);
-    out.end(content);
-    try {
-      await finished(out);
-    } catch (error) {
-      await closed(out);
-      const isGivenUp = options.signal?.aborted === true;
-      if (isGivenUp && out.fate === "complete") return;
-      throw isGivenUp && out.fate === "unknown" ? mayBeThere(out.status.path) : error;
-    }
+    const create = () => this.createFile(path, { replacesAtEnd: true, ...options });
+    const { signal } = options;
+    return this.#wholeWrites.run(() => writeContent(create, content, signal), signal);
   }
 
   /**

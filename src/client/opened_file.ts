@@ -22,6 +22,13 @@ export type ReadRange = {
   readonly signal?: AbortSignal;
 };
 
+const changedMeanwhile = (path: string) =>
+  new RockpoolError(
+    "OUT_OF_RANGE",
+    `${path} was changed in its under store since this read began`,
+    "Open the file again to read what is there now",
+  );
+
 /**
  * Made by `FileSystem.openFile`. Nothing stays open between reads. All its data comes from one
  * version of the file.
@@ -90,18 +97,26 @@ export class OpenedFile {
       // A restart is allowed only if no byte of the old version was returned.
       const mayBeginAnew = isWhole && !this.#hasGiven && this.#look !== null;
       if (!mayBeginAnew || !isRockpoolError(error, "OUT_OF_RANGE")) throw error;
-      this.#status = await this.#look(signal);
+      const now = await this.#look(signal);
+      // Other readers of this object may have got bytes meanwhile.
+      if (!this.#hasGiven) this.#status = now;
+      else if (now.id !== this.#status.id) throw error;
       yield* this.#given(range);
     }
   }
 
-  async *#given(range: ReadRange): AsyncGenerator<Uint8Array, void, undefined> {
+  /** @param status the version that is read */
+  async *#given(
+    range: ReadRange,
+    status = this.#status,
+  ): AsyncGenerator<Uint8Array, void, undefined> {
     const { signal = null, reusesMemory = false } = range;
-    const { start, end } = this.#bounds(range);
+    const { start, end } = this.#bounds(range, status);
     for (let at = start; at < end; ) {
       throwIfAborted(signal);
-      const { reader, lengthBytes } = this.#blockAt(at, end, { signal, reusesMemory });
+      const { reader, lengthBytes } = this.#blockAt(status, at, end, { signal, reusesMemory });
       for await (const bytes of reader.read()) {
+        if (status.id !== this.#status.id) throw changedMeanwhile(status.path);
         this.#hasGiven = true;
         yield bytes;
       }
@@ -119,11 +134,12 @@ export class OpenedFile {
     options: { readonly signal?: AbortSignal } = {},
   ): Promise<Uint8Array> {
     const range = { ...options, startBytes: positionBytes, lengthBytes, reusesMemory: true };
-    const { start, end } = this.#bounds(range);
+    const status = this.#status;
+    const { start, end } = this.#bounds(range, status);
     return this.#context.readTurns.of(this.#status.mountId).run(async () => {
       const into = new Uint8Array(Math.max(0, end - start));
       let filled = 0;
-      for await (const bytes of this.chunks(range)) {
+      for await (const bytes of this.#given(range, status)) {
         into.set(bytes, filled);
         filled += bytes.length;
       }
@@ -131,23 +147,24 @@ export class OpenedFile {
     }, options.signal);
   }
 
-  #bounds(range: ReadRange): { readonly start: number; readonly end: number } {
+  #bounds(range: ReadRange, status: FileStatus): { readonly start: number; readonly end: number } {
     const { startBytes: start = 0, lengthBytes = Number.MAX_SAFE_INTEGER } = range;
     if (!Number.isSafeInteger(start) || start < 0 || lengthBytes < 0)
       throw new RockpoolError(
         "INVALID_ARGUMENT",
-        `Cannot read ${lengthBytes} bytes at ${start} of ${this.status.path}`,
+        `Cannot read ${lengthBytes} bytes at ${start} of ${status.path}`,
         "Give a position and a length of 0 or more",
       );
-    return { start, end: Math.min(start + lengthBytes, this.status.lengthBytes) };
+    return { start, end: Math.min(start + lengthBytes, status.lengthBytes) };
   }
 
   #blockAt(
+    status: FileStatus,
     at: number,
     end: number,
     how: { readonly signal: Signal; readonly reusesMemory: boolean },
   ) {
-    const { path, blockSizeBytes, lengthBytes: fileLengthBytes, blocks } = this.status;
+    const { path, blockSizeBytes, lengthBytes: fileLengthBytes, blocks } = status;
     const index = Math.floor(at / blockSizeBytes);
     const block = blocks[index];
     if (block === undefined)
@@ -161,6 +178,6 @@ export class OpenedFile {
     const lengthBytes = Math.min(end, blockStart + blockLengthBytes) - at;
     const range = { id: block.id, blockLengthBytes, startBytes: at - blockStart, lengthBytes };
     const options = { readType: this.#readType, ...how };
-    return { reader: new BlockReader(this.#context, this.status, range, options), lengthBytes };
+    return { reader: new BlockReader(this.#context, status, range, options), lengthBytes };
   }
 }

@@ -113,6 +113,11 @@ export type CreateFileOptions = CallOptions & {
   readonly isRecursive?: boolean;
   /** Replaces an existing file. */
   readonly isOverwrite?: boolean;
+  /**
+   * With `isOverwrite`: the old file outlasts a write that fails, which takes room for both
+   * versions. Default: true for `writeFile`, false for `createFile`.
+   */
+  readonly replacesAtEnd?: boolean;
   readonly mode?: number;
   readonly blockSizeBytes?: number;
   readonly writeType?: WriteType;

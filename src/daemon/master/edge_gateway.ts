@@ -4,6 +4,7 @@
  * @module
  */
 import type { IncomingMessage } from "node:http";
+import { UPLOAD_PREFIX } from "../../client/replacing_stream.ts";
 import { childOf, type Path } from "../../common/path.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import { EdgeKeys } from "../../conf/edge_keys.ts";
@@ -20,7 +21,6 @@ import type { DaemonContext } from "../daemon.ts";
 import { edgeSecret } from "../edge_secret.ts";
 import { holderIn, tokenRules } from "../web_login.ts";
 import { EdgeFiles } from "./edge_files.ts";
-import { UPLOAD_PREFIX } from "./edge_upload.ts";
 import type { MasterObservers } from "./observers.ts";
 import type { MasterParts } from "./parts.ts";
 import type { MasterStatusPage } from "./status.ts";

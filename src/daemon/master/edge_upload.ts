@@ -3,19 +3,16 @@
  * one step when it is complete, so the former file stays as it is when the upload fails.
  * @module
  */
-import { randomBytes } from "node:crypto";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { closed } from "../../client/closed.ts";
 import { propertiesAt, typedDefaults } from "../../client/cluster_defaults.ts";
 import type { FileSystem } from "../../client/file_system.ts";
+import { uploadPathFor } from "../../client/replacing_stream.ts";
 import { isRockpoolError } from "../../common/errors.ts";
 import type { EdgeBody } from "../../edge/ports.ts";
 import type { EdgeStatus } from "../../edge/words.ts";
 import type { MasterConfiguration } from "./configuration.ts";
-
-/** Name prefix of an upload that will replace a file; watchers do not see such uploads. */
-export const UPLOAD_PREFIX = ".rockpool-upload-";
 
 type Writer = Pick<FileSystem, "createFile" | "delete">;
 
@@ -51,8 +48,7 @@ export async function replaceFile(
   signal: AbortSignal,
   { client, rename, status, isThere }: ReplacingPorts,
 ): Promise<EdgeStatus> {
-  const folder = path.slice(0, path.lastIndexOf("/") + 1);
-  const uploaded = `${folder}${UPLOAD_PREFIX}${randomBytes(16).toString("hex")}`;
+  const uploaded = uploadPathFor(path);
   let isNamed = false;
   try {
     await upload(client, uploaded, body, signal);
@@ -61,7 +57,7 @@ export async function replaceFile(
     return await status(path).catch(async (error: unknown) => {
       if (!isRockpoolError(error, "NOT_FOUND") || !isThere(uploaded)) throw error;
       // An earlier try wrote the file, and others have removed it since.
-      return { ...(await status(uploaded)), path, name: path.slice(folder.length) };
+      return { ...(await status(uploaded)), path, name: path.slice(path.lastIndexOf("/") + 1) };
     });
   } finally {
     // The caller gets the outcome of the write, whether this works or not.

@@ -1,0 +1,91 @@
+/**
+ * Replaces a file in one step, when its new version is complete. That is written beside it under a
+ * hidden name, so the file stays as it is when the write fails.
+ * @module
+ */
+import { randomBytes } from "node:crypto";
+import { orNull } from "../common/or_null.ts";
+import { type ClientContext, within } from "./context.ts";
+import { type FileFate, FileOutStream } from "./file_out_stream.ts";
+import type { WriteType } from "./file_status.ts";
+import type { MasterClient, Signal } from "./master_client.ts";
+
+/** Name prefix of an upload that will replace a file; watchers do not see such uploads. */
+export const UPLOAD_PREFIX = ".rockpool-upload-";
+
+const REMOVAL = { isRecursive: false, isAlluxioOnly: false, isUnchecked: false };
+
+/** A new hidden path in the directory of a file. */
+export function uploadPathFor(path: string): string {
+  const folder = path.slice(0, path.lastIndexOf("/") + 1);
+  return `${folder}${UPLOAD_PREFIX}${randomBytes(16).toString("hex")}`;
+}
+
+/** Whether bytes are gone as soon as a new file is created at the path. */
+export async function isLostByCreation(
+  master: MasterClient,
+  path: string,
+  { writeType, signal }: { readonly writeType: WriteType; readonly signal: Signal },
+): Promise<boolean> {
+  const old = await orNull(master.getStatus(path, { loadMetadata: "ONCE" }, signal));
+  if (old === null || old.isDirectory || !old.isCompleted) return false;
+  // The under store keeps its version until a file of this type is persisted.
+  return !(writeType === "ASYNC_THROUGH" && old.isPersisted);
+}
+
+export class ReplacingStream extends FileOutStream {
+  readonly #context: ClientContext;
+  /** Null when the file takes its name with its completion. */
+  readonly #rename: (() => Promise<void>) | null;
+  #renaming: Promise<void> | null = null;
+  #hasName = false;
+  #isRemoved = false;
+
+  /** @param parts of the hidden file */
+  constructor(path: string, ...parts: ConstructorParameters<typeof FileOutStream>) {
+    super(...parts);
+    const [context, , { writeType, persistWaitMs }] = parts;
+    const how = {
+      isOverwrite: true,
+      persists: writeType === "ASYNC_THROUGH" && persistWaitMs >= 0,
+    };
+    this.#context = context;
+    this.#rename = this.completeAt(path, how)
+      ? null
+      : () => context.master.rename(this.status.path, path, how, null);
+  }
+
+  override get fate(): FileFate {
+    if (this.#isRemoved) return "removed";
+    const mayLackName = this.#rename !== null && !this.#hasName;
+    return super.fate === "complete" && mayLackName ? "unknown" : super.fate;
+  }
+
+  override _final(callback: (error?: Error) => void): void {
+    super._final((error) => {
+      if (error !== undefined || (this.destroyed && this.#rename !== null)) return callback(error);
+      this.#renaming = this.#takeName();
+      this.#renaming.then(() => callback(), callback);
+    });
+  }
+
+  async #takeName(): Promise<void> {
+    await this.#rename?.();
+    this.#hasName = true;
+  }
+
+  override _destroy(error: Error | null, callback: (error: Error | null) => void): void {
+    super._destroy(error, (failure) => {
+      const done = () => callback(failure);
+      within(this.#removeHidden(), this.#context.patience.settleMs, "Removing").then(done, done);
+    });
+  }
+
+  /** The hidden file may be complete, or in the under store, although it did not get its name. */
+  async #removeHidden(): Promise<void> {
+    await this.#renaming?.catch(() => undefined); // `_final` reports it
+    if (this.#hasName || super.fate === "removed") return;
+    await this.#context.master.remove(this.status.path, REMOVAL, null);
+    this.#isRemoved = true;
+  }
+}

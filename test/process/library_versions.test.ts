@@ -1,0 +1,102 @@
+/**
+ * Versions of a file in the TypeScript client: a write that fails leaves the old one, and readers
+ * never mix two.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { after, before, describe, test } from "node:test";
+import { closed } from "../../src/client/closed.ts";
+import { FileSystem } from "../../src/client/file_system.ts";
+import { LocalCluster } from "./local_cluster.ts";
+
+const BLOCK_BYTES = 256 * 1024;
+const LONG = Buffer.alloc(3 * BLOCK_BYTES, "a");
+
+describe("versions of a file in the TypeScript client", () => {
+  let cluster: LocalCluster;
+  let files: FileSystem;
+  before(async () => {
+    cluster = await LocalCluster.start({ masters: 1, workers: 1 });
+    files = await FileSystem.connect({ masters: cluster.masters, blockSizeBytes: BLOCK_BYTES });
+  });
+  after(async () => {
+    await files?.close();
+    await cluster?.stop();
+  });
+
+  const stored = (path: string) => join(cluster.dir, "underFSStorage", path);
+  const read = async (path: string) => Buffer.from(await files.readFile(path)).toString();
+
+  async function names(folder: string): Promise<string[]> {
+    const found: string[] = [];
+    for await (const { name } of files.listStatus(folder)) found.push(name);
+    return found;
+  }
+
+  for (const writeType of ["MUST_CACHE", "ASYNC_THROUGH", "CACHE_THROUGH", "THROUGH"] as const)
+    test(`a file of ${writeType} outlasts writes that fail, and is replaced by one that works`, async () => {
+      const [folder, path] = [`/${writeType}`, `/${writeType}/f`];
+      const how = { writeType, isOverwrite: true };
+      await files.writeFile(path, "old", { writeType, persistWaitMs: -1 });
+      await assert.rejects(files.writeFile(path, undefined as never, how), {
+        status: "INVALID_ARGUMENT",
+      });
+      await files.quotas.set({ path: folder }, { bytesMax: BLOCK_BYTES });
+      await assert.rejects(files.writeFile(path, LONG, how), { status: "RESOURCE_EXHAUSTED" });
+      const aborter = new AbortController();
+      const { signal } = aborter;
+      const out = await files.createFile(path, { ...how, replacesAtEnd: true, signal });
+      await new Promise((resolve) => out.write("new", resolve));
+      aborter.abort();
+      await closed(out);
+      assert.deepEqual(
+        [out.fate, await read(path), await names(folder)],
+        ["removed", "old", ["f"]],
+      );
+
+      await files.writeFile(path, "newer", how);
+      assert.deepEqual([await read(path), await names(folder)], ["newer", ["f"]]);
+      if (writeType === "MUST_CACHE") return;
+      await cluster.until("it is persisted", async () => (await files.getStatus(path)).isPersisted);
+      assert.equal(readFileSync(stored(path), "utf8"), "newer");
+    });
+
+  for (const writeType of ["CACHE_THROUGH", "THROUGH"] as const)
+    test(`a new version of ${writeType} that cannot take the name leaves nothing`, async () => {
+      const [folder, path] = [`/taken-${writeType}`, `/taken-${writeType}/f`];
+      await files.writeFile(path, "old", { writeType });
+      const out = await files.createFile(path, {
+        writeType,
+        isOverwrite: true,
+        replacesAtEnd: true,
+      });
+      await files.delete(path);
+      await files.createDirectory(path, { writeType });
+      await closed(out.end("new"));
+      assert.deepEqual([out.writableFinished, await names(folder)], [false, ["f"]]);
+      assert.notEqual(out.fate, "complete");
+      await cluster.until("it has left", () => readdirSync(stored(folder)).length === 1);
+    });
+
+  test("a reader stays with its version while another one of the same opened file begins anew", async (t) => {
+    await files.writeFile("/two", LONG, { writeType: "THROUGH" });
+    await (await files.openFile("/two")).readAt(BLOCK_BYTES, BLOCK_BYTES);
+    const isCached = async () => (await files.getStatus("/two")).blocks[1]?.locations.length === 1;
+    await cluster.until("the second block is cached", isCached);
+    const opened = await files.openFile("/two");
+    writeFileSync(stored("theirs"), Buffer.alloc(LONG.length, "b"));
+    renameSync(stored("theirs"), stored("two"));
+    const second = opened.chunks({ startBytes: BLOCK_BYTES });
+    const getStatus = files.getStatus.bind(files);
+    // The second reader gets cached bytes while the first one asks for the new version.
+    t.mock.method(files, "getStatus", async (path: string) => {
+      assert.equal((await second.next()).value?.[0], LONG[0]);
+      return getStatus(path);
+    });
+    await assert.rejects(buffer(opened.chunks()), { status: "OUT_OF_RANGE" });
+    await assert.rejects(buffer(second), { status: "OUT_OF_RANGE" });
+  });
+});
