@@ -6,6 +6,7 @@
 
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
+import type { OpenedFile } from "../client/opened_file.ts";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { jsonText } from "../web/json_text.ts";
 import { plainText, readBody, type WebReply, type WebRequest } from "../web/server.ts";
@@ -77,7 +78,8 @@ async function created({ files, streams, path, options }: Call): Promise<number>
     ...timeToLive(options),
   });
   options.end();
-  return streams.addWriter(await files.createFile(path, { isRecursive: false, ...wanted }));
+  const how = { isRecursive: false, replacesAtEnd: true, ...wanted };
+  return streams.addWriter(await files.createFile(path, how));
 }
 
 const ACTIONS: Readonly<Record<string, Action>> = {
@@ -174,6 +176,22 @@ export const bytesReply = (
   ...facts,
 });
 
+/**
+ * An answer with a whole file. Without its length, clients and proxies of HTTP/1.0 would take one
+ * that breaks off for complete.
+ */
+async function wholeReply(file: OpenedFile, pieces: AsyncGenerator<Uint8Array>): Promise<WebReply> {
+  // The first bytes settle which version is read, and so the length.
+  const first = await pieces.next();
+  async function* all() {
+    if (first.done !== true) yield first.value;
+    yield* pieces;
+  }
+  const close = async () => void (await pieces.return(undefined));
+  const body = { pieces: all(), close };
+  return { status: 200, contentType: BYTES, lengthBytes: file.lengthBytes, body };
+}
+
 /** Alluxio answers nearly all errors with 500, and names the kind in the body. */
 function refusalOf(error: unknown): WebReply {
   if (!isRockpoolError(error)) throw error;
@@ -218,7 +236,7 @@ export class PathsApi {
       const refusal = mustBe("GET", request);
       if (refusal !== null) return refusal;
       const file = await files.openFile(path);
-      return bytesReply(file.chunks({ signal: request.signal }));
+      return wholeReply(file, file.chunks({ signal: request.signal }));
     }
     const action = Object.hasOwn(ACTIONS, name) ? ACTIONS[name] : undefined;
     if (action === undefined) return null;
@@ -235,8 +253,9 @@ export class PathsApi {
     if (refusal !== null) return refusal;
     if (action === "write") return jsonReply(await this.#streams.write(id, request.body));
     if (action === "read") {
-      const pieces = this.#streams.read(id, request.signal);
-      return pieces === null ? { status: 200, contentType: BYTES, body: "" } : bytesReply(pieces);
+      const read = this.#streams.read(id, request.signal);
+      if (read === null) return { status: 200, contentType: BYTES, body: "" };
+      return wholeReply(read.file, read.pieces);
     }
     await this.#streams.close(id);
     return jsonReply(undefined);

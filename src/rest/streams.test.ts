@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
+import { PassThrough, Readable } from "node:stream";
+import { text } from "node:stream/consumers";
 import { test } from "node:test";
+import type { FileOutStream } from "../client/file_out_stream.ts";
 import type { OpenedFile } from "../client/opened_file.ts";
 import { OpenStreams } from "./streams.ts";
 
@@ -16,4 +19,46 @@ test("the number of a stream of another process names no stream here", async () 
 
 test("numbers of streams fit Java's int", () => {
   assert.ok(processWith(2 ** 32 - 1).addReader(FILE) <= 2 ** 30);
+});
+
+/** A stream whose first request has sent a part of its body, and stalls. */
+function stalled() {
+  const streams = processWith(7);
+  const out = new PassThrough();
+  const id = streams.addWriter(out as unknown as FileOutStream); // used as a Writable
+  const body = new PassThrough();
+  body.write("01");
+  return { streams, id, out, body, first: streams.write(id, body) };
+}
+
+test("requests that overtake a write wait for it", async () => {
+  const { streams, id, out, body, first } = stalled();
+  const later = [streams.write(id, Readable.from([Buffer.from("45")])), streams.close(id)];
+  setImmediate(() => body.end("23"));
+  assert.equal(await text(out), "012345");
+  assert.deepEqual(await Promise.all([first, ...later]), [4, 2, undefined]);
+});
+
+test("a write that is repeated while its first try stalls leaves no file with both", async () => {
+  const { streams, id, out, body, first } = stalled();
+  const later = [streams.write(id, Readable.from([Buffer.from("0123")])), streams.close(id)];
+  setImmediate(() => body.destroy());
+  await Promise.all([
+    assert.rejects(first),
+    ...later.map((request) => assert.rejects(request, { status: "NOT_FOUND" })),
+  ]);
+  assert.equal(out.writableEnded, false);
+});
+
+test("a read that is repeated after it broke off is refused, not empty", async () => {
+  const streams = processWith(7);
+  const file = {
+    async *chunks() {
+      yield* [Buffer.from("a"), Buffer.from("b")];
+    },
+  };
+  const id = streams.addReader(file as unknown as OpenedFile); // only its chunks are used
+  const { signal } = new AbortController();
+  for await (const _ of streams.read(id, signal)?.pieces ?? []) break;
+  assert.throws(() => streams.read(id, signal), { status: "FAILED_PRECONDITION" });
 });

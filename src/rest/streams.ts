@@ -14,9 +14,24 @@ const IDLE_MAX_MS = 3_600_000;
 /** Numbers begin below this, which leaves as many again that fit the `int` of Java's clients. */
 const FIRST_MAX = 2 ** 30;
 
-type Open = ({ readonly in: OpenedFile; isRead: boolean } | { readonly out: FileOutStream }) & {
-  usedMs: number;
-};
+type Reader = { readonly in: OpenedFile; state: "new" | "begun" | "read" };
+/** `turn` resolves when the requests so far are over. */
+type Writer = { readonly out: FileOutStream; turn: Promise<unknown> };
+type Open = (Reader | Writer) & { usedMs: number };
+
+export type WholeRead = { readonly file: OpenedFile; readonly pieces: AsyncGenerator<Uint8Array> };
+
+/** Runs a request after the earlier ones, which may have stalled while their client went on. */
+function inTurn<T>(writer: Writer, work: () => Promise<T>): Promise<T> {
+  const result = writer.turn.then(work);
+  writer.turn = result.catch(() => undefined); // its own request hears of it
+  return result;
+}
+
+async function* piecesOf(reader: Reader, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  yield* reader.in.chunks({ signal });
+  reader.state = "read";
+}
 
 export class OpenStreams {
   readonly #nowMs: () => number;
@@ -31,12 +46,12 @@ export class OpenStreams {
   }
 
   addReader(file: OpenedFile): number {
-    return this.#add({ in: file, isRead: false, usedMs: this.#nowMs() });
+    return this.#add({ in: file, state: "new", usedMs: this.#nowMs() });
   }
 
   addWriter(out: FileOutStream): number {
     out.on("error", () => undefined); // the next request on it hears of it
-    return this.#add({ out, usedMs: this.#nowMs() });
+    return this.#add({ out, turn: Promise.resolve(), usedMs: this.#nowMs() });
   }
 
   #add(open: Open): number {
@@ -76,14 +91,23 @@ export class OpenStreams {
     return open;
   }
 
-  /** The bytes of a file; none the second time. */
-  read(id: number, signal: AbortSignal): AsyncIterable<Uint8Array> | null {
+  /**
+   * The bytes of a file; none the second time.
+   * @throws RockpoolError FAILED_PRECONDITION when the first time has not come to the end
+   */
+  read(id: number, signal: AbortSignal): WholeRead | null {
     const open = this.#get(id);
     if ("out" in open)
       throw new RockpoolError("INVALID_ARGUMENT", `Stream ${id} is for writing`, "Use write");
-    if (open.isRead) return null;
-    open.isRead = true;
-    return open.in.chunks({ signal });
+    if (open.state === "read") return null;
+    if (open.state === "begun")
+      throw new RockpoolError(
+        "FAILED_PRECONDITION",
+        `An earlier read of stream ${id} has not come to the end of the file`,
+        "Open the file anew",
+      );
+    open.state = "begun";
+    return { file: open.in, pieces: piecesOf(open, signal) };
   }
 
   /** @returns the number of bytes */
@@ -91,6 +115,11 @@ export class OpenStreams {
     const open = this.#get(id);
     if ("in" in open)
       throw new RockpoolError("INVALID_ARGUMENT", `Stream ${id} is for reading`, "Use read");
+    return inTurn(open, () => this.#take(id, open, body));
+  }
+
+  async #take(id: number, open: Open & Writer, body: AsyncIterable<Uint8Array>): Promise<number> {
+    this.#get(id); // an earlier request may have ended the stream
     let lengthBytes = 0;
     try {
       for await (const bytes of body) {
@@ -111,10 +140,13 @@ export class OpenStreams {
 
   async close(id: number): Promise<void> {
     const open = this.#get(id);
-    this.#open.delete(id);
-    if ("in" in open) return;
-    open.out.end();
-    await finished(open.out);
+    if ("in" in open) return void this.#open.delete(id);
+    await inTurn(open, async () => {
+      this.#get(id); // an earlier request may have ended the stream
+      this.#open.delete(id);
+      open.out.end();
+      await finished(open.out);
+    });
   }
 
   /** Gives up all files that are being written. */

@@ -60,6 +60,41 @@ describe("the REST API", () => {
     assert.equal(await post("paths//d/exists"), "false");
   });
 
+  test("a file that is overwritten stays until its stream is closed", async () => {
+    for (const writeType of ["MUST_CACHE", "CACHE_THROUGH", "THROUGH"]) {
+      const path = `paths//${writeType}`;
+      for (const [text, before] of [
+        ["old", null],
+        ["newer", "old"],
+      ] as const) {
+        const out = await post(`${path}/create-file`, { writeType, overwrite: true });
+        await post(`streams/${out}/write`, text);
+        if (before !== null)
+          assert.equal((await ask(`${path}/download-file`, { method: "GET" })).text, before);
+        await post(`streams/${out}/close`);
+      }
+      assert.equal((await ask(`${path}/download-file`, { method: "GET" })).text, "newer");
+    }
+  });
+
+  test("answers with files tell their length, by which clients of HTTP/1.0 notice a cut", async () => {
+    for (const text of ["", "some"]) {
+      const path = `paths//length${text.length}`;
+      const out = await post(`${path}/create-file`);
+      await post(`streams/${out}/write`, text);
+      await post(`streams/${out}/close`);
+      const read = `streams/${await post(`${path}/open-file`)}/read`;
+      for (const [url, method] of [
+        [`${path}/download-file`, "GET"],
+        [read, "POST"],
+      ] as const) {
+        const response = await fetch(`${proxy.endpoint}/api/v1/${url}`, { method });
+        assert.equal(response.headers.get("content-length"), `${text.length}`);
+        assert.equal(await response.text(), text);
+      }
+    }
+  });
+
   test("what cannot be done is named as Alluxio names it", async () => {
     const missing = await ask("paths//nope/get-status");
     assert.equal(missing.status, 500);
