@@ -1,12 +1,12 @@
 /**
  * Reads one version of a file in HDFS.
  *
- * A data node opens a file by its path, and takes no condition. So the fingerprint is compared
- * after each stream is opened. The file's id is not enough: it stays when others truncate the file
- * and append to it.
+ * A data node opens a file by its path, and takes no condition. When others truncate the file and
+ * append to it, an open stream goes on with the new bytes, and the file keeps its id. But the name
+ * node changes the file's time before any byte. So bytes are of the version that it shows after
+ * they have arrived.
  * @module
  */
-import type { IncomingMessage } from "node:http";
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import { SequentialReader } from "./sequential_reader.ts";
 import type { UfsReader, UfsStatus } from "./under_file_system.ts";
@@ -23,15 +23,16 @@ export function hdfsReader(
   look: () => Promise<UfsStatus | null>,
 ): UfsReader {
   const { lengthBytes, fingerprint, lastModifiedMs } = opened;
-  const open = async (first: number, end: number): Promise<IncomingMessage> => {
-    const stream = await openHdfsStream(client, path, { first, end });
-    let isSame = false;
-    try {
-      isSame = (await look())?.fingerprint === fingerprint;
-    } finally {
-      if (!isSame) stream.destroy();
-    }
-    if (isSame) return stream;
+  const open = (first: number, end: number) => openHdfsStream(client, path, { first, end });
+  const confirm = async (): Promise<void> => {
+    const found = await look();
+    if (found?.fingerprint === fingerprint) return;
+    if (found === null)
+      throw new RockpoolError(
+        "NOT_FOUND",
+        `${path} in ${client.uri} was moved or removed while it was read`,
+        "Read it again",
+      );
     throw new RockpoolError(
       "FAILED_PRECONDITION",
       `${path} in ${client.uri} was changed while it was read`,
@@ -46,5 +47,5 @@ export function hdfsReader(
       "It is tried again; check the data nodes",
     );
   };
-  return new SequentialReader({ lengthBytes, fingerprint, lastModifiedMs, open, errorOf });
+  return new SequentialReader({ lengthBytes, fingerprint, lastModifiedMs, open, confirm, errorOf });
 }

@@ -4,6 +4,9 @@
  * Consecutive reads use one stream. A stream that breaks or ends early is opened again at that
  * position. Each stream requests a window of bytes, and is dropped when the reader jumps elsewhere.
  * So windows begin small, and grow while reads are consecutive.
+ *
+ * Where a stream may go on with another version, bytes are held back until the store has confirmed
+ * the version after they arrived.
  * @module
  */
 import { open, rm } from "node:fs/promises";
@@ -18,6 +21,8 @@ const WINDOW_MIN_BYTES = 256 * 1024;
 const WINDOW_MAX_BYTES = 64 * 1024 * 1024;
 const WINDOW_GROWTH = 8;
 const PIECE_BYTES = 1024 * 1024;
+/** Bytes for each confirmation. The socket's buffers take the next ones meanwhile. */
+const HELD_BYTES = 4 * 1024 * 1024;
 
 export type StreamSource = {
   readonly lengthBytes: number;
@@ -30,6 +35,8 @@ export type StreamSource = {
    * `end`.
    */
   readonly open: (first: number, end: number) => Promise<Readable>;
+  /** Rejects when the file has changed. Left out by stores whose streams keep to one version. */
+  readonly confirm?: () => Promise<void>;
   /** Turns an error of a stream into the error that the reader throws. */
   readonly errorOf: (error: unknown) => RockpoolError;
 };
@@ -39,7 +46,8 @@ type Stream = {
   /** Position of the next byte in the file. */
   positionBytes: number;
   readonly endBytes: number;
-  rest: Uint8Array;
+  /** Chunks that have arrived and may be handed on; none is empty. */
+  ready: Uint8Array[];
 };
 
 export class SequentialReader implements UfsReader {
@@ -68,7 +76,8 @@ export class SequentialReader implements UfsReader {
     for (let attempt = 0; at < wanted; )
       try {
         const stream = await this.#streamAt(positionBytes + at, wanted - at);
-        const count = await take(stream, into.subarray(at, wanted));
+        if (stream.ready.length === 0) stream.ready = await this.#receive(stream);
+        const count = take(stream, into.subarray(at, wanted));
         if (count === 0)
           throw new Error(`it ended at byte ${positionBytes + at} of ${lengthBytes}`);
         at += count;
@@ -97,8 +106,17 @@ export class SequentialReader implements UfsReader {
     const endBytes = Math.min(this.#source.lengthBytes, positionBytes + windowBytes);
     const readable = await this.#source.open(positionBytes, endBytes);
     readable.on("error", () => {}); // the next read finds it broken
-    this.#stream = { readable, positionBytes, endBytes, rest: new Uint8Array() };
+    this.#stream = { readable, positionBytes, endBytes, ready: [] };
     return this.#stream;
+  }
+
+  /** The next chunks; none at the end. @throws Error when the stream breaks */
+  async #receive({ readable, positionBytes, endBytes }: Stream): Promise<Uint8Array[]> {
+    const { confirm } = this.#source;
+    if (confirm === undefined) return nextChunks(readable, 1);
+    const chunks = await nextChunks(readable, Math.min(HELD_BYTES, endBytes - positionBytes));
+    await confirm();
+    return chunks;
   }
 
   #drop(): void {
@@ -141,17 +159,30 @@ export async function copyToFile(
   }
 }
 
-/**
- * Copies some of the next bytes. @returns their number; 0 at the end. @throws Error when the stream
- * breaks
- */
-async function take(stream: Stream, into: Uint8Array): Promise<number> {
-  if (stream.rest.length === 0) stream.rest = await nextChunk(stream.readable);
-  const count = Math.min(into.length, stream.rest.length);
-  into.set(stream.rest.subarray(0, count));
-  stream.rest = stream.rest.subarray(count);
+/** Copies some of the bytes that are ready. @returns their number */
+function take(stream: Stream, into: Uint8Array): number {
+  const chunk = stream.ready.shift() ?? new Uint8Array();
+  const count = Math.min(into.length, chunk.length);
+  into.set(chunk.subarray(0, count));
+  if (count < chunk.length) stream.ready.unshift(chunk.subarray(count));
   stream.positionBytes += count;
   return count;
+}
+
+/** At least so many bytes of a stream, or those before it ends or breaks. */
+async function nextChunks(readable: Readable, leastBytes: number): Promise<Uint8Array[]> {
+  const chunks: Uint8Array[] = [];
+  try {
+    for (let bytes = 0; bytes < leastBytes; ) {
+      const chunk = await nextChunk(readable);
+      if (chunk.length === 0) break;
+      chunks.push(chunk);
+      bytes += chunk.length;
+    }
+  } catch (error) {
+    if (chunks.length === 0) throw error; // otherwise the next call finds it broken
+  }
+  return chunks;
 }
 
 /** The next bytes of a stream; empty at its end. */

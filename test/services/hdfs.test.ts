@@ -4,7 +4,6 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { request } from "node:http";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { isRockpoolError } from "../../src/common/errors.ts";
@@ -12,7 +11,7 @@ import { HdfsLogStore } from "../../src/ufs/hdfs_log_store.ts";
 import { HdfsUnderFileSystem } from "../../src/ufs/hdfs_ufs.ts";
 import { testLogStore } from "../../src/ufs/log_store_contract.ts";
 import { testUnderFileSystem } from "../../src/ufs/under_file_system_contract.ts";
-import { answerTo, objectOf, textOf, WebHdfsClient } from "../../src/ufs/webhdfs_client.ts";
+import { append, clientOf, hold } from "./hdfs_programs.ts";
 import { HdfsServers } from "./hdfs_servers.ts";
 
 const why = HdfsServers.missing();
@@ -51,30 +50,6 @@ async function get(ufs: HdfsUnderFileSystem, path: string): Promise<Buffer> {
   assert.equal(await reader.read(into, 0), into.length);
   await reader.close();
   return into;
-}
-
-function clientOf(servers: HdfsServers): WebHdfsClient {
-  return new WebHdfsClient({ nameNodes: servers.httpAddresses, user, uri: servers.uri });
-}
-
-/** Makes a file as another program does, and holds it open. @returns what closes it */
-async function hold(servers: HdfsServers, path: string): Promise<() => Promise<void>> {
-  const client = clientOf(servers);
-  const body = client.toDataNode(await client.location("PUT", path, "CREATE", {}), "PUT", {});
-  const answer = answerTo(body);
-  answer.catch(() => {}); // thrown when the file is closed
-  body.write("theirs");
-  while ((await ufsOf(servers).status(path)) === null) await delay(10);
-  return async () => {
-    body.end();
-    assert.equal(await textOf(await answer), "");
-  };
-}
-
-async function append(servers: HdfsServers, path: string, bytes: Uint8Array): Promise<void> {
-  const answer = await clientOf(servers).call("POST", path, "APPEND", { noredirect: true });
-  const asked = request(String(objectOf(answer)["Location"]), { method: "POST", agent: false });
-  assert.equal(await textOf(await answerTo(asked.end(bytes))), "");
 }
 
 const pattern = (bytes: number) =>
