@@ -89,7 +89,14 @@ describe("a folder of HDFS that is away", {
     await files.getStatus("/old");
 
     const patience = { workerSearchMs: 0 };
-    const hasty = await FileSystem.connect({ masters, user, callTimeoutMs: 1000, patience });
+    // With one address there is no search for the leader, in which the time could end.
+    const leader = [await cluster.leaderAddress()];
+    const hasty = await FileSystem.connect({
+      masters: leader,
+      user,
+      callTimeoutMs: 1000,
+      patience,
+    });
     context.after(() => hasty.close());
     for (const folder of ["", "/m"]) {
       await assert.rejects(hasty.listStatus(folder || "/").next(), IS_AWAY);
