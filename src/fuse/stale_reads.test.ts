@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { StatusOptions } from "../client/options.ts";
+import type { RemoveOptions, StatusOptions } from "../client/options.ts";
+import { RockpoolError } from "../common/errors.ts";
 import { CALLER, mountFake } from "./mount_fixture.ts";
 import { OPEN_MODE } from "./protocol.ts";
 import { KEPT_MS, overwritesUnseen, REMEMBERED_COUNT } from "./stale_reads.ts";
@@ -46,6 +47,19 @@ test("the removal of an outdated version that was read is refused until the new 
   await read();
   await unlink();
   assert.ok(!cluster.files.has("/f"));
+});
+
+test("a file that was read is removed with a condition, which the masters may refuse", async (t) => {
+  const { cluster, client, store, read, unlink } = await setUp(t);
+  store.onAsked = async () => {};
+  const remove = client.delete.bind(client);
+  t.mock.method(client, "delete", async (path: string, how?: RemoveOptions) => {
+    if (how?.ifUnchanged === undefined) return remove(path, how);
+    throw new RockpoolError("FAILED_PRECONDITION", `${path} is being written by others`);
+  });
+  await read();
+  await assert.rejects(unlink(), { code: "EBUSY" });
+  assert.ok(cluster.files.has("/f"));
 });
 
 test("the new version goes by its name after a while", async (t) => {

@@ -7,10 +7,10 @@
  * @module
  */
 import type { FileStatus } from "../client/file_status.ts";
-import type { FileSystem } from "../client/file_system.ts";
+import type { FileSystem, SeenPath } from "../client/file_system.ts";
 import type { StatusOptions } from "../client/options.ts";
 import { BoundedMap } from "../common/bounded_map.ts";
-import { RockpoolError } from "../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import type { Path } from "../common/path.ts";
 import { COMPARED } from "./draft.ts";
@@ -114,6 +114,23 @@ export class StaleReads {
     this.#refused.set(caller.pid, path);
     this.#view.nodes.detach(node);
     throw new FuseError("ESTALE");
+  }
+
+  /**
+   * Removes or replaces a file. One that was read is named as a condition, so that the masters
+   * refuse while others hold it open in the store.
+   */
+  async guard(
+    node: Node | null,
+    path: Path,
+    change: (ifUnchanged?: SeenPath) => Promise<void>,
+  ): Promise<void> {
+    if (node === null || !this.#wasRead(node.fileId)) return change();
+    await change({ path, id: node.fileId }).catch((error: unknown) => {
+      // The name has another file by now, or none.
+      if (!isRockpoolError(error, "ABORTED")) throw error;
+      return change();
+    });
   }
 
   /** @returns whether the store has a newer version */

@@ -161,7 +161,11 @@ export class Tree {
     if (node?.isBeingWritten === true) await this.#checkMayChange([parent], caller);
     await this.#files.removing(node, async (hasName) => {
       if (!hasName || (node !== null && (await this.#setAside(parent, node, caller, null)))) return;
-      await this.#view.as(caller, (files) => files.delete(path));
+      await this.#view.as(caller, (files) =>
+        this.#view.staleReads.guard(node, path, (ifUnchanged) =>
+          files.delete(path, { ifUnchanged }),
+        ),
+      );
     });
     if (node !== null) {
       node.fate = "removed";
@@ -284,7 +288,11 @@ export class Tree {
       const to = this.#view.childPath(toParent, toName);
       // Between two under stores nothing can be renamed. Programs copy then.
       await answering(
-        this.#view.clients.use(user, (files) => files.rename(from, to, { isOverwrite })),
+        this.#view.clients.use(user, (files) =>
+          this.#view.staleReads.guard(replaced, to, (ifUnchanged) =>
+            files.rename(from, to, { isOverwrite, ifUnchanged }),
+          ),
+        ),
         { INVALID_ARGUMENT: "EXDEV" },
       );
       if (node.isDirectory) nodes.moveHidden(from, to);

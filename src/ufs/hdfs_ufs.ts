@@ -6,7 +6,7 @@
  *   one.
  * - When the answer of a rename is lost, the file's id in HDFS tells whether it was done. So a
  *   rename that was done is not reported as failed, and none is done twice.
- * - A file that others hold open is not replaced, nor removed as a known version
+ * - A file that others hold open is not replaced, nor removed as a known version or in a known tree
  *   (`hdfs_open_files.ts`).
  * - A root that was there and is missing is not made again, and changes in it fail
  *   (`hdfs_folder.ts`).
@@ -197,6 +197,10 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
         hosts: Array.isArray(hosts) ? hosts.map(String) : [],
       };
     });
+  }
+
+  isBeingWritten(path: string): Promise<boolean> {
+    return isWrittenByOthers(this.#client, this.#check(path));
   }
 
   async createDirectory(path: string, options: UfsCreateOptions): Promise<void> {
@@ -451,6 +455,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     },
     removeFile: async (path, isMeant) => {
       if (isMeant === undefined) {
+        if (await this.isBeingWritten(path)) return false;
         await this.#remove(path, false, null);
         return true;
       }

@@ -188,6 +188,11 @@ export interface UnderFileSystem {
    * places.
    */
   placesOf?(path: string): Promise<readonly UfsPlace[]>;
+  /**
+   * Whether others hold a file open, whose version then does not show all its bytes. Missing in
+   * stores where it does.
+   */
+  isBeingWritten?(path: string): Promise<boolean>;
   /** Makes a directory with its parents. No error when it exists. */
   createDirectory(path: string, options: UfsCreateOptions): Promise<void>;
   /** Stores that sync a file before they name it call `confirm` in between. */

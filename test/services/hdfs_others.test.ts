@@ -8,13 +8,15 @@ import { FileSystem } from "../../src/client/file_system.ts";
 import { isWrittenByOthers } from "../../src/ufs/hdfs_open_files.ts";
 import { HdfsUnderFileSystem } from "../../src/ufs/hdfs_ufs.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
-import { append, clientOf, create } from "./hdfs_programs.ts";
+import { append, clientOf, create, hold } from "./hdfs_programs.ts";
 import { HdfsServers } from "./hdfs_servers.ts";
 
 const why = HdfsServers.missing();
 if (why !== null && process.env["ROCKPOOL_REQUIRE_JAVA"] === "1")
   throw new Error(`These tests need a JDK and Maven: ${why}`);
 const MIB = 1024 * 1024;
+const OURS = Buffer.from("ours");
+const IS_OPEN = { status: "FAILED_PRECONDITION", message: /being written by others/ };
 
 describe("others in HDFS", { skip: why === null ? false : `NOT RUN: ${why}` }, () => {
   let hdfs: HdfsServers;
@@ -77,5 +79,56 @@ describe("others in HDFS", { skip: why === null ? false : `NOT RUN: ${why}` }, (
       readBytes += chunk.length;
     }
     assert.equal(Buffer.concat(chunks).compare(bytes), 0);
+  });
+
+  async function textAt(path: string): Promise<string> {
+    await files.getStatus(path, { syncIntervalMs: 0 });
+    return String(Buffer.from(await files.readFile(path)));
+  }
+
+  test("a change with a condition leaves a file that others hold open", async () => {
+    const path = "/if/log";
+    const close = await hold(hdfs, path);
+    await files.writeFile("/if/ours", OURS, { writeType: "MUST_CACHE" });
+    const ifUnchanged = { path, id: (await files.getStatus(path)).id };
+    await assert.rejects(files.delete(path, { ifUnchanged }), IS_OPEN);
+    await assert.rejects(
+      files.rename("/if/ours", path, { isOverwrite: true, ifUnchanged }),
+      IS_OPEN,
+    );
+    await close();
+    assert.equal(await textAt(path), "theirs");
+    await files.delete(path, { ifUnchanged: { path, id: (await files.getStatus(path)).id } });
+    assert.equal(await store.status(path), null);
+  });
+
+  test("an open file stays in a removed tree, and goes when it is named", async () => {
+    await create(hdfs, "/tree/closed", OURS);
+    const close = await hold(hdfs, "/tree/log");
+    for await (const { name } of files.listStatus("/tree")) assert.match(name, /closed|log/);
+    await assert.rejects(files.delete("/tree", { isRecursive: true }), /log stays in the under/);
+    assert.deepEqual(
+      (await store.list("/tree"))?.map(({ name }) => name),
+      ["log"],
+    );
+    await files.delete("/tree/log");
+    assert.equal(await store.status("/tree/log"), null);
+    await assert.rejects(close());
+  });
+
+  test("a file that waits to replace an open one is renamed without it", async () => {
+    const close = await hold(hdfs, "/waits/log");
+    await files.writeFile("/waits/log", OURS, { writeType: "ASYNC_THROUGH", isOverwrite: true });
+    await cluster.until("the store has refused it", async () =>
+      /being written/.test((await cluster.cli("fsadmin", "report", "changes")).stdout),
+    );
+    await files.rename("/waits/log", "/waits/ours");
+    assert.notEqual(await store.status("/waits/log"), null);
+    await cluster.until(
+      "it is persisted",
+      async () => (await files.getStatus("/waits/ours")).isPersisted,
+    );
+    await close();
+    assert.deepEqual([await textAt("/waits/log"), await textAt("/waits/ours")], ["theirs", "ours"]);
   });
 });

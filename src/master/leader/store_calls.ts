@@ -132,6 +132,8 @@ export class StoreCalls {
       // The store may have come back since the first look.
       if (!(await this.#hasReplaced(file, fromUfsPath))) return;
     }
+    // It has bytes of others that its version does not show.
+    if (await store.isBeingWritten?.(pathWithinStore(fromUfsPath))) return;
     if (kind === "renameNew" || !(await this.#hasReplaced(file, toUfsPath))) {
       await this.#rename(fromUfsPath, toUfsPath, { replaces: false, confirm });
       return;

@@ -33,7 +33,7 @@ const LONG_MS = 1000;
 export const ASK_AGAIN_MS = 30_000;
 
 export type AskedStore = Pick<UnderFileSystem, "type" | "status"> &
-  Required<Pick<UnderFileSystem, "isLink" | "listInPieces" | "missingDisk">> & {
+  Required<Pick<UnderFileSystem, "isBeingWritten" | "isLink" | "listInPieces" | "missingDisk">> & {
     /** The version of a file; null when there is none. */
     readonly versionOf: (path: string) => Promise<UfsVersion | null>;
   };
@@ -107,6 +107,8 @@ export class StorePatience {
       versionOf: (path) => this.#ask(place, versionOf(store, path)),
       missingDisk: (path) => this.#ask(place, store.missingDisk?.(path) ?? Promise.resolve(null)),
       isLink: async (path) => store.isLink !== undefined && this.#ask(place, store.isLink(path)),
+      isBeingWritten: async (path) =>
+        store.isBeingWritten !== undefined && this.#ask(place, store.isBeingWritten(path)),
       listInPieces: (path, take) => {
         const taking: Taking = { isBusy: false, isOver: false };
         const takeInTime: TakePiece = async (children, before) => {

@@ -12,6 +12,7 @@ import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { UfsVersion } from "../../ufs/under_file_system.ts";
 import type { World } from "../../world/ports.ts";
 import type { MasterState } from "../commands/state_machine.ts";
+import type { Call } from "../model/api.ts";
 import { type DirectoryInode, type FileInode, versionsInStore } from "../model/inode.ts";
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import { isVersionOf } from "./known_version.ts";
@@ -264,6 +265,33 @@ export class UnseenFiles {
       `Cannot replace ${dstPath}: others have put a file of that name into the under store, and only the cache has the one that is shown`,
       `Move ${dstPath} away, then look with \`fs ls -f\` at the other one`,
     );
+  }
+
+  /**
+   * Called before a removal or rename with a condition. No comparison shows what others have added
+   * to a file that they hold open. A store that does not answer holds nothing up.
+   * @throws RockpoolError FAILED_PRECONDITION
+   */
+  async checkClosed({ seen }: Call): Promise<void> {
+    const file = seen === undefined ? null : targetOf(this.#state.view.walk(seen.path));
+    if (seen === undefined || file?.id !== seen.id || file.persistence !== "PERSISTED") return;
+    if (file.kind !== "file" || !(await this.#isBeingWritten(seen.path))) return;
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      `${seen.path} is being written by others in the under store, and stays as it is`,
+      "Repeat the change when they have closed it",
+    );
+  }
+
+  async #isBeingWritten(path: Path): Promise<boolean> {
+    try {
+      const { store, ufsUri, within } = this.#placeOf(path);
+      if (store.isBeingWritten === undefined || this.#patience.isSilent(ufsUri)) return false;
+      return await this.#patience.askable(store, ufsUri).isBeingWritten(within);
+    } catch (error) {
+      if (isRockpoolError(error)) return false;
+      throw error;
+    }
   }
 
   /** Waits while a file is on its way to the store, which may refuse it for one of others. */

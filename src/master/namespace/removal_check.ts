@@ -19,7 +19,7 @@ type Removal = { readonly call: Call; readonly path: Path; readonly options: Rem
 export type RemovalParts = {
   readonly state: MasterState;
   readonly loader: Pick<UfsLoader, "ensureLoaded" | "ensureListed" | "whenLoadedWithin">;
-  readonly unseen: Pick<UnseenFiles, "checkNone" | "noteFolderOf">;
+  readonly unseen: Pick<UnseenFiles, "checkClosed" | "checkNone" | "noteFolderOf">;
   readonly proposer: Pick<Proposer, "hold">;
   readonly mayRemoveTree: (
     call: Call,
@@ -81,6 +81,7 @@ async function checkTaken(
     // A directory with mounts is refused later, so it is not checked here.
     if (isChecked && view.mounts().within(path).length === 0) await unseen.checkNone(path);
   } else if (!target.isCompleted) await unseen.noteFolderOf(path);
+  else if (!isAlluxioOnly) await unseen.checkClosed(call);
   const isReplacing = target.kind === "file" && target.replaces.length > 0;
   // Below a read-only mount, no other removal gives a file up.
   const { isReadOnly } = view.mounts().resolve(path).mount;

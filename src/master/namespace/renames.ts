@@ -54,6 +54,7 @@ export class Renames {
     const prepare = async () => {
       await loader.ensureLoaded(path, freshnessFor(call));
       await loader.ensureLoadedForWrite(dstPath, freshnessFor(call));
+      await unseen.checkClosed(call);
       const wanted = ifUnchanged(view, call, command);
       if (!isOverwrite) return wanted;
       const source = targetOf(view.walk(path));
