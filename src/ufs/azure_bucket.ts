@@ -261,7 +261,12 @@ export class AzureBucket implements ObjectBucket {
   }
 
   /** Copies an object of any size. The copy gets another etag, and notes those of its original. */
-  async copyWhole(from: string, to: string, { etag }: Original, replaces: Replaces): Promise<void> {
+  async copyWhole(
+    from: string,
+    to: string,
+    { etag }: Original,
+    replaces: Replaces,
+  ): Promise<string> {
     const what = `copy ${this.#at(from)} to ${this.#at(to)}`;
     const found = await this.#lookAtWhole(from);
     const notes = Object.entries(found?.headers ?? {}).filter(([name]) =>
@@ -298,6 +303,7 @@ export class AzureBucket implements ObjectBucket {
       const reason = now.headers["x-ms-copy-status-description"] ?? status;
       throw this.#error(what, new Error(String(reason)));
     }
+    return ""; // `x-ms-copy-id` tells a copy from a later write
   }
 
   /** Removes a blob. A real directory that is not empty stays. */
@@ -443,13 +449,14 @@ export class AzureBucket implements ObjectBucket {
       maker,
       replaces = "anything",
     }: { readonly parts: readonly S3Part[]; readonly maker: string; readonly replaces?: Replaces },
-  ): Promise<void> {
+  ): Promise<string> {
     const blocks = parts.map(({ etag }) => `<Latest>${etag}</Latest>`).join("");
-    await this.#do(`write ${this.#at(key)}`, {
+    const { headers } = await this.#do(`write ${this.#at(key)}`, {
       ...{ method: "PUT", key, query: { comp: "blocklist" }, isOnce: replaces !== "anything" },
       headers: { [MAKER]: maker, ...conditionOf(replaces) },
       body: Buffer.from(`<?xml version="1.0" encoding="utf-8"?><BlockList>${blocks}</BlockList>`),
     });
+    return bare(headers.etag);
   }
 
   async abandon(): Promise<void> {}

@@ -204,10 +204,16 @@ export class S3Bucket {
 
   /**
    * Copies an object of up to 5 GiB. Readers of `to` see all of it or nothing.
+   * @returns the copy's etag; "" when the store tells none
    * @throws S3Error 412 when `to` has another object, perhaps made by this copy when an answer was
    * lost; 409 when it is being made now
    */
-  async copyWhole(from: string, to: string, original: Original, replaces: Replaces): Promise<void> {
+  async copyWhole(
+    from: string,
+    to: string,
+    original: Original,
+    replaces: Replaces,
+  ): Promise<string> {
     const { etag, lengthBytes } = original;
     const notesBy = (look: Look) =>
       ({ ...notesForCopy(look, etag), MetadataDirective: "REPLACE" }) as const;
@@ -216,10 +222,10 @@ export class S3Bucket {
     const look = changes || lengthBytes > PART_BYTES_MIN ? await this.#look(from) : null;
     const isNoted = look !== null && (changes || etagsIn(look.found).formerEtags.length > 0);
     const made = await this.#copyOnce(from, to, isNoted ? notesBy(look) : {}, replaces);
-    if (isNoted || made === etag || made === "") return;
+    if (isNoted || made === etag || made === "") return made;
     // Etags here are no digests of the bytes, as with encryption by keys: this copy lacks its note.
     this.#areEtagsDigests = false;
-    await this.#copyOnce(from, to, notesBy(await this.#look(from)), { etag: made });
+    return this.#copyOnce(from, to, notesBy(await this.#look(from)), { etag: made });
   }
 
   /** @returns the copy's etag; "" when the store tells none */
@@ -475,6 +481,7 @@ export class S3Bucket {
    * Joins the parts to the object. Succeeds, too, if an earlier call did so and its answer was
    * lost.
    * @param upload with a condition in `replaces` the call is made once, with the errors of `putNew`
+   * @returns the object's etag; "" when it is not known
    */
   async complete(
     key: string,
@@ -484,10 +491,10 @@ export class S3Bucket {
       readonly maker: string;
       readonly replaces?: Replaces;
     },
-  ): Promise<void> {
+  ): Promise<string> {
     const { uploadId, parts, maker, replaces = "anything" } = upload;
     try {
-      await this.#call(`write ${this.#at(key)}`, ({ sdk, client, once }) =>
+      const { ETag } = await this.#call(`write ${this.#at(key)}`, ({ sdk, client, once }) =>
         (replaces === "anything" ? client : once).send(
           new sdk.CompleteMultipartUploadCommand({
             ...this.#key(key),
@@ -499,9 +506,11 @@ export class S3Bucket {
           }),
         ),
       );
+      return bare(ETag);
     } catch (error) {
       if (!(error instanceof S3Error) || error.code !== "NoSuchUpload") throw error;
       if ((await this.head(key))?.maker !== maker) throw error;
+      return "";
     }
   }
 

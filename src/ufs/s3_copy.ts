@@ -64,10 +64,11 @@ export class S3Copier {
   }
 
   /**
+   * @returns the etag of the copy; "" when the store tells none
    * @throws RockpoolError NOT_FOUND when `from` does not exist; UNAVAILABLE when it was replaced
    * meanwhile; see S3Bucket.copyWhole for errors about `to`
    */
-  async copy(from: string, to: string, found: Original, replaces: Replaces): Promise<void> {
+  async copy(from: string, to: string, found: Original, replaces: Replaces): Promise<string> {
     if (found.lengthBytes <= this.#partBytes)
       return this.#bucket.copyWhole(from, to, found, replaces);
     const object = await this.#existing(from);
@@ -76,6 +77,7 @@ export class S3Copier {
     if (left !== null) await this.#bucket.abandon(to, left);
     const maker = `copy-${object.etag}`;
     const uploadId = await this.#bucket.beginCopy(from, object.etag, to, maker);
+    let made: string;
     try {
       await this.#bucket.put(note, Buffer.from(uploadId));
       const parts = await this.#copyParts(from, to, uploadId, object);
@@ -87,7 +89,7 @@ export class S3Copier {
           "It is tried again",
         );
       const upload = { uploadId, parts, maker };
-      await this.#bucket.complete(to, { ...upload, replaces }).catch((error: unknown) => {
+      made = await this.#bucket.complete(to, { ...upload, replaces }).catch((error: unknown) => {
         if (replaces === "anything" || !isUnknownCall(error)) throw error;
         return this.#bucket.complete(to, upload);
       });
@@ -97,6 +99,7 @@ export class S3Copier {
       throw error;
     }
     await this.#bucket.remove(note);
+    return made;
   }
 
   async #existing(key: string): Promise<S3Object> {
@@ -145,7 +148,7 @@ export class S3Copier {
     const sendNext = async () => {
       for (let next = rest.shift(); next !== undefined; next = rest.shift())
         try {
-          const bytes = await this.#read(from, next, etag);
+          const bytes = await readRange(this.#bucket, from, next, etag);
           const part = { uploadId, number: next.number, bytes };
           parts.push(await this.#bucket.uploadPart(to, part, cut.signal));
         } catch (error) {
@@ -158,13 +161,19 @@ export class S3Copier {
     for (const one of done) if (one.status === "rejected") throw one.reason;
     return parts.toSorted((left, right) => left.number - right.number);
   }
+}
 
-  async #read(key: string, { first, last }: Range, etag: string): Promise<Buffer> {
-    const stream = await this.#bucket.get(key, { first, last }, etag);
-    const bytes = await buffer(stream).catch((error: unknown) => {
-      throw this.#bucket.readError(key, error);
-    });
-    if (bytes.length === last - first + 1) return bytes;
-    throw this.#bucket.readError(key, new Error(`${bytes.length} bytes from ${first} to ${last}`));
-  }
+/** Reads a range of one version of an object, `first` and `last` included. */
+export async function readRange(
+  bucket: Pick<S3Bucket, "get" | "readError">,
+  key: string,
+  { first, last }: Pick<Range, "first" | "last">,
+  etag: string,
+): Promise<Buffer> {
+  const stream = await bucket.get(key, { first, last }, etag);
+  const bytes = await buffer(stream).catch((error: unknown) => {
+    throw bucket.readError(key, error);
+  });
+  if (bytes.length === last - first + 1) return bytes;
+  throw bucket.readError(key, new Error(`${bytes.length} bytes from ${first} to ${last}`));
 }

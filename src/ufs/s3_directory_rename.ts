@@ -291,22 +291,38 @@ export class S3DirectoryRename {
   }
 
   /** Whether an object is a copy of some version of `key` that this rename has made. */
-  async #isOlderCopy({ etag, notedEtags, lengthBytes }: S3Object, key: string): Promise<boolean> {
-    const versions = [etag, ...notedEtags].map((one) => ({ key, etag: one, lengthBytes }));
+  async #isOlderCopy(copy: S3Object, key: string): Promise<boolean> {
+    const { etag, formerEtags, lengthBytes } = copy;
+    const versions = [etag, ...formerEtags].map((one) => ({ key, etag: one, lengthBytes }));
     if (versions.some((one) => this.#copied.has(one))) return true;
     this.#noted ??= this.#readNotes();
     const noted = await this.#noted;
-    return versions.some((one) => noted.has(one));
+    if (versions.some((one) => noted.has(one))) return true;
+    // A slow copy looks like one that others have rewritten.
+    const original = copy.notedEtags.length > 0 ? await this.#bucket.head(key) : null;
+    return original !== null && this.#hasSameBytes(copy, original, key);
+  }
+
+  /** @param key of the original */
+  #hasSameBytes(copy: S3Object, original: S3Object, key: string): Promise<boolean> {
+    return this.#mover.isCopyOf({ ...copy, key: this.#newKeyOf(key) }, { ...original, key });
   }
 
   /**
    * Whether an earlier attempt has copied this version. Where a copy gets another etag, it notes
    * that of its original.
    */
-  async #isCopy(copy: ListedKey, { etag, lengthBytes }: ListedKey): Promise<boolean> {
+  async #isCopy(copy: ListedKey, { key, etag, lengthBytes }: ListedKey): Promise<boolean> {
     if (copy.lengthBytes !== lengthBytes) return false;
     if (copy.etag === etag) return true;
-    return (await this.#bucket.head(copy.key))?.notedEtags.includes(etag) === true;
+    const [there, original] = await Promise.all([
+      this.#bucket.head(copy.key),
+      this.#bucket.head(key),
+    ]);
+    if (there === null || original?.etag !== etag || !there.notedEtags.includes(etag)) return false;
+    // Saves reading all that is copied. A note that the original has, too, proves no copy.
+    const isInTime = there.formerEtags.includes(etag) && !original.notedEtags.includes(etag);
+    return isInTime || this.#hasSameBytes(there, original, key);
   }
 
   /** Removes the copies whose originals are there. Files of others stay. */

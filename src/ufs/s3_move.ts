@@ -7,16 +7,22 @@
  */
 import { RockpoolError } from "../common/errors.ts";
 import type { ObjectBucket, Replaces, S3Object } from "./s3_client.ts";
-import type { S3Copier } from "./s3_copy.ts";
+import { readRange, type S3Copier } from "./s3_copy.ts";
 import { S3Error } from "./s3_errors.ts";
 import { exists, IN_THE_WAY } from "./s3_keys.ts";
 import type { S3ListedObject } from "./s3_listing.ts";
+import { isFinal } from "./store_error.ts";
 
 /** How often a file may be replaced while it is moved, before the rename fails with UNAVAILABLE. */
 export const MOVES_MAX = 5;
 
-/** Whether one object is a copy of another one, or both were made by the same copy. */
-export function isCopyOf(copy: S3Object, { lengthBytes, etag, maker }: S3Object): boolean {
+const COMPARED_BYTES = 8 * 1024 * 1024;
+
+/** An object with its key. */
+type Found = S3Object & { readonly key: string };
+
+/** Whether the etag or the metadata of an object tell that it is a copy of another one. */
+function seemsCopyOf(copy: S3Object, { lengthBytes, etag, maker }: S3Object): boolean {
   if (copy.lengthBytes !== lengthBytes) return false;
   const isMadeAlike = copy.maker !== null && copy.maker === maker;
   return copy.etag === etag || copy.notedEtags.includes(etag) || isMadeAlike;
@@ -33,28 +39,60 @@ export class S3Mover {
 
   /**
    * Moves an object. If somebody writes to the old name meanwhile, the new version is moved, too.
-   * @param isCopied whether an earlier attempt was cut off after the copy, before the removal
+   * @param copy the etag of the copy, if an earlier attempt was cut off before the removal
+   * @returns the version that was moved, and the etag of its copy: "" when that is not known
    */
   async move(
     from: string,
     to: string,
     object: S3Object,
-    { isCopied, replaces }: { readonly isCopied: boolean; readonly replaces: boolean },
-  ): Promise<void> {
+    { copy, replaces }: { readonly copy: string | null; readonly replaces: boolean },
+  ): Promise<{ readonly moved: S3Object; readonly made: string }> {
     let moved = object;
     let place: Replaces = replaces ? "anything" : "nothing";
     for (let attempts = 0; attempts < MOVES_MAX; attempts++) {
       this.#requireRemovable(from, moved);
-      if (attempts > 0 || !isCopied) await this.copy(from, to, moved, place);
-      if (await this.#bucket.removeVersion(from, moved.etag)) return;
+      const made: string =
+        (attempts === 0 ? copy : null) ?? (await this.copy(from, to, moved, place));
+      if (await this.#bucket.removeVersion(from, moved.etag)) return { moved, made };
       const there = replaces ? null : await this.#bucket.head(to);
-      if (there !== null && !isCopyOf(there, moved)) throw exists(`/${to}`, IN_THE_WAY);
-      if (there !== null) place = { etag: there.etag };
+      if (there !== null) {
+        const isOwn = made === "" ? seemsCopyOf(there, moved) : there.etag === made;
+        if (!isOwn) throw exists(`/${to}`, IN_THE_WAY);
+        place = { etag: there.etag };
+      }
       const now = await this.#bucket.head(from);
-      if (now === null) return;
+      if (now === null) return { moved, made: "" };
       moved = now;
     }
     throw this.busy(from);
+  }
+
+  /**
+   * Whether an object is a copy of another one. Other programs keep metadata when they copy and
+   * edit objects, so the bytes decide where the etags differ.
+   */
+  async isCopyOf(copy: Found, original: Found): Promise<boolean> {
+    if (!seemsCopyOf(copy, original)) return false;
+    if (copy.etag === original.etag) return true;
+    try {
+      for (let first = 0; first < copy.lengthBytes; first += COMPARED_BYTES) {
+        const [left, right] = await Promise.all([
+          this.#piece(copy, first),
+          this.#piece(original, first),
+        ]);
+        if (!left.equals(right)) return false;
+      }
+      return true;
+    } catch (error) {
+      if (isFinal(error)) return false; // one of them is gone, replaced or archived
+      throw error;
+    }
+  }
+
+  async #piece({ key, etag, lengthBytes }: Found, first: number): Promise<Buffer> {
+    const last = Math.min(lengthBytes, first + COMPARED_BYTES) - 1;
+    return readRange(this.#bucket, key, { first, last }, etag);
   }
 
   /** A copy cannot be taken back once it has replaced an object, so this is asked before. */
@@ -67,10 +105,18 @@ export class S3Mover {
     );
   }
 
-  /** @throws RockpoolError ALREADY_EXISTS when `to` has an object that is not to be replaced */
-  async copy(from: string, to: string, object: S3ListedObject, replaces: Replaces): Promise<void> {
+  /**
+   * @returns the etag of the copy; "" when the store tells none
+   * @throws RockpoolError ALREADY_EXISTS when `to` has an object that is not to be replaced
+   */
+  async copy(
+    from: string,
+    to: string,
+    object: S3ListedObject,
+    replaces: Replaces,
+  ): Promise<string> {
     try {
-      await this.#copier.copy(from, to, object, replaces);
+      return await this.#copier.copy(from, to, object, replaces);
     } catch (error) {
       if (!(error instanceof S3Error) || !error.isConflict) throw error;
       const [source, there] = [await this.#bucket.head(from), await this.#bucket.head(to)];
@@ -78,7 +124,8 @@ export class S3Mover {
       // Another leader may be moving the same: it has made the copy, and removed the original.
       if (source === null) throw new RockpoolError("NOT_FOUND", `/${from} is gone`, "");
       // `to` may be this copy, made by a call whose answer was lost.
-      if (!isCopyOf(there, source)) throw exists(`/${to}`, IN_THE_WAY);
+      if (await this.isCopyOf({ ...there, key: to }, { ...source, key: from })) return there.etag;
+      throw exists(`/${to}`, IN_THE_WAY);
     }
   }
 

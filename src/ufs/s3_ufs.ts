@@ -25,7 +25,7 @@ import { S3DirectoryRename } from "./s3_directory_rename.ts";
 import { exists, IN_THE_WAY, isWithin, keyOf, nameOf, prefixOf } from "./s3_keys.ts";
 import { findUnknownBelow, removeKnownBelow, versionOf } from "./s3_known.ts";
 import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
-import { isCopyOf, S3Mover } from "./s3_move.ts";
+import { S3Mover } from "./s3_move.ts";
 import { NameOrder } from "./s3_name_order.ts";
 import { S3Remover } from "./s3_remover.ts";
 import { S3Writer } from "./s3_upload.ts";
@@ -282,7 +282,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
   async #rename(
     source: string,
     target: string,
-    { replaces = false, confirm, isFirst = false }: UfsMoving,
+    { replaces = false, confirm, isFirst = false, onCopied }: UfsMoving,
     directory: S3DirectoryRename,
   ): Promise<void> {
     await confirm?.();
@@ -290,12 +290,16 @@ export class S3UnderFileSystem implements UnderFileSystem {
     if (file !== null) {
       await this.#requireNoDirectory(`/${target}`, target);
       const there = replaces ? null : await this.#bucket.head(target);
-      // Other programs copy metadata along, so that proves a copy only if there can be one.
-      const isOwn = (one: S3Object) => (isFirst ? one.etag === file.etag : isCopyOf(one, file));
-      if (there !== null && !isOwn(there)) throw exists(`/${target}`, IN_THE_WAY);
       // An earlier attempt may have been cut off after the copy, before the removal.
-      const isCopied = there !== null;
-      return this.#mover.move(source, target, file, { isCopied, replaces });
+      const isOwn = async (one: S3Object) =>
+        isFirst
+          ? one.etag === file.etag
+          : this.#mover.isCopyOf({ ...one, key: target }, { ...file, key: source });
+      if (there !== null && !(await isOwn(there))) throw exists(`/${target}`, IN_THE_WAY);
+      const copy = there?.etag ?? null;
+      const { moved, made } = await this.#mover.move(source, target, file, { copy, replaces });
+      if (made !== "") onCopied?.({ original: versionOf(moved), fingerprint: made });
+      return;
     }
     if (isWithin(source, target))
       throw new RockpoolError(

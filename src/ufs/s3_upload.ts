@@ -167,9 +167,11 @@ export class S3Writer implements UfsWriter {
     if (this.#failure !== null) throw this.#failure.error;
     const parts = this.#parts.toSorted((left, right) => left.number - right.number);
     const upload = { uploadId, parts, maker: this.#maker };
-    if (this.#finish.replaces) return this.#bucket.complete(this.#key, upload);
+    if (this.#finish.replaces) return void (await this.#bucket.complete(this.#key, upload));
     if (key !== this.#key) return this.#completeByCopy(key, upload);
-    await this.#makeNew(() => this.#bucket.complete(this.#key, { ...upload, replaces: "nothing" }));
+    await this.#makeNew(async () => {
+      await this.#bucket.complete(this.#key, { ...upload, replaces: "nothing" });
+    });
   }
 
   async #completeByCopy(

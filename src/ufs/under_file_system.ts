@@ -63,6 +63,9 @@ export type UfsFounding = { readonly makesParents?: boolean };
  */
 export type UfsConfirming = { readonly confirm?: (() => Promise<void> | void) | undefined };
 
+/** The version that a rename has moved by a copy, and the fingerprint that the copy got. */
+export type UfsCopy = { readonly original: UfsVersion; readonly fingerprint: string };
+
 export type UfsMoving = UfsReplacing &
   UfsConfirming & {
     /**
@@ -70,6 +73,8 @@ export type UfsMoving = UfsReplacing &
      * Stores that cannot tell this moment do not call it.
      */
     readonly onVisible?: (() => void) | undefined;
+    /** Called when a file was moved by a copy, if the store has named the copy's version. */
+    readonly onCopied?: ((copy: UfsCopy) => void) | undefined;
     /** True: no earlier attempt has left anything at the new name. Default: false. */
     readonly isFirst?: boolean | undefined;
   };

@@ -11,6 +11,7 @@ import { LIST_BATCH } from "../../common/limits.ts";
 import { isFinal } from "../../ufs/store_error.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type {
+  UfsCopy,
   UfsMoving,
   UfsStatus,
   UfsVersion,
@@ -95,7 +96,9 @@ export class StoreCalls {
     const isDone =
       attempt.mayBeDone && inode?.kind === "file" && (await this.#isMoved(move, inode));
     const { confirm, onVisible } = attempt;
-    const options = { replaces, confirm, onVisible, isFirst: !attempt.mayBeDone };
+    const copies: UfsCopy[] = [];
+    const onCopied = (copy: UfsCopy) => void copies.push(copy);
+    const options = { replaces, confirm, onVisible, onCopied, isFirst: !attempt.mayBeDone };
     const isCopied = inode?.kind === "file" && OF_OBJECTS.test(store.type);
     // A copy has another time, by which such a version cannot be recognized any more.
     const isDated = isCopied && dateOf(inode.ufsFingerprint) !== null;
@@ -108,6 +111,9 @@ export class StoreCalls {
       });
     if (!isCopied) return "";
     // The etag may be another one, as in S3 for an object of several parts.
+    const [copy] = copies;
+    if (copy !== undefined)
+      return isVersionOf(inode, copy.original) ? copy.fingerprint.slice(0, LINE_MAX) : "";
     const moved = await store.status(pathWithinStore(toUfsPath));
     if (moved?.lengthBytes !== inode.lengthBytes) return "";
     // Others may have written the file since it was loaded: then it must count as changed.
@@ -256,8 +262,12 @@ export class StoreCalls {
       // Others may have written the file while this was prepared.
       if (replaces && !(await this.#hasReplaced(file, ufsPath))) throw takenByOthers(ufsPath);
     };
-    const options = { replaces, confirm: confirmAll };
+    const copies: UfsCopy[] = [];
+    const onCopied = (copy: UfsCopy) => void copies.push(copy);
+    const options = { replaces, confirm: confirmAll, onCopied };
     const isMoved = await this.#nameFile(tempUfsPath, ufsPath, known, options);
+    // Stores that copy keep no owners or modes. What they have by now may be of others.
+    if (copies[0] !== undefined) return copies[0].fingerprint;
     const status = await store.status(path);
     // If it was moved before, others may have replaced the file since.
     const isOurs =
