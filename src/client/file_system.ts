@@ -25,6 +25,7 @@ import type { Credentials } from "../rpc/channel.ts";
 import { nodeWorld } from "../world/node_world.ts";
 import { completeAbandoned } from "./abandoned_file.ts";
 import { BUILT_IN, type Defaults } from "./built_in.ts";
+import { checked } from "./checked_options.ts";
 import { closed, mayBeThere } from "./closed.ts";
 import { ClusterAdmin } from "./cluster_admin.ts";
 import { ClusterDefaults, type DefaultsAtPath } from "./cluster_defaults.ts";
@@ -152,7 +153,7 @@ export class FileSystem {
   ): Promise<FileSystem> {
     // Inside a promise, so that an invalid option rejects like any other error.
     return Promise.resolve().then(() => {
-      const user = options.user ?? userInfo().username;
+      const user = checked(options).user ?? userInfo().username;
       const auth: Credentials =
         options.authentication === "NOSASL"
           ? { kind: "none", tls: options.tls }
@@ -263,7 +264,7 @@ export class FileSystem {
    * `isRecursive`
    */
   async createDirectory(path: string, options: CreateDirectoryOptions = {}): Promise<void> {
-    const { isRecursive = true, allowExists = false } = options;
+    const { isRecursive = true, allowExists = false } = checked(options);
     const defaults = await this.#defaultsAt(path, signalOf(options));
     const mode = options.mode ?? 0o777 & ~defaults.umask;
     const isPersisted = storesInUfs(options.writeType ?? defaults.writeType);
@@ -284,14 +285,14 @@ export class FileSystem {
    * is unknown whether the file was created; ABORTED when others removed it before the answer
    */
   async createFile(path: string, options: CreateFileOptions = {}): Promise<FileOutStream> {
-    const signal = signalOf(options);
+    const signal = signalOf(checked(options));
     const defaults = await this.#defaultsAt(path, signal);
     const { persistWaitMs = defaults.persistWaitMs, mayOverflow = defaults.mayOverflow } = options;
     const writeType = options.writeType ?? defaults.writeType;
     const writing = { writeType, persistWaitMs, mayOverflow, signal };
     const { master } = this.#context;
     const target = parsePath(path);
-    const mayBeBeside = options.isOverwrite === true && options.replacesAtEnd === true;
+    const mayBeBeside = Boolean(options.isOverwrite && options.replacesAtEnd);
     const isBeside = mayBeBeside && (await isLostByCreation(master, target, writing));
     const created = await master.createFile(
       isBeside ? uploadPathFor(target) : target,
@@ -335,8 +336,8 @@ export class FileSystem {
     content: string | Uint8Array,
     options: CreateFileOptions = {},
   ): Promise<void> {
-    const create = () => this.createFile(path, { replacesAtEnd: true, ...options });
-    const { signal } = options;
+    const { signal, replacesAtEnd = true } = options;
+    const create = () => this.createFile(path, { ...options, replacesAtEnd });
     return this.#wholeWrites.run(() => writeContent(create, content, signal), signal);
   }
 
@@ -411,7 +412,7 @@ export class FileSystem {
 
   /** @throws RockpoolError NOT_FOUND; ALREADY_EXISTS when `to` exists and not `isOverwrite` */
   async rename(from: string, to: string, options: RenameOptions = {}): Promise<void> {
-    const { isOverwrite = false, ifUnchanged } = options;
+    const { isOverwrite = false, ifUnchanged } = checked(options);
     const persists =
       options.persists ?? (await this.#defaultsAt(to, signalOf(options))).persistsOnRename;
     const wanted = { isOverwrite, persists, ifUnchanged };
@@ -420,7 +421,7 @@ export class FileSystem {
 
   /** @throws RockpoolError NOT_FOUND; FAILED_PRECONDITION when children keep a directory */
   async delete(path: string, options: RemoveOptions = {}): Promise<void> {
-    const { isRecursive = false, isAlluxioOnly = false, isUnchecked = false } = options;
+    const { isRecursive = false, isAlluxioOnly = false, isUnchecked = false } = checked(options);
     const { unmounts = false, ifUnchanged } = options;
     const wanted = { isRecursive, isAlluxioOnly, isUnchecked, unmounts, ifUnchanged };
     await this.#context.master.remove(parsePath(path), wanted, signalOf(options));
@@ -436,13 +437,13 @@ export class FileSystem {
     attributes: Attributes,
     options: CallOptions & AttributeTarget = {},
   ): Promise<void> {
-    const signal = signalOf(options);
-    await this.#context.master.setAttribute(parsePath(path), attributes, options, signal);
+    const signal = signalOf(checked(options));
+    await this.#context.master.setAttribute(parsePath(path), checked(attributes), options, signal);
   }
 
   /** Changes the ACL of a path. @throws RockpoolError INVALID_ARGUMENT for invalid entries */
   async setAcl(path: string, change: AclChange, options: CallOptions = {}): Promise<void> {
-    await this.#context.master.setAcl(parsePath(path), change, signalOf(options));
+    await this.#context.master.setAcl(parsePath(path), checked(change), signalOf(options));
   }
 
   /** Requests a copy in the under store. Resolves when the request is durable, not the copy. */
@@ -459,7 +460,8 @@ export class FileSystem {
     path: string,
     options: CallOptions & { readonly isForced?: boolean } = {},
   ): Promise<void> {
-    await this.#context.master.free(parsePath(path), options.isForced ?? false, signalOf(options));
+    const isForced = checked(options).isForced ?? false;
+    await this.#context.master.free(parsePath(path), isForced, signalOf(options));
   }
 
   /** Paths at and below `path` whose state in the under store differs from that in the cluster. */
@@ -478,7 +480,7 @@ export class FileSystem {
     ufsUri: string,
     options: CallOptions & MountOptions & { readonly isRemount?: boolean } = {},
   ): Promise<void> {
-    const wanted = { ...options, isRemount: options.isRemount ?? false };
+    const wanted = { ...checked(options), isRemount: options.isRemount ?? false };
     await this.#context.master.mount(parsePath(path), ufsUri, wanted, signalOf(options));
   }
 
@@ -491,7 +493,7 @@ export class FileSystem {
 
   /** Replaces all options of a mount. */
   async updateMount(path: string, options: CallOptions & MountOptions = {}): Promise<void> {
-    await this.#context.master.updateMount(parsePath(path), options, signalOf(options));
+    await this.#context.master.updateMount(parsePath(path), checked(options), signalOf(options));
   }
 
   async getMountTable(options: CallOptions = {}): Promise<readonly MountPoint[]> {

@@ -5,6 +5,7 @@
 import { Readable } from "node:stream";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { BlockReader } from "./block_read.ts";
+import { checked } from "./checked_options.ts";
 import { type ClientContext, throwIfAborted } from "./context.ts";
 import type { FileStatus, ReadType } from "./file_status.ts";
 import type { Signal } from "./master_client.ts";
@@ -148,12 +149,13 @@ export class OpenedFile {
   }
 
   #bounds(range: ReadRange, status: FileStatus): { readonly start: number; readonly end: number } {
-    const { startBytes: start = 0, lengthBytes = Number.MAX_SAFE_INTEGER } = range;
-    if (!Number.isSafeInteger(start) || start < 0 || lengthBytes < 0)
+    const { startBytes: start = 0, lengthBytes = Number.MAX_SAFE_INTEGER } = checked(range);
+    const isLength = Number.isInteger(lengthBytes) || lengthBytes === Infinity;
+    if (!Number.isSafeInteger(start) || start < 0 || !isLength || lengthBytes < 0)
       throw new RockpoolError(
         "INVALID_ARGUMENT",
         `Cannot read ${lengthBytes} bytes at ${start} of ${status.path}`,
-        "Give a position and a length of 0 or more",
+        "Give a position and a length that are whole numbers from 0 on",
       );
     return { start, end: Math.min(start + lengthBytes, status.lengthBytes) };
   }
