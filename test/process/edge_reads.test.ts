@@ -7,6 +7,7 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { finished } from "node:stream/promises";
 import { after, before, describe, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { FileSystem } from "../../src/client/file_system.ts";
@@ -17,16 +18,22 @@ type EdgeClient = { close(): void };
 const {
   connect,
   readDirect,
+  respond,
+  PageCache,
 }: {
   connect(options: { masters: readonly string[]; token: string }): EdgeClient;
   readDirect(client: EdgeClient, path: string): AsyncIterable<Uint8Array>;
+  respond(client: EdgeClient, request: Request, path: string): Promise<Response>;
+  PageCache: new (options: {
+    freshMs: number;
+  }) => { read(client: EdgeClient, path: string, range?: object): Promise<Uint8Array> };
 } = await import(pathToFileURL(resolve("workers-runtime/dist/index.js")).href);
 
 const TOKEN = "the-token-of-ann";
 const BLOCK_BYTES = 1 << 20;
 const BYTES = randomBytes(2 * BLOCK_BYTES);
 
-describe("readDirect() of a file that is moved meanwhile", () => {
+describe("reads of edge clients", () => {
   const folder = mkdtempSync(join(tmpdir(), "rockpool-edge-reads-"));
   let cluster: LocalCluster;
   let files: FileSystem;
@@ -64,11 +71,11 @@ describe("readDirect() of a file that is moved meanwhile", () => {
     return Buffer.concat(pieces);
   }
 
-  test("gives all of it", async () => {
+  test("readDirect() gives all of a file that is moved meanwhile", async () => {
     assert.ok(BYTES.equals(await readWhile("/a", () => files.rename("/a", "/b"))));
   });
 
-  test("gives all of it when another file has taken its name", async () => {
+  test("readDirect() gives all of a file whose name another one has taken", async () => {
     const change = async () => {
       await files.rename("/c", "/d");
       await files.writeFile("/c", randomBytes(BYTES.length));
@@ -76,9 +83,31 @@ describe("readDirect() of a file that is moved meanwhile", () => {
     assert.ok(BYTES.equals(await readWhile("/c", change)));
   });
 
-  test("does not follow it to where the user may not look", async () => {
+  test("readDirect() does not follow a file to where the user may not look", async () => {
     await files.createDirectory("/closed", { mode: 0o700 });
     const read = readWhile("/e", () => files.rename("/e", "/closed/e"));
     await assert.rejects(read, { message: /^(?!.*closed).*"?\/e"? does not exist/ });
+  });
+
+  test("a file that is being written, or a directory, is not taken for an empty file", async () => {
+    const cache = new PageCache({ freshMs: 60_000 });
+    const out = await files.createFile("/growing");
+    for (const path of ["/growing", "/"])
+      await assert.rejects(cache.read(edge, path), { status: "FAILED_PRECONDITION" });
+    for (const init of [{ method: "HEAD" }, { headers: { range: "bytes=0-" } }]) {
+      const response = await respond(edge, new Request("http://localhost/", init), "/growing");
+      assert.equal(response.status, 404);
+    }
+    await finished(out.end("whole"));
+    assert.equal(Buffer.from(await cache.read(edge, "/growing")).toString(), "whole");
+  });
+
+  test("PageCache does not read a range that is none as another one", async () => {
+    const cache = new PageCache({ freshMs: 0 });
+    await files.writeFile("/digits", "0123456789");
+    for (const value of [-3, Number.NaN, 1.5, "2"])
+      for (const range of [{ offset: value }, { length: value }])
+        await assert.rejects(cache.read(edge, "/digits", range), { status: "INVALID_ARGUMENT" });
+    assert.equal((await cache.read(edge, "/digits", { offset: 2, length: Infinity })).length, 8);
   });
 });

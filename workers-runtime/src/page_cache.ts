@@ -17,6 +17,8 @@ const PAGE_BYTES = 65536;
 const READ_BYTES_MAX = 32 * PAGE_BYTES;
 const STATUSES_MAX = 1000;
 
+const isCount = (value: number) => Number.isInteger(value) && value >= 0;
+
 export type PageCacheOptions = {
   readonly bytesMax?: number;
   /** How long the ETag of a path is used without a new check. */
@@ -44,7 +46,7 @@ export class PageCache {
     client: RockpoolClient,
     path: string,
     {
-      offset = 0,
+      offset,
       length,
       signal,
     }: {
@@ -53,16 +55,23 @@ export class PageCache {
       readonly signal?: AbortSignal;
     } = {},
   ): Promise<Uint8Array> {
+    const [start, wanted] = [offset ?? 0, length ?? Infinity];
+    if (!isCount(start) || !(isCount(wanted) || wanted === Infinity))
+      throw new EdgeError(
+        "INVALID_ARGUMENT",
+        `Cannot read ${wanted} bytes at ${start} of ${path}`,
+        "Give an offset and a length that are whole numbers from 0 on",
+      );
     for (let isRepeat = false; ; isRepeat = true) {
       const { lengthBytes, etag } = await this.#status(client, path, signal);
-      const end = Math.min(lengthBytes, offset + (length ?? lengthBytes));
-      const bytes = end - offset;
+      const end = Math.min(lengthBytes, start + wanted);
+      const bytes = end - start;
       if (bytes <= 0) return new Uint8Array(0);
       const options = signal === undefined ? {} : { signal };
       try {
         if (bytes > READ_BYTES_MAX)
-          return await client.read(path, { offset, length: bytes, etag, ...options });
-        return await this.#joined(client, path, etag, [offset, end, lengthBytes], signal);
+          return await client.read(path, { offset: start, length: bytes, etag, ...options });
+        return await this.#joined(client, path, etag, [start, end, lengthBytes], signal);
       } catch (error) {
         this.#statuses.delete(path);
         const isReplaced = error instanceof EdgeError && error.status === "ABORTED";
@@ -109,6 +118,11 @@ export class PageCache {
     const atMs = Date.now();
     const status = await client.status(path, signal);
     this.#statuses.delete(path);
+    // Their status has the length 0.
+    if (status.isDirectory || !status.isCompleted) {
+      const why = status.isDirectory ? "a directory" : "being written";
+      throw new EdgeError("FAILED_PRECONDITION", `Cannot read ${path}: it is ${why}`);
+    }
     this.#statuses.set(path, { status, atMs });
     const [oldest] = this.#statuses.keys();
     if (this.#statuses.size > STATUSES_MAX && oldest !== undefined) this.#statuses.delete(oldest);

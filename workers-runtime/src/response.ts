@@ -81,6 +81,7 @@ async function answered(
 ): Promise<Response> {
   const status = await client.status(path, signal);
   if (status.isDirectory) throw new EdgeError("NOT_FOUND", `${path} is a directory`);
+  if (!status.isCompleted) throw new EdgeError("FAILED_PRECONDITION", `${path} is being written`);
   const wanted = headers.get("if-match");
   if (wanted !== null && !names(wanted, status)) return new Response(null, { status: 412 });
   const given = headersOf(status, options);
