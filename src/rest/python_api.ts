@@ -67,9 +67,14 @@ function numberIn({ query }: WebRequest, name: string, otherwise: number): numbe
   throw new RockpoolError("INVALID_ARGUMENT", `${name}=${text} is no number`, "Send bytes");
 }
 
-/** Python writes True. */
-const flagIn = ({ query }: WebRequest, ...names: readonly string[]) =>
-  names.some((name) => query.get(name)?.toLowerCase() === "true");
+/** Python writes True, False and None. */
+function flagIn({ query }: WebRequest, ...names: readonly string[]): boolean {
+  return names.some((name) => {
+    const text = query.get(name) ?? "";
+    if (/^(true|false|none|0|)$/i.test(text)) return text.toLowerCase() === "true";
+    throw new RockpoolError("INVALID_ARGUMENT", `${name}=${text} is no flag`, "Send True or False");
+  });
+}
 
 async function bytes(call: Call, startBytes: number, wantedBytes?: number): Promise<WebReply> {
   const file = await call.files.openFile(await call.path("ufsFullPath"));

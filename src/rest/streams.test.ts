@@ -50,6 +50,17 @@ test("a write that is repeated while its first try stalls leaves no file with bo
   assert.equal(out.writableEnded, false);
 });
 
+test("a write that stays silent ends its stream", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { streams, id, out, first } = stalled();
+  const closing = streams.close(id);
+  await new Promise(setImmediate);
+  t.mock.timers.tick(60_000);
+  await assert.rejects(first, { status: "DEADLINE_EXCEEDED" });
+  await assert.rejects(closing, { status: "NOT_FOUND" });
+  assert.deepEqual([out.destroyed, out.writableEnded], [true, false]);
+});
+
 test("a read that is repeated after it broke off is refused, not empty", async () => {
   const streams = processWith(7);
   const file = {

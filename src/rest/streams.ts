@@ -3,6 +3,7 @@
  * @module
  */
 import { finished } from "node:stream/promises";
+import { within } from "../client/context.ts";
 import type { FileOutStream } from "../client/file_out_stream.ts";
 import type { OpenedFile } from "../client/opened_file.ts";
 import { RockpoolError } from "../common/errors.ts";
@@ -11,6 +12,8 @@ import type { Random } from "../world/ports.ts";
 const STREAMS_MAX = 1024;
 /** A file that is written and left alone for this long is given up, which leaves no file. */
 const IDLE_MAX_MS = 3_600_000;
+/** As on the web ports. Later requests on the stream wait for a silent one. */
+const SILENCE_MAX_MS = 60_000;
 /** Numbers begin below this, which leaves as many again that fit the `int` of Java's clients. */
 const FIRST_MAX = 2 ** 30;
 
@@ -26,6 +29,16 @@ function inTurn<T>(writer: Writer, work: () => Promise<T>): Promise<T> {
   const result = writer.turn.then(work);
   writer.turn = result.catch(() => undefined); // its own request hears of it
   return result;
+}
+
+/** @throws RockpoolError DEADLINE_EXCEEDED when the client sends nothing for too long */
+async function* untilSilent(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const pieces = body[Symbol.asyncIterator]();
+  for (;;) {
+    const next = await within(pieces.next(), SILENCE_MAX_MS, "Waiting for more of the request");
+    if (next.done === true) return;
+    yield next.value;
+  }
 }
 
 async function* piecesOf(reader: Reader, signal: AbortSignal): AsyncGenerator<Uint8Array> {
@@ -122,7 +135,7 @@ export class OpenStreams {
     this.#get(id); // an earlier request may have ended the stream
     let lengthBytes = 0;
     try {
-      for await (const bytes of body) {
+      for await (const bytes of untilSilent(body)) {
         await new Promise<void>((resolve, reject) => {
           open.out.write(bytes, (error) => (error ? reject(error) : resolve()));
         });

@@ -106,6 +106,15 @@ describe("the REST API", () => {
     assert.equal((await ask("paths//x/exists", { method: "GET" })).status, 405);
   });
 
+  test("a flag of the Python API that is neither true nor false removes nothing", async () => {
+    const out = await post("paths//flagged/create-file", { writeType: "THROUGH" });
+    await post(`streams/${out}/close`);
+    const url = new URL("/v1/rm/0?ufsFullPath=/flagged&remove_alluxio_only=1", proxy.endpoint);
+    url.port = /pythonPort=(\d+)/.exec(proxy.log)?.[1] ?? assert.fail(proxy.log);
+    assert.equal((await fetch(url, { method: "POST" })).status, 400);
+    assert.equal(await post("paths//flagged/exists"), "true");
+  });
+
   test("web pages of other sites are refused", async () => {
     const headers = { origin: "http://example.com" };
     assert.equal((await ask("paths//x/create-directory", { headers })).status, 403);
