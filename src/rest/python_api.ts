@@ -76,10 +76,15 @@ function flagIn({ query }: WebRequest, ...names: readonly string[]): boolean {
   });
 }
 
-async function bytes(call: Call, startBytes: number, wantedBytes?: number): Promise<WebReply> {
+async function bytes(
+  call: Call,
+  from: number | "end",
+  wantedBytes = Number.MAX_SAFE_INTEGER,
+): Promise<WebReply> {
   const file = await call.files.openFile(await call.path("ufsFullPath"));
+  const startBytes = from === "end" ? Math.max(0, file.lengthBytes - wantedBytes) : from;
   const start = Math.min(startBytes, file.lengthBytes);
-  const lengthBytes = Math.min(wantedBytes ?? Number.MAX_SAFE_INTEGER, file.lengthBytes - start);
+  const lengthBytes = Math.min(wantedBytes, file.lengthBytes - start);
   const { signal } = call.request;
   return bytesReply(file.chunks({ startBytes: start, lengthBytes, signal }), { lengthBytes });
 }
@@ -122,11 +127,7 @@ const READS: Readonly<Record<string, Action>> = {
   range: (call) =>
     bytes(call, numberIn(call.request, "offset", 0), numberIn(call.request, "length", 0)),
   head: (call) => bytes(call, 0, numberIn(call.request, "numOfBytes", SHOWN_BYTES)),
-  async tail(call) {
-    const status = await call.files.getStatus(await call.path("ufsFullPath"));
-    const shownBytes = numberIn(call.request, "numOfBytes", SHOWN_BYTES);
-    return bytes(call, Math.max(0, status.lengthBytes - shownBytes), shownBytes);
-  },
+  tail: (call) => bytes(call, "end", numberIn(call.request, "numOfBytes", SHOWN_BYTES)),
   async file(call) {
     const page = /\/page\/(\d{1,9})$/.exec(call.request.path)?.[1];
     if (page === undefined) return plainText(404, "Name a page: /v1/file/ID/page/0");
