@@ -57,11 +57,7 @@ async function round(rival: Rival, edge: Runtime, content: Uint8Array, warmUp: b
   const worker = cluster.pid("worker", 1);
   const master = cluster.pid("master", 1);
   const written = await perGB(worker, () =>
-    files.writeFile("/file", content, {
-      writeType: "MUST_CACHE",
-      isOverwrite: true,
-      replacesAtEnd: false,
-    }),
+    files.writeFile("/file", content, { writeType: "MUST_CACHE", isOverwrite: true }),
   );
   const read = await perGB(worker, async () => {
     const file = await files.openFile("/file");

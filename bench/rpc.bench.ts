@@ -66,11 +66,7 @@ async function round({ cluster, files }: Rival, content: Uint8Array): Promise<re
   const worker = cluster.pid("worker", 1);
   const master = cluster.pid("master", 1);
   const [written, writingMs] = await cpuOf(worker, () =>
-    files.writeFile("/file", content, {
-      writeType: "MUST_CACHE",
-      isOverwrite: true,
-      replacesAtEnd: false,
-    }),
+    files.writeFile("/file", content, { writeType: "MUST_CACHE", isOverwrite: true }),
   );
   const [read, readingMs] = await cpuOf(worker, async () => {
     const file = await files.openFile("/file");

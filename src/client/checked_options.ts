@@ -6,13 +6,19 @@
 import { RockpoolError } from "../common/errors.ts";
 import { WRITE_TYPES } from "./file_status.ts";
 
-/** Names of options that are true or false. Any text would count as true, also "false". */
+/** Names of options that are true or false. */
 const FLAG = /^(is[A-Z]\w*|allowExists|mayOverflow|persists|replacesAtEnd|unmounts)$/;
+/** Texts that say no, and would count as true like any other. */
+const NO = /^(false|no|off|0)$/i;
 
-/** Names from Alluxio and Node that restrict a call there, with the names here. */
-const MISTAKEN_NAMES: ReadonlyMap<string, string> = new Map([
+/** Names from Alluxio that restrict a call there, with the names here. */
+const MISTAKEN_FLAGS: ReadonlyMap<string, string> = new Map([
   ["alluxioOnly", "isAlluxioOnly"],
   ["readOnly", "isReadOnly"],
+]);
+
+/** The same from Node, for ranges. */
+const MISTAKEN_BOUNDS: ReadonlyMap<string, string> = new Map([
   ["start", "startBytes"],
   ["offset", "startBytes"],
   ["end", "lengthBytes"],
@@ -21,8 +27,7 @@ const MISTAKEN_NAMES: ReadonlyMap<string, string> = new Map([
 
 /** Null when nothing is wrong with the option. */
 function remedyFor(name: string, value: unknown): string | null {
-  if (MISTAKEN_NAMES.has(name)) return `Use the option ${MISTAKEN_NAMES.get(name)}`;
-  if (typeof value === "string" && FLAG.test(name)) return "Give true or false";
+  if (typeof value === "string" && FLAG.test(name) && NO.test(value)) return "Give true or false";
   if (name === "mode" && !Number.isInteger(value)) return "Give a number such as 0o644";
   if (name === "writeType" && !WRITE_TYPES.some((type) => type === value))
     return `Give one of ${WRITE_TYPES.join(", ")}`;
@@ -30,11 +35,19 @@ function remedyFor(name: string, value: unknown): string | null {
 }
 
 /** @throws RockpoolError INVALID_ARGUMENT */
-export function checked<T extends object>(options: T): T {
+export function checked<T extends object>(options: T, mistakenNames = MISTAKEN_FLAGS): T {
   for (const [name, value] of Object.entries(options)) {
-    const remedy = value === undefined || value === null ? null : remedyFor(name, value);
+    if (value === undefined || value === null) continue;
+    const meant = mistakenNames.get(name);
+    const isMistaken = meant !== undefined && Boolean(value) && !(meant in options);
+    const remedy = isMistaken ? `Use the option ${meant}` : remedyFor(name, value);
     if (remedy !== null)
       throw new RockpoolError("INVALID_ARGUMENT", `Bad option ${name}: "${value}"`, remedy);
   }
   return options;
+}
+
+/** @throws RockpoolError INVALID_ARGUMENT */
+export function checkedRange<T extends object>(range: T): T {
+  return checked(range, MISTAKEN_BOUNDS);
 }

@@ -336,8 +336,8 @@ export class FileSystem {
     content: string | Uint8Array,
     options: CreateFileOptions = {},
   ): Promise<void> {
-    const { signal, replacesAtEnd = true } = options;
-    const create = () => this.createFile(path, { ...options, replacesAtEnd });
+    const { signal } = options;
+    const create = () => this.createFile(path, options);
     return this.#wholeWrites.run(() => writeContent(create, content, signal), signal);
   }
 

@@ -5,7 +5,7 @@
 import { Readable } from "node:stream";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { BlockReader } from "./block_read.ts";
-import { checked } from "./checked_options.ts";
+import { checkedRange } from "./checked_options.ts";
 import { type ClientContext, throwIfAborted } from "./context.ts";
 import type { FileStatus, ReadType } from "./file_status.ts";
 import type { Signal } from "./master_client.ts";
@@ -149,7 +149,7 @@ export class OpenedFile {
   }
 
   #bounds(range: ReadRange, status: FileStatus): { readonly start: number; readonly end: number } {
-    const { startBytes: start = 0, lengthBytes = Number.MAX_SAFE_INTEGER } = checked(range);
+    const { startBytes: start = 0, lengthBytes = Number.MAX_SAFE_INTEGER } = checkedRange(range);
     const isLength = Number.isInteger(lengthBytes) || lengthBytes === Infinity;
     if (!Number.isSafeInteger(start) || start < 0 || !isLength || lengthBytes < 0)
       throw new RockpoolError(

@@ -115,7 +115,7 @@ export type CreateFileOptions = CallOptions & {
   readonly isOverwrite?: boolean;
   /**
    * With `isOverwrite`: the old file outlasts a write that fails, which takes room for both
-   * versions. Default: true for `writeFile`, false for `createFile`.
+   * versions. Default false: the old file is removed when the new one is created.
    */
   readonly replacesAtEnd?: boolean;
   readonly mode?: number;

@@ -63,13 +63,13 @@ describe("wrong arguments of the TypeScript client", () => {
     assert.equal(Buffer.from(await file.readAt(2, Infinity)).toString(), OLD.slice(2));
   });
 
-  test("writeFile keeps the old file with options that are undefined or numbers", async () => {
-    await files.writeFile("/kept/f", OLD);
-    await files.quotas.set({ path: "/kept" }, { bytesMax: 2 * OLD.length });
-    for (const how of [{ isOverwrite: true, replacesAtEnd: undefined }, { isOverwrite: 1 }]) {
-      const written = files.writeFile("/kept/f", OLD.repeat(3), untyped(how));
-      await assert.rejects(written, { status: "RESOURCE_EXHAUSTED" });
-      assert.equal(Buffer.from(await files.readFile("/kept/f")).toString(), OLD);
-    }
+  test("options that do what was meant are taken", async () => {
+    await files.writeFile("/meant/f", OLD);
+    await files.writeFile("/meant/f", "new", untyped({ isOverwrite: "true", length: 3 }));
+    const file = await files.openFile("/meant/f");
+    assert.equal(String(await buffer(file.stream(untyped({ start: 0 })))), "new");
+    assert.equal(String(await buffer(file.stream(untyped({ start: 1, startBytes: 1 })))), "ew");
+    await files.delete("/meant", untyped({ isRecursive: 1, alluxioOnly: false }));
+    await assert.rejects(files.getStatus("/meant"), { status: "NOT_FOUND" });
   });
 });

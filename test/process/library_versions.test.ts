@@ -1,6 +1,6 @@
 /**
- * Versions of a file in the TypeScript client: a write that fails leaves the old one, and readers
- * never mix two.
+ * Versions of a file in the TypeScript client: with `replacesAtEnd` a write that fails leaves the
+ * old one, and readers never mix two.
  * @module
  */
 import assert from "node:assert/strict";
@@ -39,7 +39,7 @@ describe("versions of a file in the TypeScript client", () => {
   for (const writeType of ["MUST_CACHE", "ASYNC_THROUGH", "CACHE_THROUGH", "THROUGH"] as const)
     test(`a file of ${writeType} outlasts writes that fail, and is replaced by one that works`, async () => {
       const [folder, path] = [`/${writeType}`, `/${writeType}/f`];
-      const how = { writeType, isOverwrite: true };
+      const how = { writeType, isOverwrite: true, replacesAtEnd: true };
       await files.writeFile(path, "old", { writeType, persistWaitMs: -1 });
       await assert.rejects(files.writeFile(path, undefined as never, how), {
         status: "INVALID_ARGUMENT",
@@ -48,7 +48,7 @@ describe("versions of a file in the TypeScript client", () => {
       await assert.rejects(files.writeFile(path, LONG, how), { status: "RESOURCE_EXHAUSTED" });
       const aborter = new AbortController();
       const { signal } = aborter;
-      const out = await files.createFile(path, { ...how, replacesAtEnd: true, signal });
+      const out = await files.createFile(path, { ...how, signal });
       await new Promise((resolve) => out.write("new", resolve));
       aborter.abort();
       await closed(out);
@@ -80,6 +80,14 @@ describe("versions of a file in the TypeScript client", () => {
       assert.notEqual(out.fate, "complete");
       await cluster.until("it has left", () => readdirSync(stored(folder)).length === 1);
     });
+
+  test("a plain overwrite needs room for one version only", async () => {
+    await files.writeFile("/tight/f", LONG, { writeType: "MUST_CACHE" });
+    await files.quotas.set({ path: "/tight" }, { bytesMax: LONG.length + BLOCK_BYTES });
+    const content = "b".repeat(LONG.length);
+    await files.writeFile("/tight/f", content, { writeType: "MUST_CACHE", isOverwrite: true });
+    assert.equal(await read("/tight/f"), content);
+  });
 
   test("a reader stays with its version while another one of the same opened file begins anew", async (t) => {
     await files.writeFile("/two", LONG, { writeType: "THROUGH" });
