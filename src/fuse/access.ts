@@ -9,6 +9,7 @@ export type Access = { readonly user: string; readonly bits: number; readonly tr
 
 export const READ = 4;
 export const WRITE = 2;
+export const SEARCH = 1;
 
 /** Whether the mode alone gives a user these rights, whatever groups the user is in. */
 export function isAllowedByMode(

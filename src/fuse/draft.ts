@@ -30,8 +30,15 @@ import { orNull } from "../common/or_null.ts";
 import { nameOf, type Path, parentOf, parsePath } from "../common/path.ts";
 import { Semaphore } from "../common/semaphore.ts";
 import { following, isOvertaken } from "./by_id.ts";
-import { type DraftParts, makerIn } from "./draft_parts.ts";
-import { beginBeside, keepUnfinished, uploadTo } from "./draft_uploads.ts";
+import { type DraftParts, despiteDirectory, makerIn, type State } from "./draft_parts.ts";
+import {
+  beginBeside,
+  bringAlong,
+  canFollow,
+  fill,
+  keepUnfinished,
+  uploadTo,
+} from "./draft_uploads.ts";
 import { FuseError } from "./errno.ts";
 import { hiddenIn, isHidden } from "./hidden_files.ts";
 import { copyRules, inherit } from "./inheritance.ts";
@@ -49,11 +56,6 @@ const SURELY_COMPARED: StatusOptions = { ...COMPARED, loadMetadata: "ALWAYS" };
 
 /** For so long, a new version is begun beside the place at which its file was opened. */
 const JUST_OPENED_MS = 20;
-
-type State =
-  | { readonly kind: "stored"; readonly fileId: bigint; readonly lengthBytes: number }
-  | { readonly kind: "upload"; readonly upload: Upload }
-  | { readonly kind: "scratch"; readonly scratch: Scratch; readonly isChanged: boolean };
 
 export class Draft {
   readonly #parts: DraftParts;
@@ -200,26 +202,12 @@ export class Draft {
       const chunks =
         state.kind === "scratch" ? state.scratch.chunks() : await this.#storedChunks(state.fileId);
       const upload = await this.#begin();
-      await this.#fill(upload, chunks);
+      await fill(this.#parts, upload, chunks, () => this.#place());
       this.#state = { kind: "upload", upload };
       if (state.kind === "scratch") await state.scratch.close();
     }
     if (this.#state.kind === "upload") await this.#state.upload.append(bytes);
     return true;
-  }
-
-  /** Begins an upload to which programs go on appending. A killed process leaves its blocks. */
-  async #fill(upload: Upload, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    try {
-      if (!upload.isInPlace) {
-        const { path } = await this.#place();
-        this.#parts.unfinished.begin(upload.status.id, nameOf(upload.path), path);
-      }
-      for await (const chunk of chunks) await upload.appendOwned(chunk);
-    } catch (error) {
-      await upload.discard();
-      throw error;
-    }
   }
 
   /**
@@ -335,14 +323,20 @@ export class Draft {
     return this.#inTurn(() => this.#commitChanges().then(then));
   }
 
-  /** Keeps the file as it is during a move. Commits only what could not follow that. */
-  hold(move: () => Promise<void>): Promise<void> {
+  /**
+   * Keeps the file as it is during a move. Commits only what could not follow that.
+   * @param into where a directory above the file goes; null: the file itself moves
+   */
+  hold(move: () => Promise<void>, into: Path | null): Promise<void> {
     return this.#inTurn(async () => {
-      const state = this.#state;
+      const upload = this.#state.kind === "upload" ? this.#state.upload : null;
+      const follows = upload === null || (await canFollow(upload, into));
       this.#opened = null;
-      if (this.#created !== null || (state.kind === "upload" && !state.upload.mayStayOpen))
-        await this.#commitChanges();
+      if (this.#created !== null || !follows) await this.#commitChanges();
+      await this.#dropPrepared();
       await move();
+      if (upload?.mayStayOpen && into === null)
+        await bringAlong(this.#parts, upload, () => this.#place());
     });
   }
 
@@ -455,7 +449,7 @@ export class Draft {
     try {
       let place = await find();
       await following(
-        () => this.#putAt(place, upload),
+        () => despiteDirectory(this.#parts, upload, place, () => this.#putAt(place, upload)),
         async () => {
           const before = place;
           place = await find();
@@ -580,10 +574,14 @@ export class Draft {
     this.#state = { kind: "stored", fileId: -1n, lengthBytes: this.lengthBytes };
     if (state.kind === "scratch") await state.scratch.close();
     if (state.kind === "upload") await state.upload.discard();
+    await this.#dropPrepared();
+    await this.#leaveName();
+  }
+
+  async #dropPrepared(): Promise<void> {
     const prepared = this.#prepared;
     this.#prepared = null;
     await prepared?.discard();
-    await this.#leaveName();
   }
 
   /** Gives up the incomplete file that has the name. A version that has replaced it stays. */

@@ -7,8 +7,16 @@ import type { FileSystem } from "../client/file_system.ts";
 import type { StatusOptions } from "../client/options.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import type { Path } from "../common/path.ts";
+import { SEARCH, WRITE } from "./access.ts";
 import type { Place } from "./places.ts";
-import type { Spool } from "./scratch.ts";
+import type { Scratch, Spool } from "./scratch.ts";
+import type { Upload } from "./upload.ts";
+
+/** Where a draft has its bytes. */
+export type State =
+  | { readonly kind: "stored"; readonly fileId: bigint; readonly lengthBytes: number }
+  | { readonly kind: "upload"; readonly upload: Upload }
+  | { readonly kind: "scratch"; readonly scratch: Scratch; readonly isChanged: boolean };
 
 export type DraftParts = {
   /** Acts as the user that writes. */
@@ -35,16 +43,40 @@ export type DraftParts = {
   readonly onStored: (fileId: bigint, lengthBytes: number) => void;
 };
 
+/** Whether the user of a client has these rights. */
+export async function hasRights(files: FileSystem, path: Path, bits: number): Promise<boolean> {
+  try {
+    await files.getStatus(path, { accessBits: bits });
+    return true;
+  } catch (error) {
+    if (!isRockpoolError(error, "PERMISSION_DENIED")) throw error;
+    return false;
+  }
+}
+
 /** A client that may make files in a directory, which the writer may no longer do. */
 export async function makerIn(
   { files, ownFiles }: DraftParts,
   directory: Path,
 ): Promise<FileSystem> {
+  return (await hasRights(files, directory, WRITE | SEARCH)) ? files : ownFiles();
+}
+
+/**
+ * Puts an upload in the place of its old version. The writer may have lost the right to write in
+ * the directory since the upload began, as when the file has moved to another one.
+ */
+export async function despiteDirectory(
+  { ownFiles }: DraftParts,
+  upload: Upload,
+  { status: old }: Place,
+  put: () => Promise<void>,
+): Promise<void> {
   try {
-    await files.getStatus(directory, { accessBits: 3 });
-    return files;
+    await put();
   } catch (error) {
-    if (!isRockpoolError(error, "PERMISSION_DENIED")) throw error;
-    return ownFiles();
+    if (old === null || !isRockpoolError(error, "PERMISSION_DENIED")) throw error;
+    if (!upload.handOver(await ownFiles())) throw error;
+    await put();
   }
 }

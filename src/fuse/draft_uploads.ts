@@ -5,8 +5,9 @@
 import type { FileOutStream } from "../client/file_out_stream.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import { isRockpoolError } from "../common/errors.ts";
-import { childOf, nameOf, type Path, parentOf } from "../common/path.ts";
-import { type DraftParts, makerIn } from "./draft_parts.ts";
+import { childOf, nameOf, type Path, parentOf, parsePath } from "../common/path.ts";
+import { READ, SEARCH } from "./access.ts";
+import { type DraftParts, hasRights, makerIn } from "./draft_parts.ts";
 import { hiddenIn, unfinishedName } from "./hidden_files.ts";
 import { copyRules } from "./inheritance.ts";
 import { lineageXattr } from "./lineage.ts";
@@ -49,6 +50,54 @@ export async function beginBeside(
     // A new version needs the right to write in the directory, which not every writer has.
     if (old === null || !isRockpoolError(error, "PERMISSION_DENIED")) throw error;
     return begin(await parts.ownFiles());
+  }
+}
+
+/** Begins an upload to which programs go on appending. A killed process leaves its blocks. */
+export async function fill(
+  { unfinished }: DraftParts,
+  upload: Upload,
+  chunks: AsyncIterable<Uint8Array>,
+  place: () => Promise<Place>,
+): Promise<void> {
+  try {
+    if (!upload.isInPlace)
+      unfinished.begin(upload.status.id, nameOf(upload.path), (await place()).path);
+    for await (const chunk of chunks) await upload.appendOwned(chunk);
+  } catch (error) {
+    await upload.discard();
+    throw error;
+  }
+}
+
+/**
+ * Whether an upload can be finished after a move. The masters tell its stream of a new path only
+ * if the user may list the directory.
+ * @param into where a directory above the upload goes; null: only its file moves
+ */
+export async function canFollow(upload: Upload, into: Path | null): Promise<boolean> {
+  const { files } = upload;
+  if (!upload.mayStayOpen || into === null) return upload.mayStayOpen;
+  const directory = parentOf(parsePath((await upload.look()).path));
+  return (await hasRights(files, into, SEARCH)) && hasRights(files, directory, READ | SEARCH);
+}
+
+/** Moves an upload beside its file, since the old directory may be removed. Never rejects. */
+export async function bringAlong(
+  parts: DraftParts,
+  upload: Upload,
+  place: () => Promise<Place>,
+): Promise<void> {
+  try {
+    const { path: home } = await place();
+    const { id, name, path } = await upload.look();
+    const directory = parentOf(home);
+    const to = childOf(directory, name);
+    if (to !== path && (await hasRights(upload.files, directory, READ | SEARCH)))
+      await (await makerIn(parts, directory)).rename(path, to, { persists: false });
+    parts.unfinished.begin(id, name, home);
+  } catch {
+    // The file has moved, and the upload can be finished where it is.
   }
 }
 

@@ -2,12 +2,16 @@
  * Stops the drafts of files while this mount renames them, or a directory above them.
  * @module
  */
+import type { Path } from "../common/path.ts";
 import { Semaphore } from "../common/semaphore.ts";
 import type { Draft } from "./draft.ts";
 import { answering } from "./errno.ts";
 import type { Node } from "./nodes.ts";
 import type { Caller } from "./request.ts";
 import type { Rewriters } from "./rewriters.ts";
+
+/** The directory to which a node moves, and what has its new name. */
+type Target = { readonly into: Path; readonly replaced: Node | null };
 
 export class Moves {
   readonly #written: ReadonlySet<Node>;
@@ -24,10 +28,14 @@ export class Moves {
   /**
    * Moves a node. What is written at and below it does not change meanwhile, because its path does.
    * It is committed before, unless another process is in the middle of it.
-   * @param replaced what has the new name
    */
-  run(node: Node, replaced: Node | null, caller: Caller, move: () => Promise<void>): Promise<void> {
-    const work = () => this.#run(node, caller, move);
+  run(
+    node: Node,
+    { into, replaced }: Target,
+    caller: Caller,
+    move: () => Promise<void>,
+  ): Promise<void> {
+    const work = () => this.#run(node, into, caller, move);
     const stoppedCount = this.#draftsBelow(node).length + ((replaced?.draft ?? null) ? 1 : 0);
     return stoppedCount > 1 ? this.#large.run(work) : work();
   }
@@ -43,14 +51,15 @@ export class Moves {
     );
   }
 
-  async #run(node: Node, caller: Caller, move: () => Promise<void>): Promise<void> {
+  async #run(node: Node, into: Path, caller: Caller, move: () => Promise<void>): Promise<void> {
     const drafts = this.#draftsBelow(node);
     const next = (at: number): Promise<void> => {
       const found = drafts[at];
       if (found === undefined) return move();
       const [file, draft] = found;
       const then = () => next(at + 1);
-      return this.#rewriters.isMidway(file, caller) ? draft.hold(then) : draft.commit(then);
+      if (!this.#rewriters.isMidway(file, caller)) return draft.commit(then);
+      return draft.hold(then, file === node ? null : into);
     };
     node.renameSteps += 1;
     try {

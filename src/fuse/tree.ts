@@ -297,7 +297,8 @@ export class Tree {
       );
       if (node.isDirectory) nodes.moveHidden(from, to);
     };
-    await this.#files.moves.run(node, replaced, caller, async () => {
+    const target = { into: nodes.pathOf(toParent), replaced };
+    await this.#files.moves.run(node, target, caller, async () => {
       if (replaced === null) await move();
       else await this.#inPlaceOf(replaced, toParent, caller, move);
       if (replaced !== null) replaced.fate = "removed";

@@ -61,6 +61,13 @@ export class Upload {
     return this.#files;
   }
 
+  /** Has another client change the file from now on. @returns false when it is the same one */
+  handOver(files: FileSystem): boolean {
+    const isOther = files !== this.#files;
+    this.#files = files;
+    return isOther;
+  }
+
   get isInPlace(): boolean {
     return this.#isInPlace;
   }

@@ -275,6 +275,46 @@ describe("open files of a mount that others move", { skip: reasonNotToMount() },
     assert.equal((await files.getStatus("/closed/open/log")).owner, "nobody");
   });
 
+  const CHANGES: Readonly<Record<string, (top: string) => Promise<string>>> = {
+    "mv to a directory that its user may not change": async (top) => {
+      await mkdir(at(`${top}/b`), { mode: 0o755 });
+      return rename(at(`${top}/a/f`), at(`${top}/b/f`)).then(() => "b/f");
+    },
+    "mv to a directory that its user may not enter": async (top) => {
+      await mkdir(at(`${top}/b`), { mode: 0o700 });
+      return rename(at(`${top}/a/f`), at(`${top}/b/f`)).then(() => "b/f");
+    },
+    "mv of its directory to one that its user may not enter": async (top) => {
+      await mkdir(at(`${top}/b`), { mode: 0o700 });
+      return rename(at(`${top}/a`), at(`${top}/b/a`)).then(() => "b/a/f");
+    },
+    "mv, and the removal of its old directory": async (top) => {
+      await rename(at(`${top}/a/f`), at(`${top}/f`));
+      return files.delete(`${top}/a`, { isRecursive: true }).then(() => "f");
+    },
+    "chmod of its directory": (top) =>
+      files.setAttribute(`${top}/a`, { mode: 0o555 }).then(() => "a/f"),
+  };
+  for (const [index, [name, change]] of Object.entries(CHANGES).entries())
+    for (const lengthBytes of [1, 2 * MiB])
+      test(`a file with ${lengthBytes} new bytes is written to its end after ${name}`, async () => {
+        const top = `/midway-${index}-${lengthBytes}`;
+        await files.createDirectory(`${top}/a`, { isRecursive: true, mode: 0o777 });
+        await files.setAttribute(top, { mode: 0o777 });
+        await files.writeFile(`${top}/a/f`, "old", { mode: 0o666 });
+        // The shell closes a copy of the descriptor before the command writes.
+        const command = `print "x" x ${lengthBytes}; STDOUT->flush; warn; <STDIN>; print "y"; close STDOUT or die`;
+        const nobody = { uid: 65534, gid: 65534, cwd: "/" };
+        const words = ["-c", `exec perl -e "$1" >"$0"`, at(`${top}/a/f`), command];
+        const writer = spawn("sh", words, nobody);
+        const ended = once(writer, "exit");
+        await Promise.race([once(writer.stderr, "data"), ended]);
+        const path = await change(top).finally(() => writer.stdin.end("\n"));
+        assert.deepEqual(await ended, [0, null]);
+        assert.ok((await text(`${top}/${path}`)) === `${"x".repeat(lengthBytes)}y`);
+        assert.deepEqual(await filesBelow(top), [path]);
+      });
+
   test("a program syncs while its directory moves all the time", async () => {
     await mkdir(at("/restless/0"), { recursive: true });
     const log = await open(at("/restless/0/log"), "a");
