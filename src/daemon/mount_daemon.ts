@@ -200,7 +200,8 @@ class MountDaemon implements Daemon {
     if (hasFolder && !(await unmount(this.#folder))) await detach(this.#folder);
     // Programs may also use it after a lazy unmount, or in another mount namespace.
     await Promise.race([mounted.device.ended, sleep(CLOSE_WITHIN_MS)]);
-    await mounted.files.close({ areClosed: this.#hasEnded && !isAborted });
+    const isUsed = entry !== null && mounted.files.isRewrittenAt(entry); // as after `umount -fl`
+    await mounted.files.close({ areClosed: this.#hasEnded && !isAborted && !isUsed });
     this.#unfinished?.close();
     await this.#clients.close();
     // The number of a mount that has ended may be another one's.

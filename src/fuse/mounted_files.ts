@@ -2,6 +2,7 @@
  * Answers the kernel's requests from the cluster.
  * @module
  */
+import type { MountEntry } from "../world/mount_table.ts";
 import {
   attributesAnswer,
   countAnswer,
@@ -17,6 +18,7 @@ import { Directories } from "./directories.ts";
 import { FuseError, fuseErrorOf } from "./errno.ts";
 import type { Node } from "./nodes.ts";
 import { type MountEvent, OpenFiles, type UnfinishedNotes } from "./open_files.ts";
+import { usesMount } from "./processes.ts";
 import { TRANSFER_BYTES_MAX } from "./protocol.ts";
 import type { FuseRequest } from "./request.ts";
 import type { Spool } from "./scratch.ts";
@@ -208,6 +210,11 @@ export class MountedFiles {
   async #entry(request: FuseRequest, node: Node): Promise<Answer> {
     const status = await this.#view.statusOf(node, request);
     return { header: entryAnswer(request.unique, await this.#view.entryOf(node, status)) };
+  }
+
+  /** Whether a process that has made, emptied or changed a file still has a descriptor. */
+  isRewrittenAt(entry: MountEntry): boolean {
+    return [...this.#files.rewriterPids].some((pid) => usesMount(pid, entry));
   }
 
   /** Refuses further requests, and ends all opens; see `OpenFiles.close`. */

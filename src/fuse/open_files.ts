@@ -442,9 +442,11 @@ export class OpenFiles {
   async release(handle: number): Promise<void> {
     const found = this.#get(handle);
     this.#handles.delete(handle);
+    this.#rewriters.released(found);
     const isOfOthers =
       found.isWriter &&
-      [...this.#handles.values()].some((one) => one.node === found.node && isPending(one));
+      (this.#rewriters.isEmptying(found.node) ||
+        [...this.#handles.values()].some((one) => one.node === found.node && isPending(one)));
     // Its close has returned without a commit, so others may have written the file after that.
     if (isPending(found) && !isOfOthers) found.node.draft?.giveWayIfEmpty();
     await this.#close(found, { commits: isPending(found) || !isOfOthers });
@@ -556,6 +558,11 @@ export class OpenFiles {
     } catch (error) {
       this.#onEvent({ kind: "requestFailed", operation: `moving ${hiddenPath} to ${path}`, error });
     }
+  }
+
+  /** The processes whose files a stop may leave half written. */
+  get rewriterPids(): ReadonlySet<number> {
+    return this.#rewriters.pids;
   }
 
   /**

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { CALLER, mountFake } from "./mount_fixture.ts";
 import { OPEN_MODE } from "./protocol.ts";
 import type { Caller } from "./request.ts";
@@ -62,10 +64,43 @@ test("a program that renames its own file publishes what it has written", async 
   await files.release(writer);
 });
 
-test("mv publishes what a command has written to a descriptor of its shell", { skip }, async () => {
+test("mv publishes what a command has written to a descriptor of its shell", {
+  skip,
+}, async (t) => {
+  const { files, writer, move, text } = await setUp();
+  const child = spawn("cat");
+  t.after(() => child.kill());
+  const command = { ...CALLER, pid: child.pid ?? 0 };
+  await files.flush(writer, command);
+  await move("f", "g", command);
+  assert.equal(await text("/d/g"), "half");
+  await files.release(writer);
+});
+
+test("mv by others keeps the old version between two commands of a script", { skip }, async () => {
   const { files, writer, move, text } = await setUp();
   await files.flush(writer, OTHER_PROCESS);
   await move("f", "g", OTHER_PROCESS);
-  assert.equal(await text("/d/g"), "half");
+  assert.equal(await text("/d/g"), "old");
   await files.release(writer);
+  assert.equal(await text("/d/g"), "half");
+});
+
+test("touch does not publish a file that an open without an answer is emptying", async () => {
+  const { files, view, folder, writer, open, text } = await setUp("whole");
+  await files.flush(writer, CALLER);
+  const toucher = await open("f", OPEN_MODE.WRITE_ONLY, folder);
+  const draft = (await view.lookup(folder, "f", CALLER)).draft ?? assert.fail();
+  let endCommit = () => {};
+  const slow = new Promise<void>((resolve) => {
+    endCommit = resolve;
+  });
+  void draft.commit(() => slow);
+  const opening = open("f", OPEN_MODE.WRITE_ONLY | OPEN_MODE.TRUNCATE, folder);
+  while (draft.writerCount < 3) await setImmediate();
+  const released = files.release(toucher);
+  endCommit();
+  const [emptier] = await Promise.all([opening, released]);
+  assert.equal(await text("/d/f"), "whole");
+  for (const one of [emptier, writer]) await files.release(one);
 });

@@ -5,6 +5,7 @@
  */
 import { type Handle, isSameProcess } from "./handle.ts";
 import type { Node } from "./nodes.ts";
+import { isStartedBy } from "./processes.ts";
 import type { Caller } from "./request.ts";
 
 /** How an open changes its file. Pages of a mapping may come after the last close. */
@@ -38,14 +39,27 @@ export class Rewriters {
     return [...new Set(opens.map(([{ node }]) => node))];
   }
 
-  /** Whether another process than this one is in the middle of writing a file. */
+  /** The processes that have made these opens. */
+  get pids(): ReadonlySet<number> {
+    return new Set([...this.#isUnclosed.keys()].map(({ caller }) => caller.pid));
+  }
+
+  /** Whether an open has emptied a file, and has not been used since. */
+  isEmptying(node: Node): boolean {
+    return [...this.#isUnclosed.keys()].some((open) => open.node === node && open.hasEmptied);
+  }
+
+  /**
+   * Whether another process than this one is in the middle of writing a file. Between two commands,
+   * a script is so for all processes but those that it has started.
+   */
   isMidway(node: Node, { pid }: Caller): boolean {
     // A shell closes a copy of the descriptor before its command writes.
     const isEmptied = node.draft?.lengthBytes === 0;
     return [...this.#isUnclosed].some(
       ([open, isUnclosed]) =>
         open.node === node &&
-        (isUnclosed || (isEmptied && open.hasChanged)) &&
+        (isUnclosed || (open.hasChanged && (isEmptied || !isStartedBy(open.caller.pid, pid)))) &&
         !isSameProcess(open.caller.pid, pid),
     );
   }

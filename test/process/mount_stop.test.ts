@@ -105,6 +105,18 @@ describe("a mount that is stopped", { skip: reasonNotToMount() }, () => {
       assert.equal(await text("/forced"), "old");
     });
 
+  test("umount -fl keeps a file that a shell has emptied for a command that waits", async (t) => {
+    const pid = await mounted.pid(2);
+    t.after(() => mounted.mount(2));
+    await writeFile(at("waiting", 2), "old");
+    const shell = spawn("sh", ["-c", `exec perl -e 'warn; <STDIN>' >"$0"`, at("waiting", 2)]);
+    t.after(() => shell.kill());
+    await once(shell.stderr, "data");
+    spawnSync("umount", ["-i", "-c", "-fl", at("", 2)]);
+    await mounted.cluster.until("the process has ended", () => !existsSync(`/proc/${pid}`));
+    assert.equal(await text("/waiting"), "old");
+  });
+
   test("the end of a lazy unmount leaves a later mount on the folder alone", async () => {
     const pid = await mounted.pid(2);
     const early = await open(at("early", 2), "w");
