@@ -22,6 +22,7 @@ import { exists } from "./s3_keys.ts";
 import { bare, isAfter, type ListedKey, type S3Page } from "./s3_listing.ts";
 import { removeOneVersion } from "./s3_removal.ts";
 import { type Element, parseXml } from "./site_xml.ts";
+import type { Confirm } from "./under_file_system.ts";
 
 export type AzureOptions = AzureAccount & {
   /** In URIs and messages: wasb://container@host */
@@ -312,12 +313,12 @@ export class AzureBucket implements ObjectBucket {
     else await orNull(this.#do(`remove ${this.#at(key)}`, { method: "DELETE", key }));
   }
 
-  async removeVersion(key: string, etag: string): Promise<boolean> {
-    return this.removeSeen(key, etag);
+  async removeVersion(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
+    return this.removeSeen(key, etag, confirm);
   }
 
-  removeSeen(key: string, etag: string): Promise<boolean> {
-    return removeOneVersion(this, key, etag, () => this.#removeOnce(key, etag));
+  removeSeen(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
+    return removeOneVersion(this, key, etag, () => this.#removeOnce(key, etag), confirm);
   }
 
   async #removeOnce(key: string, etag: string): Promise<boolean> {

@@ -29,6 +29,7 @@ import {
   type TreeStore,
 } from "./known_tree.ts";
 import {
+  type Confirm,
   joinPieces,
   othersStay,
   type TakePiece,
@@ -64,7 +65,7 @@ const LATE_MS = [1000, 20_000];
 
 const IN_THE_WAY = "is not to be replaced";
 
-type Renaming = { readonly source: string; readonly target: string };
+type Renaming = UfsConfirming & { readonly source: string; readonly target: string };
 type HdfsStatus = UfsStatus & { readonly fileId: number };
 
 /**
@@ -301,7 +302,6 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
       );
     if (written.mode !== mode) await this.setMode(temporary, mode);
     await this.#give(temporary, owner, group);
-    if (replaces) await this.#requireClosed(path);
     await this.#rename(written, { source: temporary, target: path, replaces });
     const status = await this.#find(path);
     if (status === null)
@@ -341,10 +341,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     if (status === null)
       throw new RockpoolError("NOT_FOUND", `${from} does not exist in the under store`, "");
     if (await this.#lacksParent(target)) await this.#makeFolders(parentOf(target));
-    // Before `confirm`, which may compare the version: closing a file changes that.
-    if (replaces) await this.#requireClosed(target);
-    await confirm?.();
-    await this.#rename(status, { source, target, replaces });
+    await this.#rename(status, { source, target, replaces, confirm });
   }
 
   async #requireClosed(path: string): Promise<void> {
@@ -361,7 +358,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
    */
   async #rename(
     status: HdfsStatus,
-    { source, target, replaces }: Renaming & { readonly replaces: boolean },
+    { source, target, replaces, confirm }: Renaming & { readonly replaces: boolean },
   ): Promise<void> {
     const there = await this.status(target);
     if (there?.isDirectory === true) throw exists(target, "is a directory");
@@ -370,6 +367,10 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     const parameters = { destination: target, renameoptions: replaces ? "OVERWRITE" : "NONE" };
     for (let attempt = 1; ; attempt++)
       try {
+        // Each time: others may write while a name node hangs. `confirm` may compare the version,
+        // which changes when a file is closed, so it comes last.
+        if (replaces) await this.#requireClosed(target);
+        await confirm?.();
         await this.#client.call("PUT", source, "RENAME", parameters, true);
         return;
       } catch (error) {
@@ -390,12 +391,12 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     const clean = this.#check(path);
     if (clean === this.#root)
       throw new RockpoolError("INVALID_ARGUMENT", `${path} is the root of the under store`, "");
-    await confirm?.();
     const before = await this.#find(clean);
     if (before === null) return false;
     const isExact = isMeant !== undefined && !before.isDirectory;
     if (isExact && !(await this.#isMeant(clean, before, isMeant))) throw othersStay(path);
-    return this.#remove(clean, isRecursive, before.fileId);
+    // An exact removal is not repeated here: others may have appended to the file by then.
+    return this.#remove(clean, isRecursive, isExact ? null : before.fileId, confirm);
   }
 
   /** Whether a file is of the version to remove, and has no bytes that its status does not show. */
@@ -409,12 +410,17 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
   }
 
   /**
-   * @param fileId what is to be removed; null: whatever has the name, which saves a call, and is
-   * tried only once
+   * @param fileId what is to be removed; null: whatever has the name, which is tried only once
    */
-  async #remove(clean: string, isRecursive: boolean, fileId: number | null): Promise<boolean> {
+  async #remove(
+    clean: string,
+    isRecursive: boolean,
+    fileId: number | null,
+    confirm: Confirm | undefined,
+  ): Promise<boolean> {
     const parameters = { recursive: isRecursive };
-    for (let attempt = 1; ; attempt++)
+    for (let attempt = 1; ; attempt++) {
+      await confirm?.();
       try {
         const answer = await this.#client.call("DELETE", clean, "DELETE", parameters, true);
         return objectOf(answer)["boolean"] === true;
@@ -424,13 +430,14 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
         // It may be done, and the name may be somebody else's by now.
         if ((await this.status(clean))?.fileId !== fileId) return true;
       }
+    }
   }
 
   async findUnknown(path: string, known: KnownDirectory): Promise<string | null> {
     const clean = this.#check(path);
     const status = await this.status(clean);
     if (status === null) return null;
-    return status.isDirectory ? findUnknownIn(this.#tree, clean, known) : clean;
+    return status.isDirectory ? findUnknownIn(this.#tree(known), clean, known) : clean;
   }
 
   async removeKnown(path: string, known: KnownDirectory): Promise<string | null> {
@@ -438,13 +445,13 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     const status = await this.#find(clean);
     if (status === null) return null;
     if (!status.isDirectory) return clean;
-    const left = await removeKnownIn(this.#tree, clean, known);
+    const left = await removeKnownIn(this.#tree(known), clean, known);
     // Files that went away with the root half way only seem to be removed.
     await this.#folder.require();
     return left;
   }
 
-  readonly #tree: TreeStore = {
+  readonly #tree = ({ confirm }: UfsConfirming): TreeStore => ({
     entries: async (path) => {
       const found: TreeEntry[] = [];
       const isThere = await this.#listAll(path, async (children) => {
@@ -456,25 +463,25 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     removeFile: async (path, isMeant) => {
       if (isMeant === undefined) {
         if (await this.isBeingWritten(path)) return false;
-        await this.#remove(path, false, null);
+        await this.#remove(path, false, null, confirm);
         return true;
       }
       const found = await this.status(path);
       if (found === null) return true;
       if (found.isDirectory || !(await this.#isMeant(path, found, isMeant))) return false;
-      await this.#remove(path, false, found.fileId);
+      await this.#remove(path, false, null, confirm);
       return true;
     },
     removeEmpty: async (path) => {
       try {
-        await this.#remove(path, false, null);
+        await this.#remove(path, false, null, confirm);
         return true;
       } catch (error) {
         if (isRockpoolError(error, "FAILED_PRECONDITION")) return false;
         throw error;
       }
     },
-  };
+  });
 
   async setMode(path: string, mode: number): Promise<void> {
     const permission = mode.toString(8);

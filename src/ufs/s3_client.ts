@@ -33,6 +33,7 @@ import {
 import { withReason } from "./s3_reason.ts";
 import { removeOneVersion } from "./s3_removal.ts";
 import type { s3 } from "./s3_sdk.ts";
+import type { Confirm } from "./under_file_system.ts";
 
 export type S3Options = {
   readonly bucket: string;
@@ -241,7 +242,8 @@ export class S3Bucket {
       } catch (error) {
         if (!isUnknownCall(error)) throw error;
         const made = await this.#copy(from, to, notes);
-        this.#knowsCopyConditions = false; // it was the condition that the store refused
+        // It was the condition that the store refused. Some know only the one for new objects.
+        if (replaces === "nothing") this.#knowsCopyConditions = false;
         return made;
       }
     return this.#copy(from, to, notes);
@@ -325,15 +327,15 @@ export class S3Bucket {
    * is only checked just before.
    * @returns false when the object has another etag
    */
-  async removeVersion(key: string, etag: string): Promise<boolean> {
+  async removeVersion(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
     const object = await this.head(key);
     if (object === null) return true;
-    return object.etag === etag && this.removeSeen(key, etag);
+    return object.etag === etag && this.removeSeen(key, etag, confirm);
   }
 
   /** As `removeVersion`, for an object that the caller has just looked at. */
-  removeSeen(key: string, etag: string): Promise<boolean> {
-    return removeOneVersion(this, key, etag, () => this.#removeOnce(key, etag));
+  removeSeen(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
+    return removeOneVersion(this, key, etag, () => this.#removeOnce(key, etag), confirm);
   }
 
   async #removeOnce(key: string, etag: string): Promise<boolean> {

@@ -12,6 +12,7 @@ import { S3Error } from "./s3_errors.ts";
 import { exists, IN_THE_WAY } from "./s3_keys.ts";
 import type { S3ListedObject } from "./s3_listing.ts";
 import { isFinal } from "./store_error.ts";
+import type { UfsConfirming } from "./under_file_system.ts";
 
 /** How often a file may be replaced while it is moved, before the rename fails with UNAVAILABLE. */
 export const MOVES_MAX = 5;
@@ -20,6 +21,13 @@ const COMPARED_BYTES = 8 * 1024 * 1024;
 
 /** An object with its key. */
 type Found = S3Object & { readonly key: string };
+
+/** `confirm` is called before the original is removed: the copy may have taken long. */
+type Move = UfsConfirming & {
+  /** The etag of the copy, if an earlier attempt was cut off before the removal. */
+  readonly copy: string | null;
+  readonly replaces: Replaces;
+};
 
 /** Whether the etag or the metadata of an object tell that it is a copy of another one. */
 function seemsCopyOf(copy: S3Object, { lengthBytes, etag, maker }: S3Object): boolean {
@@ -39,23 +47,22 @@ export class S3Mover {
 
   /**
    * Moves an object. If somebody writes to the old name meanwhile, the new version is moved, too.
-   * @param copy the etag of the copy, if an earlier attempt was cut off before the removal
    * @returns the version that was moved, and the etag of its copy: "" when that is not known
    */
   async move(
     from: string,
     to: string,
     object: S3Object,
-    { copy, replaces }: { readonly copy: string | null; readonly replaces: boolean },
+    { copy, replaces, confirm }: Move,
   ): Promise<{ readonly moved: S3Object; readonly made: string }> {
     let moved = object;
-    let place: Replaces = replaces ? "anything" : "nothing";
+    let place = replaces;
     for (let attempts = 0; attempts < MOVES_MAX; attempts++) {
       this.#requireRemovable(from, moved);
       const made: string =
         (attempts === 0 ? copy : null) ?? (await this.copy(from, to, moved, place));
-      if (await this.#bucket.removeVersion(from, moved.etag)) return { moved, made };
-      const there = replaces ? null : await this.#bucket.head(to);
+      if (await this.#bucket.removeVersion(from, moved.etag, confirm)) return { moved, made };
+      const there = replaces === "anything" ? null : await this.#bucket.head(to);
       if (there !== null) {
         const isOwn = made === "" ? seemsCopyOf(there, moved) : there.etag === made;
         if (!isOwn) throw exists(`/${to}`, IN_THE_WAY);
@@ -123,6 +130,9 @@ export class S3Mover {
       if (there === null) throw this.busy(to);
       // Another leader may be moving the same: it has made the copy, and removed the original.
       if (source === null) throw new RockpoolError("NOT_FOUND", `/${from} is gone`, "");
+      // A store that refuses a condition that holds takes it for one on the original.
+      if (typeof replaces === "object" && replaces.etag === there.etag && error.http === 412)
+        return this.#copier.copy(from, to, object, "anything");
       // `to` may be this copy, made by a call whose answer was lost.
       if (await this.isCopyOf({ ...there, key: to }, { ...source, key: from })) return there.etag;
       throw exists(`/${to}`, IN_THE_WAY);

@@ -8,12 +8,14 @@
 import { isRockpoolError } from "../common/errors.ts";
 import { pauseAfter } from "./attempts.ts";
 import type { ObjectBucket } from "./s3_client.ts";
+import type { Confirm } from "./under_file_system.ts";
 
 const ATTEMPTS_MAX = 4;
 const PAUSE_MIN_MS = 50;
 
 /**
  * @param remove asks the store once; resolves to false when it has another version
+ * @param confirm called before each attempt
  * @returns false when another version has taken the place of this one, and stays
  */
 export async function removeOneVersion(
@@ -21,8 +23,10 @@ export async function removeOneVersion(
   key: string,
   etag: string,
   remove: () => Promise<boolean>,
+  confirm?: Confirm,
 ): Promise<boolean> {
-  for (let attempt = 1; ; attempt++)
+  for (let attempt = 1; ; attempt++) {
+    await confirm?.();
     try {
       return (await remove()) || attempt > 1;
     } catch (error) {
@@ -31,4 +35,5 @@ export async function removeOneVersion(
       // What is there by now was made after the removal: it stays.
       if ((await bucket.head(key))?.etag !== etag) return true;
     }
+  }
 }

@@ -282,25 +282,12 @@ export class S3UnderFileSystem implements UnderFileSystem {
   async #rename(
     source: string,
     target: string,
-    { replaces = false, confirm, isFirst = false, onCopied }: UfsMoving,
+    options: UfsMoving,
     directory: S3DirectoryRename,
   ): Promise<void> {
-    await confirm?.();
     const file = source === "" ? null : await this.#bucket.head(source);
-    if (file !== null) {
-      await this.#requireNoDirectory(`/${target}`, target);
-      const there = replaces ? null : await this.#bucket.head(target);
-      // An earlier attempt may have been cut off after the copy, before the removal.
-      const isOwn = async (one: S3Object) =>
-        isFirst
-          ? one.etag === file.etag
-          : this.#mover.isCopyOf({ ...one, key: target }, { ...file, key: source });
-      if (there !== null && !(await isOwn(there))) throw exists(`/${target}`, IN_THE_WAY);
-      const copy = there?.etag ?? null;
-      const { moved, made } = await this.#mover.move(source, target, file, { copy, replaces });
-      if (made !== "") onCopied?.({ original: versionOf(moved), fingerprint: made });
-      return;
-    }
+    if (file !== null) return this.#renameFile(source, target, file, options);
+    await options.confirm?.();
     if (isWithin(source, target))
       throw new RockpoolError(
         "INVALID_ARGUMENT",
@@ -308,6 +295,32 @@ export class S3UnderFileSystem implements UnderFileSystem {
         "",
       );
     await this.#renameDirectory(source, target, directory);
+  }
+
+  async #renameFile(
+    source: string,
+    target: string,
+    file: S3Object,
+    { replaces = false, isFirst = false, isExact = false, ...calls }: UfsMoving,
+  ): Promise<void> {
+    await this.#requireNoDirectory(`/${target}`, target);
+    const replacesAny = replaces && !isExact;
+    const there = replacesAny ? null : await this.#bucket.head(target);
+    // An earlier attempt may have been cut off after the copy, before the removal.
+    const copy = replaces ? null : there;
+    const isOwn = async (one: S3Object) =>
+      isFirst
+        ? one.etag === file.etag
+        : this.#mover.isCopyOf({ ...one, key: target }, { ...file, key: source });
+    if (copy !== null && !(await isOwn(copy))) throw exists(`/${target}`, IN_THE_WAY);
+    await calls.confirm?.();
+    const seen = there === null ? "nothing" : { etag: there.etag };
+    const { moved, made } = await this.#mover.move(source, target, file, {
+      copy: copy?.etag ?? null,
+      replaces: replacesAny ? "anything" : seen,
+      confirm: calls.confirmRemoval,
+    });
+    if (made !== "") calls.onCopied?.({ original: versionOf(moved), fingerprint: made });
   }
 
   async #renameDirectory(from: string, to: string, rename: S3DirectoryRename): Promise<void> {
@@ -359,12 +372,11 @@ export class S3UnderFileSystem implements UnderFileSystem {
   ): Promise<boolean> {
     const key = this.#check(path);
     if (key === this.#root) throw rootStays(path);
-    await confirm?.();
     const object = await this.#bucket.head(key);
     if (object !== null) {
       if (isMeant?.(versionOf(object)) === false) throw othersStay(path);
       // One that takes its place at this moment belongs to somebody else, and stays.
-      await this.#bucket.removeSeen(key, object.etag);
+      await this.#bucket.removeSeen(key, object.etag, confirm);
       return true;
     }
     if (!(await this.#isDirectory(key))) return false;
@@ -375,6 +387,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
         `${path} is a directory of the under store ${this.#bucket.uri} that is not empty`,
         "Remove it with what is in it",
       );
+    await confirm?.();
     await this.#removeBelow(prefix, !isRecursive, confirm);
     return true;
   }

@@ -61,7 +61,8 @@ export type UfsFounding = { readonly makesParents?: boolean };
  * Looking at what is there may take long. So this is called right before a store is changed; when
  * it rejects, nothing is changed.
  */
-export type UfsConfirming = { readonly confirm?: (() => Promise<void> | void) | undefined };
+export type Confirm = () => Promise<void> | void;
+export type UfsConfirming = { readonly confirm?: Confirm | undefined };
 
 /** The version that a rename has moved by a copy, and the fingerprint that the copy got. */
 export type UfsCopy = { readonly original: UfsVersion; readonly fingerprint: string };
@@ -77,6 +78,13 @@ export type UfsMoving = UfsReplacing &
     readonly onCopied?: ((copy: UfsCopy) => void) | undefined;
     /** True: no earlier attempt has left anything at the new name. Default: false. */
     readonly isFirst?: boolean | undefined;
+    /**
+     * True: `confirm` compares what is replaced, so a copy must replace no later version.
+     * Default: false.
+     */
+    readonly isExact?: boolean | undefined;
+    /** Called after the copy of a file, right before its original is removed. */
+    readonly confirmRemoval?: Confirm | undefined;
   };
 
 export type UfsRemoval = UfsConfirming & {

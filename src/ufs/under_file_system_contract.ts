@@ -316,6 +316,14 @@ export function testUnderFileSystem(
     assert.deepEqual(await names(ufs, root), ["d"]);
   });
 
+  check("an exact rename replaces the file that stays as it is", async (ufs, root) => {
+    await put(ufs, `${root}/from`, "new");
+    await put(ufs, `${root}/to`, "old");
+    await ufs.rename(`${root}/from`, `${root}/to`, { replaces: true, isExact: true });
+    assert.equal(await get(ufs, `${root}/to`), "new");
+    assert.deepEqual(await names(ufs, root), ["to"]);
+  });
+
   check("an entry of another kind than known counts as unknown", async (ufs, root) => {
     await put(ufs, `${root}/d/was-file/x`, "x");
     await put(ufs, `${root}/d/was-directory`, "x");

@@ -141,7 +141,7 @@ export class WebHdfsClient {
 
   /**
    * @param path within HDFS, not encoded
-   * @param isOnce asks each name node once: what has the path may be another file by the next time
+   * @param isOnce asks one name node, once: what has the path may be another file by the next time
    * @returns the answer's JSON; null when it has none
    */
   async call(
@@ -153,7 +153,7 @@ export class WebHdfsClient {
   ): Promise<unknown> {
     const encoded = path.split("/").map(encodeURIComponent).join("/");
     const mayRepeat = verb === "GET" || REPEATABLE.test(op);
-    const attemptsMax = isOnce ? this.#options.nameNodes.length : ATTEMPTS_MAX;
+    const attemptsMax = isOnce ? 1 : ATTEMPTS_MAX;
     const ask = (identity: Readonly<Record<string, string>>) => {
       const query = new URLSearchParams({ op, ...identity });
       for (const [name, value] of Object.entries(parameters)) query.set(name, String(value));

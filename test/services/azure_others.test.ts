@@ -12,12 +12,15 @@ import { AzureBucket } from "../../src/ufs/azure_bucket.ts";
 import { type AzureCall, AzureRequests } from "../../src/ufs/azure_request.ts";
 import { S3UnderFileSystem } from "../../src/ufs/s3_ufs.ts";
 import { ACCOUNT, AzureServer, KEY } from "./azure_server.ts";
+import { HeldCalls } from "./held_calls.ts";
+import { testSlowChanges } from "./slow_changes.ts";
 
 type Words = Readonly<Record<string, string>>;
 
 const credentials = { kind: "key", key: KEY } as const;
 const FOLDER = { "x-ms-meta-hdi_isfolder": "true" };
 let server: AzureServer;
+let proxy: HeldCalls;
 let requests: AzureRequests;
 let bucket: AzureBucket;
 let ufs: S3UnderFileSystem;
@@ -26,8 +29,12 @@ let containers = 0;
 
 before(async () => {
   server = await AzureServer.start();
+  proxy = await HeldCalls.start(Number(new URL(server.endpoint).port));
 });
-after(() => server?.stop());
+after(() => {
+  proxy?.stop();
+  return server?.stop();
+});
 beforeEach(async () => {
   const account = { account: ACCOUNT, endpoint: server.endpoint, credentials };
   container = `box${++containers}`;
@@ -38,6 +45,13 @@ beforeEach(async () => {
     await requests.send({ method: "PUT", path: container, query: { restype: "container" } }),
   );
 });
+
+testSlowChanges(() => {
+  const [uri, endpoint] = [`wasb://${container}@${ACCOUNT}`, `http://${proxy.address}/${ACCOUNT}`];
+  const slow = new AzureBucket({ account: ACCOUNT, endpoint, credentials, container, uri });
+  const held = new S3UnderFileSystem("/", { bucket: container }, { type: "wasb", bucket: slow });
+  return { uri, held, others: ufs, proxy };
+}, "byConditionalCopy");
 
 /** A call of another program. */
 async function ask(name: string, call: Omit<AzureCall, "path">) {

@@ -10,6 +10,8 @@ import { HdfsUnderFileSystem } from "../../src/ufs/hdfs_ufs.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { append, clientOf, create, hold } from "./hdfs_programs.ts";
 import { HdfsServers } from "./hdfs_servers.ts";
+import { HeldCalls } from "./held_calls.ts";
+import { testSlowChanges } from "./slow_changes.ts";
 
 const why = HdfsServers.missing();
 if (why !== null && process.env["ROCKPOOL_REQUIRE_JAVA"] === "1")
@@ -23,10 +25,14 @@ describe("others in HDFS", { skip: why === null ? false : `NOT RUN: ${why}` }, (
   let cluster: LocalCluster;
   let store: HdfsUnderFileSystem;
   let files: FileSystem;
+  let proxy: HeldCalls;
+  let held: HdfsUnderFileSystem;
   before(async () => {
     hdfs = await HdfsServers.start(1);
     const { httpAddresses: nameNodes, uri } = hdfs;
     store = new HdfsUnderFileSystem("/", { nameNodes, user: "root", uri });
+    proxy = await HeldCalls.start(Number(nameNodes[0]?.split(":")[1]));
+    held = new HdfsUnderFileSystem("/", { nameNodes: [proxy.address], user: "root", uri });
     cluster = await LocalCluster.start({
       masters: 1,
       workers: 1,
@@ -41,7 +47,20 @@ describe("others in HDFS", { skip: why === null ? false : `NOT RUN: ${why}` }, (
   after(async () => {
     await files?.close();
     await cluster?.stop();
+    proxy?.stop();
     await hdfs?.stop();
+  });
+
+  testSlowChanges(() => ({ uri: hdfs.uri, held, others: store, proxy }), "atOnce");
+
+  test("the removal of a version spares what others append while its call is lost", async () => {
+    await create(hdfs, "/expired", OURS);
+    const meanwhile = () => append(hdfs, "/expired", OURS);
+    proxy.holdNext({ call: /^DELETE /, meanwhile, isLost: true });
+    await assert.rejects(
+      held.remove("/expired", false, { isMeant: ({ lengthBytes }) => lengthBytes === OURS.length }),
+    );
+    assert.equal((await store.status("/expired"))?.lengthBytes, 2 * OURS.length);
   });
 
   test("an open stream gives no bytes that were appended after a truncation", async () => {

@@ -16,8 +16,12 @@ import {
   STATUS,
 } from "../../src/master/namespace/master_fixture.ts";
 import { S3Bucket } from "../../src/ufs/s3_client.ts";
+import { S3Error } from "../../src/ufs/s3_errors.ts";
+import { S3Mover } from "../../src/ufs/s3_move.ts";
 import { S3UnderFileSystem } from "../../src/ufs/s3_ufs.ts";
+import { HeldCalls } from "./held_calls.ts";
 import { ACCESS_KEY, S3Server, SECRET_KEY } from "./s3_servers.ts";
+import { testSlowChanges } from "./slow_changes.ts";
 
 const why = S3Server.missing();
 if (why !== null && process.env["ROCKPOOL_REQUIRE_GO"] === "1")
@@ -31,6 +35,7 @@ describe("others in S3", { skip: why === null ? false : `NOT RUN: ${why}` }, () 
   let server: S3Server;
   let store: S3UnderFileSystem;
   let others: S3Client;
+  let proxy: HeldCalls;
   const options = () => ({
     ...{ bucket: Bucket, endpoint: server.endpoint, region: "us-east-1", isPathStyle: true },
     credentials: { accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY },
@@ -39,11 +44,18 @@ describe("others in S3", { skip: why === null ? false : `NOT RUN: ${why}` }, () 
     server = await S3Server.start(Bucket);
     store = new S3UnderFileSystem("/", options());
     others = new S3Client({ ...options(), forcePathStyle: true });
+    proxy = await HeldCalls.start(Number(new URL(server.endpoint).port));
   });
   after(async () => {
     others?.destroy();
+    proxy?.stop();
     await server?.stop();
   });
+
+  testSlowChanges(() => {
+    const held = new S3UnderFileSystem("/", { ...options(), endpoint: `http://${proxy.address}` });
+    return { uri: `s3://${Bucket}`, held, others: store, proxy };
+  }, "byCopy");
 
   const fileOf = (key: string) => join(server.folder(Bucket), key);
 
@@ -92,6 +104,22 @@ describe("others in S3", { skip: why === null ? false : `NOT RUN: ${why}` }, () 
     postdate("own/to");
     await store.rename("/own/from", "/own/to");
     assert.deepEqual(["own/from", "own/to"].map(whoseIs), [null, "ours"]);
+  });
+
+  test("a file is replaced in a store that takes the condition for one on the original", async () => {
+    await put("misread/from");
+    const bucket = new S3Bucket(options());
+    await bucket.put("misread/to", THEIRS);
+    const [file, old] = [await bucket.head("misread/from"), await bucket.head("misread/to")];
+    assert.ok(file !== null && old !== null);
+    const mover = new S3Mover(bucket, {
+      copy: async (from, to, found, replaces) => {
+        if (replaces === "anything") return bucket.copyWhole(from, to, found, replaces);
+        throw new S3Error("FAILED_PRECONDITION", "", "", { code: "", text: "", http: 412 });
+      },
+    });
+    await mover.move("misread/from", "misread/to", file, { copy: null, replaces: old });
+    assert.deepEqual(["misread/from", "misread/to"].map(whoseIs), [null, "ours"]);
   });
 
   test("the repeated rename of a directory tells a slow copy from an edited one", async () => {

@@ -11,6 +11,7 @@ import { LIST_BATCH } from "../../common/limits.ts";
 import { isFinal } from "../../ufs/store_error.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type {
+  Confirm,
   UfsCopy,
   UfsMoving,
   UfsStatus,
@@ -92,13 +93,16 @@ export class StoreCalls {
     // The store may have an older version of a file that only workers have.
     const over = move.kind === "renameOver" ? this.#view.inode(move.replacedId) : null;
     const replaces =
-      move.kind === "rename" || (over !== null && (await this.#hasReplaced(over, toUfsPath)));
+      move.kind === "rename"
+        ? !(attempt.mayBeDone && (await this.#isReused(fromUfsPath, inode)))
+        : over !== null && (await this.#hasReplaced(over, toUfsPath));
     const isDone =
       attempt.mayBeDone && inode?.kind === "file" && (await this.#isMoved(move, inode));
     const { confirm, onVisible } = attempt;
     const copies: UfsCopy[] = [];
     const onCopied = (copy: UfsCopy) => void copies.push(copy);
-    const options = { replaces, confirm, onVisible, onCopied, isFirst: !attempt.mayBeDone };
+    const guards = this.#guards(replaces ? over : null, toUfsPath, confirm);
+    const options = { ...guards, replaces, onVisible, onCopied, isFirst: !attempt.mayBeDone };
     const isCopied = inode?.kind === "file" && OF_OBJECTS.test(store.type);
     // A copy has another time, by which such a version cannot be recognized any more.
     const isDated = isCopied && dateOf(inode.ufsFingerprint) !== null;
@@ -121,6 +125,27 @@ export class StoreCalls {
     return isOurs ? moved.fingerprint.slice(0, LINE_MAX) : "";
   }
 
+  /** Whether the old name of a file has another file by now, or none. */
+  async #isReused(fromUfsPath: string, inode: Inode | null): Promise<boolean> {
+    if (inode?.kind !== "file" || inode.ufsFingerprint === "") return false;
+    return !(await this.#hasVersion(inode, fromUfsPath));
+  }
+
+  /**
+   * What a store checks right before each step of a rename.
+   * @param file only a version that it is to replace may be at the path; null: no comparison
+   */
+  #guards(file: Inode | null, ufsPath: string, confirm: Confirm): UfsMoving {
+    if (file === null) return { confirm, confirmRemoval: confirm };
+    const confirmAll = async () => {
+      await confirm();
+      // Others may have written the file while this was prepared.
+      if (!(await this.#hasReplaced(file, ufsPath))) throw takenByOthers(ufsPath);
+      await confirm();
+    };
+    return { confirm: confirmAll, confirmRemoval: confirm, isExact: true };
+  }
+
   /** Takes what the store has at a file's path along, when only workers have the file itself. */
   async #moveReplaced(
     { kind, fromUfsPath, toUfsPath }: MoveAction,
@@ -141,7 +166,7 @@ export class StoreCalls {
     // It has bytes of others that its version does not show.
     if (await store.isBeingWritten?.(pathWithinStore(fromUfsPath))) return;
     if (kind === "renameNew" || !(await this.#hasReplaced(file, toUfsPath))) {
-      await this.#rename(fromUfsPath, toUfsPath, { replaces: false, confirm });
+      await this.#rename(fromUfsPath, toUfsPath, { confirm, confirmRemoval: confirm });
       return;
     }
     // The file now replaces the one at its new path, which stays there until then.
@@ -257,14 +282,13 @@ export class StoreCalls {
       }
     }
     const known = { ufsFingerprint: file?.ufsFingerprint ?? "", lengthBytes };
-    const confirmAll = async () => {
-      await confirm();
-      // Others may have written the file while this was prepared.
-      if (replaces && !(await this.#hasReplaced(file, ufsPath))) throw takenByOthers(ufsPath);
-    };
     const copies: UfsCopy[] = [];
     const onCopied = (copy: UfsCopy) => void copies.push(copy);
-    const options = { replaces, confirm: confirmAll, onCopied };
+    const options = {
+      ...this.#guards(replaces ? file : null, ufsPath, confirm),
+      replaces,
+      onCopied,
+    };
     const isMoved = await this.#nameFile(tempUfsPath, ufsPath, known, options);
     // Stores that copy keep no owners or modes. What they have by now may be of others.
     if (copies[0] !== undefined) return copies[0].fingerprint;

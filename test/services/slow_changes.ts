@@ -1,0 +1,112 @@
+/**
+ * Tests for any remote store: others write, or the leader is deposed, while a call of a change is
+ * held up.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { RockpoolError } from "../../src/common/errors.ts";
+import { fileIdOf } from "../../src/common/ids.ts";
+import { StoreCalls } from "../../src/master/leader/store_calls.ts";
+import type { IntentAction } from "../../src/master/model/inode.ts";
+import type { NamespaceView } from "../../src/master/model/inode_tree.ts";
+import type { UnderFileSystem } from "../../src/ufs/under_file_system.ts";
+import type { HeldCalls } from "./held_calls.ts";
+
+export type SlowStore = {
+  readonly uri: string;
+  /** Goes through the proxy. */
+  readonly held: UnderFileSystem;
+  readonly others: UnderFileSystem;
+  readonly proxy: HeldCalls;
+};
+
+const OWNER = { owner: "", group: "", mode: 0o644 };
+const [MOVED, REPLACED] = [fileIdOf(1n), fileIdOf(2n)];
+
+/** @param renames how the store moves a file */
+export function testSlowChanges(
+  storeOf: () => SlowStore,
+  renames: "atOnce" | "byCopy" | "byConditionalCopy",
+): void {
+  const isBucket = renames !== "atOnce";
+
+  async function put(path: string, text: string) {
+    const writer = await storeOf().others.create(path, { ...OWNER, replaces: true });
+    await writer.write(Buffer.from(text));
+    const { fingerprint, lengthBytes } = await writer.commit();
+    return { ufsFingerprint: fingerprint, lengthBytes };
+  }
+
+  async function textAt(path: string): Promise<string> {
+    const reader = await storeOf().others.open(path);
+    const into = Buffer.alloc(reader.version.lengthBytes);
+    await reader.read(into, 0);
+    await reader.close();
+    return String(into);
+  }
+
+  /** Makes the files `from` and `to`, and a leader that knows them. */
+  async function setUp(folder: string) {
+    const { uri, held } = storeOf();
+    const [from, to] = [`/${folder}/from`, `/${folder}/to`];
+    const [ours, old] = [await put(from, "ours"), await put(to, "old")];
+    const file = { kind: "file", isInUfs: true, ...ours, replaces: [old] };
+    const view = { inode: () => file } as unknown as NamespaceView; // all that files need
+    const leader = { isDeposed: false };
+    const confirm = () => {
+      if (leader.isDeposed) throw new RockpoolError("UNAVAILABLE", "deposed", "");
+    };
+    const carryOut = (action: IntentAction, mayBeDone = false) =>
+      new StoreCalls(() => held, view).carryOut(action, { confirm, mayBeDone, madeMs: 0 });
+    const places = { inodeId: MOVED, fromUfsPath: uri + from, toUfsPath: uri + to };
+    return { from, to, ours, leader, places, carryOut };
+  }
+
+  // Nothing holds back a copy in a store that ignores its condition.
+  for (const kind of renames === "byCopy" ? [] : (["commitFile", "renameOver"] as const))
+    test(`${kind} replaces nothing that others write while its call is held up`, async () => {
+      const { to, places, carryOut } = await setUp(kind);
+      const meanwhile = async () => void (await put(to, "theirs"));
+      // HDFS takes no condition, so only a repeated call can spare it.
+      storeOf().proxy.holdNext({ call: /^PUT .*\/to/, meanwhile, isLost: !isBucket });
+      const named = { tempUfsPath: places.fromUfsPath, ufsPath: places.toUfsPath };
+      const action =
+        kind === "commitFile"
+          ? { kind, fileId: MOVED, ...named, lengthBytes: 4, ...OWNER }
+          : { kind, ...places, replacedId: REPLACED };
+      await assert.rejects(carryOut(action), { status: "ALREADY_EXISTS" });
+      assert.equal(await textAt(to), "theirs");
+    });
+
+  test("a repeated rename does not move one file of others over another", async () => {
+    const { from, to, places, carryOut } = await setUp("reused");
+    await carryOut({ kind: "rename", ...places });
+    await Promise.all([put(from, "first"), put(to, "second")]);
+    const repeated = carryOut({ kind: "rename", ...places }, true);
+    await assert.rejects(repeated, { status: "ALREADY_EXISTS" });
+    assert.deepEqual([await textAt(from), await textAt(to)], ["first", "second"]);
+  });
+
+  test("a leader that is deposed while it looks at a file does not remove it", async () => {
+    const { from, ours, leader, places, carryOut } = await setUp("look");
+    const meanwhile = async () => {
+      leader.isDeposed = true;
+      await put(from, "new");
+    };
+    storeOf().proxy.holdNext({ call: /^(GET|HEAD) .*\/from/, meanwhile });
+    const removal = { ufsPath: places.fromUfsPath, ...ours, isExact: false };
+    await assert.rejects(carryOut({ kind: "removeFile", ...removal }), /deposed/);
+    assert.equal(await textAt(from), "new");
+  });
+
+  if (!isBucket) return;
+  // The next leader may have finished the rename, and a user may have renamed the file back.
+  test("a leader that is deposed during a copy does not remove the original", async () => {
+    const { from, leader, places, carryOut } = await setUp("copy");
+    const meanwhile = () => void Object.assign(leader, { isDeposed: true });
+    storeOf().proxy.holdNext({ call: /^PUT .*\/to/, meanwhile });
+    await assert.rejects(carryOut({ kind: "rename", ...places }), /deposed/);
+    assert.equal(await textAt(from), "ours");
+  });
+}
