@@ -77,6 +77,21 @@ test("mv publishes what a command has written to a descriptor of its shell", {
   await files.release(writer);
 });
 
+for (const [written, expected] of [
+  ["new", "new"],
+  ["", "old"],
+])
+  test(`mv moves "${expected}" after its own shell has echoed "${written}"`, {
+    skip,
+  }, async (t) => {
+    const { files, writer, move, text } = await setUp(written);
+    const child = spawn("cat");
+    t.after(() => child.kill());
+    await move("f", "g", { ...CALLER, pid: child.pid ?? 0 });
+    assert.equal(await text("/d/g"), expected);
+    await files.release(writer);
+  });
+
 test("mv by others keeps the old version between two commands of a script", { skip }, async () => {
   const { files, writer, move, text } = await setUp();
   await files.flush(writer, OTHER_PROCESS);

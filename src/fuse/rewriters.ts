@@ -50,8 +50,8 @@ export class Rewriters {
   }
 
   /**
-   * Whether another process than this one is in the middle of writing a file. Between two commands,
-   * a script is so for all processes but those that it has started.
+   * Whether another process than this one is in the middle of writing a file. A script is not so for
+   * the commands that it starts, once the file has bytes: it renames what it has written.
    */
   isMidway(node: Node, { pid }: Caller): boolean {
     // A shell closes a copy of the descriptor before its command writes.
@@ -59,7 +59,8 @@ export class Rewriters {
     return [...this.#isUnclosed].some(
       ([open, isUnclosed]) =>
         open.node === node &&
-        (isUnclosed || (open.hasChanged && (isEmptied || !isStartedBy(open.caller.pid, pid)))) &&
+        (isUnclosed || open.hasChanged) &&
+        (isEmptied || !isStartedBy(open.caller.pid, pid)) &&
         !isSameProcess(open.caller.pid, pid),
     );
   }
