@@ -50,8 +50,8 @@ export class Rewriters {
   }
 
   /**
-   * Whether another process than this one is in the middle of writing a file. A script is not so for
-   * the commands that it starts, once the file has bytes: it renames what it has written.
+   * Whether another process than this one is in the middle of writing a file. A script is not so
+   * for the commands that it starts, once the file has bytes: it renames what it has written.
    */
   isMidway(node: Node, { pid }: Caller): boolean {
     // A shell closes a copy of the descriptor before its command writes.
