@@ -52,6 +52,12 @@ export function readRefusal(
   return isOld ? "notModified" : null;
 }
 
+/** Whether a client that resumes a download has the beginning of another version. */
+export function isRangeOutdated(headers: Headers, { etag, modifiedMs }: Version): boolean {
+  const seen = headers.get("if-range");
+  return seen !== undefined && plain(seen) !== etag && seen !== new Date(modifiedMs).toUTCString();
+}
+
 /** What a write demands of the object that it replaces. */
 export type WriteCondition =
   | { readonly kind: "none" }

@@ -20,7 +20,7 @@ const SUBRESOURCES = [
   ...["metadataConfiguration", "metadataTable", "metrics", "notification", "object-lock"],
   ...["ownershipControls", "policy", "policyStatus", "publicAccessBlock", "renameObject"],
   ...["replication", "requestPayment", "restore", "retention", "select", "session", "tagging"],
-  ...["torrent", "uploads", "versioning", "versions", "website", "uploadId"],
+  ...["torrent", "uploads", "versioning", "versions", "website", "uploadId", "annotation"],
 ];
 
 const SERVICE: Readonly<Record<string, Handler>> = { GET: buckets.listBuckets };
@@ -69,12 +69,27 @@ const OBJECT: Readonly<Record<string, Handler>> = {
 
 const METHODS = ["GET", "HEAD", "PUT", "POST", "DELETE"];
 
+/** Operations on an upload, as some SDKs name them in `x-id`. They leave out an undefined id. */
+const OF_UPLOADS = ["AbortMultipartUpload", "ListParts"];
+
+/** Undefined: the request is about a bucket or object itself. */
+function subresourceOf(request: S3Request): string | undefined {
+  const { method, query } = request;
+  const known = query.find(([name]) => SUBRESOURCES.includes(name))?.[0];
+  if (known !== undefined) return known;
+  const isPart = method === "PUT" && parameter(request, "partNumber") !== null;
+  if (isPart || OF_UPLOADS.includes(parameter(request, "x-id") ?? "")) return "uploadId";
+  if (method !== "PUT" && method !== "DELETE") return undefined;
+  // S3 gets new operations, and names them by a parameter without a value.
+  return query.find(([name, value]) => value === "" && !/^(versionId$|x-)/i.test(name))?.[0];
+}
+
 /** @throws S3Error MethodNotAllowed, NotImplemented */
 export function handlerOf(request: S3Request): Handler {
-  const { method, bucket, key, query, headers } = request;
+  const { method, bucket, key, headers } = request;
   if (!METHODS.includes(method)) throw new S3Error("MethodNotAllowed");
   writing.checkVersion(parameter(request, "versionId"));
-  const subresource = query.find(([name]) => SUBRESOURCES.includes(name))?.[0];
+  const subresource = subresourceOf(request);
   const isDescribed = method === "PUT" && subresource !== undefined && subresource !== "uploadId";
   // Documents are hashed whole.
   if (isDescribed && headers.get("x-amz-content-sha256") === UNSIGNED_TRAILER)

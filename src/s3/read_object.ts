@@ -16,7 +16,13 @@ import {
   type S3Reply,
   xmlReply,
 } from "./call.ts";
-import { type ByteRange, preconditionFailed, rangeOf, readRefusal } from "./conditions.ts";
+import {
+  type ByteRange,
+  isRangeOutdated,
+  preconditionFailed,
+  rangeOf,
+  readRefusal,
+} from "./conditions.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
 import { headersOfLock } from "./locks.ts";
 import { isDirectoryKey } from "./names.ts";
@@ -112,7 +118,9 @@ function answerTo(call: S3Call, object: StoredObject): S3Reply & { readonly rang
   const { headers } = call.request;
   const { attributes, lengthBytes } = object;
   const numberText = parameter(call.request, "partNumber");
-  const range = rangeOf(headers.get("range"), lengthBytes);
+  const range = isRangeOutdated(headers, object)
+    ? null
+    : rangeOf(headers.get("range"), lengthBytes);
   const part =
     numberText === null ? null : partRange(attributes.parts, partNumberOf(numberText), lengthBytes);
   const chosen = part ?? range;

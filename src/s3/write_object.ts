@@ -60,9 +60,14 @@ export async function newAttributes(
   return { ...describedBy(headers), tags: tagsOfHeader(headers.get("x-amz-tagging")), lock };
 }
 
+/** Headers by which a body is only a piece of its object. */
+const PIECE_HEADERS = ["x-amz-write-offset-bytes", "content-range"];
+
 export const putObject: Handler = async (call) => {
   const { request, body, bucket, key, objects, signal } = call;
   const { headers } = request;
+  const Header = PIECE_HEADERS.find((name) => headers.has(name));
+  if (Header !== undefined) throw new S3Error("NotImplemented", null, { Header });
   namesOfKey(key);
   await checkOwner(call, bucket);
   const described = await newAttributes(call);

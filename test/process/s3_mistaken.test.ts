@@ -1,0 +1,125 @@
+/**
+ * Requests that look like a plain write, removal or read of an object, and mean something else.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import {
+  AbortMultipartUploadCommand,
+  CreateBucketCommand,
+  DeleteObjectAnnotationCommand,
+  DeleteObjectCommand,
+  GetObjectAnnotationCommand,
+  GetObjectCommand,
+  PutObjectAnnotationCommand,
+  PutObjectCommand,
+  S3Client,
+  UploadPartCommand,
+} from "@aws-sdk/client-s3";
+import { LocalCluster } from "./local_cluster.ts";
+import { S3Proxy } from "./s3_proxy.ts";
+
+const OBJECT = { Bucket: "photos", Key: "a" };
+const NOTE = { ...OBJECT, AnnotationName: "note" };
+
+type Additions = Partial<Record<"headers" | "query", Record<string, string>>>;
+
+describe("requests of S3 that are easily mistaken", () => {
+  let cluster: LocalCluster;
+  let proxy: S3Proxy;
+  let client: S3Client;
+  /** What the next request has besides the SDK's own. */
+  let additions: Additions = {};
+
+  const put = (Body: string) => client.send(new PutObjectCommand({ ...OBJECT, Body }));
+  const read = async (range: { readonly Range?: string } = {}) =>
+    (await client.send(new GetObjectCommand({ ...OBJECT, ...range }))).Body?.transformToString();
+  const adding = <T>(more: Additions, send: () => Promise<T>) => {
+    additions = more;
+    return send();
+  };
+
+  before(async () => {
+    cluster = await LocalCluster.start({ masters: 1, workers: 1 });
+    proxy = await S3Proxy.start(cluster);
+    client = new S3Client({
+      endpoint: proxy.endpoint,
+      region: "us-east-1",
+      forcePathStyle: true,
+      credentials: { accessKeyId: cluster.user, secretAccessKey: proxy.secret },
+    });
+    client.middlewareStack.add(
+      (next) => (call) => {
+        const { headers = {}, query = {} } = call.request as Additions; // an HTTP request
+        Object.assign(headers, additions.headers);
+        Object.assign(query, additions.query);
+        additions = {};
+        return next(call);
+      },
+      { step: "build" },
+    );
+    await client.send(new CreateBucketCommand({ Bucket: OBJECT.Bucket }));
+  });
+  after(async () => {
+    await proxy?.stop();
+    client?.destroy();
+    await cluster?.stop();
+  });
+
+  const refused: Record<string, readonly [code: string, send: () => Promise<unknown>]> = {
+    "a new annotation": [
+      "NotImplemented",
+      () => client.send(new PutObjectAnnotationCommand({ ...NOTE, AnnotationPayload: "x" })),
+    ],
+    "the removal of an annotation": [
+      "NotImplemented",
+      () => client.send(new DeleteObjectAnnotationCommand(NOTE)),
+    ],
+    "the read of an annotation": [
+      "NotImplemented",
+      () => client.send(new GetObjectAnnotationCommand(NOTE)),
+    ],
+    "the removal of an unknown part of an object": [
+      "NotImplemented",
+      () => adding({ query: { novelty: "" } }, () => client.send(new DeleteObjectCommand(OBJECT))),
+    ],
+    "an append": [
+      "NotImplemented",
+      () => client.send(new PutObjectCommand({ ...OBJECT, Body: "x", WriteOffsetBytes: 3 })),
+    ],
+    "a resumed upload": [
+      "NotImplemented",
+      () => adding({ headers: { "content-range": "bytes 3-3/4" } }, () => put("x")),
+    ],
+    "a part without the id of its upload": [
+      "NoSuchUpload",
+      () =>
+        client.send(
+          new UploadPartCommand({ ...OBJECT, UploadId: undefined, PartNumber: 1, Body: "x" }),
+        ),
+    ],
+    "an abort without the id of its upload": [
+      "NoSuchUpload",
+      () => client.send(new AbortMultipartUploadCommand({ ...OBJECT, UploadId: undefined })),
+    ],
+  };
+  for (const [what, [name, send]] of Object.entries(refused))
+    test(`${what} is refused, and the object stays`, async () => {
+      await put("old");
+      await assert.rejects(send(), { name });
+      assert.equal(await read(), "old");
+    });
+
+  test("a resumed download gets all of an object that was replaced", async () => {
+    const resume = (version: string) =>
+      adding({ headers: { "if-range": version } }, () => read({ Range: "bytes=1-" }));
+    const { ETag = "" } = await put("old");
+    const { LastModified, Body } = await client.send(new GetObjectCommand(OBJECT));
+    await Body?.transformToString();
+    assert.equal(await resume(ETag), "ld");
+    assert.equal(await resume(LastModified?.toUTCString() ?? ""), "ld");
+    await put("new");
+    assert.equal(await resume(ETag), "new");
+    assert.equal(await resume(new Date(0).toUTCString()), "new");
+  });
+});
