@@ -6,7 +6,7 @@
 import type { Manual } from "./manual.ts";
 
 const WILDCARDS =
-  'Paths are absolute (/data/x) or contain the masters (alluxio://h1:19998,h2:19998/data/x). In each component "*" matches any characters except "/"; quote it, so that the shell does not expand it. A backslash before "*" means the character itself.';
+  'Paths are absolute (/data/x) or contain the masters (alluxio://h1:19998,h2:19998/data/x). In each component "*" matches any characters except "/"; quote it, so that the shell does not expand it. A backslash before "*" means the character itself. A slash at the end is ignored: "/data/*/" matches files, too.';
 const COPIES =
   "A file appears only when it is complete. Existing files of the cluster are replaced only with --overwrite, and stay until the new file is complete. This includes incomplete files of clients that were killed.";
 const REPORTS = "With --format json or yaml, the output can be parsed by programs.";
