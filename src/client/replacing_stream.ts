@@ -28,9 +28,10 @@ export async function isLostByCreation(
   { writeType, signal }: { readonly writeType: WriteType; readonly signal: Signal },
 ): Promise<boolean> {
   const old = await orNull(master.getStatus(path, { loadMetadata: "ONCE" }, signal));
-  if (old === null || old.isDirectory || !old.isCompleted) return false;
-  // The under store keeps its version until a file of this type is persisted.
-  return !(writeType === "ASYNC_THROUGH" && old.isPersisted);
+  if (old === null || old.isDirectory) return false;
+  // The under store keeps its version until a file of this type is persisted. Other types remove
+  // it at once, also when an incomplete file hides it.
+  return writeType !== "ASYNC_THROUGH" || (old.isCompleted && !old.isPersisted);
 }
 
 export class ReplacingStream extends FileOutStream {

@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, before, describe, test } from "node:test";
 import { closed } from "../../src/client/closed.ts";
@@ -14,6 +14,8 @@ import { LocalCluster } from "./local_cluster.ts";
 
 const BLOCK_BYTES = 256 * 1024;
 const LONG = Buffer.alloc(3 * BLOCK_BYTES, "a");
+/** A file that can be opened, and whose first read fails. */
+const UNREADABLE = "/proc/self/mem";
 
 describe("versions of a file in the TypeScript client", () => {
   let cluster: LocalCluster;
@@ -79,6 +81,36 @@ describe("versions of a file in the TypeScript client", () => {
       assert.deepEqual([out.writableFinished, await names(folder)], [false, ["f"]]);
       assert.notEqual(out.fate, "complete");
       await cluster.until("it has left", () => readdirSync(stored(folder)).length === 1);
+    });
+
+  for (const writeType of ["MUST_CACHE", "ASYNC_THROUGH", "CACHE_THROUGH", "THROUGH"] as const)
+    test(`a version that an incomplete file hides outlasts failed writes of ${writeType}`, async () => {
+      const path = `/hidden-${writeType}/f`;
+      const setting = `-Dalluxio.user.file.writetype.default=${writeType}`;
+      const copy = (from: string) =>
+        cluster.cli("fs", setting, "copyFromLocal", "--overwrite", from, path);
+      const hide = async () => {
+        const out = await files.createFile(path, { writeType: "ASYNC_THROUGH", isOverwrite: true });
+        out.on("error", () => undefined); // it is replaced
+      };
+      await files.writeFile(path, "old", { writeType: "CACHE_THROUGH" });
+      await hide();
+      const out = await files.createFile(path, {
+        writeType,
+        isOverwrite: true,
+        replacesAtEnd: true,
+      });
+      await closed(out.destroy());
+      assert.equal(readFileSync(stored(path), "utf8"), "old");
+
+      await hide();
+      assert.match((await copy(UNREADABLE)).stderr, /EIO/);
+      assert.equal(readFileSync(stored(path), "utf8"), "old");
+
+      await hide();
+      writeFileSync(join(cluster.dir, "new"), "new");
+      assert.equal((await copy(join(cluster.dir, "new"))).exit, 0);
+      assert.deepEqual([await read(path), await names(dirname(path))], ["new", ["f"]]);
     });
 
   test("a plain overwrite needs room for one version only", async () => {

@@ -452,8 +452,8 @@ export class TreeCopy {
   }
 
   /**
-   * Writes a file. A complete file is kept until the new one is complete; an incomplete one is
-   * replaced at once.
+   * Writes a file. A complete file is kept until the new one is complete, and so is a version in
+   * the under store that an incomplete one hides.
    */
   async #upload(source: Readable, job: Job & { readonly to: ClusterPlace }): Promise<void> {
     const { from, to, entry } = job;
@@ -486,7 +486,7 @@ export class TreeCopy {
       // A private file stays private when it is written anew.
       const mode = this.#options.isPreserving ? entry.mode : replacedMode;
       const options = { isOverwrite, signal, ...(mode === undefined ? {} : { mode }) };
-      sink = await to.files.createFile(to.path, options);
+      sink = await to.files.createFile(to.path, { ...options, replacesAtEnd: true });
     } catch (error) {
       source.destroy();
       if (signal.aborted && isLeftBehind(error)) throw leftBehind(to, error);
