@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { parseUri } from "../../client/authority.ts";
+import type { ReadRange } from "../../client/opened_file.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { parsePath } from "../../common/path.ts";
 import { visible } from "../../common/visible.ts";
@@ -28,12 +29,12 @@ const PIECE_BYTES = 1024;
 async function show(
   session: Session,
   target: Target,
-  range: { readonly startBytes?: number; readonly lengthBytes?: number },
+  rangeIn: (fileBytes: number) => Pick<ReadRange, "startBytes" | "lengthBytes">,
 ): Promise<void> {
   const { console } = session;
   await fileStatusOf(target);
   const file = await target.files.openFile(target.path, { signal: console.signal });
-  for await (const bytes of file.chunks({ ...range, signal: console.signal }))
+  for await (const bytes of file.chunks({ ...rangeIn(file.lengthBytes), signal: console.signal }))
     await console.out(bytes);
 }
 
@@ -45,7 +46,7 @@ const cat: Command = {
   argumentsMax: 1,
   async run(session, given) {
     const targets = await expand(session, given.positional[0] ?? "");
-    await forEachOf(targets, (target) => show(session, target, {}));
+    await forEachOf(targets, (target) => show(session, target, () => ({})));
     return EXIT_OK;
   },
 };
@@ -66,11 +67,11 @@ function piece(isTail: boolean): Command {
     async run(session, given) {
       const wanted = countOf(given.value("c") ?? String(PIECE_BYTES), "-c");
       const targets = await expand(session, given.positional[0] ?? "");
-      await forEachOf(targets, async (target) => {
-        const status = await fileStatusOf(target);
-        const startBytes = isTail ? Math.max(0, status.lengthBytes - wanted) : 0;
-        await show(session, target, { startBytes, lengthBytes: wanted });
+      const rangeIn = (fileBytes: number) => ({
+        startBytes: isTail ? Math.max(0, fileBytes - wanted) : 0,
+        lengthBytes: wanted,
       });
+      await forEachOf(targets, (target) => show(session, target, rangeIn));
       return EXIT_OK;
     },
   };
