@@ -99,3 +99,14 @@ test("a log stays one file for its writers when its directory is renamed during 
   assert.equal(folder.children.get("x")?.id, node.id);
   await files.release(writer);
 });
+
+test("a file that is removed right after its fsync keeps its attributes", async () => {
+  const { files, tree, view } = await mountFake();
+  const { root } = view.nodes;
+  const { node, handle } = await files.create(root, "temp", { mode: 0o600, flags: 2 }, CALLER);
+  await files.write(handle, 0, Buffer.from("bytes"));
+  await files.sync(handle);
+  await tree.unlink(root, "temp", CALLER);
+  assert.equal((await tree.attributes(node, CALLER)).sizeBytes, 5);
+  await files.release(handle);
+});

@@ -199,9 +199,10 @@ export class Tree {
    * @returns true when its name is free then
    */
   async #setAside(parent: Node, node: Node, caller: Caller, back: Path | null): Promise<boolean> {
-    if (node.openCount === 0 || node.isHere) return false;
+    if (node.openCount === 0) return false;
     // Its attributes can no longer be asked for by name.
-    await this.#view.statusOf(node, caller);
+    if (!node.isHere || node.known === null) await this.#view.statusOf(node, caller);
+    if (node.isHere) return false;
     const name = newHiddenName();
     await this.#note(node, caller, { hidden: name, back });
     const seen = { path: this.#view.childPath(parent, node.name), id: node.fileId };
