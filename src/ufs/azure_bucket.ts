@@ -63,6 +63,8 @@ type Call = Omit<AzureCall, "path"> & {
   readonly key: string;
   /** Whether the call must not be repeated when its answer is lost. */
   readonly isOnce?: boolean;
+  /** Called each time that it is sent. */
+  readonly confirm?: Confirm | undefined;
 };
 
 type Seen = { readonly object: S3Object; readonly headers: IncomingMessage["headers"] };
@@ -136,7 +138,10 @@ export class AzureBucket implements ObjectBucket {
     return this.#error(`read ${this.#at(key)}`, error);
   }
 
-  async #call(what: string, { key, isOnce = false, ...call }: Call): Promise<IncomingMessage> {
+  async #call(
+    what: string,
+    { key, isOnce = false, confirm, ...call }: Call,
+  ): Promise<IncomingMessage> {
     if (key.includes("\\"))
       throw new RockpoolError(
         "INVALID_ARGUMENT",
@@ -147,6 +152,7 @@ export class AzureBucket implements ObjectBucket {
     const path = key === "" ? container : `${container}/${key}`;
     for (let attempt = 1; ; attempt++)
       try {
+        await confirm?.();
         const answer = await this.#requests.send({ ...call, path });
         const { statusCode = 0, headers } = answer;
         if (statusCode < 300) return answer;
@@ -231,10 +237,10 @@ export class AzureBucket implements ObjectBucket {
   }
 
   /** @throws RockpoolError ALREADY_EXISTS when a file has the name of the directory `key` */
-  async put(key: string, bytes: Uint8Array): Promise<void> {
+  async put(key: string, bytes: Uint8Array, confirm?: Confirm): Promise<void> {
     if (key.endsWith("/")) return this.#putMarker(key.slice(0, -1));
     const headers = { "x-ms-blob-type": "BlockBlob" };
-    await this.#do(`write ${this.#at(key)}`, { method: "PUT", key, headers, body: bytes });
+    await this.#do(`write ${this.#at(key)}`, { method: "PUT", key, headers, body: bytes, confirm });
   }
 
   /** A marker has the name that a file would have, so it must replace nothing. */
@@ -267,6 +273,7 @@ export class AzureBucket implements ObjectBucket {
     to: string,
     { etag }: Original,
     replaces: Replaces,
+    confirm?: Confirm,
   ): Promise<string> {
     const what = `copy ${this.#at(from)} to ${this.#at(to)}`;
     const found = await this.#lookAtWhole(from);
@@ -280,7 +287,7 @@ export class AzureBucket implements ObjectBucket {
       ...conditionOf(replaces),
     };
     const isOnce = replaces !== "anything";
-    const call = { method: "PUT", key: to, headers, isOnce } as const;
+    const call = { method: "PUT", key: to, headers, isOnce, confirm } as const;
     const answer = await this.#do(what, call).catch(async (error: unknown) => {
       // Callers look for a file in the way. They would find none, and try again without end.
       const isFolder = isTaken(error) && isMarker(await this.#look(to));
@@ -308,9 +315,9 @@ export class AzureBucket implements ObjectBucket {
   }
 
   /** Removes a blob. A real directory that is not empty stays. */
-  async remove(key: string): Promise<void> {
-    if (key.endsWith("/")) await this.#removeFolder(key);
-    else await orNull(this.#do(`remove ${this.#at(key)}`, { method: "DELETE", key }));
+  async remove(key: string, confirm?: Confirm): Promise<void> {
+    if (key.endsWith("/")) await this.#removeFolder(key, confirm);
+    else await orNull(this.#do(`remove ${this.#at(key)}`, { method: "DELETE", key, confirm }));
   }
 
   async removeVersion(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
@@ -335,24 +342,24 @@ export class AzureBucket implements ObjectBucket {
   }
 
   /** Removes objects, some at a time; directories last, the deepest first. */
-  async removeMany(objects: readonly Removal[]): Promise<readonly string[]> {
+  async removeMany(objects: readonly Removal[], confirm?: Confirm): Promise<readonly string[]> {
     const replaced: string[] = [];
     const removeOne = async ({ key, etag }: Removal) => {
-      if (etag === null) await this.remove(key);
-      else if (!(await this.removeSeen(key, etag))) replaced.push(key);
+      if (etag === null) await this.remove(key, confirm);
+      else if (!(await this.removeSeen(key, etag, confirm))) replaced.push(key);
     };
     const files = objects.filter(({ key }) => !key.endsWith("/"));
     await forEachOf(files, REMOVALS_AT_ONCE, removeOne);
     const folders = objects.map(({ key }) => key).filter((key) => key.endsWith("/"));
     for (const folder of folders.sort((a, b) => b.length - a.length))
-      await this.#removeFolder(folder);
+      await this.#removeFolder(folder, confirm);
     return replaced;
   }
 
-  async #removeFolder(key: string): Promise<void> {
+  async #removeFolder(key: string, confirm?: Confirm): Promise<void> {
     try {
       const marker = await this.head(key);
-      if (marker !== null) await this.removeSeen(key, marker.etag);
+      if (marker !== null) await this.removeSeen(key, marker.etag, confirm);
     } catch (error) {
       if (!(error instanceof S3Error) || error.code !== "DirectoryIsNotEmpty") throw error;
     }

@@ -217,7 +217,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
 
   async create(
     path: string,
-    options: UfsCreateOptions & UfsReplacing & UfsFounding,
+    options: UfsCreateOptions & UfsReplacing & UfsFounding & UfsConfirming,
   ): Promise<UfsWriter> {
     const clean = this.#check(path);
     // Checked here as well as at `commit`, so that the caller does not write all bytes for nothing.
@@ -241,7 +241,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
 
   async #begin(
     path: string,
-    options: UfsCreateOptions & UfsReplacing & UfsFounding,
+    options: UfsCreateOptions & UfsReplacing & UfsFounding & UfsConfirming,
   ): Promise<UfsWriter> {
     const name = nameOf(path);
     const suffix = Buffer.byteLength(name) > NAME_BYTES_MAX - 32 ? "long" : name;
@@ -290,7 +290,13 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
   async #publish(
     temporary: string,
     path: string,
-    { owner, group, mode, replaces = false }: UfsCreateOptions & UfsReplacing,
+    {
+      owner,
+      group,
+      mode,
+      replaces = false,
+      confirm,
+    }: UfsCreateOptions & UfsReplacing & UfsConfirming,
     lengthBytes: number,
   ): Promise<UfsStatus> {
     const written = await this.#find(temporary);
@@ -302,7 +308,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
       );
     if (written.mode !== mode) await this.setMode(temporary, mode);
     await this.#give(temporary, owner, group);
-    await this.#rename(written, { source: temporary, target: path, replaces });
+    await this.#rename(written, { source: temporary, target: path, replaces, confirm });
     const status = await this.#find(path);
     if (status === null)
       throw new RockpoolError("NOT_FOUND", `${path} was removed while it was written`, "");

@@ -9,7 +9,13 @@
 import { RockpoolError } from "../common/errors.ts";
 import { nameTaken } from "./local_places.ts";
 import type { StepCheck } from "./lost_calls.ts";
-import type { UfsReader, UfsStatus, UfsVersion, UnderFileSystem } from "./under_file_system.ts";
+import type {
+  UfsConfirming,
+  UfsReader,
+  UfsStatus,
+  UfsVersion,
+  UnderFileSystem,
+} from "./under_file_system.ts";
 
 const PIECE_BYTES = 1024 * 1024;
 /** How often a file may be written while it is moved, before the move fails with UNAVAILABLE. */
@@ -17,6 +23,8 @@ const MOVES_MAX = 5;
 
 /** Fingerprints of a copied version and of its copy. */
 type Moved = { readonly version: string; readonly copy: string };
+/** `confirm` is called before a copy gets its name, and before the original is removed. */
+type Move = UfsConfirming & { readonly replaces: boolean; readonly check: StepCheck };
 type Store = Pick<UnderFileSystem, "status" | "open" | "create" | "remove">;
 
 /** @throws RockpoolError ALREADY_EXISTS when `to` has other bytes and not `replaces` */
@@ -24,7 +32,7 @@ export async function moveAcross(
   store: Store,
   from: string,
   to: string,
-  { replaces, check }: { readonly replaces: boolean; readonly check: StepCheck },
+  { replaces, check, confirm }: Move,
 ): Promise<void> {
   /** The only version of `to` that may be replaced; null: none. */
   let ours: string | null = null;
@@ -35,10 +43,16 @@ export async function moveAcross(
     if (isTaken && !(await haveSameBytes(store, [from, file], [to, there]))) throw nameTaken(to);
     const moved: Moved = isTaken
       ? { version: file.fingerprint, copy: there.fingerprint }
-      : await copy(store, from, to, { ...file, replaces: replaces || there !== null }, check);
+      : await copy(
+          store,
+          from,
+          to,
+          { ...file, confirm, replaces: replaces || there !== null },
+          check,
+        );
     ours = moved.copy;
     if ((await store.status(from))?.fingerprint !== moved.version) continue;
-    if (await removeVersion(store, from, moved.version, check)) return;
+    if (await removeVersion(store, from, moved.version, { check, confirm })) return;
   }
   throw new RockpoolError("UNAVAILABLE", `${from} is written all the time while it is moved`);
 }
@@ -48,14 +62,18 @@ async function removeVersion(
   store: Store,
   path: string,
   version: string,
-  check: StepCheck,
+  { check, confirm }: Omit<Move, "replaces">,
 ): Promise<boolean> {
   let isSame = true;
   const isMeant = ({ fingerprint }: UfsVersion) => {
     isSame = fingerprint === version;
     return isSame;
   };
-  await store.remove(path, false, { confirm: check, isMeant }).catch((error: unknown) => {
+  const confirmBoth = async () => {
+    await confirm?.();
+    check();
+  };
+  await store.remove(path, false, { confirm: confirmBoth, isMeant }).catch((error: unknown) => {
     if (isSame) throw error;
   });
   return isSame;

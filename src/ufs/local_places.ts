@@ -24,6 +24,7 @@ import type { TreeEntry, TreeStore } from "./known_tree.ts";
 import { codeOf, leadsNowhere, nullIfNowhere } from "./local_errors.ts";
 import { versionOf } from "./local_reader.ts";
 import type { StepCheck } from "./lost_calls.ts";
+import type { Confirm } from "./under_file_system.ts";
 
 /** Flag of Linux: opens a file of any kind only to refer to it, not to read or write it. */
 export const O_PATH = 0o10000000;
@@ -94,13 +95,19 @@ export async function syncFolder(path: string): Promise<void> {
 
 /**
  * Renames a file, without replacing an existing one.
+ * @param confirm called before the old name is given up
  * @throws RockpoolError ALREADY_EXISTS; other errors of the file system as they are
  */
-export async function moveToFree(from: string, to: string, check: StepCheck): Promise<void> {
+export async function moveToFree(
+  from: string,
+  to: string,
+  check: StepCheck,
+  confirm?: Confirm,
+): Promise<void> {
   try {
     await link(from, to);
   } catch (error) {
-    if (NO_LINKS.test(codeOf(error))) return moveToClaimed(from, to, check);
+    if (NO_LINKS.test(codeOf(error))) return moveToClaimed(from, to, check, confirm);
     if (codeOf(error) !== "EEXIST") throw error;
     // An earlier call may have been cut off between `link` and `unlink`: then both names are the
     // same file. Inode numbers of network file systems need all 64 bits.
@@ -109,6 +116,7 @@ export async function moveToFree(from: string, to: string, check: StepCheck): Pr
     if (source.ino !== there.ino || source.dev !== there.dev) throw nameTaken(to);
     if (source.nlink === 1n || (await isOneEntry(from, to))) return;
   }
+  await confirm?.();
   check();
   await unlink(from);
 }
@@ -129,9 +137,15 @@ export async function leadsTo(alias: string, path: string): Promise<boolean> {
 /**
  * Reserves the name with an empty file, then renames over it. For file systems without hard links.
  */
-export async function moveToClaimed(from: string, to: string, check: StepCheck): Promise<void> {
+export async function moveToClaimed(
+  from: string,
+  to: string,
+  check: StepCheck,
+  confirm?: Confirm,
+): Promise<void> {
   check();
   await claim(from, to);
+  await confirm?.();
   check();
   try {
     await rename(from, to);
@@ -190,7 +204,7 @@ function kindOf(entry: Dirent<Buffer>): TreeEntry["kind"] {
   return entry.isFile() ? "file" : "other";
 }
 
-export const localTree = (check: StepCheck): TreeStore => ({
+export const localTree = (check: StepCheck, confirm?: Confirm): TreeStore => ({
   async entries(path) {
     try {
       const entries = await readdir(path, { withFileTypes: true, encoding: "buffer" });
@@ -206,11 +220,13 @@ export const localTree = (check: StepCheck): TreeStore => ({
       // A link has no bytes to lose.
       if (stats?.isFile() && !isMeant(versionOf(stats))) return false;
     }
+    await confirm?.();
     check();
     await unlink(path).catch(nullIfNowhere);
     return true;
   },
   async removeEmpty(path) {
+    await confirm?.();
     check();
     try {
       await rmdir(path);

@@ -140,7 +140,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   }
 
   /** For a call that reads or removes a whole tree. @param check that of this call */
-  #treeFor(check: StepCheck): TreeStore {
+  #treeFor(check: StepCheck, { confirm }: UfsConfirming = {}): TreeStore {
     const inTurn = <T>(path: string, work: (tree: TreeStore) => Promise<T>) =>
       this.#lanes.run(() =>
         this.#watched([path], (checkOwn) => {
@@ -148,7 +148,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
             check();
             checkOwn();
           };
-          return work(localTree(checkBoth));
+          return work(localTree(checkBoth, confirm));
         }),
       );
     return {
@@ -442,7 +442,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   async rename(
     from: string,
     to: string,
-    { replaces = false, confirm, onVisible }: UfsMoving = {},
+    { replaces = false, confirm, confirmStep, onVisible }: UfsMoving = {},
   ): Promise<void> {
     await this.#atOnce("rename", [from, to], async (check) => {
       const source = await this.#locate(from);
@@ -459,20 +459,22 @@ export class LocalUnderFileSystem implements UnderFileSystem {
           throw nameTaken(to, "exists in the under store and is a directory");
         await confirm?.();
         if (!isBeside) await this.#makeFolders(dirname(target), check);
+        const across = { replaces, check, confirm: confirmStep };
         const isElsewhere = there?.isFile() === true && there.dev !== stats.dev;
         if (isElsewhere && stats.isFile() && !replaces)
-          return moveAcross(this, source, target, { replaces, check });
+          return moveAcross(this, source, target, across);
         // In the place of its own target, a link would lead to itself, and the bytes would be gone.
         const isAlias = replaces && stats.isSymbolicLink() && (await leadsTo(source, target));
+        await confirmStep?.();
         check();
         try {
           if (isAlias) await unlink(source);
           else if (replaces && !stats.isDirectory()) await rename(source, target);
-          else if (!stats.isDirectory()) await moveToFree(source, target, check);
+          else if (!stats.isDirectory()) await moveToFree(source, target, check, confirmStep);
           else await this.#moveFolder(source, target, check);
         } catch (error) {
           if (codeOf(error) !== "EXDEV" || !stats.isFile()) throw error;
-          return moveAcross(this, source, target, { replaces, check });
+          return moveAcross(this, source, target, across);
         }
         check();
         onVisible?.();
@@ -504,10 +506,10 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return this.#atOnce("remove", [path], async (check) => {
       const clean = await this.#locateToChange(path);
       if (clean === this.#root) throw rootStays(path);
-      await confirm?.();
       try {
         const stats = await lstat(clean);
         if (stats.isFile() && isMeant?.(versionOf(stats)) === false) throw othersStay(path);
+        await confirm?.();
         check();
         if (!stats.isDirectory()) await unlink(clean);
         else if (isRecursive) await removeTree(Buffer.from(clean), { confirm, check });
@@ -543,7 +545,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       const stats = await lstat(clean).catch(nullIfNowhere);
       if (stats === null) return null;
       if (!stats.isDirectory() && !stats.isSymbolicLink()) return clean;
-      const tree = this.#treeFor(check);
+      const tree = this.#treeFor(check, known);
       const left = stats.isDirectory() ? await removeKnownIn(tree, clean, known) : null;
       check();
       if (stats.isSymbolicLink()) await unlink(clean);

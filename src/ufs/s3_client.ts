@@ -5,21 +5,17 @@
  *   growing, random pauses.
  * - Calls that must not be repeated (`putNew`, `complete` with a condition) are made once. Their
  *   callers find out what happened when an answer is lost.
+ * - A `confirm` is called each time that a change is sent.
  * - Failures are RockpoolErrors (s3_errors.ts) that name the location and never a credential.
  * @module
  */
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
-import type {
-  CopyObjectCommandInput,
-  CreateMultipartUploadCommandInput,
-  S3ClientConfig,
-} from "@aws-sdk/client-s3";
+import type { CopyObjectCommandInput, CreateMultipartUploadCommandInput } from "@aws-sdk/client-s3";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
-import { s3Agents } from "./s3_agents.ts";
 import { etagsIn, type Look, lookAt, notesForCopy, PART_BYTES_MIN } from "./s3_copy_notes.ts";
-import { type S3Dialect, speak } from "./s3_dialect.ts";
+import type { S3Dialect } from "./s3_dialect.ts";
 import { errorOfObject, S3Error, s3Error } from "./s3_errors.ts";
 import {
   bare,
@@ -30,9 +26,9 @@ import {
   type S3ListedObject,
   type S3Page,
 } from "./s3_listing.ts";
+import { confirmed, type Loaded, load } from "./s3_loading.ts";
 import { withReason } from "./s3_reason.ts";
 import { removeOneVersion } from "./s3_removal.ts";
-import type { s3 } from "./s3_sdk.ts";
 import type { Confirm } from "./under_file_system.ts";
 
 export type S3Options = {
@@ -81,10 +77,6 @@ export type Replaces = "nothing" | "anything" | { readonly etag: string };
 
 export type S3Part = { readonly number: number; readonly etag: string };
 
-type Sdk = typeof s3;
-type Client = InstanceType<Sdk["S3Client"]>;
-type Loaded = { readonly sdk: Sdk; readonly client: Client; readonly once: Client };
-
 /** What under stores need of a bucket. Other stores of objects offer the same. */
 export type ObjectBucket = Pick<S3Bucket, Exclude<keyof S3Bucket, "beginCopy" | "copyPart">>;
 
@@ -92,9 +84,6 @@ export type ObjectBucket = Pick<S3Bucket, Exclude<keyof S3Bucket, "beginCopy" | 
 export type Removal = { readonly key: string; readonly etag: string | null };
 
 export const REMOVED_AT_ONCE_MAX = 1000;
-const ATTEMPTS_MAX = 4;
-const SOCKETS_MAX = 64;
-const SILENCE_MAX_MS = 20_000;
 const MAKER = "rockpool-maker";
 const LISTED_AT_ONCE = 1000;
 
@@ -176,10 +165,13 @@ export class S3Bucket {
     });
   }
 
-  async put(key: string, bytes: Uint8Array): Promise<void> {
+  async put(key: string, bytes: Uint8Array, confirm?: Confirm): Promise<void> {
     await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
       client.send(
-        new sdk.PutObjectCommand({ ...this.#key(key), ...this.#sealed(), Body: bodyOf(bytes) }),
+        confirmed(
+          new sdk.PutObjectCommand({ ...this.#key(key), ...this.#sealed(), Body: bodyOf(bytes) }),
+          confirm,
+        ),
       ),
     );
   }
@@ -214,6 +206,7 @@ export class S3Bucket {
     to: string,
     original: Original,
     replaces: Replaces,
+    confirm?: Confirm,
   ): Promise<string> {
     const { etag, lengthBytes } = original;
     const notesBy = (look: Look) =>
@@ -222,11 +215,11 @@ export class S3Bucket {
     // A large object may be the copy of one in parts, whose former etags need a new time.
     const look = changes || lengthBytes > PART_BYTES_MIN ? await this.#look(from) : null;
     const isNoted = look !== null && (changes || etagsIn(look.found).formerEtags.length > 0);
-    const made = await this.#copyOnce(from, to, isNoted ? notesBy(look) : {}, replaces);
+    const made = await this.#copyOnce(from, to, isNoted ? notesBy(look) : {}, replaces, confirm);
     if (isNoted || made === etag || made === "") return made;
     // Etags here are no digests of the bytes, as with encryption by keys: this copy lacks its note.
     this.#areEtagsDigests = false;
-    return this.#copyOnce(from, to, notesBy(await this.#look(from)), { etag: made });
+    return this.#copyOnce(from, to, notesBy(await this.#look(from)), { etag: made }, confirm);
   }
 
   /** @returns the copy's etag; "" when the store tells none */
@@ -235,18 +228,19 @@ export class S3Bucket {
     to: string,
     notes: Partial<CopyObjectCommandInput>,
     replaces: Replaces,
+    confirm?: Confirm,
   ): Promise<string> {
     if (replaces !== "anything" && this.#knowsCopyConditions)
       try {
-        return await this.#copy(from, to, { ...notes, ...conditionOf(replaces) });
+        return await this.#copy(from, to, { ...notes, ...conditionOf(replaces) }, confirm);
       } catch (error) {
         if (!isUnknownCall(error)) throw error;
-        const made = await this.#copy(from, to, notes);
+        const made = await this.#copy(from, to, notes, confirm);
         // It was the condition that the store refused. Some know only the one for new objects.
         if (replaces === "nothing") this.#knowsCopyConditions = false;
         return made;
       }
-    return this.#copy(from, to, notes);
+    return this.#copy(from, to, notes, confirm);
   }
 
   /** Whether a copy of the object gets another etag: the object came in parts, or is encrypted. */
@@ -254,18 +248,16 @@ export class S3Bucket {
     return etag.includes("-") || !this.#areEtagsDigests;
   }
 
-  async #copy(from: string, to: string, more: Partial<CopyObjectCommandInput>): Promise<string> {
+  async #copy(
+    from: string,
+    to: string,
+    more: Partial<CopyObjectCommandInput>,
+    confirm?: Confirm,
+  ): Promise<string> {
+    const input = { ...this.#key(to), ...this.#sealed(), ...more, CopySource: this.#source(from) };
     const { CopyObjectResult } = await this.#call(
       `copy ${this.#at(from)} to ${this.#at(to)}`,
-      ({ sdk, client }) =>
-        client.send(
-          new sdk.CopyObjectCommand({
-            ...this.#key(to),
-            ...this.#sealed(),
-            ...more,
-            CopySource: this.#source(from),
-          }),
-        ),
+      ({ sdk, client }) => client.send(confirmed(new sdk.CopyObjectCommand(input), confirm)),
     );
     return bare(CopyObjectResult?.ETag);
   }
@@ -314,10 +306,10 @@ export class S3Bucket {
   }
 
   /** Removes an object. No error when there is none. */
-  async remove(key: string): Promise<void> {
+  async remove(key: string, confirm?: Confirm): Promise<void> {
     await orNull(
       this.#call(`remove ${this.#at(key)}`, ({ sdk, client }) =>
-        client.send(new sdk.DeleteObjectCommand(this.#key(key))),
+        client.send(confirmed(new sdk.DeleteObjectCommand(this.#key(key)), confirm)),
       ),
     );
   }
@@ -335,14 +327,16 @@ export class S3Bucket {
 
   /** As `removeVersion`, for an object that the caller has just looked at. */
   removeSeen(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
-    return removeOneVersion(this, key, etag, () => this.#removeOnce(key, etag), confirm);
+    return removeOneVersion(this, key, etag, () => this.#removeOnce(key, etag, confirm), confirm);
   }
 
-  async #removeOnce(key: string, etag: string): Promise<boolean> {
+  async #removeOnce(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
     const ask = (condition: { readonly IfMatch?: string }) =>
       orNull(
         this.#call(`remove ${this.#at(key)}`, ({ sdk, once }) =>
-          once.send(new sdk.DeleteObjectCommand({ ...this.#key(key), ...condition })),
+          once.send(
+            confirmed(new sdk.DeleteObjectCommand({ ...this.#key(key), ...condition }), confirm),
+          ),
         ),
       ).then(() => true);
     if (this.#knowsRemovalConditions && etag !== "")
@@ -363,18 +357,14 @@ export class S3Bucket {
    * @param objects at most REMOVED_AT_ONCE_MAX
    * @returns keys of objects that stay, since they have another etag
    */
-  async removeMany(objects: readonly Removal[]): Promise<readonly string[]> {
+  async removeMany(objects: readonly Removal[], confirm?: Confirm): Promise<readonly string[]> {
     const what = `remove ${objects.length} objects from ${this.#at(objects[0]?.key ?? "")} on`;
     const Objects = objects.map(({ key: Key, etag }) =>
       etag === null ? { Key } : { Key, ETag: `"${etag}"` },
     );
+    const input = { Bucket: this.#options.bucket, Delete: { Objects, Quiet: true } };
     const { Errors = [] } = await this.#call(what, ({ sdk, client }) =>
-      client.send(
-        new sdk.DeleteObjectsCommand({
-          Bucket: this.#options.bucket,
-          Delete: { Objects, Quiet: true },
-        }),
-      ),
+      client.send(confirmed(new sdk.DeleteObjectsCommand(input), confirm)),
     );
     const isReplaced = ({ Code }: { readonly Code?: string | undefined }) =>
       Code === "PreconditionFailed" || Code === "ConditionalRequestConflict";
@@ -493,19 +483,23 @@ export class S3Bucket {
       readonly maker: string;
       readonly replaces?: Replaces;
     },
+    confirm?: Confirm,
   ): Promise<string> {
     const { uploadId, parts, maker, replaces = "anything" } = upload;
     try {
       const { ETag } = await this.#call(`write ${this.#at(key)}`, ({ sdk, client, once }) =>
         (replaces === "anything" ? client : once).send(
-          new sdk.CompleteMultipartUploadCommand({
-            ...this.#key(key),
-            UploadId: uploadId,
-            MultipartUpload: {
-              Parts: parts.map(({ number, etag }) => ({ PartNumber: number, ETag: etag })),
-            },
-            ...conditionOf(replaces),
-          }),
+          confirmed(
+            new sdk.CompleteMultipartUploadCommand({
+              ...this.#key(key),
+              UploadId: uploadId,
+              MultipartUpload: {
+                Parts: parts.map(({ number, etag }) => ({ PartNumber: number, ETag: etag })),
+              },
+              ...conditionOf(replaces),
+            }),
+            confirm,
+          ),
         ),
       );
       return bare(ETag);
@@ -563,33 +557,6 @@ function conditionOf(replaces: Replaces) {
 /** Whether a store does not know a call or a condition. Stores use either status for that. */
 export function isUnknownCall(error: unknown): boolean {
   return isRockpoolError(error, "UNIMPLEMENTED") || isRockpoolError(error, "INVALID_ARGUMENT");
-}
-
-async function load(options: S3Options): Promise<Loaded> {
-  // Hides the SDK's warning that later versions need a newer Node: its version is fixed here.
-  process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
-  const { s3: sdk } = await import("./s3_sdk.ts");
-  const { endpoint = null, region = null, credentials = null, dialect = null } = options;
-  const config: S3ClientConfig = {
-    forcePathStyle: options.isPathStyle ?? false,
-    maxAttempts: options.attemptsMax ?? ATTEMPTS_MAX,
-    followRegionRedirects: endpoint === null,
-    // Some stores send wrong checksums for ranges. Rockpool checks what it reads by other means.
-    responseChecksumValidation: "WHEN_REQUIRED",
-    requestHandler: {
-      socketTimeout: options.silenceMaxMs ?? SILENCE_MAX_MS,
-      ...s3Agents(options.socketsMax ?? SOCKETS_MAX),
-    },
-    ...(dialect === null ? {} : { requestChecksumCalculation: "WHEN_REQUIRED" as const }),
-    ...(endpoint === null ? {} : { endpoint }),
-    ...(region === null ? {} : { region }),
-    ...(credentials === null ? {} : { credentials }),
-  };
-  const client = new sdk.S3Client(config);
-  const { requestHandler } = client.config;
-  const once = new sdk.S3Client({ ...config, requestHandler, maxAttempts: 1 });
-  if (dialect !== null) for (const one of [client, once]) speak(sdk, one, dialect);
-  return { sdk, client, once };
 }
 
 /** The same bytes as a Buffer. */

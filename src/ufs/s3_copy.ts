@@ -19,7 +19,7 @@ import {
   type S3Object,
   type S3Part,
 } from "./s3_client.ts";
-import { TEMPORARY_PREFIX } from "./under_file_system.ts";
+import { type Confirm, TEMPORARY_PREFIX } from "./under_file_system.ts";
 
 /**
  * Size of the parts that the store copies. S3 allows 5 GiB; but most stores send nothing while they
@@ -68,9 +68,15 @@ export class S3Copier {
    * @throws RockpoolError NOT_FOUND when `from` does not exist; UNAVAILABLE when it was replaced
    * meanwhile; see S3Bucket.copyWhole for errors about `to`
    */
-  async copy(from: string, to: string, found: Original, replaces: Replaces): Promise<string> {
+  async copy(
+    from: string,
+    to: string,
+    found: Original,
+    replaces: Replaces,
+    confirm?: Confirm,
+  ): Promise<string> {
     if (found.lengthBytes <= this.#partBytes)
-      return this.#bucket.copyWhole(from, to, found, replaces);
+      return this.#bucket.copyWhole(from, to, found, replaces, confirm);
     const object = await this.#existing(from);
     const note = noteOf(from, to);
     const left = await this.#bucket.readSmall(note);
@@ -89,10 +95,12 @@ export class S3Copier {
           "It is tried again",
         );
       const upload = { uploadId, parts, maker };
-      made = await this.#bucket.complete(to, { ...upload, replaces }).catch((error: unknown) => {
-        if (replaces === "anything" || !isUnknownCall(error)) throw error;
-        return this.#bucket.complete(to, upload);
-      });
+      made = await this.#bucket
+        .complete(to, { ...upload, replaces }, confirm)
+        .catch((error: unknown) => {
+          if (replaces === "anything" || !isUnknownCall(error)) throw error;
+          return this.#bucket.complete(to, upload, confirm);
+        });
     } catch (error) {
       const undo = this.#bucket.abandon(to, uploadId).then(() => this.#bucket.remove(note));
       await undo.catch(() => {}); // the first error is the one to report; the note stays for the next attempt

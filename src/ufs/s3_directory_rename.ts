@@ -180,8 +180,11 @@ export class S3DirectoryRename {
       for await (const { objects } of this.#bucket.list(this.#note, { isFlat: true }))
         notes.push(...objects.map(({ key }) => key));
     // The first one last: without it, nobody would look for the others.
-    await this.#remover.removeKeys(notes.filter((key) => key !== this.#note));
-    if (notes.includes(this.#note)) await this.#bucket.remove(this.#note);
+    await this.#remover.removeKeys(
+      notes.filter((key) => key !== this.#note),
+      this.#confirm,
+    );
+    if (notes.includes(this.#note)) await this.#bucket.remove(this.#note, this.#confirm);
   }
 
   /** Notes versions before they are copied. */
@@ -191,13 +194,13 @@ export class S3DirectoryRename {
     this.#notes.push(key);
     const note = noteFor(sources.map(({ object }) => object));
     if (isFirst) this.#firstNote = note;
-    await this.#bucket.put(key, Buffer.from(note));
+    await this.#bucket.put(key, Buffer.from(note), this.#confirm);
   }
 
   /** Notes that originals are being removed. */
   async #mark(): Promise<void> {
     if (this.#isMarked || this.#firstNote === "") return;
-    await this.#bucket.put(this.#note, Buffer.from(this.#firstNote + REMOVING));
+    await this.#bucket.put(this.#note, Buffer.from(this.#firstNote + REMOVING), this.#confirm);
     this.#isMarked = true;
   }
 
@@ -205,7 +208,7 @@ export class S3DirectoryRename {
   async #unmark(): Promise<void> {
     if (!this.#isMarked) return;
     try {
-      await this.#bucket.put(this.#note, Buffer.from(this.#firstNote));
+      await this.#bucket.put(this.#note, Buffer.from(this.#firstNote), this.#confirm);
       this.#isMarked = false;
     } catch (error) {
       if (isRefusal(error)) throw this.#halfMoved(error);
@@ -273,7 +276,7 @@ export class S3DirectoryRename {
       throw exists(`/${to}`, IN_THE_WAY);
     try {
       const replaces = there === null ? "nothing" : { etag: there.etag };
-      await this.#mover.copy(object.key, to, object, replaces);
+      await this.#mover.copy(object.key, to, object, replaces, this.#confirm);
     } catch (error) {
       // If somebody has removed it since it was listed, the others are still moved.
       const isGone =
@@ -337,12 +340,10 @@ export class S3DirectoryRename {
       await forEachOf(files, COPIES_AT_ONCE, async (key) => {
         const copy = await this.#bucket.head(key);
         if (copy === null || !(await this.#isOlderCopy(copy, this.#oldKeyOf(key)))) return;
-        await this.#confirm();
-        await this.#bucket.removeSeen(key, copy.etag);
+        await this.#bucket.removeSeen(key, copy.etag, this.#confirm);
       });
     }
-    await this.#confirm();
-    await this.#remover.removeKeys(folders.reverse());
+    await this.#remover.removeKeys(folders.reverse(), this.#confirm);
   }
 
   /**
@@ -359,12 +360,13 @@ export class S3DirectoryRename {
       const last = listed.at(-1);
       const objects: ListedKey[] = [];
       for (const object of listed) if (!(await this.#isNew(object))) objects.push(object);
-      await this.#confirm();
-      if (last === undefined) return this.#remover.removeKeys(folders.reverse());
+      if (last === undefined) return this.#remover.removeKeys(folders.reverse(), this.#confirm);
       const missing = objects.filter((object) => !this.#copied.has(object));
       const files = objects.filter(({ key }) => !key.endsWith("/"));
       const replaced =
-        missing.length > 0 ? missing : await this.#remover.removeVersions(files.toReversed());
+        missing.length > 0
+          ? missing
+          : await this.#remover.removeVersions(files.toReversed(), this.#confirm);
       if (replaced.length === 0) {
         for (const { key } of objects) if (key.endsWith("/")) folders.push(key);
         attempts = 0;

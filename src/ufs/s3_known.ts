@@ -107,13 +107,11 @@ export async function removeKnownBelow(
         else files.push(file);
       }
     }
-    await known.confirm?.();
     // Others have written these since they were listed.
-    for (const key of await remover.removeVersions(files)) keep(key);
+    for (const key of await remover.removeVersions(files, known.confirm)) keep(key);
   }
-  await known.confirm?.();
   // Deepest first: some stores keep real directories.
   const rest = last.filter((key) => !kept.has(key.endsWith("/") ? key : folderOf(key)));
-  await remover.removeKeys(rest.reverse());
+  await remover.removeKeys(rest.reverse(), known.confirm);
   return unknown;
 }

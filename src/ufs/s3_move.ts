@@ -12,7 +12,7 @@ import { S3Error } from "./s3_errors.ts";
 import { exists, IN_THE_WAY } from "./s3_keys.ts";
 import type { S3ListedObject } from "./s3_listing.ts";
 import { isFinal } from "./store_error.ts";
-import type { UfsConfirming } from "./under_file_system.ts";
+import type { Confirm, UfsConfirming } from "./under_file_system.ts";
 
 /** How often a file may be replaced while it is moved, before the rename fails with UNAVAILABLE. */
 export const MOVES_MAX = 5;
@@ -22,7 +22,7 @@ const COMPARED_BYTES = 8 * 1024 * 1024;
 /** An object with its key. */
 type Found = S3Object & { readonly key: string };
 
-/** `confirm` is called before the original is removed: the copy may have taken long. */
+/** `confirm` is called before each copy and removal: the call before may have taken long. */
 type Move = UfsConfirming & {
   /** The etag of the copy, if an earlier attempt was cut off before the removal. */
   readonly copy: string | null;
@@ -60,7 +60,7 @@ export class S3Mover {
     for (let attempts = 0; attempts < MOVES_MAX; attempts++) {
       this.#requireRemovable(from, moved);
       const made: string =
-        (attempts === 0 ? copy : null) ?? (await this.copy(from, to, moved, place));
+        (attempts === 0 ? copy : null) ?? (await this.copy(from, to, moved, place, confirm));
       if (await this.#bucket.removeVersion(from, moved.etag, confirm)) return { moved, made };
       const there = replaces === "anything" ? null : await this.#bucket.head(to);
       if (there !== null) {
@@ -121,9 +121,10 @@ export class S3Mover {
     to: string,
     object: S3ListedObject,
     replaces: Replaces,
+    confirm?: Confirm,
   ): Promise<string> {
     try {
-      return await this.#copier.copy(from, to, object, replaces);
+      return await this.#copier.copy(from, to, object, replaces, confirm);
     } catch (error) {
       if (!(error instanceof S3Error) || !error.isConflict) throw error;
       const [source, there] = [await this.#bucket.head(from), await this.#bucket.head(to)];
@@ -132,7 +133,7 @@ export class S3Mover {
       if (source === null) throw new RockpoolError("NOT_FOUND", `/${from} is gone`, "");
       // A store that refuses a condition that holds takes it for one on the original.
       if (typeof replaces === "object" && replaces.etag === there.etag && error.http === 412)
-        return this.#copier.copy(from, to, object, "anything");
+        return this.#copier.copy(from, to, object, "anything", confirm);
       // `to` may be this copy, made by a call whose answer was lost.
       if (await this.isCopyOf({ ...there, key: to }, { ...source, key: from })) return there.etag;
       throw exists(`/${to}`, IN_THE_WAY);

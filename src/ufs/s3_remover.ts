@@ -1,6 +1,6 @@
 /**
  * Removes many objects of a bucket: by one call for a thousand, or one by one on stores that do not
- * know that call.
+ * know that call. A `confirm` is called before each call.
  * @module
  */
 import {
@@ -10,6 +10,7 @@ import {
   type Removal,
 } from "./s3_client.ts";
 import type { ListedKey } from "./s3_listing.ts";
+import type { Confirm } from "./under_file_system.ts";
 
 export class S3Remover {
   readonly #bucket: ObjectBucket;
@@ -22,8 +23,11 @@ export class S3Remover {
   }
 
   /** Removes objects, in whatever version they are. */
-  async removeKeys(keys: readonly string[]): Promise<void> {
-    await this.#removeAll(keys.map((key) => ({ key, etag: null })));
+  async removeKeys(keys: readonly string[], confirm?: Confirm): Promise<void> {
+    await this.#removeAll(
+      keys.map((key) => ({ key, etag: null })),
+      confirm,
+    );
   }
 
   /**
@@ -31,23 +35,28 @@ export class S3Remover {
    * condition remove these, too.
    * @returns the keys of replaced objects, which stay
    */
-  removeVersions(objects: readonly ListedKey[]): Promise<readonly string[]> {
+  removeVersions(objects: readonly ListedKey[], confirm?: Confirm): Promise<readonly string[]> {
     // An object that stands for a directory has no bytes to lose.
     const etagOf = ({ key, etag }: ListedKey) => (key.endsWith("/") || etag === "" ? null : etag);
-    return this.#removeAll(objects.map((one) => ({ key: one.key, etag: etagOf(one) })));
+    return this.#removeAll(
+      objects.map((one) => ({ key: one.key, etag: etagOf(one) })),
+      confirm,
+    );
   }
 
-  async #removeAll(objects: readonly Removal[]): Promise<readonly string[]> {
+  async #removeAll(objects: readonly Removal[], confirm?: Confirm): Promise<readonly string[]> {
     const replaced: string[] = [];
     for (let at = 0; at < objects.length; at += REMOVED_AT_ONCE_MAX)
-      replaced.push(...(await this.#removeSome(objects.slice(at, at + REMOVED_AT_ONCE_MAX))));
+      replaced.push(
+        ...(await this.#removeSome(objects.slice(at, at + REMOVED_AT_ONCE_MAX), confirm)),
+      );
     return replaced;
   }
 
-  async #removeSome(objects: readonly Removal[]): Promise<readonly string[]> {
+  async #removeSome(objects: readonly Removal[], confirm?: Confirm): Promise<readonly string[]> {
     if (this.#worksInBulk && objects.length > 1)
       try {
-        return await this.#removeInBulk(objects);
+        return await this.#removeInBulk(objects, confirm);
       } catch (error) {
         // Older stores do not know the call, or expect another checksum.
         if (!isUnknownCall(error)) throw error;
@@ -55,17 +64,20 @@ export class S3Remover {
       }
     const replaced: string[] = [];
     for (const { key, etag } of objects)
-      if (etag === null) await this.#bucket.remove(key);
-      else if (!(await this.#bucket.removeVersion(key, etag))) replaced.push(key);
+      if (etag === null) await this.#bucket.remove(key, confirm);
+      else if (!(await this.#bucket.removeVersion(key, etag, confirm))) replaced.push(key);
     return replaced;
   }
 
-  async #removeInBulk(objects: readonly Removal[]): Promise<readonly string[]> {
+  async #removeInBulk(objects: readonly Removal[], confirm?: Confirm): Promise<readonly string[]> {
     const removeAnyVersion = () =>
-      this.#bucket.removeMany(objects.map(({ key }) => ({ key, etag: null })));
+      this.#bucket.removeMany(
+        objects.map(({ key }) => ({ key, etag: null })),
+        confirm,
+      );
     if (this.#knowsConditions && objects.some(({ etag }) => etag !== null))
       try {
-        return await this.#bucket.removeMany(objects);
+        return await this.#bucket.removeMany(objects, confirm);
       } catch (error) {
         if (!isUnknownCall(error)) throw error;
         const left = await removeAnyVersion();

@@ -87,9 +87,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     } else {
       const { bucket } = store;
       this.#bucket = bucket;
-      this.#mover = new S3Mover(bucket, {
-        copy: (from, to, original, replaces) => bucket.copyWhole(from, to, original, replaces),
-      });
+      this.#mover = new S3Mover(bucket, { copy: (...words) => bucket.copyWhole(...words) });
     }
     this.type = store?.type ?? options.dialect?.type ?? "s3";
     this.#remover = new S3Remover(this.#bucket, options.removesInBulk);
@@ -215,7 +213,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
 
   async create(
     path: string,
-    { replaces = false }: UfsCreateOptions & UfsReplacing,
+    { replaces = false, confirm }: UfsCreateOptions & UfsReplacing & UfsConfirming,
   ): Promise<UfsWriter> {
     const key = this.#check(path);
     // Checked now as well as at `commit`, to save a useless write, and since some stores ignore
@@ -224,6 +222,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     await Promise.all([this.#requireNoDirectory(path, key), requireNoFile]);
     return new S3Writer(this.#bucket, key, {
       replaces,
+      confirm,
       refusal: () => exists(path, IN_THE_WAY),
       status: async (maker) => {
         const object = await this.#bucket.head(key);
@@ -318,7 +317,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const { moved, made } = await this.#mover.move(source, target, file, {
       copy: copy?.etag ?? null,
       replaces: replacesAny ? "anything" : seen,
-      confirm: calls.confirmRemoval,
+      confirm: calls.confirmStep,
     });
     if (made !== "") calls.onCopied?.({ original: versionOf(moved), fingerprint: made });
   }
@@ -355,14 +354,12 @@ export class S3UnderFileSystem implements UnderFileSystem {
         if (key.endsWith("/")) folders.push(key);
         else batch.push(object);
         if (batch.length < REMOVED_AT_ONCE_MAX) continue;
-        await confirm?.();
-        await this.#remover.removeVersions(batch);
+        await this.#remover.removeVersions(batch, confirm);
         batch = [];
       }
-    await confirm?.();
-    await this.#remover.removeVersions(batch);
+    await this.#remover.removeVersions(batch, confirm);
     // Directories last, the deepest first: some stores keep real ones.
-    await this.#remover.removeKeys(folders.reverse());
+    await this.#remover.removeKeys(folders.reverse(), confirm);
   }
 
   async remove(
@@ -387,7 +384,6 @@ export class S3UnderFileSystem implements UnderFileSystem {
         `${path} is a directory of the under store ${this.#bucket.uri} that is not empty`,
         "Remove it with what is in it",
       );
-    await confirm?.();
     await this.#removeBelow(prefix, !isRecursive, confirm);
     return true;
   }

@@ -11,7 +11,12 @@ import { RockpoolError } from "../common/errors.ts";
 import type { ObjectBucket, Original, S3Part } from "./s3_client.ts";
 import { folderOf } from "./s3_keys.ts";
 import { makeOnce, newMaker } from "./s3_making.ts";
-import { TEMPORARY_PREFIX, type UfsStatus, type UfsWriter } from "./under_file_system.ts";
+import {
+  TEMPORARY_PREFIX,
+  type UfsConfirming,
+  type UfsStatus,
+  type UfsWriter,
+} from "./under_file_system.ts";
 
 /** Size of the first parts; S3's minimum is 5 MiB. */
 export const PART_BYTES = 8 * 1024 * 1024;
@@ -34,7 +39,7 @@ const BUFFER_MIN_BYTES = 64 * 1024;
 /** Time that running parts get to end when the upload is cancelled. After it they are cut off. */
 const ABORT_PATIENCE_MS = 2000;
 
-export type Finish = {
+export type Finish = UfsConfirming & {
   /** Whether an existing object is replaced. If not, `commit` fails with `refusal`. */
   readonly replaces: boolean;
   readonly refusal: () => RockpoolError;
@@ -150,7 +155,9 @@ export class S3Writer implements UfsWriter {
   }
 
   async #put(bytes: Uint8Array): Promise<void> {
-    if (this.#finish.replaces) return this.#bucket.put(this.#key, bytes);
+    const { replaces, confirm } = this.#finish;
+    if (replaces) return this.#bucket.put(this.#key, bytes, confirm);
+    await confirm?.();
     await this.#makeNew(() => this.#bucket.putNew(this.#key, bytes, this.#maker));
   }
 
@@ -167,6 +174,7 @@ export class S3Writer implements UfsWriter {
     if (this.#failure !== null) throw this.#failure.error;
     const parts = this.#parts.toSorted((left, right) => left.number - right.number);
     const upload = { uploadId, parts, maker: this.#maker };
+    await this.#finish.confirm?.();
     if (this.#finish.replaces) return void (await this.#bucket.complete(this.#key, upload));
     if (key !== this.#key) return this.#completeByCopy(key, upload);
     await this.#makeNew(async () => {

@@ -83,8 +83,8 @@ export type UfsMoving = UfsReplacing &
      * Default: false.
      */
     readonly isExact?: boolean | undefined;
-    /** Called after the copy of a file, right before its original is removed. */
-    readonly confirmRemoval?: Confirm | undefined;
+    /** Called right before each further change, if a file is moved in several steps. */
+    readonly confirmStep?: Confirm | undefined;
   };
 
 export type UfsRemoval = UfsConfirming & {
@@ -208,7 +208,7 @@ export interface UnderFileSystem {
   isBeingWritten?(path: string): Promise<boolean>;
   /** Makes a directory with its parents. No error when it exists. */
   createDirectory(path: string, options: UfsCreateOptions): Promise<void>;
-  /** Stores that sync a file before they name it call `confirm` in between. */
+  /** `confirm` is called right before the file gets its name. It must not ask this store. */
   create(
     path: string,
     options: UfsCreateOptions & UfsReplacing & UfsFounding & UfsConfirming,

@@ -100,7 +100,67 @@ export function testSlowChanges(
     assert.equal(await textAt(from), "new");
   });
 
+  test("an empty file replaces nothing once its leader is deposed, or others have written", async () => {
+    for (const isDeposed of [true, false]) {
+      const { to, leader, places, carryOut } = await setUp(`empty-${isDeposed}`);
+      const meanwhile = async () => {
+        leader.isDeposed = isDeposed;
+        if (!isDeposed) await put(to, "theirs");
+      };
+      storeOf().proxy.holdNext({ call: /op=CREATE|prefix=[^&]*\/to\//, meanwhile });
+      const empty = { tempUfsPath: null, ufsPath: places.toUfsPath, lengthBytes: 0 };
+      await assert.rejects(carryOut({ kind: "commitFile", fileId: MOVED, ...empty, ...OWNER }));
+      assert.equal(await textAt(to), isDeposed ? "old" : "theirs");
+    }
+  });
+
+  test("a deposed leader does not repeat a lost call of a rename", async () => {
+    const { to, leader, places, carryOut } = await setUp("lost");
+    const meanwhile = async () => {
+      leader.isDeposed = true;
+      await put(to, "new");
+    };
+    storeOf().proxy.holdNext({ call: /^PUT .*\/to/, meanwhile, isLost: true });
+    await assert.rejects(carryOut({ kind: "rename", ...places }), /deposed/);
+    assert.equal(await textAt(to), "new");
+  });
+
   if (!isBucket) return;
+  test("a deposed leader does not copy a new file of the old name over the moved one", async () => {
+    const { from, to, leader, places, carryOut } = await setUp("again");
+    const { proxy } = storeOf();
+    const meanwhile = async () => {
+      leader.isDeposed = true;
+      await put(from, "new");
+    };
+    const afterCopy = { call: /^(HEAD|DELETE) .*\/from/, meanwhile };
+    proxy.holdNext({ call: /^PUT .*\/to/, meanwhile: () => proxy.holdNext(afterCopy) });
+    await assert.rejects(carryOut({ kind: "rename", ...places }), /deposed/);
+    assert.deepEqual([await textAt(from), await textAt(to)], ["new", "ours"]);
+  });
+
+  // One object is looked at and removed. Several are removed by one call, which may be repeated.
+  for (const count of [1, 2])
+    test(`a deposed leader stops removing the ${count} originals of a directory`, async () => {
+      const { held, others, proxy } = storeOf();
+      const [from, to] = [`/tree${count}/from`, `/tree${count}/to`];
+      for (let n = 0; n < count; n++) await put(`${from}/${n}`, "ours");
+      let isDeposed = false;
+      const meanwhile = () => {
+        isDeposed = true;
+      };
+      const confirm = () => {
+        if (isDeposed) throw new RockpoolError("UNAVAILABLE", "deposed", "");
+      };
+      proxy.holdNext({
+        call: /^POST .*delete|^(HEAD|DELETE) .*\/from\/0/,
+        meanwhile,
+        isLost: true,
+      });
+      await assert.rejects(held.rename(from, to, { confirm }), /deposed/);
+      assert.notEqual(await others.status(`${from}/0`), null);
+    });
+
   // The next leader may have finished the rename, and a user may have renamed the file back.
   test("a leader that is deposed during a copy does not remove the original", async () => {
     const { from, leader, places, carryOut } = await setUp("copy");

@@ -136,14 +136,14 @@ export class StoreCalls {
    * @param file only a version that it is to replace may be at the path; null: no comparison
    */
   #guards(file: Inode | null, ufsPath: string, confirm: Confirm): UfsMoving {
-    if (file === null) return { confirm, confirmRemoval: confirm };
+    if (file === null) return { confirm, confirmStep: confirm };
     const confirmAll = async () => {
       await confirm();
       // Others may have written the file while this was prepared.
       if (!(await this.#hasReplaced(file, ufsPath))) throw takenByOthers(ufsPath);
       await confirm();
     };
-    return { confirm: confirmAll, confirmRemoval: confirm, isExact: true };
+    return { confirm: confirmAll, confirmStep: confirm, isExact: true };
   }
 
   /** Takes what the store has at a file's path along, when only workers have the file itself. */
@@ -166,7 +166,7 @@ export class StoreCalls {
     // It has bytes of others that its version does not show.
     if (await store.isBeingWritten?.(pathWithinStore(fromUfsPath))) return;
     if (kind === "renameNew" || !(await this.#hasReplaced(file, toUfsPath))) {
-      await this.#rename(fromUfsPath, toUfsPath, { confirm, confirmRemoval: confirm });
+      await this.#rename(fromUfsPath, toUfsPath, { confirm, confirmStep: confirm });
       return;
     }
     // The file now replaces the one at its new path, which stays there until then.
@@ -261,6 +261,7 @@ export class StoreCalls {
     const path = pathWithinStore(ufsPath);
     const file = this.#view.inode(fileId);
     const replaces = file !== null && (await this.#hasReplaced(file, ufsPath));
+    const guards = this.#guards(replaces ? file : null, ufsPath, confirm);
     if (tempUfsPath === null) {
       // An earlier leader may have made the file. An empty file of another program is accepted,
       // too.
@@ -273,6 +274,12 @@ export class StoreCalls {
       try {
         const options = { owner, group, mode, replaces, confirm };
         const writer = await keepTrying(store.create(path, options));
+        try {
+          await guards.confirm?.();
+        } catch (error) {
+          await writer.abort();
+          throw error;
+        }
         return (await keepTrying(writer.commit())).fingerprint;
       } catch (error) {
         // An earlier leader may have made it just now.
@@ -284,11 +291,7 @@ export class StoreCalls {
     const known = { ufsFingerprint: file?.ufsFingerprint ?? "", lengthBytes };
     const copies: UfsCopy[] = [];
     const onCopied = (copy: UfsCopy) => void copies.push(copy);
-    const options = {
-      ...this.#guards(replaces ? file : null, ufsPath, confirm),
-      replaces,
-      onCopied,
-    };
+    const options = { ...guards, replaces, onCopied };
     const isMoved = await this.#nameFile(tempUfsPath, ufsPath, known, options);
     // Stores that copy keep no owners or modes. What they have by now may be of others.
     if (copies[0] !== undefined) return copies[0].fingerprint;

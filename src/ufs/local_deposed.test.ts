@@ -1,0 +1,57 @@
+/** Changes in a local folder whose leader is deposed half way. */
+import assert from "node:assert/strict";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, test } from "node:test";
+import { RockpoolError } from "../common/errors.ts";
+import { moveAcross } from "./local_across.ts";
+import { LocalUnderFileSystem } from "./local_ufs.ts";
+
+/** Calls that a folder gets at a time. */
+const LANES = 12;
+let [root, from, to] = ["", "", ""];
+let store: LocalUnderFileSystem;
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), "rockpool-deposed-"));
+  [from, to] = [join(root, "from"), join(root, "to")];
+  store = new LocalUnderFileSystem(root);
+});
+afterEach(() => rmSync(root, { recursive: true }));
+
+const deposedWhen = (isDeposed: () => boolean) => () => {
+  if (isDeposed()) throw new RockpoolError("UNAVAILABLE", "deposed", "");
+};
+
+test("files of a tree that wait for their turn are not removed", async () => {
+  const count = 100;
+  mkdirSync(from);
+  for (let n = 0; n < count; n++) writeFileSync(join(from, `${n}`), "");
+  const confirm = deposedWhen(() => readdirSync(from).length < count);
+  await assert.rejects(store.removeKnown(from, { child: () => "file", confirm }), /deposed/);
+  assert.ok(readdirSync(from).length >= count - LANES);
+});
+
+test("the old name of a file stays once the new one is linked", async () => {
+  writeFileSync(from, "ours");
+  const confirmStep = deposedWhen(() => existsSync(to));
+  await assert.rejects(store.rename(from, to, { confirmStep }), /deposed/);
+  assert.ok(existsSync(from));
+});
+
+test("a copy on another disk replaces nothing", async () => {
+  writeFileSync(from, "ours");
+  writeFileSync(to, "new");
+  const move = { replaces: true, check: () => {}, confirm: deposedWhen(() => true) };
+  await assert.rejects(moveAcross(store, from, to, move), /deposed/);
+  assert.deepEqual([readdirSync(root).sort(), readFileSync(to, "utf8")], [["from", "to"], "new"]);
+});

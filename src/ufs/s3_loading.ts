@@ -1,0 +1,68 @@
+/**
+ * Loads the AWS SDK, and sets up its clients and commands.
+ * @module
+ */
+import type { S3ClientConfig } from "@aws-sdk/client-s3";
+import { s3Agents } from "./s3_agents.ts";
+import type { S3Options } from "./s3_client.ts";
+import { speak } from "./s3_dialect.ts";
+import type { s3 } from "./s3_sdk.ts";
+import type { Confirm } from "./under_file_system.ts";
+
+type Sdk = typeof s3;
+type Client = InstanceType<Sdk["S3Client"]>;
+/** `client` repeats failed calls, and `once` does not. */
+export type Loaded = { readonly sdk: Sdk; readonly client: Client; readonly once: Client };
+
+type Command = {
+  readonly middlewareStack: {
+    add(
+      middleware: <A, R>(next: (args: A) => Promise<R>) => (args: A) => Promise<R>,
+      place: { readonly step: "deserialize" },
+    ): void;
+  };
+};
+
+const ATTEMPTS_MAX = 4;
+const SOCKETS_MAX = 64;
+const SILENCE_MAX_MS = 20_000;
+
+export async function load(options: S3Options): Promise<Loaded> {
+  // Hides the SDK's warning that later versions need a newer Node: its version is fixed here.
+  process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
+  const { s3: sdk } = await import("./s3_sdk.ts");
+  const { endpoint = null, region = null, credentials = null, dialect = null } = options;
+  const config: S3ClientConfig = {
+    forcePathStyle: options.isPathStyle ?? false,
+    maxAttempts: options.attemptsMax ?? ATTEMPTS_MAX,
+    followRegionRedirects: endpoint === null,
+    // Some stores send wrong checksums for ranges. Rockpool checks what it reads by other means.
+    responseChecksumValidation: "WHEN_REQUIRED",
+    requestHandler: {
+      socketTimeout: options.silenceMaxMs ?? SILENCE_MAX_MS,
+      ...s3Agents(options.socketsMax ?? SOCKETS_MAX),
+    },
+    ...(dialect === null ? {} : { requestChecksumCalculation: "WHEN_REQUIRED" as const }),
+    ...(endpoint === null ? {} : { endpoint }),
+    ...(region === null ? {} : { region }),
+    ...(credentials === null ? {} : { credentials }),
+  };
+  const client = new sdk.S3Client(config);
+  const { requestHandler } = client.config;
+  const once = new sdk.S3Client({ ...config, requestHandler, maxAttempts: 1 });
+  if (dialect !== null) for (const one of [client, once]) speak(sdk, one, dialect);
+  return { sdk, client, once };
+}
+
+/** Has `confirm` called each time that a command is sent, also when the SDK repeats it. */
+export function confirmed<T extends Command>(command: T, confirm: Confirm | undefined): T {
+  if (confirm === undefined) return command;
+  command.middlewareStack.add(
+    (next) => async (args) => {
+      await confirm();
+      return next(args);
+    },
+    { step: "deserialize" },
+  );
+  return command;
+}
