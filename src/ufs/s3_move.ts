@@ -77,10 +77,11 @@ export class S3Mover {
 
   /**
    * Whether an object is a copy of another one. Other programs keep metadata when they copy and
-   * edit objects, so the bytes decide where the etags differ.
+   * edit objects, and the first copy in a store may lack its note. So the bytes decide where the
+   * etags differ.
    */
   async isCopyOf(copy: Found, original: Found): Promise<boolean> {
-    if (!seemsCopyOf(copy, original)) return false;
+    if (copy.lengthBytes !== original.lengthBytes) return false;
     if (copy.etag === original.etag) return true;
     try {
       for (let first = 0; first < copy.lengthBytes; first += COMPARED_BYTES) {
