@@ -171,7 +171,7 @@ export class HostDaemon {
     });
     if (found !== null) this.#pidFile.note(found);
     child.unref();
-    await this.#awaitHealth(() => ended, logFromByte, backup !== null);
+    await this.#awaitHealth(found, () => ended, logFromByte, backup !== null);
     if (backup !== null) await this.#awaitRestore(() => ended, logFromByte);
   }
 
@@ -240,6 +240,7 @@ export class HostDaemon {
   }
 
   async #awaitHealth(
+    started: ProcessIdentity | null,
     ended: () => string | null,
     logFromByte: number,
     isRestoring: boolean,
@@ -247,8 +248,9 @@ export class HostDaemon {
     const startedMs = performance.now();
     let deadlineMs = startedMs + HEALTHY_WITHIN_MS;
     let everyMs = ASK_EVERY_MS;
-    // If the process has ended, another process answers.
-    while ((await this.health())?.isHealthy !== true || ended() !== null) {
+    // If the process has ended, another process answers. Its exit event comes a moment later.
+    const hasEnded = () => ended() !== null || (started !== null && !isRunning(started));
+    while ((await this.health())?.isHealthy !== true || hasEnded()) {
       const isSlow = performance.now() - startedMs > REFUSAL_AFTER_MS;
       if (this.kind === "master" && isSlow)
         requireNotKeptOut(this.logFile, logFromByte, "this master");
