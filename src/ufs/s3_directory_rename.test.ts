@@ -120,3 +120,21 @@ test("the object of a directory keeps its bytes, also when the rename is undone 
   await rename();
   assert.deepEqual(s3.texts, { ...MOVED, "to/": "of the top", "to/b/": "of b" });
 });
+
+test("a rename goes on over a first copy that lacks its note", async () => {
+  s3.reset();
+  s3.hasEtagsByKey = true;
+  for (const key of ["from/a", "from/b"]) s3.put(key, key);
+  let isFirst = true;
+  s3.onAsk = (asked) => {
+    const isLost = isFirst && asked === "PUT to/a";
+    if (isLost) isFirst = false;
+    s3.fates = [isLost ? "doneAndLost" : "done"];
+  };
+  s3.kept.add("from/a");
+  const store = new S3UnderFileSystem("/", { ...s3.options, attemptsMax: 2 });
+  await assert.rejects(store.rename("/from", "/to"), { message: /half moved.*AccessDenied/ });
+  s3.kept.clear();
+  await rename();
+  assert.deepEqual(s3.texts, { "to/a": "from/a", "to/b": "from/b" });
+});

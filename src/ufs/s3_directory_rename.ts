@@ -301,8 +301,9 @@ export class S3DirectoryRename {
     this.#noted ??= this.#readNotes();
     const noted = await this.#noted;
     if (versions.some((one) => noted.has(one))) return true;
-    // A slow copy looks like one that others have rewritten.
-    const original = copy.notedEtags.length > 0 ? await this.#bucket.head(key) : null;
+    // A slow copy looks like one that others have rewritten. A first one may lack its note.
+    const mayBeCopy = copy.notedEtags.length > 0 || this.#wasRemoving;
+    const original = mayBeCopy ? await this.#bucket.head(key) : null;
     return original !== null && this.#hasSameBytes(copy, original, key);
   }
 
