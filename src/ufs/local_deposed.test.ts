@@ -13,7 +13,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
 import { RockpoolError } from "../common/errors.ts";
+import { HeldNames } from "./held_folder.ts";
 import { moveAcross } from "./local_across.ts";
+import { removeTree } from "./local_folders.ts";
+import { localTree } from "./local_places.ts";
 import { LocalUnderFileSystem } from "./local_ufs.ts";
 
 /** Calls that a folder gets at a time. */
@@ -40,6 +43,33 @@ test("files of a tree that wait for their turn are not removed", async () => {
   await assert.rejects(store.removeKnown(from, { child: () => "file", confirm }), /deposed/);
   assert.ok(readdirSync(from).length >= count - LANES);
 });
+
+const REMOVALS = {
+  "known files": (check: () => void, confirm: () => void) =>
+    localTree(new HeldNames(), check, confirm).removeFile(join(from, "file")),
+  "a whole tree": (check: () => void, confirm: () => void) =>
+    removeTree(Buffer.from(from), { check, confirm }).catch(() => {}),
+};
+
+for (const [name, remove] of Object.entries(REMOVALS)) {
+  const skip = !existsSync("/proc/self/fd");
+  test(`a late removal of ${name} spares a folder that was made again`, { skip }, async () => {
+    const fill = (text: string) => {
+      rmSync(from, { recursive: true, force: true });
+      mkdirSync(from);
+      writeFileSync(join(from, "file"), text);
+    };
+    fill("old");
+    let isDeposed = false;
+    const suspend = () => {
+      fill("new");
+      isDeposed = true;
+    };
+    const confirm = deposedWhen(() => isDeposed);
+    await remove(suspend, confirm);
+    assert.equal(readFileSync(join(from, "file"), "utf8"), "new");
+  });
+}
 
 test("the old name of a file stays once the new one is linked", async () => {
   writeFileSync(from, "ours");

@@ -4,6 +4,7 @@
  */
 import { lstat, mkdir, readdir, rmdir, stat, unlink } from "node:fs/promises";
 import { dirname } from "node:path";
+import { HeldNames } from "./held_folder.ts";
 import { codeOf, leadsNowhere, nullIfNowhere } from "./local_errors.ts";
 import { syncFolder } from "./local_places.ts";
 import type { StepCheck } from "./lost_calls.ts";
@@ -59,10 +60,15 @@ export async function makeFolders(
 type Steps = UfsConfirming & { readonly check: StepCheck };
 
 /** The removal of one tree. Each of its lanes makes one call at a time. */
-type Removal = Steps & { freeCount: number; failure: { readonly error: unknown } | null };
+type Removal = Steps & {
+  readonly held: HeldNames;
+  freeCount: number;
+  failure: { readonly error: unknown } | null;
+};
 
 /** Removes anything but a folder. @returns false for a folder */
-async function removeLeaf(path: Buffer, check: StepCheck): Promise<boolean> {
+async function removeLeaf(path: Buffer, { confirm, check }: Steps): Promise<boolean> {
+  await confirm?.();
   check();
   try {
     await unlink(path);
@@ -90,8 +96,8 @@ async function emptyFolder(folder: Buffer, removal: Removal): Promise<void> {
           joined.push(removeNames().then(() => void removal.freeCount++));
         }
         const path = Buffer.concat([folder, SLASH, name]);
-        await removal.confirm?.();
-        if (!(await removeLeaf(path, removal.check))) await removeFolder(path, removal);
+        const isGone = await removal.held.at(path, (held) => removeLeaf(held, removal));
+        if (isGone === false) await removeFolder(path, removal);
       }
     } catch (error) {
       removal.failure ??= { error };
@@ -104,7 +110,8 @@ async function emptyFolder(folder: Buffer, removal: Removal): Promise<void> {
 
 /** Removes a folder with everything in it. Follows no links. */
 export function removeTree(folder: Buffer, steps: Steps): Promise<void> {
-  return removeFolder(folder, { ...steps, freeCount: REMOVED_AT_ONCE - 1, failure: null });
+  const held = new HeldNames();
+  return removeFolder(folder, { ...steps, held, freeCount: REMOVED_AT_ONCE - 1, failure: null });
 }
 
 async function removeFolder(folder: Buffer, removal: Removal): Promise<void> {

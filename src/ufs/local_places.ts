@@ -19,15 +19,13 @@ import {
 } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
-import { holdFolder } from "./held_folder.ts";
+import { type HeldNames, holdFolder, O_PATH } from "./held_folder.ts";
 import type { TreeEntry, TreeStore } from "./known_tree.ts";
 import { codeOf, leadsNowhere, nullIfNowhere } from "./local_errors.ts";
 import { versionOf } from "./local_reader.ts";
 import type { StepCheck } from "./lost_calls.ts";
 import type { Confirm } from "./under_file_system.ts";
 
-/** Flag of Linux: opens a file of any kind only to refer to it, not to read or write it. */
-export const O_PATH = 0o10000000;
 /** Errors of file systems that have no hard links, or allow only the owner to make them. */
 const NO_LINKS = /^(EPERM|EOPNOTSUPP|ENOTSUP|ENOSYS|EMLINK)$/;
 
@@ -204,7 +202,7 @@ function kindOf(entry: Dirent<Buffer>): TreeEntry["kind"] {
   return entry.isFile() ? "file" : "other";
 }
 
-export const localTree = (check: StepCheck, confirm?: Confirm): TreeStore => ({
+export const localTree = (names: HeldNames, check: StepCheck, confirm?: Confirm): TreeStore => ({
   async entries(path) {
     try {
       const entries = await readdir(path, { withFileTypes: true, encoding: "buffer" });
@@ -215,15 +213,18 @@ export const localTree = (check: StepCheck, confirm?: Confirm): TreeStore => ({
     }
   },
   async removeFile(path, isMeant) {
-    if (isMeant !== undefined) {
-      const stats = await lstat(path).catch(nullIfNowhere);
-      // A link has no bytes to lose.
-      if (stats?.isFile() && !isMeant(versionOf(stats))) return false;
-    }
-    await confirm?.();
-    check();
-    await unlink(path).catch(nullIfNowhere);
-    return true;
+    const isGone = await names.at(Buffer.from(path), async (held) => {
+      if (isMeant !== undefined) {
+        const stats = await lstat(held).catch(nullIfNowhere);
+        // A link has no bytes to lose.
+        if (stats?.isFile() && !isMeant(versionOf(stats))) return false;
+      }
+      await confirm?.();
+      check();
+      await unlink(held).catch(nullIfNowhere);
+      return true;
+    });
+    return isGone ?? true;
   },
   async removeEmpty(path) {
     await confirm?.();

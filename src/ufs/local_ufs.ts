@@ -21,7 +21,7 @@ import { basename, dirname } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import { Accounts } from "./accounts.ts";
 import { ExactFolders } from "./exact_folders.ts";
-import { type HeldFolder, holdFolder } from "./held_folder.ts";
+import { type HeldFolder, HeldNames, holdFolder } from "./held_folder.ts";
 import type { KnownDisks } from "./known_disks.ts";
 import { findUnknownIn, type KnownDirectory, removeKnownIn, type TreeStore } from "./known_tree.ts";
 import { moveAcross } from "./local_across.ts";
@@ -141,6 +141,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
 
   /** For a call that reads or removes a whole tree. @param check that of this call */
   #treeFor(check: StepCheck, { confirm }: UfsConfirming = {}): TreeStore {
+    const names = new HeldNames();
     const inTurn = <T>(path: string, work: (tree: TreeStore) => Promise<T>) =>
       this.#lanes.run(() =>
         this.#watched([path], (checkOwn) => {
@@ -148,7 +149,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
             check();
             checkOwn();
           };
-          return work(localTree(checkBoth, confirm));
+          return work(localTree(names, checkBoth, confirm));
         }),
       );
     return {
