@@ -66,6 +66,9 @@ export type WriteCondition =
 
 /** @throws S3Error NotImplemented for conditions that S3 does not take for writes */
 export function writeCondition(headers: Headers): WriteCondition {
+  // Beside If-Match, HTTP ignores it.
+  if (headers.has("if-unmodified-since") && !headers.has("if-match"))
+    throw new S3Error("NotImplemented", null, { Header: "If-Unmodified-Since" });
   const ifMatch = headers.get("if-match");
   const ifNoneMatch = headers.get("if-none-match");
   if (ifNoneMatch !== undefined && (ifMatch !== undefined || ifNoneMatch.trim() !== "*"))
@@ -92,9 +95,12 @@ export function checkWrite(condition: WriteCondition, current: Version | null): 
 }
 
 export const hasRemovalCondition = (headers: Headers) =>
-  ["if-match", "x-amz-if-match-size", "x-amz-if-match-last-modified-time"].some((name) =>
-    headers.has(name),
-  );
+  [
+    "if-match",
+    "if-unmodified-since",
+    "x-amz-if-match-size",
+    "x-amz-if-match-last-modified-time",
+  ].some((name) => headers.has(name));
 
 /** Checks the conditions of a deletion; an absent object meets them all. */
 export function checkRemoval(
@@ -103,6 +109,11 @@ export function checkRemoval(
 ): void {
   const ifMatch = headers.get("if-match");
   if (ifMatch !== undefined && !matches(ifMatch, etag)) throw preconditionFailed("If-Match");
+  if (
+    ifMatch === undefined &&
+    isAfter(modifiedMs, headers.get("if-unmodified-since") ?? "") === true
+  )
+    throw preconditionFailed("If-Unmodified-Since");
   const size = headers.get("x-amz-if-match-size");
   if (size !== undefined && Number(size) !== lengthBytes) throw preconditionFailed("If-Match-Size");
   const time = headers.get("x-amz-if-match-last-modified-time");

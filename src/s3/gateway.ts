@@ -19,6 +19,7 @@ import { S3Error, s3ErrorOf } from "./errors.ts";
 import { KnownLocks } from "./known_locks.ts";
 import { Objects } from "./objects.ts";
 import { handlerOf } from "./operations.ts";
+import { withQueryHeaders } from "./query_headers.ts";
 import { receivedBody } from "./received_body.ts";
 import { headersOfBody, parseRequest, type S3Request } from "./request.ts";
 import { checkSignature, isSigned, type SignatureRules, type Signer } from "./signature.ts";
@@ -202,11 +203,12 @@ export class S3Gateway {
       if (standingOf(incoming.socket) === "refused")
         throw new S3Error("AccessDenied", PLAIN_REFUSAL);
       const { domains, anonymousUser, clients } = this.#options;
-      const request = parseRequest(method, url, incoming.rawHeaders, domains);
-      const signer = this.#signerOf(request);
+      const sent = parseRequest(method, url, incoming.rawHeaders, domains);
+      const signer = this.#signerOf(sent);
+      const request = withQueryHeaders(sent);
       user = signer?.key.user ?? anonymousUser ?? "";
       const source = bodyOf(incoming, response, isAwaited, this.counters);
-      const body = new Body(headersOfBody(request), signer, source, this.#options.hashLarge);
+      const body = new Body(headersOfBody(sent), signer, source, this.#options.hashLarge);
       await clients.use(user, async (files) => {
         const { nowMs } = this.#options;
         const bypass = request.headers.get("x-amz-bypass-governance-retention");

@@ -70,7 +70,8 @@ const OBJECT: Readonly<Record<string, Handler>> = {
 const METHODS = ["GET", "HEAD", "PUT", "POST", "DELETE"];
 
 /** Operations on an upload, as some SDKs name them in `x-id`. They leave out an undefined id. */
-const OF_UPLOADS = ["AbortMultipartUpload", "ListParts"];
+const OF_UPLOADS = ["AbortMultipartUpload", "ListParts", "UploadPart", "UploadPartCopy"];
+const COPIES = ["CopyObject", "UploadPartCopy"];
 
 /** Undefined: the request is about a bucket or object itself. */
 function subresourceOf(request: S3Request): string | undefined {
@@ -98,7 +99,9 @@ export function handlerOf(request: S3Request): Handler {
   const table = bucket === null ? SERVICE : key === null ? BUCKET : OBJECT;
   if (name === "GET" && table === BUCKET && parameter(request, "list-type") === "2")
     return buckets.listObjectsV2;
-  if (method === "PUT" && key !== null && headers.has("x-amz-copy-source")) {
+  const isCopy =
+    headers.has("x-amz-copy-source") || COPIES.includes(parameter(request, "x-id") ?? "");
+  if (method === "PUT" && key !== null && isCopy) {
     if (subresource === undefined) return writing.copyObject;
     if (subresource === "uploadId") return uploading.copyPart;
   }

@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import {
   AbortMultipartUploadCommand,
+  CopyObjectCommand,
   CreateBucketCommand,
   DeleteObjectAnnotationCommand,
   DeleteObjectCommand,
@@ -15,12 +16,15 @@ import {
   PutObjectCommand,
   S3Client,
   UploadPartCommand,
+  UploadPartCopyCommand,
 } from "@aws-sdk/client-s3";
 import { LocalCluster } from "./local_cluster.ts";
 import { S3Proxy } from "./s3_proxy.ts";
 
 const OBJECT = { Bucket: "photos", Key: "a" };
 const NOTE = { ...OBJECT, AnnotationName: "note" };
+const NO_PART = { ...OBJECT, UploadId: undefined, PartNumber: undefined };
+const LONG_AGO = new Date(0).toUTCString();
 
 type Additions = Partial<Record<"headers" | "query", Record<string, string>>>;
 
@@ -38,6 +42,7 @@ describe("requests of S3 that are easily mistaken", () => {
     additions = more;
     return send();
   };
+  const remove = () => client.send(new DeleteObjectCommand(OBJECT));
 
   before(async () => {
     cluster = await LocalCluster.start({ masters: 1, workers: 1 });
@@ -81,7 +86,7 @@ describe("requests of S3 that are easily mistaken", () => {
     ],
     "the removal of an unknown part of an object": [
       "NotImplemented",
-      () => adding({ query: { novelty: "" } }, () => client.send(new DeleteObjectCommand(OBJECT))),
+      () => adding({ query: { novelty: "" } }, remove),
     ],
     "an append": [
       "NotImplemented",
@@ -102,6 +107,42 @@ describe("requests of S3 that are easily mistaken", () => {
       "NoSuchUpload",
       () => client.send(new AbortMultipartUploadCommand({ ...OBJECT, UploadId: undefined })),
     ],
+    "a part without upload and number": [
+      "InvalidArgument",
+      () => client.send(new UploadPartCommand({ ...NO_PART, Body: "x" })),
+    ],
+    "a copied part without upload, number and source": [
+      "InvalidArgument",
+      () => client.send(new UploadPartCopyCommand({ ...NO_PART, CopySource: undefined })),
+    ],
+    "a copy without a source": [
+      "InvalidArgument",
+      () => client.send(new CopyObjectCommand({ ...OBJECT, CopySource: undefined })),
+    ],
+    "an append by its query": [
+      "NotImplemented",
+      () => adding({ query: { "x-amz-write-offset-bytes": "3" } }, () => put("x")),
+    ],
+    "a removal of another size by its query": [
+      "PreconditionFailed",
+      () => adding({ query: { "x-amz-if-match-size": "9" } }, remove),
+    ],
+    "metadata that no header can hold": [
+      "InvalidArgument",
+      () => adding({ query: { "x-amz-meta-a": "1\n2" } }, () => put("x")),
+    ],
+    "metadata whose name no header can have": [
+      "InvalidArgument",
+      () => adding({ query: { "x-amz-meta-a b": "1" } }, () => put("x")),
+    ],
+    "a write with If-Unmodified-Since": [
+      "NotImplemented",
+      () => adding({ headers: { "if-unmodified-since": LONG_AGO } }, () => put("x")),
+    ],
+    "a removal of an older object": [
+      "PreconditionFailed",
+      () => adding({ headers: { "if-unmodified-since": LONG_AGO } }, remove),
+    ],
   };
   for (const [what, [name, send]] of Object.entries(refused))
     test(`${what} is refused, and the object stays`, async () => {
@@ -109,6 +150,20 @@ describe("requests of S3 that are easily mistaken", () => {
       await assert.rejects(send(), { name });
       assert.equal(await read(), "old");
     });
+
+  test("a copy whose source is in the query, as in a presigned URL, is a copy", async () => {
+    await client.send(new PutObjectCommand({ ...OBJECT, Key: "b", Body: "source" }));
+    await adding({ query: { "x-amz-copy-source": "photos/b" } }, () => put(""));
+    assert.equal(await read(), "source");
+  });
+
+  test("metadata in the query counts, and the checksum of no bytes there does not", async () => {
+    const query = { "X-Amz-Meta-Place": "Köln", "x-amz-checksum-crc32": "AAAAAA==" };
+    await adding({ query }, () => put("new"));
+    const { Metadata, Body } = await client.send(new GetObjectCommand(OBJECT));
+    assert.equal(await Body?.transformToString(), "new");
+    assert.deepEqual(Object.keys(Metadata ?? {}), ["place"]);
+  });
 
   test("a resumed download gets all of an object that was replaced", async () => {
     const resume = (version: string) =>
@@ -120,6 +175,6 @@ describe("requests of S3 that are easily mistaken", () => {
     assert.equal(await resume(LastModified?.toUTCString() ?? ""), "ld");
     await put("new");
     assert.equal(await resume(ETag), "new");
-    assert.equal(await resume(new Date(0).toUTCString()), "new");
+    assert.equal(await resume(LONG_AGO), "new");
   });
 });
