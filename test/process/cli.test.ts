@@ -410,6 +410,14 @@ describe("the command line", () => {
     await runHere("fs stat -f %z /fed", "0\n");
   });
 
+  test("a copy does not overwrite one of its sources with another", async () => {
+    for (const path of ["/up/b/f", "/up/b/b/f"]) await run(`fs touch ${path}`, /created/);
+    const copy = ["fs", "cp", "-R", "--overwrite", "/up/b/*", "/up"];
+    const { exit, stderr } = await cluster.cliProcess(...copy);
+    assert.match(stderr, /^The copy of .*\/up\/b\/b\/f.* would overwrite the source /);
+    assert.equal(exit, 255);
+  });
+
   test("a copy takes only descriptors that its caller has opened", async () => {
     await writeFile(join(folder, "held"), "held");
     await run("fs copyFromLocal @held /held", /^Copied/);

@@ -18,6 +18,7 @@ import { expand, fileStatusOf, hasWildcard, missing, type Target } from "../core
 import { Progress } from "../core/progress.ts";
 import { isSameCluster } from "../core/same_cluster.ts";
 import type { Session } from "../core/session.ts";
+import { refuseOverlap } from "./copy_overlap.ts";
 import { type Place, STANDARD } from "./copy_places.ts";
 import { TreeCopy } from "./copy_tree.ts";
 
@@ -250,7 +251,9 @@ const cp: Command = {
     const target = await (isLocal(to) ? localTarget : clusterTarget)(session, to);
     const copy = copyOf(session, given, given.has("R"));
     const sources = await (isLocal(from) ? localSources : clusterSources)(session, from);
-    return copyAll(copy, sources, await byOneClient(session, sources.places[0], target), to);
+    const into = await byOneClient(session, sources.places[0], target);
+    if (given.has("overwrite")) await refuseOverlap(sources.places, into, session.console.signal);
+    return copyAll(copy, sources, into, to);
   },
 };
 

@@ -64,20 +64,6 @@ test("copy() refuses to copy a tree into itself, and creates nothing", async () 
   assert.deepEqual(readdirSync(`${tree}2`).sort(), ["file", "in"]);
 });
 
-test("copy() refuses to put a tree above itself only if that would overwrite it", async () => {
-  const above = join(folder, "above");
-  const from = join(above, "b", "b");
-  mkdirSync(from, { recursive: true });
-  writeFileSync(join(from, "f"), "outer");
-  const up = () => copy({ kind: "local", path: from }, { kind: "local", path: above });
-  await up();
-  assert.equal(readFileSync(join(above, "b", "f"), "utf8"), "outer");
-  mkdirSync(join(from, "b"));
-  writeFileSync(join(from, "b", "f"), "inner");
-  await assert.rejects(up(), /would overwrite the source/);
-  assert.equal(readFileSync(join(from, "f"), "utf8"), "outer");
-});
-
 test("sources of the same name do not replace each other's copies", async () => {
   const to = join(folder, "into");
   mkdirSync(to);

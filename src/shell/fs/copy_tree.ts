@@ -266,19 +266,7 @@ export class TreeCopy {
     const inTheWay = await this.#entryOf(target);
     if (inTheWay !== null && !(inTheWay.isDirectory && this.#mayReplace(target)))
       throw alreadyExists(target, inTheWay);
-    if (isInside(target, from)) await this.#refuseOverlap(from, target);
     return target;
-  }
-
-  /** A copy of /a/b/b to /a/b writes what /a/b/b/b holds into its own source. */
-  async #refuseOverlap(from: Place, target: Place): Promise<void> {
-    const inner = child(from, from.path.slice(target.path.length + 1));
-    if ((await this.#entryOf(inner)) === null) return;
-    throw new RockpoolError(
-      "INVALID_ARGUMENT",
-      `Cannot copy ${quoted(from)} to ${quoted(target)}: ${quoted(inner)} would overwrite the source`,
-      "Move the source out of the target first",
-    );
   }
 
   /** @throws RockpoolError FAILED_PRECONDITION when a target that is named as a folder is a file */
