@@ -2,6 +2,7 @@
  * Copies files and directories inside the cluster.
  * @module
  */
+import { join, relative } from "node:path/posix";
 import type { FileSystem } from "../client/file_system.ts";
 import { RockpoolError } from "../common/errors.ts";
 import { isWithin, parsePath } from "../common/path.ts";
@@ -12,6 +13,19 @@ export type CopyOptions = {
   readonly isOverwrite: boolean;
   readonly signal: AbortSignal;
 };
+
+/** A copy of /a/b to /a writes what /a/b/b holds into its own source. */
+async function refuseOverlap(files: FileSystem, from: string, to: string): Promise<void> {
+  const [source, target] = [parsePath(from), parsePath(to)];
+  if (!isWithin(target, source)) return;
+  const landing = join(source, relative(target, source));
+  if (!(await files.exists(landing))) return;
+  throw new RockpoolError(
+    "INVALID_ARGUMENT",
+    `The copy of ${landing} would overwrite the source ${from}`,
+    "Move the source out of the target first",
+  );
+}
 
 /** @throws RockpoolError ALREADY_EXISTS; INVALID_ARGUMENT for a copy onto or below itself */
 export async function copyTree(
@@ -46,6 +60,7 @@ export async function copyTree(
       `${to} is inside ${from}`,
       "Choose another place for the copy",
     );
+  if (options.isOverwrite) await refuseOverlap(files, from, to);
   await files.createDirectory(to, { allowExists: true, mode: source.mode });
   for await (const child of files.listStatus(from))
     await copyTree(files, child.path, `${to}/${child.name}`, options);

@@ -163,12 +163,18 @@ const CHANGES: Readonly<Record<string, Action>> = {
     await copyTree(files, await path("srcPath"), await path("dstPath"), options);
     return DONE;
   },
+  /**
+   * The package's file system swaps flags, and its client does not: remove_alluxio_only with
+   * sync_parent_next_time, and delete_mount_point with remove_unchecked_option. Of two readings,
+   * the one counts that leaves more in the under store.
+   */
   async rm({ files, path, request }) {
+    const unmounts = flagIn(request, "delete_mount_point");
     await files.delete(await path("ufsFullPath"), {
       isRecursive: flagIn(request, "recursive", "recursiveAlias"),
-      isAlluxioOnly: flagIn(request, "remove_alluxio_only"),
-      isUnchecked: flagIn(request, "remove_unchecked_option"),
-      unmounts: flagIn(request, "delete_mount_point"),
+      isAlluxioOnly: flagIn(request, "remove_alluxio_only", "sync_parent_next_time"),
+      isUnchecked: flagIn(request, "remove_unchecked_option") && unmounts,
+      unmounts,
     });
     return DONE;
   },

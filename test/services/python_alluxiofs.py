@@ -2,6 +2,7 @@
 
 Prints each case that ends in another way than wanted. The first argument is the address."""
 
+import os
 import sys
 
 import alluxiofs
@@ -67,5 +68,35 @@ names = sorted(entry["name"] for entry in files.ls(ROOT, detail=True))
 case("names", [f"{ROOT}/{name}" for name in ("a+b c", "big", "moved", "new", "plain.csv")], names)
 case("missing", False, files.exists(f"{ROOT}/copy"))
 case("load", True, files.alluxio.load(f"{ROOT}/new"))
-files.rm(ROOT, recursive=True)
+
+
+def refusal(call):
+    try:
+        call()
+    except Exception as error:
+        return str(error)
+    return ""
+
+
+# A copy to a directory above would put b/b/f over b/f before that is read.
+UP = f"{ROOT}/up"
+for name in ("b/f", "b/b/f"):
+    files.write_bytes(f"{UP}/{name}", name.encode())
+text = refusal(lambda: files.copy(f"{UP}/b", UP, recursive=True, force=True))
+case("copy over its source", True, "would overwrite the source" in text)
+case("source", b"b/f", files.read_bytes(f"{UP}/b/f"))
+files.copy(f"{UP}/b/b", f"{UP}/b", recursive=True, force=True)
+case("copy to a directory above", b"b/b/f", files.read_bytes(f"{UP}/b/f"))
+
+# The package's rm() sends these flags under the names of others.
+KEPT = os.path.join(stored, "2024", "c.parquet")
+files.rm(f"{SALES}/2024", recursive=True, remove_alluxio_only=True)
+case("kept in the store", True, os.path.exists(KEPT))
+THEIRS = os.path.join(stored, "2023", "theirs")
+open(THEIRS, "x").close()
+text = refusal(lambda: files.rm(f"{SALES}/2023", recursive=True, delete_mount_point=True))
+case("checked", True, "not in sync" in text)
+case("a file of others", True, os.path.exists(THEIRS))
+
+files.rm(ROOT, recursive=True, delete_mount_point=True, remove_unchecked_option_char=True)
 case("removed", False, files.exists(ROOT))
