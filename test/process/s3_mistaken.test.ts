@@ -32,7 +32,7 @@ describe("requests of S3 that are easily mistaken", () => {
   let cluster: LocalCluster;
   let proxy: S3Proxy;
   let client: S3Client;
-  /** What the next request has besides the SDK's own. */
+  /** Additions to the next request, besides what the SDK sends. */
   let additions: Additions = {};
 
   const put = (Body: string) => client.send(new PutObjectCommand({ ...OBJECT, Body }));

@@ -16,7 +16,7 @@ export async function refuseOverlap(
   folder: Place,
   signal: AbortSignal,
 ): Promise<void> {
-  // Of sources with one name, only the first is copied.
+  // Only the first source of each name is copied.
   const byName = new Map(sources.toReversed().map((source) => [nameOf(source), source]));
   for (const source of sources.filter((one) => isInside(folder, one))) {
     const [name = "", ...below] = relative(folder.path, source.path).split("/");
