@@ -78,9 +78,10 @@ function subresourceOf(request: S3Request): string | undefined {
   const { method, query } = request;
   const known = query.find(([name]) => SUBRESOURCES.includes(name))?.[0];
   if (known !== undefined) return known;
-  const isPart = method === "PUT" && parameter(request, "partNumber") !== null;
-  if (isPart || OF_UPLOADS.includes(parameter(request, "x-id") ?? "")) return "uploadId";
+  if (OF_UPLOADS.includes(parameter(request, "x-id") ?? "")) return "uploadId";
   if (method !== "PUT" && method !== "DELETE") return undefined;
+  if (parameter(request, "partNumber") !== null) return "uploadId";
+  if (request.headers.has("x-amz-rename-source")) return "renameObject";
   // S3 gets new operations, and names them by a parameter without a value.
   return query.find(([name, value]) => value === "" && !/^(versionId$|x-)/i.test(name))?.[0];
 }

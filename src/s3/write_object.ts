@@ -281,6 +281,8 @@ async function removeIf({ objects, bucket }: S3Call, key: string, headers: Heade
 }
 
 export const deleteObject: Handler = async (call) => {
+  if (call.request.headers.has("if-none-match"))
+    throw new S3Error("NotImplemented", null, { Header: "If-None-Match" });
   await checkOwner(call, call.bucket);
   await removeIf(call, call.key, call.request.headers);
   return NO_CONTENT;

@@ -139,6 +139,15 @@ describe("requests of S3 that are easily mistaken", () => {
       "NotImplemented",
       () => adding({ headers: { "if-unmodified-since": LONG_AGO } }, () => put("x")),
     ],
+    "a removal with If-None-Match": [
+      "NotImplemented",
+      () => adding({ headers: { "if-none-match": "*" } }, remove),
+    ],
+    "the removal of a part": ["NoSuchUpload", () => adding({ query: { partNumber: "1" } }, remove)],
+    "a rename without its parameter": [
+      "NotImplemented",
+      () => adding({ headers: { "x-amz-rename-source": "photos/b" } }, () => put("")),
+    ],
     "a removal of an older object": [
       "PreconditionFailed",
       () => adding({ headers: { "if-unmodified-since": LONG_AGO } }, remove),
