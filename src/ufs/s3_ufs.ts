@@ -302,9 +302,11 @@ export class S3UnderFileSystem implements UnderFileSystem {
     file: S3Object,
     { replaces = false, isFirst = false, isExact = false, ...calls }: UfsMoving,
   ): Promise<void> {
-    await this.#requireNoDirectory(`/${target}`, target);
     const replacesAny = replaces && !isExact;
-    const there = replacesAny ? null : await this.#bucket.head(target);
+    const [there] = await Promise.all([
+      replacesAny ? null : this.#bucket.head(target),
+      this.#requireNoDirectory(`/${target}`, target),
+    ]);
     // An earlier attempt may have been cut off after the copy, before the removal.
     const copy = replaces ? null : there;
     const isOwn = async (one: S3Object) =>

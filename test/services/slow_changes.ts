@@ -53,14 +53,20 @@ export function testSlowChanges(
     const [ours, old] = [await put(from, "ours"), await put(to, "old")];
     const file = { kind: "file", isInUfs: true, ...ours, replaces: [old] };
     const view = { inode: () => file } as unknown as NamespaceView; // all that files need
-    const leader = { isDeposed: false };
+    const leader = { isDeposed: false, waitedMs: 0 };
     const confirm = () => {
       if (leader.isDeposed) throw new RockpoolError("UNAVAILABLE", "deposed", "");
     };
+    const waitedMs = () => leader.waitedMs;
     const carryOut = (action: IntentAction, mayBeDone = false) =>
-      new StoreCalls(() => held, view).carryOut(action, { confirm, mayBeDone, madeMs: 0 });
+      new StoreCalls(() => held, view).carryOut(action, {
+        confirm,
+        mayBeDone,
+        madeMs: 0,
+        waitedMs,
+      });
     const places = { inodeId: MOVED, fromUfsPath: uri + from, toUfsPath: uri + to };
-    return { from, to, ours, leader, places, carryOut };
+    return { from, to, ours, old, leader, places, carryOut };
   }
 
   // Nothing holds back a copy in a store that ignores its condition.
@@ -78,6 +84,32 @@ export function testSlowChanges(
       await assert.rejects(carryOut(action), { status: "ALREADY_EXISTS" });
       assert.equal(await textAt(to), "theirs");
     });
+
+  if (renames !== "byCopy")
+    test("a rename over a file replaces nothing that others write while its call is held up", async () => {
+      const { to, old, leader, places, carryOut } = await setUp("held");
+      const meanwhile = async () => {
+        leader.waitedMs = 60_000;
+        await put(to, "theirs");
+      };
+      storeOf().proxy.holdNext({ call: /^PUT .*\/to/, meanwhile, isLost: !isBucket });
+      const over = { ...places, versions: [old], isExact: false };
+      const renamed = carryOut({ kind: "renameOverVersions", ...over });
+      await assert.rejects(renamed, { status: "ALREADY_EXISTS" });
+      assert.equal(await textAt(to), "theirs");
+    });
+
+  test("a repeated rename over a file replaces only the version that it knows", async () => {
+    const { from, to, old, places, carryOut } = await setUp("known");
+    const over = { kind: "renameOverVersions", ...places, isExact: false } as const;
+    const theirs = await put(to, "theirs");
+    await assert.rejects(carryOut({ ...over, versions: [old] }, true), {
+      status: "ALREADY_EXISTS",
+    });
+    assert.deepEqual([await textAt(from), await textAt(to)], ["ours", "theirs"]);
+    await carryOut({ ...over, versions: [old, theirs] }, true);
+    assert.equal(await textAt(to), "ours");
+  });
 
   test("a repeated rename does not move one file of others over another", async () => {
     const { from, to, places, carryOut } = await setUp("reused");

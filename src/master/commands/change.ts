@@ -8,7 +8,7 @@ import type { InodeId } from "../../common/ids.ts";
 import { isWithin, type Path } from "../../common/path.ts";
 import { withMode } from "../model/acl.ts";
 import type { CommandOf } from "../model/command.ts";
-import { type Inode, versionsInStore } from "../model/inode.ts";
+import { type Inode, type MoveAction, versionsInStore } from "../model/inode.ts";
 import { lastOf, targetOf, type Walk } from "../model/inode_tree.ts";
 import {
   checkAccessTo,
@@ -145,15 +145,28 @@ function renameInUfs(
     const action = { kind: "renameOver", ...places, replacedId: replaced.id } as const;
     return [...makeParents(), editor.addIntent(action, timeMs)];
   }
-  const kind = editor.view.rules() >= 1 && !isTaken ? "renameNew" : "rename";
+  const action = moveOf(editor.view.rules(), places, isTaken ? replaced : null);
   const inUfs = source.isInUfs || isKept ? "keep" : "removeTree";
   const intentIds = replaced === null ? [] : detach(context, replaced, inUfs);
-  if (isMoved) intentIds.push(...makeParents(), editor.addIntent({ kind, ...places }, timeMs));
+  if (isMoved) intentIds.push(...makeParents(), editor.addIntent(action, timeMs));
   else if (versions.length > 0)
     intentIds.push(
       editor.addIntent({ kind: "removeVersions", ufsPath: fromUfsPath, versions }, timeMs),
     );
   return intentIds;
+}
+
+/** @param replaced the file of which the under store has a version at the new name */
+function moveOf(
+  rules: number,
+  places: Pick<MoveAction, "inodeId" | "fromUfsPath" | "toUfsPath">,
+  replaced: Inode | null,
+): MoveAction {
+  if (replaced === null) return { kind: rules >= 1 ? "renameNew" : "rename", ...places };
+  if (rules < 6) return { kind: "rename", ...places };
+  // A file that is on its way may be refused, because others have taken its name there.
+  const isExact = replaced.persistence === "TO_BE_PERSISTED";
+  return { kind: "renameOverVersions", ...places, versions: versionsInStore(replaced), isExact };
 }
 
 /** Whether the under store is to get a file that it does not have yet. */

@@ -71,7 +71,7 @@ export function redirectLater(editor: NamespaceEditor, id: number, refused: Move
     const isOwn = isMoved || (action.kind === "commitFile" && action.fileId === refused.inodeId);
     const places = isMove(action) ? [action.fromUfsPath, action.toUfsPath] : [action.ufsPath];
     // The store has a file of others there, which was not meant.
-    if (action.kind === "removeFile" && action.ufsPath === wanted)
+    if ("isExact" in action && places.at(-1) === wanted)
       editor.putIntent(laterId, { ...row, action: { ...action, isExact: true } });
     // Another inode has taken the name, or nothing has it any more.
     if (!isOwn && places.includes(wanted)) return;
@@ -101,7 +101,8 @@ export function undoRefusedChange(context: ChangeContext, action: IntentAction):
       break;
     case "rename":
     case "renameNew":
-    case "renameOver": {
+    case "renameOver":
+    case "renameOverVersions": {
       const isTakenBack = moveBack(context, action);
       // The store still has there what was removed or moved on since.
       if (!isTakenBack && context.editor.view.rules() >= 4) showAgain(context, action.fromUfsPath);
@@ -241,6 +242,6 @@ function askAgain(context: ChangeContext, action: IntentAction, timeMs: number):
     if (directory?.isInUfs === false && chain !== null) return ensureInUfs(context, chain, true);
   }
   // Others may have put another file there since the refusal.
-  const again = action.kind === "removeFile" ? { ...action, isExact: true } : action;
+  const again = "isExact" in action ? { ...action, isExact: true } : action;
   return [editor.addIntent(again, timeMs)];
 }

@@ -26,6 +26,7 @@ function mayDestroy(action: IntentAction): boolean {
     case "rename":
     case "renameNew":
     case "renameOver":
+    case "renameOverVersions":
       return true;
     default:
       return false;

@@ -1,10 +1,18 @@
 /**
- * Classifies errors of under stores: whether a journaled change is retried or refused.
+ * The answers to journaled changes: when clients get them, and which errors of under stores are
+ * refusals.
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { isFinal } from "../../ufs/store_error.ts";
 import { type IntentAction, isMove, ufsPathsOf } from "../model/inode.ts";
+
+/**
+ * When a client gets its answer: "journaled", after the result of the intent; "visible", as soon as
+ * a renamed file can be seen in the store. A crash may still take its new name back, but then the
+ * next leader renames it again. So "visible" is for files whose old name nobody else knows.
+ */
+export type AnsweredWhen = "journaled" | "visible";
 
 /** Whether the client gets the error, instead of waiting for a retry. */
 export function isRefusal(error: unknown, action: IntentAction): error is RockpoolError {
@@ -23,8 +31,9 @@ export const GIVEN_UP = new RockpoolError(
 );
 
 export function describe(action: IntentAction): string {
-  const isFile = action.kind === "removeFile" || action.kind === "removeVersions";
-  const what = isFile ? "remove" : action.kind;
+  const { kind } = action;
+  const isFile = kind === "removeFile" || kind === "removeVersions";
+  const what = isFile ? "remove" : kind === "renameOverVersions" ? "rename" : kind;
   return `${what} ${ufsPathsOf(action).join(" ")}`;
 }
 

@@ -18,3 +18,7 @@ export function isVersionOf(known: StoreVersion, found: UfsVersion): boolean {
     (stem !== "" && ufsFingerprint.startsWith(stem))
   );
 }
+
+export function isOneOf(versions: readonly StoreVersion[]): (found: UfsVersion) => boolean {
+  return (found) => versions.some((known) => isVersionOf(known, found));
+}

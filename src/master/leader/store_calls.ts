@@ -15,20 +15,25 @@ import type {
   UfsCopy,
   UfsMoving,
   UfsStatus,
-  UfsVersion,
   UnderFileSystem,
 } from "../../ufs/under_file_system.ts";
 import type { FileInode, Inode, IntentAction, MoveAction } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 import type { StoreVersion } from "../model/store_version.ts";
 import { keepTrying } from "./intent_answers.ts";
-import { isVersionOf } from "./known_version.ts";
+import { isOneOf, isVersionOf } from "./known_version.ts";
 import { type Attempt, removeFrom } from "./store_removals.ts";
 import { isVersionAt } from "./stored_version.ts";
 import { LINE_MAX, OF_OBJECTS } from "./ufs_facts.ts";
 
 /** Directories in which a file is searched. */
 const LOOKED_AT_MAX = 100;
+/** A first attempt within this time replaces a persisted file by its name. */
+const PROMPT_MS = 1000;
+
+type Versions = readonly StoreVersion[];
+/** How a rename treats a file at its new name. */
+type Replacing = UfsMoving & { readonly replaces: boolean };
 
 function takenByOthers(ufsPath: string): RockpoolError {
   return new RockpoolError(
@@ -36,6 +41,11 @@ function takenByOthers(ufsPath: string): RockpoolError {
     `Others have just written ${ufsPath}, which stays as it is`,
     "Move one of the two files away",
   );
+}
+
+/** The versions that a file is to replace. */
+function replacedBy(inode: Inode | null): Versions {
+  return inode?.kind === "file" ? inode.replaces : [];
 }
 
 export class StoreCalls {
@@ -69,6 +79,7 @@ export class StoreCalls {
         return "";
       case "renameNew":
       case "renameOver":
+      case "renameOverVersions":
       case "rename":
         return this.#move(action, attempt);
       case "commitFile":
@@ -90,19 +101,13 @@ export class StoreCalls {
       await this.#moveReplaced(move, inode, attempt);
       return "";
     }
-    // The store may have an older version of a file that only workers have.
-    const over = move.kind === "renameOver" ? this.#view.inode(move.replacedId) : null;
-    const replaces =
-      move.kind === "rename"
-        ? !(attempt.mayBeDone && (await this.#isReused(fromUfsPath, inode)))
-        : over !== null && (await this.#hasReplaced(over, toUfsPath));
+    const replacing = await this.#replacing(move, inode, attempt);
     const isDone =
       attempt.mayBeDone && inode?.kind === "file" && (await this.#isMoved(move, inode));
-    const { confirm, onVisible } = attempt;
     const copies: UfsCopy[] = [];
     const onCopied = (copy: UfsCopy) => void copies.push(copy);
-    const guards = this.#guards(replaces ? over : null, toUfsPath, confirm);
-    const options = { ...guards, replaces, onVisible, onCopied, isFirst: !attempt.mayBeDone };
+    const { onVisible, mayBeDone } = attempt;
+    const options = { isFirst: !mayBeDone, ...replacing, onVisible, onCopied };
     const isCopied = inode?.kind === "file" && OF_OBJECTS.test(store.type);
     // A copy has another time, by which such a version cannot be recognized any more.
     const isDated = isCopied && dateOf(inode.ufsFingerprint) !== null;
@@ -131,46 +136,67 @@ export class StoreCalls {
     return !(await this.#hasVersion(inode, fromUfsPath));
   }
 
-  /**
-   * What a store checks right before each step of a rename.
-   * @param file only a version that it is to replace may be at the path; null: no comparison
-   */
-  #guards(file: Inode | null, ufsPath: string, confirm: Confirm): UfsMoving {
-    if (file === null) return { confirm, confirmStep: confirm };
+  async #replacing(move: MoveAction, inode: Inode | null, attempt: Attempt): Promise<Replacing> {
+    const { fromUfsPath, toUfsPath } = move;
+    const { confirm, mayBeDone, waitedMs } = attempt;
+    if (move.kind === "renameNew" || move.kind === "renameOver") {
+      // The store may have an older version of a file that only workers have.
+      const over = move.kind === "renameOver" ? this.#view.inode(move.replacedId) : null;
+      return this.#inPlaceOf(replacedBy(over), toUfsPath, confirm);
+    }
+    const replaces = !(mayBeDone && (await this.#isReused(fromUfsPath, inode)));
+    if (move.kind === "rename" || !replaces) return { replaces, confirm, confirmStep: confirm };
+    const { versions, isExact } = move;
+    // Without `replaces` a store still goes on from its own copy.
+    if (isExact || mayBeDone || waitedMs() > PROMPT_MS)
+      return { ...(await this.#inPlaceOf(versions, toUfsPath, confirm)), isFirst: false };
+    const guards = this.#guards(versions, toUfsPath, confirm);
+    // A store that hangs makes a first attempt late, too.
+    return { ...guards, confirm: () => (waitedMs() > PROMPT_MS ? guards.confirm?.() : confirm()) };
+  }
+
+  /** Replaces the file at a path if it has one of these versions, and no other. */
+  async #inPlaceOf(versions: Versions, ufsPath: string, confirm: Confirm): Promise<Replacing> {
+    if (await this.#hasAny(versions, ufsPath)) return this.#guards(versions, ufsPath, confirm);
+    return { replaces: false, confirm, confirmStep: confirm };
+  }
+
+  /** Has a store check right before it replaces a file that this has one of these versions. */
+  #guards(versions: Versions, ufsPath: string, confirm: Confirm): Replacing {
     const confirmAll = async () => {
       await confirm();
       // Others may have written the file while this was prepared.
-      if (!(await this.#hasReplaced(file, ufsPath))) throw takenByOthers(ufsPath);
+      if (!(await this.#hasAny(versions, ufsPath))) throw takenByOthers(ufsPath);
       await confirm();
     };
-    return { confirm: confirmAll, confirmStep: confirm, isExact: true };
+    return { replaces: true, confirm: confirmAll, confirmStep: confirm, isExact: true };
   }
 
   /** Takes what the store has at a file's path along, when only workers have the file itself. */
-  async #moveReplaced(
-    { kind, fromUfsPath, toUfsPath }: MoveAction,
-    file: FileInode,
-    { confirm }: Attempt,
-  ): Promise<void> {
+  async #moveReplaced(move: MoveAction, file: FileInode, { confirm }: Attempt): Promise<void> {
+    const { kind, fromUfsPath, toUfsPath } = move;
     const store = this.#ufs(toUfsPath);
     if (file.replaces.length === 0) {
       // The store refused the file before it was renamed: what is at the old name is not ours.
-      if (kind === "rename") await store.remove(pathWithinStore(toUfsPath), false, { confirm });
+      const to = pathWithinStore(toUfsPath);
+      if (kind === "rename") await store.remove(to, false, { confirm });
+      if (kind === "renameOverVersions")
+        await store.remove(to, false, { confirm, isMeant: isOneOf(move.versions) });
       return;
     }
-    if (!(await this.#hasReplaced(file, fromUfsPath))) {
+    if (!(await this.#hasAny(file.replaces, fromUfsPath))) {
       await this.#requireStore(fromUfsPath);
       // The store may have come back since the first look.
-      if (!(await this.#hasReplaced(file, fromUfsPath))) return;
+      if (!(await this.#hasAny(file.replaces, fromUfsPath))) return;
     }
     // It has bytes of others that its version does not show.
     if (await store.isBeingWritten?.(pathWithinStore(fromUfsPath))) return;
-    if (kind === "renameNew" || !(await this.#hasReplaced(file, toUfsPath))) {
+    if (kind === "renameNew" || !(await this.#hasAny(file.replaces, toUfsPath))) {
       await this.#rename(fromUfsPath, toUfsPath, { confirm, confirmStep: confirm });
       return;
     }
     // The file now replaces the one at its new path, which stays there until then.
-    const isMeant = (found: UfsVersion) => file.replaces.some((one) => isVersionOf(one, found));
+    const isMeant = isOneOf(file.replaces);
     await store.remove(pathWithinStore(fromUfsPath), false, { confirm, isMeant });
   }
 
@@ -186,13 +212,12 @@ export class StoreCalls {
     );
   }
 
-  /** Whether the store has a version that a file is to replace. */
-  async #hasReplaced(file: Inode, ufsPath: string): Promise<boolean> {
-    if (file.kind === "directory" || file.replaces.length === 0) return false;
+  /** Whether the store has one of these versions at a path. */
+  async #hasAny(versions: Versions, ufsPath: string): Promise<boolean> {
+    if (versions.length === 0) return false;
     const found = await this.#ufs(ufsPath).status(pathWithinStore(ufsPath));
     if (found === null) return false;
-    for (const version of file.replaces)
-      if (await this.#isVersion(version, ufsPath, found)) return true;
+    for (const version of versions) if (await this.#isVersion(version, ufsPath, found)) return true;
     return false;
   }
 
@@ -260,8 +285,7 @@ export class StoreCalls {
     const store = this.#ufs(ufsPath);
     const path = pathWithinStore(ufsPath);
     const file = this.#view.inode(fileId);
-    const replaces = file !== null && (await this.#hasReplaced(file, ufsPath));
-    const guards = this.#guards(replaces ? file : null, ufsPath, confirm);
+    const guards = await this.#inPlaceOf(replacedBy(file), ufsPath, confirm);
     if (tempUfsPath === null) {
       // An earlier leader may have made the file. An empty file of another program is accepted,
       // too.
@@ -272,7 +296,7 @@ export class StoreCalls {
       const before = await emptyFile();
       if (before !== null) return before.fingerprint;
       try {
-        const options = { owner, group, mode, replaces, confirm };
+        const options = { owner, group, mode, replaces: guards.replaces, confirm };
         const writer = await keepTrying(store.create(path, options));
         try {
           await guards.confirm?.();
@@ -291,7 +315,7 @@ export class StoreCalls {
     const known = { ufsFingerprint: file?.ufsFingerprint ?? "", lengthBytes };
     const copies: UfsCopy[] = [];
     const onCopied = (copy: UfsCopy) => void copies.push(copy);
-    const options = { ...guards, replaces, onCopied };
+    const options = { ...guards, onCopied };
     const isMoved = await this.#nameFile(tempUfsPath, ufsPath, known, options);
     // Stores that copy keep no owners or modes. What they have by now may be of others.
     if (copies[0] !== undefined) return copies[0].fingerprint;

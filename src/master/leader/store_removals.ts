@@ -19,7 +19,7 @@ import type { IntentAction } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 import { isTemporary } from "../model/mount_table.ts";
 import { ttlEndOf } from "../model/ttl_index.ts";
-import { isVersionOf } from "./known_version.ts";
+import { isOneOf } from "./known_version.ts";
 import { knownIn } from "./unseen_files.ts";
 
 export type Removal = Extract<
@@ -35,6 +35,8 @@ export type Attempt = {
   readonly mayBeDone: boolean;
   /** When the change was journaled. */
   readonly madeMs: number;
+  /** How long the change has waited at this master by now. */
+  readonly waitedMs: () => number;
   /** See UfsMoving. */
   readonly onVisible?: UfsMoving["onVisible"];
 };
@@ -49,17 +51,14 @@ export async function removeFrom(
   const path = pathWithinStore(action.ufsPath);
   switch (action.kind) {
     case "removeFile": {
-      const isMeant = (found: Parameters<typeof isVersionOf>[1]) => isVersionOf(action, found);
+      const isMeant = isOneOf([action]);
       const isExact = action.isExact || mayBeDone;
       await store.remove(path, false, { confirm, isMeant: isExact ? isMeant : undefined });
       return;
     }
-    case "removeVersions": {
-      const isMeant = (found: Parameters<typeof isVersionOf>[1]) =>
-        action.versions.some((version) => isVersionOf(version, found));
-      await store.remove(path, false, { confirm, isMeant });
+    case "removeVersions":
+      await store.remove(path, false, { confirm, isMeant: isOneOf(action.versions) });
       return;
-    }
     case "removeKnown": {
       const directory = view.inode(action.directoryId);
       const endMs = directory === null ? null : ttlEndOf(directory);

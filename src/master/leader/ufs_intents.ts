@@ -19,12 +19,12 @@
 import { backoffMs } from "../../common/backoff.ts";
 import { messageOf, RockpoolError, type StatusName } from "../../common/errors.ts";
 import type { UfsRegistry } from "../../ufs/ufs_uri.ts";
-import type { Timer, Timers } from "../../world/ports.ts";
+import type { Timer, World } from "../../world/ports.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import type { IntentOutcome } from "../model/command.ts";
 import { type IntentAction, type IntentRow, isMove, ufsPathsOf } from "../model/inode.ts";
 import { isUfsWithin } from "../model/mount_table.ts";
-import { describe, GIVEN_UP, isRefusal } from "./intent_answers.ts";
+import { type AnsweredWhen, describe, GIVEN_UP, isRefusal } from "./intent_answers.ts";
 import { LeadershipSignal } from "./leadership_signal.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { storeIfUsable } from "./mounted_stores.ts";
@@ -53,13 +53,6 @@ const OUTCOMES_MAX = 1000;
 /** Rows read at once when this master becomes leader. */
 const ROWS_PAGE = 1000;
 
-/**
- * When a client gets its answer: "journaled", after the result of the intent; "visible", as soon as
- * a renamed file can be seen in the store. A crash may still take its new name back, but then the
- * next leader renames it again. So "visible" is for files whose old name nobody else knows.
- */
-export type AnsweredWhen = "journaled" | "visible";
-
 type Waiter = {
   readonly when: AnsweredWhen;
   readonly done: () => void;
@@ -71,6 +64,8 @@ type Pending = {
   action: IntentAction;
   /** When it was journaled. */
   readonly madeMs: number;
+  /** When this master learned of it, by its monotonic clock. */
+  readonly takenMs: number;
   ufsPaths: readonly string[];
   /** The mount of the store; null when it was unmounted. */
   readonly mountId: number | null;
@@ -107,7 +102,7 @@ export class UfsIntents {
   readonly #changes: StoreCalls;
   readonly #ufs: UfsRegistry;
   readonly #patience: Pick<StorePatience, "answers">;
-  readonly #timers: Timers;
+  readonly #world: World;
   readonly #onEvent: (event: NamespaceEvent) => void;
   readonly #onJournaled: () => void;
   /** Pending intents, in log order. */
@@ -129,7 +124,7 @@ export class UfsIntents {
     readonly proposer: Proposer;
     readonly ufs: UfsRegistry;
     readonly patience: Pick<StorePatience, "answers">;
-    readonly timers: Timers;
+    readonly world: World;
     readonly onEvent: (event: NamespaceEvent) => void;
     /** Called when results were journaled, after which removed trees may be deleted. */
     readonly onJournaled: () => void;
@@ -139,7 +134,7 @@ export class UfsIntents {
     this.#changes = new StoreCalls(parts.ufs, parts.state.view);
     this.#ufs = parts.ufs;
     this.#patience = parts.patience;
-    this.#timers = parts.timers;
+    this.#world = parts.world;
     this.#onEvent = parts.onEvent;
     this.#onJournaled = parts.onJournaled;
     parts.state.onIntents((ids) => {
@@ -238,13 +233,13 @@ export class UfsIntents {
         const isWaiting = isPatient && (await goesOn(pending));
         if (isOver) return;
         if (isWaiting) {
-          timer = this.#timers.after(INTENT_WAIT_MS, look);
+          timer = this.#world.timers.after(INTENT_WAIT_MS, look);
           return;
         }
         pending.waiters.delete(waiter);
         reject(this.#late(pending));
       };
-      let timer = this.#timers.after(INTENT_WAIT_MS, look);
+      let timer = this.#world.timers.after(INTENT_WAIT_MS, look);
       pending.waiters.add(waiter);
     });
   }
@@ -325,7 +320,7 @@ export class UfsIntents {
         continue;
       }
       const changed = new Promise<void>((resolve) => this.#changeListeners.push(resolve));
-      timer ??= this.#timers.after(INTENT_WAIT_MS, () => {
+      timer ??= this.#world.timers.after(INTENT_WAIT_MS, () => {
         isLate = true;
         this.#changed();
       });
@@ -378,6 +373,7 @@ export class UfsIntents {
     const [place = ""] = ufsPaths;
     const mountId = this.#state.view.mounts().holding(place)?.mountId ?? null;
     const pending: Pending = {
+      takenMs: this.#world.clock.monotonicMs(),
       ...{ id, action, madeMs, ufsPaths, waiters, isRunning: false, outcome: null, attempts: 0 },
       ...{ mountId, failure: null, retry: null, isGivenUp: false, isVisible: false, mayBeDone },
     };
@@ -459,7 +455,8 @@ export class UfsIntents {
       };
       pending.mayBeDone = true;
       const onVisible = () => this.#seen(pending);
-      const attempt = { confirm, mayBeDone, madeMs, onVisible };
+      const waitedMs = () => this.#world.clock.monotonicMs() - pending.takenMs;
+      const attempt = { confirm, mayBeDone, madeMs, waitedMs, onVisible };
       const fingerprint = await this.#changes.carryOut(action, attempt);
       outcome = { fingerprint, refusal: null };
     } catch (error) {
@@ -540,7 +537,7 @@ export class UfsIntents {
   }
 
   #after(delayMs: number, callback: () => void): Timer {
-    const timer = this.#timers.after(delayMs, () => {
+    const timer = this.#world.timers.after(delayMs, () => {
       this.#retries.delete(timer);
       callback();
     });

@@ -198,6 +198,7 @@ test("fixtures of rows decode to their values, and encode to the same bytes", ()
     ["inode-media-v3.hex", MEDIA_ROWS],
     ["intents-v1.hex", INTENT_ROWS],
     ["replaced-v4.hex", REPLACED_ROWS],
+    ["intents-rename-v1.hex", RENAME_ROWS],
   ] as const;
   for (const [name, rows] of fixtures) {
     const lines = readFileSync(`test/fixtures/${name}`, "utf8").trim().split("\n");
@@ -246,6 +247,17 @@ const REPLACED_ROWS: readonly Row[] = [
   row(inodeRow, { ...file, acl, media: ["SSD"], replaces: versions.slice(1) }),
   row(intentRow, {
     ...{ action: { kind: "removeVersions", ufsPath: "/u/ä", versions }, madeMs: 7, refusal: null },
+  }),
+];
+
+/** Fixture rows, as above, of intents-rename-v1.hex. */
+const RENAME_ROWS: readonly Row[] = [
+  row(intentRow, {
+    action: {
+      ...{ kind: "renameOverVersions", inodeId: file.id, fromUfsPath: "/u/a", toUfsPath: "/u/ä" },
+      ...{ versions, isExact: true },
+    },
+    ...{ madeMs: 7, refusal: null },
   }),
 ];
 

@@ -361,11 +361,12 @@ export const persistRow = row(
 );
 export type PersistRow = ReturnType<typeof persistRow.decode>;
 
+const move = { inodeId, fromUfsPath: text, toUfsPath: text };
 /** A change that the leader must make in the under store. Every kind can be repeated safely. */
 const intentAction = union({
   makeDirectory: [1, struct({ ufsPath: text, owner: text, group: text, mode: uint })],
   remove: [2, struct({ ufsPath: text, isRecursive: bool })],
-  rename: [3, struct({ inodeId, fromUfsPath: text, toUfsPath: text })],
+  rename: [3, struct(move)],
   /**
    * Renames the temporary file to its final name; with a null `tempUfsPath`, creates an empty file.
    */
@@ -396,7 +397,7 @@ const intentAction = union({
    */
   removeKnown: [6, struct({ directoryId: inodeId, ufsPath: text })],
   /** Like `rename`, but only to a name that does not exist. */
-  renameNew: [7, struct({ inodeId, fromUfsPath: text, toUfsPath: text })],
+  renameNew: [7, struct(move)],
   /**
    * Removes a file: with `isExact`, and whenever it is repeated, only in this version. Another one
    * belongs to others, and stays.
@@ -412,9 +413,14 @@ const intentAction = union({
   renameOver: [9, struct({ inodeId, replacedId: inodeId, fromUfsPath: text, toUfsPath: text })],
   /** Removes a file in one of these versions; any other belongs to others, and stays. */
   removeVersions: [10, struct({ ufsPath: text, versions: storeVersions })],
+  /**
+   * Like `rename`: with `isExact`, and whenever it is late or repeated, only in place of these
+   * versions. Another one belongs to others, and stays.
+   */
+  renameOverVersions: [11, struct({ ...move, versions: storeVersions, isExact: bool })],
 });
 export type IntentAction = ValueOf<typeof intentAction>;
-export type MoveAction = Extract<IntentAction, { kind: "rename" | "renameNew" | "renameOver" }>;
+export type MoveAction = Extract<IntentAction, { toUfsPath: string }>;
 
 /** The versions of a file that its under store may have at its path. */
 export function versionsInStore(inode: Inode): readonly StoreVersion[] {
@@ -424,8 +430,7 @@ export function versionsInStore(inode: Inode): readonly StoreVersion[] {
 }
 
 export function isMove(action: IntentAction): action is MoveAction {
-  const { kind } = action;
-  return kind === "rename" || kind === "renameNew" || kind === "renameOver";
+  return "toUfsPath" in action;
 }
 export const intentRow = row(
   struct({ action: intentAction, madeMs: uint, refusal: nullable(text) }),
@@ -444,6 +449,7 @@ export function ufsPathsOf(action: IntentAction): string[] {
     case "rename":
     case "renameNew":
     case "renameOver":
+    case "renameOverVersions":
       return [action.fromUfsPath, action.toUfsPath];
     case "commitFile":
       return action.tempUfsPath === null ? [action.ufsPath] : [action.tempUfsPath, action.ufsPath];

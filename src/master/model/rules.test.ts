@@ -6,7 +6,7 @@ import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
 import { Proposer } from "../leader/proposer.ts";
 import { RulesAdoption, type RulesEvent } from "../leader/rules_adoption.ts";
 import { COMPLETE, createMaster } from "../leader/ufs_fixture.ts";
-import { at, ROOT_USER, until } from "../namespace/master_fixture.ts";
+import { at, CREATE_FILE, ROOT_USER, until } from "../namespace/master_fixture.ts";
 import { ConfigReports, revisionOfRules } from "../services/config_reports.ts";
 import type { Command } from "./command.ts";
 import { RULES } from "./rules.ts";
@@ -32,6 +32,21 @@ test("rules never go back to older ones, and a master that does not know them ex
     () => replica.run({ kind: "adoptRules", rules: RULES + 1 }),
     (error: RockpoolError) => error.status === "FAILED_PRECONDITION" && /build/.test(error.message),
   );
+});
+
+test("a rename over a persisted file names its version only once all masters can read that", () => {
+  const kinds = [0, 5, 6].map((rules) => {
+    const replica = new Replica();
+    replica.run(INITIALIZE);
+    replica.run({ kind: "adoptRules", rules });
+    for (const path of [at("/a"), at("/b")]) {
+      replica.run({ kind: "createFile", path, ...CREATE_FILE });
+      replica.run({ kind: "completeFile", path, ...COMPLETE, ufsLengthBytes: 0 });
+    }
+    replica.run({ kind: "rename", path: at("/a"), dstPath: at("/b"), isOverwrite: true });
+    return replica.state.view.intents(0, 9).map(({ row }) => row.action.kind);
+  });
+  assert.deepEqual(kinds, [["rename"], ["rename"], ["renameOverVersions"]]);
 });
 
 test("old rules allow only commands that the first release can read", async () => {

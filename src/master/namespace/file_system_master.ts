@@ -165,7 +165,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const onJournaled = () => reclaimer.wake();
     const patience = new StorePatience(world);
     const intents = new UfsIntents({
-      ...{ state, proposer, ufs, patience, timers, onEvent, onJournaled },
+      ...{ state, proposer, ufs, patience, world, onEvent, onJournaled },
     });
     this.#intents = intents;
     const writers = new Writers({ journal, state, proposer, world, onEvent });
