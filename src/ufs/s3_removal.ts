@@ -15,7 +15,8 @@ const PAUSE_MIN_MS = 50;
 
 /**
  * @param remove asks the store once; resolves to false when it has another version
- * @param confirm called before each attempt
+ * @param confirm called before each attempt. Its failure ends them, while one within `remove` would
+ * look like a lost answer
  * @returns false when another version has taken the place of this one, and stays
  */
 export async function removeOneVersion(

@@ -32,6 +32,8 @@ const LOOKED_AT_MAX = 100;
 const PROMPT_MS = 1000;
 
 type Versions = readonly StoreVersion[];
+/** The end of a rename: its copy, if the store has made one and named its version. */
+type Moved = { readonly copy?: UfsCopy };
 /** How a rename treats a file at its new name. */
 type Replacing = UfsMoving & { readonly replaces: boolean };
 
@@ -104,23 +106,22 @@ export class StoreCalls {
     const replacing = await this.#replacing(move, inode, attempt);
     const isDone =
       attempt.mayBeDone && inode?.kind === "file" && (await this.#isMoved(move, inode));
-    const copies: UfsCopy[] = [];
-    const onCopied = (copy: UfsCopy) => void copies.push(copy);
     const { onVisible, mayBeDone } = attempt;
-    const options = { isFirst: !mayBeDone, ...replacing, onVisible, onCopied };
+    const options = { isFirst: !mayBeDone, ...replacing, onVisible };
     const isCopied = inode?.kind === "file" && OF_OBJECTS.test(store.type);
     // A copy has another time, by which such a version cannot be recognized any more.
     const isDated = isCopied && dateOf(inode.ufsFingerprint) !== null;
     const isKnown = isDated && (await this.#hasVersion(inode, fromUfsPath));
-    if (!isDone)
-      await this.#rename(fromUfsPath, toUfsPath, options).catch(async (error: unknown) => {
-        // Others may have made a directory of the old name since this one was moved.
-        const mayBeMoved = attempt.mayBeDone && isRockpoolError(error, "ALREADY_EXISTS");
-        if (!mayBeMoved || inode === null || !(await this.#isMoved(move, inode))) throw error;
-      });
+    let copy: UfsCopy | undefined;
+    try {
+      if (!isDone) copy = (await this.#rename(fromUfsPath, toUfsPath, options))?.copy;
+    } catch (error) {
+      // Others may have made a directory of the old name since this one was moved.
+      const mayBeMoved = mayBeDone && isRockpoolError(error, "ALREADY_EXISTS");
+      if (!mayBeMoved || inode === null || !(await this.#isMoved(move, inode))) throw error;
+    }
     if (!isCopied) return "";
     // The etag may be another one, as in S3 for an object of several parts.
-    const [copy] = copies;
     if (copy !== undefined)
       return isVersionOf(inode, copy.original) ? copy.fingerprint.slice(0, LINE_MAX) : "";
     const moved = await store.status(pathWithinStore(toUfsPath));
@@ -259,13 +260,17 @@ export class StoreCalls {
     return [null, ""];
   }
 
-  /** @returns false when nothing is left at the old name, and this call has not moved it */
-  async #rename(fromUfsPath: string, toUfsPath: string, options: UfsMoving): Promise<boolean> {
+  /** @returns null when nothing is left at the old name, and this call has not moved it */
+  async #rename(fromUfsPath: string, toUfsPath: string, options: UfsMoving): Promise<Moved | null> {
     const store = this.#ufs(toUfsPath);
     const from = pathWithinStore(fromUfsPath);
+    let moved: Moved = {};
+    const onCopied = (copy: UfsCopy) => {
+      moved = { copy };
+    };
     try {
-      await keepTrying(store.rename(from, pathWithinStore(toUfsPath), options));
-      return true;
+      await keepTrying(store.rename(from, pathWithinStore(toUfsPath), { ...options, onCopied }));
+      return moved;
     } catch (error) {
       // An earlier leader has renamed the file, maybe just now, or somebody has removed it.
       // Otherwise a parent folder was missing; the next attempt makes it, or does without it.
@@ -273,7 +278,7 @@ export class StoreCalls {
       const isFull = isRockpoolError(error, "RESOURCE_EXHAUSTED");
       const mayBeDone = isMissing || isFull || isRockpoolError(error, "ALREADY_EXISTS");
       if (!mayBeDone || (await store.status(from)) !== null) throw error;
-      return false;
+      return null;
     }
   }
 
@@ -313,12 +318,10 @@ export class StoreCalls {
       }
     }
     const known = { ufsFingerprint: file?.ufsFingerprint ?? "", lengthBytes };
-    const copies: UfsCopy[] = [];
-    const onCopied = (copy: UfsCopy) => void copies.push(copy);
-    const options = { ...guards, onCopied };
-    const isMoved = await this.#nameFile(tempUfsPath, ufsPath, known, options);
+    const moved = await this.#nameFile(tempUfsPath, ufsPath, known, guards);
     // Stores that copy keep no owners or modes. What they have by now may be of others.
-    if (copies[0] !== undefined) return copies[0].fingerprint;
+    if (moved?.copy !== undefined) return moved.copy.fingerprint;
+    const isMoved = moved !== null;
     const status = await store.status(path);
     // If it was moved before, others may have replaced the file since.
     const isOurs =
@@ -339,20 +342,20 @@ export class StoreCalls {
   /**
    * Moves a temporary file to its name. Does not replace a file that others put there: ours then
    * stays in the cache, and the caller gets the error.
-   * @returns false when this call has not moved it
+   * @returns null when this call has not moved it
    */
   async #nameFile(
     tempUfsPath: string,
     ufsPath: string,
     known: StoreVersion,
     options: UfsMoving,
-  ): Promise<boolean> {
+  ): Promise<Moved | null> {
     try {
       return await this.#rename(tempUfsPath, ufsPath, options);
     } catch (error) {
       // A bucket may take the copy and refuse to remove the temporary file, which is hidden.
       const mayBeNamed = isFinal(error) && known.ufsFingerprint !== "";
-      if (mayBeNamed && (await this.#hasVersion(known, ufsPath))) return false;
+      if (mayBeNamed && (await this.#hasVersion(known, ufsPath))) return null;
       throw error;
     }
   }
