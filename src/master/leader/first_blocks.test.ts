@@ -84,3 +84,22 @@ test("the next leader goes on behind the first block", async () => {
   await first.fileSystem.createFile(root, at("/f"), KEPT);
   assert.deepEqual(await next(first.takeOver(), at("/f")), { sequence: 1, entryCount: 1 });
 });
+
+test("a creation that is repeated on the next leader gives the first block again", async () => {
+  const first = createMaster();
+  const asking = { ...root, operationId: { high: 1n, low: 2n } };
+  const { firstBlockId } = await first.fileSystem.createFile(asking, at("/f"), GIVEN);
+  const second = first.takeOver();
+  const again = await second.fileSystem.createFile(asking, at("/f"), GIVEN);
+  assert.equal(again.firstBlockId, firstBlockId);
+  assert.equal((await next(second, at("/f"))).sequence, 1);
+});
+
+test("a repeated creation does not keep a block that was taken", async () => {
+  const master = createMaster();
+  const asking = { ...root, operationId: { high: 1n, low: 2n } };
+  await master.fileSystem.createFile(asking, at("/f"), KEPT);
+  assert.equal((await next(master, at("/f"))).sequence, 0);
+  await master.fileSystem.createFile(asking, at("/f"), KEPT);
+  assert.equal((await next(master, at("/f"))).sequence, 1);
+});

@@ -10,12 +10,19 @@
  * @module
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
-import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
+import {
+  type BlockId,
+  blockIdOf,
+  containerIdOf,
+  fileIdOfBlock,
+  type InodeId,
+} from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { ApplyResult } from "../commands/apply.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import type { Call, OperationId } from "../model/api.ts";
+import type { Inode } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import type { Proposer } from "./proposer.ts";
 
@@ -23,6 +30,15 @@ import type { Proposer } from "./proposer.ts";
 const KEPT_MAX = 10_000;
 
 type Kept = { readonly blockId: BlockId; readonly takenBy: OperationId | null };
+
+/**
+ * The block that came with a file whose creation is repeated. Its client has not got the first
+ * answer, so a block that was given with that is unused. One that was kept may have been taken.
+ */
+export function blockOfFirstTry(file: Inode): BlockId | null {
+  const isFresh = file.kind === "file" && !file.isCompleted && file.blockCount === 1;
+  return isFresh ? blockIdOf(containerIdOf(file.id), 0) : null;
+}
 
 export class FirstBlocks {
   readonly #journal: Pick<JournalSystem<ApplyResult>, "readBarrier">;

@@ -18,7 +18,7 @@ import { type ApplyResult, firstResult } from "../commands/apply.ts";
 import { unpinning } from "../commands/change.ts";
 import { ifUnchanged } from "../commands/if_unchanged.ts";
 import type { MasterState } from "../commands/state_machine.ts";
-import { FirstBlocks } from "../leader/first_blocks.ts";
+import { blockOfFirstTry, FirstBlocks } from "../leader/first_blocks.ts";
 import { ForgottenIds } from "../leader/forgotten_ids.ts";
 import { LeaderDuties } from "../leader/leader_duties.ts";
 import type { NamespaceEvent } from "../leader/master_event.ts";
@@ -376,7 +376,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const { value } = await this.#change(call, command, prepare, () => {
       if (firstBlock !== undefined) block = this.#firstBlocks.propose(call, path);
     });
-    const blockId = await (block as Promise<BlockId | null> | null);
+    const proposed = await (block as Promise<BlockId | null> | null);
     // An earlier removal in the journal may still be pending in the under store, where the client
     // writes at once.
     await this.#intents.whenClear([this.#ufsPathOf(path)]);
@@ -384,9 +384,10 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const inode = value.kind === "inode" ? view.inode(view.currentId(value.id)) : null;
     const now = inode === null ? null : view.pathOf(inode.id);
     if (inode === null || now === null) throw removedOnceCreated(path);
-    const isOwnBlock = blockId !== null && fileIdOfBlock(blockId) === inode.id;
     // A client that gets it so may send `lastBlock` and `place`, which need rules 1.
     const isGiven = firstBlock === "given" && view.rules() >= 1;
+    const blockId = block === null && isGiven ? blockOfFirstTry(inode) : proposed;
+    const isOwnBlock = blockId !== null && fileIdOfBlock(blockId) === inode.id;
     if (isOwnBlock && !isGiven) this.#firstBlocks.keep(inode.id, blockId);
     return {
       ...this.#reader.infoOf(inode, now),
