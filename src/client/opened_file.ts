@@ -23,6 +23,9 @@ export type ReadRange = {
   readonly signal?: AbortSignal;
 };
 
+/** A checked range within the version that is read. */
+type Bounds = { readonly status: FileStatus; readonly start: number; readonly end: number };
+
 const changedMeanwhile = (path: string) =>
   new RockpoolError(
     "OUT_OF_RANGE",
@@ -93,7 +96,7 @@ export class OpenedFile {
     const { startBytes = 0, lengthBytes, signal = null } = range;
     const isWhole = startBytes === 0 && lengthBytes === undefined;
     try {
-      yield* this.#given(range);
+      yield* this.#given(this.#bounds(range), range);
     } catch (error) {
       // A restart is allowed only if no byte of the old version was returned.
       const mayBeginAnew = isWhole && !this.#hasGiven && this.#look !== null;
@@ -102,17 +105,15 @@ export class OpenedFile {
       // Other readers of this object may have got bytes meanwhile.
       if (!this.#hasGiven) this.#status = now;
       else if (now.id !== this.#status.id) throw error;
-      yield* this.#given(range);
+      yield* this.#given(this.#bounds(range), range);
     }
   }
 
-  /** @param status the version that is read */
   async *#given(
+    { status, start, end }: Bounds,
     range: ReadRange,
-    status = this.#status,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const { signal = null, reusesMemory = false } = range;
-    const { start, end } = this.#bounds(range, status);
     for (let at = start; at < end; ) {
       throwIfAborted(signal);
       const { reader, lengthBytes } = this.#blockAt(status, at, end, { signal, reusesMemory });
@@ -135,12 +136,11 @@ export class OpenedFile {
     options: { readonly signal?: AbortSignal } = {},
   ): Promise<Uint8Array> {
     const range = { ...options, startBytes: positionBytes, lengthBytes, reusesMemory: true };
-    const status = this.#status;
-    const { start, end } = this.#bounds(range, status);
+    const bounds = this.#bounds(range);
     return this.#context.readTurns.of(this.#status.mountId).run(async () => {
-      const into = new Uint8Array(Math.max(0, end - start));
+      const into = new Uint8Array(Math.max(0, bounds.end - bounds.start));
       let filled = 0;
-      for await (const bytes of this.#given(range, status)) {
+      for await (const bytes of this.#given(bounds, range)) {
         into.set(bytes, filled);
         filled += bytes.length;
       }
@@ -148,7 +148,8 @@ export class OpenedFile {
     }, options.signal);
   }
 
-  #bounds(range: ReadRange, status: FileStatus): { readonly start: number; readonly end: number } {
+  #bounds(range: ReadRange): Bounds {
+    const status = this.#status;
     const { startBytes: start = 0, lengthBytes = Number.MAX_SAFE_INTEGER } = checkedRange(range);
     const isLength = Number.isInteger(lengthBytes) || lengthBytes === Infinity;
     if (!Number.isSafeInteger(start) || start < 0 || !isLength || lengthBytes < 0)
@@ -157,7 +158,7 @@ export class OpenedFile {
         `Cannot read ${lengthBytes} bytes at ${start} of ${status.path}`,
         "Give a position and a length that are whole numbers from 0 on",
       );
-    return { start, end: Math.min(start + lengthBytes, status.lengthBytes) };
+    return { status, start, end: Math.min(start + lengthBytes, status.lengthBytes) };
   }
 
   #blockAt(
