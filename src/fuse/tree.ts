@@ -412,9 +412,17 @@ async function removeEmpty(files: FileSystem, seen: SeenPath): Promise<void> {
     await files.delete(path, { ifUnchanged: seen });
   } catch (error) {
     if (!isRockpoolError(error, "FAILED_PRECONDITION")) throw error;
+    if (!(await clearHidden(files, path))) throw error;
+    await files.delete(path, { ifUnchanged: seen });
+  }
+}
+
+/** @returns false when the directory has other files, or the user may not see or remove them */
+async function clearHidden(files: FileSystem, path: Path): Promise<boolean> {
+  try {
     const left: FileStatus[] = [];
     for await (const child of files.listStatus(path)) {
-      if (!isHidden(child.name)) throw error;
+      if (!isHidden(child.name)) return false;
       left.push(child);
     }
     for (const { name, isCompleted } of left) {
@@ -423,7 +431,10 @@ async function removeEmpty(files: FileSystem, seen: SeenPath): Promise<void> {
       // An incomplete one may be the new version of a file that has moved. Its writer follows it.
       await (isCompleted ? remove() : files.rename(from, above, { persists: false }).catch(remove));
     }
-    await files.delete(path, { ifUnchanged: seen });
+    return true;
+  } catch (error) {
+    if (isRockpoolError(error, "PERMISSION_DENIED")) return false;
+    throw error;
   }
 }
 

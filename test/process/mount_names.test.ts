@@ -3,6 +3,7 @@
  * @module
  */
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { mkdir, rename, rmdir, unlink } from "node:fs/promises";
 import { describe, test } from "node:test";
 import { useMount } from "./mounted_cluster.ts";
@@ -31,6 +32,15 @@ describe("names of a mount that others have taken", { skip: reasonNotToMount() }
     await mounted.files.createDirectory("/again");
     await rmdir(at("/again"));
     assert.equal(await mounted.files.exists("/again"), false);
+  });
+
+  test("rmdir says that a directory is not empty to a user who may not list it", async () => {
+    await mounted.files.createDirectory("/shared", { mode: 0o777 });
+    await mounted.files.createDirectory("/shared/closed", { mode: 0o700 });
+    await mounted.files.writeFile("/shared/closed/f", "theirs");
+    const nobody = { uid: 65534, gid: 65534, cwd: "/", env: { ...process.env, LC_ALL: "C" } };
+    const { stderr } = spawnSync("rmdir", [at("/shared/closed")], nobody);
+    assert.match(String(stderr), /Directory not empty/);
   });
 
   test("a directory is not renamed over a file", async () => {
