@@ -19,7 +19,7 @@ import { FuseError, fuseErrorOf } from "./errno.ts";
 import type { Node } from "./nodes.ts";
 import { type MountEvent, OpenFiles, type UnfinishedNotes } from "./open_files.ts";
 import { usesMount } from "./processes.ts";
-import { TRANSFER_BYTES_MAX } from "./protocol.ts";
+import { OPEN_MODE, TRANSFER_BYTES_MAX } from "./protocol.ts";
 import type { FuseRequest } from "./request.ts";
 import type { Spool } from "./scratch.ts";
 import { Tree } from "./tree.ts";
@@ -165,11 +165,14 @@ export class MountedFiles {
         await this.#tree.rename(node, operation, request);
         return done(unique);
       case "open": {
-        const [handle, flags] = await this.#files.open(node, operation.flags, request);
+        const open = () => this.#files.open(node, operation.flags, request);
+        const writes = (operation.flags & (OPEN_MODE.ACCESS_MASK | OPEN_MODE.TRUNCATE)) !== 0;
+        const [handle, flags] = await (writes ? this.#files.moves.opening(node, open) : open());
         return { header: openedAnswer(unique, handle, flags) };
       }
       case "create": {
-        const made = await this.#files.create(node, operation.name, operation, request);
+        const create = () => this.#files.create(node, operation.name, operation, request);
+        const made = await this.#files.moves.opening(node, create);
         const entry = await this.#view.entryOf(made.node, made.status);
         return { header: createdAnswer(unique, entry, made.handle, 0) };
       }

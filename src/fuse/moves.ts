@@ -1,5 +1,6 @@
 /**
- * Stops the drafts of files while this mount renames them, or a directory above them.
+ * Stops the drafts of files while this mount renames them, or a directory above them. No draft
+ * begins below a directory during its rename.
  * @module
  */
 import type { Path } from "../common/path.ts";
@@ -13,11 +14,16 @@ import type { Rewriters } from "./rewriters.ts";
 /** The directory to which a node moves, and what has its new name. */
 type Target = { readonly into: Path; readonly replaced: Node | null };
 
+/** Work on a node that is under way. `ended` never rejects. */
+type Step = { readonly node: Node; readonly ended: Promise<unknown> };
+
 export class Moves {
   readonly #written: ReadonlySet<Node>;
   readonly #rewriters: Rewriters;
   /** Renames that stop several drafts. Two of them could wait for each other. */
   readonly #large = new Semaphore(1);
+  readonly #directoryMoves = new Set<Step>();
+  readonly #openings = new Set<Step>();
 
   /** @param written the nodes that have a draft, at any time */
   constructor(written: ReadonlySet<Node>, rewriters: Rewriters) {
@@ -36,8 +42,27 @@ export class Moves {
     move: () => Promise<void>,
   ): Promise<void> {
     const work = () => this.#run(node, into, caller, move);
-    const stoppedCount = this.#draftsBelow(node).length + ((replaced?.draft ?? null) ? 1 : 0);
-    return stoppedCount > 1 ? this.#large.run(work) : work();
+    const inTurn = () => {
+      const stoppedCount = this.#draftsBelow(node).length + ((replaced?.draft ?? null) ? 1 : 0);
+      return stoppedCount > 1 ? this.#large.run(work) : work();
+    };
+    if (!node.isDirectory) return inTurn();
+    const opens = [...this.#openings].filter((one) => isBelow(one.node, node));
+    const moved = Promise.all(opens.map(({ ended }) => ended)).then(inTurn);
+    return noted(this.#directoryMoves, node, moved);
+  }
+
+  /**
+   * Opens a file for writing, before or after each rename of a directory above it.
+   * @param node the file, or the directory in which it is made
+   * @param open must not call this again, or it would wait for a rename that waits for it
+   */
+  async opening<T>(node: Node, open: () => Promise<T>): Promise<T> {
+    for (;;) {
+      const move = [...this.#directoryMoves].find((one) => isBelow(node, one.node));
+      if (move === undefined) return noted(this.#openings, node, open());
+      await move.ended;
+    }
   }
 
   /** Whether programs write a file, or one below a directory. */
@@ -68,6 +93,14 @@ export class Moves {
       node.renameSteps += 1;
     }
   }
+}
+
+/** Keeps work in a set until it has ended. */
+function noted<T>(steps: Set<Step>, node: Node, work: Promise<T>): Promise<T> {
+  const end = (): boolean => steps.delete(step);
+  const step = { node, ended: work.then(end, end) };
+  steps.add(step);
+  return work;
 }
 
 function isBelow(node: Node, ancestor: Node): boolean {

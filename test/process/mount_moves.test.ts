@@ -88,6 +88,7 @@ describe("open files of a mount that others move", { skip: reasonNotToMount() },
     await files.setPathDefaults("/", new Map([["alluxio.user.block.size.bytes.default", "1MB"]]));
     const through = new Map([["alluxio.user.file.writetype.default", "CACHE_THROUGH"]]);
     await files.setPathDefaults("/through", through);
+    await mounted.mountAgain(0); // reads the defaults
   });
 
   /** All files below a directory, hidden ones too. */
@@ -334,6 +335,30 @@ describe("open files of a mount that others move", { skip: reasonNotToMount() },
     await log.close();
     assert.equal(await text("/restless/40/log"), lines);
     assert.deepEqual(await filesBelow("/restless"), ["40/log"]);
+  });
+
+  test("programs make files in a directory while this mount renames it", async () => {
+    const top = "/through/busy";
+    await files.createDirectory(`${top}/0`, { isRecursive: true });
+    const directory = await open(at(`${top}/0`));
+    const names: string[] = [];
+    const make = async (name: string, content: string) => {
+      names.push(name);
+      await writeFile(`/proc/self/fd/${directory.fd}/${name}`, content);
+    };
+    for (let turn = 0; turn < 20; turn++)
+      await Promise.all([
+        make(`${turn} before`, "small").then(() => make(`${turn} next`, "small")),
+        rename(at(`${top}/${turn}`), at(`${top}/${turn + 1}`)),
+        make(`${turn} large`, LARGE),
+      ]);
+    await directory.close();
+    assert.deepEqual(await filesBelow(`${top}/20`), names.sort());
+    for (const name of names)
+      assert.ok(
+        (await text(`${top}/20/${name}`)) === (name.endsWith("large") ? LARGE : "small"),
+        name,
+      );
   });
 
   test("a moved file is read, asked for and changed by its descriptor", async () => {
