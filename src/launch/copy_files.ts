@@ -25,7 +25,7 @@ export type CopyOptions = {
   readonly hosts: readonly HostEntry[];
   /** Absolute. */
   readonly path: string;
-  /** Files within that folder that each host has for itself, as paths from there. */
+  /** Files and folders within that folder that each host has for itself, as paths from there. */
   readonly own?: readonly string[];
   readonly say: (line: string) => Promise<void>;
 };

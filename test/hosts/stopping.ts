@@ -6,7 +6,14 @@ import assert from "node:assert/strict";
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ALL, type LaunchedCluster, linesOf, MASTERS, WORKERS } from "./launched_cluster.ts";
+import {
+  ALL,
+  type LaunchedCluster,
+  linesOf,
+  MASTERS,
+  treeHash,
+  WORKERS,
+} from "./launched_cluster.ts";
 
 export function stopsAndStartsAgain(launched: LaunchedCluster): void {
   test("S0-53 S0-52 process stop all ends everything, and S0-56 a start brings all of it back with its metadata", async () => {
@@ -35,6 +42,21 @@ export function stopsAndStartsAgain(launched: LaunchedCluster): void {
     assert.deepEqual(launched.upNow(), [...MASTERS]);
     await launched.run("process", "stop", "masters");
     assert.deepEqual(launched.upNow(), []);
+  });
+
+  test("init copy-dir of the installation leaves each host its journal, metadata and logs", async () => {
+    const { hosts } = launched;
+    const states = () =>
+      MASTERS.flatMap((name) =>
+        ["journal", "metastore", "logs"].map((own) => treeHash(hosts.path(name, "data", own))),
+      );
+    const before = states();
+    const { stdout } = await launched.run("init", "copy-dir", hosts.installation);
+    assert.deepEqual(states(), before);
+    assert.match(
+      stdout,
+      /^Left out, since each host has its own: data\/journal, data\/metastore, /m,
+    );
   });
 
   test("S0-17 S0-65 an update by stop, edit and start is what runs then", async () => {

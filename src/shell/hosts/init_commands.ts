@@ -6,12 +6,15 @@
  * its journal and metadata, a worker its cached blocks. The under store is never opened.
  * @module
  */
-import { existsSync, readdirSync } from "node:fs";
-import { isAbsolute, join, relative, resolve } from "node:path";
+import { existsSync, readdirSync, realpathSync } from "node:fs";
+import { join, relative, resolve } from "node:path";
 import { RockpoolError } from "../../common/errors.ts";
+import { CommonKeys } from "../../conf/common_keys.ts";
 import type { Configuration } from "../../conf/configuration.ts";
+import { MasterKeys } from "../../conf/master_keys.ts";
+import { MountKeys } from "../../conf/mount_keys.ts";
 import { SecurityKeys } from "../../conf/security_keys.ts";
-import { TIER_KEYS, WorkerKeys } from "../../conf/worker_keys.ts";
+import { cacheFolders, journalFolders, localFolders } from "../../conf/state_folders.ts";
 import { copyToHosts } from "../../launch/copy_files.ts";
 import { failureLines, type HostOutcome, runOnHosts } from "../../launch/group.ts";
 import { CERTIFICATE_FILE, KEY_FILE } from "../../tls/certificates.ts";
@@ -35,13 +38,6 @@ const FORMATTED = "is formatted already";
 const EMPTY = "nothing is there yet";
 
 const filesIn = (folder: string) => (existsSync(folder) ? readdirSync(folder) : []);
-
-function cacheFolders(configuration: Configuration): readonly string[] {
-  const data = configuration.get(WorkerKeys.dataFolder);
-  return TIER_KEYS.slice(0, configuration.get(WorkerKeys.tierLevels))
-    .flatMap((tier) => configuration.get(tier.path) ?? [])
-    .map((path) => join(path, data));
-}
 
 type Found = {
   readonly isFormatted: boolean;
@@ -230,18 +226,39 @@ function initFormat(parts: ProcessParts): Command {
   };
 }
 
+/** The path from a folder to another one in it, by whatever links they are named; none otherwise. */
+function pathsWithin(folder: string, other: string): readonly string[] {
+  if (!existsSync(other)) return [];
+  const path = relative(realpathSync(folder), realpathSync(other));
+  return path.split("/")[0] === ".." ? [] : [path];
+}
+
 /** Certificates and keys of this host within a folder, as paths from there. */
 function ownFilesIn(folder: string, configuration: Configuration): readonly string[] {
-  const security = relative(folder, configuration.get(SecurityKeys.securityDir));
-  if (security.startsWith("..") || isAbsolute(security)) return [];
-  return [CERTIFICATE_FILE, KEY_FILE, CA_KEY_FILE].map((name) => join(security, name));
+  return pathsWithin(folder, configuration.get(SecurityKeys.securityDir)).flatMap((security) =>
+    [CERTIFICATE_FILE, KEY_FILE, CA_KEY_FILE].map((name) => join(security, name)),
+  );
+}
+
+/** What the daemons of this host write below a folder, as paths from there. */
+function stateIn(folder: string, session: Session): readonly string[] {
+  const [master, worker] = [session.loadFor("master"), session.loadFor("worker")];
+  const found = [
+    ...journalFolders(master.configuration),
+    master.configuration.get(MasterKeys.metastoreDir),
+    ...localFolders(master.configuration.get(MasterKeys.rootUfs)),
+    ...cacheFolders(worker.configuration),
+    ...[master, worker].map(({ configuration }) => configuration.get(CommonKeys.logsDir)),
+    session.configuration.get(MountKeys.spoolPath),
+  ].flatMap((own) => pathsWithin(folder, resolve(session.console.home, own)));
+  return [...new Set(found)].filter((path) => path !== "");
 }
 
 function copyDir(parts: ProcessParts): Command {
   return {
     usage: "<path>",
     summary:
-      "Copies a file or a folder to the same path on every host of conf/masters and conf/workers, with rsync, or with tar over ssh. Files that exist only on the other host are kept. Of a folder, each host keeps its own certificate and key.",
+      "Copies a file or a folder to the same path on every host of conf/masters and conf/workers, with rsync, or with tar over ssh. Files that exist only on the other host are kept. Of a folder, each host keeps its own certificate, key, journal, metadata, cache and logs, and the under store is left out.",
     flags: [],
     argumentsMin: 1,
     argumentsMax: 1,
@@ -262,16 +279,19 @@ function copyDir(parts: ProcessParts): Command {
           "Name a file or folder, such as conf/alluxio-site.properties; from the current folder or from /",
         );
       const runner = hostRunnerOf(session, parts.mainScript);
+      const state = stateIn(path, session);
       const outcomes = await copyToHosts({
         runner,
         hosts: allHosts(session),
         path,
-        own: ownFilesIn(path, session.configuration),
+        own: [...ownFilesIn(path, session.configuration), ...state],
         say: (line) => say(console, line),
       });
       const lines = failureLines(outcomes);
       for (const line of lines) sayError(console, line);
       if (lines.length > 0) return EXIT_FAILED;
+      if (state.length > 0)
+        await say(console, `Left out, since each host has its own: ${state.join(", ")}`);
       await say(console, `${path} is the same on ${outcomes.length + 1} hosts, this one included`);
       return EXIT_OK;
     },
