@@ -30,6 +30,7 @@ import {
   say,
 } from "./core/console.ts";
 import { type AskZooKeeper, Session } from "./core/session.ts";
+import { requireUtf8 } from "./core/typed_words.ts";
 
 /** Functions that the main program provides, since commands must not import them. */
 export type ShellParts = {
@@ -300,6 +301,7 @@ async function dispatch(
   if (isHelp(group)) return (await import("./help.ts")).help(console, table, others);
   if (table[group] === undefined)
     return (await import("./help.ts")).unknownGroup(console, table, group);
+  if (group === "fs") requireUtf8(others);
   const { properties, rest } = splitProperties(others);
   const [word = "", ...given] = rest;
   if (isHelp(word)) return (await import("./help.ts")).groupHelp(console, table, [group, ...given]);

@@ -131,3 +131,16 @@ test("writeLocal() writes to a pipe or device without replacing it", async () =>
   await write("/dev/null", "gone");
   assert.ok(statSync("/dev/null").isCharacterDevice());
 });
+
+test("expandLocal() refuses a wildcard that matches a name which is not UTF-8", async () => {
+  const cwd = mkdtempSync(join(folder, "latin-"));
+  const latin = (name: string) => Buffer.from(join(cwd, name), "latin1");
+  writeFileSync(latin("caf\xe9.txt"), "");
+  mkdirSync(join(cwd, "a"));
+  writeFileSync(join(cwd, "a/1.csv"), "");
+  await assert.rejects(expandLocal(cwd, "*"), /caf\uFFFD.txt is not UTF-8/);
+  assert.deepEqual(await expandLocal(cwd, "*/*.csv"), [join(cwd, "a/1.csv")]);
+  mkdirSync(latin("\xe9"));
+  await assert.rejects(expandLocal(cwd, "*/*.csv"), /is not UTF-8/);
+  assert.deepEqual(await expandLocal(cwd, "a*"), [join(cwd, "a")]);
+});

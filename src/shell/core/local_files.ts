@@ -2,6 +2,7 @@
  * Reads and writes local files for commands, and expands wildcards in local paths.
  * @module
  */
+import { isUtf8 } from "node:buffer";
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -39,10 +40,29 @@ export async function resolveLocal(cwd: string, argument: string): Promise<strin
   return path;
 }
 
-/** Names in a folder that match the pattern. */
-async function namesIn(folder: string, pattern: string): Promise<readonly string[]> {
+/**
+ * Names in a folder that match the pattern.
+ * @param isLast false: only names of directories are used
+ * @throws RockpoolError INVALID_ARGUMENT for a match that is not UTF-8, which no text can name
+ */
+async function namesIn(
+  folder: string,
+  pattern: string,
+  isLast: boolean,
+): Promise<readonly string[]> {
   if ((await found(stat(folder)))?.isDirectory() !== true) return [];
-  return (await readdir(folder)).filter(matcher(pattern)).sort();
+  const fits = matcher(pattern);
+  const names = (await readdir(folder, "buffer")).filter((name) => fits(name.toString()));
+  for (const name of names.filter((one) => !isUtf8(one))) {
+    const path = Buffer.concat([Buffer.from(join(folder, "/")), name]);
+    if (isLast || (await found(stat(path)))?.isDirectory() === true)
+      throw new RockpoolError(
+        "INVALID_ARGUMENT",
+        `The name of file://${visible(path.toString())} is not UTF-8`,
+        "Rename it, for example with convmv",
+      );
+  }
+  return names.map((name) => name.toString()).sort();
 }
 
 /**
@@ -54,11 +74,12 @@ export async function expandLocal(cwd: string, argument: string): Promise<readon
   const asGiven = argument.startsWith("/") ? argument : `${cwd}/${argument}`;
   if (!hasWildcard(argument) || (await found(lstat(asGiven))) !== null) return [path];
   let paths = [resolve(cwd, argument.startsWith("/") ? "/" : ".")];
-  for (const component of argument.split("/").filter((name) => name !== "")) {
+  const components = argument.split("/").filter((name) => name !== "");
+  for (const [at, component] of components.entries()) {
     const below: string[] = [];
     for (const folder of paths) {
       const names = hasWildcard(component)
-        ? await namesIn(folder, component)
+        ? await namesIn(folder, component, at === components.length - 1)
         : [literal(component)];
       for (const name of names) below.push(await resolveLocal(folder, name));
     }
