@@ -129,6 +129,25 @@ export async function expandAll(
   return found;
 }
 
+/**
+ * As {@link expandAll}, for commands that remove. As in a shell, a pattern with a slash at its end
+ * matches only directories.
+ */
+export async function expandToRemove(
+  session: Session,
+  given: readonly string[],
+): Promise<readonly Target[]> {
+  const found: Target[] = [];
+  for (const argument of given) {
+    const isOfDirectories = hasWildcard(argument) && argument.endsWith("/");
+    const countBefore = found.length;
+    for (const target of await expand(session, argument))
+      if (!isOfDirectories || (await statusOf(target)).isDirectory) found.push(target);
+    if (found.length === countBefore) throw missing(argument);
+  }
+  return found;
+}
+
 /** The status of a path; with Alluxio's message when it does not exist. */
 export async function statusOf(
   target: Target,

@@ -41,3 +41,32 @@ test("fs chmod -R goes on after a file that was removed since it was listed", as
   const { exit, said } = await run("fs", address, "chmod", "-R", "g+w", "/d");
   assert.deepEqual([exit, said, changed], [0, "", ["/d/a", "/d/z", "/d"]]);
 });
+
+test("fs rm and setTtl take only directories for a wildcard with a slash at its end", async () => {
+  const taken: string[] = [];
+  const take = async (_: unknown, path: string) => void taken.push(path);
+  const statusAt = (path: string) => ({
+    ...FILE,
+    path: parsePath(path),
+    name: path.slice(path.lastIndexOf("/") + 1),
+    isDirectory: !path.endsWith("file"),
+  });
+  const { channel } = await startMaster(true, {
+    getStatus: async (_, path) => statusAt(path),
+    async *listStatus() {
+      yield ["/d/file", "/d/sub"].map(statusAt);
+    },
+    remove: take,
+    setAttribute: take,
+  });
+  const address = `-Dalluxio.master.rpc.addresses=${channel.address}`;
+  for (const [line, exit, paths] of [
+    ["rm -R /d/*/", 0, ["/d/sub"]],
+    ["setTtl /d/*/ 1d", 0, ["/d/sub"]],
+    ["rm -R /d/f*/", 255, []],
+    ["rm -R /d/*", 0, ["/d/file", "/d/sub"]],
+  ] as const) {
+    const result = await run("fs", address, ...line.split(" "));
+    assert.deepEqual([result.exit, taken.splice(0)], [exit, paths], line);
+  }
+});

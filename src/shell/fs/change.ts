@@ -11,7 +11,7 @@ import type { ParsedArguments } from "../core/arguments.ts";
 import { type Command, type CommandTable, countOf, forEachOf, RECURSIVE } from "../core/command.ts";
 import { EXIT_OK, say, sayNames } from "../core/console.ts";
 import { toldWhenSlow } from "../core/late_items.ts";
-import { expand, expandAll, statusOf, type Target } from "../core/paths.ts";
+import { expand, expandToRemove, statusOf, type Target } from "../core/paths.ts";
 import { isSameCluster } from "../core/same_cluster.ts";
 import type { Session } from "../core/session.ts";
 import { type ModeChange, parseMode } from "./modes.ts";
@@ -121,7 +121,7 @@ const rm: Command = {
   argumentsMax: ANY,
   async run(session, given) {
     const isAlluxioOnly = given.has("alluxioOnly");
-    await forEachOf(await expandAll(session, given.positional), async (target) => {
+    await forEachOf(await expandToRemove(session, given.positional), async (target) => {
       const status = await statusOf(target);
       if (status.isDirectory && !given.has("R"))
         throw new RockpoolError(
@@ -282,7 +282,7 @@ const setTtl: Command = {
   argumentsMin: 2,
   argumentsMax: 2,
   async run(session, given) {
-    const [argument, time = ""] = given.positional;
+    const [argument = "", time = ""] = given.positional;
     const ttlMs = parseDurationMs(time);
     if (ttlMs === null || ttlMs < 0)
       throw new RockpoolError(
@@ -291,13 +291,14 @@ const setTtl: Command = {
         "Write it like 500ms, 10s, 5min or 1h",
       );
     const ttlAction = ttlActionOf(given.value("action"));
-    return eachPath(session, argument, async (target) => {
+    await forEachOf(await expandToRemove(session, [argument]), async (target) => {
       await change(session, target, { ttlMs, ttlAction }, true);
       await sayNames(
         session.console,
         `TTL of path '${target.path}' was successfully set to ${ttlMs} milliseconds, with expiry action set to ${ttlAction}`,
       );
     });
+    return EXIT_OK;
   },
 };
 
