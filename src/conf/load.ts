@@ -42,9 +42,11 @@ export function defaultHome(packageRoot: string, currentFolder: string): string 
 /**
  * Configuration folders of local clusters: `data/conf`, if `data/local.json` shows that the cluster
  * is complete.
+ * @param folders later ones count first: the installation, then the current folder
  */
 export function localConfDirs(folders: readonly string[]): string[] {
   return folders
+    .toReversed()
     .map((folder) => join(folder, "data"))
     .filter((data) => existsSync(join(data, "local.json")))
     .map((data) => join(data, "conf"));

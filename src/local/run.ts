@@ -3,9 +3,8 @@
  * @module
  */
 import { spawn } from "node:child_process";
-import { join } from "node:path";
 import { messageOf, RockpoolError } from "../common/errors.ts";
-import { type WebUrlOf, webUrls } from "./client_configuration.ts";
+import { isFoundFrom, type WebUrlOf, webUrls } from "./client_configuration.ts";
 import {
   type LocalParts,
   type OpenOptions,
@@ -77,12 +76,9 @@ function processLine(cluster: LocalCluster, node: LocalNode, urlOf: WebUrlOf): s
   return `  ${name} pid ${String(pid).padEnd(8)} RPC ${HOST}:${node.rpcPort}   ${urlOf(node)}`;
 }
 
-/**
- * The hint that clients need, unless the cluster is in `data` of the current folder, where commands
- * find it.
- */
+/** The hint that clients need, unless commands in the current folder find the cluster. */
 function findIt(cluster: LocalCluster): string[] {
-  if (cluster.dir === join(process.cwd(), "data")) return [];
+  if (isFoundFrom(cluster, process.cwd(), process.env)) return [];
   return [`  export ALLUXIO_CONF_DIR=${clientConfDir(cluster.dir)}`];
 }
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -96,4 +96,19 @@ test("listings, reads and writes say that they wait for a store whose folder is 
     await call(await session.files());
     assert.match(told.join(), /^\/u, which is mounted at \/, is not there; trying until /);
   }
+});
+
+test("the local cluster of the current folder counts before that of the installation", async () => {
+  const withCluster = (port: number) => {
+    const folder = mkdtempSync(join(home, "place-"));
+    mkdirSync(join(folder, "data/conf"), { recursive: true });
+    writeFileSync(join(folder, "data/local.json"), "{}");
+    const site = join(folder, "data/conf/alluxio-site.properties");
+    writeFileSync(site, `alluxio.master.rpc.addresses=localhost:${port}`);
+    return folder;
+  };
+  const mastersIn = (cwd: string) =>
+    new Session({ ...CONSOLE, home: withCluster(1), cwd }, []).masters();
+  assert.deepEqual(await mastersIn(withCluster(2)), ["localhost:2"]);
+  assert.deepEqual(await mastersIn(home), ["localhost:1"]);
 });

@@ -3,7 +3,7 @@
  * demand.
  *
  * Sources of the masters' addresses, highest priority first: the authority of a path, `-D`,
- * environment and site file, the local cluster in `data/` of the package or the current folder,
+ * environment and site file, the local cluster in `data/` of the current folder or the package,
  * localhost.
  * @module
  */
