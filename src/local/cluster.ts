@@ -17,7 +17,7 @@ import {
   removeRunFile,
   writeShape,
 } from "./cluster_files.ts";
-import { requireOwnPlace } from "./place.ts";
+import { requireOwnPlace, requireUnused } from "./place.ts";
 import {
   type ClusterShape,
   DEFAULT_SHAPE,
@@ -98,7 +98,8 @@ export type OpenedCluster = {
 /**
  * Prepares the folder, and formats nodes that were never formatted.
  * @throws RockpoolError when the shape differs from the existing cluster's, that one was made in
- * another folder, or a port is taken; nothing is changed then
+ * another folder, a port is taken, or a new node names a folder that is in use; nothing is
+ * formatted then
  */
 export async function openCluster(parts: LocalParts, options: OpenOptions): Promise<OpenedCluster> {
   const dir = resolve(options.dir);
@@ -113,14 +114,15 @@ export async function openCluster(parts: LocalParts, options: OpenOptions): Prom
   const known = new Set((before === null ? [] : planNodes(before)).map((node) => node.name));
   if (before === null) beginMaking(dir, nodes);
   prepareFolders(dir, shape);
-  for (const node of nodes)
-    if (!known.has(node.name))
-      await parts.format({
-        kind: node.kind,
-        home: `${dir}/${node.name}`,
-        confDir: `${dir}/${node.name}/conf`,
-        definitions: options.definitions,
-      });
+  const added = nodes.filter((node) => !known.has(node.name));
+  for (const node of added) requireUnused(dir, node, options.definitions);
+  for (const node of added)
+    await parts.format({
+      kind: node.kind,
+      home: `${dir}/${node.name}`,
+      confDir: `${dir}/${node.name}/conf`,
+      definitions: options.definitions,
+    });
   if (before === null || before.workerCount < shape.workerCount) writeShape(dir, shape);
   return { cluster, isNew };
 }

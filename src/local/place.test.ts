@@ -102,3 +102,25 @@ test("clusters of older builds start, also by a link", () => {
   writeFileSync(join(other, "local.json"), JSON.stringify(DEFAULT_SHAPE));
   assert.equal(refusalOf(other), "");
 });
+
+test("a new local cluster formats no journal or cache that is in use outside of its folder", async () => {
+  const used = join(folder, "used");
+  mkdirSync(join(used, "alluxioworker"), { recursive: true });
+  writeFileSync(join(used, "alluxioworker", "16777216"), "the only copy");
+  for (const [dir, ...words] of [
+    [other, `-Dalluxio.worker.tieredstore.level0.dirs.path=${used}`],
+    [other, `-Dalluxio.master.journal.folder=${used}`],
+    [other, `-Dalluxio.master.journal.folder=file://${used}`],
+    [made, `-Dalluxio.worker.tieredstore.level0.dirs.path=${used}`, "--workers", "3"],
+  ]) {
+    const lines: string[] = [];
+    const exitCode = await runLocal(["start", ...words], {
+      ...{ mainScript: "none", cliScript: "none", defaultDir: dir ?? "" },
+      format: () => Promise.reject(new Error("nothing is formatted")),
+      say: () => assert.fail("an error belongs on standard error"),
+      sayError: (line) => void lines.push(line),
+    });
+    assert.equal(exitCode, 1);
+    assert.match(lines.join("\n"), /used\S* is not empty, and a new \w+ \d would format it/);
+  }
+});

@@ -1,19 +1,22 @@
 /**
- * Keeps a local cluster from running in another folder than the one in which it was made.
+ * Keeps a local cluster from running in another folder than the one in which it was made, and from
+ * formatting the folders of others.
  *
  * Its journal names the under store by an absolute path. So a copy of the folder would change the
  * files of the original, and a moved cluster would take its own files for removed. A link from the
  * old place to the new one lets a moved cluster go on.
  * @module
  */
-import { existsSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, readdirSync, statSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import { quote } from "../common/quote.ts";
 import { canonicalLocation, isLocationWithin } from "../common/store_location.ts";
 import { loadConfiguration } from "../conf/load.ts";
 import { MasterKeys } from "../conf/master_keys.ts";
-import { isLocalCluster, madeIn } from "./cluster_files.ts";
+import { isLocalCluster, madeIn, nodeConfDir, nodeDir } from "./cluster_files.ts";
+import type { LocalNode } from "./plan.ts";
+import { cacheFolders, journalFolders } from "./state_folders.ts";
 
 /** Whether two paths lead to the same folder, by links or by a bind mount. */
 function isSameFolder(one: string, other: string): boolean {
@@ -61,5 +64,26 @@ export function requireOwnPlace(dir: string, definitions: readonly string[]): vo
     "FAILED_PRECONDITION",
     `The cluster in ${dir} was made in ${made}, and looks for its files in ${made}/underFSStorage`,
     linkSteps(dir, made),
+  );
+}
+
+/**
+ * Called before a new node is formatted.
+ * @throws RockpoolError FAILED_PRECONDITION when its properties name a journal or a cache outside
+ * of the cluster's folder that is not empty
+ */
+export function requireUnused(dir: string, node: LocalNode, definitions: readonly string[]): void {
+  const { kind, number } = node;
+  const places = { home: nodeDir(dir, node), confDir: nodeConfDir(dir, node) };
+  const { configuration } = loadConfiguration({ kind, definitions, variables: {}, ...places });
+  const used = (kind === "master" ? journalFolders : cacheFolders)(configuration)
+    .map((folder) => resolve(folder))
+    .filter((folder) => !folder.startsWith(`${dir}/`))
+    .find((folder) => existsSync(folder) && readdirSync(folder).length > 0);
+  if (used === undefined) return;
+  throw new RockpoolError(
+    "FAILED_PRECONDITION",
+    `${used} is not empty, and a new ${kind} ${number} would format it`,
+    "Name another folder, or empty this one if no cluster needs what is in it",
   );
 }

@@ -14,9 +14,9 @@ import type { Configuration } from "../../conf/configuration.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { MountKeys } from "../../conf/mount_keys.ts";
 import { SecurityKeys } from "../../conf/security_keys.ts";
-import { cacheFolders, journalFolders, localFolders } from "../../conf/state_folders.ts";
 import { copyToHosts } from "../../launch/copy_files.ts";
 import { failureLines, type HostOutcome, runOnHosts } from "../../launch/group.ts";
+import { cacheFolders, journalFolders, localFolders } from "../../local/state_folders.ts";
 import { CERTIFICATE_FILE, KEY_FILE } from "../../tls/certificates.ts";
 import type { FlagSpec, ParsedArguments } from "../core/arguments.ts";
 import { allHosts, hostRunnerOf, hostsOf } from "../core/cluster_hosts.ts";
@@ -226,7 +226,7 @@ function initFormat(parts: ProcessParts): Command {
   };
 }
 
-/** The path from a folder to another one in it, by whatever links they are named; none otherwise. */
+/** The path from a folder to another one in it, whatever links name them; none otherwise. */
 function pathsWithin(folder: string, other: string): readonly string[] {
   if (!existsSync(other)) return [];
   const path = relative(realpathSync(folder), realpathSync(other));

@@ -1,11 +1,11 @@
 /**
- * The local folders in which the daemons of a host keep their state, by the configuration. Pure.
+ * The local folders in which the daemons of a host keep their state, by the configuration.
  * @module
  */
 import { join } from "node:path";
-import type { Configuration } from "./configuration.ts";
-import { MasterKeys } from "./master_keys.ts";
-import { TIER_KEYS, WorkerKeys } from "./worker_keys.ts";
+import type { Configuration } from "../conf/configuration.ts";
+import { MasterKeys } from "../conf/master_keys.ts";
+import { TIER_KEYS, WorkerKeys } from "../conf/worker_keys.ts";
 
 /** The path of a location on this machine; none for one of another store. */
 export function localFolders(location: string): readonly string[] {
