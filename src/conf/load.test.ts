@@ -49,6 +49,24 @@ test("loadConfiguration() ranks -D over JAVA_OPTS over variables over the site f
   assert.equal(configuration.get(CommonKeys.debug), true);
 });
 
+test("loadConfiguration() finds the site file in a folder that alluxio-env.sh names", () => {
+  const other = join(home, "other");
+  mkdirSync(other);
+  const site = join(other, "alluxio-site.properties");
+  writeFileSync(site, "");
+  for (const line of [
+    `ALLUXIO_CONF_DIR=${other}`,
+    `ALLUXIO_JAVA_OPTS=-Dalluxio.conf.dir=${other}`,
+    `ALLUXIO_MASTER_JAVA_OPTS=-Dalluxio.site.conf.dir=/none,${other}/`,
+  ]) {
+    write("alluxio-env.sh", line);
+    assert.deepEqual([load().siteFile, load().warnings], [site, []], line);
+  }
+  write("alluxio-site.properties", "");
+  const own = join(home, "conf/alluxio-site.properties");
+  assert.deepEqual(load().warnings, [`${site} has no effect: ${own} is read in its place`]);
+});
+
 test("loadConfiguration() reads a site file as Windows saves it", () => {
   const bytes = Buffer.from("\ufeffalluxio.debug=true\r\nalluxio.master.rpc.port=7\r\n", "utf16le");
   writeFileSync(join(home, "conf", "alluxio-site.properties"), bytes);

@@ -132,6 +132,26 @@ function searchPath(
     );
 }
 
+/** Folders for the site file that alluxio-env.sh or ALLUXIO_*JAVA_OPTS name. */
+function foldersNamedIn(
+  variables: Variables,
+  kind: ProcessKind,
+  places: { readonly home: string; readonly confDir: string },
+): readonly string[] {
+  const options = javaOptions(variables, kind);
+  const option = (name: string) => options.findLast((one) => one.name === name)?.value;
+  const named = option("alluxio.site.conf.dir") ?? option("alluxio.conf.dir");
+  const folders = named ?? variables["ALLUXIO_CONF_DIR"] ?? "";
+  return folders.trim() === "" ? [] : searchPath(folders, { ...places, more: [] });
+}
+
+/** A warning when named folders have a site file, and another one is read. */
+function passedOver(folders: readonly string[], read: string | undefined): string[] {
+  const meant = folders.map((folder) => resolve(folder, SITE_FILE)).find(existsSync);
+  if (meant === undefined || read === undefined || meant === resolve(read)) return [];
+  return [`${meant} has no effect: ${read} is read in its place`];
+}
+
 /** The environment after alluxio-env.sh has run, and the script's errors. */
 function withEnvFile(given: Variables, home: string, confDir: string) {
   const path = join(confDir, ENV_FILE);
@@ -167,17 +187,22 @@ export function loadConfiguration(options: LoadOptions): Loaded {
       (given["ALLUXIO_CONF_DIR"] || join(home, "conf")),
   );
   const { variables, complaints } = withEnvFile(given, home, confDir);
+  const { kind } = options;
+  // The caller's own ALLUXIO_CONF_DIR is `confDir`, or was overridden.
+  const isMoved = variables["ALLUXIO_CONF_DIR"] !== given["ALLUXIO_CONF_DIR"];
+  const later = isMoved ? variables : { ...variables, ALLUXIO_CONF_DIR: undefined };
+  const named = foldersNamedIn(later, kind, { home, confDir });
   const site = firstSiteFile(
     searchPath(defined("alluxio.site.conf.dir") ?? variables["ALLUXIO_SITE_CONF_DIR"], {
       home,
       confDir,
-      more: options.moreConfDirs ?? [],
+      more: [...named, ...(options.moreConfDirs ?? [])],
     }),
   );
   const parsed = parseProperties(site?.text ?? "");
   const layers: Layer[] = [
     { source: "SYSTEM_PROPERTY", assignments: definitions },
-    { source: "SYSTEM_PROPERTY", assignments: javaOptions(variables, options.kind) },
+    { source: "SYSTEM_PROPERTY", assignments: javaOptions(variables, kind) },
     { source: "ENVIRONMENT", assignments: environmentAssignments(variables) },
     {
       source: "SITE_PROPERTY",
@@ -202,6 +227,7 @@ export function loadConfiguration(options: LoadOptions): Loaded {
     variables,
     warnings: [
       ...complaints,
+      ...passedOver(named, site?.path),
       ...parsed.warnings.map(({ line, text }) => `${site?.path}:${line}: ${text}`),
     ],
   };
