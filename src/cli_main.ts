@@ -121,7 +121,7 @@ async function localParts(): Promise<LocalParts> {
         home: nodeHome,
         confDir,
       });
-      if (kind === "master") await formatMaster(configuration, Date.now());
+      if (kind === "master") await formatMaster(configuration, Date.now(), false);
       else formatWorker(configuration);
     },
   };
