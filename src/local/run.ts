@@ -4,6 +4,7 @@
  */
 import { spawn } from "node:child_process";
 import { messageOf, RockpoolError } from "../common/errors.ts";
+import { MasterKeys } from "../conf/master_keys.ts";
 import { isFoundFrom, type WebUrlOf, webUrls } from "./client_configuration.ts";
 import {
   type LocalParts,
@@ -88,6 +89,14 @@ function quotaLine(cluster: LocalCluster): string {
   return `Each worker may cache ${quota}: --worker-quota S for a new cluster, alluxio.worker.ramdisk.size in ${cluster.dir}/worker-N/conf for this one.`;
 }
 
+/** A restored cluster may be a trial beside the one whose backup it is. */
+function restoreWarning({ definitions }: LocalCluster): string[] {
+  if (!definitions.some((one) => one.startsWith(`${MasterKeys.initFromBackup.key}=`))) return [];
+  return [
+    "Warning: a restored cluster writes and removes in the under stores that its backup names. `fs mount` lists them.",
+  ];
+}
+
 /** Instructions that are shown after the start. */
 export function welcome(cluster: LocalCluster, leader: LocalNode, lastLine: string): string {
   const pid = runningIdentity(cluster, leader)?.pid ?? "PID";
@@ -97,6 +106,7 @@ export function welcome(cluster: LocalCluster, leader: LocalNode, lastLine: stri
     ...cluster.nodes.map((node) => processLine(cluster, node, urlOf)),
     `master ${leader.number} leads: ${urlOf(leader)}`,
     quotaLine(cluster),
+    ...restoreWarning(cluster),
     `Data and logs are in ${cluster.dir}. Try, in another terminal:`,
     ...findIt(cluster),
     "  bin/alluxio fs mkdir /books",

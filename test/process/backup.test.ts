@@ -124,7 +124,8 @@ describe("backup and restore of a cluster", () => {
   });
 
   test("formatted masters begin with a backup: the digest is the same on all, and files are read", async () => {
-    await run(cluster, "local", "start", "--dir", cluster.dir, `-D${KEY}=${file}`);
+    const said = await run(cluster, "local", "start", "--dir", cluster.dir, `-D${KEY}=${file}`);
+    assert.match(said, /Warning: a restored cluster writes and removes in the under stores that/);
     const restored = /Restored \d+ entries from backup file=\S+ digest=([0-9a-f]{64})/g;
     await cluster.until("it is restored", () => digestOf(restored) !== "");
     assert.equal(digestOf(restored), backedUp);
@@ -233,6 +234,20 @@ describe("a lone master of this host", () => {
         /Restored 2 entries from backup\n.*\[ OK \] The master process is in a healthy state\n$/,
       );
       await command(["fs", "ls", "/"], /\/kept\n$/);
+      await command(["process", "stop", "master"], /Successfully killed 1 process/);
+      await command(["init", "format", "--skip-worker", "-y"], /Format successful/);
+      // A trial of the restore, meant for a copy of the store.
+      const root = "-Dalluxio.master.mount.table.root";
+      const start = ["process", "start", "master"];
+      await command(
+        [...start, "-i", file, `${root}.ufs=${home}/copy`, `${root}.readonly=true`],
+        /Warning: the restored cluster writes and removes in the under store of the backup's root/,
+      );
+      await command(["info", "doctor"], /ufs=\S+copy has no effect: .* in \S+underFSStorage/);
+      await command(["fs", "rm", "-R", "/kept"], /^$/, 255);
+      await command([...start, `${root}.readonly=false`], /in a healthy state\n$/);
+      await command(["fs", "rm", "-R", "/kept"], /has been removed/);
+      assert.doesNotMatch(await command(["info", "doctor"], /No server-side/), /has no effect/);
       await command(["process", "stop", "master"], /Successfully killed 1 process/);
       await command(["init", "format", "--skip-worker", "-y"], /Format successful/);
       const cut = join(home, "cut.gz");

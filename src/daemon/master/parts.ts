@@ -164,7 +164,9 @@ function createNamespace(
     world,
     options: {
       rootUfsUri: rootUnderStore(configuration),
-      isRootUfsReadOnly: configuration.get(MasterKeys.rootReadonly),
+      isRootUfsReadOnly: configuration.isSet(MasterKeys.rootReadonly)
+        ? configuration.get(MasterKeys.rootReadonly)
+        : null,
       isRootUfsShared: configuration.get(MasterKeys.rootShared),
       rootOwner: processUser(configuration),
       rootGroup,

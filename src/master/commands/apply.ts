@@ -261,7 +261,7 @@ export function check(context: CheckContext, command: Command): (change: ChangeC
       return (change) => unmount(change, plan);
     }
     case "updateMount": {
-      const row = checkUpdateMount(context, command);
+      const row = checkUpdateMount(context, command, context.view.rules() >= 6);
       return (change) => updateMount(change, row, command);
     }
     default:

@@ -46,8 +46,9 @@ export function expire(
     if (inode.ttlAction !== action || endMs === null || endMs > throughMs) continue;
     const checked = { view: editor.view, mounts: editor.mounts(), principal };
     if (action === "FREE") {
-      // Alluxio resets the attributes to these values too.
-      editor.put({ ...freed(editor, inode), ttlMs: -1, ttlAction: "DELETE" });
+      // With Alluxio's DELETE, the next time to live that names no action would remove the file.
+      const ttlAction = editor.view.rules() >= 6 ? "FREE" : "DELETE";
+      editor.put({ ...freed(editor, inode), ttlMs: -1, ttlAction });
     } else if (removalProblem(checked, path, action) === null) {
       const isKept = action === "DELETE_ALLUXIO";
       intentIds.push(...detach(context, inode, isKept ? "keep" : "removeExpired"));

@@ -154,13 +154,15 @@ export function unmount(context: ChangeContext, { row, directory }: UnmountPlan)
   return NOTHING;
 }
 
+/** @param mayBeRoot only the leader itself changes the root, as its configuration says */
 export function checkUpdateMount(
   context: CheckContext,
   { path }: Pick<CommandOf<"updateMount">, "path">,
+  mayBeRoot = false,
 ): MountRow {
   checkSuperuser(context.principal);
   const row = context.mounts.at(path);
-  if (row !== null && path !== "/") return row;
+  if (row !== null && (mayBeRoot || path !== "/")) return row;
   throw invalid(
     `Failed to update mount properties for ${path}. Please ensure the path is an existing mount point and not root.`,
     path === "/"

@@ -8,13 +8,14 @@
  * @module
  */
 import { messageOf, RockpoolError } from "../../common/errors.ts";
-import type { Path } from "../../common/path.ts";
+import { ROOT_PATH } from "../../common/path.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { MountedUfs } from "../../ufs/ufs_uri.ts";
 import type { Random } from "../../world/ports.ts";
 import type { ApplyResult } from "../commands/apply.ts";
 import { restoreRefusal, restoreText } from "../commands/restore.ts";
 import type { MasterState } from "../commands/state_machine.ts";
+import type { MountRow } from "../model/inode.ts";
 import { RULES } from "../model/rules.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { storeIfUsable } from "./mounted_stores.ts";
@@ -27,7 +28,8 @@ import type { UfsIntents } from "./ufs_intents.ts";
 export type InitialNamespaceOptions = {
   /** The under store of the root directory, which cannot be changed later: URI or absolute path. */
   readonly rootUfsUri: string;
-  readonly isRootUfsReadOnly: boolean;
+  /** Also changes an existing cluster. Null: as the journal has it, and at first writable. */
+  readonly isRootUfsReadOnly: boolean | null;
   readonly isRootUfsShared: boolean;
   /** Owner and group of "/": the user that runs the master. */
   readonly rootOwner: string;
@@ -53,6 +55,7 @@ export type LeaderDutiesParts = {
 export class LeaderDuties {
   readonly #parts: LeaderDutiesParts;
   #initialization: Promise<void> | null = null;
+  #rootUpdate: Promise<unknown> | null = null;
   #isLeading = false;
 
   constructor(parts: LeaderDutiesParts) {
@@ -69,7 +72,10 @@ export class LeaderDuties {
       throw new RockpoolError("UNAVAILABLE", "This master does not lead", "Ask another master");
     const restoring = state.view.restoring();
     if (restoring !== null) throw restoreRefusal(restoring);
-    if (state.view.isInitialized()) return;
+    if (state.view.isInitialized()) {
+      if (this.#isRootOutdated()) await this.#updateRoot();
+      return;
+    }
     if (options.awaitsRestore)
       throw new RockpoolError(
         "UNAVAILABLE",
@@ -113,6 +119,8 @@ export class LeaderDuties {
 
   #beginWork(): void {
     this.#checkRootUfs();
+    // It is in the log before any time to live ends. After a failure, the next call repeats it.
+    if (this.#isRootOutdated()) this.#updateRoot().catch(() => {});
     this.#parts.intents.start();
     this.#parts.reclaimer.start();
     this.#parts.ttl.start();
@@ -124,9 +132,33 @@ export class LeaderDuties {
     this.#parts.ttl.stop();
   }
 
+  #root(): MountRow {
+    return this.#parts.state.view.mounts().resolve(ROOT_PATH).mount;
+  }
+
+  #isRootOutdated(): boolean {
+    const { state, options } = this.#parts;
+    const wanted = options.isRootUfsReadOnly;
+    return wanted !== null && wanted !== this.#root().isReadOnly && state.view.rules() >= 6;
+  }
+
+  /** Journals whether the root is read-only; concurrent calls share one attempt. */
+  #updateRoot(): Promise<unknown> {
+    const { proposer, onEvent } = this.#parts;
+    const { isReadOnly, isShared, properties } = this.#root();
+    const change = { path: ROOT_PATH, isReadOnly: !isReadOnly, isShared, properties };
+    this.#rootUpdate ??= proposer
+      .propose(SYSTEM, { kind: "updateMount", ...change })
+      .then(() => onEvent({ kind: "mountUpdated", path: ROOT_PATH }))
+      .finally(() => {
+        this.#rootUpdate = null;
+      });
+    return this.#rootUpdate;
+  }
+
   #checkRootUfs(): void {
-    const { state, options, onEvent } = this.#parts;
-    const journaledUri = state.view.mounts().resolve("/" as Path).mount.ufsUri;
+    const { options, onEvent } = this.#parts;
+    const journaledUri = this.#root().ufsUri;
     const configuredUri = options.rootUfsUri;
     if (configuredUri !== journaledUri)
       onEvent({ kind: "rootUfsDiffers", configuredUri, journaledUri });
@@ -160,7 +192,7 @@ export class LeaderDuties {
       rootGroup,
       rootMode,
       rootUfsUri,
-      isRootReadOnly: options.isRootUfsReadOnly,
+      isRootReadOnly: options.isRootUfsReadOnly ?? false,
       isRootShared: options.isRootUfsShared,
       clusterId: words.join(""),
     });

@@ -289,11 +289,13 @@ test("FREE drops the copies of a persisted file, and clears its pin and TTL", as
   await pass(fixture, HOUR_MS + 2000);
   const info = await fixture.fileSystem.getStatus(root, at("/f"), STATUS);
   const { ttlMs, ttlAction, isPinned, replicationMin, persistence } = info;
-  assert.deepEqual([ttlMs, ttlAction, isPinned, replicationMin], [-1, "DELETE", false, 0]);
+  assert.deepEqual([ttlMs, ttlAction, isPinned, replicationMin], [-1, "FREE", false, 0]);
   assert.equal(persistence, "PERSISTED");
   assert.deepEqual(fixture.removedBlocks, await blocksAt(fixture, "/f"));
   assert.deepEqual(fixture.state.view.pinnedFiles(null, 10), []);
-  assert.deepEqual(expiredIn(fixture), ["FREE /f"]);
+  await fixture.fileSystem.setAttribute(root, at("/f"), { ...NO_CHANGE, ttlMs: HOUR_MS });
+  await pass(fixture, 2000);
+  assert.deepEqual(expiredIn(fixture), ["FREE /f", "FREE /f"]);
 });
 
 test("DELETE_ALLUXIO of a directory, and a removal here alone, wait for files on their way to the store", async () => {

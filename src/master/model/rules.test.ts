@@ -9,6 +9,7 @@ import { COMPLETE, createMaster } from "../leader/ufs_fixture.ts";
 import { at, CREATE_FILE, ROOT_USER, until } from "../namespace/master_fixture.ts";
 import { ConfigReports, revisionOfRules } from "../services/config_reports.ts";
 import type { Command } from "./command.ts";
+import { lastOf } from "./inode_tree.ts";
 import { RULES } from "./rules.ts";
 
 const MINUTE_MS = 60_000;
@@ -47,6 +48,28 @@ test("a rename over a persisted file names its version only once all masters can
     return replica.state.view.intents(0, 9).map(({ row }) => row.action.kind);
   });
   assert.deepEqual(kinds, [["rename"], ["rename"], ["renameOverVersions"]]);
+});
+
+test("the root's mount and the action of an ended FREE change only under rules 6", () => {
+  const results = [5, 6].map((rules) => {
+    const replica = new Replica();
+    const { view } = replica.state;
+    replica.run(INITIALIZE);
+    replica.run({ kind: "adoptRules", rules });
+    const path = at("/f");
+    replica.run({ kind: "createFile", path, ...CREATE_FILE, ttlMs: 0, ttlAction: "FREE" });
+    replica.run({ kind: "completeFile", path, ...COMPLETE, ufsLengthBytes: 0 });
+    const file = () => lastOf(view.walk(path));
+    const ended = [{ id: file().id, path }];
+    replica.run({ kind: "expire", ended, action: "FREE", throughMs: Number.MAX_SAFE_INTEGER });
+    const options = { isReadOnly: true, isShared: true, properties: [] };
+    replica.run({ kind: "updateMount", path: at("/"), ...options });
+    return [file().ttlAction, view.mounts().resolve(path).mount.isReadOnly];
+  });
+  assert.deepEqual(results, [
+    ["DELETE", false],
+    ["FREE", true],
+  ]);
 });
 
 test("old rules allow only commands that the first release can read", async () => {

@@ -253,6 +253,7 @@ export function createMasterFixture(options: {
   readonly world?: FakeWorld;
   readonly dedupeEntriesMax?: number;
   readonly awaitsRestore?: boolean;
+  readonly isRootUfsReadOnly?: boolean | null;
   readonly umask?: number;
 }): MasterFixture {
   const { ufs, rootUfsUri, dedupeEntriesMax, awaitsRestore = false, umask = 0o022 } = options;
@@ -281,6 +282,7 @@ export function createMasterFixture(options: {
     world,
     options: {
       ...{ rootUfsUri, rootOwner: "root", rootGroup: "root", awaitsRestore },
+      isRootUfsReadOnly: options.isRootUfsReadOnly ?? null,
       umask: () => umask,
     },
     onEvent: (event) => events.push(event),

@@ -16,7 +16,7 @@ export type FileSystemMasterOptions = InitialNamespaceOptions & {
 };
 
 export const FILE_SYSTEM_MASTER_DEFAULTS = {
-  isRootUfsReadOnly: false,
+  isRootUfsReadOnly: null,
   isRootUfsShared: true,
   rootMode: 0o755,
   loadedBlockSizeBytes: 64 * 1024 * 1024,

@@ -6,6 +6,9 @@
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
+import type { MountPoint } from "../../client/file_status.ts";
+import { canonicalLocation } from "../../common/store_location.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import {
   editsFor,
@@ -61,6 +64,18 @@ function unknownMasters(nodes: readonly NodeConfiguration[]): string[] {
   });
 }
 
+/** Masters whose configuration names another store for the root than the journal, which counts. */
+function otherRoot(nodes: readonly NodeConfiguration[], mounts: readonly MountPoint[]): string[] {
+  const { key } = MasterKeys.rootUfs;
+  const used = mounts.find(({ path }) => path === "/")?.ufsUri;
+  return nodes.flatMap(({ kind, address, properties }) => {
+    const named = properties.get(key)?.value ?? null;
+    if (kind !== "master" || named === null || used === undefined) return [];
+    if (isDeepStrictEqual(canonicalLocation(named), canonicalLocation(used))) return [];
+    return `${key}=${named} has no effect: the cluster writes and removes in ${used}, as its journal says (${address})`;
+  });
+}
+
 /** Properties that are set on a process and have no effect there. */
 function ignored(nodes: readonly NodeConfiguration[]): string[] {
   const where = new Map<string, string[]>();
@@ -92,6 +107,7 @@ async function configuration(session: Session): Promise<void> {
   if (lines.length === 0) lines.push("No server-side configuration errors or warnings.");
   lines.push(
     ...gaps,
+    ...otherRoot(nodes, await files.getMountTable()),
     ...ignored(nodes),
     ...session.loaded().warnings,
     ...(await silent(session, nodes)),

@@ -82,10 +82,10 @@ export type StartOnHosts = {
   readonly flags: readonly string[];
 };
 
-/** Prints what stays behind in Alluxio once, since all masters read the same backup. */
+/** Prints the warnings of a restore once, since all masters read the same backup. */
 async function sayWarnings(session: Session, outcomes: readonly HostOutcome[]): Promise<void> {
   const lines = outcomes.flatMap(({ isOk, result }) => (isOk ? result.stdout.split("\n") : []));
-  const warnings = lines.filter((line) => line.startsWith("Warning: left behind"));
+  const warnings = lines.filter((line) => /^Warning: (left behind|the restored)/.test(line));
   for (const line of new Set(warnings)) await say(session.console, line);
 }
 

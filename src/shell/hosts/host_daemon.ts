@@ -53,6 +53,8 @@ const LOG_LINES = 8;
 const LOOK_AT_RESTORE_EVERY_MS = 500;
 /** A leader starts a restore within this time. */
 const STANDBY_AFTER_MS = 3000;
+const OTHER_ROOT =
+  "the restored cluster writes and removes in the under store of the backup's root, not in that of alluxio.master.mount.table.root.ufs. `fs mount` shows it";
 
 /** Where each daemon reports its health. */
 const WEB = {
@@ -198,6 +200,7 @@ export class HostDaemon {
       if (done !== undefined) {
         for (const [, line] of text.matchAll(/(left behind in Alluxio: .*)/g))
           await say(this.#console, `Warning: ${line}`);
+        if (text.includes("rootUfsDiffers")) await say(this.#console, `Warning: ${OTHER_ROOT}`);
         return say(this.#console, done);
       }
       const why = /backup is not restored: .*/.exec(text)?.[0] ?? ended();
