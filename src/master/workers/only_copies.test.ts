@@ -12,7 +12,10 @@ type File = { readonly persistence: string; readonly isCompleted: boolean };
 
 /** Workers with blocks of these files, by their numbers. */
 function scene(files: Readonly<Record<number, File>>) {
-  const world = nodeWorld();
+  const real = nodeWorld();
+  const time = { skippedMs: 0 };
+  const wallMs = () => real.clock.wallMs() + time.skippedMs;
+  const world = { ...real, clock: { monotonicMs: () => real.clock.monotonicMs(), wallMs } };
   const rows = new MemoryKeyValueStore();
   const blocks = createBlockMaster({
     namespace: {
@@ -50,6 +53,7 @@ function scene(files: Readonly<Record<number, File>>) {
     rows,
   } as unknown as NamespaceView; // only these are called
   return {
+    time,
     rows,
     blocks,
     start,
@@ -88,4 +92,27 @@ test("files without another copy in service are counted once, by whether they ar
   rows.transact((transaction) => transaction.put(wait, new Uint8Array(0)));
   const { waiting, unpersisted } = await find(leaving);
   assert.deepEqual([waiting.count, unpersisted.count], [3, 0]);
+});
+
+test("the copy of a silent worker does not count, although the worker is not lost yet", async () => {
+  const { time, blocks, start, find } = scene({
+    1: { persistence: "TO_BE_PERSISTED", isCompleted },
+    2: { persistence: "NOT_PERSISTED", isCompleted },
+  });
+  const leaving = start("w1", [id(1), id(2)]);
+  const other = start("w2", [id(1), id(2)]);
+  blocks.setStanding(leaving, true);
+  const counts = async () => {
+    const { waiting, unpersisted } = await find(leaving);
+    return [waiting.count, unpersisted.count];
+  };
+  time.skippedMs = 60_000;
+  assert.deepEqual(await counts(), [1, 1]);
+  blocks.heartbeat(other, {
+    usedBytesOnTiers: {},
+    capacityBytesOnTiers: {},
+    removed: [],
+    added: [],
+  });
+  assert.deepEqual(await counts(), [0, 0]);
 });

@@ -14,6 +14,8 @@ import { waitPages } from "../model/persist_wait_index.ts";
 import type { SoftBlockMaster } from "./block_master.ts";
 
 const EXAMPLES_MAX = 3;
+/** Copies on a worker that is silent for so long do not count. A dead one is live for minutes. */
+const SILENT_MS = 10_000;
 
 /** Files of one kind, with the paths of some. */
 type Group = { readonly count: number; readonly examples: readonly string[] };
@@ -38,8 +40,12 @@ export async function findOnlyCopies(
   { blocks, view, world }: Parts,
 ): Promise<OnlyCopies> {
   const turns = new Turns(world);
+  const heardAfterMs = world.clock.wallMs() - SILENT_MS;
   const inService = new Set(
-    blocks.workers().flatMap((one) => (one.isLive && !one.isDecommissioned ? [one.id] : [])),
+    blocks
+      .workers()
+      .filter((one) => one.isLive && !one.isDecommissioned && one.lastContactMs > heardAfterMs)
+      .map(({ id }) => id),
   );
   const waiting = new Set<InodeId>();
   const unpersisted = new Set<InodeId>();
