@@ -127,11 +127,12 @@ export class MountedFiles {
   /** Requests about a node by itself. */
   async #answerAbout(node: Node, request: FuseRequest): Promise<Answer> {
     const { unique, operation } = request;
+    const finding = <T>(call: () => Promise<T>) => this.#files.moves.finding(node, call);
     switch (operation.kind) {
       case "lookup":
         return this.#lookup(node, operation.name, request);
       case "getAttributes": {
-        const attributes = await this.#tree.attributes(node, request);
+        const attributes = await finding(() => this.#tree.attributes(node, request));
         return { header: attributesAnswer(unique, attributes, this.#view.validMsOf(node)) };
       }
       case "setAttributes": {
@@ -156,7 +157,7 @@ export class MountedFiles {
         return { header: headerOf(unique, target.length), pieces: [target] };
       }
       case "unlink":
-        await this.#tree.unlink(node, operation.name, request);
+        await finding(() => this.#tree.unlink(node, operation.name, request));
         return done(unique);
       case "removeDirectory":
         await this.#tree.removeDirectory(node, operation.name, request);
@@ -181,7 +182,7 @@ export class MountedFiles {
       case "statistics":
         return { header: statisticsAnswer(unique, await this.#tree.statistics(request)) };
       case "access":
-        await this.#tree.access(node, operation.bits, request);
+        await finding(() => this.#tree.access(node, operation.bits, request));
         return done(unique);
       case "listXattr":
         return sized(unique, await this.#xattrs.list(node, request), operation.lengthBytes);
@@ -202,7 +203,8 @@ export class MountedFiles {
 
   async #lookup(parent: Node, name: string, request: FuseRequest): Promise<Answer> {
     try {
-      return await this.#entry(request, await this.#view.lookup(parent, name, request));
+      const look = async () => this.#entry(request, await this.#view.lookup(parent, name, request));
+      return await this.#files.moves.finding(parent, look);
     } catch (error) {
       if (!(error instanceof FuseError) || error.code !== "ENOENT") throw error;
       const { validMs } = this.#view;

@@ -6,7 +6,7 @@
 import type { Path } from "../common/path.ts";
 import { Semaphore } from "../common/semaphore.ts";
 import type { Draft } from "./draft.ts";
-import { answering } from "./errno.ts";
+import { answering, FuseError } from "./errno.ts";
 import type { Node } from "./nodes.ts";
 import type { Caller } from "./request.ts";
 import type { Rewriters } from "./rewriters.ts";
@@ -59,10 +59,32 @@ export class Moves {
    */
   async opening<T>(node: Node, open: () => Promise<T>): Promise<T> {
     for (;;) {
-      const move = [...this.#directoryMoves].find((one) => isBelow(node, one.node));
+      const move = this.#moveAbove(node);
       if (move === undefined) return noted(this.#openings, node, open());
       await move.ended;
     }
+  }
+
+  /**
+   * Repeats a call that has missed a node or its child because a directory above it was renamed
+   * meanwhile. The cluster has the new path before the nodes have it.
+   */
+  async finding<T>(node: Node, call: () => Promise<T>): Promise<T> {
+    for (;;) {
+      const before = node.renameStamp;
+      try {
+        return await call();
+      } catch (error) {
+        if (!(error instanceof FuseError && error.code === "ENOENT")) throw error;
+        const move = this.#moveAbove(node);
+        if (move === undefined && node.renameStamp === before) throw error;
+        await move?.ended;
+      }
+    }
+  }
+
+  #moveAbove(node: Node): Step | undefined {
+    return [...this.#directoryMoves].find((one) => isBelow(node, one.node));
   }
 
   /** Whether programs write a file, or one below a directory. */

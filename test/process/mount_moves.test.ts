@@ -361,6 +361,28 @@ describe("open files of a mount that others move", { skip: reasonNotToMount() },
       );
   });
 
+  test("programs find the files of a directory while this mount renames it", async () => {
+    const turns = [...Array(20).keys()];
+    for (const turn of turns)
+      for (const name of ["asked", "removed"])
+        await files.writeFile(`/through/found/0/in/${name} ${turn}`, "small");
+    const directory = await open(at("/through/found/0/in"));
+    const inside = (name: string) => `/proc/self/fd/${directory.fd}/${name}`;
+    try {
+      for (const turn of turns)
+        await Promise.all([
+          rename(at(`/through/found/${turn}`), at(`/through/found/${turn + 1}`)),
+          stat(inside(`asked ${turn}`)),
+          unlink(inside(`removed ${turn}`)),
+        ]);
+      await assert.rejects(stat(inside("removed 0")), { code: "ENOENT" });
+    } finally {
+      await directory.close();
+    }
+    const kept = turns.map((turn) => `asked ${turn}`);
+    assert.deepEqual(await filesBelow("/through/found/20/in"), kept.sort());
+  });
+
   test("a moved file is read, asked for and changed by its descriptor", async () => {
     await mkdir(at("/held/a"), { recursive: true });
     await files.writeFile("/held/a/stored", LARGE, { writeType: "THROUGH" });
