@@ -5,9 +5,11 @@
  * journal the result. By then others may have put new files at the same place. So a repeated
  * removal takes only files in the versions that the namespace knew, or, where it knew none, those
  * that are older than the user's call. Others stay, and are listed. The same holds for files whose
- * time to live has ended: nobody looks at them before.
+ * time to live has ended: nobody looks at them before. And it holds for a first attempt that has
+ * waited long, behind other changes or for a store that hangs.
  * @module
  */
+import { RockpoolError } from "../../common/errors.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import {
   othersStay,
@@ -21,6 +23,9 @@ import { isTemporary } from "../model/mount_table.ts";
 import { ttlEndOf } from "../model/ttl_index.ts";
 import { isOneOf } from "./known_version.ts";
 import { knownIn } from "./unseen_files.ts";
+
+/** A first attempt goes by names until it has made no step for so long. */
+const STALLED_MS = 5000;
 
 export type Removal = Extract<
   IntentAction,
@@ -41,41 +46,63 @@ export type Attempt = {
   readonly onVisible?: UfsMoving["onVisible"];
 };
 
+/** Ends a removal by names that has stalled. It is then repeated, by versions. */
+function unlessStalled({ confirm, waitedMs }: Attempt, path: string): Attempt["confirm"] {
+  let stepMs = 0;
+  return async () => {
+    await confirm();
+    if (waitedMs() - stepMs > STALLED_MS)
+      throw new RockpoolError(
+        "UNAVAILABLE",
+        `The removal of ${path} has waited for its under store for more than ${STALLED_MS} ms`,
+        "It is tried again, and spares what others have written since",
+      );
+    stepMs = waitedMs();
+  };
+}
+
 export async function removeFrom(
   store: UnderFileSystem,
   view: NamespaceView,
   action: Removal,
   attempt: Attempt,
 ): Promise<void> {
-  const { confirm, mayBeDone } = attempt;
   const path = pathWithinStore(action.ufsPath);
+  const isLate = attempt.mayBeDone || attempt.waitedMs() > STALLED_MS;
+  const confirmFor = (isExact: boolean) =>
+    isExact ? attempt.confirm : unlessStalled(attempt, path);
   switch (action.kind) {
     case "removeFile": {
       const isMeant = isOneOf([action]);
-      const isExact = action.isExact || mayBeDone;
+      const isExact = action.isExact || isLate;
+      const confirm = confirmFor(isExact);
       await store.remove(path, false, { confirm, isMeant: isExact ? isMeant : undefined });
       return;
     }
     case "removeVersions":
-      await store.remove(path, false, { confirm, isMeant: isOneOf(action.versions) });
+      await store.remove(path, false, {
+        confirm: attempt.confirm,
+        isMeant: isOneOf(action.versions),
+      });
       return;
     case "removeKnown": {
       const directory = view.inode(action.directoryId);
       const endMs = directory === null ? null : ttlEndOf(directory);
       const isExpired = endMs !== null && endMs <= attempt.madeMs;
-      const isExact = isExpired || mayBeDone;
+      const isExact = isExpired || isLate;
       const known = knownIn(view, action.directoryId, { isExact });
-      const left = await store.removeKnown(path, { ...known, confirm });
+      const left = await store.removeKnown(path, { ...known, confirm: confirmFor(isExact) });
       if (left !== null) throw othersStay(left, `the rest of ${path} is removed`);
       return;
     }
     default: {
       const newer =
-        mayBeDone && !isTemporary(path) ? await findNewer(store, path, attempt.madeMs) : null;
+        isLate && !isTemporary(path) ? await findNewer(store, path, attempt.madeMs) : null;
       if (newer !== null) throw othersStay(newer);
       // Since rules 1 this is for directories and temporary files: any other file is of others.
       const isDirectory = !action.isRecursive && !isTemporary(path) && view.rules() >= 1;
       const isMeant = isDirectory ? () => false : undefined;
+      const confirm = confirmFor(isLate || isDirectory || isTemporary(path));
       await store.remove(path, action.isRecursive, { confirm, isMeant });
     }
   }
