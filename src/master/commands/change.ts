@@ -164,9 +164,8 @@ function moveOf(
 ): MoveAction {
   if (replaced === null) return { kind: rules >= 1 ? "renameNew" : "rename", ...places };
   if (rules < 6) return { kind: "rename", ...places };
-  // A file that is on its way may be refused, because others have taken its name there.
-  const isExact = replaced.persistence === "TO_BE_PERSISTED";
-  return { kind: "renameOverVersions", ...places, versions: versionsInStore(replaced), isExact };
+  const versions = versionsInStore(replaced);
+  return { kind: "renameOverVersions", ...places, versions, isExact: false };
 }
 
 /** Whether the under store is to get a file that it does not have yet. */
@@ -180,7 +179,9 @@ function isOnItsWay(editor: ChangeContext["editor"], source: Inode, persists?: b
 function isOnlyCached(editor: ChangeContext["editor"], inode: Inode): boolean {
   // The store may have a file of others by now under a name that is being overwritten.
   const isKept = inode.kind === "file" && (inode.isCompleted || inode.replaces.length > 0);
-  return isKept && !inode.isInUfs && editor.view.rules() >= 1;
+  // It may also refuse a file that is just getting its name there.
+  const isArriving = inode.persistence === "TO_BE_PERSISTED" && editor.view.rules() >= 6;
+  return isKept && (!inode.isInUfs || isArriving) && editor.view.rules() >= 1;
 }
 
 /** Changes no attribute. */

@@ -389,6 +389,12 @@ function fileSettled(
     editor.addIntent({ kind: "remove", ufsPath: tempUfsPath, isRecursive: false }, timeMs);
   const file = editor.view.inode(fileId);
   if (file?.kind !== "file" || file.persistence !== "TO_BE_PERSISTED") return;
+  if (refusal === null && file.parentId === NO_PARENT) {
+    // A rename has set it aside, and replaces this version. If that is refused, the file does.
+    const replaces = [{ ufsFingerprint, lengthBytes: file.lengthBytes }];
+    editor.put({ ...file, isInUfs: false, ufsFingerprint: "", replaces });
+    return;
+  }
   if (refusal === null) {
     editor.removePersist(fileId);
     putInUfs(editor, { ...file, persistence: "PERSISTED", ufsFingerprint, replaces: NO_VERSIONS });

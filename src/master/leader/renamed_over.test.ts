@@ -1,6 +1,7 @@
 /** Renames over persisted files that are made late or repeated, while others use the store. */
 import assert from "node:assert/strict";
-import { chmodSync } from "node:fs";
+import { chmodSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import { FakeHdfs } from "../../ufs/hdfs_fixture.ts";
@@ -11,6 +12,7 @@ import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
 import { checkRows } from "../commands/state_fixture.ts";
 import { encodeEntry } from "../model/command.ts";
+import { lastOf } from "../model/inode_tree.ts";
 import {
   at,
   CREATE_FILE,
@@ -19,7 +21,16 @@ import {
   STATUS,
   until,
 } from "../namespace/master_fixture.ts";
-import { createMaster, list, newFolder, rejects, root, WatchedUfs } from "./ufs_fixture.ts";
+import {
+  createMaster,
+  list,
+  newFolder,
+  persistNext,
+  rejects,
+  root,
+  WatchedUfs,
+  writeAsync,
+} from "./ufs_fixture.ts";
 
 const s3 = new FakeS3();
 before(() => s3.start());
@@ -174,6 +185,16 @@ for (const [where, open] of Object.entries({ folder, bucket, HDFS: hdfs })) {
     assert.deepEqual(await scene.stored(), [undefined, OURS]);
   });
 
+  test(`${where}: a rename that becomes late takes a name that others have freed`, async () => {
+    const scene = await setUp(open);
+    scene.beforeRename(async () => {
+      await scene.ufs.remove(scene.placeOf("to"), false);
+      scene.master.world.pass(2000);
+    });
+    await scene.rename();
+    assert.deepEqual(await scene.stored(), [undefined, OURS]);
+  });
+
   test(`${where}: a prompt rename replaces a file that others had rewritten before`, async () => {
     const scene = await setUp(open);
     await scene.put("to", THEIRS);
@@ -239,4 +260,84 @@ test("a prompt rename over a file asks a folder nothing else", async () => {
   ufs.calls.length = 0;
   await fileSystem.rename(root, at("/from"), at("/to"), { isOverwrite: true });
   assert.deepEqual(ufs.calls, [`rename ${path}/from ${path}/to`]);
+});
+
+/** Renames `from` over `to` while the store is giving `to` its name. */
+async function renameOverArriving(
+  fixture: ReturnType<typeof createMaster>,
+  meanwhile: () => Promise<void> | void,
+) {
+  const { ufs, journal, state } = fixture;
+  await writeAsync(fixture, "/to", [6]);
+  const { id } = lastOf(state.view.walk(at("/to")));
+  const { before } = ufs;
+  ufs.before = async (call) => {
+    if (!call.startsWith("rename")) return;
+    ufs.before = before;
+    await meanwhile();
+    const names = { path: at("/from"), dstPath: at("/to") };
+    const command = { kind: "rename", ...names, isOverwrite: true } as const;
+    await journal.propose(
+      encodeEntry({ timeMs: 1, operationId: null, principal: ROOT_USER, command }),
+    );
+  };
+  await persistNext(fixture, "cached").catch(() => {}); // the tests look at the result
+  await until(() => state.view.intents(0, 10).every(({ row }) => row.refusal !== null));
+  checkRows({ state, store: state.store });
+  return { id, stored: () => readFileSync(join(fixture.root, "to"), "utf8") };
+}
+
+async function withSource() {
+  const fixture = createMaster();
+  fixture.put("from", "ours");
+  await list(fixture, "/");
+  return fixture;
+}
+
+test("a rename replaces a file that is just being persisted", async () => {
+  const fixture = await withSource();
+  const { id, stored } = await renameOverArriving(fixture, () => {});
+  assert.deepEqual([stored(), fixture.state.view.inode(id)], ["ours", null]);
+});
+
+test("a refused rename keeps a file that was just being persisted, and lost its name to others", async () => {
+  const fixture = await withSource();
+  const { id, stored } = await renameOverArriving(fixture, () => fixture.put("to", "of others"));
+  assert.deepEqual([stored(), fixture.state.view.pathOf(id)], ["of others", "/to"]);
+  assert.deepEqual(await list(fixture, "/"), ["/from", "/to"]);
+  assert.equal(fixture.persistQueue.pending(1, null)[0]?.fileId, id);
+});
+
+test("a file that got its name just before a rename over it was refused is persisted", async () => {
+  const fixture = await withSource();
+  fixture.ufs.before = (call) => {
+    if (call.includes("/from ")) throw new RockpoolError("PERMISSION_DENIED", "It is held");
+  };
+  const { id, stored } = await renameOverArriving(fixture, () => {});
+  await persistNext(fixture, "cached");
+  assert.deepEqual([stored(), fixture.state.view.inode(id)?.persistence], ["cached", "PERSISTED"]);
+});
+
+test("a renamed file that the store refused is persisted in place of one that was on its way", async () => {
+  const fixture = createMaster();
+  let release = () => {};
+  const hang = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  await writeAsync(fixture, "/from", [4]);
+  let isHanging = false;
+  fixture.ufs.before = async (call) => {
+    if (!call.startsWith("rename") || !call.endsWith("/from")) return;
+    isHanging = true;
+    await hang;
+    throw new RockpoolError("RESOURCE_EXHAUSTED", "The quota is exceeded");
+  };
+  const refused = rejects(persistNext(fixture, "ours"), "RESOURCE_EXHAUSTED");
+  await until(() => isHanging);
+  const renamed = renameOverArriving(fixture, () => {});
+  await until(() => fixture.state.view.walk(at("/from")).missing.length > 0);
+  release();
+  const [{ stored }] = await Promise.all([renamed, refused]);
+  await persistNext(fixture, "ours");
+  assert.equal(stored(), "ours");
 });

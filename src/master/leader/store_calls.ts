@@ -137,14 +137,18 @@ export class StoreCalls {
     return !(await this.#hasVersion(inode, fromUfsPath));
   }
 
+  /** The versions that a rename may replace, as far as they are known. */
+  #replacedIn(move: MoveAction): Versions {
+    if (move.kind === "renameOverVersions") return move.versions;
+    // The store may have an older version of a file that only workers have.
+    return move.kind === "renameOver" ? replacedBy(this.#view.inode(move.replacedId)) : [];
+  }
+
   async #replacing(move: MoveAction, inode: Inode | null, attempt: Attempt): Promise<Replacing> {
     const { fromUfsPath, toUfsPath } = move;
     const { confirm, mayBeDone, waitedMs } = attempt;
-    if (move.kind === "renameNew" || move.kind === "renameOver") {
-      // The store may have an older version of a file that only workers have.
-      const over = move.kind === "renameOver" ? this.#view.inode(move.replacedId) : null;
-      return this.#inPlaceOf(replacedBy(over), toUfsPath, confirm);
-    }
+    if (move.kind === "renameNew" || move.kind === "renameOver")
+      return this.#inPlaceOf(this.#replacedIn(move), toUfsPath, confirm);
     const replaces = !(mayBeDone && (await this.#isReused(fromUfsPath, inode)));
     if (move.kind === "rename" || !replaces) return { replaces, confirm, confirmStep: confirm };
     const { versions, isExact } = move;
@@ -162,12 +166,14 @@ export class StoreCalls {
     return { replaces: false, confirm, confirmStep: confirm };
   }
 
-  /** Has a store check right before it replaces a file that this has one of these versions. */
+  /** Has a store check right before it replaces a file that no other version is there. */
   #guards(versions: Versions, ufsPath: string, confirm: Confirm): Replacing {
     const confirmAll = async () => {
       await confirm();
       // Others may have written the file while this was prepared.
-      if (!(await this.#hasAny(versions, ufsPath))) throw takenByOthers(ufsPath);
+      const found = await this.#ufs(ufsPath).status(pathWithinStore(ufsPath));
+      if (found !== null && !(await this.#isAny(versions, ufsPath, found)))
+        throw takenByOthers(ufsPath);
       await confirm();
     };
     return { replaces: true, confirm: confirmAll, confirmStep: confirm, isExact: true };
@@ -181,8 +187,9 @@ export class StoreCalls {
       // The store refused the file before it was renamed: what is at the old name is not ours.
       const to = pathWithinStore(toUfsPath);
       if (kind === "rename") await store.remove(to, false, { confirm });
-      if (kind === "renameOverVersions")
-        await store.remove(to, false, { confirm, isMeant: isOneOf(move.versions) });
+      const versions = this.#replacedIn(move);
+      if (versions.length > 0)
+        await store.remove(to, false, { confirm, isMeant: isOneOf(versions) });
       return;
     }
     if (!(await this.#hasAny(file.replaces, fromUfsPath))) {
@@ -217,7 +224,11 @@ export class StoreCalls {
   async #hasAny(versions: Versions, ufsPath: string): Promise<boolean> {
     if (versions.length === 0) return false;
     const found = await this.#ufs(ufsPath).status(pathWithinStore(ufsPath));
-    if (found === null) return false;
+    return found !== null && this.#isAny(versions, ufsPath, found);
+  }
+
+  /** @param found the status at the path */
+  async #isAny(versions: Versions, ufsPath: string, found: UfsStatus): Promise<boolean> {
     for (const version of versions) if (await this.#isVersion(version, ufsPath, found)) return true;
     return false;
   }
