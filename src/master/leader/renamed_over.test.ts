@@ -341,3 +341,15 @@ test("a renamed file that the store refused is persisted in place of one that wa
   await persistNext(fixture, "ours");
   assert.equal(stored(), "ours");
 });
+
+test("a rename takes a file that is persisted while it looks there for none of others", async () => {
+  const fixture = await withSource();
+  await writeAsync(fixture, "/to", [6]);
+  fixture.ufs.before = async (call) => {
+    if (!call.endsWith("/to")) return;
+    fixture.ufs.before = () => {};
+    await persistNext(fixture, "cached");
+  };
+  await fixture.fileSystem.rename(root, at("/from"), at("/to"), { isOverwrite: true });
+  assert.equal(readFileSync(join(fixture.root, "to"), "utf8"), "ours");
+});

@@ -260,6 +260,9 @@ export class UnseenFiles {
     const there = fileThere();
     if (there === null || versionsInStore(there).length > 0) return;
     if ((await store.status(within)) === null) return;
+    // It may have been persisted or replaced meanwhile.
+    const now = fileThere();
+    if (now?.id !== there.id || now.isInUfs) return;
     throw new RockpoolError(
       "ALREADY_EXISTS",
       `Cannot replace ${dstPath}: others have put a file of that name into the under store, and only the cache has the one that is shown`,
