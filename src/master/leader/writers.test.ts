@@ -194,6 +194,24 @@ for (const isRemoved of [false, true])
     await fileSystem.newBlockId(first, path);
   });
 
+test("a client that comes back by a new connection does not write a file whose client sends its id", async () => {
+  const { fileSystem, world, blockNamespace } = createMaster("reconnected-by-path");
+  const connection = () => ({ ...callBy(ROOT_USER), client: { leftMs: null as number | null } });
+  const [before, back, other] = [connection(), connection(), connection()];
+  const path = at("/f");
+  await fileSystem.createFile(before, path, CREATE_FILE);
+  before.client.leftMs = world.clock.monotonicMs();
+  world.pass(LEFT_MS);
+  const { id } = await fileSystem.createFile(other, path, { ...CREATE_FILE, tellsOfWriting: true });
+  const writer = { ...other, writtenFileId: id };
+  await blockNamespace.commitBlock(await fileSystem.newBlockId(writer, path), 5);
+  const isLost = (error: unknown) => isRockpoolError(error, "NOT_FOUND");
+  await assert.rejects(fileSystem.newBlockId(back, path), isLost);
+  await assert.rejects(fileSystem.completeFile(back, path, COMPLETE), isLost);
+  await fileSystem.completeFile(writer, path, COMPLETE);
+  assert.equal((await fileSystem.getStatus(other, path, STATUS)).lengthBytes, 5);
+});
+
 test("a process may write a new file of an old name by another connection", async () => {
   const { fileSystem } = createMaster("connections");
   const [one, other] = [0, 1].map(() => ({ ...callBy(ROOT_USER), client: { leftMs: null } }));

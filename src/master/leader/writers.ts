@@ -31,6 +31,7 @@ import { type FileInode, versionsInStore } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
+import { NO_FILE } from "./written_files.ts";
 
 /** Time after the end of the connection; a client that lost its connection reconnects sooner. */
 export const LEFT_MS = 10 * 60_000;
@@ -197,13 +198,17 @@ export class Writers {
   /**
    * Alluxio's clients name their file by the path at which they created it. If it was moved or
    * removed since, a file of another client may be there.
-   * @returns the call, with the id of a file that is not there any more
+   * @returns the call, with an id that is not there any more, or that no file has
    */
   meant(call: Call, path: Path): Call {
     if (call.writtenFileId !== undefined || call.client === undefined) return call;
     const id = this.#created.get(call.client)?.get(path);
-    if (id === undefined || this.#unfinished.get(id) === undefined) return call;
-    return this.#parts.state.view.pathOf(id) === path ? call : { ...call, writtenFileId: id };
+    if (id !== undefined && this.#unfinished.get(id) !== undefined)
+      return this.#parts.state.view.pathOf(id) === path ? call : { ...call, writtenFileId: id };
+    // The connection may be a new one. A file whose client sends its id is not the caller's.
+    const there = this.idAt(path);
+    const isOfOthers = there !== null && this.#signs.get(there)?.isTold === true;
+    return isOfOthers ? { ...call, writtenFileId: NO_FILE } : call;
   }
 
   #takeBack(id: InodeId, last: Sign | undefined): void {
