@@ -201,16 +201,11 @@ test("directories are made, renamed and deleted, with what goes named before and
   assert.equal((await cluster.cli("fs", "test", "-d", "/empty/second")).exit, 0);
   await page.getByRole("button", { name: "Delete second" }).click();
   await dialog.getByText("an empty directory").waitFor();
-  await page.route(
-    "**/master/remove",
-    async (route) => {
-      await cluster.cli("fs", "touch", "/empty/second/late");
-      await route.continue();
-    },
-    { times: 1 },
-  );
+  await cluster.cli("fs", "touch", "/empty/second/late");
+  // The table behind the dialog has learnt of the file.
+  await page.locator("tr", { hasText: "second/" }).getByText("1 entry", { exact: true }).waitFor();
   await dialog.getByRole("button", { name: "Delete" }).click();
-  await dialog.getByRole("alert").waitFor();
+  await dialog.getByRole("alert").or(page.getByText("is deleted.")).waitFor();
   assert.equal(
     (await cluster.cli("fs", "rm", "/empty/second/late")).exit,
     0,

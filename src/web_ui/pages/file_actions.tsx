@@ -215,7 +215,9 @@ function Delete(props: {
   readonly tell: Tell;
   readonly onClose: () => void;
 }) {
-  const { file, tell, onClose } = props;
+  const { tell, onClose } = props;
+  // The page is refreshed meanwhile. The question must stay the one that the user has read.
+  const [file] = useState(props.file);
   const { absolutePath: path, isDirectory, lengthBytes, ufsPath, persistenceState } = file;
   return (
     <Confirm
