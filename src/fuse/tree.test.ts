@@ -110,3 +110,28 @@ test("a file that is removed right after its fsync keeps its attributes", async 
   assert.equal((await tree.attributes(node, CALLER)).sizeBytes, 5);
   await files.release(handle);
 });
+
+test("mknod and truncate by name take turns with the rename of their directory", async () => {
+  const { clients, tree, view, root, folder } = await setUp();
+  const node = await view.lookup(folder, "y", CALLER);
+  const failures: string[] = [];
+  // The cluster has the new name at once, and its answer is late.
+  const files = await clients.use("root", async (one) => one);
+  const rename = files.rename.bind(files);
+  let others: Promise<unknown> = Promise.resolve();
+  files.rename = async (from, to, options) => {
+    await rename(from, to, options);
+    if (from !== "/d") return;
+    others = Promise.all([
+      tree.makeFile(folder, "made", 0o644, CALLER),
+      tree.setAttributes(node, { sizeBytes: 2 }, null, CALLER),
+    ]).catch((error: unknown) => failures.push(String(error)));
+    for (let calls = 0; calls < 10; calls++) await files.exists("/");
+  };
+  const move = { kind: "rename", name: "d", toNode: root.id, toName: "e", flags: 0 } as const;
+  await tree.rename(root, move, CALLER);
+  await others;
+  assert.deepEqual(failures, []);
+  assert.equal((await files.getStatus("/e/made")).isCompleted, true);
+  assert.equal((await files.getStatus("/e/y")).lengthBytes, 2);
+});

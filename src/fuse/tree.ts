@@ -48,6 +48,17 @@ export class Tree {
     handle: number | null,
     caller: Caller,
   ): Promise<Attributes> {
+    const set = () => this.#setAttributes(node, change, handle, caller);
+    const opens = change.sizeBytes !== undefined && handle === null;
+    return opens ? this.#files.moves.opening(node, set) : set();
+  }
+
+  async #setAttributes(
+    node: Node,
+    change: AttributeChange,
+    handle: number | null,
+    caller: Caller,
+  ): Promise<Attributes> {
     if (change.sizeBytes !== undefined) await this.#files.truncate(node, change, caller, handle);
     const status = await this.#view.statusOf(node, caller);
     const update = await this.#updateOf(node, change, status);
@@ -126,9 +137,11 @@ export class Tree {
   async makeFile(parent: Node, name: string, mode: number, caller: Caller): Promise<Node> {
     const type = mode & FILE_TYPE.MASK;
     if (type !== 0 && type !== FILE_TYPE.REGULAR) throw new FuseError("EPERM");
-    const made = await this.#files.create(parent, name, { mode, flags: 0o200 }, caller);
-    await this.#files.release(made.handle);
-    return this.#view.lookup(parent, name, caller);
+    return this.#files.moves.opening(parent, async () => {
+      const made = await this.#files.create(parent, name, { mode, flags: 0o200 }, caller);
+      await this.#files.release(made.handle);
+      return this.#view.lookup(parent, name, caller);
+    });
   }
 
   async makeSymbolicLink(
