@@ -179,7 +179,7 @@ test("impersonationRules() reads users and groups by connection user, dots and a
 
 const header: BackupHeader = {
   ...{ madeAtMs: 1, host: "m1", clusterId: "own" },
-  ...{ index: 1, term: 1, schemaVersion: 1, nextContainerId: 1 },
+  ...{ index: 1, term: 1, schemaVersion: 1, nextContainerId: 20 },
 };
 
 /** Backups of a master without rows, with a clock that the test controls. */
@@ -225,6 +225,7 @@ function backupsOf(definitions: readonly string[]) {
       },
     },
     clusterId: () => header.clusterId,
+    ids: () => ({ frozenBelow: 10, nextContainerId: 20 }),
     isServing: () => true,
   });
   return {
@@ -270,11 +271,16 @@ test("MasterBackups makes a daily backup at the configured time, and keeps the c
     "alluxio.master.daily.backup.files.retained=2",
   ]);
   const nameOf = (madeMs: number) => `under/alluxio_backups/alluxio-backup-1970-1-1-${madeMs}`;
-  const other = file(`${nameOf(1)}.rockpool`);
-  await new BackupWriter({
-    write: async (bytes) => writeFileSync(other, bytes),
-  }).begin({ ...header, clusterId: "other" });
-  const foreign = [file("under/alluxio_backups/notes.txt"), other, file(`${nameOf(2)}.rockpool`)];
+  const foreign = [file("under/alluxio_backups/notes.txt"), file(`${nameOf(9)}.rockpool`)];
+  // Of another cluster, of the one that this was restored from, and of one restored from this.
+  const others = [{ clusterId: "other" }, { nextContainerId: 9 }, { nextContainerId: 21 }];
+  for (const [at, differences] of others.entries()) {
+    const other = file(`${nameOf(at)}.rockpool`);
+    await new BackupWriter({
+      write: async (bytes) => writeFileSync(other, bytes),
+    }).begin({ ...header, ...differences });
+    foreign.push(other);
+  }
   backups.startDaily();
   const kept = () =>
     readdirSync(join(home, "under/alluxio_backups")).filter((name) =>

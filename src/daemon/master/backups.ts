@@ -19,6 +19,7 @@ import {
   type BackupWritten,
 } from "../../master/backup/backup_jobs.ts";
 import type { Backuper } from "../../master/backup/backuper.ts";
+import type { IdsRow } from "../../master/model/cluster_rows.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type { UfsReader, UnderFileSystem } from "../../ufs/under_file_system.ts";
 import type { Timer } from "../../world/ports.ts";
@@ -73,6 +74,7 @@ export class MasterBackups {
   readonly #stores: UnderStores;
   readonly #backuper: Pick<Backuper, "backup" | "backupForAlluxio">;
   readonly #clusterId: () => string;
+  readonly #ids: () => IdsRow;
   readonly #isServing: () => boolean;
   #daily: Timer | null = null;
 
@@ -81,12 +83,14 @@ export class MasterBackups {
     readonly stores: UnderStores;
     readonly backuper: Pick<Backuper, "backup" | "backupForAlluxio">;
     readonly clusterId: () => string;
+    readonly ids: () => IdsRow;
     readonly isServing: () => boolean;
   }) {
     this.#context = options.context;
     this.#stores = options.stores;
     this.#backuper = options.backuper;
     this.#clusterId = options.clusterId;
+    this.#ids = options.ids;
     this.#isServing = options.isServing;
     this.jobs = new BackupJobs({
       host: masterHost(options.context.configuration),
@@ -158,12 +162,17 @@ export class MasterBackups {
     }
   }
 
-  /** Whether this cluster made a backup; false when its header cannot be read. */
+  /**
+   * Whether this cluster made a backup; false when its header cannot be read. A restored cluster
+   * has the id of its original, and numbers its files from far above those of that one.
+   */
   async #isOwn(store: UnderFileSystem, path: string): Promise<boolean> {
     try {
       const reader = await store.open(path);
       try {
-        return (await headerOf(reader)).clusterId === this.#clusterId();
+        const { clusterId, nextContainerId: next } = await headerOf(reader);
+        const { frozenBelow, nextContainerId } = this.#ids();
+        return clusterId === this.#clusterId() && next >= frozenBelow && next <= nextContainerId;
       } finally {
         await reader.close();
       }

@@ -43,6 +43,7 @@ test("the daily backup is made once a day, even if the timer fires early by the 
       backupForAlluxio: () => Promise.reject(new Error("Nobody serves")),
     },
     clusterId: () => "",
+    ids: () => ({ frozenBelow: 0, nextContainerId: 1 }),
     isServing: () => false,
   });
   backups.startDaily();

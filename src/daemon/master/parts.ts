@@ -306,6 +306,7 @@ function createBackups(
   const isServing = () => journal.isServing() && !restore.isPending();
   const backuper = new Backuper({ state, journal, world, host });
   const clusterId = () => state.view.state().clusterId;
-  const backups = new MasterBackups({ context, stores, backuper, clusterId, isServing });
+  const ids = () => state.view.ids();
+  const backups = new MasterBackups({ context, stores, backuper, clusterId, ids, isServing });
   return { restore, backups, isServing };
 }
