@@ -7,6 +7,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -140,6 +141,19 @@ test("formatWorker() refuses folders of a running worker, and folders outside of
   assert.ok(existsSync(block));
   formatWorker(configure([path]));
   assert.deepEqual(readdirSync(join(home, "mem/alluxioworker")), []);
+});
+
+test("formatWorker() refuses a folder that holds the under store, the journal or the metadata", () => {
+  const precious = file("disk/alluxio/inner/f");
+  symlinkSync(join(home, "disk/alluxio/inner"), join(home, "link"));
+  const tier = `alluxio.worker.tieredstore.level0.dirs.path=${home}/disk`;
+  for (const key of ["mount.table.root.ufs", "journal.folder", "metastore.dir"])
+    for (const place of ["disk/alluxio/inner", "disk/alluxio", "link"]) {
+      const inner = `alluxio.master.${key}=${home}/${place}`;
+      const configuration = configure([tier, "alluxio.worker.data.folder=alluxio", inner]);
+      assert.throws(() => formatWorker(configuration), /lies in the cache/, inner);
+    }
+  assert.ok(existsSync(precious));
 });
 
 test("isLocalHost() recognizes this machine by name and address", () => {

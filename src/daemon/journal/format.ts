@@ -20,6 +20,7 @@ import { TIER_KEYS, WorkerKeys } from "../../conf/worker_keys.ts";
 import { isFormatUnfinished } from "../../journal/members/journal_folder.ts";
 import { formatJournal } from "../../journal/tools/journal_format.ts";
 import { crc32c } from "../../kernels/fallback.ts";
+import { requireCacheAlone } from "../../local/state_folders.ts";
 import type { JournalContent } from "../../shell/hosts/process_commands.ts";
 import { NOTES_LOCK, TEMPORARIES_FOLDER } from "../../ufs/temporary_files.ts";
 import { lockFolderAt } from "../../world/folder_lock.ts";
@@ -125,11 +126,12 @@ function lockFolders(folders: readonly string[]): () => void {
 
 /**
  * Removes all cached blocks: everything inside the data folders, nothing outside.
- * @throws RockpoolError when a running worker uses them, or they are not inside the directories of
- * the tiers
+ * @throws RockpoolError when a running worker uses them, they are not inside the directories of
+ * the tiers, or they hold the under store or a master's folders
  */
 export function formatWorker(configuration: Configuration): readonly string[] {
   const folders = blockFolders(configuration);
+  requireCacheAlone(configuration);
   const unlock = lockFolders(folders);
   try {
     for (const folder of folders)

@@ -6,8 +6,8 @@
  * its journal and metadata, a worker its cached blocks. The under store is never opened.
  * @module
  */
-import { existsSync, readdirSync, realpathSync } from "node:fs";
-import { join, relative, resolve } from "node:path";
+import { existsSync, readdirSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { RockpoolError } from "../../common/errors.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import type { Configuration } from "../../conf/configuration.ts";
@@ -16,7 +16,13 @@ import { MountKeys } from "../../conf/mount_keys.ts";
 import { SecurityKeys } from "../../conf/security_keys.ts";
 import { copyToHosts } from "../../launch/copy_files.ts";
 import { failureLines, type HostOutcome, runOnHosts } from "../../launch/group.ts";
-import { cacheFolders, journalFolders, localFolders } from "../../local/state_folders.ts";
+import {
+  cacheFolders,
+  journalFolders,
+  localFolders,
+  pathsWithin,
+  requireCacheAlone,
+} from "../../local/state_folders.ts";
 import { CERTIFICATE_FILE, KEY_FILE } from "../../tls/certificates.ts";
 import type { FlagSpec, ParsedArguments } from "../core/arguments.ts";
 import { allHosts, hostRunnerOf, hostsOf } from "../core/cluster_hosts.ts";
@@ -95,6 +101,7 @@ async function formatHere(
     return EXIT_OK;
   }
   requireStopped(session, kind);
+  if (kind === "worker") requireCacheAlone(configuration);
   if (given.has("look")) {
     await say(console, used.length === 0 ? EMPTY : lossOf(kind, used));
     return EXIT_OK;
@@ -224,13 +231,6 @@ function initFormat(parts: ProcessParts): Command {
     argumentsMax: 0,
     run: (session, given) => new ClusterFormat(session, given, parts.mainScript).run(),
   };
-}
-
-/** The path from a folder to another one in it, whatever links name them; none otherwise. */
-function pathsWithin(folder: string, other: string): readonly string[] {
-  if (!existsSync(other)) return [];
-  const path = relative(realpathSync(folder), realpathSync(other));
-  return path.split("/")[0] === ".." ? [] : [path];
 }
 
 /** Certificates and keys of this host within a folder, as paths from there. */
