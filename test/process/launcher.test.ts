@@ -19,6 +19,8 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { EXIT } from "../../src/common/errors.ts";
+import { prepareFolders, readShape, writeShape } from "../../src/local/cluster_files.ts";
+import { planNodes } from "../../src/local/plan.ts";
 import { readProcess } from "../../src/processes/process_table.ts";
 import { freePortOffset } from "./local_cluster.ts";
 
@@ -114,6 +116,23 @@ describe("a local cluster in the foreground", () => {
     markers = markersIn(dir);
     assert.equal(markers.length, 3);
     assert.equal(rockpool(client, "fs", "ls", "/").text, "", "no file of the test is left");
+  });
+
+  test("commands for a stopped cluster with the same ports do not reach this one", () => {
+    const stopped = join(folder, "stopped");
+    const shape = readShape(dir) ?? assert.fail();
+    prepareFolders(stopped, shape);
+    writeShape(stopped, shape);
+    const other = { ALLUXIO_CONF_DIR: join(stopped, "conf") };
+    const refusal = /The cluster in \S+stopped does not run, and the one in \S+data has its port/;
+    assert.match(rockpool(other, "fs", "mkdir", "/stray").text, refusal);
+    assert.match(rockpool(other, "journal", "checkpoint").text, refusal);
+    // Addresses that are typed count.
+    const masters = planNodes(shape).filter(({ kind }) => kind === "master");
+    const addresses = masters.map(({ rpcPort }) => `localhost:${rpcPort}`).join(",");
+    assert.equal(rockpool(other, "fs", "ls", `alluxio://${addresses}/`).text, "");
+    const typed = `-Dalluxio.master.rpc.addresses=${addresses}`;
+    assert.equal(rockpool(other, "fs", "ls", typed, "/").text, "");
   });
 
   test("each process serves its web port", async () => {

@@ -112,3 +112,21 @@ test("the local cluster of the current folder counts before that of the installa
   assert.deepEqual(await mastersIn(withCluster(2)), ["localhost:2"]);
   assert.deepEqual(await mastersIn(home), ["localhost:1"]);
 });
+
+test("a command says which site file it reads when ALLUXIO_CONF_DIR names no folder", () => {
+  const cwd = mkdtempSync(join(home, "place-"));
+  mkdirSync(join(cwd, "data/conf"), { recursive: true });
+  writeFileSync(join(cwd, "data/local.json"), "{}");
+  writeFileSync(join(cwd, "data/conf/alluxio-site.properties"), "");
+  const toldWith = (env: Console["env"]) => {
+    const told: string[] = [];
+    new Session({ ...CONSOLE, cwd, env, err: (text) => void told.push(text) }, []).loaded();
+    return told.join("");
+  };
+  assert.match(
+    toldWith({ ALLUXIO_CONF_DIR: join(home, "typo") }),
+    /^warning: \S+typo \(ALLUXIO_CONF_DIR\) does not exist: \S+data.conf.alluxio-site.properties is/,
+  );
+  assert.equal(toldWith({ ALLUXIO_CONF_DIR: join(home, "conf") }), "");
+  assert.equal(toldWith({}), "");
+});

@@ -7,6 +7,8 @@
  * localhost.
  * @module
  */
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import { type MasterPlace, parseUri, placeText, resolveMasters } from "../../client/authority.ts";
 import { ownDefaults } from "../../client/cluster_defaults.ts";
 import type { FileSystem } from "../../client/file_system.ts";
@@ -55,10 +57,15 @@ const cannotAsk: AskZooKeeper = (_, connect) =>
     new RockpoolError("UNIMPLEMENTED", `This program cannot ask ZooKeeper (${connect})`),
   );
 
+/** @throws RockpoolError when the masters of a site file are those of another cluster */
+export type CheckMasters = (siteFile: string, masters: readonly HostPort[]) => Promise<void>;
+
 export class Session {
   readonly console: Console;
   readonly #definitions: readonly string[];
   readonly #askZooKeeper: AskZooKeeper;
+  readonly #checkMasters: CheckMasters;
+  #mastersChecked: Promise<void> | null = null;
   readonly #clients = new Map<string, Promise<FileSystem>>();
   #loaded: Loaded | null = null;
   #admin: Promise<JournalAdminClient> | null = null;
@@ -73,9 +80,11 @@ export class Session {
     console: Console,
     definitions: readonly string[],
     askZooKeeper: AskZooKeeper = cannotAsk,
+    checkMasters: CheckMasters = async () => {},
   ) {
     this.console = console;
     this.#askZooKeeper = askZooKeeper;
+    this.#checkMasters = checkMasters;
     this.#definitions = definitions;
   }
 
@@ -97,8 +106,11 @@ export class Session {
    * Prints warnings to standard error, so that standard output has only results. Daemons report
    * warnings about site files.
    */
-  #tellWarnings({ configuration }: Loaded): void {
+  #tellWarnings({ configuration, confDir, siteFile }: Loaded): void {
     const own = configuration.warnings.filter((text) => / \((-D|environment variable )/.test(text));
+    const named = this.console.env["ALLUXIO_CONF_DIR"];
+    if (named && resolve(named) === confDir && siteFile !== null && !existsSync(confDir))
+      own.push(`${confDir} (ALLUXIO_CONF_DIR) does not exist: ${siteFile} is read`);
     for (const text of own) this.console.err(`warning: ${text}\n`);
   }
 
@@ -129,12 +141,21 @@ export class Session {
     };
   }
 
+  async #requireOwnMasters(): Promise<void> {
+    const { siteFile, configuration } = this.loaded();
+    const source = configuration.source(MasterKeys.rpcAddresses.key);
+    if (siteFile === null || source !== "SITE_PROPERTY") return;
+    this.#mastersChecked ??= this.#checkMasters(siteFile, masterRpcAddresses(configuration));
+    await this.#mastersChecked;
+  }
+
   /**
    * RPC addresses of all masters.
    * @throws RockpoolError UNAVAILABLE when ZooKeeper is needed and does not answer
    */
   async masterAddresses(): Promise<readonly HostPort[]> {
     requireSafe(this.configuration, "client");
+    await this.#requireOwnMasters();
     const place = this.#place();
     if (place.kind === "addresses") return masterRpcAddresses(this.configuration);
     return this.#askZooKeeper(this.configuration, place.connect);
@@ -181,6 +202,7 @@ export class Session {
         "Begin the path with a slash",
       );
     requireSafe(this.configuration, "client");
+    if (authority.kind === "none") await this.#requireOwnMasters();
     const place = resolveMasters(authority, this.#place(), (key) => {
       return this.configuration.text(key) ?? undefined;
     });
