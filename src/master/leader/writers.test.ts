@@ -212,6 +212,22 @@ test("a client that comes back by a new connection does not write a file whose c
   assert.equal((await fileSystem.getStatus(other, path, STATUS)).lengthBytes, 5);
 });
 
+test("a late answer to a creation says nothing of the file that has its path by then", async () => {
+  const { fileSystem, blockNamespace } = createMaster("late-answer");
+  const own = { ...callBy(ROOT_USER, { high: 1n, low: 2n }), client: { leftMs: null } };
+  const byPath = { ...callBy(ROOT_USER), client: { leftMs: null } };
+  const path = at("/f");
+  const create = () => fileSystem.createFile(own, path, { ...CREATE_FILE, tellsOfWriting: true });
+  const { id } = await create();
+  await fileSystem.rename(byPath, path, at("/moved"), { isOverwrite: false });
+  await fileSystem.createFile(byPath, path, CREATE_FILE);
+  assert.equal((await create()).id, id);
+  const back = { ...byPath, client: { leftMs: null } };
+  await blockNamespace.commitBlock(await fileSystem.newBlockId(back, path), 5);
+  await fileSystem.completeFile(back, path, COMPLETE);
+  assert.equal((await fileSystem.getStatus(back, path, STATUS)).lengthBytes, 5);
+});
+
 test("a process may write a new file of an old name by another connection", async () => {
   const { fileSystem } = createMaster("connections");
   const [one, other] = [0, 1].map(() => ({ ...callBy(ROOT_USER), client: { leftMs: null } }));

@@ -124,7 +124,11 @@ export class Writers {
     return this.#fileBeingWritten(path)?.id ?? null;
   }
 
-  #sign(file: FileInode | null, { client, writtenFileId }: Caller, tells = false): void {
+  #sign(
+    file: Pick<FileInode, "id"> | null,
+    { client, writtenFileId }: Caller,
+    tells = false,
+  ): void {
     if (file === null) return;
     const atMs = this.#parts.world.clock.monotonicMs();
     const isKnown = this.#signs.get(file.id)?.isTold === true;
@@ -221,7 +225,7 @@ export class Writers {
    * calls, only one gets it.
    * @param tells whether the client will say that it still writes
    */
-  async create<T>(
+  async create<T extends Pick<FileInode, "id">>(
     call: Caller,
     path: Path,
     make: (abandoned: InodeId | null) => Promise<T>,
@@ -232,7 +236,8 @@ export class Writers {
       there !== null && this.#hasGone(there)
         ? await this.write(call, path, () => make(there.id)) // a refused call does not block others
         : await make(null);
-    this.#sign(this.#fileBeingWritten(path), call, tells);
+    // Another client's file may have the path by now.
+    this.#sign(made, call, tells);
     return made;
   }
 
