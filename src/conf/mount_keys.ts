@@ -2,7 +2,8 @@
  * Properties of `rockpool mount`, which shows the cluster as a folder of this host.
  * @module
  */
-import { BOOLEAN, DATASIZE, DURATION, keySpec, STRING } from "./key_spec.ts";
+import type { Configuration } from "./configuration.ts";
+import { BOOLEAN, DATASIZE, DURATION, keySpec, LIST, STRING } from "./key_spec.ts";
 
 export const MountKeys = {
   mountPoint: keySpec("alluxio.fuse.mount.point", STRING, "/mnt/alluxio-fuse", {
@@ -17,6 +18,10 @@ export const MountKeys = {
     scope: "CLIENT",
     doc: "Mount for reading only",
   }),
+  options: keySpec("alluxio.fuse.mount.options", LIST, "attr_timeout=600,entry_timeout=600", {
+    scope: "CLIENT",
+    doc: "With `ro` among these options, a mount only reads. The others have no effect",
+  }),
   metadataTime: keySpec("rockpool.mount.metadata.cache.time", DURATION, "1s", {
     scope: "CLIENT",
     doc: "How long the kernel uses names and attributes without asking: after this time changes of other clients are seen",
@@ -30,3 +35,10 @@ export const MountKeys = {
     doc: "How much these files may take together",
   }),
 } as const;
+
+/** Rockpool's own property counts before the options of Alluxio's. */
+export function isMountReadOnly(configuration: Configuration): boolean {
+  return configuration.isSet(MountKeys.isReadOnly)
+    ? configuration.get(MountKeys.isReadOnly)
+    : configuration.get(MountKeys.options).includes("ro");
+}

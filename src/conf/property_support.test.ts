@@ -5,6 +5,7 @@ import { isRockpoolError } from "../common/errors.ts";
 import { ACCEPTED_NAMES } from "./accepted_names.ts";
 import { createConfiguration } from "./configuration.ts";
 import { ALL_KEYS, defaultTextOf, isKnownName, keyOf } from "./keys.ts";
+import { isMountReadOnly } from "./mount_keys.ts";
 import {
   namesWithoutEffect,
   refusals,
@@ -113,7 +114,7 @@ test("properties without effect are named with the reason, secrets without their
   const lines = withoutEffectLines(configuration);
   assert.equal(
     lines[1],
-    "alluxio.proxy.stream.cache.timeout=1hour has no effect here: the proxy serves S3 by its own rules, and no REST API",
+    "alluxio.proxy.stream.cache.timeout=1hour has no effect here: the proxy serves S3 and the REST API by its own rules",
   );
   assert.match(lines[2] ?? "", /did you mean alluxio\.master\.hostname\?$/);
   assert.match(lines[3] ?? "", /^fs\.kodo\.secretkey=\*{6} /);
@@ -153,4 +154,15 @@ test("values that would be dangerous to ignore refuse the start, each with its l
   assert.match(refusals(site({ [type]: "CUSTOM" }))[0]?.message ?? "", /tokens would cross/);
   const tls = { "alluxio.network.tls.enabled": "true" };
   assert.deepEqual(refusals(site({ [type]: "CUSTOM", ...tls })), []);
+});
+
+test("settings that protect an under store count, or refuse the service that would ignore them", () => {
+  const keeping = site({ "alluxio.proxy.s3.deletetype": "ALLUXIO_ONLY" });
+  assert.throws(() => requireSafe(keeping, "s3"), /deletetype=ALLUXIO_ONLY .* is refused/);
+  for (const kind of ["master", "worker", "client"] as const) requireSafe(keeping, kind);
+  requireSafe(site({}), "s3");
+  const options = { "alluxio.fuse.mount.options": "kernel_cache, ro" };
+  const own = { "rockpool.mount.readonly": "false" };
+  const found = [{}, options, { ...options, ...own }].map((one) => isMountReadOnly(site(one)));
+  assert.deepEqual(found, [false, true, false]);
 });

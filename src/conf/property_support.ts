@@ -15,6 +15,7 @@ import { isKnownName, isSecretName, keyOf, nearestName } from "./keys.ts";
 import { LdapKeys } from "./ldap_keys.ts";
 import { MasterKeys } from "./master_keys.ts";
 import { AZURE_SECRET } from "./object_store_keys.ts";
+import { S3Keys } from "./s3_keys.ts";
 import { SecurityKeys } from "./security_keys.ts";
 import { hasSharedJournal } from "./shared_journal.ts";
 import { isStoreOption } from "./ufs_keys.ts";
@@ -124,6 +125,7 @@ export const REFUSED_VALUES: ReadonlyMap<string, string> = new Map([
   [ZooKeeperKeys.address.key, "without `alluxio.zookeeper.enabled=true`"],
   [LdapKeys.url.key, "without TLS, or without `rockpool.security.ldap.user.base`"],
   [LdapKeys.bindDn.key, "without `rockpool.security.ldap.bind.password.path`"],
+  [S3Keys.s3DeleteType.key, "other values, by processes that serve S3"],
   [MasterKeys.journalFolder.key, "a URI, with the embedded journal: it lies on a local disk"],
   [
     MasterKeys.rootUfs.key,
@@ -211,6 +213,23 @@ const MASTER_REFUSALS: readonly Refusal[] = [
   },
 ];
 
+const S3_REFUSALS: readonly Refusal[] = [
+  {
+    spec: S3Keys.s3DeleteType,
+    isRefused: (configuration) => configuration.get(S3Keys.s3DeleteType) !== "ALLUXIO_AND_UFS",
+    why: "the S3 API would remove objects from the under store all the same",
+    remedy: "Take it out. To keep the files of a store, mount it read-only",
+  },
+];
+
+/** A process, or the S3 API within one. */
+type Runner = "master" | "worker" | "client" | "s3";
+
+const OWN_REFUSALS: Partial<Record<Runner, readonly Refusal[]>> = {
+  master: MASTER_REFUSALS,
+  s3: S3_REFUSALS,
+};
+
 function refusedBy(configuration: Configuration, rules: readonly Refusal[]): RockpoolError[] {
   return rules
     .filter(({ isRefused }) => isRefused(configuration))
@@ -227,16 +246,13 @@ function refusedBy(configuration: Configuration, rules: readonly Refusal[]): Roc
 /** All reasons for which a process of this kind must not start. */
 export function refusals(
   configuration: Configuration,
-  kind: "master" | "worker" | "client" = "master",
+  kind: Runner = "master",
 ): readonly RockpoolError[] {
-  return refusedBy(configuration, kind === "master" ? [...REFUSALS, ...MASTER_REFUSALS] : REFUSALS);
+  return refusedBy(configuration, [...REFUSALS, ...(OWN_REFUSALS[kind] ?? [])]);
 }
 
 /** @throws RockpoolError INVALID_ARGUMENT that names every property that prevents the start */
-export function requireSafe(
-  configuration: Configuration,
-  kind: "master" | "worker" | "client",
-): void {
+export function requireSafe(configuration: Configuration, kind: Runner): void {
   const found = refusals(configuration, kind);
   const [first] = found;
   if (first === undefined) return;

@@ -43,4 +43,8 @@ export const S3Keys = {
     "CACHE_THROUGH",
     { scope: "ALL", doc: "Where the S3 API writes: see alluxio.user.file.writetype.default" },
   ),
+  s3DeleteType: keySpec("alluxio.proxy.s3.deletetype", STRING, "ALLUXIO_AND_UFS", {
+    scope: "ALL",
+    doc: "The S3 API removes objects from the under store, too",
+  }),
 } as const;

@@ -236,7 +236,7 @@ const RULES: readonly Rule[] = [
     names: "alluxio.network.tls.*",
   },
   {
-    why: "the proxy serves S3 by its own rules, and no REST API",
+    why: "the proxy serves S3 and the REST API by its own rules",
     names: "alluxio.proxy.* alluxio.s3.* alluxio.master.proxy.* alluxio.master.lost.proxy.*",
   },
   {

@@ -13,7 +13,7 @@ import { masterRpcAddresses } from "../conf/cluster.ts";
 import { CommonKeys } from "../conf/common_keys.ts";
 import type { Configuration } from "../conf/configuration.ts";
 import { formatHostPort } from "../conf/key_spec.ts";
-import { MountKeys } from "../conf/mount_keys.ts";
+import { isMountReadOnly, MountKeys } from "../conf/mount_keys.ts";
 import { dialTls } from "../conf/security_keys.ts";
 import { UserKeys } from "../conf/user_keys.ts";
 import { Accounts } from "../fuse/accounts.ts";
@@ -141,7 +141,7 @@ class MountDaemon implements Daemon {
     const descriptor = await mount({
       folder,
       source: `rockpool:${this.#path}`,
-      isReadOnly: configuration.get(MountKeys.isReadOnly),
+      isReadOnly: isMountReadOnly(configuration),
     });
     const device = new FuseDevice(descriptor, (request) => {
       void files.answer(request).then((answer) => {
@@ -171,7 +171,7 @@ class MountDaemon implements Daemon {
       finishFile(this.#clients, user, file),
     ).catch(failed("removing half-written files"));
     await Promise.race([finished, sleep(FINISH_WITHIN_MS, undefined, { ref: false })]);
-    if (!configuration.get(MountKeys.isReadOnly))
+    if (!isMountReadOnly(configuration))
       this.#unfinished = await UnfinishedFiles.open(folder, clusterId).catch(
         failed(`noting half-written files in ${folder}`),
       );

@@ -8,6 +8,7 @@ import type { ConnectOptions } from "../client/options.ts";
 import { UserClients } from "../client/user_clients.ts";
 import { RockpoolError } from "../common/errors.ts";
 import type { Configuration } from "../conf/configuration.ts";
+import { requireSafe } from "../conf/property_support.ts";
 import { S3Keys } from "../conf/s3_keys.ts";
 import { serverTls } from "../conf/security_keys.ts";
 import type { OtherPages, S3GatewayEvent } from "../s3/gateway.ts";
@@ -58,7 +59,8 @@ export function clientOf(
 /**
  * Serves S3 on a port.
  * @param place the address, and this host's name as workers know it
- * @throws RockpoolError UNAVAILABLE when the port is taken; errors of the key file
+ * @throws RockpoolError UNAVAILABLE when the port is taken; INVALID_ARGUMENT for a refused
+ * property; errors of the key file
  */
 export async function startS3(
   { configuration, telemetry, world, scriptFolder }: DaemonContext,
@@ -69,6 +71,7 @@ export async function startS3(
     readonly pages?: OtherPages | undefined;
   },
 ): Promise<S3Service> {
+  requireSafe(configuration, "s3");
   // Imported on demand: most workers do not serve S3.
   const { S3Gateway } = await import("../s3/gateway.ts");
   const { HashThread } = await import("../s3/hash_thread.ts");
