@@ -88,7 +88,8 @@ export function redirectLater(editor: NamespaceEditor, id: number, refused: Move
   }
 }
 
-export function undoRefusedChange(context: ChangeContext, action: IntentAction): void {
+/** @param id that of the intent */
+export function undoRefusedChange(context: ChangeContext, id: number, action: IntentAction): void {
   switch (action.kind) {
     case "makeDirectory":
       notMade(context, action.ufsPath);
@@ -106,7 +107,7 @@ export function undoRefusedChange(context: ChangeContext, action: IntentAction):
       const isTakenBack = moveBack(context, action);
       // The store still has there what was removed or moved on since.
       if (!isTakenBack && context.editor.view.rules() >= 4) showAgain(context, action.fromUfsPath);
-      settleReplaced(context, action, isTakenBack);
+      settleReplaced(context, action, isTakenBack || hasMovedOn(context.editor.view, id, action));
       break;
     }
     case "setAttributes": // the namespace's values apply
@@ -163,21 +164,29 @@ function moveBack(context: ChangeContext, action: MoveAction): boolean {
   return true;
 }
 
+/** Whether a later rename takes a file away from the name of the cached one that it replaced. */
+function hasMovedOn(view: NamespaceView, id: number, refused: MoveAction): boolean {
+  if (refused.kind !== "renameOver" || view.rules() < 6) return false;
+  return view
+    .intents(id, Infinity)
+    .some(({ row: { action } }) => isMove(action) && action.inodeId === refused.inodeId);
+}
+
 /**
  * Ends the wait of a file that a rename replaces, and that only workers have: it gets its name
- * back, or is deleted.
+ * back if it is spared and the name is free, or is deleted.
  */
 export function settleReplaced(
   context: ChangeContext,
   action: MoveAction,
-  isTakenBack: boolean,
+  isSpared: boolean,
 ): void {
   const { editor, timeMs } = context;
   const file = action.kind === "renameOver" ? editor.view.inode(action.replacedId) : null;
   if (file?.kind !== "file" || file.parentId !== NO_PARENT) return;
-  const path = isTakenBack ? pathOfUfs(editor.mounts(), action.toUfsPath) : null;
+  const path = isSpared ? pathOfUfs(editor.mounts(), action.toUfsPath) : null;
   const parent = path === null ? null : targetOf(editor.view.walk(parentOf(path)));
-  if (path === null || parent?.kind !== "directory") {
+  if (path === null || parent?.kind !== "directory" || editor.view.child(parent.id, nameOf(path))) {
     editor.removeInode(file);
     return;
   }

@@ -339,7 +339,7 @@ export function intentsDone(
     const row = { ...found, action: atPresent(found.action, outcome.id, moves) };
     if (row.action.kind === "commitFile") fileSettled(context, row.action, outcome);
     else if (outcome.refusal !== null) {
-      undoRefusedChange(context, row.action);
+      undoRefusedChange(context, outcome.id, row.action);
       if (
         isMove(found.action) &&
         view.rules() >= 5 &&

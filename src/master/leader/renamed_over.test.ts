@@ -11,7 +11,7 @@ import { S3UnderFileSystem } from "../../ufs/s3_ufs.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
 import { checkRows } from "../commands/state_fixture.ts";
-import { encodeEntry } from "../model/command.ts";
+import { type Command, encodeEntry } from "../model/command.ts";
 import { lastOf } from "../model/inode_tree.ts";
 import {
   at,
@@ -352,4 +352,48 @@ test("a rename takes a file that is persisted while it looks there for none of o
   };
   await fixture.fileSystem.rename(root, at("/from"), at("/to"), { isOverwrite: true });
   assert.equal(readFileSync(join(fixture.root, "to"), "utf8"), "ours");
+});
+
+/** Renames `from` over a cached `to`, which the store refuses after these further changes. */
+async function refusedAfter(...commands: readonly Command[]) {
+  const fixture = await withSource();
+  const { ufs, journal, state } = fixture;
+  await writeAsync(fixture, "/to", [6]);
+  const { id } = lastOf(state.view.walk(at("/to")));
+  ufs.before = async (call) => {
+    if (!call.startsWith("rename")) return;
+    ufs.before = () => {};
+    for (const command of commands)
+      await journal.propose(
+        encodeEntry({ timeMs: 1, operationId: null, principal: ROOT_USER, command }),
+      );
+    throw new RockpoolError("PERMISSION_DENIED", "It is held");
+  };
+  const renamed = fixture.fileSystem.rename(root, at("/from"), at("/to"), { isOverwrite: true });
+  await rejects(renamed, "PERMISSION_DENIED");
+  await until(() => state.view.intents(0, 10).every(({ row }) => row.refusal !== null));
+  checkRows({ state, store: state.store });
+  return { fixture, path: state.view.pathOf(id) };
+}
+
+const moveOnTo = (dstPath: string) =>
+  ({ kind: "rename", path: at("/to"), dstPath: at(dstPath), isOverwrite: false }) as const;
+const removalOf = (path: string) =>
+  ({ kind: "remove", path: at(path), isRecursive: false, isAlluxioOnly: false }) as const;
+
+test("a refused rename gives a cached file its name back when the renamed one has moved on", async () => {
+  for (const name of ["next", "from"]) {
+    const { fixture, path } = await refusedAfter(moveOnTo(`/${name}`));
+    assert.equal(path, "/to");
+    await persistNext(fixture, "cached");
+    const stored = [name, "to"].map((one) => readFileSync(join(fixture.root, one), "utf8"));
+    assert.deepEqual(stored, ["ours", "cached"]);
+  }
+  assert.equal((await refusedAfter(moveOnTo("/next"), removalOf("/next"))).path, "/to");
+});
+
+test("a refused rename brings no cached file back to a name that was removed or taken since", async () => {
+  assert.equal((await refusedAfter(removalOf("/to"))).path, null);
+  const creation = { kind: "createFile", path: at("/to"), ...CREATE_FILE } as const;
+  assert.equal((await refusedAfter(moveOnTo("/next"), creation)).path, null);
 });
