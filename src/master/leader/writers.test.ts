@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { isRockpoolError } from "../../common/errors.ts";
-import { ROOT_INODE_ID } from "../../common/ids.ts";
+import { ROOT_INODE_ID, sequenceOf } from "../../common/ids.ts";
 import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
 import type { Call } from "../model/api.ts";
 import {
@@ -211,6 +211,28 @@ test("a client that comes back by a new connection does not write a file whose c
   await fileSystem.completeFile(writer, path, COMPLETE);
   assert.equal((await fileSystem.getStatus(other, path, STATUS)).lengthBytes, 5);
 });
+
+for (const ask of ["newBlockId", "completeFile"] as const)
+  test(`${ask} by path does not reach a file that replaces the caller's at that moment`, async () => {
+    const { fileSystem, journal } = createMaster(`same-moment-${ask}`);
+    const connection = () => ({ ...callBy(ROOT_USER), client: { leftMs: null } });
+    const [first, second] = [connection(), connection()];
+    const path = at("/f");
+    await fileSystem.createFile(first, path, CREATE_FILE);
+    const propose = journal.propose.bind(journal);
+    const asked = new Promise((resolve) => {
+      journal.propose = (...overwrite) => {
+        journal.propose = propose;
+        resolve(fileSystem[ask](first, path, COMPLETE));
+        return propose(...overwrite);
+      };
+    });
+    await Promise.all([
+      assert.rejects(asked, (error) => isRockpoolError(error, "NOT_FOUND")),
+      fileSystem.createFile(second, path, { ...CREATE_FILE, isOverwrite: true }),
+    ]);
+    assert.equal(sequenceOf(await fileSystem.newBlockId(second, path)), 0);
+  });
 
 test("a late answer to a creation says nothing of the file that has its path by then", async () => {
   const { fileSystem, blockNamespace } = createMaster("late-answer");
