@@ -520,3 +520,22 @@ test("the first listing of the root fails while its folder, which had files, is 
   renameSync(master.root, `${master.root}.away`);
   await rejects(list(master, "/"), "UNAVAILABLE", /not there/);
 });
+
+test("a file that was listed while it was empty is compared when it is opened", async () => {
+  const master = createMaster();
+  const open = () => master.fileSystem.getStatus(root, at("/f"), { ...STATUS, accessBits: 4 });
+  master.put("f", "");
+  const { id } = await statusOf(master, "/f", root);
+  assert.equal((await open()).id, id);
+  master.put("f", "grown");
+  master.ufs.before = () => {
+    throw new RockpoolError("UNAVAILABLE", "The store is away");
+  };
+  assert.equal((await open()).id, id, "it is served as known");
+  master.ufs.before = () => {};
+  assert.equal((await statusOf(master, "/f", root)).lengthBytes, 0);
+  assert.equal((await open()).lengthBytes, 5);
+  master.ufs.calls.length = 0;
+  await open();
+  assert.deepEqual(master.ufs.calls, []);
+});
