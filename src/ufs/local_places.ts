@@ -17,7 +17,7 @@ import {
   rmdir,
   unlink,
 } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, join, relative } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import { type HeldNames, holdFolder, O_PATH } from "./held_folder.ts";
 import type { TreeEntry, TreeStore } from "./known_tree.ts";
@@ -124,6 +124,20 @@ async function isOneEntry(from: string, to: string): Promise<boolean> {
   if (basename(from) !== basename(to)) return false;
   const [source, target] = await Promise.all([realpath(dirname(from)), realpath(dirname(to))]);
   return source === target;
+}
+
+/**
+ * The real path behind a link. Null when that is outside the root, or when the link closes a loop
+ * on a way that has passed a link already, so that every walk through a tree ends.
+ */
+export async function shownTarget(root: string, path: string): Promise<string | null> {
+  const [realRoot, target] = await Promise.all([realpath(root), realpath(path)]);
+  if (!isInside(realRoot, target)) return null;
+  const way = relative(root, dirname(path));
+  if ((await realpath(dirname(path))) === join(realRoot, way)) return target;
+  for (let at = way; at !== "."; at = dirname(at))
+    if ((await realpath(join(root, at))) === target) return null;
+  return target === realRoot ? null : target;
 }
 
 /** Whether a link ends at the file that has a name, which is no link itself. */

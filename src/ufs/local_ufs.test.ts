@@ -171,6 +171,26 @@ test("local: links without a target are hidden, and other files are not", async 
   assert.equal(await ufs.status(`${root}/loop/x`), null);
 });
 
+test("local: a walk ends although links form loops, and reaches each file behind one link", async () => {
+  const { ufs, root } = createStore();
+  for (const name of ["a", "b"]) mkdirSync(join(root, name), { recursive: true });
+  writeFileSync(join(root, "a/f"), "x");
+  const links = { "a/up": "..", "b/up": "..", "a/b": "../b", "b/a": "../a", "a/self": "." };
+  for (const [path, target] of Object.entries(links)) symlinkSync(target, join(root, path));
+  const found: string[] = [];
+  const walk = async (path: string) => {
+    assert.ok(found.length < 100, found.join(" "));
+    for (const { name, isDirectory } of (await ufs.list(root + path)) ?? []) {
+      found.push(`${path}/${name}`);
+      if (isDirectory) await walk(`${path}/${name}`);
+    }
+  };
+  await walk("");
+  for (const path of ["/a/f", "/a/up/a/f", "/a/self/f", "/b/a/f", "/b/up/a/f"])
+    assert.ok(found.includes(path), path);
+  assert.equal(await ufs.status(`${root}/a/up/a/up`), null);
+});
+
 test("local: commit() tells the version that was written, not that of a file which replaced it", async () => {
   const root = join(folder, `root-${made++}`);
   const notes = {

@@ -38,6 +38,7 @@ import {
   lookAnew,
   moveToFree,
   nameTaken,
+  shownTarget,
   syncFolder,
 } from "./local_places.ts";
 import { LocalReader, versionOf } from "./local_reader.ts";
@@ -238,17 +239,14 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     });
   }
 
-  /**
-   * Stats of a file or folder. For a link, those of its target if that is inside the root, else
-   * null.
-   */
+  /** Stats of a file or folder. For a link, those of its target; null when that is not shown. */
   async #stats(path: string): Promise<Stats | null> {
     try {
       const stats = await lstat(path);
       if (!stats.isSymbolicLink() || path === this.#root)
         return stats.isSymbolicLink() ? await stat(path) : stats;
-      const [root, target] = await Promise.all([realpath(this.#root), realpath(path)]);
-      return isInside(root, target) ? await lstat(target) : null;
+      const target = await shownTarget(this.#root, path);
+      return target === null ? null : await lstat(target);
     } catch (error) {
       if (leadsNowhere(error)) return null;
       throw error;
