@@ -313,7 +313,7 @@ export function checkCompleteFile(
     return blockId === lastBlock?.blockId ? lastBlock.lengthBytes : context.view.blockRow(blockId);
   };
   if (ufsLengthBytes !== null) {
-    const completion = completionInUfs(file, ufsLengthBytes, committed);
+    const completion = completionInUfs(file, ufsLengthBytes, committed, context.view.rules());
     if (completion.blockCount > FILE_BLOCKS_MAX)
       throw invalid(
         `File ${path} would have ${completion.blockCount} blocks, more than ${FILE_BLOCKS_MAX}`,

@@ -238,6 +238,16 @@ test("a CACHE_THROUGH file with only its first blocks cached keeps them and its 
   assert.equal(writer.commit(unfinished, 2, 100), "NOT_FOUND");
 });
 
+test("a CACHE_THROUGH file whose client has left out the first bytes keeps no copies", () => {
+  const writer = new Writer();
+  writer.replica.run({ kind: "adoptRules", rules: 6 });
+  assert.equal(writer.commit(writer.newBlock(), 1, 100), "ok");
+  assert.equal(writer.commit(writer.newBlock(), 2, 100), "ok");
+  assert.equal(writer.complete({ ufsLengthBytes: 300 }), "ok");
+  assert.equal(writer.copies.size, 0);
+  writer.assertReplays();
+});
+
 test("a late block whose number follows a lost one is refused", () => {
   const writer = new Writer();
   writer.lose();

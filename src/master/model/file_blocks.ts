@@ -107,6 +107,7 @@ export function completionInUfs(
   file: FileInode,
   lengthBytes: number,
   committed: Committed,
+  rules: number,
 ): Completion {
   const blockCount = Math.ceil(lengthBytes / file.blockSizeBytes);
   const known = { lengthBytes, blockCount, lostSequences: [] };
@@ -114,6 +115,10 @@ export function completionInUfs(
   const handedOut = Math.min(file.blockCount, blockCount);
   let sound = 0;
   while (sound < handedOut && committed(sound) === lengthAt(complete, sound)) sound++;
+  // Too few blocks, all whole: Alluxio's client leaves out the bytes for which it got no first
+  // number, and begins that block with later ones.
+  if (rules >= 6 && sound > 0 && sound === handedOut && handedOut < blockCount)
+    return { ...known, keepsId: false };
   // The first missing number is either lost, or its block arrives late with the right content. For
   // numbers after it, this cannot be known.
   const isFirstMissing = sound < handedOut && committed(sound) === null;
