@@ -18,7 +18,7 @@ import { TEMPORARY_PREFIX } from "../../ufs/under_file_system.ts";
 import type { Call, LoadMetadata } from "../model/api.ts";
 import type { UfsFact } from "../model/command.ts";
 import type { DirectoryInode } from "../model/inode.ts";
-import { lastOf, type Walk } from "../model/inode_tree.ts";
+import { lastOf, targetOf, type Walk } from "../model/inode_tree.ts";
 import { wasListedBefore, wasOnlyCached } from "../model/listed_before.ts";
 import type { Listed, Prepared } from "../model/listing.ts";
 import { storeIfUsable } from "./mounted_stores.ts";
@@ -123,6 +123,22 @@ export class UfsLoader {
       ? null
       : this.#askable(this.#parts.state.view.walk(path), true);
     if (next !== null) await this.#sync.requireStore(next.directory.id);
+  }
+
+  /**
+   * Called before a file is opened. No worker reads an empty one, so none would notice that it has
+   * grown in its store. One that is still empty there keeps its attributes, whatever its version.
+   */
+  ensureNotGrown(path: Path): Promise<void> | void {
+    const { state, ufs, patience } = this.#parts;
+    const file = targetOf(state.view.walk(path));
+    if (file?.kind !== "file" || file.persistence !== "PERSISTED" || file.lengthBytes > 0) return;
+    return this.#synced(path, freshnessFor({ syncIntervalMs: 0 }), async () => {
+      const { mount, ufsPath } = state.view.mounts().resolve(path);
+      const store = patience.askable(ufs(mount.ufsUri), mount.ufsUri);
+      const found = await store.status(pathWithinStore(ufsPath));
+      if (found !== null && found.lengthBytes > 0) await this.#sync.ensureCompared(path, 0);
+    });
   }
 
   /** Whether a directory is a symbolic link in its store. The namespace does not record that. */

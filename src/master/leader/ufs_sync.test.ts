@@ -526,7 +526,9 @@ test("a file that was listed while it was empty is compared when it is opened", 
   const open = () => master.fileSystem.getStatus(root, at("/f"), { ...STATUS, accessBits: 4 });
   master.put("f", "");
   const { id } = await statusOf(master, "/f", root);
-  assert.equal((await open()).id, id);
+  master.put("copy", "");
+  renameSync(join(master.root, "copy"), join(master.root, "f"));
+  assert.equal((await open()).id, id, "another empty version changes nothing");
   master.put("f", "grown");
   master.ufs.before = () => {
     throw new RockpoolError("UNAVAILABLE", "The store is away");

@@ -59,10 +59,6 @@ const SPACE_WAIT_MS = 3000;
 const REPLACED_MAX = 100;
 const NOWHERE: BlockFinder = { locationsOf: () => [] };
 
-function isEmptyInStore(inode: Inode | null): boolean {
-  return inode?.kind === "file" && inode.persistence === "PERSISTED" && inode.lengthBytes === 0;
-}
-
 type NamespaceReaderParts = {
   readonly journal: JournalSystem<ApplyResult>;
   readonly state: MasterState;
@@ -125,9 +121,7 @@ export class NamespaceReader {
     await this.#begin();
     await this.#loader.ensureLoaded(path, freshnessFor(call, options.loadMetadata));
     const isOpened = (options.accessBits & READ) !== 0 && options.loadMetadata !== "never";
-    // No worker reads an empty file, so none would notice that it has grown in its store.
-    if (isOpened && isEmptyInStore(targetOf(this.#state.view.walk(path))))
-      await this.#loader.ensureLoaded(path, freshnessFor({ syncIntervalMs: 0 }));
+    if (isOpened) await this.#loader.ensureNotGrown(path);
     const walk = walkToExisting(this.contextOf(call), path);
     const inode = lastOf(walk);
     if (options.accessBits !== 0) checkAccessTo(call.principal, walk, inode, options.accessBits);
