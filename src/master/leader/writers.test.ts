@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { isRockpoolError } from "../../common/errors.ts";
-import { ROOT_INODE_ID, sequenceOf } from "../../common/ids.ts";
+import { ROOT_INODE_ID } from "../../common/ids.ts";
 import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
 import type { Call } from "../model/api.ts";
 import {
@@ -193,62 +193,6 @@ for (const isRemoved of [false, true])
     await fileSystem.createFile(first, path, { ...CREATE_FILE, isOverwrite: true });
     await fileSystem.newBlockId(first, path);
   });
-
-test("a client that comes back by a new connection does not write a file whose client sends its id", async () => {
-  const { fileSystem, world, blockNamespace } = createMaster("reconnected-by-path");
-  const connection = () => ({ ...callBy(ROOT_USER), client: { leftMs: null as number | null } });
-  const [before, back, other] = [connection(), connection(), connection()];
-  const path = at("/f");
-  await fileSystem.createFile(before, path, CREATE_FILE);
-  before.client.leftMs = world.clock.monotonicMs();
-  world.pass(LEFT_MS);
-  const { id } = await fileSystem.createFile(other, path, { ...CREATE_FILE, tellsOfWriting: true });
-  const writer = { ...other, writtenFileId: id };
-  await blockNamespace.commitBlock(await fileSystem.newBlockId(writer, path), 5);
-  const isLost = (error: unknown) => isRockpoolError(error, "NOT_FOUND");
-  await assert.rejects(fileSystem.newBlockId(back, path), isLost);
-  await assert.rejects(fileSystem.completeFile(back, path, COMPLETE), isLost);
-  await fileSystem.completeFile(writer, path, COMPLETE);
-  assert.equal((await fileSystem.getStatus(other, path, STATUS)).lengthBytes, 5);
-});
-
-for (const ask of ["newBlockId", "completeFile"] as const)
-  test(`${ask} by path does not reach a file that replaces the caller's at that moment`, async () => {
-    const { fileSystem, journal } = createMaster(`same-moment-${ask}`);
-    const connection = () => ({ ...callBy(ROOT_USER), client: { leftMs: null } });
-    const [first, second] = [connection(), connection()];
-    const path = at("/f");
-    await fileSystem.createFile(first, path, CREATE_FILE);
-    const propose = journal.propose.bind(journal);
-    const asked = new Promise((resolve) => {
-      journal.propose = (...overwrite) => {
-        journal.propose = propose;
-        resolve(fileSystem[ask](first, path, COMPLETE));
-        return propose(...overwrite);
-      };
-    });
-    await Promise.all([
-      assert.rejects(asked, (error) => isRockpoolError(error, "NOT_FOUND")),
-      fileSystem.createFile(second, path, { ...CREATE_FILE, isOverwrite: true }),
-    ]);
-    assert.equal(sequenceOf(await fileSystem.newBlockId(second, path)), 0);
-  });
-
-test("a late answer to a creation says nothing of the file that has its path by then", async () => {
-  const { fileSystem, blockNamespace } = createMaster("late-answer");
-  const own = { ...callBy(ROOT_USER, { high: 1n, low: 2n }), client: { leftMs: null } };
-  const byPath = { ...callBy(ROOT_USER), client: { leftMs: null } };
-  const path = at("/f");
-  const create = () => fileSystem.createFile(own, path, { ...CREATE_FILE, tellsOfWriting: true });
-  const { id } = await create();
-  await fileSystem.rename(byPath, path, at("/moved"), { isOverwrite: false });
-  await fileSystem.createFile(byPath, path, CREATE_FILE);
-  assert.equal((await create()).id, id);
-  const back = { ...byPath, client: { leftMs: null } };
-  await blockNamespace.commitBlock(await fileSystem.newBlockId(back, path), 5);
-  await fileSystem.completeFile(back, path, COMPLETE);
-  assert.equal((await fileSystem.getStatus(back, path, STATUS)).lengthBytes, 5);
-});
 
 test("a process may write a new file of an old name by another connection", async () => {
   const { fileSystem } = createMaster("connections");

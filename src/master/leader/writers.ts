@@ -31,7 +31,6 @@ import { type FileInode, versionsInStore } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
-import { NO_FILE } from "./written_files.ts";
 
 /** Time after the end of the connection; a client that lost its connection reconnects sooner. */
 export const LEFT_MS = 10 * 60_000;
@@ -124,11 +123,7 @@ export class Writers {
     return this.#fileBeingWritten(path)?.id ?? null;
   }
 
-  #sign(
-    file: Pick<FileInode, "id"> | null,
-    { client, writtenFileId }: Caller,
-    tells = false,
-  ): void {
+  #sign(file: FileInode | null, { client, writtenFileId }: Caller, tells = false): void {
     if (file === null) return;
     const atMs = this.#parts.world.clock.monotonicMs();
     const isKnown = this.#signs.get(file.id)?.isTold === true;
@@ -190,7 +185,7 @@ export class Writers {
   /** As `meant`, also when the connection has created the path again since its file was moved. */
   meantToComplete(given: Call, path: Path): Call {
     const call = this.meant(given, path);
-    if (given.writtenFileId !== undefined || call.client === undefined) return call;
+    if (call.writtenFileId !== undefined || call.client === undefined) return call;
     const id = this.#created.get(call.client)?.get(path);
     if (id === undefined) return call;
     const moved = this.#movedBefore.get(id);
@@ -200,19 +195,15 @@ export class Writers {
   }
 
   /**
-   * Alluxio's clients name their file by the path at which they created it. A file of another
-   * client may be there, or get there before the call's change is applied.
-   * @returns the call, with the id of the caller's file if that is known, or one that no file has
+   * Alluxio's clients name their file by the path at which they created it. If it was moved or
+   * removed since, a file of another client may be there.
+   * @returns the call, with the id of a file that is not there any more
    */
   meant(call: Call, path: Path): Call {
     if (call.writtenFileId !== undefined || call.client === undefined) return call;
     const id = this.#created.get(call.client)?.get(path);
-    if (id !== undefined && this.#unfinished.get(id) !== undefined)
-      return { ...call, writtenFileId: id };
-    // The connection may be a new one. A file whose client sends its id is not the caller's.
-    const there = this.idAt(path);
-    const isOfOthers = there !== null && this.#signs.get(there)?.isTold === true;
-    return isOfOthers ? { ...call, writtenFileId: NO_FILE } : call;
+    if (id === undefined || this.#unfinished.get(id) === undefined) return call;
+    return this.#parts.state.view.pathOf(id) === path ? call : { ...call, writtenFileId: id };
   }
 
   #takeBack(id: InodeId, last: Sign | undefined): void {
@@ -225,7 +216,7 @@ export class Writers {
    * calls, only one gets it.
    * @param tells whether the client will say that it still writes
    */
-  async create<T extends Pick<FileInode, "id">>(
+  async create<T>(
     call: Caller,
     path: Path,
     make: (abandoned: InodeId | null) => Promise<T>,
@@ -236,8 +227,7 @@ export class Writers {
       there !== null && this.#hasGone(there)
         ? await this.write(call, path, () => make(there.id)) // a refused call does not block others
         : await make(null);
-    // Another client's file may have the path by now.
-    this.#sign(made, call, tells);
+    this.#sign(this.#fileBeingWritten(path), call, tells);
     return made;
   }
 
@@ -351,12 +341,12 @@ export function noticeWriters(
   };
   master.newBlockId = (given, path) => {
     const call = writers.meant(given, path);
-    return writers.write(given, path, () => newBlockId(call, path));
+    return writers.write(call, path, () => newBlockId(call, path));
   };
   master.completeFile = async (given, path, options) => {
     const call = writers.meantToComplete(given, path);
     const id = call.writtenFileId ?? writers.idAt(path);
-    await writers.write(given, path, () => completeFile(call, path, options));
+    await writers.write(call, path, () => completeFile(call, path, options));
     writers.noteCompleted(call, path, id);
   };
 }

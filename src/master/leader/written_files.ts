@@ -29,7 +29,7 @@ const AGAIN_MS = [100, 400, 1500];
 /** The longest steps in which file systems keep times, always of whole seconds. */
 const COARSE_MS = 2000;
 /** Stands in a report for bytes that belong to no file. */
-export const NO_FILE = -1n as InodeId;
+const NO_FILE = -1n as InodeId;
 
 type Completion = Pick<CommandOf<"completeFile">, "path" | "ufsLengthBytes" | "contentHash">;
 
