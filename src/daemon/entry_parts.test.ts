@@ -286,7 +286,7 @@ test("MasterBackups makes a daily backup at the configured time, and keeps the c
   ]);
   const nameOf = (madeMs: number) => `under/alluxio_backups/alluxio-backup-1970-1-1-${madeMs}`;
   const foreign = [file("under/alluxio_backups/notes.txt"), file(`${nameOf(9)}.rockpool`)];
-  // Of another cluster, of the one that this was restored from, and of one restored from this.
+  // Backups by another cluster, by the original of this one, and by one restored from this.
   const others = [{ clusterId: "other" }, { nextContainerId: 9 }, { nextContainerId: 21 }];
   for (const [at, differences] of others.entries()) {
     const other = file(`${nameOf(at)}.rockpool`);

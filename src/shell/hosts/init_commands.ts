@@ -240,7 +240,7 @@ function ownFilesIn(folder: string, configuration: Configuration): readonly stri
   );
 }
 
-/** What the daemons of this host write below a folder, as paths from there. */
+/** The state folders of this host below a folder, as paths from there. */
 function stateIn(folder: string, session: Session): readonly string[] {
   const [master, worker] = [session.loadFor("master"), session.loadFor("worker")];
   const found = [
