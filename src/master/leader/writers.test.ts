@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { isRockpoolError } from "../../common/errors.ts";
-import { ROOT_INODE_ID } from "../../common/ids.ts";
+import { ROOT_INODE_ID, sequenceOf } from "../../common/ids.ts";
 import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
 import type { Call } from "../model/api.ts";
 import {
@@ -192,6 +192,28 @@ for (const isRemoved of [false, true])
     // The same connection may write another file there.
     await fileSystem.createFile(first, path, { ...CREATE_FILE, isOverwrite: true });
     await fileSystem.newBlockId(first, path);
+  });
+
+for (const ask of ["newBlockId", "completeFile"] as const)
+  test(`${ask} by path does not reach a file that replaces the caller's at that moment`, async () => {
+    const { fileSystem, journal } = createMaster(`same-moment-${ask}`);
+    const connection = () => ({ ...callBy(ROOT_USER), client: { leftMs: null } });
+    const [first, second] = [connection(), connection()];
+    const path = at("/f");
+    await fileSystem.createFile(first, path, CREATE_FILE);
+    const propose = journal.propose.bind(journal);
+    const asked = new Promise((resolve) => {
+      journal.propose = (...overwrite) => {
+        journal.propose = propose;
+        resolve(fileSystem[ask](first, path, COMPLETE));
+        return propose(...overwrite);
+      };
+    });
+    await Promise.all([
+      assert.rejects(asked, (error) => isRockpoolError(error, "NOT_FOUND")),
+      fileSystem.createFile(second, path, { ...CREATE_FILE, isOverwrite: true }),
+    ]);
+    assert.equal(sequenceOf(await fileSystem.newBlockId(second, path)), 0);
   });
 
 test("a process may write a new file of an old name by another connection", async () => {

@@ -185,7 +185,7 @@ export class Writers {
   /** As `meant`, also when the connection has created the path again since its file was moved. */
   meantToComplete(given: Call, path: Path): Call {
     const call = this.meant(given, path);
-    if (call.writtenFileId !== undefined || call.client === undefined) return call;
+    if (given.writtenFileId !== undefined || call.client === undefined) return call;
     const id = this.#created.get(call.client)?.get(path);
     if (id === undefined) return call;
     const moved = this.#movedBefore.get(id);
@@ -195,15 +195,15 @@ export class Writers {
   }
 
   /**
-   * Alluxio's clients name their file by the path at which they created it. If it was moved or
-   * removed since, a file of another client may be there.
-   * @returns the call, with the id of a file that is not there any more
+   * Alluxio's clients name their file by the path at which they created it. A file of another
+   * client may be there, or get there before the call's change is applied.
+   * @returns the call, with the id of the caller's file if that is known
    */
   meant(call: Call, path: Path): Call {
     if (call.writtenFileId !== undefined || call.client === undefined) return call;
     const id = this.#created.get(call.client)?.get(path);
     if (id === undefined || this.#unfinished.get(id) === undefined) return call;
-    return this.#parts.state.view.pathOf(id) === path ? call : { ...call, writtenFileId: id };
+    return { ...call, writtenFileId: id };
   }
 
   #takeBack(id: InodeId, last: Sign | undefined): void {
@@ -341,12 +341,12 @@ export function noticeWriters(
   };
   master.newBlockId = (given, path) => {
     const call = writers.meant(given, path);
-    return writers.write(call, path, () => newBlockId(call, path));
+    return writers.write(given, path, () => newBlockId(call, path));
   };
   master.completeFile = async (given, path, options) => {
     const call = writers.meantToComplete(given, path);
     const id = call.writtenFileId ?? writers.idAt(path);
-    await writers.write(call, path, () => completeFile(call, path, options));
+    await writers.write(given, path, () => completeFile(call, path, options));
     writers.noteCompleted(call, path, id);
   };
 }
