@@ -153,9 +153,11 @@ export class OpenFiles {
     const fresh = this.#view.freshOf(node);
     // For a large file, the question whether it is still there costs nothing beside its bytes.
     // A writer always asks: it would follow a file that others have moved away from the name.
+    // An empty file may have grown in its store, and no worker would notice.
     const isKnown =
       fresh?.isCompleted === true &&
       !writes &&
+      fresh.lengthBytes > 0 &&
       fresh.lengthBytes <= WHOLE_BYTES_MAX &&
       node.known?.uid === caller.uid;
     if (isKnown && isAllowedByMode(fresh, user, bits)) return fresh;

@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
-import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { appendFile, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { promisify } from "node:util";
@@ -74,6 +74,13 @@ describe("a cached file that others change in the store", { skip: reasonNotToMou
     await outdate("saved");
     await assert.rejects(sh("sed -i.bak 's/$/!/' saved; rm saved.bak"), CANCELED);
     assert.equal(await sh("cat saved.bak"), "theirs\n");
+  });
+
+  test("a file that was listed while it was empty is read whole", async () => {
+    await mounted.files.writeFile("/grown", "", { writeType: "CACHE_THROUGH" });
+    assert.equal(await sh("ls -l > /dev/null; cat grown"), "");
+    await appendFile(inStore("grown"), "theirs\n");
+    assert.equal(await sh("cat grown"), "theirs\n");
   });
 
   test("a file that nobody has read goes by its name", async () => {
