@@ -12,7 +12,13 @@ import type { Assignment, Configuration } from "./configuration.ts";
 import { MASKED } from "./configuration.ts";
 import type { KeySpec } from "./key_spec.ts";
 import { ALL_KEYS, isSecretName, keyOf } from "./keys.ts";
-import { namesWithoutEffect, refusals, standingOf, whyIgnored } from "./property_support.ts";
+import {
+  namesWithoutEffect,
+  refusals,
+  s3Refusals,
+  standingOf,
+  whyIgnored,
+} from "./property_support.ts";
 import { storageTiers } from "./storage_tiers.ts";
 import { TIER_KEYS, WorkerKeys } from "./worker_keys.ts";
 
@@ -138,6 +144,12 @@ export function migrationDifferences(
     ...refusalsOf(() => rootUnderStore(master)),
     ...refusalsOf(() => electionTimes(master)),
     ...refusalsOf(() => storageTiers(worker)),
+    // A cluster without the S3 API starts all the same.
+    ...s3Refusals(worker).map(({ message, remedy }) => ({
+      isRefused: false,
+      text: message,
+      edit: remedy,
+    })),
     ...otherRamdiskSize(worker, memoryBytes),
     ...otherDefaults(master),
     ...withoutEffect(master, placeOf),

@@ -251,6 +251,11 @@ export function refusals(
   return refusedBy(configuration, [...REFUSALS, ...(OWN_REFUSALS[kind] ?? [])]);
 }
 
+/** The reasons that keep only the S3 API from starting. */
+export function s3Refusals(configuration: Configuration): readonly RockpoolError[] {
+  return refusedBy(configuration, S3_REFUSALS);
+}
+
 /** @throws RockpoolError INVALID_ARGUMENT that names every property that prevents the start */
 export function requireSafe(configuration: Configuration, kind: Runner): void {
   const found = refusals(configuration, kind);

@@ -330,6 +330,12 @@ describe("configuration of a cluster", () => {
       /warning: alluxio\.job\.master\.rpc\.port=1 has no effect here: there is no job service/,
     );
     assert.doesNotMatch(sound.stdout, /is valid/);
+    home.site("alluxio.master.hostname=m1", "alluxio.proxy.s3.deletetype=ALLUXIO_ONLY");
+    for (const words of [["validateConf"], ["migrate", "check"]]) {
+      const withoutS3 = await home.run(words);
+      assert.equal(withoutS3.exit, 0, withoutS3.stdout);
+      assert.match(withoutS3.stdout, /deletetype=ALLUXIO_ONLY \(.*:2\) is refused: /);
+    }
     home.site("alluxio.master.hostname=m1");
     const well = await home.run(["init", "validate", "--type", "conf"]);
     assert.equal(well.stdout, "Validating configuration.\nConfiguration is valid.\n");

@@ -560,7 +560,7 @@ describe("a mount", { skip: reasonNotToMount() }, () => {
     }
     await assert.rejects(writeFile(at("refused"), ""), code("EROFS"));
     assert.equal((await cluster.cli("unmount", folder)).exit, 0);
-    await mount();
+    await mount("-Dalluxio.fuse.mount.options=ro", "-o", "rw");
     const again = await cluster.cli("mount", "/data", folder);
     assert.match(again.stderr, /is mounted on .* already/);
     const file = await open(at("last"), "w");

@@ -33,17 +33,17 @@ const ENDED_WITHIN_MS = 120_000;
 
 /** Options of mount(8) that name what is the case anyway, or what only FUSE libraries need. */
 const ACCEPTED =
-  /^(rw|allow_other|default_permissions|nosuid|nodev|noatime|max_idle_threads=\d+|auto_cache|kernel_cache)$/;
+  /^(allow_other|default_permissions|nosuid|nodev|noatime|max_idle_threads=\d+|auto_cache|kernel_cache)$/;
 
 /** The properties that `-o` stands for. */
 function definitionOf(option: string): readonly string[] {
-  if (option === "ro") return [`${MountKeys.isReadOnly.key}=true`];
+  if (option === "ro" || option === "rw") return [`${MountKeys.isReadOnly.key}=${option === "ro"}`];
   const seconds = /^(?:attr|entry)_timeout=(\d+(?:\.\d+)?)$/.exec(option)?.[1];
   if (seconds !== undefined)
     return [`${MountKeys.metadataTime.key}=${Math.round(Number(seconds) * 1000)}ms`];
   if (ACCEPTED.test(option)) return [];
   throw new UsageError(
-    `Unknown option "${option}" after -o: there are ro, attr_timeout=SECONDS and entry_timeout=SECONDS`,
+    `Unknown option "${option}" after -o: there are ro, rw, attr_timeout=SECONDS and entry_timeout=SECONDS`,
   );
 }
 
@@ -138,7 +138,11 @@ function mountCommand(mainScript: string): Command {
     summary:
       "Shows a directory of the cluster as a folder of this host, for programs that know nothing of Rockpool.",
     flags: [
-      { names: ["o"], value: "options", help: "ro; attr_timeout=SECONDS; separated by commas" },
+      {
+        names: ["o"],
+        value: "options",
+        help: "ro or rw; attr_timeout=SECONDS; separated by commas",
+      },
       { names: ["foreground", "f"], help: "stay, and log here, until Ctrl-C" },
     ],
     manual: {

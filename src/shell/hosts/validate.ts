@@ -7,9 +7,9 @@
  * @module
  */
 import { hostname } from "node:os";
-import { isRockpoolError, messageOf } from "../../common/errors.ts";
+import { isRockpoolError, messageOf, type RockpoolError } from "../../common/errors.ts";
 import type { Loaded } from "../../conf/load.ts";
-import { refusals, withoutEffectLines } from "../../conf/property_support.ts";
+import { refusals, s3Refusals, withoutEffectLines } from "../../conf/property_support.ts";
 import type { HostEntry } from "../../launch/hosts_file.ts";
 import { type ParsedArguments, UsageError } from "../core/arguments.ts";
 import { allHosts, hostRunnerOf, hostsOf } from "../core/cluster_hosts.ts";
@@ -40,9 +40,17 @@ function judge(session: Session, kind: Role): { errors: string[]; warnings: stri
     return { errors: messageOf(error).split("\n"), warnings: [] };
   }
   const { configuration } = loaded;
+  const textOf = ({ message, remedy }: RockpoolError) => `${message} (${remedy})`;
+  // A cluster without the S3 API starts all the same.
+  const ofS3 = s3Refusals(configuration).map(textOf);
   return {
-    errors: refusals(configuration).map(({ message, remedy }) => `${message} (${remedy})`),
-    warnings: [...loaded.warnings, ...configuration.warnings, ...withoutEffectLines(configuration)],
+    errors: refusals(configuration).map(textOf),
+    warnings: [
+      ...loaded.warnings,
+      ...configuration.warnings,
+      ...ofS3,
+      ...withoutEffectLines(configuration),
+    ],
   };
 }
 
