@@ -19,7 +19,7 @@ import type { LocalNode } from "./plan.ts";
 import { cacheFolders, journalFolders } from "./state_folders.ts";
 
 /** Whether two paths lead to the same folder, by links or by a bind mount. */
-function isSameFolder(one: string, other: string): boolean {
+export function isSameFolder(one: string, other: string): boolean {
   if (one === other) return true;
   if (!existsSync(one) || !existsSync(other)) return false;
   const [first, second] = [one, other].map((path) => statSync(path, { bigint: true }));

@@ -330,7 +330,7 @@ async function runCommand(
     console,
     [...properties].map(([key, value]) => `${key}=${value}`),
     askZooKeeper,
-    async (...given) => (await import("../local/own_ports.ts")).requireOwnPorts(...given),
+    async (...given) => (await import("../local/other_cluster.ts")).requireNoOtherCluster(...given),
   );
   try {
     return await Promise.race([

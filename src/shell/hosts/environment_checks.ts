@@ -18,6 +18,7 @@ import { MasterKeys } from "../../conf/master_keys.ts";
 import { hasSharedJournal } from "../../conf/shared_journal.ts";
 import { TIER_KEYS, WorkerKeys } from "../../conf/worker_keys.ts";
 import { ZooKeeperKeys } from "../../conf/zookeeper_keys.ts";
+import { localFolders } from "../../local/state_folders.ts";
 import { isPortFree } from "../../processes/ports.ts";
 import { addressesOf, loopbackProblem } from "../../world/addresses.ts";
 
@@ -180,7 +181,6 @@ function masterChecks(configuration: Configuration): Check[] {
   const own = configuration.get(hostname);
   const journal = configuration.get(journalFolder);
   const { rootUfs } = MasterKeys;
-  const root = configuration.get(rootUfs).replace(/^file:\/\//, "");
   return [
     portCheck(configuration, MasterKeys.bindHost, MasterKeys.rpcPort),
     portCheck(configuration, MasterKeys.webBindHost, MasterKeys.webPort),
@@ -210,7 +210,9 @@ function masterChecks(configuration: Configuration): Check[] {
           roomCheck("master.journal.space", journal, GIB, "the journal with its checkpoints"),
         ]
       : []),
-    ...(root.startsWith("/") ? [folderCheck("master.root.ufs", root, rootUfs.key)] : []),
+    ...localFolders(configuration.get(rootUfs)).map((root) =>
+      folderCheck("master.root.ufs", root, rootUfs.key),
+    ),
   ];
 }
 

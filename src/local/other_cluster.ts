@@ -10,6 +10,7 @@ import { quote } from "../common/quote.ts";
 import type { HostPort } from "../conf/key_spec.ts";
 import { folderOf, isRunning, portOwner } from "../processes/process_table.ts";
 import { isLocalCluster, readRunFile, readShape } from "./cluster_files.ts";
+import { isSameFolder } from "./place.ts";
 import { HOST, planNodes } from "./plan.ts";
 
 /** The folder of the local cluster to which a process belongs; null for other processes. */
@@ -38,13 +39,13 @@ function hasMaster(dir: string): boolean {
  * @throws RockpoolError FAILED_PRECONDITION when the file is that of a local cluster, and a master
  * of another one listens there
  */
-export function requireOwnPorts(siteFile: string, masters: readonly HostPort[]): void {
+export function requireNoOtherCluster(siteFile: string, masters: readonly HostPort[]): void {
   const dir = dirname(realpathSync(dirname(siteFile)));
   if (!isLocalCluster(dir) || hasMaster(dir)) return;
   for (const { host, port } of masters) {
     const owner = host === HOST ? portOwner(port) : null;
     const other = owner === null ? null : clusterOf(owner.pid);
-    if (other === null || other === dir) continue;
+    if (other === null || isSameFolder(other, dir)) continue;
     throw new RockpoolError(
       "FAILED_PRECONDITION",
       `The cluster in ${dir} does not run, and the one in ${other} has its port ${port}`,
