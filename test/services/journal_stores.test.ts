@@ -75,11 +75,9 @@ for (const { name, missing, isRequired, start } of kinds) {
     let store: Store;
     let zookeeper: ZooKeeperServers;
     let cluster: LocalCluster;
-    before(async () => {
-      zookeeper = await ZooKeeperServers.start(1);
-      store = await start();
-      cluster = await LocalCluster.start({
-        masters: 3,
+    const startCluster = (masters: number) =>
+      LocalCluster.start({
+        masters,
         workers: 1,
         definitions: [
           "alluxio.zookeeper.enabled=true",
@@ -89,6 +87,10 @@ for (const { name, missing, isRequired, start } of kinds) {
           ...store.definitions,
         ],
       });
+    before(async () => {
+      zookeeper = await ZooKeeperServers.start(1);
+      store = await start();
+      cluster = await startCluster(3);
     });
     after(async () => {
       await cluster?.stop();
@@ -185,6 +187,12 @@ for (const { name, missing, isRequired, start } of kinds) {
       const dump = join(cluster.dir, "dump");
       const read = await cluster.cli("journal", "read", "-output-dir", dump, ...place);
       assert.match(read.stdout, /Dumping journal of type UFS to .*[\s\S]*Wrote \d+ entries to /);
+    });
+
+    test("a new local cluster does not format the journal that it finds there", async () => {
+      await cluster.stop();
+      cluster = await startCluster(1);
+      assert.match((await cluster.cli("fs", "ls", "/")).stdout, /\/kills\n/);
     });
   });
 }
