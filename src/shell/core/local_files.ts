@@ -7,13 +7,14 @@ import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createReadStream, createWriteStream, type Stats } from "node:fs";
-import { chmod, chown, lstat, readdir, realpath, rename, rm, stat } from "node:fs/promises";
+import { chmod, chown, lstat, readdir, realpath, rm, stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { Readable, type Writable } from "node:stream";
 import { closed } from "../../client/closed.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
 import { descriptorOf, refuseUnopened } from "./descriptors.ts";
+import { MadeFiles } from "./made_files.ts";
 import { hasWildcard, literal, matcher } from "./paths.ts";
 import { refuseLinkToClosed } from "./standard_input.ts";
 
@@ -40,6 +41,14 @@ export async function resolveLocal(cwd: string, argument: string): Promise<strin
   return path;
 }
 
+export function notUtf8(path: string): RockpoolError {
+  return new RockpoolError(
+    "INVALID_ARGUMENT",
+    `The name of file://${visible(path)} is not UTF-8`,
+    "Rename it, for example with convmv",
+  );
+}
+
 /**
  * Names in a folder that match the pattern.
  * @param isLast false: only names of directories are used
@@ -55,12 +64,7 @@ async function namesIn(
   const names = (await readdir(folder, "buffer")).filter((name) => fits(name.toString()));
   for (const name of names.filter((one) => !isUtf8(one))) {
     const path = Buffer.concat([Buffer.from(join(folder, "/")), name]);
-    if (isLast || (await found(stat(path)))?.isDirectory() === true)
-      throw new RockpoolError(
-        "INVALID_ARGUMENT",
-        `The name of file://${visible(path.toString())} is not UTF-8`,
-        "Rename it, for example with convmv",
-      );
+    if (isLast || (await found(stat(path)))?.isDirectory() === true) throw notUtf8(path.toString());
   }
   return names.map((name) => name.toString()).sort();
 }
@@ -120,11 +124,13 @@ async function* bytesOf(path: string, signal: AbortSignal): AsyncGenerator<Uint8
  * owner and mode of the file that it replaces. Links are followed. A pipe, a device and an open
  * file of this process get the data directly.
  * @param mode mode of a new file; null: according to the umask
+ * @param made the files of the same command, which are not replaced
  */
 export async function writeLocal(
   path: string,
   mode: number | null,
   fill: (sink: Writable) => Promise<void>,
+  made = new MadeFiles(),
 ): Promise<void> {
   refuseUnopened(path, ">");
   const replaced = await found(stat(path));
@@ -153,7 +159,7 @@ export async function writeLocal(
     await fill(sink);
     if (replaced !== null) await giveTo(temporary, replaced);
     if (wanted !== null) await chmod(temporary, wanted);
-    await rename(temporary, target);
+    await made.name(temporary, target);
   } catch (error) {
     sink.destroy();
     await closed(sink); // it may be making the file only now

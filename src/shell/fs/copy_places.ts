@@ -3,6 +3,7 @@
  * output.
  * @module
  */
+import { isUtf8 } from "node:buffer";
 import { readdir, stat } from "node:fs/promises";
 import { basename, join, normalize } from "node:path";
 import type { FileStatus } from "../../client/file_status.ts";
@@ -10,6 +11,7 @@ import type { FileSystem } from "../../client/file_system.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
 import { descriptorOf } from "../core/descriptors.ts";
+import { notUtf8 } from "../core/local_files.ts";
 
 export type LocalPlace = { readonly kind: "local"; readonly path: string };
 export type ClusterPlace = {
@@ -129,19 +131,25 @@ function entryOfStatus(status: FileStatus): Entry {
   return { isDirectory, isStream: false, isWhole: isCompleted, sizeBytes, mode, access };
 }
 
-/** @returns entries of a directory; null for a file that was removed meanwhile, or a broken link */
+/**
+ * @returns entries of a directory; null for a file that was removed meanwhile, or a broken link; an
+ * error for a name that is not UTF-8
+ */
 export async function* childrenOf(
   place: Place,
   signal: AbortSignal,
-): AsyncGenerator<{ readonly name: string; readonly entry: Entry | null }> {
+): AsyncGenerator<{ readonly name: string; readonly entry: Entry | RockpoolError | null }> {
   if (place.kind === "standard") return;
   if (place.kind === "cluster") {
     for await (const status of place.files.listStatus(place.path, { signal }))
       yield { name: status.name, entry: entryOfStatus(status) };
     return;
   }
-  for (const name of (await readdir(place.path)).sort())
-    yield { name, entry: await entryOf(child(place, name)) };
+  for (const bytes of (await readdir(place.path, "buffer")).sort(Buffer.compare)) {
+    const name = bytes.toString();
+    const found = child(place, name);
+    yield { name, entry: isUtf8(bytes) ? await entryOf(found) : notUtf8(found.path) };
+  }
 }
 
 export function alreadyExists(place: Place, there: Entry): RockpoolError {

@@ -228,3 +228,34 @@ test("copy() refuses to put a file of the cluster over itself", async () => {
     await cluster.stop();
   }
 });
+
+test("two files whose targets are one local file are copied only if they are equal", async () => {
+  const [from, to] = [join(folder, "versions"), join(folder, "restored")];
+  for (const name of ["latest", "v1"]) {
+    mkdirSync(join(from, name), { recursive: true });
+    writeFileSync(join(from, name, "same"), "same");
+    writeFileSync(join(from, name, "other"), name);
+  }
+  mkdirSync(join(to, "versions", "v1"), { recursive: true });
+  symlinkSync("v1", join(to, "versions", "latest"));
+  const tree = new TreeCopy(console, new Progress(console), { ...OPTIONS, threads: 4 });
+  const failure = await tree.copy({ kind: "local", path: from }, { kind: "local", path: to }).then(
+    () => "",
+    (error: Error) => error.message,
+  );
+  assert.match(failure, /other was just copied under another name.*\n1 not copied, 3 copied$/s);
+  const kept = failure.includes("latest/other") ? "v1" : "latest";
+  assert.equal(readFileSync(join(to, "versions", "v1", "other"), "utf8"), kept);
+  assert.deepEqual(readdirSync(join(to, "versions", "v1")).sort(), ["other", "same"]);
+});
+
+test("a local name that is not UTF-8 is reported, and not taken for another file", async () => {
+  const [from, to] = [join(folder, "encodings"), join(folder, "encodings2")];
+  mkdirSync(from);
+  writeFileSync(join(from, "a\uFFFD"), "UTF-8");
+  writeFileSync(Buffer.concat([Buffer.from(join(from, "a")), Buffer.of(0xe4)]), "Latin-1");
+  writeFileSync(join(from, "z"), "z");
+  const copied = copy({ kind: "local", path: from }, { kind: "local", path: to });
+  await assert.rejects(copied, /is not UTF-8.*\n1 not copied, 2 copied$/s);
+  assert.equal(readFileSync(join(to, "a\uFFFD"), "utf8"), "UTF-8");
+});

@@ -23,6 +23,7 @@ import { makeFolder } from "../../world/folders.ts";
 import { errorText, isLeftBehind, PartialFailure } from "../core/command.ts";
 import { type Console, sayNames } from "../core/console.ts";
 import { readLocalStream, writeLocal } from "../core/local_files.ts";
+import { MadeFiles } from "../core/made_files.ts";
 import type { Progress } from "../core/progress.ts";
 import { Filling, fillingMode, keepAttributes } from "./copy_attributes.ts";
 import {
@@ -166,6 +167,7 @@ export class TreeCopy {
   readonly #options: CopyOptions;
   /** What this command has copied into existing folders. */
   readonly #made = new Set<string>();
+  readonly #madeFiles = new MadeFiles();
   /** Errors of copies that are whole, but have not all attributes of their sources. */
   readonly #notKept: string[] = [];
 
@@ -347,6 +349,10 @@ export class TreeCopy {
           queue.fail(`Failed to copy ${quoted(source)}: Path "${quoted(source)}" does not exist.`);
           continue;
         }
+        if (entry instanceof RockpoolError) {
+          queue.fail(`Failed to copy ${quoted(source)}: ${errorText(entry)}`);
+          continue;
+        }
         if (entry.isStream) {
           this.#skip(source, "it is a pipe, socket or device, no file");
           continue;
@@ -437,7 +443,8 @@ export class TreeCopy {
     if (to.kind === "standard") return this.#print(source);
     const fill = (sink: Writable) => pipeline(source, this.#counted(entry), sink, { signal });
     try {
-      await writeLocal(to.path, this.#options.isPreserving ? entry.mode : null, fill);
+      const mode = this.#options.isPreserving ? entry.mode : null;
+      await writeLocal(to.path, mode, fill, this.#madeFiles);
     } finally {
       source.destroy();
     }
