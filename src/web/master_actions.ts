@@ -7,7 +7,7 @@
 import { RockpoolError } from "../common/errors.ts";
 import { apiJson } from "./common_api.ts";
 import { refusalOf } from "./guard.ts";
-import { readBody, type WebReply, type WebRequest } from "./server.ts";
+import { readBytes, requireUtf8, type WebReply, type WebRequest } from "./server.ts";
 import type { MasterSource } from "./sources.ts";
 
 /** Room for two paths of maximum length. */
@@ -19,9 +19,10 @@ type Action = (fields: Fields, source: MasterSource) => Promise<Fields>;
 
 /** @throws RockpoolError INVALID_ARGUMENT unless the body is a JSON object */
 async function fieldsOf({ body }: WebRequest): Promise<Fields> {
-  const text = await readBody(body, BODY_BYTES_MAX);
+  const bytes = await readBytes(body, BODY_BYTES_MAX);
+  requireUtf8(bytes);
   try {
-    const fields: unknown = JSON.parse(text);
+    const fields: unknown = JSON.parse(bytes.toString());
     if (typeof fields === "object" && fields !== null) return fields as Fields; // each field is checked where it is used
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;

@@ -32,7 +32,14 @@ import {
 import { nameRefusal, refusalOf } from "./guard.ts";
 import { actionOf } from "./master_actions.ts";
 import { masterMetrics } from "./metrics_shape.ts";
-import { json, plainText, type WebHandler, type WebReply, type WebRequest } from "./server.ts";
+import {
+  json,
+  pathParameter,
+  plainText,
+  type WebHandler,
+  type WebReply,
+  type WebRequest,
+} from "./server.ts";
 import {
   blockShape,
   dateText,
@@ -494,12 +501,13 @@ class MasterApi {
     }
   }
 
-  async #download({ query, method, signal }: WebRequest): Promise<WebReply> {
+  async #download(request: WebRequest): Promise<WebReply> {
+    const { query, method, signal } = request;
     const { files, settings } = this.#source;
     if (method !== "GET") return plainText(405, "Use GET");
     if (!settings().hasFileInfo)
       return plainText(403, "Showing files is off (alluxio.web.file.info.enabled=false)");
-    const path = query.get("path") ?? "";
+    const path = pathParameter(request);
     const offset = Math.max(0, numberOf(query, "offset", 0));
     const length = numberOf(query, "length", -1);
     return this.#streaming(async (ended) => {
@@ -524,7 +532,7 @@ class MasterApi {
     const { files, guard, onAction } = this.#source;
     const refusal = refusalOf(request, guard);
     if (refusal !== null) return refusal;
-    const path = request.query.get("path") ?? "";
+    const path = pathParameter(request);
     return this.#streaming(async (ended) => {
       try {
         const made = await files.create(path, request.body, request.signal);

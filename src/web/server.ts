@@ -7,6 +7,7 @@
  * pages, guess their content types, or run scripts in them.
  * @module
  */
+import { isUtf8 } from "node:buffer";
 import {
   createServer,
   type IncomingHttpHeaders,
@@ -153,11 +154,11 @@ export function pathOf(url: string): string | null {
  * @throws RockpoolError INVALID_ARGUMENT when it is larger than `bytesMax`; DEADLINE_EXCEEDED when
  * it does not end in time
  */
-export async function readBody(
+export async function readBytes(
   body: Readable,
   bytesMax: number,
   timeoutMs = BODY_TIMEOUT_MS,
-): Promise<string> {
+): Promise<Buffer> {
   const tooSlow = new RockpoolError(
     "DEADLINE_EXCEEDED",
     "The body does not end",
@@ -180,7 +181,32 @@ export async function readBody(
   } finally {
     clearTimeout(timer);
   }
-  return Buffer.concat(chunks).toString("utf8");
+  return Buffer.concat(chunks);
+}
+
+/** As {@link readBytes}, as text. */
+export async function readBody(
+  body: Readable,
+  bytesMax: number,
+  timeoutMs = BODY_TIMEOUT_MS,
+): Promise<string> {
+  return (await readBytes(body, bytesMax, timeoutMs)).toString("utf8");
+}
+
+/**
+ * Other bytes are decoded as U+FFFD, so that different paths would name one file.
+ * @throws RockpoolError INVALID_ARGUMENT
+ */
+export function requireUtf8(bytes: Uint8Array): void {
+  if (!isUtf8(bytes))
+    throw new RockpoolError("INVALID_ARGUMENT", "The request is not UTF-8", "Send paths in UTF-8");
+}
+
+/** The parameter `path`. @throws RockpoolError INVALID_ARGUMENT for escapes that are not UTF-8 */
+export function pathParameter({ query, search }: WebRequest): string {
+  for (const [escapes] of search.matchAll(/(%[0-9a-f]{2})+/gi))
+    requireUtf8(Buffer.from(escapes.replaceAll("%", ""), "hex"));
+  return query.get("path") ?? "";
 }
 
 async function replyTo(

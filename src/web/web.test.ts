@@ -349,6 +349,18 @@ test("upload and download carry bytes, and say what is wrong", async () => {
   assert.equal(await (await fetch(`${base}/download?path=/d/a&offset=2&length=3`)).text(), "345");
 });
 
+test("paths that are not UTF-8 are refused, since different ones would name one file", async () => {
+  const source = masterSource({}, { files: new OneFile() });
+  const base = `${await serve(masterHandler(source))}/api/v1/master`;
+  assert.equal((await post(`${base}/upload?path=/%E4`, BYTES_TYPE, "x")).status, 400);
+  assert.equal((await fetch(`${base}/download?path=/%E4`)).status, 400);
+  const body = Buffer.from('{"path":"/ä"}', "latin1");
+  const removal = await fetch(`${base}/remove`, { method: "POST", headers: JSON_TYPE, body });
+  assert.equal(removal.status, 400);
+  assert.deepEqual(source.actions, []);
+  assert.equal((await post(`${base}/upload?path=/%EF%BF%BD5%`, BYTES_TYPE, "x")).status, 200);
+});
+
 test("only so many files are on their way at a time, and each frees its place", async () => {
   const files = new OneFile();
   const pipes: Readable[] = [];
