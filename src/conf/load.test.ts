@@ -184,3 +184,17 @@ test("environmentAssignments() leaves variables alone that name no key", () => {
 test("shellWords() takes quotes off", () => {
   assert.deepEqual(shellWords(`-Da="x y" '-Db=z' c\\ d`), ["-Da=x y", "-Db=z", "c d"]);
 });
+
+test("loadConfiguration() reads lines of UTF-8 as such beside lines of Latin-1", () => {
+  const save = (name: string, utf8: string, latin1: string) => {
+    const bytes = Buffer.concat([Buffer.from(utf8), Buffer.from(latin1, "latin1")]);
+    writeFileSync(join(home, "conf", name), bytes);
+  };
+  const journal = "\ufeffalluxio.master.journal.folder=/größe\r\n";
+  save("alluxio-site.properties", journal, "# geändert\nalluxio.master.metastore.dir=/maß");
+  save("alluxio-env.sh", "ALLUXIO_NOTE=$(echo größe)\n", "# geändert\n");
+  const { configuration, variables } = load({ variables: { PATH: process.env["PATH"] } });
+  assert.equal(configuration.get(MasterKeys.journalFolder), "/größe");
+  assert.equal(configuration.get(MasterKeys.metastoreDir), "/maß");
+  assert.equal(variables["ALLUXIO_NOTE"], "größe");
+});

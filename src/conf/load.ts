@@ -9,7 +9,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve, sep } from "node:path";
-import { decodeText } from "../common/decode_text.ts";
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import {
   type Assignment,
@@ -17,6 +16,7 @@ import {
   createConfiguration,
   type Layer,
 } from "./configuration.ts";
+import { decodeLines } from "./decode_lines.ts";
 import {
   environmentAssignments,
   javaOptions,
@@ -108,7 +108,7 @@ function firstSiteFile(folders: readonly string[]): { path: string; text: string
   for (const folder of folders) {
     const path = join(folder, SITE_FILE);
     const bytes = readIfThere(path);
-    if (bytes !== null) return { path, text: decodeText(bytes, path) };
+    if (bytes !== null) return { path, text: decodeLines(bytes, path) };
   }
   return null;
 }
@@ -157,7 +157,7 @@ function withEnvFile(given: Variables, home: string, confDir: string) {
   const path = join(confDir, ENV_FILE);
   const bytes = readIfThere(path);
   if (bytes === null) return { variables: given, complaints: [] };
-  const text = decodeText(bytes, path);
+  const text = decodeLines(bytes, path);
   const { variables, complaints } = evaluateEnvFile({
     path,
     bytes,

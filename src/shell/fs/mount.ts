@@ -6,10 +6,10 @@ import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import type { MountOptions, MountPoint } from "../../client/file_status.ts";
-import { decodeText } from "../../common/decode_text.ts";
 import { messageOf, RockpoolError } from "../../common/errors.ts";
 import { formatSize } from "../../common/units.ts";
 import { visible } from "../../common/visible.ts";
+import { decodeLines } from "../../conf/decode_lines.ts";
 import { parseProperties } from "../../conf/properties_file.ts";
 import { type FlagSpec, type ParsedArguments, UsageError } from "../core/arguments.ts";
 import type { Command, CommandTable } from "../core/command.ts";
@@ -76,7 +76,7 @@ async function fileOptions(console: Console, name: string): Promise<readonly [st
     const reason = messageOf(error);
     throw new RockpoolError("NOT_FOUND", `Cannot read the options in ${visible(name)}: ${reason}`);
   }
-  const { properties } = parseProperties(decodeText(bytes, name));
+  const { properties } = parseProperties(decodeLines(bytes, name));
   return properties.map(({ key, value }) => [key, value]);
 }
 

@@ -6,9 +6,9 @@
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { totalmem } from "node:os";
 import { join, resolve } from "node:path";
-import { decodeText } from "../../common/decode_text.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { Assignment, Configuration } from "../../conf/configuration.ts";
+import { decodeLines } from "../../conf/decode_lines.ts";
 import type { Variables } from "../../conf/environment.ts";
 import { ENV_FILE, loadConfiguration, SITE_FILE } from "../../conf/load.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
@@ -35,7 +35,7 @@ function requireConfiguration(confDir: string): void {
 function textOf(path: string): string | null {
   if (!existsSync(path)) return null;
   try {
-    return decodeText(readFileSync(path), path);
+    return decodeLines(readFileSync(path), path);
   } catch (error) {
     if (isRockpoolError(error)) throw error;
     const text = `Cannot read ${path}: ${error instanceof Error ? error.message : error}`;
