@@ -64,6 +64,8 @@ export type S3Object = S3ListedObject & {
   readonly notedEtags: readonly string[];
   /** The hold that forbids its removal, if the store tells it: "a lease", for example. */
   readonly heldBy?: string | undefined;
+  /** Whether reads give other bytes than those that are stored, such as unpacked ones. */
+  readonly isRecoded?: boolean;
 };
 
 /** The version of an object that is to be copied. */
@@ -121,10 +123,24 @@ export class S3Bucket {
         lastModifiedMs: found.LastModified?.getTime() ?? 0,
         etag: bare(found.ETag),
         maker: found.Metadata?.[MAKER] ?? null,
+        isRecoded: found.ContentLength === undefined,
         ...etagsIn(found),
       };
     });
-    return orNull(withReason(head, () => this.list(key, { atOnce: 1 })));
+    const object = await orNull(withReason(head, () => this.list(key, { atOnce: 1 })));
+    return object?.isRecoded === true ? this.#asListed(key, object) : object;
+  }
+
+  /** Only a listing tells the length and the etag of an object that the store unpacks. */
+  async #asListed(key: string, object: S3Object): Promise<S3Object> {
+    for await (const { objects } of this.list(key, { isFlat: true, atOnce: 1 })) {
+      const [first] = objects;
+      if (first === undefined) continue;
+      if (first.key !== key) break;
+      const { lengthBytes, etag } = first;
+      return { ...object, lengthBytes, etag, isRecoded: lengthBytes > 0 };
+    }
+    return object;
   }
 
   /**

@@ -12,6 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, before, test } from "node:test";
+import { gzipSync } from "node:zlib";
 import { googleSigner } from "./google_signer.ts";
 import { COS, googleDialect, OBS, OSS, type S3Dialect } from "./s3_dialect.ts";
 import { S3UnderFileSystem } from "./s3_ufs.ts";
@@ -100,6 +101,41 @@ test("gs: an object that was replaced since it was looked at is not removed", as
     (await ufs.list("/versions"))?.map(({ name }) => name),
     ["g"],
   );
+});
+
+const PACKED = gzipSync("a line of a log\n".repeat(1000));
+
+test("gs: an object with Content-Encoding: gzip is read as it is stored", async () => {
+  const ufs = ufsOf(googleDialect(googleSigner(hmacKey)));
+  serverOf("gs").putPacked("packed/log", PACKED);
+  await ufs.rename("/packed/log", "/packed/moved");
+  const reader = await ufs.open("/packed/moved");
+  for (const first of [0, 20]) {
+    const into = Buffer.alloc(1000);
+    const count = await reader.read(into, first);
+    assert.deepEqual(into.subarray(0, count), PACKED.subarray(first));
+  }
+  await reader.close();
+  const [listed] = (await ufs.list("/packed")) ?? [];
+  const found = await ufs.status("/packed/moved");
+  assert.deepEqual([found?.lengthBytes, found?.fingerprint], [PACKED.length, listed?.fingerprint]);
+});
+
+test("an object that its store unpacks is neither read as empty, nor taken for another", async () => {
+  const ufs = ufsOf(OSS);
+  const server = serverOf("oss");
+  server.putPacked("unpacked/one", PACKED);
+  server.putPacked("unpacked/two", gzipSync("another"));
+  await assert.rejects(ufs.rename("/unpacked/one", "/unpacked/two", { isFirst: true }), {
+    status: "ALREADY_EXISTS",
+  });
+  await assert.rejects(ufs.rename("/unpacked/one", "/unpacked/two"), { status: "ALREADY_EXISTS" });
+  await assert.rejects(ufs.open("/unpacked/one"), { message: /does not give it as it is stored/ });
+  assert.equal((await ufs.status("/unpacked/one"))?.lengthBytes, PACKED.length);
+  await ufs.rename("/unpacked", "/unpacked2");
+  assert.deepEqual(server.objects.get("unpacked2/one")?.bytes, PACKED);
+  assert.equal(await ufs.remove("/unpacked2/one", false), true);
+  assert.equal(server.objects.has("unpacked2/one"), false);
 });
 
 test("gs: lost answers neither fail a written file nor pass for a removal", async () => {

@@ -6,6 +6,8 @@
  * - They check bodies by `Content-MD5`, and do not know Amazon's newer checksums.
  * - Google refuses headers that begin with `x-amz-` beside its own: all are renamed
  *   (google_signer.ts).
+ * - Google unpacks objects with `Content-Encoding: gzip`, unless the call accepts that encoding. It
+ *   may stream them, and then tells their length in a header of its own.
  * @module
  */
 import { createHash } from "node:crypto";
@@ -166,12 +168,16 @@ export function speak(sdk: typeof s3, client: S3Client, dialect: S3Dialect): voi
     (next) => async (args) => {
       const request = requestOf(args);
       request.headers = renamed(request.headers, AMAZON, prefix);
+      const isRead = "Key" in args.input && /^(GET|HEAD)$/.test(request.method);
+      if (isRead) request.headers["accept-encoding"] = "gzip";
       await sign(request);
       const result = await next(args);
       const response = result.response as { headers: Record<string, string> };
       const headers = renamed(response.headers, prefix, AMAZON);
       const version = headers[`${AMAZON}generation`];
       if (version !== undefined) headers[`${AMAZON}version-id`] = version;
+      const length = headers[`${AMAZON}stored-content-length`];
+      if (request.method === "HEAD" && length !== undefined) headers["content-length"] ??= length;
       response.headers = headers;
       return result;
     },

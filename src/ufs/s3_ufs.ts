@@ -257,6 +257,12 @@ export class S3UnderFileSystem implements UnderFileSystem {
         "It may have been removed there",
       );
     }
+    if (object.isRecoded === true)
+      throw new RockpoolError(
+        "FAILED_PRECONDITION",
+        `Cannot read ${this.#bucket.uri}/${key}: the store does not give it as it is stored`,
+        "Remove its Content-Encoding there, or give it Cache-Control: no-transform. Mount Google's buckets as gs://",
+      );
     return new SequentialReader({
       lengthBytes: object.lengthBytes,
       fingerprint: object.etag,

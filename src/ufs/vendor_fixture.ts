@@ -8,6 +8,7 @@ import { createHash, createHmac } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { gunzipSync } from "node:zlib";
 import { parameter, parseRequest, type S3Request } from "../s3/request.ts";
 import { canonicalRequest, checkSignature, sha256Hex } from "../s3/signature.ts";
 
@@ -82,6 +83,11 @@ export class VendorS3 {
 
   get unfinishedCount(): number {
     return this.#uploads.size;
+  }
+
+  /** Stores an object of another program, with `Content-Encoding: gzip`. */
+  putPacked(key: string, bytes: Buffer): void {
+    this.#store(key, bytes, new Map([["content-encoding", "gzip"]]));
   }
 
   stop(): void {
@@ -193,7 +199,9 @@ export class VendorS3 {
   }
 
   #notesOf({ headers }: S3Request): Stored["notes"] {
-    return new Map([...headers].filter(([name]) => name.startsWith(`${this.#prefix}meta-`)));
+    const isKept = (name: string) =>
+      name === "content-encoding" || name.startsWith(`${this.#prefix}meta-`);
+    return new Map([...headers].filter(([name]) => isKept(name)));
   }
 
   #store(key: string, bytes: Buffer, notes: Stored["notes"], etag?: string): Stored {
@@ -225,16 +233,26 @@ export class VendorS3 {
     const wanted = request.headers.get("if-match");
     if (wanted !== undefined && wanted !== `"${found.etag}"`)
       throw new Refusal(412, "PreconditionFailed");
+    const isPacked = found.notes.get("content-encoding") === "gzip";
+    if (isPacked && !request.headers.get("accept-encoding")?.includes("gzip")) {
+      // Unpacked on the way: whole, and without length and etag.
+      response.writeHead(200).end(request.method === "HEAD" ? undefined : gunzipSync(found.bytes));
+      return;
+    }
     const [range, first, last] =
       /^bytes=(\d+)-(\d+)$/.exec(request.headers.get("range") ?? "") ?? [];
     const bytes =
       range === undefined ? found.bytes : found.bytes.subarray(Number(first), Number(last) + 1);
     response.writeHead(range === undefined ? 200 : 206, {
-      "content-length": bytes.length,
+      // Google may stream packed objects.
+      ...(!isPacked && { "content-length": bytes.length }),
       "last-modified": new Date(found.modifiedMs).toUTCString(),
       etag: `"${found.etag}"`,
       ...(range && { "content-range": `bytes ${first}-${last}/${found.bytes.length}` }),
-      ...(this.#vendor === "gs" && { "x-goog-generation": found.generation }),
+      ...(this.#vendor === "gs" && {
+        "x-goog-generation": found.generation,
+        "x-goog-stored-content-length": found.bytes.length,
+      }),
       ...Object.fromEntries(found.notes),
     });
     response.end(request.method === "HEAD" ? undefined : bytes);
