@@ -19,3 +19,24 @@ test("a first copy whose answer was lost is recognized where etags are no digest
     assert.deepEqual(s3.texts, { to: "ours" });
   }
 });
+
+test("a rename takes no other object for its copy where both have no etag", async () => {
+  for (const isFirst of [true, false]) {
+    s3.reset();
+    s3.etag = "";
+    s3.put("from", "mine");
+    s3.put("to", "your");
+    const ufs = new S3UnderFileSystem("/", s3.options);
+    await assert.rejects(ufs.rename("/from", "/to", { isFirst }), { status: "ALREADY_EXISTS" });
+    assert.deepEqual(s3.texts, { from: "mine", to: "your" });
+  }
+});
+
+test("a repeated rename knows its copy by the bytes where there are no etags", async () => {
+  s3.reset();
+  s3.etag = "";
+  s3.put("from", "mine");
+  s3.put("to", "mine");
+  await new S3UnderFileSystem("/", s3.options).rename("/from", "/to");
+  assert.deepEqual(s3.texts, { to: "mine" });
+});

@@ -29,6 +29,11 @@ type Move = UfsConfirming & {
   readonly replaces: Replaces;
 };
 
+/** Files that others put into the folder behind a gateway have no etag, or an outdated one. */
+export function hasSameEtag(one: S3ListedObject, other: S3ListedObject): boolean {
+  return one.etag !== "" && one.etag === other.etag && one.lengthBytes === other.lengthBytes;
+}
+
 /** Whether the etag or the metadata of an object tell that it is a copy of another one. */
 function seemsCopyOf(copy: S3Object, { lengthBytes, etag, maker }: S3Object): boolean {
   if (copy.lengthBytes !== lengthBytes) return false;
@@ -82,7 +87,7 @@ export class S3Mover {
    */
   async isCopyOf(copy: Found, original: Found): Promise<boolean> {
     if (copy.lengthBytes !== original.lengthBytes) return false;
-    if (copy.etag === original.etag) return true;
+    if (hasSameEtag(copy, original)) return true;
     try {
       for (let first = 0; first < copy.lengthBytes; first += COMPARED_BYTES) {
         const [left, right] = await Promise.all([

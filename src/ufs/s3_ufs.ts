@@ -25,7 +25,7 @@ import { S3DirectoryRename } from "./s3_directory_rename.ts";
 import { exists, IN_THE_WAY, isWithin, keyOf, nameOf, prefixOf } from "./s3_keys.ts";
 import { findUnknownBelow, removeKnownBelow, versionOf } from "./s3_known.ts";
 import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
-import { S3Mover } from "./s3_move.ts";
+import { hasSameEtag, S3Mover } from "./s3_move.ts";
 import { NameOrder } from "./s3_name_order.ts";
 import { S3Remover } from "./s3_remover.ts";
 import { S3Writer } from "./s3_upload.ts";
@@ -317,7 +317,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const copy = replaces ? null : there;
     const isOwn = async (one: S3Object) =>
       isFirst
-        ? one.etag === file.etag
+        ? hasSameEtag(one, file)
         : this.#mover.isCopyOf({ ...one, key: target }, { ...file, key: source });
     if (copy !== null && !(await isOwn(copy))) throw exists(`/${target}`, IN_THE_WAY);
     await calls.confirm?.();
