@@ -7,3 +7,9 @@ test("a former fingerprint counts only with the known length", () => {
   assert.equal(isVersionOf({ ufsFingerprint: "old", lengthBytes: 5 }, found), true);
   assert.equal(isVersionOf({ ufsFingerprint: "old", lengthBytes: 3 }, found), false);
 });
+
+test("the same fingerprint counts only with the known length", () => {
+  const found = { fingerprint: "kept", formerFingerprints: [], stem: "kept", lengthBytes: 5 };
+  assert.equal(isVersionOf({ ufsFingerprint: "kept", lengthBytes: 5 }, found), true);
+  assert.equal(isVersionOf({ ufsFingerprint: "kept", lengthBytes: 3 }, found), false);
+});

@@ -9,10 +9,12 @@ import type { StoreVersion } from "../model/store_version.ts";
 export function isVersionOf(known: StoreVersion, found: UfsVersion): boolean {
   const { ufsFingerprint } = known;
   const { fingerprint, formerFingerprints, stem, lengthBytes, lastModifiedMs = 0 } = found;
-  if (ufsFingerprint === "") return known.lengthBytes === lengthBytes;
+  // A gateway keeps the etag of a file that others change in its folder.
+  if (known.lengthBytes !== lengthBytes) return false;
   return (
+    ufsFingerprint === "" ||
     ufsFingerprint === fingerprint ||
-    (known.lengthBytes === lengthBytes && formerFingerprints.includes(ufsFingerprint)) ||
+    formerFingerprints.includes(ufsFingerprint) ||
     isOfDate(ufsFingerprint, { lastModifiedMs, lengthBytes }) ||
     // Another machine may have seen another inode number.
     (stem !== "" && ufsFingerprint.startsWith(stem))

@@ -104,3 +104,14 @@ test("a directory that is half moved is not taken back, whatever the store says 
   await renamed;
   assert.deepEqual(s3.texts, { "e/a": "d/a", "e/b": "d/b" });
 });
+
+test("an object that has grown under the same etag counts as changed", async () => {
+  s3.etag = "kept";
+  const master = createMaster();
+  const { fileSystem } = master;
+  s3.put("f", "old");
+  await list(master, "/");
+  s3.put("f", "grown");
+  await list(master, "/", { loadMetadata: "always" });
+  assert.equal((await fileSystem.getStatus(root, at("/f"), STATUS)).lengthBytes, 5);
+});

@@ -135,8 +135,8 @@ function isSettled(inode: Inode): boolean {
 function isSame(inode: Inode, fact: UfsFact): boolean {
   if (inode.kind === "directory" || fact.isDirectory)
     return inode.kind === "directory" && fact.isDirectory;
-  // Without a fingerprint, the lengths are compared.
-  if (inode.ufsFingerprint === "") return inode.lengthBytes === fact.lengthBytes;
+  if (inode.lengthBytes !== fact.lengthBytes) return false;
+  if (inode.ufsFingerprint === "") return true;
   return inode.ufsFingerprint === fact.fingerprint || isOfDate(inode.ufsFingerprint, fact);
 }
 
