@@ -10,6 +10,7 @@ const TITLES = ["Index of", "Directory listing for"];
 const files = new Map<string, string>();
 let knowsRanges = true;
 let redirects = true;
+let hasEtags = true;
 const asked: string[] = [];
 
 /** A web server as nginx, and without ranges and redirections as simple ones. */
@@ -43,7 +44,8 @@ const server = createServer((request, response) => {
       "content-length": sent.length,
       "content-type": path.endsWith(".html") ? "text/html" : "text/plain",
       "last-modified": "Wed, 21 Oct 2015 07:28:00 GMT",
-      etag: `"${bytes.length}-${body.slice(0, 3).replace(/\W/g, "")}"`,
+      ...(isPart && { "content-range": `bytes ${first}-${last}/${bytes.length}` }),
+      ...(hasEtags && { etag: `"${bytes.length}-${body.slice(0, 3).replace(/\W/g, "")}"` }),
     });
     response.end(request.method === "HEAD" ? undefined : sent);
   }
@@ -55,6 +57,7 @@ beforeEach(() => {
   files.clear();
   knowsRanges = true;
   redirects = true;
+  hasEtags = true;
   asked.length = 0;
 });
 after(() => {
@@ -142,4 +145,16 @@ test("entriesOf() takes what lies directly below a page, in the words of several
     entriesOf(apache, url).map(({ name, isDirectory }) => (isDirectory ? `${name}/` : name)),
     ["x.tar.gz", "sub/", "a&b", "full", "rooted"],
   );
+});
+
+test("a read fails when the file gets another length and keeps its time", async () => {
+  hasEtags = false;
+  for (const withRanges of [true, false]) {
+    knowsRanges = withRanges;
+    files.set("/pub/f", "first");
+    const reader = await store().open("/pub/f");
+    files.set("/pub/f", "the second");
+    await assert.rejects(reader.read(Buffer.alloc(5), 0), { status: "FAILED_PRECONDITION" });
+    await reader.close();
+  }
 });

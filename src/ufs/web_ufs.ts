@@ -69,6 +69,13 @@ function versionOf({ headers }: IncomingMessage, lengthBytes: number): Version {
   return { lastModifiedMs, fingerprint: etag ?? datedVersion({ lastModifiedMs, lengthBytes }) };
 }
 
+/** The length of the whole file by an answer to GET; null when that does not tell it. */
+function wholeLengthOf({ statusCode, headers }: IncomingMessage): number | null {
+  const { "content-range": range = "", "content-length": length } = headers;
+  const total = /\/(\d+)$/.exec(range)?.[1] ?? (statusCode === 200 ? length : undefined);
+  return total === undefined ? null : Number(total);
+}
+
 export class WebUnderFileSystem implements UnderFileSystem {
   readonly type = "web";
   readonly #root: string;
@@ -186,9 +193,8 @@ export class WebUnderFileSystem implements UnderFileSystem {
   async #measure(url: URL): Promise<number> {
     const { answer } = await this.#call("GET", url, { range: "bytes=0-0" });
     answer.destroy();
-    const { "content-range": range = "", "content-length": length } = answer.headers;
-    const total = /\/(\d+)$/.exec(range)?.[1] ?? (answer.statusCode === 200 ? length : undefined);
-    if (total !== undefined) return Number(total);
+    const total = wholeLengthOf(answer);
+    if (total !== null) return total;
     throw this.#error(url, "the server does not tell its length", "UNIMPLEMENTED");
   }
 
@@ -245,7 +251,8 @@ export class WebUnderFileSystem implements UnderFileSystem {
   ): Promise<Readable> {
     const { first, end, lengthBytes, fingerprint } = part;
     const { answer } = await this.#call("GET", url, { range: `bytes=${first}-${end - 1}` });
-    if (versionOf(answer, lengthBytes).fingerprint !== fingerprint) {
+    const total = wholeLengthOf(answer) ?? lengthBytes;
+    if (versionOf(answer, total).fingerprint !== fingerprint) {
       answer.destroy();
       throw this.#error(url, "it was changed since it was opened", "FAILED_PRECONDITION");
     }
