@@ -264,6 +264,11 @@ export class BlockDirectory {
     return this.#disk.lengthOf(this.dataPath(id));
   }
 
+  /** When the block's file was written; null when there is none. */
+  writtenMsOf(id: BlockId): Promise<number | null> {
+    return this.#disk.modifiedMsOf(this.dataPath(id));
+  }
+
   openData(id: BlockId): Promise<DiskFile> {
     return this.#disk.open(this.dataPath(id), "read");
   }

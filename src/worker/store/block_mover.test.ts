@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { cpSync, existsSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, renameSync, rmSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
@@ -94,6 +94,33 @@ test("an old copy that comes back without its checksums does not displace the wh
     assert.deepEqual(await read(again, id(1)), bytes);
     await again.close();
   }));
+
+test("a copy that was left in a failed directory does not displace the newer one", async () => {
+  for (const isReadOnly of [false, true])
+    await inFolder(async (folder) => {
+      const store = await openTiers(folder);
+      const bytes = pattern(BLOCK_BYTES, 1);
+      await write(store, id(1), bytes);
+      const [failed, left] = [join(folder.path, "MEM"), join(folder.path, "left")];
+      cpSync(failed, left, { recursive: true });
+      await store.moveTo(id(1), "SSD");
+      await store.close();
+      cpSync(left, failed, { recursive: true });
+      const old = join(failed, `${id(1)}`);
+      const real = nodeDisk();
+      await real.writeAll(old, pattern(BLOCK_BYTES, 2), false);
+      utimesSync(old, 1, 1);
+      const remove = async (path: string) => {
+        if (isReadOnly && path === old) throw new RockpoolError("PERMISSION_DENIED", "Read only");
+        return real.remove(path);
+      };
+      const again = await openTiers(folder, { disk: { ...real, remove }, files: allNeeded });
+      assert.equal(tierOf(again, id(1)), "SSD");
+      assert.deepEqual(await read(again, id(1)), bytes);
+      assert.equal(existsSync(old), isReadOnly);
+      await again.close();
+    });
+});
 
 test("cold blocks move down when the tier is nearly full, and hot ones up", () =>
   inFolder(async (folder) => {

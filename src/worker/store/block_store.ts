@@ -21,6 +21,7 @@ import type { BlockStoreDeps, TierStatus } from "./block_store_options.ts";
 import { NO_WATERMARKS, PROMOTION } from "./block_store_options.ts";
 import { BlockWriter, type WriterOptions } from "./block_writer.ts";
 import { Directories, directorySpecs, type StoragePlace } from "./directories.ts";
+import { type Recovered, TWICE, withoutOlderCopies } from "./double_blocks.ts";
 import { LrfuOrder, LruOrder } from "./eviction_order.ts";
 import { FileRemovals } from "./file_removals.ts";
 import { FoundBlocks } from "./found_blocks.ts";
@@ -34,8 +35,6 @@ import { PageChecksumBuilder } from "./page_checksums.ts";
 import { type Reservation, Reservations } from "./reservations.ts";
 import { StorageTiers } from "./storage_tiers.ts";
 import { TierMoves } from "./tier_moves.ts";
-
-const TWICE = "another directory of the worker has the block, too";
 
 export type BlockHold = { readonly path: string; release(): void };
 
@@ -115,21 +114,10 @@ export class BlockStore {
   }
 
   async #recover(): Promise<void> {
-    const found: { readonly index: number; readonly blocks: readonly RecoveredBlock[] }[] = [];
-    const known = new Set<BlockId>();
-    for (const [index, directory] of this.#directories.entries()) {
-      const blocks = await this.#recoverFrom(index, directory);
-      const twice = blocks.filter(({ id, without }) => known.has(id) && without === null);
-      // A copy without checksums must not displace a whole one in a later directory.
-      for (const { id, without } of blocks) if (without === null) known.add(id);
-      for (const { id, lengthBytes } of twice) {
-        // The worker was killed while the block moved.
-        const path = directory.dataPath(id);
-        this.#deps.onEvent({ kind: "blockFileDropped", path, reason: TWICE });
-        await directory.retire(id, lengthBytes, false);
-      }
-      found.push({ index, blocks: blocks.filter((block) => !twice.includes(block)) });
-    }
+    const all: Recovered[] = [];
+    for (const [index, directory] of this.#directories.entries())
+      all.push({ index, directory, blocks: await this.#recoverFrom(index, directory) });
+    const found = await withoutOlderCopies(all, this.#deps.onEvent);
     await this.#directories.findCached();
     // Blocks of lower tiers come first, since they are the colder ones.
     for (const { index: directory, blocks } of found.reverse())

@@ -51,6 +51,8 @@ export interface Disk {
   remove(path: string): Promise<boolean>;
   /** Length of a file; null when there is none. */
   lengthOf(path: string): Promise<number | null>;
+  /** When a file was last written; null when there is none. */
+  modifiedMsOf(path: string): Promise<number | null>;
   /** Free bytes of the file system that has this path; Infinity when the system does not tell. */
   freeBytes(path: string): Promise<number>;
   /** Whether a path is on a file system in memory. Left out: it is not known. */
@@ -294,6 +296,7 @@ export function nodeDisk(): Disk {
     rename: (from, to) => named("rename", from, () => fsp.rename(from, to)),
     remove: async (path) => (await orNull("remove", path, async () => fsp.unlink(path))) !== null,
     lengthOf: (path) => orNull("stat", path, async () => (await fsp.stat(path)).size),
+    modifiedMsOf: (path) => orNull("stat", path, async () => (await fsp.stat(path)).mtimeMs),
     freeBytes: async (path) => {
       const stats = await fsp.statfs(path).catch(() => null);
       return stats === null || stats.blocks === 0 ? Infinity : stats.bavail * stats.bsize;
