@@ -30,6 +30,7 @@ import type { MountedUfs } from "../ufs/ufs_uri.ts";
 import type { World } from "../world/ports.ts";
 import type { WorkerEvent } from "./api/worker_api.ts";
 import { WorkerCounters } from "./api/worker_api.ts";
+import { lockFolders } from "./folder_locks.ts";
 import { Committer } from "./masters/committer.ts";
 import { FoundBlockCheck } from "./masters/found_block_check.ts";
 import { HomeCluster } from "./masters/home_cluster.ts";
@@ -189,10 +190,15 @@ export function createWorker(options: WorkerOptions, deps: WorkerDeps): WorkerPr
     deps.onEvent(event);
   };
   let running: Running | null = null;
+  let unlock = () => {};
   return {
     async start() {
       invariant(running === null, "a worker is started once");
-      running = await open(options, deps, counters, onEvent);
+      unlock = lockFolders(foldersOf(options));
+      running = await open(options, deps, counters, onEvent).catch((error: unknown) => {
+        unlock();
+        throw error;
+      });
       return { rpcPort: running.rpcPort };
     },
     status() {
@@ -207,6 +213,7 @@ export function createWorker(options: WorkerOptions, deps: WorkerDeps): WorkerPr
     },
     async stop() {
       await running?.stop();
+      unlock();
     },
   };
 }

@@ -5,6 +5,9 @@
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { FileSystem } from "../../src/client/file_system.ts";
@@ -113,4 +116,20 @@ describe("a worker with two tiers", () => {
     assert.notEqual(refused.exit, 0);
     assert.match(refused.stderr, /Cannot pin to TAPE: no worker has such a medium/);
   });
+});
+
+test("two workers do not share the folder of a lower tier", async (t) => {
+  const ssd = mkdtempSync(join(tmpdir(), "rockpool-ssd-"));
+  t.after(() => rmSync(ssd, { recursive: true }));
+  const definitions = [
+    "alluxio.worker.tieredstore.levels=2",
+    `${LEVEL}1.alias=SSD`,
+    `${LEVEL}1.dirs.path=${ssd}`,
+    `${LEVEL}1.dirs.quota=400MB`,
+  ];
+  await assert.rejects(
+    LocalCluster.start({ masters: 1, workers: 2, definitions }).then((cluster) => cluster.stop()),
+    // The daemon keeps its notes in the first folder that exists, which may be the shared one.
+    /The cache in \S+ is open in process|Another worker uses the same folders/,
+  );
 });
