@@ -1,14 +1,24 @@
 /**
  * Reads and writes the files in the folder of a local cluster.
  *
- *     local.json shape of the cluster, its ports and configuration folders; written after
- *     formatting local.json.making exists while the cluster is created conf/alluxio-site.properties
- *     for clients and commands master-1/ worker-1/ … home of one process: conf/, journal/,
- *     metastore/ or cache/ logs/master-1.log … logs of the processes run/master-1.json … process id
- *     and start time of each started process underFSStorage/ the under store of the root directory
+ *     local.json               shape, ports and configuration folders; written after formatting
+ *     local.json.making        exists while the cluster is created
+ *     conf/                    site file of clients and commands; tokens of all processes
+ *     master-1/ worker-1/ …    home of one process: conf/, journal/, metastore/ or cache/
+ *     logs/master-1.log …      logs of the processes
+ *     run/master-1.json …      process id and start time of each started process
+ *     underFSStorage/          the under store of the root directory
  * @module
  */
-import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import type { ProcessIdentity } from "../processes/process_table.ts";
@@ -138,6 +148,17 @@ export function beginMaking(dir: string, nodes: readonly LocalNode[]): void {
   writeAtomically(making, "");
 }
 
+/** `token add` writes into the folder of clients. A file of the node's own stays. */
+function linkTokens(confDir: string): void {
+  try {
+    symlinkSync("../../conf/tokens", join(confDir, "tokens"));
+  } catch (error) {
+    const { code = "" } = error as NodeJS.ErrnoException; // fs throws nothing else
+    // Some file systems have no links.
+    if (!["EEXIST", "EPERM", "ENOTSUP", "ENOSYS"].includes(code)) throw error;
+  }
+}
+
 /** Creates missing folders and site files. */
 export function prepareFolders(dir: string, shape: ClusterShape): void {
   const make = (folder: string) =>
@@ -149,8 +170,10 @@ export function prepareFolders(dir: string, shape: ClusterShape): void {
     if (!existsSync(path)) writeAtomically(path, text);
   };
   writeOnce(clientConfDir(dir), clientSiteFile(shape));
-  for (const node of planNodes(shape))
+  for (const node of planNodes(shape)) {
     writeOnce(nodeConfDir(dir, node), nodeSiteFile(node, shape, dir));
+    linkTokens(nodeConfDir(dir, node));
+  }
 }
 
 /** The last started process of a node; null when it was never started, or was stopped normally. */

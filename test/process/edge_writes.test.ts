@@ -5,9 +5,6 @@
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { WebSocket } from "ws";
 import { FileSystem } from "../../src/client/file_system.ts";
@@ -16,41 +13,41 @@ import type { EdgeStatus } from "../../src/edge/words.ts";
 import { crc32c } from "../../src/kernels/fallback.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
-const TOKENS = { ann: "the-token-of-ann", bob: "the-token-of-bob" };
+const USERS = ["ann", "bob"] as const;
 const OPERATION = "0123456789abcdef0123456789abcdef";
 const utf8 = new TextEncoder();
 
 describe("edge clients that replace files", () => {
-  const folder = mkdtempSync(join(tmpdir(), "rockpool-edge-writes-"));
+  const tokens = new Map<string, string>();
   let cluster: LocalCluster;
   let files: FileSystem;
 
   before(async () => {
-    const lines = Object.entries(TOKENS).map(([user, token]) => `${user} write ${token}\n`);
-    writeFileSync(join(folder, "tokens"), lines.join(""));
-    cluster = await LocalCluster.start({
-      masters: 1,
-      workers: 1,
-      definitions: [`rockpool.edge.tokens.path=${join(folder, "tokens")}`],
-    });
+    cluster = await LocalCluster.start({ masters: 1, workers: 1 });
+    for (const user of USERS)
+      tokens.set(user, (await cluster.cli("token", "add", user)).stdout.trim());
     files = await FileSystem.connect({ masters: cluster.masters });
     await files.setAttribute("/", { mode: 0o777 });
   });
   after(async () => {
     await files?.close();
     await cluster?.stop();
-    rmSync(folder, { recursive: true, force: true });
   });
 
   /** Replaces a file on a connection of its own. */
-  async function write(user: keyof typeof TOKENS, path: string, text: string, operation?: string) {
+  async function write(
+    user: (typeof USERS)[number],
+    path: string,
+    text: string,
+    operation?: string,
+  ) {
     const { webPort } = cluster.node("master", 1);
     const socket = new WebSocket(`ws://localhost:${webPort}/edge`, SUBPROTOCOL);
     const send = (type: number, id: number, text: string, isLast = false) =>
       socket.send(encodeFrame({ type, id, isLast }, utf8.encode(text), crc32c));
     try {
       await once(socket, "open");
-      send(FRAME.hello, 0, JSON.stringify({ version: 1, token: TOKENS[user] }));
+      send(FRAME.hello, 0, JSON.stringify({ version: 1, token: tokens.get(user) }));
       const { length } = text;
       const request = { op: "write", path, length, overwrite: true, operation };
       send(FRAME.request, 1, JSON.stringify(request));
