@@ -138,3 +138,16 @@ test("a rename goes on over a first copy that lacks its note", async () => {
   await rename();
   assert.deepEqual(s3.texts, { "to/a": "from/a", "to/b": "from/b" });
 });
+
+test("a rename that goes on takes no other object for its copy where both have no etag", async () => {
+  s3.etag = "";
+  meet("to/d", "busy");
+  await assert.rejects(rename(), { status: "UNAVAILABLE" });
+  s3.onAsk = () => {};
+  s3.put("to/d", "theirs");
+  await assert.rejects(rename(), { status: "ALREADY_EXISTS" });
+  assert.deepEqual([s3.texts["from/d"], s3.texts["to/d"]], ["from/d", "theirs"]);
+  s3.objects.delete("to/d");
+  await rename();
+  assert.deepEqual(s3.texts, MOVED);
+});

@@ -296,6 +296,7 @@ export class S3DirectoryRename {
   /** Whether an object is a copy of some version of `key` that this rename has made. */
   async #isOlderCopy(copy: S3Object, key: string): Promise<boolean> {
     const { etag, formerEtags, lengthBytes } = copy;
+    if (etag === "") return this.#isAsOriginal(copy, key);
     const versions = [etag, ...formerEtags].map((one) => ({ key, etag: one, lengthBytes }));
     if (versions.some((one) => this.#copied.has(one))) return true;
     this.#noted ??= this.#readNotes();
@@ -303,7 +304,11 @@ export class S3DirectoryRename {
     if (versions.some((one) => noted.has(one))) return true;
     // A slow copy looks like one that others have rewritten. A first one may lack its note.
     const mayBeCopy = copy.notedEtags.length > 0 || this.#wasRemoving;
-    const original = mayBeCopy ? await this.#bucket.head(key) : null;
+    return mayBeCopy && this.#isAsOriginal(copy, key);
+  }
+
+  async #isAsOriginal(copy: S3Object, key: string): Promise<boolean> {
+    const original = await this.#bucket.head(key);
     return original !== null && this.#hasSameBytes(copy, original, key);
   }
 
@@ -316,9 +321,10 @@ export class S3DirectoryRename {
    * Whether an earlier attempt has copied this version. Where a copy gets another etag, it notes
    * that of its original.
    */
-  async #isCopy(copy: ListedKey, { key, etag, lengthBytes }: ListedKey): Promise<boolean> {
+  async #isCopy(copy: ListedKey, listed: ListedKey): Promise<boolean> {
+    const { key, etag, lengthBytes } = listed;
     if (copy.lengthBytes !== lengthBytes) return false;
-    if (copy.etag === etag) return true;
+    if (copy.etag === etag) return this.#mover.isCopyOf(copy, listed);
     const [there, original] = await Promise.all([
       this.#bucket.head(copy.key),
       this.#bucket.head(key),

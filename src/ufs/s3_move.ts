@@ -10,7 +10,7 @@ import type { ObjectBucket, Replaces, S3Object } from "./s3_client.ts";
 import { readRange, type S3Copier } from "./s3_copy.ts";
 import { S3Error } from "./s3_errors.ts";
 import { exists, IN_THE_WAY } from "./s3_keys.ts";
-import type { S3ListedObject } from "./s3_listing.ts";
+import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
 import { isFinal } from "./store_error.ts";
 import type { Confirm, UfsConfirming } from "./under_file_system.ts";
 
@@ -20,8 +20,6 @@ export const MOVES_MAX = 5;
 const COMPARED_BYTES = 8 * 1024 * 1024;
 
 /** An object with its key. */
-type Found = S3Object & { readonly key: string };
-
 /** `confirm` is called before each copy and removal: the call before may have taken long. */
 type Move = UfsConfirming & {
   /** The etag of the copy, if an earlier attempt was cut off before the removal. */
@@ -85,7 +83,7 @@ export class S3Mover {
    * edit objects, and the first copy in a store may lack its note. So the bytes decide where the
    * etags differ.
    */
-  async isCopyOf(copy: Found, original: Found): Promise<boolean> {
+  async isCopyOf(copy: ListedKey, original: ListedKey): Promise<boolean> {
     if (copy.lengthBytes !== original.lengthBytes) return false;
     if (hasSameEtag(copy, original)) return true;
     try {
@@ -103,7 +101,7 @@ export class S3Mover {
     }
   }
 
-  async #piece({ key, etag, lengthBytes }: Found, first: number): Promise<Buffer> {
+  async #piece({ key, etag, lengthBytes }: ListedKey, first: number): Promise<Buffer> {
     const last = Math.min(lengthBytes, first + COMPARED_BYTES) - 1;
     return readRange(this.#bucket, key, { first, last }, etag);
   }
