@@ -151,7 +151,7 @@ test("an archived file that no other worker has is refused for good", async () =
   }
 });
 
-test("a moved object is read under its former etag only with the known length", async () => {
+test("an object is read under its etag, or its former one, only with the known length", async () => {
   const s3 = new FakeS3();
   await s3.start();
   const ufs = () => new S3UnderFileSystem("/", s3.options);
@@ -165,12 +165,28 @@ test("a moved object is read under its former etag only with the known length", 
         const read = async (container: bigint, length: number) => {
           master.placeOf = () => ({ length });
           const call = await channel.bidi(methods.ReadBlock);
-          const openUfsBlockOptions = { ufsPath: "s3://bucket/g", mountId: 1n, blockSize: length };
+          const openUfsBlockOptions = {
+            ufsPath: "s3://bucket/g",
+            mountId: 1n,
+            blockSize: length,
+            noCache: true,
+          };
           call.send({ blockId: blockIdOf(container, 0), offset: 0, length, openUfsBlockOptions });
           for await (const { chunk } of call.responses) assert.equal(chunk?.data?.length, length);
         };
+        const changing = { message: /is being changed in the under store/ };
         await read(1n, 5);
-        await assert.rejects(read(2n, 3), { message: /is being changed in the under store/ });
+        await assert.rejects(read(2n, 3), changing);
+        // A gateway keeps the etag of a file that others change in its folder.
+        s3.objects.set("g", { bytes: Buffer.from("more bytes"), maker: undefined, etag: "old-2" });
+        await read(3n, 10);
+        await assert.rejects(read(4n, 5), changing);
+        s3.objects.set("g", {
+          bytes: Buffer.from("yet more bytes"),
+          maker: undefined,
+          etag: "old-2",
+        });
+        await assert.rejects(read(3n, 10), changing);
       },
       { ufs },
     );

@@ -34,8 +34,8 @@ export class StoreFiles {
   readonly #mounts: Pick<Mounts, "locate">;
   readonly #calls: Pick<LeaderCalls, "unary">;
   /**
-   * Fingerprints, as this machine sees them, that matched the masters' version. The version of an
-   * id never changes.
+   * Lengths and fingerprints, as this machine sees them, that matched the masters' version. The
+   * version of an id never changes.
    */
   readonly #right = new BoundedMap<InodeId, string>(KNOWN_MAX);
 
@@ -100,11 +100,12 @@ export class StoreFiles {
 
   async #check(file: File, version: UfsVersion, asked: Promise<Known> | null): Promise<void> {
     const { fingerprint, formerFingerprints, stem, lengthBytes, lastModifiedMs = 0 } = version;
-    if (this.#right.get(file.id) === fingerprint) return;
+    const seen = `${lengthBytes} ${fingerprint}`;
+    if (this.#right.get(file.id) === seen) return;
     const known = await (asked ?? this.#ask(file, false));
     const isRight = (one: string) =>
       one === fingerprint ||
-      (hasLength(known, lengthBytes) && formerFingerprints.includes(one)) ||
+      formerFingerprints.includes(one) ||
       isOfDate(one, { lastModifiedMs, lengthBytes });
     if (!isVersion(known, lengthBytes, isRight)) {
       // The fingerprint may contain a file number that differs between machines. So when the
@@ -117,7 +118,7 @@ export class StoreFiles {
           "Read it again when it is written",
         );
     }
-    this.#right.set(file.id, fingerprint);
+    this.#right.set(file.id, seen);
   }
 
   async #infoOf(fileId: InodeId, isCompared: boolean) {
@@ -168,10 +169,7 @@ function isVersion(
   lengthBytes: number,
   isRight: (fingerprint: string) => boolean,
 ): boolean {
-  if (known.fingerprint !== "") return isRight(known.fingerprint);
-  return hasLength(known, lengthBytes);
-}
-
-function hasLength(known: Known, lengthBytes: number): boolean {
-  return known.lengthBytes === undefined || known.lengthBytes === lengthBytes;
+  // A gateway keeps the etag of a file that others change in its folder.
+  if (known.lengthBytes !== undefined && known.lengthBytes !== lengthBytes) return false;
+  return known.fingerprint === "" || isRight(known.fingerprint);
 }
