@@ -165,9 +165,15 @@ function isTouched(path: string): boolean {
 
 /** Shows other containers and hosts that this process lives. @returns a function that ends it */
 function keepTouching(path: string): () => void {
+  let isTouching = false;
   const timer = setInterval(() => {
+    // Calls to a disk that hangs would take all threads of the pool.
+    if (isTouching) return;
+    isTouching = true;
     const now = new Date();
-    utimes(path, now, now, () => {}); // a disk that fails is noticed elsewhere
+    utimes(path, now, now, () => {
+      isTouching = false; // a disk that fails is noticed elsewhere
+    });
   }, TOUCH_MS);
   timer.unref();
   return () => clearInterval(timer);
