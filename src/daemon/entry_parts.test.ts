@@ -127,11 +127,13 @@ test("formatWorker() empties the data folders of all tiers and nothing else", ()
 
 test("formatWorker() refuses folders of a running worker, and folders outside of a tier", () => {
   const block = file("mem/alluxioworker/1");
-  const own = readFileSync(`/proc/${process.pid}/stat`, "utf8").split(") ")[1]?.split(" ")[19];
+  const start = readFileSync(`/proc/${process.ppid}/stat`, "utf8").split(") ")[1]?.split(" ")[19];
   const lock = file("mem/alluxioworker/unfinished/lock");
-  writeFileSync(lock, `${process.pid} ${own}`);
+  writeFileSync(lock, `${process.ppid} ${start}`);
   const path = `alluxio.worker.tieredstore.level0.dirs.path=${home}/mem`;
-  assert.throws(() => formatWorker(configure([path])), /is open in process \d+/);
+  const second = `alluxio.worker.tieredstore.level0.dirs.path=${home}/first,${home}/mem`;
+  for (const paths of [path, second])
+    assert.throws(() => formatWorker(configure([paths])), /is open in process \d+/);
   writeFileSync(lock, `${process.pid} 1`); // of a process that has ended
   for (const folder of ["/", "../", "x/../..", "."])
     assert.throws(

@@ -43,10 +43,7 @@ export type Leftovers = {
   readonly failures: readonly string[];
 };
 
-/**
- * Folder for a worker's notes, in its first folder of cached blocks. Its lock covers all folders of
- * the worker.
- */
+/** In each folder of cached blocks, for its lock. The first one has the worker's notes, too. */
 export const TEMPORARIES_FOLDER = "unfinished";
 export const NOTES_LOCK = "lock";
 

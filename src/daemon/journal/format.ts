@@ -22,8 +22,7 @@ import { formatJournal } from "../../journal/tools/journal_format.ts";
 import { crc32c } from "../../kernels/fallback.ts";
 import { requireCacheAlone } from "../../local/state_folders.ts";
 import type { JournalContent } from "../../shell/hosts/process_commands.ts";
-import { NOTES_LOCK, TEMPORARIES_FOLDER } from "../../ufs/temporary_files.ts";
-import { lockFolderAt } from "../../world/folder_lock.ts";
+import { lockFolders } from "../../worker/folder_locks.ts";
 import { makeFolder } from "../../world/folders.ts";
 import { nodeWorld } from "../../world/node_world.ts";
 import { DISKS_FILE, METASTORE_FILE } from "./metastore_files.ts";
@@ -108,20 +107,6 @@ export function blockFolders(configuration: Configuration): readonly string[] {
         `Name a folder of its own, such as ${dataFolder.defaultText}`,
       );
     });
-}
-
-/**
- * @returns a function that unlocks the folders
- * @throws RockpoolError UNAVAILABLE when a running worker uses them
- */
-function lockFolders(folders: readonly string[]): () => void {
-  const notes = join(folders[0] ?? "", TEMPORARIES_FOLDER);
-  if (!existsSync(notes)) return () => {}; // no worker ever ran here
-  return lockFolderAt(join(notes, NOTES_LOCK), {
-    subject: `The cache in ${folders.join(", ")}`,
-    remedy: "Stop that worker first: formatting would delete blocks that it is about to write",
-    onTakenOver: () => {}, // of a worker that was killed
-  });
 }
 
 /**
