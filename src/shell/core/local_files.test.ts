@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import {
   chmodSync,
+  chownSync,
   closeSync,
   lstatSync,
   mkdirSync,
@@ -143,4 +144,27 @@ test("expandLocal() refuses a wildcard that matches a name which is not UTF-8", 
   mkdirSync(latin("\xe9"));
   await assert.rejects(expandLocal(cwd, "*/*.csv"), /is not UTF-8/);
   assert.deepEqual(await expandLocal(cwd, "a*"), [join(cwd, "a")]);
+});
+
+test("writeLocal() keeps the group of a file that another of its members replaces", {
+  skip: process.getuid?.() !== 0 && "it needs root",
+}, async (context) => {
+  const [owner, member, team] = [4000, 4001, 4242];
+  const shared = mkdtempSync(join(tmpdir(), "rockpool-team-"));
+  context.after(() => rmSync(shared, { recursive: true }));
+  const path = join(shared, "file");
+  writeFileSync(path, "old");
+  chmodSync(shared, 0o777);
+  chownSync(path, owner, team);
+  const groups = process.getgroups?.() ?? [];
+  process.setgroups?.([team]);
+  process.seteuid?.(member);
+  try {
+    await write(path, "new");
+  } finally {
+    process.seteuid?.(0);
+    process.setgroups?.(groups);
+  }
+  const { uid, gid } = statSync(path);
+  assert.deepEqual([uid, gid], [member, team]);
 });

@@ -19,6 +19,7 @@ import { hasWildcard, literal, matcher } from "./paths.ts";
 import { refuseLinkToClosed } from "./standard_input.ts";
 
 const BUFFER_BYTES = 1024 * 1024;
+const SAME_OWNER = -1;
 
 /** Null when the file does not exist. */
 async function found(look: Promise<Stats>): Promise<Stats | null> {
@@ -168,11 +169,12 @@ export async function writeLocal(
   }
 }
 
-/** Only root can change the owner; otherwise the file belongs to the user who replaced it. */
+/** Only root can give a file to another owner, but each member can give it to a group. */
 async function giveTo(path: string, { uid, gid }: Stats): Promise<void> {
-  try {
-    await chown(path, uid, gid);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "EPERM") throw error; // fs throws ErrnoException only
-  }
+  for (const owner of [uid, SAME_OWNER])
+    try {
+      return await chown(path, owner, gid);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "EPERM") throw error; // fs throws ErrnoException only
+    }
 }

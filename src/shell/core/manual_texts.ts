@@ -208,7 +208,7 @@ export const MANUALS: Readonly<Record<string, Manual>> = {
   },
   "fs copyToLocal": {
     description: [
-      "A local file is replaced only when the new one is complete, and keeps its permissions; links are followed. With wildcards, the target is a folder, which is created if necessary.",
+      "A local file is replaced only when the new one is complete, and keeps its permissions; links are followed. Only root keeps another user's file with its owner, and others keep the groups that they are in. With wildcards, the target is a folder, which is created if necessary.",
       WILDCARDS,
     ],
     examples: [

@@ -259,3 +259,23 @@ test("a local name that is not UTF-8 is reported, and not taken for another file
   await assert.rejects(copied, /is not UTF-8.*\n1 not copied, 2 copied$/s);
   assert.equal(readFileSync(join(to, "a\uFFFD"), "utf8"), "UTF-8");
 });
+
+test("a local file that cannot be opened fails its copy, and makes no file", async () => {
+  const cluster = await FakeCluster.start({ masters: 1, workers: ["w1"] });
+  const files = await FileSystem.connect({ masters: cluster.masters });
+  const path = join(folder, "vanishing");
+  writeFileSync(path, "x");
+  const getStatus = files.getStatus.bind(files);
+  files.getStatus = (target, options) => {
+    rmSync(path, { force: true });
+    return getStatus(target, options);
+  };
+  try {
+    const copied = copy({ kind: "local", path }, { kind: "cluster", path: "/none", files });
+    await assert.rejects(copied, { status: "NOT_FOUND", message: /vanishing/ });
+    await assert.rejects(getStatus("/none"), { status: "NOT_FOUND" });
+  } finally {
+    await files.close();
+    await cluster.stop();
+  }
+});

@@ -439,6 +439,7 @@ export class TreeCopy {
     const { signal } = this.#console;
     signal.throwIfAborted();
     const source = await this.#source(from, entry);
+    source.on("error", () => {}); // it may fail before its pipeline begins, which then reports it
     if (to.kind === "cluster") return this.#upload(source, { from, to, entry });
     if (to.kind === "standard") return this.#print(source);
     const fill = (sink: Writable) => pipeline(source, this.#counted(entry), sink, { signal });
@@ -513,10 +514,12 @@ export class TreeCopy {
     const { signal, input } = this.#console;
     if (from.kind === "cluster") return from.files.createReadStream(from.path, { signal });
     if (from.kind === "local" && entry.isStream) return readLocalStream(from.path, signal);
-    if (from.kind === "local")
-      return createReadStream(from.path, {
-        highWaterMark: this.#options.bufferBytes ?? LOCAL_BUFFER_BYTES,
-      });
+    if (from.kind === "local") {
+      const highWaterMark = this.#options.bufferBytes ?? LOCAL_BUFFER_BYTES;
+      const file = createReadStream(from.path, { highWaterMark });
+      await once(file, "ready");
+      return file;
+    }
     if (input !== undefined) return input();
     throw new RockpoolError("INVALID_ARGUMENT", "There is no standard input", "Name a file");
   }
