@@ -5,24 +5,58 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { RockpoolError } from "../../common/errors.ts";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { S3Keys } from "../../conf/s3_keys.ts";
 import { createKey, keyLine, parseKeys, withoutKey } from "../../s3/keys.ts";
+import { lockFolderAt } from "../../world/folder_lock.ts";
 import { makeFolder } from "../../world/folders.ts";
 import { replaceFile } from "../../world/replace_file.ts";
 import { UsageError } from "../core/arguments.ts";
 import type { Command, CommandTable } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
 
+const LOCKED_MS_MAX = 10_000;
+const TRY_EVERY_MS = 20;
+
+const readKeys = (path: string) => (existsSync(path) ? readFileSync(path, "utf8") : "");
+
 /** Replaces the file in one step, so that a gateway never reads half of it. */
-function writeKeys(path: string, text: string): void {
+const writeKeys = (path: string, text: string) => replaceFile(path, text, 0o600);
+
+/** @returns a function that releases the lock */
+async function lock(path: string, signal: AbortSignal): Promise<() => void> {
+  const deadlineMs = performance.now() + LOCKED_MS_MAX;
+  for (; ; await sleep(TRY_EVERY_MS, undefined, { signal }))
+    try {
+      return lockFolderAt(`${path}.lock`, {
+        subject: `The file of access keys ${path}`,
+        remedy: "Wait for that command, or end it",
+        onTakenOver: () => {}, // left by a command that was killed
+      });
+    } catch (error) {
+      if (!isRockpoolError(error, "UNAVAILABLE") || performance.now() > deadlineMs) throw error;
+    }
+}
+
+/** Lets one command at a time change the file, so that none undoes the change of another. */
+async function change(
+  path: string,
+  signal: AbortSignal,
+  act: (text: string) => string,
+): Promise<string> {
   const { key } = S3Keys.s3KeysPath;
   makeFolder(
     dirname(path),
     `access keys (${key})`,
     `Set ${key} to a file that this user may write`,
   );
-  replaceFile(path, text, 0o600);
+  const unlock = await lock(path, signal);
+  try {
+    return act(readKeys(path));
+  } finally {
+    unlock();
+  }
 }
 
 const HEAD = "# access key, user, secret. Made by: rockpool s3 key add USER\n";
@@ -84,17 +118,18 @@ const key: Command = {
   async run(session, given) {
     const [action = "", name] = given.positional;
     const path = session.configuration.get(S3Keys.s3KeysPath);
-    const text = existsSync(path) ? readFileSync(path, "utf8") : "";
+    const { signal } = session.console;
     const act = () => {
-      if (action === "list" && name === undefined) return list(path, text);
+      if (action === "list" && name === undefined) return list(path, readKeys(path));
       if (action === "add" && name !== undefined)
-        return add(path, text, name, given.value("id") ?? name);
-      if (action === "remove" && name !== undefined) return remove(path, text, name);
+        return change(path, signal, (text) => add(path, text, name, given.value("id") ?? name));
+      if (action === "remove" && name !== undefined)
+        return change(path, signal, (text) => remove(path, text, name));
       throw new UsageError(
         `"${given.positional.join(" ")}" is none of add <user>, list, remove <key>`,
       );
     };
-    await say(session.console, act());
+    await say(session.console, await act());
     return EXIT_OK;
   },
 };
