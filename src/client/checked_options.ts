@@ -11,6 +11,9 @@ const FLAG = /^(is[A-Z]\w*|allowExists|mayOverflow|persists|replacesAtEnd|unmoun
 /** Texts that say no, and would count as true like any other. */
 const NO = /^(false|no|off|0)$/i;
 
+/** Any spelling of FREE is taken, since an action that is not known is sent as FREE. */
+const TTL_ACTION = /^([Ff][Rr][Ee][Ee]|DELETE|DELETE_ALLUXIO)$/;
+
 /** Names from Alluxio that restrict a call there, with the names here. */
 const MISTAKEN_FLAGS: ReadonlyMap<string, string> = new Map([
   ["alluxioOnly", "isAlluxioOnly"],
@@ -31,6 +34,10 @@ function remedyFor(name: string, value: unknown): string | null {
   if (name === "mode" && !Number.isInteger(value)) return "Give a number such as 0o644";
   if (name === "writeType" && !WRITE_TYPES.some((type) => type === value))
     return `Give one of ${WRITE_TYPES.join(", ")}`;
+  if (name === "ttlMs" && !Number.isInteger(value))
+    return "Give whole milliseconds, or -1 for no time to live";
+  if (name === "ttlAction" && !TTL_ACTION.test(String(value)))
+    return "Give one of FREE, DELETE, DELETE_ALLUXIO";
   return null;
 }
 

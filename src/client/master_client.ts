@@ -96,6 +96,11 @@ export type AclChange = {
   readonly isRecursive?: boolean;
 };
 
+/** Without an action, the masters would keep the former one, which may delete. */
+function ttlActionToWire(action: TtlAction): WireTtlAction {
+  return WireTtlAction[action] ?? WireTtlAction.FREE;
+}
+
 function xattrChangeOf({ xattr, removedXattr = [] }: Attributes) {
   if (removedXattr.length === 0)
     return xattr === undefined
@@ -116,7 +121,7 @@ function commonOptions(
   const id = randomBytes(16);
   return {
     ttl: ttlMs,
-    ttlAction: WireTtlAction[ttlAction],
+    ttlAction: ttlActionToWire(ttlAction),
     operationId: {
       mostSignificantBits: id.readBigInt64LE(0),
       leastSignificantBits: id.readBigInt64LE(8),
@@ -385,7 +390,7 @@ export class MasterClient {
       ...xattrChangeOf(attributes),
       commonOptions: {
         ttl: ttlMs,
-        ttlAction: ttlAction === undefined ? undefined : WireTtlAction[ttlAction],
+        ttlAction: ttlAction && ttlActionToWire(ttlAction),
         writtenFileId: fileId,
         ...seenOf(ifUnchanged),
       },

@@ -36,6 +36,9 @@ describe("wrong arguments of the TypeScript client", () => {
     "readOnly without is": (_, folder) =>
       files.mount(`${folder}/m`, join(cluster.dir, "logs"), untyped({ readOnly: true })),
     "mode as text": (path) => files.setAttribute(path, untyped({ mode: "644" })),
+    "unknown action of a time to live": (path) =>
+      files.setAttribute(path, untyped({ ttlMs: 0, ttlAction: "delete_alluxio" })),
+    "endless time to live": (path) => files.setAttribute(path, { ttlMs: Infinity }),
     "unknown write type": (path) =>
       files.writeFile(path, "new", untyped({ isOverwrite: true, writeType: "through" })),
     "unknown write type of a client": () =>
@@ -61,6 +64,12 @@ describe("wrong arguments of the TypeScript client", () => {
     for (const range of [{ start: 2, end: 4 }, { offset: 2 }, { length: 2 }])
       await assert.rejects(buffer(file.stream(untyped(range))), REFUSED);
     assert.equal(Buffer.from(await file.readAt(2, Infinity)).toString(), OLD.slice(2));
+  });
+
+  test("the action free in small letters replaces DELETE", async () => {
+    await files.writeFile("/freed", OLD, { ttlAction: "DELETE" });
+    await files.setAttribute("/freed", untyped({ ttlMs: 86_400_000, ttlAction: "free" }));
+    assert.equal((await files.getStatus("/freed")).ttlAction, "FREE");
   });
 
   test("options that do what was meant are taken", async () => {
