@@ -69,7 +69,7 @@ import type {
 } from "./options.ts";
 import type { MasterPort, WorkerPort } from "./ports.ts";
 import { Quotas } from "./quotas.ts";
-import { isLostByCreation, ReplacingStream, uploadPathFor } from "./replacing_stream.ts";
+import { createVersion, ReplacingStream } from "./replacing_stream.ts";
 import { ReplayMemory } from "./replay_memory.ts";
 import { writeContent } from "./whole_write.ts";
 
@@ -290,27 +290,25 @@ export class FileSystem {
     const { persistWaitMs = defaults.persistWaitMs, mayOverflow = defaults.mayOverflow } = options;
     const writeType = options.writeType ?? defaults.writeType;
     const writing = { writeType, persistWaitMs, mayOverflow, signal };
-    const { master } = this.#context;
+    const { master, patience } = this.#context;
     const target = parsePath(path);
-    const mayBeBeside = Boolean(options.isOverwrite && options.replacesAtEnd);
-    const isBeside = mayBeBeside && (await isLostByCreation(master, target, writing));
-    const created = await master.createFile(
-      isBeside ? uploadPathFor(target) : target,
-      {
-        isRecursive: options.isRecursive ?? true,
-        isOverwrite: !isBeside && (options.isOverwrite ?? false),
-        mode: options.mode ?? 0o666 & ~defaults.umask,
-        blockSizeBytes: options.blockSizeBytes ?? defaults.blockSizeBytes,
-        writeType,
-        replicationMin: options.replicationMin ?? defaults.replicationMin,
-        replicationMax: options.replicationMax ?? defaults.replicationMax,
-        ttlMs: options.ttlMs ?? defaults.ttlMs,
-        ttlAction: options.ttlAction ?? defaults.ttlAction,
-        xattr: options.xattr ?? new Map(),
-      },
-      signal,
-      this.#context.patience.settleMs,
-    );
+    const wanted = {
+      isRecursive: options.isRecursive ?? true,
+      mode: options.mode ?? 0o666 & ~defaults.umask,
+      blockSizeBytes: options.blockSizeBytes ?? defaults.blockSizeBytes,
+      writeType,
+      replicationMin: options.replicationMin ?? defaults.replicationMin,
+      replicationMax: options.replicationMax ?? defaults.replicationMax,
+      ttlMs: options.ttlMs ?? defaults.ttlMs,
+      ttlAction: options.ttlAction ?? defaults.ttlAction,
+      xattr: options.xattr ?? new Map(),
+    };
+    const create = (at: string, isOverwrite: boolean) =>
+      master.createFile(at, { ...wanted, isOverwrite }, signal, patience.settleMs);
+    const { created, isBeside } =
+      options.isOverwrite && options.replacesAtEnd
+        ? await createVersion(master, target, writing, create)
+        : { created: await create(target, options.isOverwrite ?? false), isBeside: false };
     const out = isBeside
       ? new ReplacingStream(target, this.#context, created, { ...writing, signal: null })
       : new FileOutStream(this.#context, created, writing);

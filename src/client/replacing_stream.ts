@@ -4,6 +4,7 @@
  * @module
  */
 import { randomBytes } from "node:crypto";
+import { isRockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import { type ClientContext, within } from "./context.ts";
 import { type FileFate, FileOutStream } from "./file_out_stream.ts";
@@ -21,17 +22,40 @@ export function uploadPathFor(path: string): string {
   return `${folder}${UPLOAD_PREFIX}${randomBytes(16).toString("hex")}`;
 }
 
-/** Whether bytes are gone as soon as a new file is created at the path. */
-export async function isLostByCreation(
-  master: MasterClient,
+type Looking = { readonly writeType: WriteType; readonly signal: Signal };
+
+/** "lost": bytes are gone as soon as a new file is created at the path. */
+async function whatIsAt(
+  master: Pick<MasterClient, "getStatus">,
   path: string,
-  { writeType, signal }: { readonly writeType: WriteType; readonly signal: Signal },
-): Promise<boolean> {
+  { writeType, signal }: Looking,
+): Promise<"nothing" | "lost" | "kept"> {
   const old = await orNull(master.getStatus(path, { loadMetadata: "ONCE" }, signal));
-  if (old === null || old.isDirectory) return false;
+  if (old === null) return "nothing";
+  if (old.isDirectory) return "kept";
   // The under store keeps its version until a file of this type is persisted. Other types remove
   // it at once, also when an incomplete file hides it.
-  return writeType !== "ASYNC_THROUGH" || (old.isCompleted && !old.isPersisted);
+  return writeType !== "ASYNC_THROUGH" || (old.isCompleted && !old.isPersisted) ? "lost" : "kept";
+}
+
+/** Creates the new version of a file: at its path, or beside it if the old one would be lost. */
+export async function createVersion<T>(
+  master: Pick<MasterClient, "getStatus">,
+  path: string,
+  looking: Looking,
+  create: (path: string, isOverwrite: boolean) => Promise<T>,
+): Promise<{ readonly created: T; readonly isBeside: boolean }> {
+  let old = await whatIsAt(master, path, looking);
+  if (old === "nothing")
+    try {
+      return { created: await create(path, false), isBeside: false };
+    } catch (error) {
+      if (!isRockpoolError(error, "ALREADY_EXISTS")) throw error;
+      // Another client has just put a file there.
+      old = await whatIsAt(master, path, looking);
+    }
+  const isBeside = old === "lost";
+  return { created: await create(isBeside ? uploadPathFor(path) : path, !isBeside), isBeside };
 }
 
 export class ReplacingStream extends FileOutStream {

@@ -10,6 +10,7 @@ import { buffer } from "node:stream/consumers";
 import { after, before, describe, test } from "node:test";
 import { closed } from "../../src/client/closed.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
+import { MasterClient } from "../../src/client/master_client.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const BLOCK_BYTES = 256 * 1024;
@@ -112,6 +113,24 @@ describe("versions of a file in the TypeScript client", () => {
       assert.equal((await copy(join(cluster.dir, "new"))).exit, 0);
       assert.deepEqual([await read(path), await names(dirname(path))], ["new", ["f"]]);
     });
+
+  test("a file that arrives as a write begins outlasts its failure", async (t) => {
+    const path = "/arrives/f";
+    const { createFile } = MasterClient.prototype;
+    t.mock.method(
+      MasterClient.prototype,
+      "createFile",
+      async function (this: MasterClient, ...given: Parameters<typeof createFile>) {
+        t.mock.restoreAll();
+        await files.writeFile(path, "old", { writeType: "CACHE_THROUGH" });
+        return createFile.apply(this, given);
+      },
+    );
+    const how = { writeType: "CACHE_THROUGH", isOverwrite: true, replacesAtEnd: true } as const;
+    const out = await files.createFile(path, how);
+    await closed(out.destroy());
+    assert.deepEqual([await names("/arrives"), await read(path)], [["f"], "old"]);
+  });
 
   test("a plain overwrite needs room for one version only", async () => {
     await files.writeFile("/tight/f", LONG, { writeType: "MUST_CACHE" });
