@@ -6,10 +6,11 @@
  * rename, both by rsync and with tar; a folder is copied file by file.
  * @module
  */
-import { spawn } from "node:child_process";
-import { accessSync, constants, statSync } from "node:fs";
+import { accessSync, constants } from "node:fs";
+import { open } from "node:fs/promises";
 import { basename, delimiter, dirname, join } from "node:path";
 import { quote } from "../common/quote.ts";
+import { Archive, asPattern } from "./archive.ts";
 import { type HostOutcome, inParallel } from "./group.ts";
 import { type HostResult, type HostRunner, runProgram } from "./host_runner.ts";
 import type { HostEntry } from "./hosts_file.ts";
@@ -44,9 +45,6 @@ function hasProgram(name: string): boolean {
 
 const ok = (stdout: string): HostResult => ({ exitCode: 0, stdout, stderr: "", trouble: null });
 
-/** For rsync and tar, in which `*`, `?` and `[` stand for other characters. */
-const asPattern = (name: string) => name.replace(/[*?[\]\\]/g, "\\$&");
-
 async function byRsync(
   runner: HostRunner,
   entry: HostEntry,
@@ -79,31 +77,13 @@ async function byTar(
   runner: HostRunner,
   entry: HostEntry,
   path: string,
-  isFolder: boolean,
-  own: readonly string[],
-  from = path,
+  archive: Archive,
 ): Promise<HostResult> {
-  const folder = isFolder ? from : dirname(path);
-  const name = isFolder ? "." : basename(path);
-  const left = own.map((each) => `--exclude=./${asPattern(each)}`);
-  const words = [...left, "-C", folder, isFolder ? "-czf" : "-chzf", "-", "--", name];
-  const tar = spawn("tar", ["--anchored", ...words], {
-    stdio: ["ignore", "pipe", "ignore"],
-  });
-  let problem: string | null = null;
-  const ended = new Promise<void>((done) => {
-    tar.once("error", (error) => {
-      problem = `tar: ${error.message}`;
-      done();
-    });
-    // Waits for "exit", not "close", since ssh reads the output of tar, not this process.
-    tar.once("exit", (code) => {
-      if (code !== 0) problem ??= `tar ended with exit code ${code} here`;
-      done();
-    });
-  });
-  const made = `.${basename(path)}.copy`;
-  const into = isFolder ? path : `${folder}/${made}.dir`;
+  const { isFolder } = archive;
+  const { path: packed, trouble } = await archive.packed(runner.signal);
+  if (trouble !== null) return { exitCode: 1, stdout: "", stderr: "", trouble };
+  const name = basename(path);
+  const into = isFolder ? path : `${dirname(path)}/.${name}.copy.dir`;
   const lines = [
     `echo ${quote(ARRIVED)}`,
     `mkdir -p ${quote(into)} || exit 1`,
@@ -112,16 +92,11 @@ async function byTar(
       ? []
       : [`mv -f ${quote(`${into}/${name}`)} ${quote(path)} || exit 1`, `rmdir ${quote(into)}`]),
   ];
-  const result = await runner.script(entry, shellScript(lines), {
-    timeoutMs: COPY_WITHIN_MS,
-    input: tar,
-  });
-  tar.kill();
-  await ended;
-  if (result.trouble !== null || result.exitCode !== 0) return result;
-  return problem === null
-    ? ok("copied by tar over ssh")
-    : { ...result, exitCode: 1, trouble: problem };
+  const file = await open(packed);
+  const result = await runner
+    .script(entry, shellScript(lines), { timeoutMs: COPY_WITHIN_MS, input: file.fd })
+    .finally(() => file.close());
+  return result.trouble === null && result.exitCode === 0 ? ok("copied by tar over ssh") : result;
 }
 
 /** Copies the content of a folder here into another folder on a host, by tar over ssh. */
@@ -131,7 +106,8 @@ export function sendFolder(
   from: string,
   to: string,
 ): Promise<HostResult> {
-  return byTar(runner, entry, to, true, [], from);
+  const archive = new Archive(from, []);
+  return byTar(runner, entry, to, archive).finally(() => archive.remove());
 }
 
 async function copyTo(
@@ -139,8 +115,9 @@ async function copyTo(
   entry: HostEntry,
   path: string,
   own: readonly string[],
+  archive: Archive,
 ): Promise<HostResult> {
-  const isFolder = statSync(path).isDirectory();
+  const { isFolder } = archive;
   const parent = isFolder ? path : dirname(path);
   const prepare = [
     `echo ${quote(ARRIVED)}`,
@@ -150,7 +127,9 @@ async function copyTo(
   const ready = await runner.script(entry, shellScript(prepare));
   if (ready.trouble !== null || ready.exitCode !== 0) return ready;
   const canSync = ready.stdout.includes(HAS_RSYNC) && hasProgram("rsync");
-  return (canSync ? byRsync : byTar)(runner, entry, path, isFolder, own);
+  return canSync
+    ? byRsync(runner, entry, path, isFolder, own)
+    : byTar(runner, entry, path, archive);
 }
 
 /** @returns one result for each host except this one */
@@ -158,14 +137,15 @@ export async function copyToHosts(options: CopyOptions): Promise<readonly HostOu
   const { runner, hosts, path, own = [], say } = options;
   const isLocal = await inParallel(hosts, COPIES_AT_ONCE, (entry) => runner.isLocal(entry));
   const others = hosts.filter((_, at) => isLocal[at] !== true);
+  const archive = new Archive(path, own);
   return inParallel(others, COPIES_AT_ONCE, async (entry) => {
-    const result = await copyTo(runner, entry, path, own);
+    const result = await copyTo(runner, entry, path, own, archive);
     const isOk = result.exitCode === 0 && result.trouble === null;
     const why = result.trouble ?? lastLine(result);
     const line = isOk ? `${result.stdout}: ${path}` : `[ FAILED ] not copied: ${why}`;
     await say(`${entry.host}: ${line}`);
     return { entry, result, isOk, line };
-  });
+  }).finally(() => archive.remove());
 }
 
 function lastLine({ stderr, exitCode }: HostResult): string {

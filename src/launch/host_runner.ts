@@ -91,14 +91,14 @@ export function runProgram(
     readonly signals: readonly AbortSignal[];
     readonly env: NodeJS.ProcessEnv;
     readonly cwd?: string;
-    /** A process whose output is the input of this program. */
-    readonly input?: ChildProcess;
+    /** The descriptor of a file that is the input of this program. */
+    readonly input?: number;
   },
 ): Promise<Ended> {
   const { timeoutMs, signals, env, cwd, input } = options;
   return new Promise((resolve) => {
     const child = spawn(program, words, {
-      stdio: [input?.stdout ?? "ignore", "pipe", "pipe"],
+      stdio: [input ?? "ignore", "pipe", "pipe"],
       env,
       ...(cwd === undefined ? {} : { cwd }),
     });
@@ -199,12 +199,12 @@ export class HostRunner {
 
   /**
    * Runs a script from `remote_shell` on another host.
-   * @param input a process whose output the script reads
+   * @param input the descriptor of a file that the script reads
    */
   async script(
     entry: HostEntry,
     script: string,
-    options: RunOptions & { readonly input?: ChildProcess } = {},
+    options: RunOptions & { readonly input?: number } = {},
   ): Promise<HostResult> {
     const words = [...this.sshWords, "-T", ...sshTarget(entry), script];
     const ended = await runProgram("ssh", words, {
