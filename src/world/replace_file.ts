@@ -2,12 +2,47 @@
  * Replaces small files, such as keys, in one step.
  * @module
  */
-import { chmodSync, renameSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  fchmodSync,
+  fchownSync,
+  fsyncSync,
+  lstatSync,
+  openSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 
-/** A reader gets the old text or the new one, also after a crash. */
+/**
+ * A reader gets the old text or the new one, also after a crash. Root leaves the file to its owner,
+ * who may be the user of the daemons.
+ */
 export function replaceFile(path: string, text: string, mode: number): void {
   const next = `${path}.new`;
-  writeFileSync(next, text, { mode, flush: true });
-  chmodSync(next, mode); // an earlier file may have been there
+  const old = lstatSync(path, { throwIfNoEntry: false });
+  rmSync(next, { force: true }); // left by a crash
+  const file = openSync(next, "wx", mode);
+  try {
+    writeFileSync(file, text);
+    fchmodSync(file, mode); // whatever the umask
+    if (old !== undefined && old.uid !== 0 && process.geteuid?.() === 0) giveBack(file, old);
+    fsyncSync(file);
+  } finally {
+    closeSync(file);
+  }
   renameSync(next, path);
+}
+
+function giveBack(
+  file: number,
+  { uid, gid }: { readonly uid: number; readonly gid: number },
+): void {
+  try {
+    fchownSync(file, uid, gid);
+  } catch (error) {
+    // On NFS and in containers, root may lack the right.
+    const { code = "" } = error as NodeJS.ErrnoException; // fs throws nothing else
+    if (!["EPERM", "EINVAL"].includes(code)) throw error;
+  }
 }

@@ -3,74 +3,29 @@
  * this host read (`src/s3/keys.ts`).
  * @module
  */
-import { existsSync, readFileSync } from "node:fs";
-import { dirname } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../common/errors.ts";
 import { S3Keys } from "../../conf/s3_keys.ts";
 import { createKey, keyLine, parseKeys, withoutKey } from "../../s3/keys.ts";
-import { lockFolderAt } from "../../world/folder_lock.ts";
-import { makeFolder } from "../../world/folders.ts";
-import { replaceFile } from "../../world/replace_file.ts";
 import { UsageError } from "../core/arguments.ts";
 import type { Command, CommandTable } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
-
-const LOCKED_MS_MAX = 10_000;
-const TRY_EVERY_MS = 20;
-
-const readKeys = (path: string) => (existsSync(path) ? readFileSync(path, "utf8") : "");
-
-/** Replaces the file in one step, so that a gateway never reads half of it. */
-const writeKeys = (path: string, text: string) => replaceFile(path, text, 0o600);
-
-/** @returns a function that releases the lock */
-async function lock(path: string, signal: AbortSignal): Promise<() => void> {
-  const deadlineMs = performance.now() + LOCKED_MS_MAX;
-  for (; ; await sleep(TRY_EVERY_MS, undefined, { signal }))
-    try {
-      return lockFolderAt(`${path}.lock`, {
-        subject: `The file of access keys ${path}`,
-        remedy: "Wait for that command, or end it",
-        onTakenOver: () => {}, // left by a command that was killed
-      });
-    } catch (error) {
-      if (!isRockpoolError(error, "UNAVAILABLE") || performance.now() > deadlineMs) throw error;
-    }
-}
-
-/** Lets one command at a time change the file, so that none undoes the change of another. */
-async function change(
-  path: string,
-  signal: AbortSignal,
-  act: (text: string) => string,
-): Promise<string> {
-  const { key } = S3Keys.s3KeysPath;
-  makeFolder(
-    dirname(path),
-    `access keys (${key})`,
-    `Set ${key} to a file that this user may write`,
-  );
-  const unlock = await lock(path, signal);
-  try {
-    return act(readKeys(path));
-  } finally {
-    unlock();
-  }
-}
+import { changeSecrets, readSecrets } from "./secrets_file.ts";
 
 const HEAD = "# access key, user, secret. Made by: rockpool s3 key add USER\n";
 
-function add(path: string, text: string, user: string, id: string): string {
-  if (parseKeys(text, path).has(id))
-    throw new RockpoolError(
-      "ALREADY_EXISTS",
-      `There is an access key ${id} already`,
-      "Name another one with --id, or remove it first",
-    );
+type Change = (changed: (text: string) => string) => Promise<void>;
+
+async function add(path: string, change: Change, user: string, id: string): Promise<string> {
   const made = createKey(id, user);
-  const before = text === "" ? HEAD : text.replace(/\n*$/, "\n");
-  writeKeys(path, `${before}${keyLine(made)}`);
+  await change((text) => {
+    if (parseKeys(text, path).has(id))
+      throw new RockpoolError(
+        "ALREADY_EXISTS",
+        `There is an access key ${id} already`,
+        "Name another one with --id, or remove it first",
+      );
+    return `${text === "" ? HEAD : text.replace(/\n*$/, "\n")}${keyLine(made)}`;
+  });
   return [
     `User ${user} can use the S3 API with:`,
     `  AWS_ACCESS_KEY_ID=${made.id}`,
@@ -85,14 +40,15 @@ function list(path: string, text: string): string {
   return ["ACCESS KEY\tUSER", ...keys.map(({ id, user }) => `${id}\t${user}`)].join("\n");
 }
 
-function remove(path: string, text: string, id: string): string {
-  if (!parseKeys(text, path).has(id))
+async function remove(path: string, change: Change, id: string): Promise<string> {
+  await change((text) => {
+    if (parseKeys(text, path).has(id)) return withoutKey(text, id);
     throw new RockpoolError(
       "NOT_FOUND",
       `There is no access key ${id} in ${path}`,
       "See the keys with: rockpool s3 key list",
     );
-  writeKeys(path, withoutKey(text, id));
+  });
   return `Access key ${id} was removed`;
 }
 
@@ -118,13 +74,13 @@ const key: Command = {
   async run(session, given) {
     const [action = "", name] = given.positional;
     const path = session.configuration.get(S3Keys.s3KeysPath);
-    const { signal } = session.console;
+    const file = { path, content: "access keys", key: S3Keys.s3KeysPath.key };
+    const change: Change = (changed) => changeSecrets(file, session.console.signal, changed);
     const act = () => {
-      if (action === "list" && name === undefined) return list(path, readKeys(path));
+      if (action === "list" && name === undefined) return list(path, readSecrets(path));
       if (action === "add" && name !== undefined)
-        return change(path, signal, (text) => add(path, text, name, given.value("id") ?? name));
-      if (action === "remove" && name !== undefined)
-        return change(path, signal, (text) => remove(path, text, name));
+        return add(path, change, name, given.value("id") ?? name);
+      if (action === "remove" && name !== undefined) return remove(path, change, name);
       throw new UsageError(
         `"${given.positional.join(" ")}" is none of add <user>, list, remove <key>`,
       );

@@ -7,20 +7,18 @@
  * @module
  */
 import { randomBytes } from "node:crypto";
-import { accessSync, constants, existsSync, readFileSync } from "node:fs";
-import { dirname } from "node:path";
+import { accessSync, constants, existsSync } from "node:fs";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { EdgeKeys } from "../../conf/edge_keys.ts";
 import { formatHostPort } from "../../conf/key_spec.ts";
 import { dialTls } from "../../conf/security_keys.ts";
 import { parseTokens, tokensWithout } from "../../edge/tokens.ts";
-import { makeFolder } from "../../world/folders.ts";
-import { replaceFile } from "../../world/replace_file.ts";
 import { type Command, type CommandTable, errorText } from "../core/command.ts";
 import { EXIT_OK, forReader, say } from "../core/console.ts";
 import { askMasters } from "../core/master_probe.ts";
 import type { Session } from "../core/session.ts";
 import { lifeOf, login, logout } from "./login.ts";
+import { changeSecrets, readSecrets } from "./secrets_file.ts";
 
 const TOKEN_BYTES = 24;
 const PATIENCE_MS = 10_000;
@@ -29,7 +27,7 @@ const HEAD = "# user, read or write, token. Made by: rockpool token add USER\n";
 
 function fileOf(session: Session): { readonly path: string; readonly text: string } {
   const path = session.configuration.get(EdgeKeys.edgeTokensPath);
-  const text = existsSync(path) ? readFileSync(path, "utf8") : "";
+  const text = readSecrets(path);
   parseTokens(text, path); // so that no command builds on a broken file
   return { path, text };
 }
@@ -45,11 +43,10 @@ function fileIfReadable(session: Session): { readonly path: string; readonly tex
   return fileOf(session);
 }
 
-/** Replaces the file in one step, so that a daemon never reads half of it. */
-function put(path: string, text: string): void {
+function change(session: Session, changed: (text: string) => string): Promise<void> {
   const { key } = EdgeKeys.edgeTokensPath;
-  makeFolder(dirname(path), `tokens (${key})`, `Set ${key} to a file that this user may write`);
-  replaceFile(path, text, 0o600);
+  const { path } = fileOf(session);
+  return changeSecrets({ path, content: "tokens", key }, session.console.signal, changed);
 }
 
 /** Whether the cluster runs and can keep tokens itself. */
@@ -77,11 +74,10 @@ async function inCluster<T>(
 }
 
 async function addToFile(session: Session, user: string, isReadOnly: boolean): Promise<string> {
-  const { path, text } = fileOf(session);
   const token = randomBytes(TOKEN_BYTES).toString("hex");
   const line = `${user} ${isReadOnly ? "read" : "write"} ${token}\n`;
   parseTokens(line, "the new entry"); // checks the user's name
-  put(path, `${text === "" ? HEAD : text.replace(/\n*$/, "\n")}${line}`);
+  await change(session, (text) => `${text === "" ? HEAD : text.replace(/\n*$/, "\n")}${line}`);
   return token;
 }
 
@@ -173,11 +169,10 @@ const list: Command = {
 };
 
 /** @returns whether the file had tokens of this user */
-function removeFromFile(session: Session, user: string): boolean {
-  const { path, text } = fileIfReadable(session);
-  const kept = tokensWithout(text, user);
-  if (kept === text) return false;
-  put(path, kept);
+async function removeFromFile(session: Session, user: string): Promise<boolean> {
+  const { text } = fileIfReadable(session);
+  if (tokensWithout(text, user) === text) return false;
+  await change(session, (now) => tokensWithout(now, user));
   return true;
 }
 
@@ -200,7 +195,7 @@ const remove: Command = {
   async run(session, given) {
     const [name = ""] = given.positional;
     const { path } = fileIfReadable(session);
-    const wasInFile = removeFromFile(session, name);
+    const wasInFile = await removeFromFile(session, name);
     if (wasInFile) await say(session.console, `The tokens of ${name} are removed from ${path}`);
     const count = await removeFromCluster(session, name, wasInFile);
     if (count > 0) await say(session.console, `${count} of the cluster's tokens ended`);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { appendFileSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -23,4 +23,19 @@ test("s3 key add keeps the key that another command adds meanwhile", async () =>
   assert.equal((await adding).exit, 0);
   assert.match((await key("list")).printed, /bob\tbob\nann\tann/);
   assert.deepEqual(readdirSync(folder), ["keys"]);
+});
+
+test("token remove keeps the token that another command adds meanwhile", async () => {
+  const path = join(folder, "tokens");
+  const token = (...words: string[]) =>
+    run("token", ...words, `-Drockpool.edge.tokens.path=${path}`);
+  await token("add", "ann");
+  const unlock = lockFolderAt(`${path}.lock`, { subject: "", remedy: "", onTakenOver: () => {} });
+  const removing = token("remove", "ann");
+  assert.match((await token("list")).printed, /^ann\twrite\n$/);
+  await turn();
+  appendFileSync(path, `bob read ${"b".repeat(48)}\n`);
+  unlock();
+  assert.equal((await removing).exit, 0);
+  assert.match((await token("list")).printed, /^bob\tread\n$/);
 });
