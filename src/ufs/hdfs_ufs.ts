@@ -402,7 +402,10 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     const isExact = isMeant !== undefined && !before.isDirectory;
     if (isExact && !(await this.#isMeant(clean, before, isMeant))) throw othersStay(path);
     // An exact removal is not repeated here: others may have appended to the file by then.
-    return this.#remove(clean, isRecursive, isExact ? null : before.fileId, confirm);
+    if (await this.#remove(clean, isRecursive, isExact ? null : before.fileId, confirm))
+      return true;
+    await this.#folder.require();
+    return false;
   }
 
   /** Whether a file is of the version to remove, and has no bytes that its status does not show. */
@@ -434,7 +437,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
         const mayRetry = fileId !== null && attempt < REMOVE_ATTEMPTS_MAX;
         if (!isRockpoolError(error, "UNAVAILABLE") || !mayRetry) throw error;
         // It may be done, and the name may be somebody else's by now.
-        if ((await this.status(clean))?.fileId !== fileId) return true;
+        if ((await this.#find(clean))?.fileId !== fileId) return true;
       }
     }
   }

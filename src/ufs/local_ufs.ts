@@ -183,6 +183,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     if (path === this.#root) return true;
     for (let at = dirname(path), isThere = true; ; at = dirname(at))
       try {
+        if (!isInside(this.#root, at)) return false; // the root was missing, and may be back
         // One call at a time: each call to a store that hangs blocks a thread.
         const folder = await realpath(at);
         if (performance.now() < this.#rootUntilMs && isInside(this.#realRoot, folder))
@@ -517,8 +518,9 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         return true;
       } catch (error) {
         // It never existed, or another program has removed it or its folder.
-        if (leadsNowhere(error)) return false;
-        throw error;
+        if (!leadsNowhere(error)) throw error;
+        await this.#locateToChange(path); // fails if the whole store has gone away
+        return false;
       }
     });
   }
@@ -542,13 +544,14 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       const clean = await this.#locateToChange(path);
       if (clean === this.#root) throw rootStays(path);
       const stats = await lstat(clean).catch(nullIfNowhere);
-      if (stats === null) return null;
-      if (!stats.isDirectory() && !stats.isSymbolicLink()) return clean;
+      if (stats !== null && !stats.isDirectory() && !stats.isSymbolicLink()) return clean;
       const tree = this.#treeFor(check, known);
-      const left = stats.isDirectory() ? await removeKnownIn(tree, clean, known) : null;
+      const left = stats?.isDirectory() ? await removeKnownIn(tree, clean, known) : null;
       check();
-      if (stats.isSymbolicLink()) await unlink(clean);
-      await syncFolder(dirname(clean)).catch(nullIfNowhere);
+      if (stats?.isSymbolicLink()) await unlink(clean);
+      if (stats !== null) await syncFolder(dirname(clean)).catch(nullIfNowhere);
+      // Files that went away with the store half way only seem to be removed.
+      await this.#locateToChange(path);
       return left;
     });
   }

@@ -19,7 +19,6 @@ export const MOVES_MAX = 5;
 
 const COMPARED_BYTES = 8 * 1024 * 1024;
 
-/** An object with its key. */
 /** `confirm` is called before each copy and removal: the call before may have taken long. */
 type Move = UfsConfirming & {
   /** The etag of the copy, if an earlier attempt was cut off before the removal. */

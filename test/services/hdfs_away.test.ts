@@ -66,6 +66,13 @@ describe("a folder of HDFS that is away", {
     await put(told, "/new/d/b");
   });
 
+  test("fails a removal that is under way", async () => {
+    const store = storeAt("/going", new KnownDisks(null));
+    await put(store, "/going/a");
+    const confirm = () => others.rename("/going", "/gone");
+    await assert.rejects(store.remove("/going/a", false, { confirm }), IS_AWAY);
+  });
+
   test("keeps its files in a cluster, also under a leader that never used it", async (context) => {
     await put(others, "/root/old");
     await put(others, "/mounted/old");

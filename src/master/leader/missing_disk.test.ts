@@ -52,6 +52,42 @@ test("the rename of a file that replaces another one waits for the folder that h
   assert.deepEqual(readdirSync(folder), ["new"]);
 });
 
+test("a rename waits for a folder that is moved away in the middle of it", async () => {
+  const folder = newFolder();
+  const away = `${folder}-away`;
+  const ufs = new LocalUnderFileSystem(folder, { disks: new KnownDisks(null) });
+  writeFileSync(`${folder}/new`, "new");
+  writeFileSync(`${folder}/old`, "old");
+  const master = createMasterFixture({ ufs, rootUfsUri: folder });
+  await list(master, "/");
+  const rename = ufs.rename.bind(ufs);
+  ufs.rename = (from, to, options) => {
+    ufs.rename = rename;
+    return rename(from, to, { ...options, confirmStep: () => renameSync(folder, away) });
+  };
+  const options = { isOverwrite: true, persists: false };
+  const renamed = master.fileSystem.rename(root, at("/new"), at("/old"), options);
+  const isDelayed = until(() => master.events.some(({ kind }) => kind === "intentDelayed"));
+  await Promise.race([isDelayed, renamed.then(() => assert.fail("it counts as done"))]);
+  renameSync(away, folder);
+  master.world.pass(100);
+  await renamed;
+  assert.deepEqual(readdirSync(folder), ["old"]);
+});
+
+test("a removal fails when the folder is moved away in the middle of it", async () => {
+  const folder = newFolder();
+  const away = `${folder}-away`;
+  const ufs = new LocalUnderFileSystem(folder, { disks: new KnownDisks(null) });
+  mkdirSync(`${folder}/d`);
+  writeFileSync(`${folder}/d/f`, "x");
+  const confirm = () => void (existsSync(folder) && renameSync(folder, away));
+  await assert.rejects(ufs.remove(`${folder}/d/f`, false, { confirm }), /is not there/);
+  renameSync(away, folder);
+  const known = { child: () => "file" as const, confirm };
+  await assert.rejects(ufs.removeKnown(`${folder}/d`, known), /is not there/);
+});
+
 test("a new cluster makes the folder of its root, which had files of an earlier one", async () => {
   const folder = newFolder();
   const ufs = new LocalUnderFileSystem(folder, { disks: new KnownDisks(null) });

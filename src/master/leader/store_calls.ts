@@ -289,6 +289,9 @@ export class StoreCalls {
       const isFull = isRockpoolError(error, "RESOURCE_EXHAUSTED");
       const mayBeDone = isMissing || isFull || isRockpoolError(error, "ALREADY_EXISTS");
       if (!mayBeDone || (await store.status(from)) !== null) throw error;
+      // A store that has gone away meanwhile lacks the old name, too. It may be back by now.
+      await this.#requireStore(fromUfsPath);
+      if ((await store.status(from)) !== null) throw error;
       return null;
     }
   }
