@@ -93,6 +93,7 @@ export function installsAndStarts(launched: LaunchedCluster): void {
     // Each host keeps its own key.
     mkdirSync(launched.hosts.path("m1", "conf/security"), { recursive: true });
     launched.writeConf("security/key.pem", "of m1");
+    launched.writeConf("security/next-ca.pem", "with the key of a CA");
     launched.writeConf("security/ca.pem", "of all");
     await launched.run("copyDir", join(launched.hosts.installation, "conf"));
     for (const name of ["w1", "w2"] as const) {
@@ -100,7 +101,8 @@ export function installsAndStarts(launched: LaunchedCluster): void {
         readFileSync(launched.hosts.path(name, "conf/security/ca.pem"), "utf8"),
         "of all",
       );
-      assert.equal(existsSync(launched.hosts.path(name, "conf/security/key.pem")), false);
+      for (const own of ["key.pem", "next-ca.pem"])
+        assert.equal(existsSync(launched.hosts.path(name, `conf/security/${own}`)), false);
     }
     for (const name of ALL)
       rmSync(launched.hosts.path(name, "conf/security"), { recursive: true, force: true });

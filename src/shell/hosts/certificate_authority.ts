@@ -21,7 +21,7 @@ import { type KeyPair, makeCa } from "../../tls/openssl.ts";
 import { replaceFile } from "../../world/replace_file.ts";
 
 export const CA_KEY_FILE = "ca-key.pem";
-const NEXT_FILE = "next-ca.pem";
+export const NEXT_FILE = "next-ca.pem";
 const CA_DAYS = 3650;
 const CERTIFICATES = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]+-----END [A-Z ]*PRIVATE KEY-----/;
@@ -57,6 +57,12 @@ export async function openAuthority(folder: string, mayMake: boolean): Promise<A
   const paths = { cert: join(folder, CA_FILE), key: join(folder, CA_KEY_FILE) };
   if (existsSync(paths.key) && existsSync(paths.cert))
     return authorityOf(readFileSync(paths.cert, "utf8"), readFileSync(paths.key, "utf8"), folder);
+  if (existsSync(paths.key))
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      `The key of the cluster's CA is here, but its certificate ${paths.cert} is missing`,
+      `Copy that file from another host or a client. For a new CA, remove ${paths.key} and run \`security init\``,
+    );
   if (existsSync(paths.cert) || !mayMake)
     throw new RockpoolError(
       "FAILED_PRECONDITION",

@@ -13,11 +13,11 @@ import { SecurityKeys } from "../../conf/security_keys.ts";
 import { sendFolder } from "../../launch/copy_files.ts";
 import { inParallel } from "../../launch/group.ts";
 import type { HostResult, HostRunner } from "../../launch/host_runner.ts";
-import type { HostEntry } from "../../launch/hosts_file.ts";
+import { type HostEntry, hostKey } from "../../launch/hosts_file.ts";
 import { ARRIVED, shellScript } from "../../launch/remote_shell.ts";
 import { CA_FILE, CERTIFICATE_FILE, KEY_FILE } from "../../tls/certificates.ts";
 import { type KeyPair, makeCertificate } from "../../tls/openssl.ts";
-import { joinKeyFiles, newKeyFile, SECRETS_FILE } from "../../tls/sealed_options.ts";
+import { joinKeyFiles, newKeyFile, parseKeyFile, SECRETS_FILE } from "../../tls/sealed_options.ts";
 import { replaceFile } from "../../world/replace_file.ts";
 import { allHosts, hostRunnerOf } from "../core/cluster_hosts.ts";
 import { say, sayError } from "../core/console.ts";
@@ -37,6 +37,8 @@ export type Order = {
   readonly folder: string;
   readonly authority: Authority;
   readonly secrets: string;
+  /** Why the keys of a host are not among `secrets`, by `hostKey`. Such a host gets nothing. */
+  readonly unread: ReadonlyMap<string, string>;
 };
 
 function put(folder: string, { authority, secrets }: Order, own: KeyPair | null): void {
@@ -57,6 +59,8 @@ function requireSuccess({ trouble, exitCode, stderr }: HostResult): void {
  */
 export async function send(order: Order, entry: HostEntry, own: KeyPair | null): Promise<void> {
   const { runner, folder } = order;
+  const why = order.unread.get(hostKey(entry));
+  if (why !== undefined) throw new Error(`its ${SECRETS_FILE} cannot be read: ${why}`);
   if (await runner.isLocal(entry)) return put(folder, order, own);
   const parcel = mkdtempSync(join(tmpdir(), "rockpool-certificates-"));
   const arrivals = join(folder, ARRIVALS);
@@ -97,23 +101,38 @@ async function fileOn(runner: HostRunner, entry: HostEntry, path: string): Promi
 }
 
 /**
+ * The keys that a daemon finds in the text, one a line.
+ * @throws RockpoolError INVALID_ARGUMENT for other text, which may be a mistyped key
+ */
+function keysIn(text: string, path: string): string {
+  return parseKeyFile(text, path)
+    .map(({ key }) => `${Buffer.from(key).toString("hex")}\n`)
+    .join("");
+}
+
+/**
  * The keys for secret options of mounts: all that the hosts have, since only they open what they
  * have sealed. Makes one for a cluster without any.
  */
-async function secretsOf(
+export async function secretsOf(
   runner: HostRunner,
   hosts: readonly HostEntry[],
   folder: string,
-): Promise<string> {
+): Promise<Pick<Order, "secrets" | "unread">> {
   const path = join(folder, SECRETS_FILE);
-  const there = await inParallel(hosts, HOSTS_AT_ONCE, (entry) =>
-    // A host that cannot be reached gets no certificate either, which is reported then.
-    fileOn(runner, entry, path).catch(() => ""),
-  );
-  const here = existsSync(path) ? readFileSync(path, "utf8") : "";
+  const unread = new Map<string, string>();
+  const there = await inParallel(hosts, HOSTS_AT_ONCE, async (entry) => {
+    try {
+      return keysIn(await fileOn(runner, entry, path), path);
+    } catch (error) {
+      unread.set(hostKey(entry), messageOf(error));
+      return "";
+    }
+  });
+  const here = existsSync(path) ? keysIn(readFileSync(path, "utf8"), path) : "";
   const secrets = joinKeyFiles([here, ...there]) || newKeyFile();
   replaceFile(path, secrets, 0o600);
-  return secrets;
+  return { secrets, unread };
 }
 
 export async function orderFor(
@@ -123,8 +142,7 @@ export async function orderFor(
 ): Promise<Order> {
   const runner = hostRunnerOf(session, mainScript);
   const folder = session.configuration.get(SecurityKeys.securityDir);
-  const secrets = await secretsOf(runner, allHosts(session), folder);
-  return { runner, folder, authority, secrets };
+  return { runner, folder, authority, ...(await secretsOf(runner, allHosts(session), folder)) };
 }
 
 /**

@@ -28,7 +28,7 @@ import { allHosts, hostRunnerOf, hostsOf } from "../core/cluster_hosts.ts";
 import type { Command, CommandTable } from "../core/command.ts";
 import { EXIT_FAILED, EXIT_OK, say, sayError } from "../core/console.ts";
 import type { Session } from "../core/session.ts";
-import { CA_KEY_FILE } from "./certificate_authority.ts";
+import { CA_KEY_FILE, NEXT_FILE } from "./certificate_authority.ts";
 import { copyToOthers } from "./copy_to_others.ts";
 import { HostDaemon } from "./host_daemon.ts";
 import type { ProcessParts } from "./process_commands.ts";
@@ -236,7 +236,7 @@ function initFormat(parts: ProcessParts): Command {
 /** Certificates and keys of this host within a folder, as paths from there. */
 function ownFilesIn(folder: string, configuration: Configuration): readonly string[] {
   return pathsWithin(folder, configuration.get(SecurityKeys.securityDir)).flatMap((security) =>
-    [CERTIFICATE_FILE, KEY_FILE, CA_KEY_FILE].map((name) => join(security, name)),
+    [CERTIFICATE_FILE, KEY_FILE, CA_KEY_FILE, NEXT_FILE].map((name) => join(security, name)),
   );
 }
 
