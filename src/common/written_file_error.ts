@@ -24,3 +24,12 @@ export function removedOnceCreated(path: string): RockpoolError {
     "Write it again, or to another path",
   );
 }
+
+/** The error for a file of which a former writer of its path has got a block. */
+export function writtenByOthers(path: string): RockpoolError {
+  return new RockpoolError(
+    "ABORTED",
+    `${path} is not completed: another program that has this path open has written into it`,
+    "End that program, and write the file again",
+  );
+}

@@ -55,7 +55,7 @@ export type Operation = {
    * content found. "" is an empty file.
    */
   readonly content?: string;
-  /** create, stat: id of the inode. */
+  /** create, stat, complete: id of the inode. */
   readonly id?: string;
   readonly isDirectory?: boolean;
   readonly isCompleted?: boolean;

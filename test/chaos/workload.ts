@@ -347,10 +347,17 @@ export class Workload {
     }));
   }
 
-  #complete(partition: string, path: string): Promise<string> {
+  /** Names an incomplete file by its id, since the leader may refuse its path alone. */
+  async #complete(partition: string, path: string): Promise<string> {
+    const { master } = this.#connection;
+    const at = pathOf(partition, path);
+    const seen = await master.getStatus(at, { loadMetadata: "NEVER" }, null).catch(() => null);
+    const id = seen === null || seen.isCompleted ? null : seen.id;
+    const file = id === null ? { path: at } : { path: at, id };
+    const wanted = id === null ? { partition, path } : { partition, path, id: String(id) };
     const options = { ufsLengthBytes: null, isAsyncPersist: false };
-    return this.#recorder.run("complete", { partition, path }, async () => {
-      await this.#connection.master.completeFile({ path: pathOf(partition, path) }, options, null);
+    return this.#recorder.run("complete", wanted, async () => {
+      await master.completeFile(file, options, null);
       return {};
     });
   }

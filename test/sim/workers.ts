@@ -298,7 +298,7 @@ export class SimWriter {
     let next = made.firstBlockId ?? null;
     let last: BlockId | null = null;
     for (let count = this.#random.below(3); count >= 0; count--) {
-      const asking = { principal: ROOT, operationId: null };
+      const asking = { principal: ROOT, operationId: null, writtenFileId: made.id };
       const id: BlockId | null =
         next ??
         (await this.#asked(({ namespace }) => namespace.fileSystem.newBlockId(asking, path)));

@@ -247,3 +247,41 @@ for (const first of ["moved", "new"] as const)
     if (first === "moved") await closeNew();
     assert.equal((await fileSystem.getStatus(call, path, STATUS)).lengthBytes, 5);
   });
+
+/** A file whose client sends its id, and a former writer of its path, new to the leader. */
+async function overwritten(name: string, isNewLeader: boolean) {
+  const { fileSystem, blockNamespace } = createMaster(name);
+  const path = at("/f");
+  // A new leader has not seen who created the file.
+  const how = isNewLeader ? CREATE_FILE : ({ ...CREATE_FILE, tellsOfWriting: true } as const);
+  const { id } = await fileSystem.createFile(callBy(ROOT_USER), path, how);
+  const writer = { ...callBy(ROOT_USER), writtenFileId: id };
+  const former = { ...callBy(ROOT_USER), client: { leftMs: null } };
+  return { fileSystem, blockNamespace, path, writer, former };
+}
+
+for (const isNewLeader of [false, true])
+  test(`calls by path do not reach a file that is written by its id (new leader: ${isNewLeader})`, async () => {
+    const { fileSystem, path, writer, former } = await overwritten(
+      `id-${isNewLeader}`,
+      isNewLeader,
+    );
+    if (isNewLeader) await fileSystem.newBlockId(writer, path);
+    await assert.rejects(fileSystem.newBlockId(former, path), { status: "NOT_FOUND" });
+    await assert.rejects(fileSystem.completeFile(former, path, COMPLETE), { status: "NOT_FOUND" });
+    await fileSystem.completeFile(writer, path, COMPLETE);
+  });
+
+test("a writer does not complete its file with a block that a new leader gave to another", async () => {
+  const { fileSystem, blockNamespace, path, writer, former } = await overwritten("mixed", true);
+  const foreign = await fileSystem.newBlockId(former, path);
+  await blockNamespace.commitBlock(foreign, CREATE_FILE.blockSizeBytes);
+  await blockNamespace.commitBlock(await fileSystem.newBlockId(writer, path), 5);
+  await assert.rejects(fileSystem.completeFile(writer, path, COMPLETE), { status: "ABORTED" });
+});
+
+test("a refused call of another user does not fail a write", async () => {
+  const { fileSystem, path, writer } = await overwritten("refused", true);
+  await assert.rejects(fileSystem.newBlockId(callBy(ALICE), path), { status: "PERMISSION_DENIED" });
+  await fileSystem.completeFile(writer, path, COMPLETE);
+});

@@ -18,8 +18,9 @@
 import { BoundedMap } from "../../common/bounded_map.ts";
 
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
+import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
+import { notTheWrittenFile, writtenByOthers } from "../../common/written_file_error.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { World } from "../../world/ports.ts";
 import type { ApplyResult } from "../commands/apply.ts";
@@ -49,6 +50,8 @@ const BATCH = 128;
 const FILES_MAX = 100_000;
 /** The same for the files that one connection has created and not completed. */
 const CREATED_MAX = 1000;
+/** Stands for the file of a writer whose path names that of another one. */
+const NO_FILE = -1n as InodeId;
 
 type Sign = {
   readonly atMs: number;
@@ -78,6 +81,8 @@ export class Writers {
   readonly #cachedFirst = new BoundedMap<InodeId, true>(FILES_MAX);
   /** By new file: the moved one that its connection has created at that path, and not closed. */
   readonly #movedBefore = new BoundedMap<InodeId, InodeId>(FILES_MAX);
+  /** How the first client that wrote an incomplete file through this master has named it. */
+  readonly #namedBy = new BoundedMap<InodeId, "id" | "path">(FILES_MAX);
   #leadsSinceMs: number;
   #lookedMs: number;
 
@@ -166,11 +171,32 @@ export class Writers {
     this.#unfinished.set(id, true);
   }
 
+  noteNamedById(id: InodeId): void {
+    if (this.#namedBy.get(id) === undefined) this.#namedBy.set(id, "id");
+  }
+
+  /**
+   * Called before a client gets a new block. All calls of a file's writer name it in the same way.
+   * @throws RockpoolError NOT_FOUND when the block belongs to the file of another client
+   */
+  noteBlock({ writtenFileId }: Caller, path: Path, blockId: BlockId): void {
+    const id = fileIdOfBlock(blockId);
+    if (writtenFileId !== undefined) this.noteNamedById(id);
+    else if (this.#namedBy.get(id) === "id") throw notTheWrittenFile(path);
+    else this.#namedBy.set(id, "path");
+  }
+
+  /** @throws RockpoolError ABORTED when another client has got a block of the caller's file */
+  requireUnmixed({ writtenFileId: id }: Caller, path: Path): void {
+    if (id !== undefined && this.#namedBy.get(id) === "path") throw writtenByOthers(path);
+  }
+
   noteCompleted({ client }: Caller, path: Path, id: InodeId | null): void {
     if (client !== undefined) this.#created.get(client)?.delete(path);
     if (id === null) return;
     this.#unfinished.delete(id);
     this.#cachedFirst.delete(id);
+    this.#namedBy.delete(id);
     this.#movedBefore.delete(id);
   }
 
@@ -200,10 +226,13 @@ export class Writers {
    * @returns the call, with the id of the caller's file if that is known
    */
   meant(call: Call, path: Path): Call {
-    if (call.writtenFileId !== undefined || call.client === undefined) return call;
-    const id = this.#created.get(call.client)?.get(path);
-    if (id === undefined || this.#unfinished.get(id) === undefined) return call;
-    return { ...call, writtenFileId: id };
+    if (call.writtenFileId !== undefined) return call;
+    const id = call.client === undefined ? undefined : this.#created.get(call.client)?.get(path);
+    if (id !== undefined && this.#unfinished.get(id) === true)
+      return { ...call, writtenFileId: id };
+    const there = this.idAt(path);
+    const isOfOthers = there !== null && this.#namedBy.get(there) === "id";
+    return isOfOthers ? { ...call, writtenFileId: NO_FILE } : call;
   }
 
   #takeBack(id: InodeId, last: Sign | undefined): void {
@@ -335,15 +364,18 @@ export function noticeWriters(
     };
     const created = await writers.create(call, path, make, options.tellsOfWriting);
     if (options.isAsyncPersist === true) writers.noteCachedFirst(created.id);
-    // Other clients send the id themselves.
-    if (options.tellsOfWriting !== true) writers.noteCreated(call, path, created.id);
+    if (options.tellsOfWriting === true) writers.noteNamedById(created.id);
+    else writers.noteCreated(call, path, created.id);
     return created;
   };
-  master.newBlockId = (given, path) => {
+  master.newBlockId = async (given, path) => {
     const call = writers.meant(given, path);
-    return writers.write(given, path, () => newBlockId(call, path));
+    const blockId = await writers.write(given, path, () => newBlockId(call, path));
+    writers.noteBlock(given, path, blockId);
+    return blockId;
   };
   master.completeFile = async (given, path, options) => {
+    writers.requireUnmixed(given, path);
     const call = writers.meantToComplete(given, path);
     const id = call.writtenFileId ?? writers.idAt(path);
     await writers.write(given, path, () => completeFile(call, path, options));

@@ -330,7 +330,21 @@ func (t *tree) step(o *Operation) (bool, *tree) {
 		// The worker or the masters did not find the block's file: removed, or completed without it.
 		return true, t
 	}
+	if o.Kind == "complete" && o.Result == notFound && isOfOthers(t.find(o.Path), o) {
+		return true, t
+	}
 	return o.Result == result, after
+}
+
+// isOfOthers says whether a completion may be refused: it names another id, or none for a file that is being written.
+func isOfOthers(e *entry, o *Operation) bool {
+	if e == nil {
+		return false
+	}
+	if o.ID == "" {
+		return !e.isDirectory && !e.isCompleted
+	}
+	return e.id != o.ID
 }
 
 func (t *tree) stepStat(o *Operation, e *entry) (bool, *tree) {
