@@ -5,8 +5,11 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   renameSync,
   rmSync,
+  statSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -51,6 +54,7 @@ test("missingFor() tells an unmounted disk from a folder that was emptied, also 
 
 test("mountPointOf() finds the folder at which a file system is mounted", async () => {
   assert.equal(await mountPointOf("/proc/self"), "/proc");
+  assert.equal(await mountPointOf("/proc/self", () => []), "/proc");
   assert.equal(await mountPointOf("/"), "/");
   const found = await mountPointOf(tmpdir());
   assert.ok(tmpdir().startsWith(found) && dirname(found) !== "");
@@ -149,6 +153,59 @@ test("a disk that is mounted within a store is missed, too", async () => {
   await assert.rejects(ufs.create(join(inner, "new"), OPTIONS), { status: "UNAVAILABLE" });
   await (await ufs.create(join(root, "new"), OPTIONS)).commit();
   assert.deepEqual(readdirSync(inner), []);
+});
+
+/** Looks at real folders, with a table of mounts that the test keeps. */
+function withMounts(folders: ReadonlySet<string>) {
+  const entry = { id: "", device: "", type: "", source: "" };
+  const mounts = () => ["/", ...folders].map((folder) => ({ ...entry, folder }));
+  return {
+    mountPointOf: (path: string) => mountPointOf(path, mounts),
+    deviceOf: async (path: string) => (existsSync(path) ? 1 : null),
+    identityOf: async (path: string) => (existsSync(path) ? `${statSync(path).ino}` : null),
+  };
+}
+
+test("a bind mount on the device of its parent is missed", async () => {
+  const root = join(realpathSync(home), `bound-${made++}`);
+  const mounted = new Set([root]);
+  const ufs = new LocalUnderFileSystem(root, { disks: new KnownDisks(null, withMounts(mounted)) });
+  await (await ufs.create(`${root}/a`, OPTIONS)).commit();
+  mounted.clear();
+  renameSync(root, `${root}.away`);
+  mkdirSync(root);
+  await assert.rejects(ufs.create(`${root}/b`, OPTIONS), /the disk of .* is not there/);
+});
+
+/** A store with the file `inner/f`, which is on a device of its own. */
+async function createInnerDevice(root: string, mounted: ReadonlySet<string>) {
+  const deviceOf = async (path: string) => (path.includes("/inner") ? 7 : 1);
+  const disks = new KnownDisks(null, { ...withMounts(mounted), deviceOf });
+  const ufs = new LocalUnderFileSystem(root, { disks });
+  await (await ufs.create(`${root}/inner/f`, OPTIONS)).commit();
+  await ufs.list(`${root}/inner`);
+  return ufs;
+}
+
+test("a folder with a device of its own that is no mount point can be removed and made", async () => {
+  const root = join(realpathSync(home), `volumes-${made++}`);
+  const ufs = await createInnerDevice(root, new Set());
+  assert.equal(await ufs.removeKnown(`${root}/inner`, { child: () => "file" }), null);
+  await ufs.createDirectory(`${root}/inner`, OPTIONS);
+});
+
+test("a disk within a store is missed if the store is named by a link", async () => {
+  const real = join(realpathSync(home), `linked-${made++}`);
+  const root = `${real}.link`;
+  mkdirSync(real);
+  symlinkSync(real, root);
+  const mounted = new Set([`${real}/inner`]);
+  const ufs = await createInnerDevice(root, mounted);
+  mounted.clear();
+  renameSync(`${real}/inner`, `${real}.away`);
+  mkdirSync(`${real}/inner`);
+  assert.equal(await ufs.missingDisk(`${root}/inner/f`), `${root}/inner`);
+  await assert.rejects(ufs.create(`${root}/inner/g`, OPTIONS), { status: "UNAVAILABLE" });
 });
 
 test("disks that are noted at the same time are all kept", async () => {

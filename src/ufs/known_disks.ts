@@ -14,17 +14,33 @@
  * @module
  */
 import { opendir, readFile, realpath, rename, stat, writeFile } from "node:fs/promises";
-import { dirname } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
+import { type MountEntry, mountIn, readMounts } from "../world/mount_table.ts";
 import { leadsNowhere } from "./local_errors.ts";
 import { isInside } from "./local_places.ts";
 import { TEMPORARY_PREFIX } from "./under_file_system.ts";
 
 const VERSION = 1;
 
-/** The nearest folder above a path, or the path itself, whose parent is on another device. */
-export async function mountPointOf(path: string): Promise<string> {
+function mountsIfListed(): readonly MountEntry[] {
+  try {
+    return readMounts();
+  } catch (error) {
+    if (leadsNowhere(error)) return [];
+    throw error;
+  }
+}
+
+/**
+ * The mount point that holds a path. Devices tell it only where the system lists no mounts: a bind
+ * mount may have its parent's, and a subvolume of Btrfs has its own.
+ * @param mounts for tests
+ */
+export async function mountPointOf(path: string, mounts = mountsIfListed): Promise<string> {
   let at = await realpath(path);
+  const listed = mountIn(mounts(), at);
+  if (listed !== undefined) return listed.folder;
   const { dev } = await stat(at);
   while (dirname(at) !== at && (await stat(dirname(at))).dev === dev) at = dirname(at);
   return at;
@@ -40,6 +56,11 @@ async function isEmpty(path: string): Promise<boolean> {
 
 async function deviceOf(path: string): Promise<number | null> {
   return (await stat(path).catch(nullIfMissing))?.dev ?? null;
+}
+
+async function identityOf(path: string): Promise<string | null> {
+  const stats = await stat(path, { bigint: true }).catch(nullIfMissing);
+  return stats === null ? null : `${stats.dev} ${stats.ino}`;
 }
 
 /** The path itself, or the nearest folder above it that exists. */
@@ -59,12 +80,15 @@ export type DiskLook = {
   readonly mountPointOf: (path: string) => Promise<string>;
   /** Number of the device that holds a folder; null when the folder is missing. */
   readonly deviceOf: (path: string) => Promise<number | null>;
+  /** Tells a folder from the one below its mount, which may be on the same device. */
+  readonly identityOf?: (path: string) => Promise<string | null>;
 };
 
 export class KnownDisks {
   readonly #file: string | null;
   readonly #look: DiskLook;
   readonly #devices = new Map<string, number>();
+  readonly #identities = new Map<string, string>();
   /** Stores in which the leader has seen no files. Notes of them may be from an earlier cluster. */
   readonly #unused = new Set<string>();
   #disks: Promise<Map<string, string>> | null = null;
@@ -74,7 +98,7 @@ export class KnownDisks {
    * @param file keeps them after the end of the process; null: nothing does
    * @param look for tests
    */
-  constructor(file: string | null, look: DiskLook = { mountPointOf, deviceOf }) {
+  constructor(file: string | null, look: DiskLook = { mountPointOf, deviceOf, identityOf }) {
     this.#file = file;
     this.#look = look;
   }
@@ -96,7 +120,9 @@ export class KnownDisks {
       const device = await this.#look.deviceOf(folder);
       if (device === null || device === this.#devices.get(root)) return;
       const disk = await this.#look.mountPointOf(folder);
-      if (disk !== root && isInside(root, disk)) await this.note(disk);
+      // Mount points are named without links, unlike the paths of a store.
+      const real = await realpath(root);
+      if (disk !== real && isInside(real, disk)) await this.note(join(root, relative(real, disk)));
     } catch (error) {
       onlySystem(error);
     }
@@ -109,11 +135,21 @@ export class KnownDisks {
     return [root, ...noted.filter(isAbove)];
   }
 
+  /** Whether a path is on a noted disk within its store. Looks at no disk. */
+  async isOnInner(root: string, path: string): Promise<boolean> {
+    return (await this.#holding(root, path)).length > 1;
+  }
+
+  async #identityOf(folder: string): Promise<string | null> {
+    if (this.#look.identityOf !== undefined) return this.#look.identityOf(folder);
+    return (await this.#look.deviceOf(folder))?.toString() ?? null;
+  }
+
   /** As `missingFor`, for all disks on which a path of a store was. */
   async missingAt(root: string, path: string): Promise<string | null> {
     for (const folder of await this.#holding(root, path)) {
       const disk = await this.missingFor(folder);
-      if (disk !== null) return disk;
+      if (disk !== null) return folder === root ? disk : folder;
     }
     return null;
   }
@@ -124,12 +160,17 @@ export class KnownDisks {
    */
   async note(root: string): Promise<boolean> {
     try {
+      const identity = await this.#identityOf(root);
+      if (identity === null) return false;
+      if (this.#identities.get(root) === identity) return true;
       const device = await this.#look.deviceOf(root);
       if (device === null) return false;
-      if (this.#devices.get(root) === device) return true;
       const disk = await this.#look.mountPointOf(root);
       // The disk may have been unmounted since the files were seen.
       if (await isEmpty(root)) return false;
+      // Or it has been mounted since the first look, which saw the folder below it.
+      if ((await this.#identityOf(root)) !== identity) return false;
+      this.#identities.set(root, identity);
       this.#devices.set(root, device);
       const disks = await this.#known();
       if (disks.get(root) === disk) return true;
@@ -208,8 +249,7 @@ export class KnownDisks {
   }
 
   async #requireFor(root: string): Promise<void> {
-    const device = await this.#look.deviceOf(root);
-    if (device !== null && device === this.#devices.get(root)) return;
+    if ((await this.#identityOf(root)) === this.#identities.get(root)) return;
     const disk = await this.missingFor(root);
     if (disk === null) {
       await this.note(root);

@@ -303,6 +303,10 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return this.#inTurn("look at", path, look);
   }
 
+  async isOnInnerDisk(path: string): Promise<boolean> {
+    return (await this.#disks?.isOnInner(this.#root, path)) ?? false;
+  }
+
   realRoot(): Promise<string | null> {
     return this.#inTurn("look at", this.#root, () => realpath(this.#root).catch(nullIfNowhere));
   }

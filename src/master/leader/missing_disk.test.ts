@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, writeFileSyn
 import { test } from "node:test";
 import { KnownDisks } from "../../ufs/known_disks.ts";
 import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
-import { at, createMasterFixture, until } from "../namespace/master_fixture.ts";
+import { at, CREATE_FILE, createMasterFixture, until } from "../namespace/master_fixture.ts";
 import { createMaster, list, newFolder, root, writeAsync } from "./ufs_fixture.ts";
 
 test("the rename of a file that replaces another one waits for the disk that has that one", async () => {
@@ -86,6 +86,32 @@ test("a removal fails when the folder is moved away in the middle of it", async 
   renameSync(away, folder);
   const known = { child: () => "file" as const, confirm };
   await assert.rejects(ufs.removeKnown(`${folder}/d`, known), /is not there/);
+});
+
+test("no file is created for a worker to write where a disk within the store is missing", async () => {
+  const folder = newFolder();
+  const inner = `${folder}/inner`;
+  let isMounted = true;
+  const isOn = (path: string) => isMounted && path.startsWith(inner);
+  const look = {
+    mountPointOf: async (path: string) => (isOn(path) ? inner : "/"),
+    deviceOf: async (path: string) => (isOn(path) ? 7 : 1),
+  };
+  const ufs = new LocalUnderFileSystem(folder, { disks: new KnownDisks(null, look) });
+  mkdirSync(inner);
+  writeFileSync(`${inner}/f`, "x");
+  const master = createMasterFixture({ ufs, rootUfsUri: folder });
+  const create = (path: string) => master.fileSystem.createFile(root, at(path), CREATE_FILE);
+  await list(master, "/inner");
+  await create("/inner/before");
+  isMounted = false;
+  renameSync(inner, `${folder}-away`);
+  mkdirSync(inner);
+  await assert.rejects(create("/inner/new"), /the disk of .*inner is not there/);
+  await create("/outside");
+  await writeAsync(master, "/inner/cached", [1]);
+  writeFileSync(`${inner}/given-up`, "x");
+  await create("/inner/new");
 });
 
 test("a new cluster makes the folder of its root, which had files of an earlier one", async () => {

@@ -112,6 +112,9 @@ export class WatchedUfs implements UnderFileSystem {
   isLink(path: string) {
     return this.#work(() => this.#inner.isLink(path));
   }
+  isOnInnerDisk(path: string) {
+    return this.#inner.isOnInnerDisk(path);
+  }
   knownDisk() {
     return this.#inner.knownDisk();
   }

@@ -297,6 +297,32 @@ export class UnseenFiles {
     }
   }
 
+  /**
+   * Called before a file is created that a worker may write to the store at once. Workers do not
+   * learn of the disks within a store. A store that does not answer holds nothing up.
+   * @throws RockpoolError UNAVAILABLE while such a disk is missing, which would hide the file later
+   */
+  async checkDisk(path: Path): Promise<void> {
+    const disk = await this.#missingInnerDisk(path);
+    if (disk === null) return;
+    throw new RockpoolError(
+      "UNAVAILABLE",
+      `Cannot create ${path}: its folder is empty, and the disk of ${disk} is not there`,
+      `Mount that disk again. If its files are gone for good, put a file into ${disk}`,
+    );
+  }
+
+  async #missingInnerDisk(path: Path): Promise<string | null> {
+    try {
+      const { store, ufsUri, within } = this.#placeOf(path);
+      if (!(await store.isOnInnerDisk?.(within)) || this.#patience.isSilent(ufsUri)) return null;
+      return await this.#patience.askable(store, ufsUri).missingDisk(within);
+    } catch (error) {
+      if (isRockpoolError(error)) return null;
+      throw error;
+    }
+  }
+
   /** Waits while a file is on its way to the store, which may refuse it for one of others. */
   async whenSettled(path: Path): Promise<void> {
     const file = targetOf(this.#state.view.walk(path));

@@ -368,11 +368,13 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const command = isInstead ? byWriter(this.#state, call, creation) : this.#withParents(creation);
     let block: Promise<BlockId | null> | null = null;
     const look = async () => {
+      if (!isAsyncPersist) await this.#unseen.checkDisk(path);
+      if (!options.isOverwrite) return;
       this.#proposer.check(call.principal, command);
       if (isKeeping) await lookAtReplaced({ state: this.#state, loader: this.#loader }, path);
       await this.#unseen.uncover(path);
     };
-    const prepare = () => this.#prepareToMake(call, path, options.isOverwrite ? look : undefined);
+    const prepare = () => this.#prepareToMake(call, path, look);
     const { value } = await this.#change(call, command, prepare, () => {
       if (firstBlock !== undefined) block = this.#firstBlocks.propose(call, path);
     });
