@@ -16,6 +16,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { KnownDisks, mountPointOf } from "./known_disks.ts";
+import { makeFolders } from "./local_folders.ts";
 import { LocalUnderFileSystem } from "./local_ufs.ts";
 
 test("missingFor() tells an unmounted disk from a folder that was emptied, also after a restart", async () => {
@@ -122,6 +123,26 @@ for (const leaves of [true, false])
     assert.deepEqual(readdirSync(root), ["a", "b"]);
     assert.equal(readFileSync(`${root}/a`, "utf8"), "");
   });
+
+test("no folder is made below a disk that is unmounted during a rename", async () => {
+  const { ufs, root, unmount } = createStore();
+  await (await ufs.create(`${root}/a`, OPTIONS)).commit();
+  const confirm = async () => unmount(true);
+  const renamed = ufs.rename(`${root}/a`, `${root}/d/a`, { confirm });
+  await assert.rejects(renamed, /the disk of .* is not there/);
+  assert.deepEqual(readdirSync(root), []);
+});
+
+test("folders are made on the disk that was approved", {
+  skip: process.platform !== "linux",
+}, async () => {
+  const { root, unmount, mount } = createStore();
+  const approve = async () => unmount(true);
+  await makeFolders(`${root}/d/e`, () => {}, approve);
+  assert.deepEqual(readdirSync(root), []);
+  mount();
+  assert.deepEqual(readdirSync(`${root}/d`), ["e"]);
+});
 
 test("a store that is emptied on its disk can be written", async () => {
   const { ufs, root } = createStore();

@@ -3,8 +3,8 @@
  * @module
  */
 import { lstat, mkdir, readdir, rmdir, stat, unlink } from "node:fs/promises";
-import { dirname } from "node:path";
-import { HeldNames } from "./held_folder.ts";
+import { dirname, join, relative } from "node:path";
+import { HeldNames, holdFolder } from "./held_folder.ts";
 import { codeOf, leadsNowhere, nullIfNowhere } from "./local_errors.ts";
 import { syncFolder } from "./local_places.ts";
 import type { StepCheck } from "./lost_calls.ts";
@@ -44,17 +44,31 @@ export async function makeFolders(
     missing.push(at);
     at = dirname(at);
   }
-  await approve?.(missing);
-  for (const folder of missing.toReversed()) {
-    check();
-    try {
-      await mkdir(folder);
-    } catch (error) {
-      // Another program may make the folder at the same moment.
-      if (codeOf(error) !== "EEXIST" || (await kindOf(folder)) !== "folder") throw error;
+  if (missing.length === 0) return;
+  // If the disk is unmounted after the approval, they are still made on it.
+  const top = await holdFolder(at).catch(() => null);
+  try {
+    await approve?.(missing);
+    for (const folder of missing.toReversed()) {
+      check();
+      await makeFolder(folder, top === null ? folder : join(top.path, relative(at, folder)));
     }
-    await syncFolder(dirname(folder));
+  } finally {
+    await top?.close();
   }
+}
+
+/** @param held another path to the same place */
+async function makeFolder(folder: string, held: string): Promise<void> {
+  try {
+    await mkdir(held);
+  } catch (error) {
+    // Messages name the path that users know.
+    if (error instanceof Error && "path" in error) error.path = folder;
+    // Another program may make the folder at the same moment.
+    if (codeOf(error) !== "EEXIST" || (await kindOf(held)) !== "folder") throw error;
+  }
+  await syncFolder(dirname(held));
 }
 
 type Steps = UfsConfirming & { readonly check: StepCheck };

@@ -233,9 +233,10 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     }
   }
 
-  /** The root may have been moved away since the change began. */
+  /** The root may have been moved away or unmounted since the change began. */
   #makeFolders(path: string, check: StepCheck): Promise<void> {
     return makeFolders(path, check, async (missing) => {
+      await this.#disks?.require(this.#root, path);
       if (missing.includes(this.#root)) await this.#disks?.requireFolder(this.#root);
     });
   }
