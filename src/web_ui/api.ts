@@ -91,11 +91,13 @@ export function sendFile(
           ),
         );
     });
+    // A master that dies leaves an incomplete file, and a request that is sent may still succeed.
+    const look = "Look whether it is listed, and complete.";
     request.addEventListener("error", () =>
-      reject(new Error(`The connection broke while ${file.name} was sent; nothing of it is there`)),
+      reject(new Error(`The connection broke while ${file.name} was sent. ${look}`)),
     );
     request.addEventListener("abort", () =>
-      reject(new Error(`${file.name} was cancelled; nothing of it is there.`)),
+      reject(new Error(`${file.name} was cancelled. ${look}`)),
     );
     signal.addEventListener("abort", () => request.abort());
     request.send(file);
