@@ -202,7 +202,11 @@ func (t *tree) change(o *Operation) (string, *tree) {
 		}
 		return ok, t.with(entry{path: o.Path, id: o.ID, content: o.Content, lengthBytes: o.LengthBytes, written: o.Content})
 	case "complete":
-		return complete(t, t.find(o.Path), o)
+		e := t.find(o.Path)
+		if e != nil && o.ID != "" && e.id != "" && e.id != o.ID {
+			return notFound, t
+		}
+		return complete(t, e, o)
 	case "write":
 		return complete(t, t.findWritten(o.Content), o)
 	case "giveUp":
@@ -330,21 +334,22 @@ func (t *tree) step(o *Operation) (bool, *tree) {
 		// The worker or the masters did not find the block's file: removed, or completed without it.
 		return true, t
 	}
-	if o.Kind == "complete" && o.Result == notFound && isOfOthers(t.find(o.Path), o) {
+	if o.Kind == "complete" && o.Result == notFound && mayBeOfOthers(t.find(o.Path), o) {
 		return true, t
 	}
 	return o.Result == result, after
 }
 
-// isOfOthers says whether a completion may be refused: it names another id, or none for a file that is being written.
-func isOfOthers(e *entry, o *Operation) bool {
+// mayBeOfOthers says whether a completion may be refused where the model cannot tell: it names an id and that of the
+// entry is not known, or it names none for a file that is being written.
+func mayBeOfOthers(e *entry, o *Operation) bool {
 	if e == nil {
 		return false
 	}
 	if o.ID == "" {
 		return !e.isDirectory && !e.isCompleted
 	}
-	return e.id != o.ID
+	return e.id == ""
 }
 
 func (t *tree) stepStat(o *Operation, e *entry) (bool, *tree) {

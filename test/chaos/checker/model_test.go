@@ -397,6 +397,24 @@ func TestWriterFollowsItsFile(t *testing.T) {
 	}
 }
 
+func TestACompletionByIdReachesOnlyThatFile(t *testing.T) {
+	made := Operation{Kind: "create", Path: "f", ID: "1", Start: 1, End: 2, Result: ok}
+	for _, one := range []struct {
+		id, result string
+		verdict    porcupine.CheckResult
+	}{
+		{"1", ok, porcupine.Ok},
+		{"1", notFound, porcupine.Illegal},
+		{"2", notFound, porcupine.Ok},
+		{"2", ok, porcupine.Illegal},
+	} {
+		done := Operation{Kind: "complete", Path: "f", ID: one.id, Start: 3, End: 4, Result: one.result}
+		if verdict := check([]Operation{made, done}); verdict != one.verdict {
+			t.Errorf("id %s with result %s: %s", one.id, one.result, verdict)
+		}
+	}
+}
+
 // Where one end of the model's freedom is: what it leaves open is settled once.
 func TestWhatIsLeftOpenIsSettledOnce(t *testing.T) {
 	made := Operation{Kind: "mkdir", Path: "d", Start: 1, End: 2, Result: ok}
