@@ -99,3 +99,18 @@ test("a pin to media counts for all files below, also new ones, until the next p
   await pin(false);
   assert.deepEqual(await mediaOf("/t/a/f"), []);
 });
+
+test("a time to live that is refused for a part of a tree is set nowhere", async () => {
+  const { fileSystem } = createMaster();
+  const alice = callBy(ALICE);
+  await fileSystem.createDirectory(root, at("/d"), CREATE_DIRECTORY);
+  await fileSystem.setAttribute(root, at("/d"), { ...NO_CHANGE, owner: ALICE.user });
+  await fileSystem.createFile(alice, at("/d/own/f"), CREATE_FILE);
+  await fileSystem.createFile(root, at("/d/theirs/f"), CREATE_FILE);
+  const ttl = { ...NO_CHANGE, isRecursive: true, ttlMs: 3_600_000, ttlAction: "DELETE" } as const;
+  const ttlOf = async (path: string) => (await fileSystem.getStatus(root, at(path), STATUS)).ttlMs;
+  await rejects(fileSystem.setAttribute(alice, at("/d"), ttl), "PERMISSION_DENIED");
+  for (const path of ["/d", "/d/own", "/d/own/f"]) assert.equal(await ttlOf(path), -1, path);
+  await fileSystem.setAttribute(alice, at("/d/own"), ttl);
+  for (const path of ["/d/own", "/d/own/f"]) assert.equal(await ttlOf(path), ttl.ttlMs, path);
+});

@@ -31,9 +31,20 @@ export type AttributeChangerParts = {
   /** Throws unless this master serves. */
   readonly begin: () => Promise<void>;
   readonly change: (call: Call, command: Command) => Promise<unknown>;
+  /** Throws what `change` would throw now, and changes nothing. */
+  readonly check: (call: Call, command: Command) => void;
   /** @throws RockpoolError PERMISSION_DENIED unless the caller may remove the whole tree */
   readonly checkMayRemoveTree: (call: Call, directory: DirectoryInode) => Promise<void>;
 };
+
+type Run = (call: Call, command: Command) => unknown;
+type Tree = Pick<ListingParts, "endsAt"> & { readonly path: Path; readonly target: DirectoryInode };
+type Ttl = Pick<SetAttributeOptions, "ttlMs" | "ttlAction">;
+
+/** Whether a change can leave an inode with a TTL that removes it, and that it had not before. */
+function mayRemove({ ttlMs, ttlAction }: Ttl): boolean {
+  return ttlAction !== "FREE" && (ttlMs === null ? ttlAction !== null : ttlMs >= 0);
+}
 
 export class AttributeChanger {
   readonly #parts: AttributeChangerParts;
@@ -48,7 +59,7 @@ export class AttributeChanger {
     // Unpinning also removes the minimum number of copies.
     const replicationMin = given.replicationMin ?? (given.isPinned === false ? 0 : null);
     const attributes = { ...given, replicationMin };
-    const { change, loader } = this.#parts;
+    const { change, check, loader } = this.#parts;
     const target = await this.#existing(call, path);
     if (call.writtenFileId !== undefined && call.writtenFileId !== target.id)
       throw notTheWrittenFile(path);
@@ -60,13 +71,10 @@ export class AttributeChanger {
       ...(media.length === 0 ? [] : [{ kind: "setMedia" as const, ids, media }]),
       ...(xattr === null ? [] : [{ kind: "setXattr" as const, ids, ...xattr }]),
     ];
-    for (const command of commandsFor([target.id], attributes)) await change(call, command);
-    if (target.kind === "file") return;
     // A pin applies to all current and future files below; numbers of copies apply to the current
     // files.
     const { isPinned, replicationMax } = attributes;
     const asksForCopies = isPinned !== null || replicationMin !== null || replicationMax !== null;
-    if (!isRecursive && !asksForCopies) return;
     const copies = { ...NO_ATTRIBUTES, isPinned, replicationMin, replicationMax };
     const commandsBelow = (inodes: readonly Inode[]): Command[] => {
       const ids = inodes.map(({ id }) => id);
@@ -77,8 +85,15 @@ export class AttributeChanger {
     // Like `rm`, a TTL takes a symbolic link, not the files behind it.
     const setsTtl = isRecursive && (attributes.ttlMs ?? -1) >= 0;
     const endsAt = setsTtl ? loader.isLink.bind(loader) : undefined;
-    if (await endsAt?.({ path, inode: target })) return;
-    await this.#changeBelow(call, path, target, commandsBelow, endsAt);
+    const forAll = async (run: Run) => {
+      for (const command of commandsFor([target.id], attributes)) await run(call, command);
+      if (target.kind === "file" || (!isRecursive && !asksForCopies)) return;
+      if (await endsAt?.({ path, inode: target })) return;
+      await this.#runBelow(call, { path, target, endsAt }, commandsBelow, run);
+    };
+    // The TTL of a directory takes everything below it, also what the call is refused for.
+    if (isRecursive && target.kind === "directory" && mayRemove(attributes)) await forAll(check);
+    await forAll(change);
   }
 
   /**
@@ -89,7 +104,7 @@ export class AttributeChanger {
     call: Call,
     path: Path,
     target: Inode,
-    { ttlMs, ttlAction }: Pick<SetAttributeOptions, "ttlMs" | "ttlAction">,
+    { ttlMs, ttlAction }: Ttl,
   ): Promise<void> {
     const { principal } = call;
     if (principal.isSuperuser || principal.user === target.owner) return;
@@ -106,8 +121,9 @@ export class AttributeChanger {
     const { isRecursive, ...change } = options;
     const target = await this.#existing(call, path);
     await this.#parts.change(call, { kind: "setAcl", ids: [target.id], ...change });
-    if (isRecursive && target.kind === "directory")
-      await this.#changeBelow(call, path, target, (inodes) => aclCommands(inodes, change));
+    if (!isRecursive || target.kind !== "directory") return;
+    const commandsFor = (inodes: readonly Inode[]) => aclCommands(inodes, change);
+    await this.#runBelow(call, { path, target }, commandsFor, this.#parts.change);
   }
 
   /** The inode whose attributes are to be changed. */
@@ -121,12 +137,11 @@ export class AttributeChanger {
     return lastOf(walkToExisting(reader.contextOf(call), path));
   }
 
-  async #changeBelow(
+  async #runBelow(
     call: Call,
-    path: Path,
-    target: DirectoryInode,
+    { path, target, endsAt }: Tree,
     commandsFor: (inodes: readonly Inode[]) => readonly Command[],
-    endsAt?: ListingParts["endsAt"],
+    run: Run,
   ): Promise<void> {
     const listing = this.#parts.reader.listingParts(call, "once");
     const parts = { ...listing, mayEnter: () => true, endsAt };
@@ -135,7 +150,7 @@ export class AttributeChanger {
     for await (const batch of walk) {
       for (const command of commandsFor(batch.map(({ inode }) => inode)))
         try {
-          await this.#parts.change(call, command);
+          await run(call, command);
         } catch (error) {
           // All of these inodes were removed meanwhile.
           if (!isRockpoolError(error, "NOT_FOUND")) throw error;

@@ -196,6 +196,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     this.#attributes = new AttributeChanger({
       ...{ journal, state, loader, reader: this.#reader, begin },
       change: (call, command) => this.#change(call, command),
+      check: ({ principal }, command) => proposer.check(principal, command),
       checkMayRemoveTree: (call, directory) => this.#checkMayRemoveTree(call, directory, "once"),
     });
     this.#renames = new Renames({
