@@ -151,3 +151,10 @@ test("a rename that goes on takes no other object for its copy where both have n
   await rename();
   assert.deepEqual(s3.texts, MOVED);
 });
+
+test("a directory keeps its name when the store garbles a key in its listing", async () => {
+  s3.put("from/e\u0001", "listed with U+FFFD");
+  const before = s3.texts;
+  await assert.rejects(rename(), { status: "FAILED_PRECONDITION", message: /under another name/ });
+  assert.deepEqual(s3.texts, before);
+});

@@ -282,6 +282,13 @@ export class S3DirectoryRename {
       const isGone =
         isRockpoolError(error, "NOT_FOUND") && (await this.#bucket.head(object.key)) === null;
       if (!isGone) throw error;
+      // XML cannot hold most control characters, and not all stores encode them.
+      if (object.key.includes("\ufffd"))
+        throw new RockpoolError(
+          "FAILED_PRECONDITION",
+          `Cannot move ${this.#bucket.uri}/${object.key}: the store has it under another name than it lists`,
+          "Rename that file first, to a name without control characters",
+        );
     }
   }
 

@@ -341,7 +341,7 @@ export class FakeS3 {
     const files = page.filter((row) => !isBelow(row));
     const rows = files.map(
       ([key, { bytes, modifiedMs = 0 }]) =>
-        `<Contents><Key>${key}</Key><Size>${bytes.length}</Size><ETag>${this.#etagOf(key, bytes)}</ETag><LastModified>${new Date(modifiedMs).toISOString()}</LastModified></Contents>`,
+        `<Contents><Key>${key.replaceAll("\u0001", "\ufffd")}</Key><Size>${bytes.length}</Size><ETag>${this.#etagOf(key, bytes)}</ETag><LastModified>${new Date(modifiedMs).toISOString()}</LastModified></Contents>`,
     );
     const isCut = page.length < found.length;
     const encoding = this.hasEncodedKeys ? "<EncodingType>url</EncodingType>" : "";
