@@ -47,7 +47,11 @@ export interface FileBrowser {
   /**
    * Creates a file. If the body ends early, no file remains. @throws RockpoolError ALREADY_EXISTS
    */
-  create(path: string, body: Readable, signal: AbortSignal): Promise<FileEntry>;
+  create(
+    path: string,
+    body: Readable,
+    signal: AbortSignal,
+  ): Promise<Pick<FileEntry, "path" | "lengthBytes">>;
   /** Creates missing parents, too. @throws RockpoolError ALREADY_EXISTS */
   createDirectory(path: string): Promise<void>;
   /**

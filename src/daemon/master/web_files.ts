@@ -142,12 +142,16 @@ export class WebFiles implements FileBrowser {
     return { body, lengthBytes: length };
   }
 
-  async create(path: string, body: Readable, signal: AbortSignal): Promise<FileEntry> {
+  async create(
+    path: string,
+    body: Readable,
+    signal: AbortSignal,
+  ): ReturnType<FileBrowser["create"]> {
     const client = await this.#client.get();
     const made = fileToMake(path);
     const out = await client.createFile(made, { isRecursive: false, signal });
     await pipeline(body, out, { signal });
-    return this.status(made);
+    return client.getStatus(made, { signal }); // this master may lead no more
   }
 
   // Changes are made through a normal client, so that the masters check and audit them.
