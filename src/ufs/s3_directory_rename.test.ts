@@ -153,8 +153,11 @@ test("a rename that goes on takes no other object for its copy where both have n
 });
 
 test("a directory keeps its name when the store garbles a key in its listing", async () => {
-  s3.put("from/e\u0001", "listed with U+FFFD");
-  const before = s3.texts;
-  await assert.rejects(rename(), { status: "FAILED_PRECONDITION", message: /under another name/ });
-  assert.deepEqual(s3.texts, before);
+  for (const key of ["from/e\u0001", "from/e\u0001/"]) {
+    begin();
+    s3.put(key, "");
+    const before = s3.texts;
+    await assert.rejects(rename(), { status: "FAILED_PRECONDITION", message: /another name/ });
+    assert.deepEqual(s3.texts, before);
+  }
 });

@@ -269,6 +269,13 @@ export class S3DirectoryRename {
   async #copy({ object, mayHaveCopy }: Source): Promise<void> {
     const to = this.#newKeyOf(object.key);
     if (await this.#isHidden(object)) return;
+    // XML cannot hold most control characters, and not all stores encode them.
+    if (object.key.includes("\ufffd") && (await this.#bucket.head(object.key)) === null)
+      throw new RockpoolError(
+        "FAILED_PRECONDITION",
+        `Cannot move ${this.#bucket.uri}/${object.key}: the store has it under another name than it lists`,
+        "Rename it first, to a name without control characters",
+      );
     // Empty objects of directories are written anew: some stores cannot copy them.
     if (to.endsWith("/") && object.lengthBytes === 0) return this.#bucket.put(to, new Uint8Array());
     const there = mayHaveCopy ? await this.#bucket.head(to) : null;
@@ -282,13 +289,6 @@ export class S3DirectoryRename {
       const isGone =
         isRockpoolError(error, "NOT_FOUND") && (await this.#bucket.head(object.key)) === null;
       if (!isGone) throw error;
-      // XML cannot hold most control characters, and not all stores encode them.
-      if (object.key.includes("\ufffd"))
-        throw new RockpoolError(
-          "FAILED_PRECONDITION",
-          `Cannot move ${this.#bucket.uri}/${object.key}: the store has it under another name than it lists`,
-          "Rename that file first, to a name without control characters",
-        );
     }
   }
 
