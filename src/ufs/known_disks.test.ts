@@ -300,3 +300,17 @@ test("beginAnew() makes the folder of an earlier cluster, unless its disk is mis
   await openAgain().beginAnew();
   assert.equal(existsSync(root), false);
 });
+
+test("a device within a store that is no mount is looked at once", async (t) => {
+  const root = mkdtempSync(join(tmpdir(), "rockpool-subvolume-"));
+  t.after(() => rmSync(root, { recursive: true }));
+  const inner = join(root, "subvolume");
+  mkdirSync(inner);
+  const disks = new KnownDisks(null, {
+    mountPointOf: async () => "/",
+    deviceOf: async (path) => (path === inner ? 7 : 1),
+  });
+  await disks.noteWithin(root, inner);
+  assert.deepEqual([disks.isNoted(root, 7), disks.isNoted(root, 8)], [true, false]);
+  assert.equal(await disks.innerOf(root, join(inner, "f")), null);
+});

@@ -27,8 +27,8 @@ function mountsIfListed(): readonly MountEntry[] {
   try {
     return readMounts();
   } catch (error) {
-    if (leadsNowhere(error)) return [];
-    throw error;
+    onlySystem(error); // there is no such list, or a security profile hides it
+    return [];
   }
 }
 
@@ -89,6 +89,8 @@ export class KnownDisks {
   readonly #look: DiskLook;
   readonly #devices = new Map<string, number>();
   readonly #identities = new Map<string, string>();
+  /** Devices within stores that are no mounts: subvolumes of Btrfs. */
+  readonly #subvolumes = new Set<number>();
   /** Stores in which the leader has seen no files. Notes of them may be from an earlier cluster. */
   readonly #unused = new Set<string>();
   #disks: Promise<Map<string, string>> | null = null;
@@ -105,7 +107,8 @@ export class KnownDisks {
 
   /** Whether a store, and a device in it, are noted since the process began. */
   isNoted(root: string, device: number): boolean {
-    return this.#devices.has(root) && [...this.#devices.values()].includes(device);
+    const isKnown = this.#subvolumes.has(device) || [...this.#devices.values()].includes(device);
+    return this.#devices.has(root) && isKnown;
   }
 
   /** As `note`, unless the store is noted since the process began. */
@@ -123,6 +126,8 @@ export class KnownDisks {
       // Mount points are named without links, unlike the paths of a store.
       const real = await realpath(root);
       if (disk !== real && isInside(real, disk)) await this.note(join(root, relative(real, disk)));
+      // A disk that was unmounted meanwhile has left another device there.
+      else if ((await this.#look.deviceOf(folder)) === device) this.#subvolumes.add(device);
     } catch (error) {
       onlySystem(error);
     }
@@ -135,9 +140,10 @@ export class KnownDisks {
     return [root, ...noted.filter(isAbove)];
   }
 
-  /** Whether a path is on a noted disk within its store. Looks at no disk. */
-  async isOnInner(root: string, path: string): Promise<boolean> {
-    return (await this.#holding(root, path)).length > 1;
+  /** The innermost noted disk within a store that holds a path, or null. Looks at no disk. */
+  async innerOf(root: string, path: string): Promise<string | null> {
+    const [, ...inner] = await this.#holding(root, path);
+    return inner.sort().at(-1) ?? null;
   }
 
   async #identityOf(folder: string): Promise<string | null> {
@@ -164,7 +170,7 @@ export class KnownDisks {
       if (identity === null) return false;
       if (this.#identities.get(root) === identity) return true;
       const device = await this.#look.deviceOf(root);
-      if (device === null) return false;
+      if (device === null || (await isEmpty(root))) return false;
       const disk = await this.#look.mountPointOf(root);
       // The disk may have been unmounted since the files were seen.
       if (await isEmpty(root)) return false;

@@ -304,8 +304,8 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return this.#inTurn("look at", path, look);
   }
 
-  async isOnInnerDisk(path: string): Promise<boolean> {
-    return (await this.#disks?.isOnInner(this.#root, path)) ?? false;
+  async innerDiskOf(path: string): Promise<string | null> {
+    return (await this.#disks?.innerOf(this.#root, path)) ?? null;
   }
 
   realRoot(): Promise<string | null> {

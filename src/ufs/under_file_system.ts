@@ -248,8 +248,8 @@ export interface UnderFileSystem {
    * empty; null when there is none. Missing in stores that do not lie on disks of this host.
    */
   missingDisk?(path: string): Promise<string | null>;
-  /** Whether a path is on a known disk that is mounted within the store. Looks at no disk. */
-  isOnInnerDisk?(path: string): Promise<boolean>;
+  /** The folder of a known disk within the store that holds a path, or null. Looks at no disk. */
+  innerDiskOf?(path: string): Promise<string | null>;
   /**
    * Mount point of the disk on which the store's files were seen, or the location of a folder in
    * HDFS that was seen; null before. Missing in stores without a folder. Looks at no disk.

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { KnownDisks } from "../../ufs/known_disks.ts";
 import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
 import { at, CREATE_FILE, createMasterFixture, until } from "../namespace/master_fixture.ts";
+import { SILENCE_MAX_MS } from "./store_patience.ts";
 import { createMaster, list, newFolder, root, writeAsync } from "./ufs_fixture.ts";
 
 test("the rename of a file that replaces another one waits for the disk that has that one", async () => {
@@ -121,4 +122,21 @@ test("a new cluster makes the folder of its root, which had files of an earlier 
   renameSync(folder, `${folder}-away`);
   createMasterFixture({ ufs, rootUfsUri: folder });
   await until(() => existsSync(folder));
+});
+
+test("files are created while a disk within the store hangs, which is asked only once", async () => {
+  const folder = newFolder();
+  const ufs = new LocalUnderFileSystem(folder, { disks: new KnownDisks(null) });
+  const master = createMasterFixture({ ufs, rootUfsUri: folder });
+  const create = (path: string) => master.fileSystem.createFile(root, at(path), CREATE_FILE);
+  await list(master, "/");
+  let lookCount = 0;
+  ufs.innerDiskOf = async () => `${folder}/inner`;
+  ufs.missingDisk = () => new Promise(() => void lookCount++);
+  const created = Promise.all([create("/a"), create("/b")]);
+  await until(() => lookCount > 0);
+  master.world.pass(SILENCE_MAX_MS);
+  await created;
+  await create("/c");
+  assert.equal(lookCount, 1);
 });

@@ -57,6 +57,7 @@ export class StorePatience {
   readonly #away = new Map<string, Away>();
   readonly #probes = new Map<string, Promise<RootAnswer>>();
   readonly #silences = new Map<string, Silence>();
+  readonly #diskLooks = new Map<string, Promise<string | null>>();
 
   constructor(world: Pick<World, "clock" | "timers">) {
     this.#world = world;
@@ -96,6 +97,22 @@ export class StorePatience {
 
   #noteSilence(place: Place): void {
     this.#silences.set(place.ufsUri, { place, askAtMs: this.#nowMs() + ASK_AGAIN_MS });
+  }
+
+  /**
+   * The missing disk within a store on which a path was; null when it is there, or hangs. The root
+   * may answer while such a disk does not, so each has one query of its own for all callers.
+   * @throws RockpoolError errors of the store
+   */
+  async missingInnerDisk(store: UnderFileSystem, path: string): Promise<string | null> {
+    const disk = (await store.innerDiskOf?.(path)) ?? null;
+    if (disk === null || store.missingDisk === undefined) return null;
+    let look = this.#diskLooks.get(disk);
+    if (look === undefined) {
+      look = this.#within(store.missingDisk(disk).finally(() => this.#diskLooks.delete(disk)));
+      this.#diskLooks.set(disk, look);
+    }
+    return look;
   }
 
   /** The same store, with these limits. */

@@ -112,8 +112,8 @@ export class WatchedUfs implements UnderFileSystem {
   isLink(path: string) {
     return this.#work(() => this.#inner.isLink(path));
   }
-  isOnInnerDisk(path: string) {
-    return this.#inner.isOnInnerDisk(path);
+  innerDiskOf(path: string) {
+    return this.#inner.innerDiskOf(path);
   }
   knownDisk() {
     return this.#inner.knownDisk();

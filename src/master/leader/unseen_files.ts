@@ -299,7 +299,7 @@ export class UnseenFiles {
 
   /**
    * Called before a file is created that a worker may write to the store at once. Workers do not
-   * learn of the disks within a store. A store that does not answer holds nothing up.
+   * learn of the disks within a store. A disk that does not answer counts as there.
    * @throws RockpoolError UNAVAILABLE while such a disk is missing, which would hide the file later
    */
   async checkDisk(path: Path): Promise<void> {
@@ -314,9 +314,8 @@ export class UnseenFiles {
 
   async #missingInnerDisk(path: Path): Promise<string | null> {
     try {
-      const { store, ufsUri, within } = this.#placeOf(path);
-      if (!(await store.isOnInnerDisk?.(within)) || this.#patience.isSilent(ufsUri)) return null;
-      return await this.#patience.askable(store, ufsUri).missingDisk(within);
+      const { store, within } = this.#placeOf(path);
+      return await this.#patience.missingInnerDisk(store, within);
     } catch (error) {
       if (isRockpoolError(error)) return null;
       throw error;
