@@ -53,12 +53,15 @@ test("parseProperties() reads back what formatProperty() wrote", () => {
     fc.property(fc.string({ minLength: 1 }), fc.string(), (key, text) => {
       const value = text.trim();
       const { properties, warnings } = parseProperties(`${formatProperty(key, value)}\nlast=1`);
-      assert.deepEqual(warnings, []);
+      const isQuoted = value.length > 1 && value[0] === value.at(-1) && /^["']/.test(value);
+      const ofQuotes = { line: 1, text: `the quotes are part of the value of ${key}` };
+      assert.deepEqual(warnings, isQuoted ? [ofQuotes] : []);
       assert.deepEqual(properties, [
         { key, value, line: 1 },
         { key: "last", value: "1", line: 2 },
       ]);
     }),
+    { examples: [["key", "''"]] },
   );
 });
 
