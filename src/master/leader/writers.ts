@@ -32,6 +32,7 @@ import { type FileInode, versionsInStore } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
+import { NO_FILE } from "./written_files.ts";
 
 /** Time after the end of the connection; a client that lost its connection reconnects sooner. */
 export const LEFT_MS = 10 * 60_000;
@@ -50,8 +51,6 @@ const BATCH = 128;
 const FILES_MAX = 100_000;
 /** The same for the files that one connection has created and not completed. */
 const CREATED_MAX = 1000;
-/** Stands for the file of a writer whose path names that of another one. */
-const NO_FILE = -1n as InodeId;
 
 type Sign = {
   readonly atMs: number;
@@ -223,7 +222,7 @@ export class Writers {
   /**
    * Alluxio's clients name their file by the path at which they created it. A file of another
    * client may be there, or get there before the call's change is applied.
-   * @returns the call, with the id of the caller's file if that is known
+   * @returns the call, with the id of the caller's file if that is known, or one that no file has
    */
   meant(call: Call, path: Path): Call {
     if (call.writtenFileId !== undefined) return call;

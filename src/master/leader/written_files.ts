@@ -28,8 +28,8 @@ import type { StoreFile } from "./worker_views.ts";
 const AGAIN_MS = [100, 400, 1500];
 /** The longest steps in which file systems keep times, always of whole seconds. */
 const COARSE_MS = 2000;
-/** Stands in a report for bytes that belong to no file. */
-const NO_FILE = -1n as InodeId;
+/** An id that no file has: for bytes of none, or a writer whose own file is not known. */
+export const NO_FILE = -1n as InodeId;
 
 type Completion = Pick<CommandOf<"completeFile">, "path" | "ufsLengthBytes" | "contentHash">;
 
