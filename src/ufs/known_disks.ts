@@ -17,7 +17,8 @@ import { opendir, readFile, realpath, rename, stat, writeFile } from "node:fs/pr
 import { dirname, join, relative } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import { type MountEntry, mountIn, readMounts } from "../world/mount_table.ts";
-import { leadsNowhere } from "./local_errors.ts";
+import { nullIfNowhere } from "./local_errors.ts";
+import { identityOf } from "./local_listing.ts";
 import { isInside } from "./local_places.ts";
 import { TEMPORARY_PREFIX } from "./under_file_system.ts";
 
@@ -48,19 +49,14 @@ export async function mountPointOf(path: string, mounts = mountsIfListed): Promi
 
 /** Whether a folder has no files, or is missing. */
 async function isEmpty(path: string): Promise<boolean> {
-  const folder = await opendir(path).catch(nullIfMissing);
+  const folder = await opendir(path).catch(nullIfNowhere);
   if (folder === null) return true;
   for await (const { name } of folder) if (!name.startsWith(TEMPORARY_PREFIX)) return false;
   return true;
 }
 
 async function deviceOf(path: string): Promise<number | null> {
-  return (await stat(path).catch(nullIfMissing))?.dev ?? null;
-}
-
-async function identityOf(path: string): Promise<string | null> {
-  const stats = await stat(path, { bigint: true }).catch(nullIfMissing);
-  return stats === null ? null : `${stats.dev} ${stats.ino}`;
+  return (await stat(path).catch(nullIfNowhere))?.dev ?? null;
 }
 
 /** The path itself, or the nearest folder above it that exists. */
@@ -68,11 +64,6 @@ async function existing(path: string): Promise<string> {
   let at = path;
   while ((await deviceOf(at)) === null && dirname(at) !== at) at = dirname(at);
   return at;
-}
-
-function nullIfMissing(error: unknown): null {
-  if (leadsNowhere(error)) return null;
-  throw error;
 }
 
 /** How a machine's disks are looked at. */

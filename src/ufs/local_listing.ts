@@ -24,7 +24,7 @@ export type ListedStore = {
 };
 
 /** Tells a folder from others that had its name; null when there is none. */
-async function identityOf(folder: string): Promise<string | null> {
+export async function identityOf(folder: string): Promise<string | null> {
   const stats = await stat(folder, { bigint: true }).catch(nullIfNowhere);
   return stats === null ? null : `${stats.dev} ${stats.ino}`;
 }
