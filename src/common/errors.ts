@@ -67,6 +67,11 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
+/** The code of an error of the system or a library, such as "ENOENT"; "" when it has none. */
+export function codeOf(error: unknown): string {
+  return error instanceof Error && "code" in error ? String(error.code) : "";
+}
+
 /** Advice for errors of the operating system that users can mend, by code. */
 const SYSTEM_REMEDIES: Readonly<Record<string, string>> = {
   ENOSPC: "Free some room on that disk (`df -h` shows how full it is), and try again",
@@ -79,8 +84,7 @@ const SYSTEM_REMEDIES: Readonly<Record<string, string>> = {
 /** The remedy for any thrown value; "" when none is known. */
 export function remedyOf(error: unknown): string {
   if (error instanceof RockpoolError) return error.remedy;
-  const code = error instanceof Error && "code" in error ? error.code : undefined;
-  return (typeof code === "string" && SYSTEM_REMEDIES[code]) || "";
+  return SYSTEM_REMEDIES[codeOf(error)] ?? "";
 }
 
 /**

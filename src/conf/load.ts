@@ -9,7 +9,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve, sep } from "node:path";
-import { messageOf, RockpoolError } from "../common/errors.ts";
+import { codeOf, messageOf, RockpoolError } from "../common/errors.ts";
 import {
   type Assignment,
   type Configuration,
@@ -81,7 +81,7 @@ function readIfThere(path: string): Buffer | null {
   try {
     return readFileSync(path);
   } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code; // fs only throws ErrnoException
+    const code = codeOf(error);
     if (code === "ENOENT" || code === "ENOTDIR") return null;
     throw new RockpoolError(
       "INVALID_ARGUMENT",

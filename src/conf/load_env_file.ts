@@ -7,7 +7,7 @@
  * @module
  */
 import { spawnSync } from "node:child_process";
-import { RockpoolError } from "../common/errors.ts";
+import { codeOf, RockpoolError } from "../common/errors.ts";
 import type { Variables } from "./environment.ts";
 
 export type EnvFile = {
@@ -109,7 +109,7 @@ export function evaluateEnvFile(options: EnvFileOptions): EnvFile {
       maxBuffer: OUTPUT_BYTES_MAX,
     },
   );
-  const code = (error as NodeJS.ErrnoException | undefined)?.code; // spawnSync only returns ErrnoException
+  const code = codeOf(error);
   if (code === "ENOENT") throw failure(path, "it is a script, and there is no bash on the PATH");
   if (code === "ETIMEDOUT")
     throw failure(path, `bash has not ended it after ${TIMEOUT_MS / 1000} s`);

@@ -8,6 +8,7 @@
  */
 import { close, read, writeSync, writevSync } from "node:fs";
 import { constants } from "node:os";
+import { codeOf } from "../common/errors.ts";
 import { statusAnswer } from "./answer.ts";
 import { fuseErrorOf } from "./errno.ts";
 import { REQUEST_BYTES_MAX } from "./protocol.ts";
@@ -30,10 +31,6 @@ const GIVEN_UP: ReadonlySet<string> = new Set([
  * expect that reading a file fails because of one.
  */
 const GIVE_UP_AFTER_MS = 1000;
-
-function codeOf(error: unknown): string {
-  return (error as NodeJS.ErrnoException).code ?? ""; // fs throws ErrnoException only
-}
 
 export class FuseDevice {
   readonly #descriptor: number;

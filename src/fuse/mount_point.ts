@@ -9,7 +9,7 @@ import { spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import { mkdir, readdir, stat, writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
-import { messageOf, RockpoolError } from "../common/errors.ts";
+import { codeOf, messageOf, RockpoolError } from "../common/errors.ts";
 import { type MountEntry, readMounts } from "../world/mount_table.ts";
 import { FILE_TYPE, TRANSFER_BYTES_MAX } from "./protocol.ts";
 
@@ -62,7 +62,7 @@ function openDevice(): number {
   try {
     return openSync(DEVICE, "r+");
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException; // fs throws ErrnoException only
+    const code = codeOf(error);
     const remedy =
       code === "ENOENT"
         ? "Load the kernel's module with: modprobe fuse. A container needs --device /dev/fuse"
@@ -112,7 +112,7 @@ async function isAlive(folder: string): Promise<boolean> {
     return true;
   } catch (error) {
     // ENOTCONN: the process has ended and left its mount. Any other error is an answer.
-    return (error as NodeJS.ErrnoException).code !== "ENOTCONN";
+    return codeOf(error) !== "ENOTCONN";
   }
 }
 

@@ -38,6 +38,7 @@ import {
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { codeOf } from "../common/errors.ts";
 import { bootId } from "../world/boot_id.ts";
 import { namingFullDisk } from "../world/full_disk.ts";
 
@@ -156,7 +157,7 @@ function hasEnded(pipe: string): boolean {
     closeSync(openSync(pipe, constants.O_WRONLY | constants.O_NONBLOCK));
     return false;
   } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "ENXIO"; // fs throws ErrnoException only
+    return codeOf(error) === "ENXIO";
   }
 }
 

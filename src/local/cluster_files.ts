@@ -20,7 +20,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { RockpoolError } from "../common/errors.ts";
+import { codeOf, RockpoolError } from "../common/errors.ts";
 import type { ProcessIdentity } from "../processes/process_table.ts";
 import { makeFolder } from "../world/folders.ts";
 import {
@@ -153,7 +153,7 @@ function linkTokens(confDir: string): void {
   try {
     symlinkSync("../../conf/tokens", join(confDir, "tokens"));
   } catch (error) {
-    const { code = "" } = error as NodeJS.ErrnoException; // fs throws nothing else
+    const code = codeOf(error);
     // Some file systems have no links.
     if (!["EEXIST", "EPERM", "ENOTSUP", "ENOSYS"].includes(code)) throw error;
   }

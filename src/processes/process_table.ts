@@ -6,6 +6,7 @@
  * @module
  */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { codeOf } from "../common/errors.ts";
 import { startOfRunning } from "../world/folder_lock.ts";
 
 export type ProcessIdentity = {
@@ -26,8 +27,7 @@ function readOrNull<T>(read: () => T): T | null {
   try {
     return read();
   } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code ?? ""; // fs throws ErrnoException only
-    if (UNREADABLE.has(code)) return null;
+    if (UNREADABLE.has(codeOf(error))) return null;
     throw error;
   }
 }

@@ -10,7 +10,7 @@
  * @module
  */
 import { randomUUID } from "node:crypto";
-import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
+import { codeOf, isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
 import { ConnectTimeout, connectHttp2, type Http2Client } from "../h2/client.ts";
 import {
   ChannelAuthenticationScheme,
@@ -392,7 +392,7 @@ function loginFailure(failure: RockpoolError | null, address: string): RockpoolE
 /** Why a connection could not be made, for people. */
 function reasonOf(error: unknown): string {
   if (error instanceof ConnectTimeout) return "it does not answer";
-  const { code = "" } = error as NodeJS.ErrnoException;
+  const code = codeOf(error);
   const text = messageOf(error);
   if (code === "ERR_SSL_WRONG_VERSION_NUMBER" || code === "ERR_SSL_PACKET_LENGTH_TOO_LONG")
     return "it speaks without TLS, and alluxio.network.tls.enabled is true here";

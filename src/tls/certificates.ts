@@ -10,7 +10,7 @@ import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
-import { messageOf, RockpoolError } from "../common/errors.ts";
+import { codeOf, messageOf, RockpoolError } from "../common/errors.ts";
 
 export const CA_FILE = "ca.pem";
 export const CERTIFICATE_FILE = "cert.pem";
@@ -30,7 +30,7 @@ function read(path: string): Buffer | undefined {
   try {
     return readFileSync(path);
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
+    const code = codeOf(error);
     // Users of a host may read the CA, and not the key of its daemons.
     if (code === "ENOENT" || code === "ENOTDIR" || code === "EACCES") return undefined;
     throw error;
@@ -113,7 +113,7 @@ export class Certificates {
       this.#stamp = stamp;
       this.#problem = null;
     } catch (error) {
-      const { code = "" } = error as NodeJS.ErrnoException;
+      const code = codeOf(error);
       const why = /^ERR_(OSSL|SSL|CRYPTO)/.test(code)
         ? "they are no PEM files, or do not belong together"
         : "they cannot be read";

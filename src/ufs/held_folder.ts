@@ -4,7 +4,8 @@
  */
 import { constants, existsSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
-import { codeOf, nullIfNowhere } from "./local_errors.ts";
+import { codeOf } from "../common/errors.ts";
+import { nullIfNowhere } from "./local_errors.ts";
 
 /** Flag of Linux: opens a file of any kind only to refer to it, not to read or write it. */
 export const O_PATH = 0o10000000;

@@ -2,7 +2,7 @@
  * Turns errors of a local file system into errors of an under store.
  * @module
  */
-import { RockpoolError, type StatusName } from "../common/errors.ts";
+import { codeOf, RockpoolError, type StatusName } from "../common/errors.ts";
 
 const STATUS_OF_CODE: Readonly<Record<string, StatusName>> = {
   ENOENT: "NOT_FOUND",
@@ -38,10 +38,6 @@ const REMEDIES: Partial<Record<StatusName, string>> = {
   FAILED_PRECONDITION: "Look at what is there in the under store",
   UNAVAILABLE: "It is tried again; check the under store",
 };
-
-export function codeOf(error: unknown): string {
-  return (error as NodeJS.ErrnoException | null)?.code ?? "";
-}
 
 /**
  * Whether an error means that the path leads to nothing: a part of it is missing, is a file where a

@@ -4,8 +4,9 @@
  */
 import { lstat, mkdir, readdir, rmdir, stat, unlink } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
+import { codeOf } from "../common/errors.ts";
 import { HeldNames, holdFolder } from "./held_folder.ts";
-import { codeOf, leadsNowhere, nullIfNowhere } from "./local_errors.ts";
+import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
 import { syncFolder } from "./local_places.ts";
 import type { StepCheck } from "./lost_calls.ts";
 import type { UfsConfirming } from "./under_file_system.ts";

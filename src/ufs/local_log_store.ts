@@ -27,7 +27,7 @@ import {
   unlink,
 } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { messageOf, RockpoolError, type StatusName } from "../common/errors.ts";
+import { codeOf, messageOf, RockpoolError, type StatusName } from "../common/errors.ts";
 import { KnownDisks } from "./known_disks.ts";
 import type { LogStore } from "./log_store.ts";
 import { probeFolder, probeLogStore } from "./log_store_probe.ts";
@@ -51,10 +51,6 @@ const REMEDIES: Readonly<Partial<Record<StatusName, string>>> = {
   RESOURCE_EXHAUSTED: "Make room there; the journal goes on by itself",
   UNAVAILABLE: "Check that the file system is mounted and its servers are up; it is tried again",
 };
-
-function codeOf(error: unknown): string {
-  return error instanceof Error && "code" in error ? String(error.code) : "";
-}
 
 export class LocalLogStore implements LogStore {
   readonly #folder: string;

@@ -18,10 +18,10 @@ import {
   unlink,
 } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
-import { RockpoolError } from "../common/errors.ts";
+import { codeOf, RockpoolError } from "../common/errors.ts";
 import { type HeldNames, holdFolder, O_PATH } from "./held_folder.ts";
 import type { TreeEntry, TreeStore } from "./known_tree.ts";
-import { codeOf, leadsNowhere, nullIfNowhere } from "./local_errors.ts";
+import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
 import { versionOf } from "./local_reader.ts";
 import type { StepCheck } from "./lost_calls.ts";
 import type { Confirm } from "./under_file_system.ts";

@@ -18,7 +18,7 @@
 import { constants, type Stats } from "node:fs";
 import { chmod, chown, lstat, open, realpath, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname } from "node:path";
-import { RockpoolError } from "../common/errors.ts";
+import { codeOf, RockpoolError } from "../common/errors.ts";
 import { Accounts } from "./accounts.ts";
 import { ExactFolders } from "./exact_folders.ts";
 import { type HeldFolder, HeldNames, holdFolder } from "./held_folder.ts";
@@ -26,7 +26,7 @@ import type { KnownDisks } from "./known_disks.ts";
 import { findUnknownIn, type KnownDirectory, removeKnownIn, type TreeStore } from "./known_tree.ts";
 import { moveAcross } from "./local_across.ts";
 import { describeFile, makeTemporary } from "./local_creation.ts";
-import { codeOf, leadsNowhere, nullIfNowhere, told, translated } from "./local_errors.ts";
+import { leadsNowhere, nullIfNowhere, told, translated } from "./local_errors.ts";
 import { makeFolders, removeTree } from "./local_folders.ts";
 import { type ListedStore, listFolder } from "./local_listing.ts";
 import {

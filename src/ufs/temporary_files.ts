@@ -19,7 +19,7 @@
 import { constants } from "node:fs";
 import { type FileHandle, mkdir, open, readdir, readlink, unlink } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { isRockpoolError, messageOf } from "../common/errors.ts";
+import { codeOf, isRockpoolError, messageOf } from "../common/errors.ts";
 import { lockFolderAt } from "../world/folder_lock.ts";
 import { TEMPORARY_PREFIX } from "./under_file_system.ts";
 
@@ -174,10 +174,6 @@ export class TemporaryFiles implements TemporaryNotes {
     this.#unlock?.();
     this.#unlock = null;
   }
-}
-
-function codeOf(error: unknown): string | undefined {
-  return error instanceof Error && "code" in error ? String(error.code) : undefined;
 }
 
 /**

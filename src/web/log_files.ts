@@ -10,7 +10,7 @@ import { createReadStream } from "node:fs";
 import { lstat, open, readdir } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { Readable } from "node:stream";
-import { RockpoolError } from "../common/errors.ts";
+import { codeOf, RockpoolError } from "../common/errors.ts";
 
 const LOG_NAME = /^[\w][\w.-]*\.(log|out)(\.[\w-]+)*$/;
 /** Maximum size of one page of a log. */
@@ -29,7 +29,7 @@ export type LogPage = {
 };
 
 function isMissing(error: unknown): boolean {
-  return error instanceof Error && "code" in error && error.code === "ENOENT";
+  return codeOf(error) === "ENOENT";
 }
 
 export class LogFiles {

@@ -3,6 +3,7 @@
  * @module
  */
 import { readFileSync } from "node:fs";
+import { codeOf } from "../common/errors.ts";
 
 export const BOOT_ID_FILE = "/proc/sys/kernel/random/boot_id";
 
@@ -11,7 +12,7 @@ export function bootId(file: string = BOOT_ID_FILE): string {
   try {
     return readFileSync(file, "utf8").trim();
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return "";
+    if (codeOf(error) === "ENOENT") return "";
     throw error;
   }
 }

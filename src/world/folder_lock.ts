@@ -29,7 +29,7 @@ import {
   utimes,
   writeFileSync,
 } from "node:fs";
-import { RockpoolError } from "../common/errors.ts";
+import { codeOf, RockpoolError } from "../common/errors.ts";
 import { bootId } from "./boot_id.ts";
 import { isDiskFull, namingFullDisk } from "./full_disk.ts";
 
@@ -91,10 +91,6 @@ export type FolderLockOptions = {
   /** Whether room is kept for the next process to take the lock over. Default: false. */
   readonly keepsRoom?: boolean;
 };
-
-function codeOf(error: unknown): string {
-  return error instanceof Error && "code" in error ? String(error.code) : "";
-}
 
 /** Makes a file, which others see only with its content. @returns false when it exists */
 function makeNew(path: string, content: string): boolean {

@@ -7,9 +7,7 @@
  */
 import { mkdirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { messageOf, RockpoolError } from "../common/errors.ts";
-
-const codeOf = (error: unknown) => (error as NodeJS.ErrnoException).code ?? ""; // fs only throws ErrnoException
+import { codeOf, messageOf, RockpoolError } from "../common/errors.ts";
 
 /** Null when nothing is there. */
 function kindOf(path: string): "folder" | "other" | null {

@@ -3,11 +3,11 @@
  * opened.
  * @module
  */
-import { RockpoolError, remedyOf } from "../common/errors.ts";
+import { codeOf, RockpoolError, remedyOf } from "../common/errors.ts";
 
 /** Whether an error is that of a full disk or quota. */
 export function isDiskFull(error: unknown): error is Error & { readonly code: string } {
-  const code = error instanceof Error && "code" in error ? error.code : null;
+  const code = codeOf(error);
   return code === "ENOSPC" || code === "EDQUOT";
 }
 

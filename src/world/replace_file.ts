@@ -13,6 +13,7 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
+import { codeOf } from "../common/errors.ts";
 
 /**
  * A reader gets the old text or the new one, also after a crash. Root leaves the file to its owner,
@@ -42,7 +43,6 @@ function giveBack(
     fchownSync(file, uid, gid);
   } catch (error) {
     // On NFS and in containers, root may lack the right.
-    const { code = "" } = error as NodeJS.ErrnoException; // fs throws nothing else
-    if (!["EPERM", "EINVAL"].includes(code)) throw error;
+    if (!["EPERM", "EINVAL"].includes(codeOf(error))) throw error;
   }
 }

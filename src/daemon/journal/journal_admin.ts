@@ -7,7 +7,7 @@
  */
 import { readdir, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
-import { messageOf, RockpoolError } from "../../common/errors.ts";
+import { codeOf, messageOf, RockpoolError } from "../../common/errors.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import type { JournalEvent } from "../../journal/api/journal_protocol.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
@@ -96,7 +96,7 @@ async function newestCheckpoint(folder: string): Promise<Checkpoint | null> {
       return { index: Number(newest), timeMs: Math.round(mtimeMs) };
     } catch (error) {
       // The checkpoint was found damaged, or replaced by a newer one, since the folder was read.
-      if (!(error instanceof Error && "code" in error && error.code === "ENOENT")) throw error;
+      if (codeOf(error) !== "ENOENT") throw error;
     }
   return null;
 }

@@ -16,7 +16,7 @@
  */
 import { fdatasyncSync } from "node:fs";
 import { Worker } from "node:worker_threads";
-import { messageOf } from "../../common/errors.ts";
+import { codeOf, messageOf } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { BATCH_BYTES_MAX } from "../../common/limits.ts";
 import { SyncError, type WritePart, writeFullySync } from "./file_system.ts";
@@ -171,7 +171,7 @@ function writeParts({ job, data }: DiskWorkerData, descriptor: number, count: nu
 }
 
 function tell({ control, data }: DiskWorkerData, error: unknown): void {
-  const code = error instanceof Error && "code" in error ? String(error.code) : "EIO";
+  const code = codeOf(error) || "EIO";
   const failure: Failure = { code, message: messageOf(error).slice(0, FAILURE_BYTES_MAX / 4) };
   const bytes = new TextEncoder().encode(JSON.stringify(failure));
   data.set(bytes);

@@ -6,6 +6,7 @@
  * descriptors exist more than once.
  * @module
  */
+import { codeOf } from "../../common/errors.ts";
 import type { LogIndex } from "../../common/ids.ts";
 import type { Timer } from "../../world/ports.ts";
 import type { JournalFile, JournalFileSystem } from "./file_system.ts";
@@ -93,7 +94,7 @@ class Slices {
       return count >= lengthBytes;
     } catch (error) {
       // The bad sector may lie after the bytes that are needed.
-      if (!(error instanceof Error && "code" in error && error.code === "EIO")) throw error;
+      if (codeOf(error) !== "EIO") throw error;
       return wanted > lengthBytes && this.#fillExactly(offsetBytes, lengthBytes);
     }
   }
@@ -105,7 +106,7 @@ class Slices {
       this.#start = offsetBytes;
       return this.#bytes.length >= lengthBytes;
     } catch (error) {
-      if (!(error instanceof Error && "code" in error && error.code === "EIO")) throw error;
+      if (codeOf(error) !== "EIO") throw error;
       return false;
     }
   }

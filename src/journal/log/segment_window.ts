@@ -3,6 +3,7 @@
  * takes no more memory than a first start.
  * @module
  */
+import { codeOf } from "../../common/errors.ts";
 import type { JournalFile } from "./file_system.ts";
 import { WAL_PAGE_BYTES } from "./record.ts";
 
@@ -62,7 +63,7 @@ export class SegmentWindow implements SegmentBytes {
 
 /** True for a sector that the disk cannot read. It is treated as damage. */
 function isUnreadable(error: unknown): boolean {
-  return error instanceof Error && "code" in error && error.code === "EIO";
+  return codeOf(error) === "EIO";
 }
 
 /**

@@ -2,7 +2,7 @@
  * Failures of the write-ahead log, and what they mean for the process.
  * @module
  */
-import { EXIT, messageOf, RockpoolError } from "../../common/errors.ts";
+import { codeOf, EXIT, messageOf, RockpoolError } from "../../common/errors.ts";
 import type { LogIndex } from "../../common/ids.ts";
 
 const NO_SPACE: ReadonlySet<unknown> = new Set(["ENOSPC", "EDQUOT"]);
@@ -29,7 +29,7 @@ export class WalError extends Error {
 
 /** True for the error of a full disk or quota. */
 export function isNoSpace(error: unknown): boolean {
-  return error instanceof Error && "code" in error && NO_SPACE.has(error.code);
+  return NO_SPACE.has(codeOf(error));
 }
 
 /**

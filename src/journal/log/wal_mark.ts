@@ -25,7 +25,7 @@
  */
 import { join } from "node:path";
 import { DecodeError } from "../../common/bytes.ts";
-import { RockpoolError } from "../../common/errors.ts";
+import { codeOf, RockpoolError } from "../../common/errors.ts";
 import type { MemberId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import type { HardState, Position } from "../../raft/messages.ts";
@@ -223,7 +223,7 @@ function readOrNothing(file: JournalFile, into: Uint8Array, at: number): number 
   try {
     return file.readSync(into, at);
   } catch (error) {
-    if (error instanceof Error && "code" in error && error.code === "EIO") return 0;
+    if (codeOf(error) === "EIO") return 0;
     throw error;
   }
 }

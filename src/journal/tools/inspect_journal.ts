@@ -4,7 +4,7 @@
  * @module
  */
 import { DecodeError } from "../../common/bytes.ts";
-import { RockpoolError } from "../../common/errors.ts";
+import { codeOf, RockpoolError } from "../../common/errors.ts";
 import type { LogIndex, MemberId, Term } from "../../common/ids.ts";
 import { NOBODY } from "../../raft/membership.ts";
 import type { Entry, HardState, Position } from "../../raft/messages.ts";
@@ -95,7 +95,7 @@ export function readFolder(
 
 /** The file does not exist: a running master has removed the segment meanwhile. */
 function isMissing(error: unknown): boolean {
-  return error instanceof Error && "code" in error && error.code === "ENOENT";
+  return codeOf(error) === "ENOENT";
 }
 
 function readFolderNow(

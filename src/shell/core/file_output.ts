@@ -6,7 +6,7 @@
  * @module
  */
 import { fstatSync, writeSync } from "node:fs";
-import { messageOf, RockpoolError } from "../../common/errors.ts";
+import { codeOf, messageOf, RockpoolError } from "../../common/errors.ts";
 
 type Write = (descriptor: number, bytes: Uint8Array, offset: number) => number;
 
@@ -20,7 +20,7 @@ export function writeWhole(
   try {
     for (let done = 0; done < bytes.length; ) done += write(descriptor, bytes, done);
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException; // fs throws ErrnoException only
+    const code = codeOf(error);
     const isFull = code === "ENOSPC" || code === "EDQUOT" || code === "EFBIG";
     throw new RockpoolError(
       isFull ? "RESOURCE_EXHAUSTED" : "UNAVAILABLE",

@@ -11,7 +11,7 @@ import { chmod, chown, lstat, readdir, realpath, rm, stat } from "node:fs/promis
 import { dirname, join, resolve } from "node:path";
 import { Readable, type Writable } from "node:stream";
 import { closed } from "../../client/closed.ts";
-import { RockpoolError } from "../../common/errors.ts";
+import { codeOf, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
 import { descriptorOf, refuseUnopened } from "./descriptors.ts";
 import { MadeFiles } from "./made_files.ts";
@@ -26,7 +26,7 @@ async function found(look: Promise<Stats>): Promise<Stats | null> {
   try {
     return await look;
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException; // fs throws ErrnoException only
+    const code = codeOf(error);
     if (code === "ENOENT" || code === "ENOTDIR") return null;
     throw error;
   }
@@ -175,6 +175,6 @@ async function giveTo(path: string, { uid, gid }: Stats): Promise<void> {
     try {
       return await chown(path, owner, gid);
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "EPERM") throw error; // fs throws ErrnoException only
+      if (codeOf(error) !== "EPERM") throw error;
     }
 }

@@ -8,7 +8,7 @@ import { readdir, stat } from "node:fs/promises";
 import { basename, join, normalize } from "node:path";
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
-import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
+import { codeOf, isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
 import { descriptorOf } from "../core/descriptors.ts";
 import { notUtf8 } from "../core/local_files.ts";
@@ -84,7 +84,7 @@ function isSameCluster(from: Place, to: ClusterPlace): boolean {
 
 /** Converts an error of the local disk to one of the command line. */
 export function localFailure(error: unknown, path: string): unknown {
-  const code = (error as NodeJS.ErrnoException).code; // fs throws ErrnoException only
+  const code = codeOf(error);
   if (code === "ENOENT")
     return new RockpoolError("NOT_FOUND", `Path "file://${visible(path)}" does not exist.`);
   if (code === "EACCES" || code === "EPERM")

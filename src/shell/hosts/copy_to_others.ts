@@ -6,6 +6,7 @@
 import { randomUUID } from "node:crypto";
 import { rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { codeOf } from "../../common/errors.ts";
 import { quote } from "../../common/quote.ts";
 import { type CopyOptions, copyToHosts } from "../../launch/copy_files.ts";
 import { type HostOutcome, inParallel } from "../../launch/group.ts";
@@ -20,8 +21,7 @@ function makeMark(path: string): boolean {
     writeFileSync(path, "", { flag: "wx" });
     return true;
   } catch (error) {
-    const { code = "" } = error as NodeJS.ErrnoException; // fs throws ErrnoException only
-    if (["EACCES", "EPERM", "EROFS"].includes(code)) return false;
+    if (["EACCES", "EPERM", "EROFS"].includes(codeOf(error))) return false;
     throw error;
   }
 }

@@ -11,7 +11,7 @@ import * as fs from "node:fs";
 import * as fsp from "node:fs/promises";
 import { freemem, totalmem } from "node:os";
 import { dirname } from "node:path";
-import { messageOf, RockpoolError } from "../../common/errors.ts";
+import { codeOf, messageOf, RockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 
 export interface DiskFile {
@@ -65,10 +65,6 @@ export interface Disk {
   setMode(path: string, mode: number): Promise<void>;
   /** fsync of a directory: makes renames in it durable. */
   syncDirectory(path: string): Promise<void>;
-}
-
-function codeOf(error: unknown): string {
-  return error instanceof Error && "code" in error ? String(error.code) : "";
 }
 
 /** Turns an error of the system into a RockpoolError with a remedy. */

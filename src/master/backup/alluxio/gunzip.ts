@@ -4,13 +4,14 @@
  */
 import { Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
+import { codeOf } from "../../../common/errors.ts";
 import type { Pieces } from "./pieces.ts";
 
 const PIECE_BYTES = 256 * 1024;
 
 /** Whether an error says that packed bytes are damaged. */
 export function isOfZlib(error: unknown): error is Error {
-  return error instanceof Error && /^Z_/.test(String((error as NodeJS.ErrnoException).code));
+  return /^Z_/.test(codeOf(error));
 }
 
 /** The plain bytes. `close` must be called, also after an error. */
