@@ -102,6 +102,23 @@ describe("reads of edge clients", () => {
     assert.equal(Buffer.from(await cache.read(edge, "/growing")).toString(), "whole");
   });
 
+  /** A file that no worker holds, and that others have rewritten in the under store. */
+  async function rewritten(path: string): Promise<string> {
+    await files.writeFile(path, "old", { writeType: "THROUGH" });
+    writeFileSync((await files.getStatus(path)).ufsPath, "new and longer");
+    return path;
+  }
+
+  test("a read of a file that was changed in its under store fails with ABORTED", async () => {
+    const pieces = readDirect(edge, await rewritten("/direct"))[Symbol.asyncIterator]();
+    await assert.rejects(pieces.next(), { status: "ABORTED" });
+  });
+
+  test("PageCache gives the new version of a file that was changed in its under store", async () => {
+    const bytes = await new PageCache({ freshMs: 60_000 }).read(edge, await rewritten("/paged"));
+    assert.equal(Buffer.from(bytes).toString(), "new and longer");
+  });
+
   test("PageCache does not read a range that is none as another one", async () => {
     const cache = new PageCache({ freshMs: 0 });
     await files.writeFile("/digits", "0123456789");

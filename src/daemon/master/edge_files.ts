@@ -375,7 +375,14 @@ class OpenEdgeFile implements EdgeFile {
     }
     const file = this.#client.openKnown(statusForClient(this.#info));
     const range = { startBytes: startBytes + given, lengthBytes: lengthBytes - given, signal };
-    for await (const bytes of file.chunks(range)) yield { bytes, sums: null };
+    try {
+      for await (const bytes of file.chunks(range)) yield { bytes, sums: null };
+    } catch (error) {
+      if (!isRockpoolError(error, "OUT_OF_RANGE")) throw error;
+      // Edge clients know a changed file by this status.
+      const message = `${this.#info.path} was changed or removed while it was read`;
+      throw new RockpoolError("ABORTED", message, "Read it from the beginning", { cause: error });
+    }
   }
 
   places(): EdgePlaces {
