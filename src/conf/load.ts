@@ -8,7 +8,7 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
-import { join, resolve, sep } from "node:path";
+import { dirname, join, resolve, sep } from "node:path";
 import { codeOf, messageOf, RockpoolError } from "../common/errors.ts";
 import {
   type Assignment,
@@ -17,6 +17,7 @@ import {
   type Layer,
 } from "./configuration.ts";
 import { decodeLines } from "./decode_lines.ts";
+import { EdgeKeys } from "./edge_keys.ts";
 import {
   environmentAssignments,
   javaOptions,
@@ -27,6 +28,7 @@ import {
 } from "./environment.ts";
 import { evaluateEnvFile } from "./load_env_file.ts";
 import { parseProperties } from "./properties_file.ts";
+import { SecurityKeys } from "./security_keys.ts";
 
 export const SITE_FILE = "alluxio-site.properties";
 export const ENV_FILE = "alluxio-env.sh";
@@ -52,6 +54,17 @@ export function localConfDirs(folders: readonly string[]): string[] {
     .map((data) => join(data, "conf"));
 }
 
+/** Defaults beside a local cluster's site file: its processes read tokens and certificates there. */
+function localDefaults(siteFile: string | undefined, confDirs: readonly string[]): Assignment[] {
+  const folder = confDirs.find((one) => siteFile !== undefined && one === dirname(siteFile));
+  if (folder === undefined) return [];
+  const origin = "the local cluster";
+  return [
+    { name: EdgeKeys.edgeTokensPath.key, value: join(folder, "tokens"), origin },
+    { name: SecurityKeys.securityDir.key, value: join(folder, "security"), origin },
+  ];
+}
+
 export type LoadOptions = {
   readonly kind: ProcessKind;
   /** "key=value" texts; later ones win. */
@@ -61,7 +74,7 @@ export type LoadOptions = {
   readonly home: string;
   /** Overrides ALLUXIO_CONF_DIR. */
   readonly confDir?: string | undefined;
-  /** Folders to search after the configuration folder and before the user's own. */
+  /** Folders of local clusters, searched after the configuration folder and before the user's own. */
   readonly moreConfDirs?: readonly string[];
 };
 
@@ -217,6 +230,7 @@ export function loadConfiguration(options: LoadOptions): Loaded {
       assignments: [
         { name: "alluxio.home", value: home, origin: "where this was started" },
         { name: "alluxio.conf.dir", value: confDir, origin: "where this was started" },
+        ...localDefaults(site?.path, options.moreConfDirs ?? []),
       ],
     },
   ];

@@ -3,6 +3,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { EdgeKeys } from "../conf/edge_keys.ts";
+import { loadConfiguration, localConfDirs } from "../conf/load.ts";
+import { SecurityKeys } from "../conf/security_keys.ts";
 import { isFoundFrom, webUrls } from "./client_configuration.ts";
 
 test("web pages of a local cluster are named by https where its clients use TLS", (t) => {
@@ -31,4 +34,29 @@ test("commands do not find a local cluster where the installation has a site fil
   writeSite("installed");
   assert.equal(isFoundFrom(cluster, cwd, {}), false);
   assert.equal(isFoundFrom(cluster, cwd, { ALLUXIO_CONF_DIR: join(cluster.dir, "conf") }), true);
+});
+
+test("commands that find a local cluster keep tokens and certificates in its folder", (t) => {
+  const home = mkdtempSync(join(tmpdir(), "rockpool-local-"));
+  t.after(() => rmSync(home, { recursive: true }));
+  const writeSite = (folder: string, text: string) => {
+    mkdirSync(join(home, folder), { recursive: true });
+    writeFileSync(join(home, folder, "alluxio-site.properties"), text);
+  };
+  const places = () => {
+    const options = { kind: "client", definitions: [], variables: {}, home } as const;
+    const { configuration } = loadConfiguration({
+      ...options,
+      moreConfDirs: localConfDirs([home]),
+    });
+    const paths = [EdgeKeys.edgeTokensPath, SecurityKeys.securityDir];
+    return paths.map((spec) => configuration.get(spec).replace(home, "."));
+  };
+  writeSite("data/conf", "");
+  writeFileSync(join(home, "data/local.json"), "{}");
+  assert.deepEqual(places(), ["./data/conf/tokens", "./data/conf/security"]);
+  writeSite("data/conf", "rockpool.edge.tokens.path=/etc/tokens\n");
+  assert.deepEqual(places(), ["/etc/tokens", "./data/conf/security"]);
+  writeSite("conf", "");
+  assert.deepEqual(places(), ["./conf/tokens", "./conf/security"]);
 });
