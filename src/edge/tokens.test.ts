@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isRockpoolError } from "../common/errors.ts";
-import { identify, parseTokens, signToken, verifyToken } from "./tokens.ts";
+import { identify, parseTokens, requireUserName, signToken, verifyToken } from "./tokens.ts";
 
 const SECRET = Buffer.alloc(32, 7);
 
@@ -42,4 +42,10 @@ test("verifyToken() takes what signToken() made, until its time is over, and not
     const changed = token.slice(0, at) + other + token.slice(at + 1);
     assert.equal(verifyToken(changed, SECRET, 999), null, `changed at ${at}`);
   }
+});
+
+test("a name that no token can have is refused as a name", () => {
+  requireUserName("ann.lee@example.org");
+  for (const name of ["ann lee", "", "-ann", `ann write ${"0".repeat(16)}\nbob`, "#ann"])
+    assert.throws(() => requireUserName(name), /is no name of a user/);
 });

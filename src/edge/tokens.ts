@@ -37,6 +37,16 @@ export type TokenTable = ReadonlyMap<string, Bearer>;
 
 const digest = (token: string) => createHash("sha256").update(token).digest("hex");
 
+/** @throws RockpoolError INVALID_ARGUMENT for a name that no token can have */
+export function requireUserName(user: string): void {
+  if (USER.test(user)) return;
+  throw new RockpoolError(
+    "INVALID_ARGUMENT",
+    `${JSON.stringify(user)} is no name of a user`,
+    "Use up to 256 letters, digits and _ . @ - and begin with a letter, a digit or _",
+  );
+}
+
 /** Parses a token file. @throws RockpoolError INVALID_ARGUMENT, which names the line */
 export function parseTokens(text: string, where: string): TokenTable {
   const table = new Map<string, Bearer>();

@@ -132,6 +132,9 @@ describe("logins", () => {
     const token = await command("token", "add", "eve", "--days", "1", "--label", "first login");
     const done = await asClient(["login", "eve"], `${token}\n`);
     assert.match(done.stdout, /^Logged in as eve until /, done.stderr);
+    const { stderr } = await asClient(["login", "eve"], `${token}\n`);
+    const [, earlier = ""] = /^The earlier login .* token remove (\w+)$/m.exec(stderr) ?? [];
+    await command("token", "remove", earlier);
     await command("token", "remove", loginTokenId(loginTokenHash(token) ?? new Uint8Array(0)));
     assert.match(await command("token", "list"), /^eve\twrite\t\S+\t\S+\tlogin on \S+$/m);
     assert.match((await asClient(["logout"])).stdout, /eve is logged out/);

@@ -11,7 +11,7 @@ import { loginTokenHash, loginTokenId } from "../../world/login_token.ts";
 import { type Command, countOf } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
 import { isHostOfCluster, loginOf } from "../core/credentials.ts";
-import { savedLogin, saveLogin } from "../core/saved_login.ts";
+import { type SavedLogin, savedLogin, saveLogin } from "../core/saved_login.ts";
 import type { Session } from "../core/session.ts";
 
 const DAY_MS = 86_400_000;
@@ -49,6 +49,11 @@ async function secretFrom({ console }: Session, user: string): Promise<string> {
   );
 }
 
+function idOf({ token }: SavedLogin): string | null {
+  const hash = loginTokenHash(token);
+  return hash === null ? null : loginTokenId(hash);
+}
+
 export const login: Command = {
   usage: "[<user>] [--days N]",
   summary: "Logs this user in on this host, with a token from an administrator or a password.",
@@ -82,9 +87,14 @@ export const login: Command = {
     session.logInAs({ user, token: secret });
     const { tokens } = await session.files();
     const token = await tokens.add(user, { label: `login on ${hostname()}`.slice(0, 100), lifeMs });
+    const earlier = savedLogin(configuration);
     saveLogin(configuration, { user, token });
     const end = new Date(Date.now() + lifeMs).toISOString().slice(0, 10);
     await say(console, `Logged in as ${user} until ${end}`);
+    // A mount or a program may still use that token, so it is not removed.
+    const id = earlier === null ? null : idOf(earlier);
+    if (id !== null && (await tokens.list()).some((one) => one.id === id))
+      console.err(`The earlier login stays valid. To end it: rockpool token remove ${id}\n`);
     return EXIT_OK;
   },
 };
@@ -103,14 +113,13 @@ export const logout: Command = {
   async run(session) {
     const { configuration, console } = session;
     const saved = savedLogin(configuration);
-    const hash = saved === null ? null : loginTokenHash(saved.token);
-    if (saved === null || hash === null) {
+    const id = saved === null ? null : idOf(saved);
+    if (saved === null || id === null) {
       await say(console, "You are not logged in");
       return EXIT_OK;
     }
     session.limitPatience(PATIENCE_MS);
     session.logInAs(saved);
-    const id = loginTokenId(hash);
     try {
       await (await session.files()).tokens.remove(id);
     } catch (error) {

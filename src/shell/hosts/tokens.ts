@@ -12,7 +12,7 @@ import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { EdgeKeys } from "../../conf/edge_keys.ts";
 import { formatHostPort } from "../../conf/key_spec.ts";
 import { dialTls } from "../../conf/security_keys.ts";
-import { parseTokens, tokensWithout } from "../../edge/tokens.ts";
+import { parseTokens, requireUserName, tokensWithout } from "../../edge/tokens.ts";
 import { type Command, type CommandTable, errorText } from "../core/command.ts";
 import { EXIT_OK, forReader, say } from "../core/console.ts";
 import { askMasters } from "../core/master_probe.ts";
@@ -76,7 +76,6 @@ async function inCluster<T>(
 async function addToFile(session: Session, user: string, isReadOnly: boolean): Promise<string> {
   const token = randomBytes(TOKEN_BYTES).toString("hex");
   const line = `${user} ${isReadOnly ? "read" : "write"} ${token}\n`;
-  parseTokens(line, "the new entry"); // checks the user's name
   await change(session, (text) => `${text === "" ? HEAD : text.replace(/\n*$/, "\n")}${line}`);
   return token;
 }
@@ -112,7 +111,7 @@ const add: Command = {
       ...{ isReadOnly, label },
       ...(days === undefined ? {} : { lifeMs: lifeOf(days) }),
     };
-    parseTokens(`${user} read ${"0".repeat(2 * TOKEN_BYTES)}`, "the new entry"); // checks the name
+    requireUserName(user);
     const isInFile = given.has("file") || !(await hasCluster(session));
     const made = isInFile ? null : await inCluster(session, (tokens) => tokens.add(user, options));
     if (made === null && days !== undefined)
