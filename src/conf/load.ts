@@ -54,7 +54,7 @@ export function localConfDirs(folders: readonly string[]): string[] {
     .map((data) => join(data, "conf"));
 }
 
-/** Defaults beside a local cluster's site file: its processes read tokens and certificates there. */
+/** Defaults for commands that find a local cluster: the places that its processes read. */
 function localDefaults(siteFile: string | undefined, confDirs: readonly string[]): Assignment[] {
   const folder = confDirs.find((one) => siteFile !== undefined && one === dirname(siteFile));
   if (folder === undefined) return [];
@@ -74,7 +74,7 @@ export type LoadOptions = {
   readonly home: string;
   /** Overrides ALLUXIO_CONF_DIR. */
   readonly confDir?: string | undefined;
-  /** Folders of local clusters, searched after the configuration folder and before the user's own. */
+  /** Folders of local clusters: searched after the configuration folder, before the user's own. */
   readonly moreConfDirs?: readonly string[];
 };
 
