@@ -11,10 +11,10 @@ import { parseHosts } from "./hosts_file.ts";
 const folder = mkdtempSync(join(tmpdir(), "rockpool-copy-files-"));
 after(() => rmSync(folder, { recursive: true, force: true }));
 
-/** Hosts that have this disk, and no rsync. */
+/** Hosts that have this disk, do not show it, and have no rsync. */
 const SSH = `#!/bin/sh
 for script; do :; done
-case "$script" in *"command -v rsync"*) /bin/sh -c "$script" | grep -v rsync; exit;; esac
+case "$script" in *"command -v rsync"* | *.mark*) /bin/sh -c "$script" | grep -v -e rsync -e shares; exit;; esac
 exec /bin/sh -c "$script"
 `;
 

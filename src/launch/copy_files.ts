@@ -15,6 +15,7 @@ import { type HostOutcome, inParallel } from "./group.ts";
 import { type HostResult, type HostRunner, runProgram } from "./host_runner.ts";
 import type { HostEntry } from "./hosts_file.ts";
 import { ARRIVED, rsyncHost, shellScript } from "./remote_shell.ts";
+import { hostsLeftOut } from "./shared_folder.ts";
 
 /** Limited, since all copies share this host's network link. */
 const COPIES_AT_ONCE = 8;
@@ -137,14 +138,19 @@ export async function copyToHosts(options: CopyOptions): Promise<readonly HostOu
   const { runner, hosts, path, own = [], say } = options;
   const isLocal = await inParallel(hosts, COPIES_AT_ONCE, (entry) => runner.isLocal(entry));
   const others = hosts.filter((_, at) => isLocal[at] !== true);
+  const leftOut = await hostsLeftOut(runner, others, path);
   const archive = new Archive(path, own);
-  return inParallel(others, COPIES_AT_ONCE, async (entry) => {
+  const copy = async (entry: HostEntry): Promise<HostOutcome> => {
     const result = await copyTo(runner, entry, path, own, archive);
     const isOk = result.exitCode === 0 && result.trouble === null;
     const why = result.trouble ?? lastLine(result);
     const line = isOk ? `${result.stdout}: ${path}` : `[ FAILED ] not copied: ${why}`;
-    await say(`${entry.host}: ${line}`);
     return { entry, result, isOk, line };
+  };
+  return inParallel(others, COPIES_AT_ONCE, async (entry) => {
+    const outcome = leftOut.find((one) => one.entry === entry) ?? (await copy(entry));
+    await say(`${entry.host}: ${outcome.line}`);
+    return outcome;
   }).finally(() => archive.remove());
 }
 

@@ -14,6 +14,7 @@ import type { Configuration } from "../../conf/configuration.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { MountKeys } from "../../conf/mount_keys.ts";
 import { SecurityKeys } from "../../conf/security_keys.ts";
+import { copyToHosts } from "../../launch/copy_files.ts";
 import { failureLines, type HostOutcome, runOnHosts } from "../../launch/group.ts";
 import {
   cacheFolders,
@@ -29,7 +30,6 @@ import type { Command, CommandTable } from "../core/command.ts";
 import { EXIT_FAILED, EXIT_OK, say, sayError } from "../core/console.ts";
 import type { Session } from "../core/session.ts";
 import { CA_KEY_FILE, NEXT_FILE } from "./certificate_authority.ts";
-import { copyToOthers } from "./copy_to_others.ts";
 import { HostDaemon } from "./host_daemon.ts";
 import type { ProcessParts } from "./process_commands.ts";
 import type { StoringKind } from "./process_words.ts";
@@ -280,7 +280,7 @@ function copyDir(parts: ProcessParts): Command {
         );
       const runner = hostRunnerOf(session, parts.mainScript);
       const state = stateIn(path, session);
-      const outcomes = await copyToOthers({
+      const outcomes = await copyToHosts({
         runner,
         hosts: allHosts(session),
         path,

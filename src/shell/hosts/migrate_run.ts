@@ -11,13 +11,13 @@ import { cp, rename, rm } from "node:fs/promises";
 import { hostname } from "node:os";
 import { isAbsolute, join } from "node:path";
 import { RockpoolError } from "../../common/errors.ts";
+import { copyToHosts } from "../../launch/copy_files.ts";
 import { failureLines } from "../../launch/group.ts";
 import { parseArguments } from "../core/arguments.ts";
 import { hostRunnerOf, hostsOf } from "../core/cluster_hosts.ts";
 import type { Command } from "../core/command.ts";
 import { EXIT_FAILED, EXIT_OK, say, sayError } from "../core/console.ts";
 import type { Session } from "../core/session.ts";
-import { copyToOthers } from "./copy_to_others.ts";
 import { initCommands } from "./init_commands.ts";
 import { differencesIn } from "./migrate.ts";
 import { backupPlace, type ProcessParts, processCommands } from "./process_commands.ts";
@@ -36,7 +36,7 @@ function requireUsableFiles(session: Session): void {
 
 /** Brings the backup to all masters, under the same path. */
 async function copyBackup(session: Session, path: string, mainScript: string): Promise<number> {
-  const outcomes = await copyToOthers({
+  const outcomes = await copyToHosts({
     runner: hostRunnerOf(session, mainScript),
     hosts: hostsOf(session, "master"),
     path,

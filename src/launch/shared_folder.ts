@@ -1,16 +1,17 @@
 /**
- * Copies a file or folder to the hosts that do not share it with this one, for example by NFS.
- * Unpacking there would cut the files that are being read here.
+ * Finds the hosts that share a file or folder with this one, for example by NFS. A copy to them
+ * would cut the files that are being read here.
  * @module
  */
 import { randomUUID } from "node:crypto";
 import { rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { codeOf } from "../../common/errors.ts";
-import { quote } from "../../common/quote.ts";
-import { type CopyOptions, copyToHosts } from "../../launch/copy_files.ts";
-import { type HostOutcome, inParallel } from "../../launch/group.ts";
-import { ARRIVED, shellScript } from "../../launch/remote_shell.ts";
+import { codeOf } from "../common/errors.ts";
+import { quote } from "../common/quote.ts";
+import { type HostOutcome, inParallel } from "./group.ts";
+import type { HostRunner } from "./host_runner.ts";
+import type { HostEntry } from "./hosts_file.ts";
+import { ARRIVED, shellScript } from "./remote_shell.ts";
 
 const HOSTS_AT_ONCE = 8;
 const SHARES = "shares it with this host, so nothing is copied";
@@ -26,10 +27,12 @@ function makeMark(path: string): boolean {
   }
 }
 
-/** The hosts that see a file which is made here, and those that do not tell. */
-async function leftOut({ runner, hosts, path }: CopyOptions): Promise<readonly HostOutcome[]> {
-  const isLocal = await inParallel(hosts, HOSTS_AT_ONCE, (entry) => runner.isLocal(entry));
-  const others = hosts.filter((_, at) => isLocal[at] !== true);
+/** Outcomes of the hosts that get no copy: they see a file which is made here, or do not tell. */
+export async function hostsLeftOut(
+  runner: HostRunner,
+  others: readonly HostEntry[],
+  path: string,
+): Promise<readonly HostOutcome[]> {
   const mark = join(statSync(path).isDirectory() ? path : dirname(path), `.${randomUUID()}.mark`);
   if (others.length === 0 || !makeMark(mark)) return [];
   const look = `if [ -e ${quote(mark)} ]; then echo ${quote(SHARES)}; fi`;
@@ -47,13 +50,4 @@ async function leftOut({ runner, hosts, path }: CopyOptions): Promise<readonly H
   } finally {
     rmSync(mark, { force: true });
   }
-}
-
-/** @returns one result for each host except this one */
-export async function copyToOthers(options: CopyOptions): Promise<readonly HostOutcome[]> {
-  const left = await leftOut(options);
-  for (const { entry, line } of left) await options.say(`${entry.host}: ${line}`);
-  const hosts = options.hosts.filter((one) => !left.some(({ entry }) => entry === one));
-  const all = [...left, ...(await copyToHosts({ ...options, hosts }))];
-  return options.hosts.flatMap((one) => all.find(({ entry }) => entry === one) ?? []);
 }

@@ -3,11 +3,11 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { HostRunner } from "../../launch/host_runner.ts";
-import { parseHosts } from "../../launch/hosts_file.ts";
-import { copyToOthers } from "./copy_to_others.ts";
+import { copyToHosts } from "./copy_files.ts";
+import { HostRunner } from "./host_runner.ts";
+import { parseHosts } from "./hosts_file.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "rockpool-copy-to-others-"));
+const folder = mkdtempSync(join(tmpdir(), "rockpool-shared-folder-"));
 after(() => rmSync(folder, { recursive: true, force: true }));
 
 /** The host of port 1 has this disk, and that of port 2 is down. */
@@ -29,7 +29,7 @@ test("a host that shares the folder gets no copy, and one that does not answer f
   const runner = new HostRunner({ command: "", variables: {}, sshWords: [], signal });
   const hosts = parseHosts("localhost\nlocalhost:2\nlocalhost:1\n", "workers");
   for (const path of [shared, file]) {
-    const outcomes = await copyToOthers({ runner, hosts, path, say: async () => {} });
+    const outcomes = await copyToHosts({ runner, hosts, path, say: async () => {} });
     assert.deepEqual(
       outcomes.map(({ isOk }) => isOk),
       [false, true],
