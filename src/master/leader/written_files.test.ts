@@ -101,6 +101,14 @@ test("a file that only a worker sees is not completed, although others change it
   await complete("/busy/f", `${nowMs}-5-1`);
 });
 
+test("a write that failed on a file of others is not blamed on the shared folder", async () => {
+  const { complete, write, ended, put, root: folder, seenByWorkers } = createLocalMaster();
+  await write("/f");
+  put("f", "of others");
+  seenByWorkers.add(join(folder, "f"));
+  await rejects(ended(complete("/f", "")), "FAILED_PRECONDITION", /with the 5 bytes/);
+});
+
 test("a file that others take as soon as it appears is completed, if its folder has changed", async () => {
   const { complete, write, ended, put, world, root: folder } = createLocalMaster();
   put("drop/other");

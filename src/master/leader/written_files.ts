@@ -158,7 +158,10 @@ export class WrittenFiles {
       if (pauseMs === null) break;
       await new Promise<void>((resolve) => void timers.after(pauseMs, resolve));
     }
-    const isUnseen = contentHash !== "" || (isLocal && (await isElsewhere()));
+    // A file of another length is one that others have put there, which workers see, too.
+    const isMissing = async () => (await asked.status(within)) === null;
+    const isUnseen =
+      contentHash !== "" || (isLocal && (await isMissing()) && (await isElsewhere()));
     throw isUnseen ? unseen(ufsPath) : unwritten(ufsPath, ufsLengthBytes);
   }
 
