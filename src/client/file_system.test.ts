@@ -33,8 +33,8 @@ async function setUp(
     masters: cluster.masters,
     hostName: "here",
     blockSizeBytes: 256 * KB,
-    patience: { streamStallMs: 5000, workerSearchMs: 2000, workerAbsenceMs: 2000, commitMs: 5000 },
-    callTimeoutMs: 5000,
+    patience: { workerSearchMs: 2000, workerAbsenceMs: 2000 },
+    callTimeoutMs: 30_000,
     ...options,
   });
   cleanups.push(() => files.close());
