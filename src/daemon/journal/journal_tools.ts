@@ -4,7 +4,7 @@
  * Combines the checks of segments and mark, checkpoints, and rows of the metadata store.
  * @module
  */
-import { existsSync, readdirSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { RockpoolError } from "../../common/errors.ts";
 import type { Configuration } from "../../conf/configuration.ts";
@@ -31,7 +31,7 @@ import {
 
 function folderOf(configuration: Configuration, given: string | null): string {
   const folder = given ?? configuration.get(MasterKeys.journalFolder);
-  if (existsSync(folder)) return folder;
+  if (statSync(folder, { throwIfNoEntry: false }) !== undefined) return folder;
   throw new RockpoolError(
     "NOT_FOUND",
     `The journal folder ${folder} does not exist`,

@@ -3,7 +3,7 @@
  * @module
  */
 import { isRockpoolError, messageOf, RockpoolError, remedyOf } from "../../common/errors.ts";
-import { visibleLines } from "../../common/visible.ts";
+import { visible, visibleLines } from "../../common/visible.ts";
 import type { CommandSpec, FlagSpec, ParsedArguments } from "./arguments.ts";
 import type { Manual } from "./manual.ts";
 import type { Session } from "./session.ts";
@@ -31,8 +31,26 @@ export const RECURSIVE: FlagSpec = {
   help: "include everything below a directory",
 };
 
+/**
+ * Puts the local disk's refusal of this user into words; other errors stay as they are.
+ * @param named the path to name in place of the error's own
+ */
+export function localRefusal(error: unknown, named?: string): unknown {
+  if (!(error instanceof Error)) return error;
+  const { code, path } = error as NodeJS.ErrnoException; // other errors have neither
+  const refused = named ?? path;
+  if ((code !== "EACCES" && code !== "EPERM") || refused === undefined) return error;
+  return new RockpoolError(
+    "PERMISSION_DENIED",
+    `Cannot open file://${visible(refused)}: permission denied`,
+    "Run the command as a user who may, or name another path",
+    { cause: error },
+  );
+}
+
 /** The text of an error for users: the message, and the remedy if there is one. */
-export function errorText(error: unknown): string {
+export function errorText(thrown: unknown): string {
+  const error = localRefusal(thrown);
   const text = visibleLines(messageOf(error));
   const remedy = remedyOf(error);
   return remedy === "" ? text : `${text} (${remedy})`;

@@ -8,8 +8,9 @@ import { readdir, stat } from "node:fs/promises";
 import { basename, join, normalize } from "node:path";
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
-import { codeOf, isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
+import { codeOf, isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
+import { localRefusal } from "../core/command.ts";
 import { descriptorOf } from "../core/descriptors.ts";
 import { notUtf8 } from "../core/local_files.ts";
 
@@ -87,12 +88,7 @@ export function localFailure(error: unknown, path: string): unknown {
   const code = codeOf(error);
   if (code === "ENOENT")
     return new RockpoolError("NOT_FOUND", `Path "file://${visible(path)}" does not exist.`);
-  if (code === "EACCES" || code === "EPERM")
-    return new RockpoolError(
-      "PERMISSION_DENIED",
-      `Cannot open file://${visible(path)}: ${messageOf(error)}`,
-    );
-  return error;
+  return localRefusal(error, path);
 }
 
 /** Null when the path does not exist. */

@@ -3,7 +3,7 @@
  * or on a shared one, without a running master.
  * @module
  */
-import { closeSync, mkdirSync, openSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
 import type { Configuration } from "../../conf/configuration.ts";
@@ -88,7 +88,11 @@ async function dump(session: Session, { entries, end, file }: Dump): Promise<num
   let text = "";
   try {
     for await (const entry of entries) {
-      if (entry.index >= end || session.console.signal.aborted) break;
+      if (entry.index >= end) break;
+      if (session.console.signal.aborted) {
+        rmSync(file, { force: true });
+        throw session.console.signal.reason;
+      }
       text += `${LINE}\nsequence_number: ${entry.index}\nterm: ${entry.term}\nkind: ${entry.kind}\n${entry.text}\n`;
       count++;
       if (text.length > WRITE_CHARS) {
