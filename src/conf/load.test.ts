@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
@@ -65,6 +65,20 @@ test("loadConfiguration() finds the site file in a folder that alluxio-env.sh na
   write("alluxio-site.properties", "");
   const own = join(home, "conf/alluxio-site.properties");
   assert.deepEqual(load().warnings, [`${site} has no effect: ${own} is read in its place`]);
+});
+
+test("loadConfiguration() names the files that are not read in a folder that alluxio-env.sh names", () => {
+  const other = join(home, "other");
+  mkdirSync(other);
+  for (const name of ["alluxio-env.sh", "masters", "workers"]) writeFileSync(join(other, name), "");
+  symlinkSync(join(other, "workers"), join(home, "conf/workers"));
+  const options = { variables: { PATH: process.env["PATH"] } };
+  const unread = (name: string) =>
+    `${join(other, name)} has no effect: ${name} counts only in ${join(home, "conf")}`;
+  write("alluxio-env.sh", `ALLUXIO_CONF_DIR=${other}`);
+  assert.deepEqual(load(options).warnings, [unread("alluxio-env.sh"), unread("masters")]);
+  write("alluxio-env.sh", `ALLUXIO_CONF_DIR=${other}\n. "$ALLUXIO_CONF_DIR/alluxio-env.sh"`);
+  assert.deepEqual(load(options).warnings, [unread("masters")]);
 });
 
 test("loadConfiguration() reads a site file as Windows saves it", () => {

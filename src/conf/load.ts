@@ -6,7 +6,7 @@
  * alluxio-site.properties that is found, then the defaults.
  * @module
  */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join, resolve, sep } from "node:path";
 import { codeOf, messageOf, RockpoolError } from "../common/errors.ts";
@@ -165,11 +165,26 @@ function passedOver(folders: readonly string[], read: string | undefined): strin
   return [`${meant} has no effect: ${read} is read in its place`];
 }
 
-/** The environment after alluxio-env.sh has run, and the script's errors. */
+/**
+ * Warnings about files in named folders that are read only from the configuration folder.
+ * @param script the text of alluxio-env.sh, which may run another one itself
+ */
+function unreadIn(folders: readonly string[], confDir: string, script: string): string[] {
+  const runsAnother = /^[^#\n]*(?<![^\s;&|])(\.|source)[ \t].*alluxio-env\.sh/m.test(script);
+  const real = (path: string) => (existsSync(path) ? realpathSync(path) : null);
+  return [...(runsAnother ? [] : [ENV_FILE]), "masters", "workers"].flatMap((name) =>
+    folders
+      .map((folder) => resolve(folder, name))
+      .filter((path) => existsSync(path) && real(path) !== real(join(confDir, name)))
+      .map((path) => `${path} has no effect: ${name} counts only in ${confDir}`),
+  );
+}
+
+/** The environment after alluxio-env.sh has run, the script's errors, and its text. */
 function withEnvFile(given: Variables, home: string, confDir: string) {
   const path = join(confDir, ENV_FILE);
   const bytes = readIfThere(path);
-  if (bytes === null) return { variables: given, complaints: [] };
+  if (bytes === null) return { variables: given, complaints: [], text: "" };
   const text = decodeLines(bytes, path);
   const { variables, complaints } = evaluateEnvFile({
     path,
@@ -184,6 +199,7 @@ function withEnvFile(given: Variables, home: string, confDir: string) {
   );
   return {
     variables,
+    text,
     complaints: [...complaints, ...variablesWithoutEffect(set)].map((one) => `${path}: ${one}`),
   };
 }
@@ -199,7 +215,7 @@ export function loadConfiguration(options: LoadOptions): Loaded {
       defined("alluxio.conf.dir") ??
       (given["ALLUXIO_CONF_DIR"] || join(home, "conf")),
   );
-  const { variables, complaints } = withEnvFile(given, home, confDir);
+  const { variables, complaints, text: script } = withEnvFile(given, home, confDir);
   const { kind } = options;
   // The caller's own ALLUXIO_CONF_DIR is `confDir`, or was overridden.
   const isMoved = variables["ALLUXIO_CONF_DIR"] !== given["ALLUXIO_CONF_DIR"];
@@ -242,6 +258,7 @@ export function loadConfiguration(options: LoadOptions): Loaded {
     warnings: [
       ...complaints,
       ...passedOver(named, site?.path),
+      ...unreadIn(named, confDir, script),
       ...parsed.warnings.map(({ line, text }) => `${site?.path}:${line}: ${text}`),
     ],
   };
