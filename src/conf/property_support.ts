@@ -14,6 +14,7 @@ import type { KeySpec } from "./key_spec.ts";
 import { isKnownName, isSecretName, keyOf, nearestName } from "./keys.ts";
 import { LdapKeys } from "./ldap_keys.ts";
 import { MasterKeys } from "./master_keys.ts";
+import { MountKeys } from "./mount_keys.ts";
 import { AZURE_SECRET } from "./object_store_keys.ts";
 import { S3Keys } from "./s3_keys.ts";
 import { SecurityKeys } from "./security_keys.ts";
@@ -137,6 +138,7 @@ export const REFUSED_VALUES: ReadonlyMap<string, string> = new Map([
 export function standingText(name: string): string {
   const standing = standingOf(name);
   if (standing.kind === "withoutEffect") return `no effect: ${standing.why}`;
+  if (name === MountKeys.options.key) return "honoured: only `ro`; other options have no effect";
   const text = standing.kind === "handed" ? "handed to clients" : "honoured";
   const refused = REFUSED_VALUES.get(keyOf(name)?.key ?? name);
   return refused === undefined ? text : `${text}; refused: ${refused}`;
