@@ -5,7 +5,7 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -214,6 +214,23 @@ test("directories are made, renamed and deleted, with what goes named before and
   await dialog.getByRole("button", { name: "Delete" }).click();
   await page.getByText("/empty/second is deleted.").waitFor();
   assert.equal((await cluster.cli("fs", "test", "-d", "/empty/second")).exit, 3);
+  await tab.close();
+});
+
+test("the question before a delete counts a directory that was never listed", {
+  skip,
+}, async () => {
+  const stored = join(cluster.dir, "underFSStorage/theirs/unlisted");
+  await mkdir(stored, { recursive: true });
+  await writeFile(join(stored, "file"), "");
+  const tab = await Tab.open(browser);
+  const { page } = tab;
+  await page.goto(`${await leaderWeb()}/#/browse?path=/theirs`);
+  await page.getByRole("button", { name: "Delete unlisted" }).click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByText("a directory with all its content (1 entry").waitFor();
+  await dialog.getByRole("button", { name: "Delete" }).click();
+  await page.getByText("/theirs/unlisted is deleted.").waitFor();
   await tab.close();
 });
 

@@ -4,7 +4,7 @@
  * @module
  */
 import type { ComponentChildren } from "preact";
-import { useRef, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { ask, query, sendFile, sendJson } from "../api.ts";
 import { Confirm, messageOf, Notice, type Outcome, useOutcome } from "../components.tsx";
 import { plural, rate, size } from "../format.ts";
@@ -210,6 +210,29 @@ function Rename(props: {
   );
 }
 
+/**
+ * The number of entries of a directory; null when it is unknown. One that was never listed shows
+ * none, whatever its under store has.
+ */
+async function entryCountOf({ absolutePath: path, lengthBytes }: Named): Promise<number | null> {
+  if (lengthBytes > 0) return lengthBytes;
+  try {
+    const { currentDirectory, ntotalFile } = await ask<{
+      readonly currentDirectory?: unknown;
+      readonly ntotalFile: number;
+    }>(`${API}webui_browse${query({ path, limit: 1 })}`);
+    return currentDirectory === undefined ? null : ntotalFile;
+  } catch {
+    return null; // the masters refuse the delete unless it is empty
+  }
+}
+
+function directoryText(entryCount: number | null): string {
+  if (entryCount === null) return ", if it is empty,";
+  if (entryCount === 0) return ", an empty directory,";
+  return `, a directory with all its content (${plural(entryCount, "entry", "entries")} and everything below them)`;
+}
+
 function Delete(props: {
   readonly file: Named;
   readonly tell: Tell;
@@ -219,6 +242,13 @@ function Delete(props: {
   // The page is refreshed meanwhile. The question must stay the one that the user has read.
   const [file] = useState(props.file);
   const { absolutePath: path, isDirectory, lengthBytes, ufsPath, persistenceState } = file;
+  const [entryCount, setEntryCount] = useState<number | null | "counting">(
+    isDirectory ? "counting" : null,
+  );
+  useEffect(() => {
+    if (file.isDirectory) void entryCountOf(file).then(setEntryCount); // never fails
+  }, [file]);
+  if (entryCount === "counting") return null;
   return (
     <Confirm
       title={`Delete ${file.name}?`}
@@ -227,19 +257,15 @@ function Delete(props: {
       onCancel={onClose}
       onConfirm={async () => {
         // A directory that is called empty may have got files since it was listed.
-        await sendJson(`${API}remove`, { path, recursive: isDirectory && lengthBytes > 0 });
+        await sendJson(`${API}remove`, { path, recursive: (entryCount ?? 0) > 0 });
         onClose();
         tell({ mood: "good", text: `${path} is deleted.`, path: parentOf(path) });
       }}
     >
       <p>
         <strong class="wrap">{path}</strong>
-        {isDirectory
-          ? lengthBytes === 0
-            ? ", an empty directory,"
-            : `, a directory with all its content (${plural(lengthBytes, "entry", "entries")} and everything below them)`
-          : `, ${size(lengthBytes)},`}{" "}
-        will be deleted permanently.
+        {isDirectory ? directoryText(entryCount) : `, ${size(lengthBytes)},`} will be deleted
+        permanently.
       </p>
       {persistenceState === "PERSISTED" ? (
         <p class="quiet">
