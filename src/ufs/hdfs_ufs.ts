@@ -9,13 +9,14 @@
  * - A file that others hold open is not replaced, nor removed as a known version or in a known tree
  *   (`hdfs_open_files.ts`).
  * - A root that was there and is missing is not made again, and changes in it fail
- *   (`hdfs_folder.ts`).
+ *   (`hdfs_folder.ts`, `hdfs_directories.ts`).
  * @module
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { pauseAfter } from "./attempts.ts";
+import { HdfsDirectories } from "./hdfs_directories.ts";
 import { HdfsFolder } from "./hdfs_folder.ts";
 import { isWrittenByOthers } from "./hdfs_open_files.ts";
 import { hdfsReader } from "./hdfs_reader.ts";
@@ -82,6 +83,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
   readonly #client: WebHdfsClient;
   readonly #root: string;
   readonly #folder: HdfsFolder;
+  readonly #directories: HdfsDirectories;
 
   /**
    * @param root absolute path of the mount's root within HDFS
@@ -92,6 +94,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     this.#root = root.replace(/\/+$/, "") || "/";
     const exists = async () => this.#root === "/" || (await this.status(this.#root)) !== null;
     this.#folder = new HdfsFolder(options.uri + this.#root, disks ?? new KnownDisks(null), exists);
+    this.#directories = new HdfsDirectories(this.#client, this.#root, (path) => this.#find(path));
   }
 
   #check(path: string): string {
@@ -142,11 +145,8 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
   }
 
   async beginAnew(): Promise<void> {
-    if (await this.#folder.isAway()) await this.#makeFolders(this.#root);
-  }
-
-  async #makeFolders(path: string): Promise<void> {
-    await this.#client.call("PUT", path, "MKDIRS", { permission: "755" });
+    if (await this.#folder.isAway())
+      await this.#client.call("PUT", this.#root, "MKDIRS", { permission: "755" });
   }
 
   list(path: string): Promise<readonly UfsStatus[] | null> {
@@ -209,8 +209,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     const there = await this.#find(clean);
     if (there?.isDirectory === true) return;
     if (there !== null) throw exists(path, "is a file");
-    const permission = options.mode.toString(8);
-    await this.#client.call("PUT", clean, "MKDIRS", { permission });
+    await this.#directories.make(clean, options.mode);
     await this.#folder.noteSeen();
     await this.#give(clean, options.owner, options.group);
   }
@@ -226,7 +225,8 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     const mayMake = options.makesParents !== false || (parentOf(clean) || "/") === this.#root;
     for (let attempt = 1; ; attempt++) {
       // Only when they are missing: the root may be renamed before the data node makes the file.
-      const makesParents = (await this.#lacksParent(clean)) && mayMake;
+      const isLacking = (await this.#lacksParent(clean)) && mayMake;
+      const makesParents = isLacking && !(await this.#directories.makeById(parentOf(clean), null));
       try {
         return await this.#begin(clean, { ...options, makesParents });
       } catch (error) {
@@ -346,7 +346,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     const status = await this.#find(source);
     if (status === null)
       throw new RockpoolError("NOT_FOUND", `${from} does not exist in the under store`, "");
-    if (await this.#lacksParent(target)) await this.#makeFolders(parentOf(target));
+    if (await this.#lacksParent(target)) await this.#directories.make(parentOf(target), 0o755);
     await this.#rename(status, { source, target, replaces, confirm });
   }
 

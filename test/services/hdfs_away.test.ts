@@ -11,6 +11,7 @@ import { KnownDisks } from "../../src/ufs/known_disks.ts";
 import type { UnderFileSystem } from "../../src/ufs/under_file_system.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { HdfsServers } from "./hdfs_servers.ts";
+import { HeldCalls } from "./held_calls.ts";
 
 const why = HdfsServers.missing();
 if (why !== null && process.env["ROCKPOOL_REQUIRE_JAVA"] === "1")
@@ -30,8 +31,9 @@ describe("a folder of HDFS that is away", {
 }, () => {
   let hdfs: HdfsServers;
   let others: HdfsUnderFileSystem;
-  const storeAt = (root: string, disks: KnownDisks | null) => {
-    const options = { nameNodes: hdfs.httpAddresses, user: "root", uri: hdfs.uri };
+  let held: HeldCalls;
+  const storeAt = (root: string, disks: KnownDisks | null, nameNodes = hdfs.httpAddresses) => {
+    const options = { nameNodes, user: "root", uri: hdfs.uri };
     return new HdfsUnderFileSystem(root, options, disks);
   };
   const namesIn = async (path: string) => (await others.list(path))?.map(({ name }) => name);
@@ -39,8 +41,12 @@ describe("a folder of HDFS that is away", {
   before(async () => {
     hdfs = await HdfsServers.start(1);
     others = storeAt("/", null);
+    held = await HeldCalls.start(Number(hdfs.httpAddresses[0]?.split(":")[1]));
   });
-  after(() => hdfs?.stop());
+  after(() => {
+    held?.stop();
+    return hdfs?.stop();
+  });
 
   test("is made by the first file, and by no later change", async () => {
     const store = storeAt("/new", new KnownDisks(null));
@@ -71,6 +77,38 @@ describe("a folder of HDFS that is away", {
     await put(store, "/going/a");
     const confirm = () => others.rename("/going", "/gone");
     await assert.rejects(store.remove("/going/a", false, { confirm }), IS_AWAY);
+  });
+
+  const MAKERS: Record<string, (store: UnderFileSystem, root: string) => Promise<void>> = {
+    directory: (store, root) => store.createDirectory(`${root}/d/e`, { ...OWNER, mode: 0o750 }),
+    file: (store, root) => put(store, `${root}/d/e`),
+    rename: (store, root) => store.rename(`${root}/a`, `${root}/d/e`),
+  };
+  for (const [kind, make] of Object.entries(MAKERS))
+    for (const how of ["renamed", "removed"])
+      test(`is not made again when it is ${how} while a ${kind} gets its parents`, async () => {
+        const root = `/${kind}-${how}`;
+        const store = storeAt(root, null, [held.address]);
+        await put(store, `${root}/a`);
+        const meanwhile = async () => {
+          if (how === "renamed") await others.rename(root, `${root}-away`);
+          else await others.remove(root, true);
+        };
+        held.holdNext({ call: /op=(MKDIRS|CREATE)/, meanwhile });
+        await assert.rejects(make(store, root), IS_AWAY);
+        assert.equal(await others.status(root), null);
+        if (how === "removed") return;
+        await others.rename(`${root}-away`, root);
+        await make(store, root);
+        assert.deepEqual(await namesIn(`${root}/d`), ["e"]);
+      });
+
+  test("gives the parents of a file the mode that HDFS gives them", async () => {
+    await others.createDirectory("/modes/private", { ...OWNER, mode: 0o550 });
+    await put(others, "/modes/private/a/b/file");
+    await put(storeAt("/modes", null), "/modes/private/c/d/file");
+    for (const path of ["a", "a/b", "c", "c/d"])
+      assert.equal((await others.status(`/modes/private/${path}`))?.mode, 0o750);
   });
 
   test("keeps its files in a cluster, also under a leader that never used it", async (context) => {
