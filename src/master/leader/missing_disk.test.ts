@@ -76,6 +76,36 @@ test("a rename waits for a folder that is moved away in the middle of it", async
   assert.deepEqual(readdirSync(folder), ["old"]);
 });
 
+test("a file that has got its name is not persisted again while its folder is away", async () => {
+  const folder = newFolder();
+  const away = `${folder}-away`;
+  const ufs = new LocalUnderFileSystem(folder, { disks: new KnownDisks(null) });
+  writeFileSync(`${folder}/old`, "old");
+  const master = createMasterFixture({ ufs, rootUfsUri: folder });
+  await list(master, "/");
+  await writeAsync(master, "/new", [1]);
+  const [task] = master.persistQueue.pending(1, null);
+  assert.ok(task !== undefined);
+  writeFileSync(`${folder}/new`, "x"); // an earlier attempt has renamed the temporary file
+  const status = ufs.status.bind(ufs);
+  const ufsFingerprint = (await status(`${folder}/new`))?.fingerprint ?? "";
+  ufs.status = (path) => {
+    if (path !== `${folder}/new`) return status(path);
+    ufs.status = status;
+    renameSync(folder, away);
+    return status(path);
+  };
+  const { fileId, tempUfsPath } = task;
+  const report = { lengthBytes: 1, ufsFingerprint, tempUfsPath };
+  const persisted = master.persistQueue.persisted(fileId, report);
+  const isDelayed = until(() => master.events.some(({ kind }) => kind === "intentDelayed"));
+  await Promise.race([isDelayed, persisted]);
+  renameSync(away, folder);
+  master.world.pass(100);
+  await persisted;
+  assert.equal(master.state.view.inode(fileId)?.persistence, "PERSISTED");
+});
+
 test("a removal fails when the folder is moved away in the middle of it", async () => {
   const folder = newFolder();
   const away = `${folder}-away`;

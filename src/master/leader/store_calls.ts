@@ -346,6 +346,8 @@ export class StoreCalls {
     }
     // Others have taken it as soon as it appeared: written again, it would reach them twice.
     if (isMoved) return known.ufsFingerprint;
+    // A store that has just gone away hides the file, which would be in the way of the next copy.
+    await this.#requireStore(ufsPath);
     throw new RockpoolError(
       "NOT_FOUND",
       `${tempUfsPath}, which was to become ${ufsPath}, is gone`,
