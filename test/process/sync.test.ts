@@ -53,6 +53,21 @@ describe("changes in the under store", () => {
     assert.equal(await run("cat", "/d/changed"), "last");
   });
 
+  test("files and directories with U+FFFD in their names stay when they are compared", async (t) => {
+    const files = await FileSystem.connect({ masters: cluster.masters });
+    t.after(() => files.close());
+    const paths = ["/odd/a\ufffd", "/odd/b\ufffd/c"];
+    for (const path of paths) await files.writeFile(path, "kept", { writeType: "CACHE_THROUGH" });
+    writeFileSync(Buffer.from(`${store}/odd/d\xff`, "latin1"), "not UTF-8");
+    writeFileSync(Buffer.from(`${store}/odd/a\xff`, "latin1"), "not UTF-8");
+    writeFileSync(`${store}/odd/e\ufffd`, "of others");
+    for (const path of paths) await files.getStatus(path, { syncIntervalMs: 0 });
+    const listed = ["a", "b", "e"].map((name) => `/odd/${name}\ufffd`);
+    assert.deepEqual(namesIn(await run("ls", "-f", "/odd")), listed);
+    await assert.rejects(files.delete("/odd", { isRecursive: true }), /not in sync/);
+    for (const path of paths) assert.equal(await run("cat", path), "kept");
+  });
+
   test("a change with ifUnchanged keeps what others wrote into the store", async (t) => {
     const files = await FileSystem.connect({ masters: cluster.masters });
     t.after(() => files.close());

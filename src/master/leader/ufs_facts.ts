@@ -2,12 +2,14 @@
  * Converts metadata of an under store to the form that the journal uses.
  * @module
  */
+import { isOfDate } from "../../common/dated_version.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { FILE_BLOCKS_MAX, NAME_BYTES_MAX } from "../../common/limits.ts";
 import { TEMPORARY_PREFIX, type UfsStatus } from "../../ufs/under_file_system.ts";
 import type { UfsFact } from "../model/command.ts";
-import type { MountRow } from "../model/inode.ts";
+import type { Inode, MountRow } from "../model/inode.ts";
 import { modeUnder } from "../model/mount_table.ts";
+import type { AskedStore } from "./store_patience.ts";
 
 /** Types of stores that copy objects to rename them, which may give them other fingerprints. */
 export const OF_OBJECTS = /^(s3|gcs|oss|cos|obs|wasb|abfs|web)$/;
@@ -32,9 +34,32 @@ const utf8 = new TextEncoder();
 export function isUsableName(name: string): boolean {
   if (name === "" || name === "." || name === ".." || name.startsWith(TEMPORARY_PREFIX))
     return false;
-  // Bytes that are not UTF-8 were decoded as U+FFFD, so the store would not find that name.
-  if (/[/\0\ufffd]/.test(name)) return false;
+  if (/[/\0]/.test(name)) return false;
   return utf8.encode(name).length <= NAME_BYTES_MAX;
+}
+
+/**
+ * The listed children that the store finds by their names. Listings show bytes that are not UTF-8
+ * as U+FFFD, which real names have, too.
+ */
+export async function reachable(
+  store: Pick<AskedStore, "status">,
+  directory: string,
+  listed: readonly UfsStatus[],
+  onSkipped: (name: string) => void,
+): Promise<readonly UfsStatus[]> {
+  const isDoubtful = ({ name }: UfsStatus) => name.includes("\ufffd") && isUsableName(name);
+  if (!listed.some(isDoubtful)) return listed;
+  const found = new Map<string, UfsStatus>(); // several names may be shown as one
+  for (const child of listed) {
+    const { name } = child;
+    const status = isDoubtful(child)
+      ? await store.status(`${directory.replace(/\/$/, "")}/${name}`)
+      : child;
+    if (status === null) onSkipped(name);
+    else found.set(name, { ...status, name });
+  }
+  return [...found.values()];
 }
 
 /**
@@ -62,6 +87,24 @@ export function factOf(
     mode: modeUnder(mount, status.mode) & 0o777,
     fingerprint: fingerprint.slice(0, LINE_MAX),
   };
+}
+
+export function isSame(inode: Inode, fact: UfsFact): boolean {
+  if (inode.kind === "directory" || fact.isDirectory)
+    return inode.kind === "directory" && fact.isDirectory;
+  if (inode.lengthBytes !== fact.lengthBytes) return false;
+  if (inode.ufsFingerprint === "") return true;
+  return inode.ufsFingerprint === fact.fingerprint || isOfDate(inode.ufsFingerprint, fact);
+}
+
+/**
+ * Stores of objects keep neither owners nor modes, and a renamed file may have a new fingerprint,
+ * so the known values are kept.
+ */
+export function versionOf(inode: Inode, fact: UfsFact, { type }: AskedStore): UfsFact {
+  if (!OF_OBJECTS.test(type) || inode.kind === "directory" || fact.isDirectory) return fact;
+  const { owner, group, mode } = inode;
+  return { ...fact, owner, group, mode };
 }
 
 export function changesTooFast(path: string): RockpoolError {

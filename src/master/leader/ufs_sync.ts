@@ -16,7 +16,6 @@
  */
 import { backoffMs } from "../../common/backoff.ts";
 import { BoundedMap } from "../../common/bounded_map.ts";
-import { isOfDate } from "../../common/dated_version.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { LIST_BATCH } from "../../common/limits.ts";
@@ -42,9 +41,11 @@ import {
   changesTooFast,
   FACTS_MAX,
   factOf,
+  isSame,
   isUsableName,
   LINE_MAX,
-  OF_OBJECTS,
+  reachable,
+  versionOf,
 } from "./ufs_facts.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
 
@@ -130,24 +131,6 @@ class Moments {
 /** Whether the inode is persisted and has no pending change. */
 function isSettled(inode: Inode): boolean {
   return inode.isInUfs && inode.persistence === "PERSISTED";
-}
-
-function isSame(inode: Inode, fact: UfsFact): boolean {
-  if (inode.kind === "directory" || fact.isDirectory)
-    return inode.kind === "directory" && fact.isDirectory;
-  if (inode.lengthBytes !== fact.lengthBytes) return false;
-  if (inode.ufsFingerprint === "") return true;
-  return inode.ufsFingerprint === fact.fingerprint || isOfDate(inode.ufsFingerprint, fact);
-}
-
-/**
- * Stores of objects keep neither owners nor modes, and a renamed file may have a new fingerprint,
- * so the known values are kept.
- */
-function versionOf(inode: Inode, fact: UfsFact, { type }: AskedStore): UfsFact {
-  if (!OF_OBJECTS.test(type) || inode.kind === "directory" || fact.isDirectory) return fact;
-  const { owner, group, mode } = inode;
-  return { ...fact, owner, group, mode };
 }
 
 export class UfsSync {
@@ -315,9 +298,12 @@ export class UfsSync {
       const settling = settlingOf(target);
       let hasPieces = false;
       let promised = "";
-      const take: TakePiece = async (children, before) => {
+      const take: TakePiece = async (listed, before) => {
+        const children = await reachable(store, within, listed, (name) =>
+          this.#skip(directory, place, name),
+        );
         if (watch.isMoved) throw OUTDATED;
-        hasPieces ||= children.length > 0;
+        hasPieces ||= listed.length > 0;
         const inodeOf = (name: string) => {
           const id = known.get(name);
           return id === undefined ? null : view.inode(id);
@@ -458,22 +444,27 @@ export class UfsSync {
     }
   }
 
+  /** Reports a child that the namespace cannot show, at the first listing of its directory. */
+  #skip({ isListed }: DirectoryInode, { ufsPath }: Place, name: string): void {
+    if (isListed) return;
+    this.#parts.onEvent({ kind: "ufsNameSkipped", ufsPath, name: name.slice(0, LINE_MAX) });
+  }
+
   /** @yields null for a child without a difference */
   *#differences(
     directory: DirectoryInode,
     known: Map<string, InodeId>,
     children: readonly UfsStatus[],
-    { mount, ufsPath, store }: Place,
+    place: Place,
   ): Generator<Difference | null> {
-    const { state, onEvent } = this.#parts;
-    const { view } = state;
+    const { mount, store } = place;
+    const { view } = this.#parts.state;
     const path = view.pathOf(directory.id);
     if (path === null) return;
     for (const child of children) {
       const fact = this.#factOf(child, mount);
       if (fact === null || !hasRoomFor(path, fact.name)) {
-        if (!directory.isListed)
-          onEvent({ kind: "ufsNameSkipped", ufsPath, name: child.name.slice(0, LINE_MAX) });
+        this.#skip(directory, place, child.name);
         yield null;
         continue;
       }
