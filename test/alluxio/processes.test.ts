@@ -179,7 +179,7 @@ describe("Alluxio's own processes", { skip: why }, () => {
     }
   });
 
-  test("the job service copies a folder", async () => {
+  test("the job service copies a folder, and keeps a file that it must not overwrite", async () => {
     const names = ["master.rpc", "master.web", "master.embedded.journal"];
     names.push("worker.rpc", "worker.data", "worker.web");
     const ports: Record<string, number> = {};
@@ -199,9 +199,15 @@ describe("Alluxio's own processes", { skip: why }, () => {
     await writeFile(source, bytes);
     const put = await cluster.cli("fs", "copyFromLocal", source, "/from/f");
     assert.equal(put.exit, 0, put.stderr);
+    const kept = join(folder, "kept");
+    await writeFile(kept, "kept");
+    assert.equal((await cluster.cli("fs", "copyFromLocal", source, "/from/g")).exit, 0);
+    assert.equal((await cluster.cli("fs", "copyFromLocal", kept, "/to/g")).exit, 0);
     const shell = words("alluxio.cli.fs.FileSystemShell", properties);
     const run = promisify(execFile);
-    const said = await run("java", [...shell, "distributedCp", "/from", "/to"], { cwd: folder });
+    const command = ["distributedCp", "--overwrite", "false", "/from", "/to"];
+    const said = await run("java", [...shell, ...command], { cwd: folder });
+    assert.equal(String((await cluster.cli("fs", "cat", "/to/g")).stdout), "kept");
     const got = await cluster.cli("fs", "copyToLocal", "/to/f", copy);
     assert.equal(got.exit, 0, said.stdout + got.stderr);
     assert.ok(bytes.equals(await readFile(copy)));
