@@ -46,6 +46,11 @@ function rangesOf(lengthBytes: number, partBytes: number): readonly Range[] {
   }));
 }
 
+/** Some stores, such as versitygw, read a version out of this key, and copy another object. */
+function isMisread(key: string): boolean {
+  return key.includes("?versionId=");
+}
+
 /** Key of the object that holds the id of a copy's upload. */
 function noteOf(from: string, to: string): string {
   const digest = createHash("sha256").update(`${from}\0${to}`).digest("hex").slice(0, 32);
@@ -75,7 +80,7 @@ export class S3Copier {
     replaces: Replaces,
     confirm?: Confirm,
   ): Promise<string> {
-    if (found.lengthBytes <= this.#partBytes)
+    if (found.lengthBytes <= this.#partBytes && !isMisread(from))
       return this.#bucket.copyWhole(from, to, found, replaces, confirm);
     const object = await this.#existing(from);
     const note = noteOf(from, to);
@@ -122,7 +127,7 @@ export class S3Copier {
     uploadId: string,
     object: S3Object,
   ): Promise<readonly S3Part[]> {
-    if (this.#copiesParts)
+    if (this.#copiesParts && !isMisread(from))
       try {
         const parts: S3Part[] = [];
         for (const range of rangesOf(object.lengthBytes, this.#partBytes)) {
@@ -147,12 +152,16 @@ export class S3Copier {
     uploadId: string,
     { lengthBytes, etag }: S3Object,
   ): Promise<readonly S3Part[]> {
+    const cut = new AbortController();
+    if (lengthBytes === 0) {
+      const part = { uploadId, number: 1, bytes: Buffer.alloc(0) };
+      return [await this.#bucket.uploadPart(to, part, cut.signal)];
+    }
     const least = Math.ceil(lengthBytes / PARTS_MAX);
     const rest = [
       ...rangesOf(lengthBytes, Math.max(least, Math.min(READ_PART_BYTES, this.#partBytes))),
     ];
     const parts: S3Part[] = [];
-    const cut = new AbortController();
     const sendNext = async () => {
       for (let next = rest.shift(); next !== undefined; next = rest.shift())
         try {

@@ -66,6 +66,18 @@ describe("S3", { skip }, () => {
     await server?.stop();
   });
 
+  test("a name that ends like a version is moved with its own bytes", async () => {
+    const ufs = ufsOf(server);
+    const texts = { "a?versionId=": "own", "a?versionId=1": "", a: "other" };
+    for (const [name, text] of Object.entries(texts))
+      await put(ufs, `/asked/${name}`, Buffer.from(text));
+    await ufs.rename("/asked", "/moved");
+    for (const [name, text] of Object.entries(texts)) {
+      await ufs.rename(`/moved/${name}`, "/single", { replaces: true });
+      assert.equal((await get(ufs, "/single")).toString(), text);
+    }
+  });
+
   /** The server's data of unfinished uploads. */
   const unfinished = () =>
     readdirSync(server.folder("under"), { recursive: true, encoding: "utf8" }).filter((path) =>
