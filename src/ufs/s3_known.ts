@@ -44,8 +44,7 @@ function kindOf(path: string, known: KnownDirectory): Kind {
   const [directory, name] = placeOf(path, known) ?? [null, ""];
   if (directory === null) return null;
   if (name === "") return "directory";
-  // A name with U+FFFD is not UTF-8 in the store: it cannot be compared, and counts as unknown.
-  return !path.includes("\ufffd") && directory.child(name) === "file" ? "file" : null;
+  return directory.child(name) === "file" ? "file" : null;
 }
 
 /** The object in the version that is meant; null when there is another one. */

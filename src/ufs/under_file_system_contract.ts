@@ -282,6 +282,14 @@ export function testUnderFileSystem(
     assert.equal(await ufs.status(`${root}/d`), null);
   });
 
+  check("known names with U+FFFD are removed like others", async (ufs, root) => {
+    for (const name of ["a\ufffd", "b\ufffd/c"]) await put(ufs, `${root}/d/${name}`, "x");
+    const known = knowing({ "a\ufffd": "file", "b\ufffd": { c: "file" } });
+    assert.equal(await ufs.findUnknown(`${root}/d`, known), null);
+    assert.equal(await ufs.removeKnown(`${root}/d`, known), null);
+    assert.equal(await ufs.status(`${root}/d`), null);
+  });
+
   check("a file of another version than the one that is meant stays", async (ufs, root) => {
     const { fingerprint } = await put(ufs, `${root}/d/f`, "x");
     const known = knowing({ f: "file" });
