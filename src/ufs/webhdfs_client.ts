@@ -52,6 +52,7 @@ const STATUS_OF_EXCEPTION: Readonly<Record<string, StatusName>> = {
   "HTTP 401": "PERMISSION_DENIED",
   PathIsNotEmptyDirectoryException: "FAILED_PRECONDITION",
   ParentNotDirectoryException: "FAILED_PRECONDITION",
+  SnapshotAccessControlException: "FAILED_PRECONDITION",
   InvalidPathException: "INVALID_ARGUMENT",
   IllegalArgumentException: "INVALID_ARGUMENT",
   HadoopIllegalArgumentException: "INVALID_ARGUMENT",
@@ -264,8 +265,8 @@ export class WebHdfsClient {
     const exception = exceptionOf(value);
     const name = exception?.name ?? `HTTP ${status}`;
     const [line = ""] = (exception?.message ?? "").split("\n");
-    // A data node passes this error on without the exception's name.
-    const isBadName = line.startsWith("Invalid path name");
+    // A data node passes these errors on without the exception's name.
+    const isBadName = /^(Invalid path name|".*" is a reserved name)/.test(line);
     // The name node decided by itself, without data nodes, and would decide the same again.
     const isVerdict =
       exception !== null &&
