@@ -256,9 +256,13 @@ export class Objects {
   }
 
   /** The file or directory where a key's object is or would be, which the user may not read. */
-  async placeOf(bucket: string, key: string): Promise<FileStatus | null> {
+  async placeOf(
+    bucket: string,
+    key: string,
+    freshness: Freshness = {},
+  ): Promise<FileStatus | null> {
     try {
-      return await this.files.getStatus(keyPath(bucket, key));
+      return await this.files.getStatus(keyPath(bucket, key), freshness);
     } catch (error) {
       if (isMissing(error)) return null;
       throw error;

@@ -134,14 +134,14 @@ const completed = ({ bucket, key, request }: S3Call, { etag, attributes }: Store
 });
 
 export const completeUpload: Handler = async (call) => {
-  const { request, body, bucket, key, objects, uploads, signal } = call;
+  const { request, body, bucket, key, uploads, signal } = call;
   const id = parameter(request, "uploadId") ?? "";
   const document = await body.text(DOCUMENT_BYTES_MAX);
   await checkOwner(call, bucket);
   // A client repeats the request when the answer is lost; the object says which upload it is from.
   const earlier = async (error: unknown) => {
-    const object = await objects.find(bucket, key);
-    if (id === "" || object?.attributes.uploadId !== id) throw error;
+    const object = await uploads.resultOf(bucket, key, id, signal);
+    if (object === null) throw error;
     return object;
   };
   const complete = async () => {

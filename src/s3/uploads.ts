@@ -15,6 +15,7 @@
  * @module
  */
 import { randomBytes } from "node:crypto";
+import { pause } from "../client/context.ts";
 import type { FileStatus } from "../client/file_status.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import {
@@ -39,7 +40,7 @@ import {
 } from "./digests.ts";
 import { S3Error } from "./errors.ts";
 import { bucketPath, HIDDEN, keyPath } from "./names.ts";
-import { type Objects, objectOf, type StoredObject } from "./objects.ts";
+import { COMPARED, type Objects, objectOf, type StoredObject } from "./objects.ts";
 import { publish } from "./publish.ts";
 
 const ATTRIBUTE = "rockpool.s3.upload";
@@ -48,6 +49,9 @@ const PREFIX = `${HIDDEN}upload-`;
 const ID = /^[0-9a-f]{12}-[0-9a-f]{24}$/;
 const LIFE_MS = 7 * 24 * 3_600_000;
 const PART_BYTES_MIN = 5 * 1024 * 1024;
+/** A bucket renames by copying, and is given time for that at this speed. */
+const COPIED_BYTES_PER_MS = 10_000;
+const COPY_PAUSE_MS = 250;
 export const PARTS_MAX = 10_000;
 
 export type UploadChecksum = { readonly algorithm: ChecksumAlgorithm; readonly type: ChecksumType };
@@ -82,6 +86,9 @@ export type Completion = {
 };
 
 const noteOf = (place: FileStatus | null) => String(place?.id ?? 0);
+
+const isFrom = (place: FileStatus | null, id: string) =>
+  place?.isCompleted === true && decodeAttributes(place.xattr).uploadId === id;
 
 const noSuchUpload = (UploadId: string, cause?: unknown) =>
   new S3Error("NoSuchUpload", null, { UploadId }, cause);
@@ -236,6 +243,42 @@ export class Uploads {
   }
 
   /**
+   * What is in the place of an upload's object. The masters show a new name before the under store
+   * has it, and take it back if the store refuses. So the upload's own object is compared, which
+   * waits for that answer.
+   */
+  async #placeOf(
+    bucket: string,
+    key: string,
+    id: string,
+    signal: AbortSignal,
+  ): Promise<FileStatus | null> {
+    const place = await this.#objects.placeOf(bucket, key);
+    if (place === null || !isFrom(place, id)) return place;
+    const untilMs = this.#nowMs() + Math.floor(place.lengthBytes / COPIED_BYTES_PER_MS);
+    for (;;)
+      try {
+        return await this.#objects.placeOf(bucket, key, COMPARED);
+      } catch (error) {
+        const isLate =
+          isRockpoolError(error, "UNAVAILABLE") || isRockpoolError(error, "DEADLINE_EXCEEDED");
+        if (!isLate || this.#nowMs() >= untilMs) throw error;
+        await pause(COPY_PAUSE_MS, signal);
+      }
+  }
+
+  /** The object that an upload has become; null: none, or it was replaced. */
+  async resultOf(
+    bucket: string,
+    key: string,
+    id: string,
+    signal: AbortSignal,
+  ): Promise<StoredObject | null> {
+    const place = isUploadId(id) ? await this.#placeOf(bucket, key, id, signal) : null;
+    return place !== null && isFrom(place, id) ? objectOf(key, place) : null;
+  }
+
+  /**
    * Checks what can be checked before the parts are joined.
    * @returns joins them into the object, which takes as long as reading and writing them
    */
@@ -244,11 +287,11 @@ export class Uploads {
     upload: Upload,
     completion: Completion,
   ): Promise<() => Promise<StoredObject>> {
-    const there = await this.#objects.placeOf(bucket, upload.key);
+    const there = await this.#placeOf(bucket, upload.key, upload.id, completion.signal);
     // A gateway may have died while it wrote the object.
     const place = there?.isCompleted === true ? there : null;
     const noted = upload.status.xattr.get(OVER);
-    const isNamed = place !== null && decodeAttributes(place.xattr).uploadId === upload.id;
+    const isNamed = isFrom(place, upload.id);
     if (isNamed || (noted !== undefined && Buffer.from(noted).toString() !== noteOf(place)))
       return async () => {
         await this.abort(upload);
