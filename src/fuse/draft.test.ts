@@ -11,6 +11,7 @@ import { orNull } from "../common/or_null.ts";
 import type { Path } from "../common/path.ts";
 import { decodeAttributes, encodeAttributes, NO_ATTRIBUTES } from "../s3/attributes.ts";
 import { Draft } from "./draft.ts";
+import { isHidden } from "./hidden_files.ts";
 import { MEMORY_BYTES_MAX, Spool } from "./scratch.ts";
 
 const LOG = "/log" as Path;
@@ -36,6 +37,8 @@ class FakeFiles {
   writeType: WriteType = "MUST_CACHE";
   /** Called when a worker gets bytes. */
   onBytes: (() => void) | null = null;
+  /** Called when a file is compared, which waits for the under store. */
+  onCompared: (() => void) | null = null;
   /** Workers do not answer. */
   isUnreadable = false;
 
@@ -142,6 +145,7 @@ class FakeFiles {
     const fake: Partial<Record<keyof FileSystem, unknown>> = {
       getStatus: async (at: string, { syncIntervalMs = -1 }: StatusOptions = {}) => {
         if (at === "/") return { path: at };
+        if (syncIntervalMs === 0) this.onCompared?.();
         if (syncIntervalMs === 0 && this.unseen !== null) this.put(at, this.unseen);
         if (syncIntervalMs === 0) this.unseen = null;
         return this.status(at);
@@ -177,7 +181,8 @@ class FakeFiles {
     const spool = new Spool(tmpdir(), 16 * MEMORY_BYTES_MAX);
     const place = async (ids: readonly bigint[], options: StatusOptions) => {
       this.askCount += 1;
-      const at = (ids.map((id) => this.#byId(id)).find(Boolean)?.path ?? path) as Path;
+      const shown = ids.map((id) => this.#byId(id)).find((one) => one && !isHidden(one.name));
+      const at = (shown?.path ?? path) as Path;
       return { path: at, status: await orNull(files.getStatus(at, options)) };
     };
     const byId = async (id: bigint) => this.#byId(id);
@@ -343,6 +348,29 @@ test("a program goes on writing after a sync of a large file whose answer was lo
   assert.ok(cluster.text(LOG) === `old ${LARGE} more`);
   assert.deepEqual(cluster.names, [LOG], "nothing is left");
 });
+
+for (const isRefused of [false, true])
+  test(`a repeated sync of a large file waits for a store that ${isRefused ? "refuses" : "takes"} it`, async () => {
+    const cluster = new FakeFiles();
+    cluster.writeType = "CACHE_THROUGH";
+    cluster.put(LOG, "old ");
+    const draft = cluster.open(LOG);
+    await append(draft, LARGE);
+    const hidden = cluster.names.find((name) => name !== LOG) ?? assert.fail("no upload");
+    cluster.nextRename = "doneAndLost";
+    await assert.rejects(draft.commit(), (error) => isRockpoolError(error, "UNAVAILABLE"));
+    cluster.onCompared = () => {
+      cluster.onCompared = null;
+      if (!isRefused) return;
+      cluster.move(LOG, hidden);
+      cluster.put(LOG, "old ");
+    };
+    await (isRefused ? assert.rejects(draft.commit(), isStale) : draft.commit());
+    await draft.close();
+    assert.equal(cluster.onCompared, null);
+    assert.ok(cluster.text(LOG) === (isRefused ? "old " : `old ${LARGE}`));
+    assert.deepEqual(cluster.names, [LOG], "nothing is left");
+  });
 
 test("a large file whose sync was answered too late keeps its bytes when it is removed", async () => {
   const cluster = new FakeFiles();

@@ -22,7 +22,7 @@
  * @module
  */
 import type { FileOutStream } from "../client/file_out_stream.ts";
-import type { FileStatus } from "../client/file_status.ts";
+import { type FileStatus, storesInUfs } from "../client/file_status.ts";
 import type { OpenedFile } from "../client/opened_file.ts";
 import type { StatusOptions } from "../client/options.ts";
 import { isRockpoolError } from "../common/errors.ts";
@@ -419,6 +419,9 @@ export class Draft {
 
   /** Makes a complete upload the file's version. */
   async #publish(upload: Upload): Promise<void> {
+    // The masters take an earlier rename back if the store refuses it. This waits for its answer.
+    if (storesInUfs(upload.writeType) && (await this.#hasItsName(upload)))
+      await this.#place(SURELY_COMPARED);
     if (!(await this.#hasItsName(upload))) {
       if (this.#times !== null) {
         const xattr = new Map([[TIMES_ATTRIBUTE, encodeTimes(this.#times, null)]]);
