@@ -179,7 +179,7 @@ describe("Alluxio's own processes", { skip: why }, () => {
     }
   });
 
-  test("the job service copies a folder, and keeps a file that it must not overwrite", async () => {
+  test("the job service copies a folder, and replaces files only when it may", async () => {
     const names = ["master.rpc", "master.web", "master.embedded.journal"];
     names.push("worker.rpc", "worker.data", "worker.web");
     const ports: Record<string, number> = {};
@@ -192,7 +192,8 @@ describe("Alluxio's own processes", { skip: why }, () => {
       "alluxio.master.journal.folder": join(folder, "job-journal"),
     };
     const isUp = (name: string) => () => answers(ports[`alluxio.job.${name}.port`] ?? 0);
-    await start(words("alluxio.master.AlluxioJobMaster", properties), isUp("master.rpc"));
+    // Its RPC port opens first without services, and a job worker that comes then ends.
+    await start(words("alluxio.master.AlluxioJobMaster", properties), isUp("master.web"));
     await start(words("alluxio.worker.AlluxioJobWorker", properties), isUp("worker.rpc"));
     const bytes = randomBytes(PART_BYTES);
     const [source, copy] = [join(folder, "source"), join(folder, "copy")];
@@ -211,5 +212,21 @@ describe("Alluxio's own processes", { skip: why }, () => {
     const got = await cluster.cli("fs", "copyToLocal", "/to/f", copy);
     assert.equal(got.exit, 0, said.stdout + got.stderr);
     assert.ok(bytes.equals(await readFile(copy)));
+    await writeFile(kept, "");
+    assert.equal((await cluster.cli("fs", "copyFromLocal", kept, "/from/empty")).exit, 0);
+    assert.equal((await cluster.cli("fs", "copyFromLocal", source, "/to/empty")).exit, 0);
+    const again = await run("java", [...shell, "distributedCp", "/from", "/to"], { cwd: folder });
+    assert.match(again.stdout, /failed file count is 0/);
+    for (const [name, wanted] of Object.entries({ f: bytes, g: bytes, empty: Buffer.alloc(0) })) {
+      const stored = join(cluster.dir, "underFSStorage/to", name);
+      await cluster.until(`${name} is persisted`, () =>
+        readFile(stored).then(
+          (found) => wanted.equals(found),
+          () => false,
+        ),
+      );
+      assert.equal((await cluster.cli("fs", "copyToLocal", `/to/${name}`, copy)).exit, 0);
+      assert.ok(wanted.equals(await readFile(copy)), name);
+    }
   });
 });

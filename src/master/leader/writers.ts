@@ -80,6 +80,8 @@ export class Writers {
   readonly #cachedFirst = new BoundedMap<InodeId, true>(FILES_MAX);
   /** By new file: the moved one that its connection has created at that path, and not closed. */
   readonly #movedBefore = new BoundedMap<InodeId, InodeId>(FILES_MAX);
+  /** Incomplete files that the connection which created them has renamed. */
+  readonly #movedByWriter = new BoundedMap<InodeId, true>(FILES_MAX);
   /** How the first client that wrote an incomplete file through this master has named it. */
   readonly #namedBy = new BoundedMap<InodeId, "id" | "path">(FILES_MAX);
   #leadsSinceMs: number;
@@ -97,6 +99,7 @@ export class Writers {
       this.#created = new WeakMap();
       this.#unfinished.clear();
       this.#movedBefore.clear();
+      this.#movedByWriter.clear();
       this.#leadsSinceMs = world.clock.monotonicMs();
     });
   }
@@ -197,6 +200,32 @@ export class Writers {
     this.#cachedFirst.delete(id);
     this.#namedBy.delete(id);
     this.#movedBefore.delete(id);
+    this.#movedByWriter.delete(id);
+  }
+
+  /** Two open files of one connection and path cannot be told apart, so neither is noted. */
+  noteRenamed({ client }: Caller, from: Path, to: Path): void {
+    const id = client === undefined ? undefined : this.#created.get(client)?.get(from);
+    if (id === undefined || this.idAt(to) !== id || this.#movedBefore.get(id) !== undefined) return;
+    this.#movedByWriter.set(id, true);
+  }
+
+  /**
+   * The path at which to complete a file that is only cached. Alluxio's job worker renames a copy
+   * onto the file that it has removed, and then closes it under its first name.
+   */
+  pathToComplete({ client, writtenFileId: id }: Caller, path: Path): Path {
+    if (client === undefined || id === undefined || this.#movedByWriter.get(id) !== true)
+      return path;
+    // The completion may be for a file that the process has created by another connection.
+    if (this.#created.get(client)?.get(path) !== id || this.idAt(path) !== null) return path;
+    const { view } = this.#parts.state;
+    const file = view.inode(id);
+    if (file?.kind !== "file") return path;
+    // An empty file has a first block, too, for which its client has not asked.
+    const given = this.#namedBy.get(id) === undefined ? [] : blockIdsOf(file);
+    const isClosed = given.every((block) => view.blockRow(block) !== null);
+    return (isClosed ? view.pathOf(id) : null) ?? path;
   }
 
   /** Alluxio's clients commit blocks only when they close the file. */
@@ -336,13 +365,21 @@ export function completionBy(
 
 /** Makes a master track clients that write, and let others replace abandoned files. */
 export function noticeWriters(
-  master: Pick<FileSystemMaster, "createFile" | "newBlockId" | "completeFile" | "getStatus">,
+  master: Pick<
+    FileSystemMaster,
+    "createFile" | "newBlockId" | "completeFile" | "getStatus" | "rename"
+  >,
   writers: Writers,
 ): void {
   const createFile = master.createFile.bind(master);
   const newBlockId = master.newBlockId.bind(master);
   const completeFile = master.completeFile.bind(master);
   const getStatus = master.getStatus.bind(master);
+  const rename = master.rename.bind(master);
+  master.rename = async (call, from, to, options) => {
+    await rename(call, from, to, options);
+    writers.noteRenamed(call, from, to);
+  };
   master.getStatus = (call, path, options) => {
     if (call.writtenFileId !== undefined) writers.stillWrites(call, path);
     return getStatus(call, path, options);
@@ -377,7 +414,9 @@ export function noticeWriters(
     writers.requireUnmixed(given, path);
     const call = writers.meantToComplete(given, path);
     const id = call.writtenFileId ?? writers.idAt(path);
-    await writers.write(given, path, () => completeFile(call, path, options));
+    // A worker that writes to the under store has put the file there under its first name.
+    const now = options.ufsLengthBytes === null ? writers.pathToComplete(call, path) : path;
+    await writers.write(given, now, () => completeFile(call, now, options));
     writers.noteCompleted(call, path, id);
   };
 }
