@@ -18,6 +18,8 @@ const DEVICE = "/dev/fuse";
 const TYPE = "fuse.rockpool";
 /** How far the kernel reads ahead of a program that reads from front to back. */
 const READAHEAD_KIB = 4096;
+/** Without `-c`, umount(8) asks for the folder's attributes, which waits for the cluster. */
+const UNMOUNT = ["-i", "-c"];
 
 /** Rockpool's mount on a folder; null when there is none. Of several, the one on top. */
 export function mountAt(folder: string): MountEntry | null {
@@ -158,12 +160,12 @@ export async function readFurtherAhead(folder: string): Promise<void> {
 
 /** @returns false when programs use the mount */
 export async function unmount(folder: string): Promise<boolean> {
-  return (await run("umount", ["-i", folder])) === "";
+  return (await run("umount", [...UNMOUNT, resolve(folder)])) === "";
 }
 
 /** Takes the mount out of the tree. Programs that use it keep what they have open. */
 export async function detach(folder: string): Promise<void> {
-  const complaint = await run("umount", ["-i", "-l", folder]);
+  const complaint = await run("umount", [...UNMOUNT, "-l", resolve(folder)]);
   if (complaint !== "" && mountAt(folder) !== null)
     throw new RockpoolError("UNAVAILABLE", `Cannot unmount ${folder}: ${complaint}`);
 }

@@ -154,3 +154,20 @@ describe("a mount that is stopped", { skip: reasonNotToMount() }, () => {
     assert.match(stderr, /is unmounted, but the cluster did not take 1 file/);
   });
 });
+
+describe("a mount whose cluster is away", { skip: reasonNotToMount() }, () => {
+  const mounted = useMount([], 2);
+
+  test("ends by SIGTERM, and by unmount", async () => {
+    const { cluster, at } = mounted;
+    const pids = [await mounted.pid(0), await mounted.pid(1)] as const;
+    // The kernel no longer knows the attributes of the folders.
+    for (const host of [0, 1]) await mkdir(at(`made${host}`, host));
+    cluster.kill("master", 1, "SIGKILL");
+    process.kill(pids[0], "SIGTERM");
+    await cluster.until("the process has ended", () => !existsSync(`/proc/${pids[0]}`));
+    assert.equal((await mounted.unmount(1)).exit, 0);
+    assert.deepEqual([mountAt(at("", 0)), mountAt(at("", 1))], [null, null]);
+    assert.doesNotMatch(mounted.log(), /requestFailed|stopTookTooLong/);
+  });
+});
