@@ -7,6 +7,7 @@
  */
 import { isRockpoolError, RockpoolError, type StatusName } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
+import { orNull } from "../common/or_null.ts";
 import { BlockWorker } from "../proto/gen/block_worker.ts";
 import type { OpenUfsBlockOptionsInit } from "../proto/gen/protocol.ts";
 import { blockChunks, type ChunksOptions } from "../rpc/block_chunks.ts";
@@ -178,13 +179,15 @@ export class BlockReader {
         else {
           const limitMs = await this.#patienceMs(sources.length);
           const leftMs = lastProgressMs + limitMs - performance.now();
-          if (leftMs < 0) throw this.#unreadable();
+          if (leftMs < 0) throw await this.#explained(this.#unreadable());
           if (this.#hasHope) this.#context.onRetry?.(this.#lastFailure, Date.now() + leftMs);
           await pause(pauseMs, this.#signal);
         }
         pauseMs = Math.min(pauseMs * 2, ROUND_PAUSE_MAX_MS);
         this.#failed.clear();
-        sources = await this.#sources(true);
+        sources = await this.#sources(true).catch(async (error: unknown) => {
+          throw isRockpoolError(error, "NOT_FOUND") ? await this.#explained(error) : error;
+        });
         continue;
       }
       const request = this.#request(startBytes + done, lengthBytes - done);
@@ -307,6 +310,28 @@ export class BlockReader {
       if (!(error instanceof RockpoolError)) throw error;
     }
     return this.#ufs !== undefined;
+  }
+
+  /** The bytes of a file that only workers had go with it when others replace or remove it. */
+  async #explained(failure: RockpoolError): Promise<RockpoolError> {
+    if (this.#ufs !== undefined) return failure;
+    const { master } = this.#context;
+    const { path, id } = this.#file;
+    try {
+      if ((await orNull(master.pathOf(id, this.#signal))) !== null) return failure;
+      const now = await orNull(master.getStatus(path, { loadMetadata: "NEVER" }, this.#signal));
+      if (now?.id === id) return failure;
+      return new RockpoolError(
+        now === null ? "NOT_FOUND" : "OUT_OF_RANGE",
+        `${path} was changed or removed since it was opened`,
+        "Open the file again to read what is there now",
+        { cause: failure },
+      );
+    } catch (error) {
+      throwIfAborted(this.#signal);
+      if (!(error instanceof RockpoolError)) throw error;
+      return failure;
+    }
   }
 
   #unreadable(): RockpoolError {

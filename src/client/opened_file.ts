@@ -89,8 +89,8 @@ export class OpenedFile {
 
   /**
    * The bytes in order, in the chunks that the workers send.
-   * @throws RockpoolError OUT_OF_RANGE when the file was changed in its under store after it was
-   * opened, and the old bytes are gone
+   * @throws RockpoolError OUT_OF_RANGE when the file was replaced, or changed in its under store,
+   * after it was opened, and the old bytes are gone
    */
   async *chunks(range: ReadRange = {}): AsyncGenerator<Uint8Array, void, undefined> {
     const { startBytes = 0, lengthBytes, signal = null } = range;

@@ -11,6 +11,7 @@ import { after, before, describe, test } from "node:test";
 import { closed } from "../../src/client/closed.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { MasterClient } from "../../src/client/master_client.ts";
+import { isRockpoolError } from "../../src/common/errors.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const BLOCK_BYTES = 256 * 1024;
@@ -130,6 +131,24 @@ describe("versions of a file in the TypeScript client", () => {
     const out = await files.createFile(path, how);
     await closed(out.destroy());
     assert.deepEqual([await names("/arrives"), await read(path)], [["f"], "old"]);
+  });
+
+  test("a reader of a file that is only cached learns that it was replaced", async () => {
+    const how = { writeType: "MUST_CACHE", isOverwrite: true } as const;
+    for (const replacesAtEnd of [false, true]) {
+      await files.writeFile("/cached", LONG, how);
+      const opened = await files.openFile("/cached");
+      await files.writeFile("/cached", "new", { ...how, replacesAtEnd });
+      let failure: unknown;
+      await cluster.until("its blocks are gone", async () => {
+        failure = await opened.readAt(0, 1).then(
+          () => null,
+          (error: unknown) => error,
+        );
+        return failure !== null;
+      });
+      assert.ok(isRockpoolError(failure, "OUT_OF_RANGE"), String(failure));
+    }
   });
 
   test("a plain overwrite needs room for one version only", async () => {
