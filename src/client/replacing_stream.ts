@@ -82,8 +82,8 @@ export class ReplacingStream extends FileOutStream {
 
   override get fate(): FileFate {
     if (this.#isRemoved) return "removed";
-    const mayLackName = this.#rename !== null && !this.#hasName;
-    return super.fate === "complete" && mayLackName ? "unknown" : super.fate;
+    // The masters show the name before the under store has it, and take it back after a refusal.
+    return super.fate === "complete" && !this.#hasName ? "unknown" : super.fate;
   }
 
   override _final(callback: (error?: Error) => void): void {

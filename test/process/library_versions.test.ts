@@ -11,7 +11,7 @@ import { after, before, describe, test } from "node:test";
 import { closed } from "../../src/client/closed.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { MasterClient } from "../../src/client/master_client.ts";
-import { isRockpoolError } from "../../src/common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../src/common/errors.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const BLOCK_BYTES = 256 * 1024;
@@ -131,6 +131,24 @@ describe("versions of a file in the TypeScript client", () => {
     const out = await files.createFile(path, how);
     await closed(out.destroy());
     assert.deepEqual([await names("/arrives"), await read(path)], [["f"], "old"]);
+  });
+
+  test("a name that the store has yet to give is no success", async (t) => {
+    const path = "/late/f";
+    await files.writeFile(path, "old", { writeType: "CACHE_THROUGH" });
+    const { completeFile } = MasterClient.prototype;
+    t.mock.method(
+      MasterClient.prototype,
+      "completeFile",
+      async function (this: MasterClient, ...given: Parameters<typeof completeFile>) {
+        await completeFile.apply(this, given);
+        throw new RockpoolError("UNAVAILABLE", "The under store has not done this");
+      },
+    );
+    const how = { writeType: "CACHE_THROUGH", isOverwrite: true, replacesAtEnd: true } as const;
+    const out = await files.createFile(path, how);
+    await closed(out.end("new"));
+    assert.equal(out.fate, "unknown");
   });
 
   test("a reader of a file that is only cached learns that it was replaced", async () => {
