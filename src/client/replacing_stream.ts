@@ -22,20 +22,27 @@ export function uploadPathFor(path: string): string {
   return `${folder}${UPLOAD_PREFIX}${randomBytes(16).toString("hex")}`;
 }
 
-type Looking = { readonly writeType: WriteType; readonly signal: Signal };
+type Looking = {
+  readonly writeType: WriteType;
+  readonly persistWaitMs: number;
+  readonly signal: Signal;
+};
 
-/** "lost": bytes are gone as soon as a new file is created at the path. */
+/** "lost": bytes are gone or hidden as soon as a new file is created at the path. */
 async function whatIsAt(
   master: Pick<MasterClient, "getStatus">,
   path: string,
-  { writeType, signal }: Looking,
+  { writeType, persistWaitMs, signal }: Looking,
 ): Promise<"nothing" | "lost" | "kept"> {
   const old = await orNull(master.getStatus(path, { loadMetadata: "ONCE" }, signal));
   if (old === null) return "nothing";
   if (old.isDirectory) return "kept";
   // The under store keeps its version until a file of this type is persisted. Other types remove
   // it at once, also when an incomplete file hides it.
-  return writeType !== "ASYNC_THROUGH" || (old.isCompleted && !old.isPersisted) ? "lost" : "kept";
+  if (writeType !== "ASYNC_THROUGH") return "lost";
+  if (!old.isCompleted) return "kept";
+  // The store's version would go at once if a file took its name that is not to be persisted yet.
+  return old.isPersisted && persistWaitMs < 0 ? "kept" : "lost";
 }
 
 /** Creates the new version of a file: at its path, or beside it if the old one would be lost. */

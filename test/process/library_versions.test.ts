@@ -133,6 +133,30 @@ describe("versions of a file in the TypeScript client", () => {
     assert.deepEqual([await names("/arrives"), await read(path)], [["f"], "old"]);
   });
 
+  test("a persisted file can be read while a version of ASYNC_THROUGH is written", async () => {
+    const path = "/persisted/f";
+    await files.writeFile(path, "old", { writeType: "CACHE_THROUGH" });
+    const how = { writeType: "ASYNC_THROUGH", isOverwrite: true, replacesAtEnd: true } as const;
+    const left = await files.createFile(path, how);
+    left.on("error", () => undefined); // it is removed
+    assert.equal(await read(path), "old");
+    await files.delete(left.status.path);
+    await closed(left.destroy());
+    assert.deepEqual([await read(path), readFileSync(stored(path), "utf8")], ["old", "old"]);
+
+    await files.writeFile(path, "new", how);
+    await cluster.until("it is persisted", () => readFileSync(stored(path), "utf8") === "new");
+    assert.deepEqual(await names("/persisted"), ["f"]);
+  });
+
+  test("the store keeps its version while the new one waits for a rename", async () => {
+    const path = "/waits/f";
+    await files.writeFile(path, "old", { writeType: "CACHE_THROUGH" });
+    const how = { writeType: "ASYNC_THROUGH", isOverwrite: true, replacesAtEnd: true } as const;
+    await files.writeFile(path, "new", { ...how, persistWaitMs: -1 });
+    assert.deepEqual([await read(path), readFileSync(stored(path), "utf8")], ["new", "old"]);
+  });
+
   test("a name that the store has yet to give is no success", async (t) => {
     const path = "/late/f";
     await files.writeFile(path, "old", { writeType: "CACHE_THROUGH" });
