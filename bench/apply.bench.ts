@@ -12,7 +12,7 @@ import type { KeyValueStore } from "../src/kv/kv.ts";
 import { openLmdb } from "../src/kv/lmdb_kv.ts";
 import { createMasterState } from "../src/master/commands/state_machine.ts";
 import type { Command } from "../src/master/model/command.ts";
-import { createFile, INITIALIZE, Log } from "./commands.ts";
+import { createFile, FIRST_COMMANDS, Log } from "./commands.ts";
 import { type BenchCase, measure, report } from "./harness.ts";
 
 /**
@@ -27,7 +27,7 @@ class Driver {
 
   constructor(store: KeyValueStore) {
     this.#log = new Log(createMasterState({ store, onBlocksRemoved: () => {} }));
-    this.#log.run([INITIALIZE]);
+    this.#log.run(FIRST_COMMANDS);
   }
 
   nextPath(): Path {

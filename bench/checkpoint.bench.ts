@@ -42,7 +42,7 @@ import {
   TABLE,
 } from "../src/master/model/inode.ts";
 import { nodeWorld } from "../src/world/node_world.ts";
-import { createFile, INITIALIZE, Log } from "./commands.ts";
+import { createFile, FIRST_COMMANDS, Log } from "./commands.ts";
 import { type BenchResult, type BenchTarget, numberFlag, percentile, report } from "./harness.ts";
 
 const FILES = numberFlag("files", 1_000_000);
@@ -94,7 +94,7 @@ const BASE = {
 function fill(state: MasterState): void {
   const { store, view } = state;
   const log = new Log(state);
-  log.run([INITIALIZE]);
+  log.run(FIRST_COMMANDS);
   const directories = Math.ceil(FILES / FILES_PER_DIRECTORY);
   for (let d = 0; d < directories; d++)
     store.transact((t) => {

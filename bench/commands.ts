@@ -6,8 +6,9 @@ import type { Path } from "../src/common/path.ts";
 import type { CommittedEntry } from "../src/journal/api/journal_system.ts";
 import type { MasterState } from "../src/master/commands/state_machine.ts";
 import { type Command, encodeEntry } from "../src/master/model/command.ts";
+import { RULES } from "../src/master/model/rules.ts";
 
-export const INITIALIZE: Command = {
+const INITIALIZE: Command = {
   kind: "initializeNamespace",
   rootOwner: "root",
   rootGroup: "root",
@@ -17,6 +18,12 @@ export const INITIALIZE: Command = {
   isRootShared: true,
   clusterId: "bench",
 };
+
+/** The first entries of a cluster. Without the rules, entries would be applied as old logs are. */
+export const FIRST_COMMANDS: readonly Command[] = [
+  INITIALIZE,
+  { kind: "adoptRules", rules: RULES },
+];
 
 export function createFile(path: Path): Command {
   return {
