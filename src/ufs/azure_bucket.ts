@@ -237,9 +237,14 @@ export class AzureBucket implements ObjectBucket {
   }
 
   /** @throws RockpoolError ALREADY_EXISTS when a file has the name of the directory `key` */
-  async put(key: string, bytes: Uint8Array, confirm?: Confirm): Promise<void> {
+  async put(
+    key: string,
+    bytes: Uint8Array,
+    confirm?: Confirm,
+    replaces: Replaces = "anything",
+  ): Promise<void> {
     if (key.endsWith("/")) return this.#putMarker(key.slice(0, -1));
-    const headers = { "x-ms-blob-type": "BlockBlob" };
+    const headers = { "x-ms-blob-type": "BlockBlob", ...conditionOf(replaces) };
     await this.#do(`write ${this.#at(key)}`, { method: "PUT", key, headers, body: bytes, confirm });
   }
 

@@ -181,14 +181,15 @@ export class S3Bucket {
     });
   }
 
-  async put(key: string, bytes: Uint8Array, confirm?: Confirm): Promise<void> {
+  async put(
+    key: string,
+    bytes: Uint8Array,
+    confirm?: Confirm,
+    replaces: Replaces = "anything",
+  ): Promise<void> {
+    const input = { ...this.#key(key), ...this.#sealed(), ...conditionOf(replaces) };
     await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
-      client.send(
-        confirmed(
-          new sdk.PutObjectCommand({ ...this.#key(key), ...this.#sealed(), Body: bodyOf(bytes) }),
-          confirm,
-        ),
-      ),
+      client.send(confirmed(new sdk.PutObjectCommand({ ...input, Body: bodyOf(bytes) }), confirm)),
     );
   }
 

@@ -37,6 +37,7 @@ import {
   TEMPORARY_PREFIX,
   type UfsConfirming,
   type UfsCreateOptions,
+  type UfsEmptying,
   type UfsMoving,
   type UfsReader,
   type UfsRemoval,
@@ -213,15 +214,19 @@ export class S3UnderFileSystem implements UnderFileSystem {
 
   async create(
     path: string,
-    { replaces = false, confirm }: UfsCreateOptions & UfsReplacing & UfsConfirming,
+    options: UfsCreateOptions & UfsReplacing & UfsEmptying & UfsConfirming,
   ): Promise<UfsWriter> {
     const key = this.#check(path);
+    const { confirm, isExact = false } = options;
+    const seen = isExact ? await this.#bucket.head(key) : null;
+    const replaces = options.replaces === true && !(isExact && seen === null);
     // Checked now as well as at `commit`, to save a useless write, and since some stores ignore
     // conditions.
     const requireNoFile = replaces ? null : this.#requireNoFile(path, key);
     await Promise.all([this.#requireNoDirectory(path, key), requireNoFile]);
     return new S3Writer(this.#bucket, key, {
       replaces,
+      replacedEtag: seen?.etag ?? "",
       confirm,
       refusal: () => exists(path, IN_THE_WAY),
       status: async (maker) => {

@@ -158,6 +158,19 @@ export function testSlowChanges(
   });
 
   if (!isBucket) return;
+  // The call of a killed leader may arrive after the next one has persisted a newer file.
+  test("an empty file replaces nothing that is written while its call is held up", async () => {
+    for (const isWritten of [true, false]) {
+      const { to, places, carryOut } = await setUp(`late-${isWritten}`);
+      const meanwhile = async () => void (isWritten && (await put(to, "newer")));
+      storeOf().proxy.holdNext({ call: /^PUT .*\/to/, meanwhile });
+      const empty = { tempUfsPath: null, ufsPath: places.toUfsPath, lengthBytes: 0 };
+      const made = carryOut({ kind: "commitFile", fileId: MOVED, ...empty, ...OWNER });
+      await (isWritten ? assert.rejects(made, { status: "ALREADY_EXISTS" }) : made);
+      assert.equal(await textAt(to), isWritten ? "newer" : "");
+    }
+  });
+
   test("a deposed leader does not copy a new file of the old name over the moved one", async () => {
     const { from, to, leader, places, carryOut } = await setUp("again");
     const { proxy } = storeOf();

@@ -315,7 +315,8 @@ export class StoreCalls {
       const before = await emptyFile();
       if (before !== null) return before.fingerprint;
       try {
-        const options = { owner, group, mode, replaces: guards.replaces, confirm };
+        const { replaces, isExact } = guards;
+        const options = { owner, group, mode, replaces, isExact, confirm };
         const writer = await keepTrying(store.create(path, options));
         try {
           await guards.confirm?.();
