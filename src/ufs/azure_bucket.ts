@@ -83,6 +83,10 @@ const isTaken = (error: unknown) =>
 const child = (element: Element | undefined, name: string) =>
   element?.children.find((one) => one.name === name);
 
+/** Metadata of a listed blob. Listings keep the case in which a program wrote its name. */
+const metadataIn = (blob: Element, name: string) =>
+  child(blob, "Metadata")?.children.find((one) => one.name.toLowerCase() === name)?.text;
+
 function nameIn(element: Element): string {
   const name = child(element, "Name");
   const isEncoded = name?.attributes.get("Encoded") === "true";
@@ -411,7 +415,7 @@ export class AzureBucket implements ObjectBucket {
         if (isCutCopy(copyStatus, isOurs)) await this.head(name);
         // It has no bytes yet, or none any more.
         if (copyStatus === "pending" || isCutCopy(copyStatus, isOurs)) continue;
-        const isFolder = child(child(one, "Metadata"), "hdi_isfolder")?.text === "true";
+        const isFolder = metadataIn(one, "hdi_isfolder") === "true";
         const object = {
           ...objectIn(one, isFolder ? `${name}/` : name),
           ...(name.endsWith("/") && { mayBeHidden: true }),

@@ -62,6 +62,9 @@ export const encodedPath = (path: string) =>
     )
     .join("/");
 
+/** Azure sorts an underscore before digits. */
+const sortKeyOf = (header: string) => header.replaceAll("_", ".");
+
 export class AzureRequests {
   readonly #account: AzureAccount;
   readonly #agents: ReturnType<typeof s3Agents>;
@@ -131,10 +134,11 @@ export class AzureRequests {
       const value = headers[name] ?? "";
       return name === "content-length" && value === "0" ? "" : value;
     });
-    const own = Object.keys(headers)
-      .filter((name) => name.startsWith("x-ms-"))
-      .sort()
-      .map((name) => `${name}:${headers[name]}`);
+    const own = Object.entries(headers)
+      .map(([name, value]) => [name.toLowerCase(), value] as const)
+      .filter(([name]) => name.startsWith("x-ms-"))
+      .sort(([left], [right]) => (sortKeyOf(left) < sortKeyOf(right) ? -1 : 1))
+      .map(([name, value]) => `${name}:${value}`);
     const asked = Object.keys(query)
       .sort()
       .map((name) => `${name}:${query[name]}`);

@@ -184,6 +184,24 @@ test("a file moves with its directory although a blob has its name and a slash",
   assert.deepEqual(await blobs(), { "d/s/": "bytes", "d/t/": "", "e/s": "file", "e/t": "folder" });
 });
 
+test("a marker is a directory whatever the case of its metadata's name", async () => {
+  await put("d/s", "", { "x-ms-meta-Hdi_isfolder": "true" });
+  await put("d/s/f", "below");
+  const listed = await ufs.list("/d");
+  assert.deepEqual(
+    listed?.map(({ name, isDirectory }) => [name, isDirectory]),
+    [["s", true]],
+  );
+  await ufs.rename("/d", "/e");
+  assert.deepEqual(await blobs(), { "e/s": "folder", "e/s/f": "below" });
+});
+
+test("a blob moves with metadata whose names differ in an underscore and a digit", async () => {
+  await put("f", "bytes", { "x-ms-meta-col1": "a", "x-ms-meta-col_name": "b" });
+  await ufs.rename("/f", "/g");
+  assert.deepEqual(await blobs(), { g: "bytes" });
+});
+
 test("a leased blob is neither copied over the target of a rename nor removed", async () => {
   await put("f", "source");
   await put("g", "target");
