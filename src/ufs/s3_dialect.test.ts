@@ -71,6 +71,15 @@ for (const dialect of DIALECTS) {
     assert.notDeepEqual(reader.version.formerFingerprints, []);
   });
 
+  test(`${scheme}: an empty file replaces the version that was compared`, async () => {
+    const ufs = ufsOf(dialect);
+    const old = await ufs.create("/emptied", OWNER);
+    await old.write(Buffer.from("old"));
+    await old.commit();
+    const empty = await ufs.create("/emptied", { ...OWNER, replaces: true, isExact: true });
+    assert.equal((await empty.commit()).lengthBytes, 0);
+  });
+
   test(`${scheme}: wrong keys are refused with the properties to correct`, async () => {
     const wrong = { accessKeyId: "nobody", secretAccessKey: "x" };
     const isGoogle = scheme === "gs";
