@@ -57,7 +57,8 @@ export async function reachable(
       ? await store.status(`${directory.replace(/\/$/, "")}/${name}`)
       : child;
     if (status === null) onSkipped(name);
-    else found.set(name, { ...status, name });
+    // An object is listed before the folder of its name, which it hides.
+    else if (!found.has(name)) found.set(name, { ...status, name });
   }
   return [...found.values()];
 }
