@@ -248,39 +248,46 @@ for (const first of ["moved", "new"] as const)
     assert.equal((await fileSystem.getStatus(call, path, STATUS)).lengthBytes, 5);
   });
 
-/** A connection has written a block to /temporary, and the file is now /final. */
-async function renamedWhileOpen(name: string, isByWriter = true) {
+const TEMPORARY = "/final.alluxio.0x000001A2B3F684C7.tmp";
+
+/** A connection has written a block, and its open file is now /final. */
+async function renamedWhileOpen(
+  name: string,
+  { from = TEMPORARY, isByWriter = true, persists = false } = {},
+) {
   const master = createMaster(name);
   const { fileSystem, blockNamespace } = master;
   const call = { ...callBy(ROOT_USER), client: { leftMs: null } };
-  const [path, final] = [at("/temporary"), at("/final")];
+  const [path, final] = [at(from), at("/final")];
   await fileSystem.createFile(call, path, CREATE_FILE);
   const blockId = await fileSystem.newBlockId(call, path);
   const mover = isByWriter ? call : callBy(ROOT_USER);
-  await fileSystem.rename(mover, path, final, { isOverwrite: false });
+  await fileSystem.rename(mover, path, final, { isOverwrite: false, persists });
   return {
-    ...{ ...master, call, path },
+    ...{ fileSystem, path },
     commit: () => blockNamespace.commitBlock(blockId, 5),
     complete: (more = {}) => fileSystem.completeFile(call, path, { ...COMPLETE, ...more }),
     status: () => fileSystem.getStatus(call, final, STATUS),
   };
 }
 
-test("a client that has renamed its open file completes it under the first name", async () => {
-  const { commit, complete, status } = await renamedWhileOpen("own-move");
-  await assert.rejects(complete(), { status: "NOT_FOUND" }, "its block is still open");
-  await commit();
-  await complete({ isAsyncPersist: true });
-  const { isCompleted, lengthBytes, persistence } = await status();
-  assert.deepEqual([isCompleted, lengthBytes, persistence], [true, 5, "TO_BE_PERSISTED"]);
-});
+for (const persists of [false, true])
+  test(`a job worker completes the copy that it has renamed (persist on rename: ${persists})`, async () => {
+    const { commit, complete, status } = await renamedWhileOpen(`own-${persists}`, { persists });
+    await assert.rejects(complete(), { status: "NOT_FOUND" }, "its block is still open");
+    await commit();
+    await complete();
+    const { isCompleted, lengthBytes, persistence } = await status();
+    const wanted = persists ? "TO_BE_PERSISTED" : "NOT_PERSISTED";
+    assert.deepEqual([isCompleted, lengthBytes, persistence], [true, 5, wanted]);
+  });
 
-for (const how of ["by others", "in the store", "name taken again"] as const)
+for (const how of ["by others", "in the store", "name taken again", "usual name"] as const)
   test(`a renamed file is not completed under its first name (${how})`, async () => {
-    const { fileSystem, path, commit, complete, status } = await renamedWhileOpen(
-      how,
-      how !== "by others",
-    );
+    const { fileSystem, path, commit, complete, status } = await renamedWhileOpen(how, {
+      from: how === "usual name" ? "/log" : TEMPORARY,
+      isByWriter: how !== "by others",
+    });
     await commit();
     if (how === "name taken again")
       await fileSystem.createFile(callBy(ROOT_USER), path, CREATE_FILE);
@@ -289,13 +296,6 @@ for (const how of ["by others", "in the store", "name taken again"] as const)
     });
     assert.equal((await status()).isCompleted, false);
   });
-
-test("the writer of a renamed file does not complete an empty one that it has renamed later", async () => {
-  const { fileSystem, call, path, complete } = await renamedWhileOpen("two-moves");
-  await fileSystem.createFile(call, path, CREATE_FILE);
-  await fileSystem.rename(call, path, at("/second"), { isOverwrite: false });
-  await assert.rejects(complete(), { status: "NOT_FOUND" });
-});
 
 /** A file whose client sends its id, and a former writer of its path, new to the leader. */
 async function overwritten(name: string, isNewLeader: boolean) {

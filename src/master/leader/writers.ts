@@ -51,6 +51,8 @@ const BATCH = 128;
 const FILES_MAX = 100_000;
 /** The same for the files that one connection has created and not completed. */
 const CREATED_MAX = 1000;
+/** The name of a copy that Alluxio's job worker writes. It contains the time. */
+const TEMPORARY_NAME = /\.alluxio\.0x[0-9A-F]{16}\.tmp$/;
 
 type Sign = {
   readonly atMs: number;
@@ -59,6 +61,7 @@ type Sign = {
   readonly isTold: boolean;
 };
 type Caller = Pick<Call, "client" | "writtenFileId">;
+type Moved = { readonly persists: boolean };
 type Abandoned = { readonly id: InodeId; readonly path: Path };
 
 export type WritersParts = {
@@ -80,8 +83,8 @@ export class Writers {
   readonly #cachedFirst = new BoundedMap<InodeId, true>(FILES_MAX);
   /** By new file: the moved one that its connection has created at that path, and not closed. */
   readonly #movedBefore = new BoundedMap<InodeId, InodeId>(FILES_MAX);
-  /** Incomplete files that the connection which created them has renamed. */
-  readonly #movedByWriter = new BoundedMap<InodeId, true>(FILES_MAX);
+  /** Open files of temporary names that their writers have renamed, and how. */
+  readonly #movedByWriter = new BoundedMap<InodeId, Moved>(FILES_MAX);
   /** How the first client that wrote an incomplete file through this master has named it. */
   readonly #namedBy = new BoundedMap<InodeId, "id" | "path">(FILES_MAX);
   #leadsSinceMs: number;
@@ -203,29 +206,29 @@ export class Writers {
     this.#movedByWriter.delete(id);
   }
 
-  /** Two open files of one connection and path cannot be told apart, so neither is noted. */
-  noteRenamed({ client }: Caller, from: Path, to: Path): void {
-    const id = client === undefined ? undefined : this.#created.get(client)?.get(from);
-    if (id === undefined || this.idAt(to) !== id || this.#movedBefore.get(id) !== undefined) return;
-    this.#movedByWriter.set(id, true);
+  /** Notes only temporary names: a completion under another one may be for an earlier file. */
+  noteRenamed({ client }: Caller, from: Path, to: Path, persists: boolean): void {
+    if (client === undefined || !TEMPORARY_NAME.test(from)) return;
+    const id = this.#created.get(client)?.get(from);
+    if (id !== undefined && this.idAt(to) === id) this.#movedByWriter.set(id, { persists });
   }
 
   /**
-   * The path at which to complete a file that is only cached. Alluxio's job worker renames a copy
-   * onto the file that it has removed, and then closes it under its first name.
+   * Where the file is that a completion under its first name is for; null when it is not followed.
+   * Alluxio's job worker renames a copy onto the file that it has removed, and then closes it.
    */
-  pathToComplete({ client, writtenFileId: id }: Caller, path: Path): Path {
-    if (client === undefined || id === undefined || this.#movedByWriter.get(id) !== true)
-      return path;
-    // The completion may be for a file that the process has created by another connection.
-    if (this.#created.get(client)?.get(path) !== id || this.idAt(path) !== null) return path;
+  movedByWriter(
+    { writtenFileId: id }: Caller,
+    path: Path,
+  ): (Moved & { readonly path: Path }) | null {
+    const moved = id === undefined ? undefined : this.#movedByWriter.get(id);
+    if (id === undefined || moved === undefined || this.idAt(path) !== null) return null;
     const { view } = this.#parts.state;
-    const file = view.inode(id);
-    if (file?.kind !== "file") return path;
+    const [file, now] = [view.inode(id), view.pathOf(id)];
+    if (file?.kind !== "file" || now === null) return null;
     // An empty file has a first block, too, for which its client has not asked.
     const given = this.#namedBy.get(id) === undefined ? [] : blockIdsOf(file);
-    const isClosed = given.every((block) => view.blockRow(block) !== null);
-    return (isClosed ? view.pathOf(id) : null) ?? path;
+    return given.every((block) => view.blockRow(block) !== null) ? { ...moved, path: now } : null;
   }
 
   /** Alluxio's clients commit blocks only when they close the file. */
@@ -378,7 +381,7 @@ export function noticeWriters(
   const rename = master.rename.bind(master);
   master.rename = async (call, from, to, options) => {
     await rename(call, from, to, options);
-    writers.noteRenamed(call, from, to);
+    writers.noteRenamed(call, from, to, options.persists === true);
   };
   master.getStatus = (call, path, options) => {
     if (call.writtenFileId !== undefined) writers.stillWrites(call, path);
@@ -415,8 +418,10 @@ export function noticeWriters(
     const call = writers.meantToComplete(given, path);
     const id = call.writtenFileId ?? writers.idAt(path);
     // A worker that writes to the under store has put the file there under its first name.
-    const now = options.ufsLengthBytes === null ? writers.pathToComplete(call, path) : path;
-    await writers.write(given, now, () => completeFile(call, now, options));
+    const moved = options.ufsLengthBytes === null ? writers.movedByWriter(call, path) : null;
+    const now = moved?.path ?? path;
+    const how = moved?.persists ? { ...options, isAsyncPersist: true, persistWaitMs: 0 } : options;
+    await writers.write(given, now, () => completeFile(call, now, how));
     writers.noteCompleted(call, path, id);
   };
 }
