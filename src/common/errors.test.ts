@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
-import { RockpoolError, remedyOf } from "./errors.ts";
+import { runInNewContext } from "node:vm";
+import { codeOf, RockpoolError, remedyOf } from "./errors.ts";
 
 test("remedyOf() tells what to do about errors of this product and of the operating system", () => {
   assert.equal(remedyOf(new RockpoolError("UNAVAILABLE", "no leader", "Start one")), "Start one");
@@ -15,4 +16,10 @@ test("remedyOf() tells what to do about errors of this product and of the operat
     (error) => remedyOf(error) === "",
   );
   assert.equal(remedyOf("a text"), "");
+});
+
+test("the code of an error is found also when another realm has made it", () => {
+  assert.equal(codeOf(runInNewContext("Object.assign(new Error(), { code: 'ENOENT' })")), "ENOENT");
+  for (const other of [new Error(), { code: undefined }, null, "code"])
+    assert.equal(codeOf(other), "");
 });

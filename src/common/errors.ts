@@ -69,7 +69,9 @@ export function messageOf(error: unknown): string {
 
 /** The code of an error of the system or a library, such as "ENOENT"; "" when it has none. */
 export function codeOf(error: unknown): string {
-  return error instanceof Error && "code" in error ? String(error.code) : "";
+  // In a context of `node:vm`, as in Jest, the errors of Node are no instances of Error.
+  const code = typeof error === "object" && error !== null && "code" in error ? error.code : null;
+  return String(code ?? "");
 }
 
 /** Advice for errors of the operating system that users can mend, by code. */
