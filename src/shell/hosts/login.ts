@@ -93,7 +93,10 @@ export const login: Command = {
     await say(console, `Logged in as ${user} until ${end}`);
     // A mount or a program may still use that token, so it is not removed.
     const id = earlier === null ? null : idOf(earlier);
-    if (id !== null && (await tokens.list()).some((one) => one.id === id))
+    // Users see only their own tokens, and the login is done even if the list fails.
+    const own =
+      id !== null && earlier?.user === user ? await tokens.list().catch(() => null) : null;
+    if (id !== null && (own?.some((one) => one.id === id) ?? true))
       console.err(`The earlier login stays valid. To end it: rockpool token remove ${id}\n`);
     return EXIT_OK;
   },
