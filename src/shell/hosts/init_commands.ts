@@ -234,10 +234,16 @@ function initFormat(parts: ProcessParts): Command {
 }
 
 /** Certificates and keys of this host within a folder, as paths from there. */
-function ownFilesIn(folder: string, configuration: Configuration): readonly string[] {
-  return pathsWithin(folder, configuration.get(SecurityKeys.securityDir)).flatMap((security) =>
-    [CERTIFICATE_FILE, KEY_FILE, CA_KEY_FILE, NEXT_FILE].map((name) => join(security, name)),
+function ownFilesIn(folder: string, session: Session): readonly string[] {
+  // Commands that find a local cluster use its certificates; daemons do not.
+  const places = [session, session.loadFor("master")].map(({ configuration }) =>
+    configuration.get(SecurityKeys.securityDir),
   );
+  return [...new Set(places)]
+    .flatMap((place) => pathsWithin(folder, place))
+    .flatMap((security) =>
+      [CERTIFICATE_FILE, KEY_FILE, CA_KEY_FILE, NEXT_FILE].map((name) => join(security, name)),
+    );
 }
 
 /** The state folders of this host below a folder, as paths from there. */
@@ -284,7 +290,7 @@ function copyDir(parts: ProcessParts): Command {
         runner,
         hosts: allHosts(session),
         path,
-        own: [...ownFilesIn(path, session.configuration), ...state],
+        own: [...ownFilesIn(path, session), ...state],
         say: (line) => say(console, line),
       });
       const lines = failureLines(outcomes);
