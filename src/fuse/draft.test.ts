@@ -385,6 +385,25 @@ test("a large file whose sync was answered too late keeps its bytes when it is r
   assert.equal(await draft.read(0, 1), null);
 });
 
+test("a removal that fails takes no name for stored that the store then refuses", async () => {
+  const cluster = new FakeFiles();
+  cluster.writeType = "CACHE_THROUGH";
+  cluster.put(LOG, "old ");
+  const draft = cluster.open(LOG);
+  await append(draft, LARGE);
+  const hidden = cluster.names.find((name) => name !== LOG) ?? assert.fail("no upload");
+  cluster.nextRename = "doneAndLost";
+  await assert.rejects(draft.commit(), (error) => isRockpoolError(error, "UNAVAILABLE"));
+  cluster.onCompared = () => {
+    cluster.onCompared = null;
+    cluster.move(LOG, hidden);
+    cluster.put(LOG, "old ");
+  };
+  await assert.rejects(draft.remove(() => Promise.reject(new Error("The file stays"))));
+  await assert.rejects(draft.commit(), isStale);
+  await draft.close();
+});
+
 test("a large file that is removed while it is made is not fetched again", async () => {
   const cluster = new FakeFiles();
   const draft = cluster.open(LOG, cluster.create(LOG));

@@ -53,7 +53,6 @@ import type { Upload } from "./upload.ts";
 export const COMPARED: StatusOptions = { syncIntervalMs: 0 };
 /** The same, but it fails when the store does not answer. */
 const SURELY_COMPARED: StatusOptions = { ...COMPARED, loadMetadata: "ALWAYS" };
-
 /** For so long, a new version is begun beside the place at which its file was opened. */
 const JUST_OPENED_MS = 20;
 
@@ -419,10 +418,7 @@ export class Draft {
 
   /** Makes a complete upload the file's version. */
   async #publish(upload: Upload): Promise<void> {
-    // The masters take an earlier rename back if the store refuses it. This waits for its answer.
-    if (storesInUfs(upload.writeType) && (await this.#hasItsName(upload)))
-      await this.#place(SURELY_COMPARED);
-    if (!(await this.#hasItsName(upload))) {
+    if (!(await this.#keepsItsName(upload))) {
       if (this.#times !== null) {
         const xattr = new Map([[TIMES_ATTRIBUTE, encodeTimes(this.#times, null)]]);
         await upload.at(() => upload.setAttribute({ xattr }));
@@ -435,6 +431,13 @@ export class Draft {
   /** Whether an earlier attempt, of which no answer came, has renamed the upload. */
   async #hasItsName(upload: Upload): Promise<boolean> {
     return upload.status.id === this.#triedId && !isHidden((await upload.look()).name);
+  }
+
+  /** The same, after the store's answer: the masters take a rename back if it refuses that. */
+  async #keepsItsName(upload: Upload): Promise<boolean> {
+    if (!(await this.#hasItsName(upload))) return false;
+    if (storesInUfs(upload.writeType)) await this.#place(SURELY_COMPARED);
+    return this.#hasItsName(upload);
   }
 
   #stored({ status, lengthBytes }: Upload): void {
@@ -510,7 +513,7 @@ export class Draft {
       try {
         if (state.kind === "upload" && state.upload.isInPlace)
           if (!(await this.#endInPlace(state.upload))) return await removal(false);
-        if (state.kind === "upload" && (await this.#hasItsName(state.upload)))
+        if (state.kind === "upload" && (await this.#keepsItsName(state.upload)))
           this.#keepStored(state.upload);
         await removal(true);
       } catch (error) {
