@@ -11,7 +11,7 @@
  * A gateway may die after it has given the object its name and before it removes the upload.
  * Therefore it first notes in `rockpool.s3.over` the id of the file that the object takes the place
  * of (0: of none). If a client repeats the end of the upload, and another object is there by then,
- * that one is newer and stays.
+ * that one is newer and stays. A refusal takes the note back: the old object then has another id.
  * @module
  */
 import { randomBytes } from "node:crypto";
@@ -52,6 +52,13 @@ const PART_BYTES_MIN = 5 * 1024 * 1024;
 /** A bucket renames by copying, and is given time for that at this speed. */
 const COPIED_BYTES_PER_MS = 10_000;
 const COPY_PAUSE_MS = 250;
+/** After these errors, an object is sure not to have its name. */
+const REFUSALS = [
+  "PERMISSION_DENIED",
+  "FAILED_PRECONDITION",
+  "INVALID_ARGUMENT",
+  "RESOURCE_EXHAUSTED",
+] as const;
 export const PARTS_MAX = 10_000;
 
 export type UploadChecksum = { readonly algorithm: ChecksumAlgorithm; readonly type: ChecksumType };
@@ -311,7 +318,15 @@ export class Uploads {
     if (condition.kind !== "none")
       checkWrite(condition, await this.#objects.find(bucket, upload.key));
     return async () => {
-      await this.#join(bucket, upload, chosen, { ...completion, place });
+      try {
+        await this.#join(bucket, upload, chosen, { ...completion, place });
+      } catch (error) {
+        if (REFUSALS.some((status) => isRockpoolError(error, status)))
+          await this.#objects.files
+            .setAttribute(upload.path, { removedXattr: [OVER] })
+            .catch(() => undefined); // the first error is reported
+        throw error;
+      }
       await this.abort(upload);
       return this.#objects.get(bucket, upload.key);
     };

@@ -8,9 +8,11 @@ import { Readable } from "node:stream";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { MasterClient } from "../../src/client/master_client.ts";
+import { RockpoolError } from "../../src/common/errors.ts";
 import type { S3Call } from "../../src/s3/call.ts";
 import type { WriteCondition } from "../../src/s3/conditions.ts";
 import { Objects } from "../../src/s3/objects.ts";
+import { type Completion, Uploads } from "../../src/s3/uploads.ts";
 import { copyObject, deleteObject } from "../../src/s3/write_object.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
@@ -116,6 +118,33 @@ describe("requests of the S3 API that others overtake", () => {
       assert.equal(await others.find(bucket, key), null);
     });
   }
+
+  for (const status of ["PERMISSION_DENIED", "UNAVAILABLE"] as const)
+    test(`a completion that has failed with ${status} is repeated`, async (t) => {
+      const key = `joined-${status}`;
+      const uploads = new Uploads(others, Date.now);
+      await put(key, "old");
+      const id = await uploads.create(bucket, key, {}, null);
+      const upload = () => uploads.get(bucket, key, id);
+      const checksum = { algorithm: "CRC32", type: "FULL_OBJECT", value: "" } as const;
+      const source = Readable.from([Buffer.from("new")]);
+      await uploads.putPart(await upload(), 1, source, () => ({ md5: "ab", checksum }), signal);
+      const completion: Completion = {
+        ...{ parts: [{ number: 1, etag: "ab" }], condition: NONE, check: () => {}, signal },
+        ...{ wantedChecksum: null, wantedLengthBytes: null },
+      };
+      const complete = async () => (await uploads.prepare(bucket, await upload(), completion))();
+      const { mock } = t.mock.method(MasterClient.prototype, "completeFile", async () => {
+        throw new RockpoolError(status, "The under store has not done this");
+      });
+      await assert.rejects(complete(), { status });
+      mock.restore();
+      // After a refusal, the old object is listed again with another id.
+      await put(key, "other");
+      const isRefused = status === "PERMISSION_DENIED";
+      await (isRefused ? complete() : assert.rejects(complete(), { code: "NoSuchUpload" }));
+      assert.equal(await textOf(key), isRefused ? "new" : "other");
+    });
 
   test("a change with If-Match asks for the object once, and that compares it", async (t) => {
     await put("matched", "old");
