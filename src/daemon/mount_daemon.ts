@@ -3,7 +3,7 @@
  * it.
  * @module
  */
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ownDefaults } from "../client/cluster_defaults.ts";
 import { UserClients } from "../client/user_clients.ts";
@@ -26,6 +26,7 @@ import {
   mountAt,
   prepareFolder,
   readFurtherAhead,
+  realFolder,
   unmount,
 } from "../fuse/mount_point.ts";
 import { MountedFiles } from "../fuse/mounted_files.ts";
@@ -101,7 +102,7 @@ class MountDaemon implements Daemon {
   constructor(context: DaemonContext) {
     this.#context = context;
     const { configuration } = context;
-    this.#folder = resolve(configuration.get(MountKeys.mountPoint));
+    this.#folder = realFolder(configuration.get(MountKeys.mountPoint));
     this.#path = parsePath(configuration.get(MountKeys.mountedPath));
     this.#login = neededLogin(configuration);
     this.#clients = userClients(configuration, this.#login);

@@ -6,9 +6,9 @@
  * @module
  */
 import { spawn } from "node:child_process";
-import { closeSync, openSync } from "node:fs";
+import { closeSync, openSync, readlinkSync } from "node:fs";
 import { mkdir, readdir, stat, writeFile } from "node:fs/promises";
-import { resolve } from "node:path";
+import { isAbsolute, join, resolve } from "node:path";
 import { codeOf, messageOf, RockpoolError } from "../common/errors.ts";
 import { type MountEntry, readMounts } from "../world/mount_table.ts";
 import { FILE_TYPE, TRANSFER_BYTES_MAX } from "./protocol.ts";
@@ -20,6 +20,38 @@ const TYPE = "fuse.rockpool";
 const READAHEAD_KIB = 4096;
 /** Without `-c`, umount(8) asks for the folder's attributes, which waits for the cluster. */
 const UNMOUNT = ["-i", "-c"];
+
+/** Linux follows as many links in one path. */
+const LINKS_MAX = 40;
+
+/** Null for anything but a link. Mounting reports what is wrong with such a path. */
+function targetOf(path: string): string | null {
+  try {
+    return readlinkSync(path);
+  } catch {
+    return null;
+  }
+}
+
+/**
+ * A folder without symbolic links, as the kernel lists mounts. It may be missing. `realpath` would
+ * ask a mount there, which may be dead or wait for the cluster.
+ */
+export function realFolder(folder: string): string {
+  const names = resolve(folder).split("/");
+  let real = "/";
+  for (let linksLeft = LINKS_MAX; names.length > 0; ) {
+    const next = join(real, names.shift() ?? "");
+    const target = linksLeft > 0 ? targetOf(next) : null;
+    if (target === null) real = next;
+    else {
+      linksLeft -= 1;
+      if (isAbsolute(target)) real = "/";
+      names.unshift(...target.split("/"));
+    }
+  }
+  return real;
+}
 
 /** Rockpool's mount on a folder; null when there is none. Of several, the one on top. */
 export function mountAt(folder: string): MountEntry | null {

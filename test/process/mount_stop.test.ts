@@ -6,8 +6,8 @@ import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { mkdir, readdir, readFile, symlink, writeFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
 import { describe, test } from "node:test";
 import { mountAt } from "../../src/fuse/mount_point.ts";
 import { useMount } from "./mounted_cluster.ts";
@@ -129,6 +129,18 @@ describe("a mount that is stopped", { skip: reasonNotToMount() }, () => {
     assert.notEqual(mountAt(at("", 2)), null);
     await late.close();
     assert.equal(await text("/late"), "late");
+  });
+
+  test("a folder may be named through links", async () => {
+    const { cluster, at, cli } = mounted;
+    const folder = at("", 1);
+    const link = join(cluster.dir, "link");
+    await symlink(dirname(folder), join(cluster.dir, "above"));
+    await symlink(`above/${basename(folder)}`, link);
+    assert.equal((await cli("unmount", link)).exit, 0);
+    assert.equal(mountAt(folder), null);
+    assert.equal((await cli("mount", "/", link)).exit, 0);
+    assert.notEqual(mountAt(folder), null);
   });
 
   test("unmount fails when a commit that it waits for is lost", async () => {

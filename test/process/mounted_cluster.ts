@@ -58,6 +58,7 @@ export function useMount(options: readonly string[] = [], hostCount = 1) {
     },
     /** Where a host has a path of the cluster. */
     at: (path: string, host = 0) => join(folderOf(host), path),
+    cli,
     mount: (host: number) => mount(folderOf(host)),
     unmount: (host: number, ...flags: readonly string[]) =>
       cli("unmount", ...flags, folderOf(host)),

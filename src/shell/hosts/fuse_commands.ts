@@ -12,7 +12,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf, RockpoolError } from "../../common/errors.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import { MountKeys } from "../../conf/mount_keys.ts";
-import { allMounts, detach, mountAt, prepareFolder, unmount } from "../../fuse/mount_point.ts";
+import {
+  allMounts,
+  detach,
+  mountAt,
+  prepareFolder,
+  realFolder,
+  unmount,
+} from "../../fuse/mount_point.ts";
 import { lastLines, logEnd } from "../../processes/daemon_log.ts";
 import { PidFile } from "../../processes/pid_file.ts";
 import { isRunning } from "../../processes/process_table.ts";
@@ -70,7 +77,7 @@ async function wantedOf(session: Session, [path, folder]: readonly string[]): Pr
   if (!status.isDirectory)
     throw new RockpoolError("FAILED_PRECONDITION", `${wanted} is a file`, "Name a directory");
   const place = folder ?? configuration.get(MountKeys.mountPoint);
-  return { path: wanted, folder: resolve(session.console.cwd, place) };
+  return { path: wanted, folder: realFolder(resolve(session.console.cwd, place)) };
 }
 
 async function mountInBackground(
@@ -223,7 +230,7 @@ const unmountCommand: Command = {
   argumentsMax: 1,
   async run(session, given) {
     const named = given.positional[0] ?? session.configuration.get(MountKeys.mountPoint);
-    const folder = resolve(session.console.cwd, named);
+    const folder = realFolder(resolve(session.console.cwd, named));
     if (mountAt(folder) === null)
       throw new RockpoolError(
         "NOT_FOUND",
