@@ -3,9 +3,10 @@
  * refusals.
  * @module
  */
+import { BoundedMap } from "../../common/bounded_map.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { isFinal } from "../../ufs/store_error.ts";
-import { type IntentAction, isMove, ufsPathsOf } from "../model/inode.ts";
+import { type IntentAction, type IntentRow, isMove, ufsPathsOf } from "../model/inode.ts";
 
 /**
  * When a client gets its answer: "journaled", after the result of the intent; "visible", as soon as
@@ -29,6 +30,29 @@ export const GIVEN_UP = new RockpoolError(
   "An administrator dropped this change before the under store made it",
   "Repeat the operation when the under store works",
 );
+
+/** Refusals that are remembered; the first ones are forgotten for later ones. */
+const REMEMBERED_MAX = 10_000;
+
+/**
+ * Answers repeated calls whose intent is not pending. The row of a refused intent may be removed,
+ * like that of a successful one. Other masters do not know the refusal then.
+ */
+export class LateAnswers {
+  readonly #refusals = new BoundedMap<number, string>(REMEMBERED_MAX);
+
+  noteRefusal(id: number, reason: string): void {
+    this.#refusals.set(id, reason);
+  }
+
+  async answer(id: number, row: IntentRow | null): Promise<void> {
+    const refusal = row === null ? this.#refusals.get(id) : row.refusal;
+    if (refusal === undefined) return;
+    throw refusal === null
+      ? new RockpoolError("UNAVAILABLE", "This master leads no more", "Try again")
+      : new RockpoolError("PERMISSION_DENIED", refusal, "Check the under store");
+  }
+}
 
 export function describe(action: IntentAction): string {
   const { kind } = action;

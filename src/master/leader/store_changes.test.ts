@@ -3,7 +3,13 @@ import { existsSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
-import { at, CREATE_DIRECTORY, STATUS, until } from "../namespace/master_fixture.ts";
+import {
+  at,
+  CREATE_DIRECTORY,
+  type MasterFixture,
+  STATUS,
+  until,
+} from "../namespace/master_fixture.ts";
 import { createMaster, ended, list, newFolder, REMOVE, rejects, root } from "./ufs_fixture.ts";
 
 test("an administrator can retry a refused change that the namespace has kept", async () => {
@@ -83,3 +89,25 @@ test("an unreachable store blocks no other one, and its waiting changes can be g
   assert.ok(!storeChanges.list().some(({ id }) => id === first?.id));
   assert.equal(await fileSystem.exists(root, at("/f0"), STATUS), true);
 });
+
+for (const isSettledByNext of [false, true])
+  test(`a repeated rename fails after it was dropped${isSettledByNext ? " on the next leader" : ""}`, async () => {
+    const { put, ufs, ...first } = createMaster();
+    put("from");
+    await list(first, "/");
+    ufs.before = (call) => {
+      const status = isSettledByNext ? "FAILED_PRECONDITION" : "UNAVAILABLE";
+      if (call.startsWith("rename")) throw new RockpoolError(status, "The store says no");
+    };
+    const call = { ...root, operationId: { high: 1n, low: 2n } };
+    const rename = ({ fileSystem }: MasterFixture) =>
+      fileSystem.rename(call, at("/from"), at("/to"), { isOverwrite: false });
+    const failed = assert.rejects(rename(first), /The store says no/);
+    await until(() => first.storeChanges.list().length > 0);
+    await ended(first.world, failed);
+    const leader = isSettledByNext ? first.takeOver() : first;
+    const ids = leader.storeChanges.list().map(({ id }) => id);
+    assert.deepEqual(await leader.storeChanges.settle(ids, false), []);
+    assert.equal(await leader.fileSystem.exists(root, at("/to"), STATUS), false);
+    await assert.rejects(rename(leader), isSettledByNext ? /says no/ : /administrator dropped/);
+  });
