@@ -283,3 +283,23 @@ test("StateKeeper makes no checkpoint for commands that are in an installed one"
   assert.equal(await begunAfter(50), 0);
   assert.equal(await begunAfter(100), 1);
 });
+
+test("a keeper that has finished changes no checkpoints any more", async () => {
+  const [early, late] = [new Master(new MemoryFileSystem()), new Master(new MemoryFileSystem())];
+  for (const { state } of [early, late]) state.put(AHEAD);
+  const refused = assert.rejects(early.keeper.make(), /is closed/);
+  await early.keeper.finish();
+  await refused;
+  assert.equal(early.store.newest(), null);
+
+  let isPruned = false;
+  const wasPruned = new Promise((resolve) => {
+    late.store.prune = async () => {
+      resolve(late.keeper.finish().then(() => isPruned));
+      await new Promise(setImmediate);
+      isPruned = true;
+    };
+  });
+  await late.keeper.make();
+  assert.equal(await wasPruned, true);
+});

@@ -70,6 +70,8 @@ export class StateKeeper {
   #notBeforeMs = Number.NEGATIVE_INFINITY;
   #lateness: number;
   #making: Promise<StatePosition> | null = null;
+  /** The last step of making, which renames and removes checkpoints. */
+  #keeping: Promise<void> | null = null;
   #installing: Promise<StatePosition> | null = null;
   #onWritten: ((outcome: Outcome) => void) | null = null;
   #onInstalled: ((outcome: StatePosition | InstallFailed) => void) | null = null;
@@ -116,6 +118,12 @@ export class StateKeeper {
 
   close(): void {
     this.#isClosed = true;
+  }
+
+  /** Closes, and waits for renames and removals of checkpoints. Others may then open the folder. */
+  async finish(): Promise<void> {
+    this.close();
+    await Promise.allSettled([this.#keeping]); // `make` reports a failure
   }
 
   // — making —
@@ -165,7 +173,7 @@ export class StateKeeper {
   }
 
   async #make(): Promise<StatePosition> {
-    const { store, world, onEvent } = this.#options;
+    const { store, world } = this.#options;
     await this.#installing;
     const beganMs = world.clock.monotonicMs();
     const path = store.makingPath(this.#applied);
@@ -179,15 +187,22 @@ export class StateKeeper {
         return position;
       }
       const { index, term } = position;
-      const { path: finalPath, sizeBytes } = await store.seal(path, { index, term, membership });
-      const tookMs = Math.round(world.clock.monotonicMs() - beganMs);
-      onEvent({ kind: "checkpointMade", path: finalPath, index, sizeBytes, tookMs });
-      await store.prune();
+      if (this.#isClosed) throw new RockpoolError("UNAVAILABLE", "The journal is closed");
+      this.#keeping = this.#keep(path, { index, term, membership }, beganMs);
+      await this.#keeping;
       if (!this.#isClosed) this.#options.onNews();
       return position;
     } catch (error) {
       throw await this.#failed(path, error);
     }
+  }
+
+  async #keep(image: string, snapshot: Snapshot, beganMs: number): Promise<void> {
+    const { store, world, onEvent } = this.#options;
+    const { path, sizeBytes } = await store.seal(image, snapshot);
+    const tookMs = Math.round(world.clock.monotonicMs() - beganMs);
+    onEvent({ kind: "checkpointMade", path, index: snapshot.index, sizeBytes, tookMs });
+    await store.prune();
   }
 
   #writeImage(path: string): Promise<StatePosition> {

@@ -451,6 +451,7 @@ export class JournalCore {
     const left = running?.loop.leave();
     await running?.session.wal.close();
     await left;
+    await this.#settled?.keeper.finish();
     await this.#stop();
     this.#post({ kind: "closed" });
   }
