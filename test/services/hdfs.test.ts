@@ -151,7 +151,7 @@ describe("HDFS with one name node", { skip }, () => {
         isRockpoolError(error, "FAILED_PRECONDITION") || isRockpoolError(error, "INVALID_ARGUMENT"),
     );
     await assert.rejects(ufs.create("/kept/.snapshot/s/g", OWNER), isRefused);
-    await assert.rejects(ufs.create("/plain/.snapshot/g", OWNER), { status: "INVALID_ARGUMENT" });
+    await assert.rejects(ufs.create("/unkept/.snapshot/g", OWNER), { status: "INVALID_ARGUMENT" });
     await client.call("DELETE", "/kept", "DELETESNAPSHOT", { snapshotname: "s" });
     assert.equal(await ufs.remove("/kept", true), true);
   });
