@@ -9,6 +9,7 @@
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
 import type { InodeId } from "../../common/ids.ts";
+import { childOf, type Path } from "../../common/path.ts";
 import type { UfsStatus } from "../../ufs/under_file_system.ts";
 import type { Inode } from "../model/inode.ts";
 import { isVersionOf } from "./known_version.ts";
@@ -51,7 +52,7 @@ export class MovedObjects {
     const recognized: UfsStatus[] = [];
     for (let at = 0; at < children.length; at += ASKED_AT_ONCE) {
       const some = children.slice(at, at + ASKED_AT_ONCE).map((status) => {
-        const path = `${directory.replace(/\/$/, "")}/${status.name}`;
+        const path = childOf(directory as Path, status.name); // a store's paths have that form
         return this.recognize(store, { inode: known(status.name), status, path });
       });
       recognized.push(...(await Promise.all(some)));

@@ -5,6 +5,7 @@
 import { isOfDate } from "../../common/dated_version.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { FILE_BLOCKS_MAX, NAME_BYTES_MAX } from "../../common/limits.ts";
+import { childOf, type Path } from "../../common/path.ts";
 import { TEMPORARY_PREFIX, type UfsStatus } from "../../ufs/under_file_system.ts";
 import type { UfsFact } from "../model/command.ts";
 import type { Inode, MountRow } from "../model/inode.ts";
@@ -53,9 +54,7 @@ export async function reachable(
   const found = new Map<string, UfsStatus>(); // several names may be shown as one
   for (const child of listed) {
     const { name } = child;
-    const status = isDoubtful(child)
-      ? await store.status(`${directory.replace(/\/$/, "")}/${name}`)
-      : child;
+    const status = isDoubtful(child) ? await store.status(childOf(directory as Path, name)) : child;
     if (status === null) onSkipped(name);
     // An object is listed before the folder of its name, which it hides.
     else if (!found.has(name)) found.set(name, { ...status, name });
