@@ -24,7 +24,7 @@ type Find = (path: string) => Promise<Found | null>;
  * Null when a call by id fails: gateways and routers refuse it in many ways. The same call by path
  * then tells the reason.
  */
-async function orNull<T>(call: Promise<T>): Promise<T | null> {
+async function nullIfRefused<T>(call: Promise<T>): Promise<T | null> {
   try {
     return await call;
   } catch (error) {
@@ -64,7 +64,7 @@ export class HdfsDirectories {
     if (await this.#isFoundById(root)) {
       const permission = (mode ?? (await this.#modeAbove(path)) | OWNER_WRITES).toString(8);
       const byId = `${BY_ID}/${root.fileId}${path.slice(this.#root.length)}`;
-      await orNull(this.#client.call("PUT", byId, "MKDIRS", { permission }));
+      await nullIfRefused(this.#client.call("PUT", byId, "MKDIRS", { permission }));
     }
     return (await this.#find(path))?.isDirectory === true;
   }
@@ -73,7 +73,7 @@ export class HdfsDirectories {
   async #isFoundById({ fileId, lastModifiedMs }: Found): Promise<boolean> {
     if (fileId === this.#provenId) return true;
     const asked = this.#client.call("GET", `${BY_ID}/${fileId}`, "GETFILESTATUS");
-    const shown = objectOf(objectOf(await orNull(asked))["FileStatus"]);
+    const shown = objectOf(objectOf(await nullIfRefused(asked))["FileStatus"]);
     if (shown["fileId"] !== fileId) return false;
     const shownMs = Number(shown["modificationTime"]);
     const after = await this.#find(this.#root);
