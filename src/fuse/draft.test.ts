@@ -349,22 +349,28 @@ test("a program goes on writing after a sync of a large file whose answer was lo
   assert.deepEqual(cluster.names, [LOG], "nothing is left");
 });
 
+/** A large file whose sync has timed out. The store answers at the next comparison. */
+async function afterLateSync(isRefused: boolean) {
+  const cluster = new FakeFiles();
+  cluster.writeType = "CACHE_THROUGH";
+  cluster.put(LOG, "old ");
+  const draft = cluster.open(LOG);
+  await append(draft, LARGE);
+  const hidden = cluster.names.find((name) => name !== LOG) ?? assert.fail("no upload");
+  cluster.nextRename = "doneAndLost";
+  await assert.rejects(draft.commit(), (error) => isRockpoolError(error, "UNAVAILABLE"));
+  cluster.onCompared = () => {
+    cluster.onCompared = null;
+    if (!isRefused) return;
+    cluster.move(LOG, hidden);
+    cluster.put(LOG, "old ");
+  };
+  return { cluster, draft };
+}
+
 for (const isRefused of [false, true])
   test(`a repeated sync of a large file waits for a store that ${isRefused ? "refuses" : "takes"} it`, async () => {
-    const cluster = new FakeFiles();
-    cluster.writeType = "CACHE_THROUGH";
-    cluster.put(LOG, "old ");
-    const draft = cluster.open(LOG);
-    await append(draft, LARGE);
-    const hidden = cluster.names.find((name) => name !== LOG) ?? assert.fail("no upload");
-    cluster.nextRename = "doneAndLost";
-    await assert.rejects(draft.commit(), (error) => isRockpoolError(error, "UNAVAILABLE"));
-    cluster.onCompared = () => {
-      cluster.onCompared = null;
-      if (!isRefused) return;
-      cluster.move(LOG, hidden);
-      cluster.put(LOG, "old ");
-    };
+    const { cluster, draft } = await afterLateSync(isRefused);
     await (isRefused ? assert.rejects(draft.commit(), isStale) : draft.commit());
     await draft.close();
     assert.equal(cluster.onCompared, null);
@@ -386,19 +392,7 @@ test("a large file whose sync was answered too late keeps its bytes when it is r
 });
 
 test("a removal that fails takes no name for stored that the store then refuses", async () => {
-  const cluster = new FakeFiles();
-  cluster.writeType = "CACHE_THROUGH";
-  cluster.put(LOG, "old ");
-  const draft = cluster.open(LOG);
-  await append(draft, LARGE);
-  const hidden = cluster.names.find((name) => name !== LOG) ?? assert.fail("no upload");
-  cluster.nextRename = "doneAndLost";
-  await assert.rejects(draft.commit(), (error) => isRockpoolError(error, "UNAVAILABLE"));
-  cluster.onCompared = () => {
-    cluster.onCompared = null;
-    cluster.move(LOG, hidden);
-    cluster.put(LOG, "old ");
-  };
+  const { draft } = await afterLateSync(true);
   await assert.rejects(draft.remove(() => Promise.reject(new Error("The file stays"))));
   await assert.rejects(draft.commit(), isStale);
   await draft.close();
