@@ -539,6 +539,7 @@ export class MasterClient {
     return workerLostStorageInfo.flatMap(({ address, lostStorage }) =>
       [...lostStorage].map(([tierAlias, { storage }]) => ({
         host: address?.host ?? "",
+        webPort: address?.webPort ?? 0,
         tierAlias,
         paths: storage,
       })),

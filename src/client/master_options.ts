@@ -102,6 +102,7 @@ export type RemoveOptions = IfUnchanged & {
 /** Failed directories in one tier of a worker. */
 export type LostStorage = {
   readonly host: string;
+  readonly webPort: number;
   readonly tierAlias: string;
   readonly paths: readonly string[];
 };

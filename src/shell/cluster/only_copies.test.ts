@@ -10,9 +10,15 @@ const NONE: GetOnlyCopiesResponse = {
   ...{ waitingExamples: [], unpersistedExamples: [], unfinishedExamples: [] },
 };
 const WORKER = { host: "w1", webPort: 30000 };
+/** Has a directory that fails. */
+const FAILING = { host: "w1", webPort: 30001 };
 
 /** Asks masters that give these answers, one after the other. */
-async function ask(untilMs: number, ...answers: Partial<GetOnlyCopiesResponse>[]) {
+async function ask(
+  worker: typeof WORKER,
+  untilMs: number,
+  ...answers: Partial<GetOnlyCopiesResponse>[]
+) {
   const said: string[] = [];
   const console = {
     out: async (text: string) => void said.push(text),
@@ -23,13 +29,14 @@ async function ask(untilMs: number, ...answers: Partial<GetOnlyCopiesResponse>[]
     assert.ok(answer !== undefined, "the masters are asked no more than needed");
     return { ...NONE, ...answer };
   };
-  const files = { admin: { onlyCopiesAt } } as unknown as Pick<FileSystem, "admin">;
-  const standing = await untilStored({ console }, files, WORKER, untilMs);
+  const lostStorage = async () => [{ ...FAILING, tierAlias: "SSD", paths: ["/ssd1"] }];
+  const files = { admin: { onlyCopiesAt }, lostStorage } as unknown as FileSystem;
+  const standing = await untilStored({ console }, files, worker, untilMs);
   return { ...standing, said: said.join("") };
 }
 
 test("files that are only cached, or not complete, are warned of and not waited for", async () => {
-  const { reason, warnings, said } = await ask(Infinity, {
+  const { reason, warnings, said } = await ask(WORKER, Infinity, {
     ...{ unpersistedCount: 2, unpersistedExamples: ["/a", "/b"] },
     ...{ unfinishedCount: 1, unfinishedExamples: ["/c"] },
   });
@@ -48,12 +55,17 @@ test("files that are only cached, or not complete, are warned of and not waited 
 
 test("files on their way to the under store are waited for, and forbid the removal at the end", async () => {
   const waiting = { waitingCount: 1, waitingExamples: ["/a"] };
-  const stored = await ask(Infinity, waiting, {});
+  const stored = await ask(WORKER, Infinity, waiting, {});
   assert.deepEqual([stored.reason, stored.warnings], [null, []]);
   assert.match(
     stored.said,
     /^Waiting for 1 file of worker w1:30000 that is not in the under store/,
   );
-  const { reason } = await ask(-Infinity, waiting);
+  const { reason } = await ask(WORKER, -Infinity, waiting);
   assert.match(reason ?? "", /NOT safe to remove\. 1 file on the way .*, such as \/a\./);
+});
+
+test("a directory that fails is warned of, since its files may not be counted", async () => {
+  const { warnings } = await ask(FAILING, Infinity, {});
+  assert.match(warnings.join("\n"), /^Warning: worker w1:30001 does without \/ssd1\. [^\n]*$/);
 });

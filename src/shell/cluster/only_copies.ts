@@ -32,7 +32,7 @@ export type Standing = {
 /** @throws RockpoolError NOT_FOUND or FAILED_PRECONDITION when the masters lost the worker */
 export async function untilStored(
   { console }: Pick<Session, "console">,
-  files: Pick<FileSystem, "admin">,
+  files: Pick<FileSystem, "admin" | "lostStorage">,
   worker: NamedWorker,
   untilMs: number,
 ): Promise<Standing> {
@@ -49,7 +49,12 @@ export async function untilStored(
     }
     const { waitingCount } = found;
     const nowMs = performance.now();
-    if (waitingCount === 0 || nowMs > untilMs) return standingOf(name, found);
+    if (waitingCount === 0 || nowMs > untilMs) {
+      const lost = (await files.lostStorage()).flatMap(({ host, webPort, paths }) =>
+        host === worker.host && webPort === worker.webPort ? paths : [],
+      );
+      return standingOf(name, found, lost);
+    }
     if (waitingCount !== toldCount)
       await say(
         console,
@@ -61,8 +66,11 @@ export async function untilStored(
   }
 }
 
-/** @param name of the worker */
-function standingOf(name: string, found: GetOnlyCopiesResponse): Standing {
+/**
+ * @param name of the worker
+ * @param lost its directories that fail
+ */
+function standingOf(name: string, found: GetOnlyCopiesResponse, lost: readonly string[]): Standing {
   const { waitingCount, unpersistedCount, unfinishedCount = 0 } = found;
   const warnings: string[] = [];
   if (unpersistedCount > 0)
@@ -72,6 +80,10 @@ function standingOf(name: string, found: GetOnlyCopiesResponse): Standing {
   if (unfinishedCount > 0)
     warnings.push(
       `Warning: ${filesText(unfinishedCount)} with blocks on worker ${name} ${unfinishedCount === 1 ? "is" : "are"} not complete${suchAs(found.unfinishedExamples)}. Let their clients end before you remove the worker. Where the client is gone, run \`fs rm PATH\``,
+    );
+  if (lost.length > 0)
+    warnings.push(
+      `Warning: worker ${name} does without ${lost.join(", ")}. Files that it cannot read there were not counted. Keep the disks until \`fs persist /\` succeeds`,
     );
   const reason =
     waitingCount === 0

@@ -23,7 +23,7 @@ import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.t
 import type { BlockId } from "../../common/ids.ts";
 import type { Kernels } from "../../kernels/kernels.ts";
 import { AdoptedFiles, filesIn } from "./adopted_files.ts";
-import type { Disk, DiskFile } from "./disk.ts";
+import { type Disk, type DiskFile, unlessOfDisk } from "./disk.ts";
 import type { PageChecksums } from "./page_checksums.ts";
 import {
   decodePageChecksums,
@@ -75,6 +75,23 @@ export type TempFile = {
 };
 
 type Spare = { readonly path: string; readonly lengthBytes: number };
+
+/** @returns the blocks in the order of their ids */
+async function recoverEach(
+  ids: readonly BlockId[],
+  recover: (id: BlockId) => Promise<RecoveredBlock | null>,
+): Promise<readonly RecoveredBlock[]> {
+  const found = new Map<BlockId, RecoveredBlock>();
+  const queue = ids.values();
+  const check = async () => {
+    for (const id of queue) {
+      const block = await recover(id);
+      if (block !== null) found.set(id, block);
+    }
+  };
+  await Promise.all(Array.from({ length: RECOVERY_PARALLEL }, check));
+  return ids.flatMap((id) => found.get(id) ?? []);
+}
 
 export class BlockDirectory {
   readonly root: string;
@@ -135,11 +152,7 @@ export class BlockDirectory {
     // Client processes of any user open blocks by path; only the worker's user may change the
     // folders.
     await disk.makeDirectory(this.root, 0o755);
-    const names = (await disk.files(this.root)).filter((name) => BLOCK_NAME.test(name));
-    const ids = names
-      .map((name) => BigInt(name) as BlockId) // names that match BLOCK_NAME are block ids
-      .filter((id) => id <= BLOCK_ID_MAX)
-      .sort((a, b) => (a < b ? -1 : 1));
+    const ids = await this.#ids();
     // The second folder tells a directory of Rockpool's whose checksums somebody removed.
     const isOfAlluxio =
       (await filesIn(disk, join(this.root, "checksums"))) === null &&
@@ -154,20 +167,38 @@ export class BlockDirectory {
     const quarantined = await disk.files(join(this.root, "quarantine"));
     this.#quarantined.push(...quarantined.map((name) => join(this.root, "quarantine", name)));
 
-    const known = new Set(names);
+    const known = new Set(ids.map(String));
     for (const name of await disk.files(join(this.root, "checksums")))
       if (!known.has(name)) await disk.remove(join(this.root, "checksums", name));
 
-    const found = new Map<BlockId, RecoveredBlock>();
-    const queue = ids.values();
-    const check = async () => {
-      for (const id of queue) {
-        const block = await this.#recoverBlock(id, onDropped);
-        if (block !== null) found.set(id, block);
-      }
-    };
-    await Promise.all(Array.from({ length: RECOVERY_PARALLEL }, check));
-    return ids.flatMap((id) => found.get(id) ?? []);
+    return recoverEach(ids, (id) => this.#recoverBlock(id, onDropped));
+  }
+
+  /** Like `recover`, for a directory that fails: changes nothing, and skips what cannot be read. */
+  async readableBlocks(): Promise<readonly RecoveredBlock[]> {
+    return recoverEach((await this.#ids().catch(unlessOfDisk)) ?? [], async (id) => {
+      const lengthBytes = await this.wholeLengthOf(id);
+      return lengthBytes === null ? null : { id, lengthBytes, without: null };
+    });
+  }
+
+  /** Length of a block whose file and side file agree; null when they do not, or the disk fails. */
+  async wholeLengthOf(id: BlockId): Promise<number | null> {
+    try {
+      const { lengthBytes } = await this.readChecksums(id);
+      return (await this.lengthOf(id)) === lengthBytes ? lengthBytes : null;
+    } catch (error) {
+      return unlessOfDisk(error);
+    }
+  }
+
+  /** Ids of all block files, the smallest first. */
+  async #ids(): Promise<readonly BlockId[]> {
+    return (await this.#disk.files(this.root))
+      .filter((name) => BLOCK_NAME.test(name))
+      .map((name) => BigInt(name) as BlockId) // names that match BLOCK_NAME are block ids
+      .filter((id) => id <= BLOCK_ID_MAX)
+      .sort((a, b) => (a < b ? -1 : 1));
   }
 
   /** @returns null for a file without any bytes, which is removed */

@@ -8,7 +8,7 @@ import { SLOT_BYTES } from "../../common/limits.ts";
 import { nodeWorld } from "../../world/node_world.ts";
 import { until } from "../worker_fixture.ts";
 import { BlockStore } from "./block_store.ts";
-import { nodeDisk } from "./disk.ts";
+import { type Disk, nodeDisk } from "./disk.ts";
 import type { FileStatePort } from "./file_states.ts";
 import type { Folder } from "./store_fixture.ts";
 import {
@@ -245,4 +245,34 @@ test("a block stays where it is when its new directory fails before it has moved
     assert.equal(tierOf(store, id(1)), "MEM");
     assert.deepEqual(await read(store, id(1)), bytes);
     await store.close();
+  }));
+
+test("blocks of a directory that is read-only at the start are served, and move out", () =>
+  inFolder(async (folder) => {
+    const store = await openTiers(folder, { files: allNeeded });
+    const numbers = [1, 2, 3, 4];
+    for (const n of numbers) {
+      await write(store, id(n), pattern(BLOCK_BYTES, n));
+      await store.moveTo(id(n), "SSD");
+    }
+    await store.close();
+    const real = nodeDisk();
+    const guard = async (path: string) => {
+      if (path.includes("/SSD")) throw new RockpoolError("PERMISSION_DENIED", "Read only");
+    };
+    const disk: Disk = {
+      ...real,
+      makeDirectory: (path, mode) => guard(path).then(() => real.makeDirectory(path, mode)),
+      rename: (from, to) => guard(from).then(() => real.rename(from, to)),
+      remove: (path) => guard(path).then(() => real.remove(path)),
+    };
+    // The second start finds three of them twice.
+    for (let start = 0; start < 2; start++) {
+      const again = await openTiers(folder, { disk, files: allNeeded });
+      assert.ok(again.lostDirectories().has("SSD"));
+      assert.equal(again.blockCount, numbers.length);
+      await until(() => numbers.filter((n) => tierOf(again, id(n)) === "MEM").length === 3);
+      for (const n of numbers) assert.deepEqual(await read(again, id(n)), pattern(BLOCK_BYTES, n));
+      await again.close();
+    }
   }));

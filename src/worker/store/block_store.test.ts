@@ -573,6 +573,11 @@ test("a store opens without a directory whose device fails, and has its blocks a
           throw diskError(cause, "make directory", path);
         await real.makeDirectory(path, mode);
       },
+      readAll: async (path) => {
+        const cause = Object.assign(new Error("EIO"), { code: "EIO" });
+        if (failing.some((root) => path.startsWith(root))) throw diskError(cause, "read", path);
+        return real.readAll(path);
+      },
     };
     const without = await openTwo(folder, disk);
     assert.deepEqual(without.lostDirectories(), new Map([["HDD", failing]]));

@@ -110,6 +110,7 @@ export class BlockStore {
     const store = new BlockStore(deps);
     await store.#recover();
     await store.overflow.recover();
+    if (store.#tiers.quotas.hasClosed) store.#nudge();
     return store;
   }
 
@@ -142,7 +143,7 @@ export class BlockStore {
       // The next start tries the directory again.
       if (!this.#directories.canDoWithout(index, error)) throw error;
       await this.#lose(index, error);
-      return [];
+      return directory.readableBlocks();
     }
   }
 
@@ -457,9 +458,9 @@ export class BlockStore {
     this.#nudge();
   }
 
-  /** Lets blocks move between tiers, if there are several. */
+  /** Lets blocks move between tiers, if there are several, and out of directories that fail. */
   #nudge(): void {
-    if (this.#deps.options.tiers.length > 1) this.#mover.nudge();
+    if (this.#deps.options.tiers.length > 1 || this.#tiers.quotas.hasClosed) this.#mover.nudge();
   }
 
   /** See `moveToMedium`. */

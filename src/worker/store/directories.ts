@@ -116,14 +116,7 @@ export class Directories {
 
   /** Whether a block in a failing directory can still be read, as far as its side file tells. */
   async isReadable({ id, directory, lengthBytes }: BlockEntry): Promise<boolean> {
-    const files = this.at(directory);
-    try {
-      const checksums = await files.readChecksums(id);
-      return checksums.lengthBytes === lengthBytes && (await files.lengthOf(id)) === lengthBytes;
-    } catch (error) {
-      if (!isRockpoolError(error)) throw error;
-      return false;
-    }
+    return (await this.at(directory).wholeLengthOf(id)) === lengthBytes;
   }
 
   /** Paths of directories that were taken out of their tiers because they failed, by tier. */

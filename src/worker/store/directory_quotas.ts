@@ -94,6 +94,10 @@ export class DirectoryQuotas {
     return this.#at(index).isClosed;
   }
 
+  get hasClosed(): boolean {
+    return this.#directories.some(({ isClosed }) => isClosed);
+  }
+
   canTake(index: number, sizeBytes: number): boolean {
     return !this.isClosed(index) && this.freeBytes(index) >= sizeBytes;
   }

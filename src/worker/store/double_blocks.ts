@@ -6,10 +6,10 @@
  * older one may lie on a disk that is damaged, or is about to be replaced.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import type { BlockStoreEvent } from "../api/worker_api.ts";
 import type { BlockDirectory, RecoveredBlock } from "./block_meta.ts";
+import { unlessOfDisk } from "./disk.ts";
 
 export const TWICE = "another directory of the worker has the block, too";
 
@@ -48,9 +48,4 @@ export async function withoutOlderCopies(
 
 async function writtenMs(directory: BlockDirectory, id: BlockId): Promise<number> {
   return (await directory.writtenMsOf(id).catch(unlessOfDisk)) ?? -Infinity;
-}
-
-function unlessOfDisk(error: unknown): null {
-  if (!isRockpoolError(error)) throw error;
-  return null;
 }

@@ -149,6 +149,19 @@ test("blocks leave a closed directory, pinned ones, too", () => {
   assert.equal(entries[0]?.directory, 2);
 });
 
+test("blocks leave a closed directory for a higher tier only when no other has room", () => {
+  const tiers = new StorageTiers([directory(0, 200), directory(1, 200), directory(1, 100)]);
+  const wish = { level: 1 };
+  const entries = [1, 2].map((n) => write(tiers, n, 60, { isPersisted: false, wish }));
+  write(tiers, 3, 60, { wish });
+  tiers.quotas.close(1);
+  assert.deepEqual(settle(tiers, new TierMoves(tiers, POLICY)), [1, 2]);
+  assert.deepEqual(
+    entries.map((entry) => entry.directory),
+    [2, 0],
+  );
+});
+
 test("forRoom() moves blocks that may not be evicted to where there is room", () => {
   const tiers = new StorageTiers([directory(0, 100), directory(1, 100)]);
   const moves = new TierMoves(tiers, POLICY);

@@ -82,11 +82,14 @@ export class TierMoves {
 
   #leaveClosed(times: SearchTimes): Move | Questions | null {
     const { quotas } = this.#tiers;
-    if (!quotas.all.some((index) => quotas.isClosed(index))) return null;
-    const open = this.#directories(() => true);
+    if (!quotas.hasClosed) return null;
     for (const entry of this.#tiers.entries()) {
       if (!quotas.isClosed(entry.directory) || !this.#canMove(entry, times.nowMs)) continue;
-      const placement = this.#tiers.reserveMove(entry, open, "any", times);
+      // Higher tiers come last: a RAM disk is emptied when the host is switched off for a new disk.
+      const own = quotas.levelOf(entry.directory);
+      const into = (isWanted: (level: number) => boolean) =>
+        this.#tiers.reserveMove(entry, this.#directories(isWanted), "any", times);
+      const placement = into((level) => level >= own) ?? into((level) => level < own);
       if (placement !== null) return asMove(entry, placement);
       this.rest(entry, times.nowMs);
     }
