@@ -330,6 +330,7 @@ async function open(
     ...{ store, calls: leaderCalls, files: home.only(files), timers, onEvent },
   });
   foundBlocks.start();
+  store.missing.start();
   masters.listen(sync);
   return {
     rpcPort,

@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { FileSystem } from "../../src/client/file_system.ts";
+import { nodeDir } from "../../src/local/cluster_files.ts";
 import { BlockMasterClientService, WorkerRange } from "../../src/proto/gen/block_master.ts";
 import { openChannel, type RpcChannel } from "../../src/rpc/channel.ts";
 import { LocalCluster } from "./local_cluster.ts";
@@ -115,6 +116,14 @@ describe("a worker with two tiers", () => {
     const refused = await cluster.cli("fs", "pin", "/pinned", "TAPE");
     assert.notEqual(refused.exit, 0);
     assert.match(refused.stderr, /Cannot pin to TAPE: no worker has such a medium/);
+  });
+
+  test("the masters learn without a read that a folder was emptied", async () => {
+    const home = nodeDir(cluster.dir, cluster.node("worker", 1));
+    rmSync(join(home, "ssd"), { recursive: true });
+    await cluster.until("its blocks have no place", async () =>
+      (await files.getStatus("/pinned")).blocks.every(({ locations }) => locations.length === 0),
+    );
   });
 });
 

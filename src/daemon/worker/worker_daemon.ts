@@ -173,6 +173,7 @@ class WorkerDaemon implements Daemon {
       malformedMessage: "warn",
       handlerFailed: "error",
       blockQuarantined: "error",
+      blockFilesGone: "error",
       masterOfOtherCluster: "error",
     });
     const flavour = configuration.get(CommonKeys.rockpoolCore);

@@ -121,6 +121,8 @@ export type BlockStoreEvent =
       readonly lostCount: number;
       readonly keptCount: number;
     }
+  /** Others removed the files of blocks, or their disk was unmounted. They are no longer listed. */
+  | { readonly kind: "blockFilesGone"; readonly path: string; readonly blockCount: number }
   /** A file was moved to `newPath`, because it cannot be served as a block of this cluster. */
   | {
       readonly kind: "foundBlockSetAside";

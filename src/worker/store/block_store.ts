@@ -27,6 +27,7 @@ import { FileRemovals } from "./file_removals.ts";
 import { FoundBlocks } from "./found_blocks.ts";
 import { LocalBlock, type LocalWriterHost } from "./local_write.ts";
 import { RoomMaker } from "./make_room.ts";
+import { MissingBlocks } from "./missing_blocks.ts";
 import { addMissingChecksums } from "./missing_checksums.ts";
 import { moveToMedium } from "./move_to_medium.ts";
 import { OpenBlocks } from "./open_blocks.ts";
@@ -51,6 +52,7 @@ export class BlockStore {
   readonly found: FoundBlocks;
   /** Blocks in under stores. They count as this worker's, but have no file on its disks. */
   readonly overflow: OverflowBlocks;
+  readonly missing: MissingBlocks;
   readonly #listeners = new Set<(change: BlockChange) => void>();
 
   private constructor(deps: BlockStoreDeps) {
@@ -80,9 +82,12 @@ export class BlockStore {
       moveAway: (bytes, directory) => this.#mover.makeRoom(bytes, directory),
       unfinished: () => this.#reservations.ids(),
     });
-    this.found = new FoundBlocks({
-      ...{ tiers, directories, removals, onEvent },
-      onListed: (id) => this.#tell("added", id),
+    const onListed = (id: BlockId) => this.#tell("added", id);
+    this.found = new FoundBlocks({ tiers, directories, removals, onEvent, onListed });
+    this.missing = new MissingBlocks({
+      ...{ ...deps, tiers, directories, onListed, unlist: (entry) => this.#unlist(entry) },
+      isTaken: (id) =>
+        this.has(id) || this.isBeingWritten(id) || !!(removals.of(id) ?? this.#mover.of(id)),
     });
     this.overflow = new OverflowBlocks({
       ...deps,
@@ -150,6 +155,7 @@ export class BlockStore {
   /** Closes all open files. The store must not be used after that. */
   async close(): Promise<void> {
     this.overflow.close();
+    this.missing.close();
     await this.#mover.close();
     await this.#open.close();
     await this.#removals.close();
@@ -181,8 +187,7 @@ export class BlockStore {
    * stay, and the next start tries the directory again.
    */
   async #lose(directory: number, error: RockpoolError): Promise<void> {
-    const { quotas } = this.#tiers;
-    if (!quotas.close(directory)) return;
+    if (!this.#tiers.quotas.close(directory)) return;
     const path = this.#directories.at(directory).root;
     this.#deps.onEvent({ kind: "directoryLost", path, reason: error.message });
     let [lostCount, keptCount] = [0, 0];
@@ -193,15 +198,19 @@ export class BlockStore {
       if (isKept) keptCount++;
       else {
         lostCount++;
-        this.#tiers.remove(entry);
-        this.#tell("removed", entry.id);
-        await this.#open.drop(entry.id);
-        if (entry.users === 0) quotas.release(directory, entry.lengthBytes);
+        await this.#unlist(entry);
       }
     }
     if (lostCount + keptCount > 0)
       this.#deps.onEvent({ kind: "blocksLost", path, lostCount, keptCount });
     this.#mover.nudge();
+  }
+
+  async #unlist(entry: BlockEntry): Promise<void> {
+    this.#tiers.remove(entry);
+    this.#tell("removed", entry.id);
+    if (entry.users === 0) this.#tiers.quotas.release(entry.directory, entry.lengthBytes);
+    await this.#open.drop(entry.id);
   }
 
   /** Paths of directories that were taken out of their tiers because they failed, by tier. */

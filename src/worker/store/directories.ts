@@ -3,6 +3,7 @@
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import type { BlockId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import type { Kernels } from "../../kernels/kernels.ts";
 import type { Clock } from "../../world/ports.ts";
@@ -11,7 +12,7 @@ import { BlockDirectory } from "./block_meta.ts";
 import type { OpenBlock } from "./block_reader.ts";
 import type { BlockStoreOptions, TierStatus } from "./block_store_options.ts";
 import type { DirectoryQuotas, DirectorySpec } from "./directory_quotas.ts";
-import type { Disk } from "./disk.ts";
+import { type Disk, unlessOfDisk } from "./disk.ts";
 import { FaultWindow, UNWRITABLE, watchedDisk } from "./disk_watch.ts";
 import { PageCache } from "./page_cache.ts";
 
@@ -117,6 +118,14 @@ export class Directories {
   /** Whether a block in a failing directory can still be read, as far as its side file tells. */
   async isReadable({ id, directory, lengthBytes }: BlockEntry): Promise<boolean> {
     return (await this.at(directory).wholeLengthOf(id)) === lengthBytes;
+  }
+
+  /** Whether the system says that a block's file does not exist. */
+  async isGone(index: number, id: BlockId): Promise<boolean> {
+    const isGone = this.at(index)
+      .lengthOf(id)
+      .then((lengthBytes) => lengthBytes === null);
+    return (await isGone.catch(unlessOfDisk)) === true;
   }
 
   /** Paths of directories that were taken out of their tiers because they failed, by tier. */
