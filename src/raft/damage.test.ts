@@ -41,6 +41,20 @@ test("the leader restores a damaged log, though the follower had acknowledged al
   assert.equal(matchOf(cluster, 2), 5);
 });
 
+test("a follower whose disk comes back from an old image catches up under the same leader", () => {
+  const cluster = new Cluster({ voters: 3, isChecked: false });
+  cluster.elect(1);
+  cluster.propose(cluster.node(1), "a", "b");
+  cluster.settle();
+  cluster.preset(2, [1]);
+  cluster.restart(cluster.node(2), 0);
+  cluster.isolate(3);
+  cluster.propose(cluster.node(1), "c");
+  cluster.round(heartbeatTicks * 3);
+  assert.deepEqual(cluster.node(1).applied, ["a", "b", "c"]);
+  assert.deepEqual(cluster.node(2).disk.terms(), [1, 1, 1, 1]);
+});
+
 test("a follower whose damaged log ends with replaced entries commits none of them, and gets the others", () => {
   // They may reach further than the leader's log.
   for (const replaced of [

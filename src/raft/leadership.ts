@@ -169,7 +169,8 @@ export class Leadership {
     // The peer's hint has skipped terms that cannot match; this skips the ones here that cannot
     // match the hint.
     const candidate = this.#log.lastIndexWithTermUpTo(hintTerm, hintIndex);
-    if (answer.isRepairing && peer.matchIndex > candidate) peer.damaged(candidate);
+    const hasLost = answer.isRepairing || peer.hasForgotten(rejectedIndex);
+    if (hasLost && peer.matchIndex > candidate) peer.damaged(candidate);
     else if (peer.isRejectionCurrent(rejectedIndex)) peer.rejected(rejectedIndex, candidate);
   }
 

@@ -135,6 +135,12 @@ export class Progress {
     return this.#mode === "replicate" || rejectedIndex === this.#nextIndex - 1;
   }
 
+  /** Whether the peer rejects a probe at its match: its disk has come back from an old image. */
+  hasForgotten(rejectedIndex: LogIndex): boolean {
+    const isProbeAtMatch = this.#mode === "probe" && this.#nextIndex - 1 === this.#matchIndex;
+    return isProbeAtMatch && rejectedIndex === this.#matchIndex;
+  }
+
   /** The peer does not have `rejectedIndex`; the logs may match through `candidateIndex`. */
   rejected(rejectedIndex: LogIndex, candidateIndex: LogIndex): void {
     const candidate = Math.min(rejectedIndex - 1, candidateIndex);
@@ -155,7 +161,7 @@ export class Progress {
     return this.#mode === "snapshot" && tick - this.#lastSentTick >= this.#window.electionTicksMax;
   }
 
-  /** The peer's log was damaged, and now ends before entries that it had acknowledged. */
+  /** The peer's log was damaged or put back, and ends before entries that it had acknowledged. */
   damaged(candidateIndex: LogIndex): void {
     this.#matchIndex = 0;
     this.toldCommitIndex = 0;
