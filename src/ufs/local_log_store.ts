@@ -9,7 +9,7 @@
  * read opens the file again, and so sees what another machine has written.
  *
  * If the file system is unmounted, an empty local folder is left. Nothing is written there, and it
- * does not count as the end of the log.
+ * does not count as the end of the log. A folder that was moved away is not made again.
  * @module
  */
 import { randomBytes } from "node:crypto";
@@ -29,7 +29,7 @@ import {
 import { dirname, join } from "node:path";
 import { codeOf, messageOf, RockpoolError, type StatusName } from "../common/errors.ts";
 import { KnownDisks } from "./known_disks.ts";
-import type { LogStore } from "./log_store.ts";
+import { type LogStore, missingJournal } from "./log_store.ts";
 import { probeFolder, probeLogStore } from "./log_store_probe.ts";
 
 const UNFINISHED = ".new-";
@@ -98,6 +98,7 @@ export class LocalLogStore implements LogStore {
     let mayBeThere = false;
     try {
       await this.#disks.require(this.#folder);
+      if (await this.#disks.isMissed(this.#folder)) throw missingJournal(this.#folder);
       await this.#makeFolder(folder);
       await write(unfinished);
       mayBeThere = true;

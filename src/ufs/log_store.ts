@@ -7,6 +7,7 @@
  * implement it, and all pass the same contract test.
  * @module
  */
+import { RockpoolError } from "../common/errors.ts";
 
 /** Names are relative: "log/0000000000000001". Components are letters, digits, ".", "-" and "_". */
 export interface LogStore {
@@ -42,4 +43,13 @@ export interface LogStore {
    * PERMISSION_DENIED, UNAVAILABLE
    */
   probe(): Promise<void>;
+}
+
+/** The refusal of an object for a journal that was there, and is gone. */
+export function missingJournal(uri: string): RockpoolError {
+  return new RockpoolError(
+    "FAILED_PRECONDITION",
+    `The journal ${uri} was moved or removed while this master ran: no change is made`,
+    "Bring it back. If it is gone for good, keep the leader running, run `bin/rockpool fsadmin backup`, and restore that backup",
+  );
 }

@@ -86,6 +86,21 @@ test("a missing or damaged identity, or a store that fails, ends nobody", async 
   assert.equal(isWaiting(), false);
 });
 
+test("nothing is written while the identity is missing", async () => {
+  const { watch, look, shared, store } = await scene();
+  const guarded = watch.guardedStore();
+  const bytes = await store.read(IDENTITY_NAME);
+  assert.ok(bytes !== null);
+  watch.begin();
+  shared.remove(IDENTITY_NAME);
+  await look();
+  const isMissing = { status: "FAILED_PRECONDITION", message: /was moved or removed/ };
+  await assert.rejects(guarded.create("log/1", Uint8Array.of(1)), isMissing);
+  shared.create(IDENTITY_NAME, bytes);
+  assert.equal(await guarded.create("log/1", Uint8Array.of(1)), "created");
+  watch.end();
+});
+
 test("masters that format at the same time share one journal, and remove none that is in use", async () => {
   const { store, world, identity } = await scene();
   assert.deepEqual(await formatShared(store, world), identity);

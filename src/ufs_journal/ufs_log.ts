@@ -172,7 +172,7 @@ export class UfsLog {
     return new RockpoolError(
       "DATA_LOSS",
       `The metadata of this master stands at entry ${index} of epoch ${term}, which the journal in ${this.#options.store.uri}/${this.#root} does not know`,
-      "Stop this master, remove the files of its alluxio.master.metastore.dir, and start it: they are made anew from the journal",
+      "The journal may be an older copy, or lack its last objects: bring them back. To give those entries up, move the files of alluxio.master.metastore.dir away on every master, and keep them",
     );
   }
 

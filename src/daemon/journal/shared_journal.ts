@@ -124,20 +124,21 @@ export async function lookAtShared(configuration: Configuration): Promise<Journa
 /** The connection that replaces the journal thread. */
 export function connectShared(
   { configuration, world }: Pick<DaemonContext, "configuration" | "world">,
-  { store, identity }: SharedJournal,
+  shared: SharedJournal,
   elector: Elector,
 ): ConnectThread {
   const flavour = configuration.get(CommonKeys.rockpoolCore);
   const kernels = openKernels({ flavour, arenaBytes: ARENA_BYTES });
   const crc32c = (bytes: Uint8Array, seed?: number) => kernels.crc32c(bytes, seed);
-  const { groupId, windowEntries } = identity;
+  const { groupId, windowEntries } = shared.identity;
   const workFolder = join(configuration.get(MasterKeys.metastoreDir), WORK_FOLDER);
   mkdirSync(workFolder, { recursive: true });
   return onThisThread(world.timers, (tell) => {
     const watch = new IdentityWatch({
-      ...{ store, groupId, timers: world.timers },
+      ...{ store: shared.store, groupId, timers: world.timers },
       onEvent: (event) => tell({ kind: "event", event }),
     });
+    const store = watch.guardedStore();
     const post = (message: FromThread) => {
       if (message.kind === "started") watch.begin();
       if (message.kind === "closed") watch.end();
