@@ -6,6 +6,7 @@
 import assert from "node:assert/strict";
 import {
   cpSync,
+  existsSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -131,6 +132,7 @@ describe("the tools of a shared journal", () => {
     const advice = await run(255, "journal", "repair", "--accept-loss-after", last);
     const away = advice.match(/^ {7}[0-9a-f]{16}\/.*$/gm) ?? [];
     assert.equal(away.length, 3, advice);
+    assert.match(advice, /Times to live that later entries removed or extended count again/);
     for (const one of away) renameSync(join(shared, one.trim()), join(folder, one.slice(-16)));
     rmSync(join(nodeDir(cluster.dir, cluster.node("master", 1)), "metastore"), { recursive: true });
     rmSync(join(shared, group, "log", "notes"));
@@ -142,6 +144,20 @@ describe("the tools of a shared journal", () => {
     assert.doesNotMatch(listed, /\/late-3\n/);
     assert.match(await run(0, "journal", "verify"), /The journal is sound/);
     assert.match(await run(0, "journal", "verify", "-input-dir", copy), /The journal is sound/);
+  });
+
+  test("while its folder is moved away, changes are refused, and a backup can be made", async () => {
+    renameSync(shared, `${shared}.moved`);
+    try {
+      assert.match(await run(255, "fs", "mkdir", "/unwritten"), /was moved or removed/);
+      assert.equal(existsSync(shared), false);
+      await run(0, "fsadmin", "backup");
+    } finally {
+      rmSync(shared, { recursive: true, force: true });
+      renameSync(`${shared}.moved`, shared);
+    }
+    await mkdir("/written");
+    assert.match(await run(0, "journal", "verify"), /The journal is sound/);
   });
 
   test("a master ends when its journal is formatted anew under it, and takes part in the new one when it is started", async () => {

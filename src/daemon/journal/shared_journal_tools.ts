@@ -18,7 +18,11 @@ import { nodeFileSystem } from "../../journal/log/file_system.ts";
 import { isFormatted } from "../../journal/tools/journal_format.ts";
 import { crc32c } from "../../kernels/fallback.ts";
 import type { Entry } from "../../raft/messages.ts";
-import type { ReadEntry, VerifyOutcome } from "../../shell/hosts/journal_tools.ts";
+import {
+  OLD_TIMES_WARNING,
+  type ReadEntry,
+  type VerifyOutcome,
+} from "../../shell/hosts/journal_tools.ts";
 import type { LogStore } from "../../ufs/log_store.ts";
 import { IDENTITY_NAME, readIdentity, type SharedIdentity } from "../../ufs_journal/identity.ts";
 import { cutBehind } from "../../ufs_journal/log_cut.ts";
@@ -209,7 +213,8 @@ export async function adviceForShared(
     ...(more > 0
       ? [`       and ${more} more: every object of these folders with a later name`]
       : []),
-    `  3. On each master remove the files of ${MasterKeys.metastoreDir.key}.`,
+    `  3. On each master, also those that are down, move the files of ${MasterKeys.metastoreDir.key} away.`,
     "  4. Start the masters.",
+    OLD_TIMES_WARNING,
   ];
 }

@@ -59,6 +59,10 @@ export type JournalToolParts = {
   ) => Promise<RepairOutcome>;
 };
 
+/** Said whenever entries are given up. */
+export const OLD_TIMES_WARNING =
+  "Times to live that later entries removed or extended count again, and delete files in the under stores. Protect these before the start: see docs/runbook/recovery.md";
+
 const INPUT: FlagSpec = {
   names: ["input-dir", "inputDir"],
   value: "place",
@@ -199,6 +203,7 @@ export function journalToolCommands(parts: JournalToolParts): CommandTable {
           session.console,
           `The journal ends with entry ${outcome.lastIndex} now. Start the master.`,
         );
+        await say(session.console, OLD_TIMES_WARNING);
         return EXIT_OK;
       },
     },
