@@ -16,6 +16,7 @@ import type { Command, CommandOf } from "../model/command.ts";
 import { type Inode, mountRow, stateRow, TABLE } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
+import { PAST_REFUSALS } from "../model/past_refusals.ts";
 import { FOLDER_QUOTAS, USER_QUOTAS } from "../model/quota.ts";
 import { asksForCopies } from "../model/replication_index.ts";
 import { checkRow } from "../model/row_check.ts";
@@ -33,6 +34,7 @@ const CLEARED_TABLES: readonly number[] = [
   ),
   FOLDER_QUOTAS,
   USER_QUOTAS,
+  PAST_REFUSALS, // the backup brings its own ids of intents
 ];
 
 export function isRestore(command: Command): boolean {

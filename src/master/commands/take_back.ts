@@ -19,6 +19,7 @@ import {
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { lastOf, type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import { isUfsWithin, type MountTable } from "../model/mount_table.ts";
+import { keepRefusal } from "../model/past_refusals.ts";
 import { type ChangeContext, ensureInUfs, NOTHING, type Outcome } from "./context.ts";
 import { toBePersisted } from "./create.ts";
 import { distrust } from "./remove.ts";
@@ -234,6 +235,7 @@ export function settleRefusals(
     const { action } = row;
     if (isRetried && !isStillWanted(view, editor.mounts(), action)) continue;
     editor.removeIntent(id);
+    keepRefusal(editor.transaction, id, { timeMs, refusal: row.refusal });
     editor.setState({ refusedIntentCount: Math.max(0, editor.state.refusedIntentCount - 1) });
     if (isRetried) intentIds.push(...askAgain(context, action, timeMs));
   }

@@ -17,6 +17,7 @@ import {
 } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import { isTemporary } from "../model/mount_table.ts";
+import { keepRefusal } from "../model/past_refusals.ts";
 import { asksForCopies } from "../model/replication_index.ts";
 import { NO_VERSIONS, type StoreVersion } from "../model/store_version.ts";
 import {
@@ -356,8 +357,11 @@ export function intentsDone(
     // A file that could not be persisted waits in the persist table again, so its intent need not
     // be kept.
     const isForgotten = refusal === null || row.action.kind === "commitFile";
-    if (isForgotten || editor.state.refusedIntentCount >= REFUSED_MAX) {
+    if (isForgotten) {
       editor.removeIntent(outcome.id);
+    } else if (editor.state.refusedIntentCount >= REFUSED_MAX) {
+      editor.removeIntent(outcome.id);
+      keepRefusal(editor.transaction, outcome.id, { timeMs: context.timeMs, refusal });
     } else {
       editor.putIntent(outcome.id, { ...row, refusal });
       editor.setState({ refusedIntentCount: editor.state.refusedIntentCount + 1 });

@@ -3,10 +3,11 @@
  * refusals.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { isFinal } from "../../ufs/store_error.ts";
-import { type IntentAction, type IntentRow, isMove, ufsPathsOf } from "../model/inode.ts";
+import type { MasterState } from "../commands/state_machine.ts";
+import { type IntentAction, isMove, ufsPathsOf } from "../model/inode.ts";
+import { pastRefusal } from "../model/past_refusals.ts";
 
 /**
  * When a client gets its answer: "journaled", after the result of the intent; "visible", as soon as
@@ -31,27 +32,14 @@ export const GIVEN_UP = new RockpoolError(
   "Repeat the operation when the under store works",
 );
 
-/** Refusals that are remembered; the first ones are forgotten for later ones. */
-const REMEMBERED_MAX = 10_000;
-
-/**
- * Answers repeated calls whose intent is not pending. The row of a refused intent may be removed,
- * like that of a successful one. Other masters do not know the refusal then.
- */
-export class LateAnswers {
-  readonly #refusals = new BoundedMap<number, string>(REMEMBERED_MAX);
-
-  noteRefusal(id: number, reason: string): void {
-    this.#refusals.set(id, reason);
-  }
-
-  async answer(id: number, row: IntentRow | null): Promise<void> {
-    const refusal = row === null ? this.#refusals.get(id) : row.refusal;
-    if (refusal === undefined) return;
-    throw refusal === null
-      ? new RockpoolError("UNAVAILABLE", "This master leads no more", "Try again")
-      : new RockpoolError("PERMISSION_DENIED", refusal, "Check the under store");
-  }
+/** Answers a repeated call whose intent is not pending. */
+export async function answerLate({ view, store }: MasterState, id: number): Promise<void> {
+  const row = view.intent(id);
+  if (row?.refusal === null)
+    throw new RockpoolError("UNAVAILABLE", "This master leads no more", "Try again");
+  const refusal = row?.refusal ?? pastRefusal(store, id);
+  if (refusal !== null)
+    throw new RockpoolError("PERMISSION_DENIED", refusal, "Check the under store");
 }
 
 export function describe(action: IntentAction): string {

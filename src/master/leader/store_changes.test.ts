@@ -109,5 +109,7 @@ for (const isSettledByNext of [false, true])
     const ids = leader.storeChanges.list().map(({ id }) => id);
     assert.deepEqual(await leader.storeChanges.settle(ids, false), []);
     assert.equal(await leader.fileSystem.exists(root, at("/to"), STATUS), false);
-    await assert.rejects(rename(leader), isSettledByNext ? /says no/ : /administrator dropped/);
+    const reason = isSettledByNext ? /says no/ : /administrator dropped/;
+    await assert.rejects(rename(leader), reason);
+    await assert.rejects(rename(leader.takeOver()), reason);
   });

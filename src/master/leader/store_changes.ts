@@ -102,10 +102,6 @@ export class StoreChanges {
   }
 
   async #settleRefused(refused: readonly number[], isRetried: boolean): Promise<void> {
-    for (const id of refused) {
-      const reason = this.#state.view.intent(id)?.refusal;
-      if (reason != null) this.#intents.lateAnswers.noteRefusal(id, reason);
-    }
     const { intentIds } = await this.#proposer.propose(SYSTEM, {
       ...{ kind: "settleRefusals", ids: refused, isRetried },
     });

@@ -24,7 +24,7 @@ import type { MasterState } from "../commands/state_machine.ts";
 import type { IntentOutcome } from "../model/command.ts";
 import { type IntentAction, type IntentRow, isMove, ufsPathsOf } from "../model/inode.ts";
 import { isUfsWithin } from "../model/mount_table.ts";
-import { type AnsweredWhen, describe, GIVEN_UP, isRefusal, LateAnswers } from "./intent_answers.ts";
+import { type AnsweredWhen, answerLate, describe, GIVEN_UP, isRefusal } from "./intent_answers.ts";
 import { LeadershipSignal } from "./leadership_signal.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { storeIfUsable } from "./mounted_stores.ts";
@@ -97,7 +97,6 @@ function overlap(left: readonly string[], right: readonly string[]): boolean {
 }
 
 export class UfsIntents {
-  readonly lateAnswers = new LateAnswers();
   readonly #state: MasterState;
   readonly #proposer: Proposer;
   readonly #changes: StoreCalls;
@@ -203,7 +202,7 @@ export class UfsIntents {
   #waitFor(id: number, when: AnsweredWhen, isPatient: boolean): Promise<void> {
     const pending = this.#pending.get(id);
     if (pending?.isVisible === true && when === "visible") return Promise.resolve();
-    if (pending === undefined) return this.lateAnswers.answer(id, this.#state.view.intent(id));
+    if (pending === undefined) return answerLate(this.#state, id);
     return new Promise((resolve, reject) => {
       let isOver = false;
       const end = () => {
@@ -576,9 +575,6 @@ export class UfsIntents {
     for (const pending of batch) {
       this.#forget(pending);
       const refusal = pending.outcome?.refusal ?? null;
-      // No client waits for a file to be persisted.
-      if (refusal !== null && pending.action.kind !== "commitFile")
-        this.lateAnswers.noteRefusal(pending.id, refusal.message);
       if (refusal !== null && isMove(pending.action)) this.#redirect(pending.mountId);
       for (const waiter of pending.waiters)
         if (refusal === null) waiter.done();

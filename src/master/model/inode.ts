@@ -28,11 +28,10 @@
  * f7                           → rules: rules.ts
  * f8 hash:32                   → tokens of users: login_token.ts
  * f9, fa, fb                   → sums for quotas, which each master derives: usage_index.ts
+ * fc intentId:8                → refusals of removed intents: past_refusals.ts
  * ```
  * Tables from f0 on belong to this cluster, not to the namespace. They are not part of backups and
- * digests.
- *
- * Blocks of a complete file need no rows: all but the last have the block size.
+ * digests. Blocks of a complete file need no rows: all but the last have the block size.
  *
  * {@link STORE_SCHEMA_VERSION} is the version of this format. Raise it with every change after
  * which an older or newer build would misread the store: fields of a row, keys, tables, and what
