@@ -51,8 +51,9 @@ describe("a mount", { skip: reasonNotToMount() }, () => {
   let folder: string;
   let local: string;
   const at = (...names: readonly string[]) => join(folder, ...names);
+  const spool = () => `-Drockpool.mount.spool.path=${join(cluster.dir, "spool")}`;
   const mount = async (...words: readonly string[]) => {
-    const result = await cluster.cli("mount", ...words, "/data", folder);
+    const result = await cluster.cli("mount", spool(), ...words, "/data", folder);
     assert.equal(result.exit, 0, result.stdout + result.stderr);
   };
 

@@ -24,7 +24,12 @@ export function useMount(options: readonly string[] = [], hostCount = 1) {
   const descriptors: FileHandle[] = [];
   const logs = () => join(cluster.dir, "mount-logs");
   const cli = (verb: string, ...words: readonly string[]) =>
-    cluster.cli(verb, `-Dalluxio.logs.dir=${logs()}`, ...words);
+    cluster.cli(
+      verb,
+      `-Dalluxio.logs.dir=${logs()}`,
+      `-Drockpool.mount.spool.path=${join(cluster.dir, "spool")}`,
+      ...words,
+    );
   const folderOf = (host: number) => folders[host] ?? assert.fail("no such host");
   const mount = async (folder: string) => {
     const result = await cli("mount", ...options, "/", folder);
