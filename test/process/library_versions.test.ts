@@ -115,6 +115,24 @@ describe("versions of a file in the TypeScript client", () => {
       assert.deepEqual([await read(path), await names(dirname(path))], ["new", ["f"]]);
     });
 
+  for (const writeType of ["MUST_CACHE", "ASYNC_THROUGH", "CACHE_THROUGH", "THROUGH"] as const)
+    test(`a new version of ${writeType} whose directory is renamed takes the named path, or fails`, async () => {
+      const [folder, moved] = [`/before-${writeType}`, `/after-${writeType}`];
+      await files.writeFile(`${folder}/f`, "old", { writeType: "CACHE_THROUGH" });
+      const how = { writeType, isOverwrite: true, replacesAtEnd: true };
+      const out = await files.createFile(`${folder}/f`, how);
+      await files.rename(folder, moved);
+      await files.writeFile(`${folder}/f`, "other", { writeType: "CACHE_THROUGH" });
+      await closed(out.end("new"));
+      const isCached = writeType === "MUST_CACHE" || writeType === "ASYNC_THROUGH";
+      assert.deepEqual(
+        [out.writableFinished, await read(`${moved}/f`), await read(`${folder}/f`)],
+        [isCached, "old", isCached ? "new" : "other"],
+      );
+      assert.deepEqual([await names(folder), await names(moved)], [["f"], ["f"]]);
+      await cluster.until("it has left", () => readdirSync(stored(moved)).length === 1);
+    });
+
   test("a file that arrives as a write begins outlasts its failure", async (t) => {
     const path = "/arrives/f";
     const { createFile } = MasterClient.prototype;
