@@ -8,7 +8,7 @@
  * reported.
  * @module
  */
-import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import { formatProperty } from "../conf/properties_file.ts";
@@ -19,6 +19,7 @@ import {
   nodeDir,
   prepareFolders,
   readShape,
+  writeAtomically,
   writeShape,
 } from "./cluster_files.ts";
 import { requireOwnPlace } from "./place.ts";
@@ -40,9 +41,7 @@ function replaceLists(path: string, from: readonly string[], to: readonly string
     if (place < 0) return lines.includes(to[at] ?? "");
     lines[place] = to[at] ?? line;
   }
-  const temporary = `${path}.${process.pid}.tmp`;
-  writeFileSync(temporary, lines.join("\n"), { flush: true });
-  renameSync(temporary, path);
+  writeAtomically(path, lines.join("\n"));
   return true;
 }
 

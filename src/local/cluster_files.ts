@@ -22,7 +22,7 @@ import {
 import { dirname, join } from "node:path";
 import { codeOf, RockpoolError } from "../common/errors.ts";
 import type { ProcessIdentity } from "../processes/process_table.ts";
-import { makeFolder } from "../world/folders.ts";
+import { makeFolder, syncNames } from "../world/folders.ts";
 import {
   type ClusterShape,
   clientSiteFile,
@@ -43,10 +43,12 @@ export const nodeConfDir = (dir: string, node: LocalNode) => join(nodeDir(dir, n
 export const logFile = (dir: string, node: LocalNode) => join(dir, "logs", `${node.name}.log`);
 const runFile = (dir: string, node: LocalNode) => join(dir, "run", `${node.name}.json`);
 
-function writeAtomically(path: string, text: string): void {
+/** Durable on return: a power cut would leave an empty file otherwise. */
+export function writeAtomically(path: string, text: string): void {
   const temporary = `${path}.${process.pid}.tmp`;
-  writeFileSync(temporary, text);
+  writeFileSync(temporary, text, { flush: true });
   renameSync(temporary, path);
+  syncNames(dirname(path));
 }
 
 /**

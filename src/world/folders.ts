@@ -1,11 +1,11 @@
 /**
- * Creates folders.
+ * Creates and syncs folders.
  *
  * Node's recursive mkdir never returns in places such as /proc, where a folder exists but creating
  * a child fails with ENOENT. So each missing level is created separately.
  * @module
  */
-import { mkdirSync, statSync } from "node:fs";
+import { closeSync, fsyncSync, mkdirSync, openSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { codeOf, messageOf, RockpoolError } from "../common/errors.ts";
 
@@ -84,5 +84,20 @@ function makeOne(folder: string): void {
     mkdirSync(folder);
   } catch (error) {
     if (codeOf(error) !== "EEXIST" || kindOf(folder) !== "folder") throw error;
+  }
+}
+
+/** Makes the names in a folder survive a power cut, where the folder can be synced. */
+export function syncNames(folder: string): void {
+  try {
+    const descriptor = openSync(folder, "r");
+    try {
+      fsyncSync(descriptor);
+    } finally {
+      closeSync(descriptor);
+    }
+  } catch (error) {
+    // A folder may be writable and not readable, and some file systems sync no folders.
+    if (!["EACCES", "EINVAL", "ENOTSUP", "EPERM"].includes(codeOf(error))) throw error;
   }
 }

@@ -13,11 +13,13 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
+import { dirname } from "node:path";
 import { codeOf } from "../common/errors.ts";
+import { syncNames } from "./folders.ts";
 
 /**
- * A reader gets the old text or the new one, also after a crash. Root leaves the file to its owner,
- * who may be the user of the daemons.
+ * A reader gets the old text or the new one, which is durable on return. Root leaves the file to
+ * its owner, who may be the user of the daemons.
  */
 export function replaceFile(path: string, text: string, mode: number): void {
   const next = `${path}.new`;
@@ -33,6 +35,7 @@ export function replaceFile(path: string, text: string, mode: number): void {
     closeSync(file);
   }
   renameSync(next, path);
+  syncNames(dirname(path));
 }
 
 function giveBack(
