@@ -34,6 +34,7 @@ import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
 import { crc32c } from "../kernels/fallback.ts";
 import { bootId } from "../world/boot_id.ts";
+import { mountingOf } from "../world/mounting.ts";
 import type {
   KeyValue,
   KeyValueReader,
@@ -183,6 +184,7 @@ class LmdbReader implements KeyValueReader {
 type Folder = {
   readonly path: string;
   readonly bootId: string;
+  readonly mounting: string;
   readonly schemaVersion: number;
   readonly disk: ImageDisk;
   readonly unlock: () => void;
@@ -407,10 +409,10 @@ class LmdbKeyValueStore implements KeyValueStore {
 }
 
 function markOf(
-  { bootId, schemaVersion }: Pick<Folder, "bootId" | "schemaVersion">,
+  { bootId, mounting, schemaVersion }: Pick<Folder, "bootId" | "mounting" | "schemaVersion">,
   change: Partial<Mark>,
 ): Mark {
-  return { bootId, schemaVersion, isClean: false, sizeBytes: 0, damage: null, ...change };
+  return { bootId, mounting, schemaVersion, isClean: false, sizeBytes: 0, damage: null, ...change };
 }
 
 /** @returns the size of the file */
@@ -499,6 +501,7 @@ function openLocked(path: string, options: LmdbOptions, unlock: () => void): Ope
   const folder: Folder = {
     path,
     bootId: bootId(bootIdPath),
+    mounting: mountingOf(path),
     schemaVersion,
     disk: options.disk ?? nodeImageDisk,
     unlock,
@@ -513,7 +516,7 @@ function openLocked(path: string, options: LmdbOptions, unlock: () => void): Ope
   if (discardReason === DIED_OF) renameSync(file, join(path, SUSPECT));
   if (discardReason !== null) setAside(file, mark, schemaVersion);
   removeStore(join(path, INCOMING)); // left by a process that ended during an installation
-  // Until the store is closed cleanly, it is valid only in this boot of the machine.
+  // Until the store is closed cleanly, it is valid only in this boot and mounting.
   writeMark(path, markOf(folder, {}));
   // The last process may have crashed because of the store. If this one crashes too, the next one
   // will not use it.

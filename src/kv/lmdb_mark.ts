@@ -1,10 +1,11 @@
 /**
  * The mark beside an LMDB file that tells whether its rows are valid: `opened.json` {bootId,
- * isClean, schemaVersion, sizeBytes, damage}.
+ * mounting, isClean, schemaVersion, sizeBytes, damage}.
  *
  * The store does not sync, so rows survive a crash of the process, but not of the machine. So a
- * file is invalid when it was not closed before the last reboot. It is also invalid when it is
- * shorter than when it was closed, has rows of another version, or was found to be damaged.
+ * file is invalid when it was not closed before the last reboot, or before its disk was mounted
+ * again. It is also invalid when it is shorter than when it was closed, has rows of another
+ * version, or was found to be damaged.
  *
  * `opened.trial` contains the word `used` or `checked`. It exists while a damaged store could crash
  * the process (see `openLmdb`): for some time after the start, and while rows are read for an
@@ -33,6 +34,8 @@ const TRIAL = "opened.trial";
 export type Mark = {
   /** Empty on systems without one; then only a cleanly closed store is valid. */
   readonly bootId: string;
+  /** See world/mounting.ts; empty where it is unknown, and in the marks of older builds. */
+  readonly mounting: string;
   readonly isClean: boolean;
   /** Version of the rows, defined by the store's owner; NaN when the mark does not contain it. */
   readonly schemaVersion: number;
@@ -58,9 +61,10 @@ export function readMark(folder: string): Mark | null {
   try {
     // The fields are checked one by one below.
     const mark = JSON.parse(text) as { [name in keyof Mark]?: unknown };
-    const { bootId, isClean, schemaVersion, sizeBytes, damage } = mark;
+    const { bootId, mounting, isClean, schemaVersion, sizeBytes, damage } = mark;
     return {
       bootId: String(bootId ?? ""),
+      mounting: String(mounting ?? ""),
       isClean: isClean === true,
       schemaVersion: typeof schemaVersion === "number" ? schemaVersion : Number.NaN,
       sizeBytes: typeof sizeBytes === "number" ? sizeBytes : 0,
@@ -106,6 +110,7 @@ export function writeTrial(folder: string, trial: Trial | null): void {
 
 type Expected = {
   readonly bootId: string;
+  readonly mounting: string;
   readonly schemaVersion: number;
   /** Path of LMDB's file, which may be missing. */
   readonly path: string;
@@ -134,6 +139,10 @@ function markFlaw(mark: Mark | null, sizeBytes: number, expected: Expected): str
     if (sizeBytes >= mark.sizeBytes) return null;
     return `its file has ${sizeBytes} B, and had ${mark.sizeBytes} when it was closed`;
   }
-  if (expected.bootId !== "" && mark.bootId === expected.bootId) return null;
-  return "the machine ended without closing it";
+  if (expected.bootId === "" || mark.bootId !== expected.bootId)
+    return "the machine ended without closing it";
+  const isKnown = mark.mounting !== "" && expected.mounting !== "";
+  return isKnown && mark.mounting !== expected.mounting
+    ? "its disk was mounted again without closing it"
+    : null;
 }
