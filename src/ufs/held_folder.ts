@@ -23,7 +23,7 @@ export type HeldFolder = {
   close(): Promise<void>;
 };
 
-async function synced(handle: FileHandle): Promise<void> {
+export async function synced(handle: FileHandle): Promise<void> {
   try {
     await handle.sync();
   } catch (error) {

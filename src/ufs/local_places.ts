@@ -15,11 +15,12 @@ import {
   realpath,
   rename,
   rmdir,
+  stat,
   unlink,
 } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
 import { codeOf, RockpoolError } from "../common/errors.ts";
-import { type HeldNames, holdFolder, O_PATH } from "./held_folder.ts";
+import { type HeldNames, holdFolder, O_PATH, synced } from "./held_folder.ts";
 import type { TreeEntry, TreeStore } from "./known_tree.ts";
 import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
 import { versionOf } from "./local_reader.ts";
@@ -68,16 +69,33 @@ export async function changeInside(
     const target = await realpath(path);
     if (!isInside(realRoot, target)) throw leadsOut(root, path);
     check();
-    return change(target);
+    return changeDurably(target, change);
   }
   const handle = await open(path, O_PATH);
   try {
     const itself = `/proc/self/fd/${handle.fd}`;
     if (!isInside(realRoot, await readlink(itself))) throw leadsOut(root, path);
     check();
-    await change(itself);
+    await changeDurably(itself, change);
   } finally {
     await handle.close();
+  }
+}
+
+/** Syncs a mode or owner that has changed, unless the file may not be read before or after. */
+async function changeDurably(path: string, change: (path: string) => Promise<void>): Promise<void> {
+  const before = await stat(path);
+  if (!before.isFile() && !before.isDirectory()) return change(path);
+  const tryOpen = () => open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch(() => null);
+  let file = await tryOpen();
+  try {
+    await change(path);
+    file ??= await tryOpen();
+    if (file === null) return;
+    const { mode, uid, gid } = await file.stat();
+    if (mode !== before.mode || uid !== before.uid || gid !== before.gid) await synced(file);
+  } finally {
+    await file?.close();
   }
 }
 
