@@ -168,6 +168,35 @@ describe("Hadoop FsShell with the unmodified Alluxio 2.9.4 client", {
     ok(await shell.fs("-rm", "-skipTrash", "/large"), "rm");
   });
 
+  test("a local client does not get the bytes that a power cut left in a block's file", async () => {
+    const content = Buffer.alloc(77_777, "what was written ");
+    await writeFile(join(folder, "torn"), content);
+    await shell.configure({
+      "fs.defaultFS": `alluxio://${cluster.masters.join(",")}`,
+      "alluxio.user.file.writetype.default": "CACHE_THROUGH",
+    });
+    ok(await shell.fs("-put", join(folder, "torn"), "/torn"), "put");
+    let tornCount = 0;
+    for (const number of [1, 2]) {
+      const blocks = join(cluster.dir, `worker-${number}`, "cache", "alluxioworker");
+      for (const name of await readdir(blocks)) {
+        if ((await stat(join(blocks, name)).catch(() => null))?.size !== content.length) continue;
+        cluster.kill("worker", number, "SIGKILL");
+        await cluster.until("it has ended", () => !cluster.isRunning("worker", number));
+        await writeFile(join(blocks, name), Buffer.alloc(content.length));
+        await cluster.startProcess("worker", number);
+        tornCount++;
+      }
+    }
+    assert.equal(tornCount, 1);
+    // The client's first read may meet its connections to the worker that was killed.
+    await cluster.until("it is read", async () => {
+      const { exit, stdout } = await shell.fs("-cat", "/torn");
+      assert.ok(exit !== 0 || stdout.equals(content), "cat gives the bytes that were put");
+      return exit === 0;
+    });
+  });
+
   for (const writeType of ["MUST_CACHE", "CACHE_THROUGH", "THROUGH", "ASYNC_THROUGH"]) {
     for (const readType of ["CACHE", "CACHE_PROMOTE", "NO_CACHE"]) {
       test(`bytes written with ${writeType} are read with ${readType}`, async () => {

@@ -32,6 +32,8 @@ export type BlockEntry = {
    * block.
    */
   isExposed: boolean;
+  /** False for a block found at start-up, until a check of all its pages (short_circuit.ts). */
+  isVerified: boolean;
   /**
    * The block's bytes are in the under store, or its file was deleted. Once true, this never
    * changes.

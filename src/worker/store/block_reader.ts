@@ -11,7 +11,7 @@ import type { BlockId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import { PAGE_BYTES, SLOT_BYTES } from "../../common/limits.ts";
 import type { Kernels } from "../../kernels/kernels.ts";
-import type { Slot } from "../../kernels/slot_pool.ts";
+import type { Slot, SlotPool } from "../../kernels/slot_pool.ts";
 import type { DiskFile } from "./disk.ts";
 import type { CachedPages } from "./page_cache.ts";
 import type { PageChecksums } from "./page_checksums.ts";
@@ -150,4 +150,22 @@ export class BlockReader {
     this.#isClosed = true;
     await this.#host.closed();
   }
+}
+
+/** Passes every page through its check. @returns false when the signal has ended that */
+export async function readAll(
+  reader: BlockReader,
+  slots: SlotPool,
+  signal: AbortSignal,
+): Promise<boolean> {
+  for (let at = 0; at < reader.lengthBytes; ) {
+    if (signal.aborted) return false;
+    const slot = slots.take() ?? (await slots.whenFree());
+    try {
+      at += (await reader.read(slot, at, SLOT_BYTES)).length;
+    } finally {
+      slots.release(slot);
+    }
+  }
+  return true;
 }

@@ -353,7 +353,7 @@ test("createLocal() stores a block that a client wrote by itself; lockLocal() ke
     assert.equal(await local.commit(), bytes.length);
     assert.equal(store.usedBytes, bytes.length);
     assert.deepEqual(await read(store, id(1)), bytes);
-    const lock = store.lockLocal(id(1));
+    const lock = await store.lockLocal(id(1), new AbortController().signal);
     assert.deepEqual(readFileSync(lock?.path ?? ""), bytes);
     await assert.rejects(write(store, id(2), pattern(SLOT_BYTES, 1)), {
       status: "RESOURCE_EXHAUSTED",

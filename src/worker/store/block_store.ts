@@ -34,10 +34,9 @@ import { OpenBlocks } from "./open_blocks.ts";
 import { OVERFLOW_PLACE, OverflowBlocks } from "./overflow_blocks.ts";
 import { PageChecksumBuilder } from "./page_checksums.ts";
 import { type Reservation, Reservations } from "./reservations.ts";
+import { type BlockHold, lend } from "./short_circuit.ts";
 import { StorageTiers } from "./storage_tiers.ts";
 import { TierMoves } from "./tier_moves.ts";
-
-export type BlockHold = { readonly path: string; release(): void };
 
 export class BlockStore {
   readonly #deps: BlockStoreDeps;
@@ -352,11 +351,8 @@ export class BlockStore {
   }
 
   /** Like `hold`, for a client process that reads the block's file by itself. */
-  lockLocal(blockId: BlockId): BlockHold | null {
-    const hold = this.hold(blockId);
-    const entry = this.#tiers.get(blockId);
-    if (entry !== undefined) entry.isExposed = true;
-    return hold;
+  lockLocal(blockId: BlockId, signal: AbortSignal): Promise<BlockHold | null> {
+    return lend({ store: this, tiers: this.#tiers, slots: this.#deps.slots }, blockId, signal);
   }
 
   // --- Writing

@@ -5,10 +5,9 @@
  */
 import { isRockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
-import { SLOT_BYTES } from "../../common/limits.ts";
 import type { SlotPool } from "../../kernels/slot_pool.ts";
 import type { BlockMover } from "./block_mover.ts";
-import type { BlockReader } from "./block_reader.ts";
+import { type BlockReader, readAll } from "./block_reader.ts";
 import type { Directories } from "./directories.ts";
 import type { StorageTiers } from "./storage_tiers.ts";
 
@@ -61,21 +60,4 @@ async function addTo(
     if (!isRockpoolError(error)) throw error;
     return isRockpoolError(error, "DATA_LOSS"); // the block is in quarantine now
   }
-}
-
-async function readAll(
-  reader: BlockReader,
-  slots: SlotPool,
-  signal: AbortSignal,
-): Promise<boolean> {
-  for (let at = 0; at < reader.lengthBytes; ) {
-    if (signal.aborted) return false;
-    const slot = slots.take() ?? (await slots.whenFree());
-    try {
-      at += (await reader.read(slot, at, SLOT_BYTES)).length;
-    } finally {
-      slots.release(slot);
-    }
-  }
-  return true;
 }

@@ -389,6 +389,7 @@ export class StorageTiers {
     entry.persistedAtMs = -Infinity; // the first list of pinned files decides about it
     // A client that got the path before the worker was restarted may still have the file mapped.
     entry.isExposed = true;
+    entry.isVerified = false;
     return entry;
   }
 
@@ -406,6 +407,7 @@ export class StorageTiers {
       protectedUntilMs,
       persistedAtMs: Infinity,
       isExposed: false,
+      isVerified: true,
       isExpendable: false,
       neededAtMs: -Infinity,
       isNeeded: false,

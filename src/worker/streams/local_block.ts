@@ -17,9 +17,9 @@ import type {
   OpenLocalBlockResponseInit,
 } from "../../proto/gen/block_worker.ts";
 import type { BidiHandler } from "../../rpc/service.ts";
-import type { BlockHold } from "../store/block_store.ts";
 import type { LocalBlock } from "../store/local_write.ts";
 import { ALLUXIO_WAIT_MAX_MS } from "../store/make_room.ts";
+import type { BlockHold } from "../store/short_circuit.ts";
 import { placeOf, type WriteDeps } from "./write_block.ts";
 
 function idOf(blockId: bigint | undefined): BlockId {
@@ -38,7 +38,7 @@ export function openLocalBlockHandler(
         if (lock !== null) continue;
         const blockId = idOf(request.blockId);
         await deps.access.read(context, blockId, null);
-        lock = deps.store.lockLocal(blockId);
+        lock = await deps.store.lockLocal(blockId, context.signal);
         if (request.promote === true) deps.store.promote(blockId);
         if (lock === null)
           throw new RockpoolError(
