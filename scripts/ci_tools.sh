@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Programs of the system that the slower suites drive: a browser, an SSH server, rsync, an LDAP server. Debian's packages; needs root.
+# Programs of the system that the slower suites drive: a browser, an SSH server, rsync, an LDAP server, tools of file systems. Debian's packages; needs root.
 # Ends with 0 when all of them are there, and network namespaces can be made.
 set -uo pipefail
-declare -A package=([chromium]=chromium [sshd]=openssh-server [ssh]=openssh-client [rsync]=rsync [ip]=iproute2 [openssl]=openssl [slapd]=slapd)
+declare -A package=([chromium]=chromium [sshd]=openssh-server [ssh]=openssh-client [rsync]=rsync [ip]=iproute2 [openssl]=openssl [slapd]=slapd [xfs_io]=xfsprogs [mkfs.ext4]=e2fsprogs)
 missing=()
 PATH="$PATH:/usr/sbin:/sbin"
 for program in "${!package[@]}"; do

@@ -69,6 +69,10 @@ export const WorkerKeys = {
     scope: "WORKER",
     doc: "Permissions of that folder; unset: what the umask of the process leaves",
   }),
+  isSynced: keySpec("rockpool.worker.block.sync.enabled", BOOLEAN, "false", {
+    scope: "WORKER",
+    doc: "Whether each block is on its disk before it is acknowledged, and so survives a power cut",
+  }),
   tierLevels: keySpec(
     "alluxio.worker.tieredstore.levels",
     integer({ min: 1, max: TIER_LEVELS_MAX }),

@@ -63,6 +63,8 @@ export type ClusterOptions = {
   readonly definitions?: readonly string[];
   /** The command line of another build, which starts its own daemons. */
   readonly cli?: string;
+  /** The folder in which that of the cluster is made. */
+  readonly parent?: string;
 };
 
 /**
@@ -112,7 +114,7 @@ export class LocalCluster {
   }
 
   static async #startOnce(options: ClusterOptions): Promise<LocalCluster> {
-    const dir = await mkdtemp(join(tmpdir(), "rockpool-cluster-"));
+    const dir = await mkdtemp(join(options.parent ?? tmpdir(), "rockpool-cluster-"));
     const offset = await freePortOffset(options.masters, options.workers);
     const quota = options.workerBytes ?? 1024 ** 3;
     const definitions = [...OF_THIS_RUN, ...(options.definitions ?? [])].map(
@@ -142,7 +144,13 @@ export class LocalCluster {
   }
 
   async startAll(): Promise<void> {
-    const { exit, stdout, stderr } = await this.cli("local", "start", "--dir", this.dir);
+    const { exit, stdout, stderr } = await this.cli(
+      "local",
+      "start",
+      "--dir",
+      this.dir,
+      ...this.#definitions,
+    );
     if (exit !== 0) throw new Error(`The cluster did not start: ${stdout}${stderr}`);
   }
 

@@ -67,7 +67,7 @@ function storageOptions(configuration: Configuration): BlockStoreOptions {
         path: join(directory.path, folder),
       })),
     })),
-    isSynced: false,
+    isSynced: configuration.get(WorkerKeys.isSynced),
     lrfu:
       configuration.get(WorkerKeys.annotator) === "LRFUAnnotator"
         ? {
