@@ -174,6 +174,7 @@ describe("Hadoop FsShell with the unmodified Alluxio 2.9.4 client", {
     await shell.configure({
       "fs.defaultFS": `alluxio://${cluster.masters.join(",")}`,
       "alluxio.user.file.writetype.default": "CACHE_THROUGH",
+      "alluxio.user.hostname": "localhost", // the workers', so that the client reads by itself
     });
     ok(await shell.fs("-put", join(folder, "torn"), "/torn"), "put");
     let tornCount = 0;
