@@ -260,7 +260,13 @@ export class UfsLoader {
         attempts += 1;
         continue;
       }
-      if (status === null) return;
+      if (status === null) {
+        // A store whose folder or disk is away answers the same for every name.
+        const canBeAway = ufs(mount.ufsUri).knownDisk !== undefined;
+        if (canBeAway && !trustsListing && isUnknown(next.directory))
+          await this.#sync.requireStore(next.directory.id);
+        return;
+      }
       // Uses the requested name, since a store that ignores case may return another one.
       const fact = factOf({ ...status, name: nameOf(next.child) }, mount, {
         blockSizeBytes,

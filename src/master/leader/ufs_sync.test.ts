@@ -487,7 +487,7 @@ test("files stay when the disk of their store is unmounted and its empty folder 
 });
 
 for (const isFolderLeft of [false, true])
-  test(`a first listing fails while its store's ${isFolderLeft ? "disk" : "folder"} is away`, async () => {
+  test(`a first listing or look fails while its store's ${isFolderLeft ? "disk" : "folder"} is away`, async () => {
     const master = createMaster();
     master.put("d/e/f");
     assert.deepEqual(await list(master, "/"), ["/d"]);
@@ -499,6 +499,14 @@ for (const isFolderLeft of [false, true])
     for (const path of ["/d", "/d/e"])
       await rejects(list(master, path), "UNAVAILABLE", /not there/);
     await rejects(list(master, "/other"), "NOT_FOUND");
+    const { fileSystem } = master;
+    for (const ask of [
+      () => statusOf(master, "/d/e/f", root),
+      () => fileSystem.exists(root, at("/d/e"), STATUS),
+      () => fileSystem.remove(root, at("/d/e"), REMOVE),
+    ])
+      await rejects(ask(), "UNAVAILABLE", /not there/);
+    await rejects(statusOf(master, "/other", root), "NOT_FOUND");
     rmSync(master.root, { recursive: true, force: true });
     renameSync(`${master.root}.away`, master.root);
     master.ufs.mountPoint = null;
