@@ -21,6 +21,7 @@ import { json, plainText, type WebReply, type WebRequest } from "../web/server.t
 import { copyTree } from "./copy_tree.ts";
 import { namedPath, newName } from "./named_path.ts";
 import { bytesReply } from "./paths_api.ts";
+import { sliceOf } from "./python_range.ts";
 import { fsspecName, type StorePaths } from "./store_paths.ts";
 import { writeWhole } from "./write_whole.ts";
 
@@ -248,14 +249,10 @@ export class PythonApi {
     if (request.method !== "GET") return plainText(405, "This port is for reading");
     try {
       const file = await (await this.#files()).openFile(request.path);
-      const [, first, last] =
-        /^bytes=(\d{1,15})-(-?\d{0,15})$/.exec(request.headers.range ?? "") ?? [];
-      const startBytes = Number(first ?? "0");
+      const slice = sliceOf(request.headers.range ?? "", file.lengthBytes);
+      const { startBytes = 0, endBytes = file.lengthBytes } = slice ?? {};
       if (startBytes > 0 && startBytes >= file.lengthBytes)
         return plainText(416, `${request.path} has ${file.lengthBytes} bytes`);
-      // The package asks for "bytes=5-3" when it wants all from there.
-      const end = /^\d+$/.test(last ?? "") && Number(last) >= startBytes ? Number(last) + 1 : null;
-      const endBytes = Math.min(end ?? file.lengthBytes, file.lengthBytes);
       const lengthBytes = endBytes - startBytes;
       const { signal } = request;
       const headers = {
@@ -263,7 +260,7 @@ export class PythonApi {
       };
       return bytesReply(file.chunks({ startBytes, lengthBytes, signal }), {
         lengthBytes,
-        ...(first === undefined ? {} : { status: 206, headers }),
+        ...(slice === null ? {} : { status: 206, headers }),
       });
     } catch (error) {
       return refusalOf(error);

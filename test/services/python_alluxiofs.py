@@ -32,6 +32,8 @@ files.write_bytes(f"{ROOT}/big", BYTES)
 case("whole", True, files.read_bytes(f"{ROOT}/big") == BYTES)
 case("range", BYTES[70_000:1_500_000], files.cat_file(f"{ROOT}/big", 70_000, 1_500_000))
 case("from a place on", BYTES[5:], files.cat_file(f"{ROOT}/big", 5))
+for start, end in ((0, 0), (5, 5), (9, 3), (-8, None), (-8, -3), (2, -3), (-(10**8), 4)):
+    case(f"slice {start}:{end}", BYTES[start:end], files.cat_file(f"{ROOT}/big", start, end))
 case("head", BYTES[:5], files.head(f"{ROOT}/big", 5))
 case("tail", BYTES[-5:], files.tail(f"{ROOT}/big", 5))
 with files.open(f"{ROOT}/big") as file:
