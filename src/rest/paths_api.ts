@@ -168,7 +168,9 @@ const jsonReply = (value: unknown, status = 200): WebReply => ({
 /** An answer of bytes that are read while they are sent. */
 export const bytesReply = (
   pieces: AsyncIterable<Uint8Array>,
-  facts: Pick<WebReply, "lengthBytes" | "headers"> & { readonly status?: number } = {},
+  facts: Pick<WebReply, "lengthBytes" | "isChunked" | "headers"> & {
+    readonly status?: number;
+  } = {},
 ): WebReply => ({
   status: 200,
   contentType: BYTES,

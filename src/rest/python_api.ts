@@ -87,7 +87,8 @@ async function bytes(
   const start = Math.min(startBytes, file.lengthBytes);
   const lengthBytes = Math.min(wantedBytes, file.lengthBytes - start);
   const { signal } = call.request;
-  return bytesReply(file.chunks({ startBytes: start, lengthBytes, signal }), { lengthBytes });
+  const pieces = file.chunks({ startBytes: start, lengthBytes, signal });
+  return bytesReply(pieces, { lengthBytes, isChunked: true });
 }
 
 async function load(call: Call): Promise<WebReply> {

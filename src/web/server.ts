@@ -57,6 +57,11 @@ export type WebReply = {
   readonly body: string | Uint8Array | Readable | WebPieces;
   /** Length of a stream, if known. */
   readonly lengthBytes?: number;
+  /**
+   * Sends a stream in chunks instead of with its length, where the client knows them. Python's
+   * urllib3 before version 2 notices a cut only so.
+   */
+  readonly isChunked?: boolean;
   readonly headers?: Readonly<Record<string, string>>;
 };
 
@@ -303,7 +308,9 @@ async function send(
   const { status, contentType, body, lengthBytes, headers } = reply;
   const bytes = typeof body === "string" ? Buffer.from(body, "utf8") : body;
   const isWhole = bytes instanceof Uint8Array;
-  const length = isWhole ? bytes.length : lengthBytes;
+  const isChunked = reply.isChunked === true && incoming.httpVersion === "1.1";
+  const streamBytes = isChunked ? undefined : lengthBytes;
+  const length = isWhole ? bytes.length : streamBytes;
   // The rest of an unread body would be taken for the next request, or would never end.
   const isUnread = !incoming.complete;
   response.writeHead(status, {

@@ -30,6 +30,11 @@ describe("the REST API", () => {
     assert.equal(status, 200, `${path}: ${text}`);
     return text;
   }
+  function askAsPython(path: string, method = "GET"): Promise<Response> {
+    const url = new URL(`/v1/${path}`, proxy.endpoint);
+    url.port = /pythonPort=(\d+)/.exec(proxy.log)?.[1] ?? assert.fail(proxy.log);
+    return fetch(url, { method });
+  }
   const statusOf = async (path: string) => JSON.parse(await post(`paths/${path}/get-status`));
 
   test("a file is written in pieces, looked at, read, renamed and deleted", async () => {
@@ -109,10 +114,18 @@ describe("the REST API", () => {
   test("a flag of the Python API that is neither true nor false removes nothing", async () => {
     const out = await post("paths//flagged/create-file", { writeType: "THROUGH" });
     await post(`streams/${out}/close`);
-    const url = new URL("/v1/rm/0?ufsFullPath=/flagged&remove_alluxio_only=1", proxy.endpoint);
-    url.port = /pythonPort=(\d+)/.exec(proxy.log)?.[1] ?? assert.fail(proxy.log);
-    assert.equal((await fetch(url, { method: "POST" })).status, 400);
+    const removal = "rm/0?ufsFullPath=/flagged&remove_alluxio_only=1";
+    assert.equal((await askAsPython(removal, "POST")).status, 400);
     assert.equal(await post("paths//flagged/exists"), "true");
+  });
+
+  test("the Python API sends files in chunks, by which urllib3 1.x notices a cut", async () => {
+    const out = await post("paths//chunked/create-file");
+    await post(`streams/${out}/write`, "some");
+    await post(`streams/${out}/close`);
+    const response = await askAsPython("chunk/0?ufsFullPath=/chunked");
+    assert.equal(response.headers.get("transfer-encoding"), "chunked");
+    assert.equal(await response.text(), "some");
   });
 
   test("web pages of other sites are refused", async () => {
