@@ -28,6 +28,7 @@ import { writeWhole } from "./write_whole.ts";
 /** The package's default, which it cannot change. */
 const PAGE_BYTES = 1024 * 1024;
 const SHOWN_BYTES = 1024;
+const READ = 4;
 
 type Call = {
   readonly files: FileSystem;
@@ -91,6 +92,24 @@ async function bytes(
   return bytesReply(pieces, { lengthBytes, isChunked: true });
 }
 
+/**
+ * The status by which the package opens a file. With a length of 0 it sends no further request.
+ * @throws RockpoolError NOT_FOUND also for a file that is being written
+ */
+async function statusToOpen(files: FileSystem, path: string): Promise<FileStatus> {
+  let status = await files.getStatus(path);
+  if (status.isDirectory) return status;
+  if (status.isPersisted && status.lengthBytes === 0)
+    try {
+      // The masters look whether an empty file has grown in its store when it is to be read.
+      status = await files.getStatus(path, { accessBits: READ });
+    } catch (error) {
+      if (!isRockpoolError(error, "PERMISSION_DENIED")) throw error;
+    }
+  if (status.isCompleted) return status;
+  throw new RockpoolError("NOT_FOUND", `Cannot read ${path}: it is being written`);
+}
+
 async function load(call: Call): Promise<WebReply> {
   const { loadJobs } = call.files;
   const path = await call.path("path");
@@ -116,7 +135,7 @@ const READS: Readonly<Record<string, Action>> = {
   },
   async info({ files, path }) {
     try {
-      const status = await files.getStatus(await path("path"));
+      const status = await statusToOpen(files, await path("path"));
       // The package appends this path to an address when it reads the file.
       return json([infoOf(status, encodedPath(status.path))]);
     } catch (error) {

@@ -3,6 +3,7 @@
  * @module
  */
 import assert from "node:assert/strict";
+import { appendFile } from "node:fs/promises";
 import { after, before, describe, test } from "node:test";
 import { LocalCluster } from "./local_cluster.ts";
 import { S3Proxy } from "./s3_proxy.ts";
@@ -126,6 +127,15 @@ describe("the REST API", () => {
     const response = await askAsPython("chunk/0?ufsFullPath=/chunked");
     assert.equal(response.headers.get("transfer-encoding"), "chunked");
     assert.equal(await response.text(), "some");
+  });
+
+  test("the Python API calls no file empty that is being written, or has grown in its store", async () => {
+    const out = await post("paths//grown/create-file", { writeType: "THROUGH" });
+    assert.equal((await askAsPython("info?path=/grown")).status, 500);
+    await post(`streams/${out}/close`);
+    await appendFile((await statusOf("/grown")).ufsPath, "more");
+    const [info] = JSON.parse(await (await askAsPython("info?path=/grown")).text());
+    assert.equal(info.mLength, 4);
   });
 
   test("web pages of other sites are refused", async () => {
