@@ -59,8 +59,7 @@ export async function startRest(context: DaemonContext): Promise<RestService | n
   const nowMs = () => world.clock.wallMs();
   const streams = new OpenStreams(nowMs, world.random);
   const paths = new PathsApi(files, streams);
-  const mounts = async () => (await files()).getMountTable();
-  const python = new PythonApi(files, new StorePaths(mounts, nowMs));
+  const python = new PythonApi(files, new StorePaths(files, nowMs));
   const names = [...machineNames(), ...configuration.get(CommonKeys.webAllowedHosts)];
   const onError = (path: string, error: unknown) =>
     telemetry.logger.log("warn", "rest", "request failed", { path, error });

@@ -4,7 +4,9 @@
  * @module
  */
 import type { MountPoint } from "../client/file_status.ts";
+import type { FileSystem } from "../client/file_system.ts";
 import { RockpoolError } from "../common/errors.ts";
+import { orNull } from "../common/or_null.ts";
 import {
   type CanonicalLocation,
   canonicalLocation,
@@ -24,6 +26,25 @@ function pathBelow({ path, ufsUri }: MountPoint, location: CanonicalLocation): s
   return `${withoutSlash(path)}${below.join("")}` || "/";
 }
 
+/** Where the cluster shows a location; null when no mount has it, or another one hides it. */
+function placeOf(mounts: readonly MountPoint[], location: CanonicalLocation) {
+  // A mount inside another one is the longer path.
+  const innerFirst = [...mounts].sort((a, b) => b.path.length - a.path.length);
+  for (const mount of innerFirst) {
+    const path = pathBelow(mount, location);
+    if (path === null) continue;
+    const shown = innerFirst.find((one) => `${path}/`.startsWith(`${withoutSlash(one.path)}/`));
+    if (shown === mount) return { mount, path };
+  }
+  return null;
+}
+
+/** Whether a mount point still has its store. This costs less than the list of mounts. */
+async function isMounted(files: Cluster, { path, ufsUri }: MountPoint): Promise<boolean> {
+  const status = await orNull(files.getStatus(path, { loadMetadata: "NEVER" }));
+  return status !== null && withoutSlash(status.ufsPath) === withoutSlash(ufsUri);
+}
+
 /**
  * A location as fsspec names it in listings, without a slash at its end. Programs compare these
  * names with the directory that they have listed, and open them. Those in buckets and local folders
@@ -34,36 +55,34 @@ export function fsspecName(uri: string): string {
   return withoutSlash(keepsScheme ? uri : uri.replace(/^[a-z0-9+.-]+:\/\//i, ""));
 }
 
+type Cluster = Pick<FileSystem, "getMountTable" | "getStatus">;
+
 export class StorePaths {
-  readonly #mounts: () => Promise<readonly MountPoint[]>;
+  readonly #files: () => Promise<Cluster>;
   readonly #nowMs: () => number;
   #known: readonly MountPoint[] = [];
   #askedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(mounts: () => Promise<readonly MountPoint[]>, nowMs: () => number) {
-    this.#mounts = mounts;
+  constructor(files: () => Promise<Cluster>, nowMs: () => number) {
+    this.#files = files;
     this.#nowMs = nowMs;
   }
 
   /**
    * The path for a location in a store, an `alluxio://` URI, or a path.
-   * @throws RockpoolError NOT_FOUND when no mount holds it
+   * @throws RockpoolError NOT_FOUND when no mount shows it
    */
   async pathOf(uri: string): Promise<string> {
     const location = canonicalLocation(uri);
     if (location.store.startsWith("alluxio://")) return `/${location.names.join("/")}`;
     if (!/^[a-z0-9+.-]+:/i.test(uri)) return withoutSlash(uri) || "/";
-    if (this.#nowMs() - this.#askedMs > FRESH_MS) {
-      this.#known = await this.#mounts();
-      this.#askedMs = this.#nowMs();
-    }
-    // A mount inside another one is the longer path.
-    const paths = this.#known.flatMap((mount) => {
-      const path = pathBelow(mount, location);
-      return path === null ? [] : [{ path, rootLength: mount.ufsUri.length }];
-    });
-    const [best] = paths.sort((a, b) => b.rootLength - a.rootLength);
-    if (best !== undefined) return best.path;
+    const files = await this.#files();
+    let place = this.#nowMs() - this.#askedMs > FRESH_MS ? null : placeOf(this.#known, location);
+    if (place !== null && (await isMounted(files, place.mount))) return place.path;
+    this.#known = await files.getMountTable();
+    this.#askedMs = this.#nowMs();
+    place = placeOf(this.#known, location);
+    if (place !== null) return place.path;
     throw new RockpoolError(
       "NOT_FOUND",
       `${uri} is in no store that is mounted`,

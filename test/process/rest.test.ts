@@ -3,7 +3,8 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { appendFile } from "node:fs/promises";
+import { appendFile, mkdir, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { LocalCluster } from "./local_cluster.ts";
 import { S3Proxy } from "./s3_proxy.ts";
@@ -136,6 +137,22 @@ describe("the REST API", () => {
     await appendFile((await statusOf("/grown")).ufsPath, "more");
     const [info] = JSON.parse(await (await askAsPython("info?path=/grown")).text());
     assert.equal(info.mLength, 4);
+  });
+
+  test("a location in one store never names a file of another one", async () => {
+    const [first, second] = [join(cluster.dir, "first"), join(cluster.dir, "second")];
+    for (const folder of [first, second]) {
+      await mkdir(folder);
+      await writeFile(join(folder, "f"), folder);
+    }
+    const read = (folder: string) => askAsPython(`chunk/0?ufsFullPath=file://${folder}/f`);
+    assert.equal((await cluster.cli("fs", "mount", "/mounted", first)).exit, 0);
+    assert.equal(await (await read(first)).text(), first);
+    assert.equal((await cluster.cli("fs", "mount", "--remount", "/mounted", second)).exit, 0);
+    assert.equal((await read(first)).status, 404);
+    assert.equal(await (await read(second)).text(), second);
+    const hidden = join((await statusOf("/")).ufsPath, "mounted");
+    assert.equal((await read(hidden)).status, 404);
   });
 
   test("web pages of other sites are refused", async () => {
