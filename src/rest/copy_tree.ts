@@ -6,6 +6,7 @@ import { join, relative } from "node:path/posix";
 import type { FileSystem } from "../client/file_system.ts";
 import { RockpoolError } from "../common/errors.ts";
 import { isWithin, parsePath } from "../common/path.ts";
+import { HIDDEN } from "../s3/names.ts";
 import { writeWhole } from "./write_whole.ts";
 
 export type CopyOptions = {
@@ -63,5 +64,6 @@ export async function copyTree(
   if (options.isOverwrite) await refuseOverlap(files, from, to);
   await files.createDirectory(to, { allowExists: true, mode: source.mode });
   for await (const child of files.listStatus(from))
-    await copyTree(files, child.path, `${to}/${child.name}`, options);
+    if (!child.name.startsWith(HIDDEN))
+      await copyTree(files, child.path, `${to}/${child.name}`, options);
 }

@@ -17,6 +17,7 @@ import { modeText } from "../common/acl.ts";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { formatSize } from "../common/units.ts";
 import { S3Error } from "../s3/errors.ts";
+import { HIDDEN } from "../s3/names.ts";
 import { json, plainText, type WebReply, type WebRequest } from "../web/server.ts";
 import { copyTree } from "./copy_tree.ts";
 import { namedPath, newName } from "./named_path.ts";
@@ -130,7 +131,8 @@ const READS: Readonly<Record<string, Action>> = {
     const name = fsspecName(request.query.get("path") ?? "");
     const found = [];
     for await (const status of files.listStatus(listed))
-      found.push(infoOf(status, status.path === listed ? name : `${name}/${status.name}`));
+      if (!status.name.startsWith(HIDDEN))
+        found.push(infoOf(status, status.path === listed ? name : `${name}/${status.name}`));
     return json(found);
   },
   async info({ files, path }) {

@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { appendFile, mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { HIDDEN } from "../../src/s3/names.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { S3Proxy } from "./s3_proxy.ts";
 
@@ -137,6 +138,17 @@ describe("the REST API", () => {
     await appendFile((await statusOf("/grown")).ufsPath, "more");
     const [info] = JSON.parse(await (await askAsPython("info?path=/grown")).text());
     assert.equal(info.mLength, 4);
+  });
+
+  test("the Python API neither lists nor copies unfinished uploads", async () => {
+    await post("paths//uploads/create-directory");
+    for (const name of ["f", `${HIDDEN}left`])
+      await post(`streams/${await post(`paths//uploads/${name}/create-file`)}/close`);
+    const listed = JSON.parse(await (await askAsPython("files?path=/uploads")).text());
+    assert.deepEqual([listed.length, listed[0].mName], [1, "f"]);
+    const copy = "copy/0?srcPath=/uploads&dstPath=/copied&recursive=True";
+    assert.equal((await askAsPython(copy, "POST")).status, 200);
+    assert.equal(JSON.parse(await post("paths//copied/list-status")).length, 1);
   });
 
   test("a location in one store never names a file of another one", async () => {
