@@ -443,8 +443,8 @@ export class RaftCore implements Raft {
     this.#hearLeader(message.from);
     const { from, commitIndex, readContext } = message;
     const log = this.#log;
-    // A damaged log may end with entries that were replaced in its lost part.
-    if (!log.isRepairing) log.commitTo(Math.min(commitIndex, log.lastIndex));
+    // A log that is damaged, or shorter than its match, may end with entries that were replaced.
+    if (!log.isRepairing && commitIndex <= log.lastIndex) log.commitTo(commitIndex);
     this.#outbox.send(from, this.#term, { kind: "heartbeatResponse", readContext });
     // The leader believes that this node has these entries. When it has nothing to send, only this
     // answer corrects that.

@@ -55,6 +55,20 @@ test("a follower whose disk comes back from an old image catches up under the sa
   assert.deepEqual(cluster.node(2).disk.terms(), [1, 1, 1, 1]);
 });
 
+test("a follower whose old image ends with replaced entries commits none of them", () => {
+  const cluster = new Cluster({ voters: 3, isChecked: false });
+  for (const number of [1, 3]) cluster.preset(number, [1, 2, 2, 2]);
+  cluster.preset(2, [1, 1, 1]);
+  cluster.elect(1);
+  cluster.preset(2, [1, 1, 1]);
+  cluster.round(heartbeatTicks * 3);
+  assert.deepEqual(cluster.node(2).applied, []);
+  cluster.propose(cluster.node(1), "a");
+  cluster.round(heartbeatTicks * 3);
+  assert.deepEqual(cluster.node(2).disk.terms(), [1, 2, 2, 2, 3, 3]);
+  assert.deepEqual(cluster.node(2).applied, cluster.node(1).applied);
+});
+
 test("a follower whose damaged log ends with replaced entries commits none of them, and gets the others", () => {
   // They may reach further than the leader's log.
   for (const replaced of [
