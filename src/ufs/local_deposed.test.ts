@@ -16,7 +16,7 @@ import { RockpoolError } from "../common/errors.ts";
 import { HeldNames } from "./held_folder.ts";
 import { moveAcross } from "./local_across.ts";
 import { removeTree } from "./local_folders.ts";
-import { localTree } from "./local_places.ts";
+import { changeInside, localTree } from "./local_places.ts";
 import { LocalUnderFileSystem } from "./local_ufs.ts";
 
 /** Calls that a folder gets at a time. */
@@ -84,4 +84,16 @@ test("a copy on another disk replaces nothing", async () => {
   const move = { replaces: true, check: () => {}, confirm: deposedWhen(() => true) };
   await assert.rejects(moveAcross(store, from, to, move), /deposed/);
   assert.deepEqual([readdirSync(root).sort(), readFileSync(to, "utf8")], [["from", "to"], "new"]);
+});
+
+test("a mode is changed right after the check, with no wait in between", async () => {
+  writeFileSync(from, "ours");
+  let isChecked = false;
+  const check = () => {
+    isChecked = true;
+    queueMicrotask(() => {
+      isChecked = false;
+    });
+  };
+  await changeInside(root, from, async () => assert.ok(isChecked), check);
 });

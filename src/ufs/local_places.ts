@@ -64,19 +64,21 @@ export async function changeInside(
   change: (itself: string) => Promise<void>,
   check: StepCheck,
 ): Promise<void> {
+  const checked = (itself: string) => {
+    check();
+    return change(itself);
+  };
   const realRoot = await realpath(root);
   if (process.platform !== "linux") {
     const target = await realpath(path);
     if (!isInside(realRoot, target)) throw leadsOut(root, path);
-    check();
-    return changeDurably(target, change);
+    return changeDurably(target, checked);
   }
   const handle = await open(path, O_PATH);
   try {
     const itself = `/proc/self/fd/${handle.fd}`;
     if (!isInside(realRoot, await readlink(itself))) throw leadsOut(root, path);
-    check();
-    await changeDurably(itself, change);
+    await changeDurably(itself, checked);
   } finally {
     await handle.close();
   }
