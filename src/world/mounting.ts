@@ -1,6 +1,6 @@
 /**
- * Tells one mounting of a file system from the next. A disk that fails or is detached loses what was
- * not synced, as in a crash of the machine, and is mounted again within the same boot.
+ * Tells one mounting of a file system from the next. A disk that fails or is detached loses what
+ * was not synced, as in a crash of the machine, and is mounted again within the same boot.
  *
  * Linux makes a folder in sysfs for each mounting, with a new inode number. Containers see the same
  * number, whereas the ids in /proc/self/mountinfo differ among them and are reused.
