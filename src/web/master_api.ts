@@ -426,16 +426,14 @@ class MasterApi {
     const { path } = request;
     const refusal = nameRefusal(request, source.guard);
     if (refusal !== null) return refusal;
-    if (path === "/healthz") return health(source.status());
-    if (path === "/leader") return leaderReply(source.status().leader);
-    const leading = this.#leading(request);
-    if (leading !== null) return this.#ofLeader(leading);
-    if (request.method === "GET") {
-      const own = this.#own(request);
-      if (own !== null) return own;
-    }
     try {
-      return await commonReply(request, source, "master");
+      // The status fails while a checkpoint replaces the metadata.
+      if (path === "/healthz") return health(source.status());
+      if (path === "/leader") return leaderReply(source.status().leader);
+      const leading = this.#leading(request);
+      if (leading !== null) return this.#ofLeader(leading);
+      const own = request.method === "GET" ? this.#own(request) : null;
+      return own ?? (await commonReply(request, source, "master"));
     } catch (error) {
       const reply = errorReply(error, null);
       if (reply === null) throw error;

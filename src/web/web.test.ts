@@ -504,6 +504,17 @@ test("a page that throws is a 500 without details; one that knows why says it", 
   assert.match(await full.text(), /The disk is full/);
 });
 
+test("a master whose metadata is being replaced is unavailable, and logs no error", async () => {
+  const status = () => {
+    throw new RockpoolError("UNAVAILABLE", "The metadata store is closed", "Try again later");
+  };
+  const base = await serve(masterHandler(masterSource({}, { status })));
+  const before = errors.length;
+  for (const path of ["/healthz", "/leader", "/api/v1/rockpool/status"])
+    assert.equal((await fetch(`${base}${path}`)).status, 503, path);
+  assert.equal(errors.length, before);
+});
+
 test("a reader that stops reading holds no more than the pipe holds", async () => {
   let taken = 0;
   const body = new Readable({
