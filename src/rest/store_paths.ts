@@ -3,6 +3,7 @@
  * of `s3://bucket/dir`.
  * @module
  */
+import { dirname } from "node:path/posix";
 import type { MountPoint } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import { RockpoolError } from "../common/errors.ts";
@@ -26,8 +27,10 @@ function pathBelow({ path, ufsUri }: MountPoint, location: CanonicalLocation): s
   return `${withoutSlash(path)}${below.join("")}` || "/";
 }
 
+type Place = { readonly mount: MountPoint; readonly path: string };
+
 /** Where the cluster shows a location; null when no mount has it, or another one hides it. */
-function placeOf(mounts: readonly MountPoint[], location: CanonicalLocation) {
+function placeOf(mounts: readonly MountPoint[], location: CanonicalLocation): Place | null {
   // A mount inside another one is the longer path.
   const innerFirst = [...mounts].sort((a, b) => b.path.length - a.path.length);
   for (const mount of innerFirst) {
@@ -39,10 +42,18 @@ function placeOf(mounts: readonly MountPoint[], location: CanonicalLocation) {
   return null;
 }
 
-/** Whether a mount point still has its store. This costs less than the list of mounts. */
-async function isMounted(files: Cluster, { path, ufsUri }: MountPoint): Promise<boolean> {
-  const status = await orNull(files.getStatus(path, { loadMetadata: "NEVER" }));
-  return status !== null && withoutSlash(status.ufsPath) === withoutSlash(ufsUri);
+/**
+ * Whether a path is still in that mount, by the nearest inode at or above it. This costs less than
+ * the list of mounts.
+ */
+async function isShown(files: Cluster, { mount, path }: Place): Promise<boolean> {
+  const top = withoutSlash(mount.path);
+  for (let at = path; ; at = dirname(at)) {
+    const status = await orNull(files.getStatus(at, { loadMetadata: "NEVER" }));
+    const below = withoutSlash(at).slice(top.length);
+    if (status !== null) return withoutSlash(status.ufsPath) === withoutSlash(mount.ufsUri) + below;
+    if (below === "") return false;
+  }
 }
 
 /**
@@ -78,7 +89,7 @@ export class StorePaths {
     if (!/^[a-z0-9+.-]+:/i.test(uri)) return withoutSlash(uri) || "/";
     const files = await this.#files();
     let place = this.#nowMs() - this.#askedMs > FRESH_MS ? null : placeOf(this.#known, location);
-    if (place !== null && (await isMounted(files, place.mount))) return place.path;
+    if (place !== null && (await isShown(files, place))) return place.path;
     this.#known = await files.getMountTable();
     this.#askedMs = this.#nowMs();
     place = placeOf(this.#known, location);

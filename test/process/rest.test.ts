@@ -165,6 +165,8 @@ describe("the REST API", () => {
     assert.equal(await (await read(second)).text(), second);
     const hidden = join((await statusOf("/")).ufsPath, "mounted");
     assert.equal((await read(hidden)).status, 404);
+    assert.equal((await cluster.cli("fs", "mount", "/mounted/inner", first)).exit, 0);
+    assert.equal((await read(join(second, "inner"))).status, 404);
   });
 
   test("web pages of other sites are refused", async () => {
