@@ -279,6 +279,10 @@ for (const name of RUNTIMES)
           const first = await get("/page.html");
           assert.equal(first.response.status, 200);
           assert.equal(first.text, "<p>from the cluster");
+          const whole = await get("/page.html?unpacked", { "accept-encoding": "identity" });
+          assert.equal(whole.response.headers.get("content-length"), "19");
+          const part = await get("/page.html?part", { range: "bytes=3-" });
+          assert.equal(part.response.headers.get("content-length"), "16");
           assert.equal(first.response.headers.get("cache-control"), "public, max-age=3600");
           assert.equal(first.response.headers.get("content-type"), "text/html; charset=utf-8");
           const etag = first.response.headers.get("etag") ?? "";
@@ -291,6 +295,11 @@ for (const name of RUNTIMES)
           for (let at = 0; at < 70; at++)
             assert.equal((await get(`/page.html?${at}`)).response.status, 200);
           assert.equal((await get("/%ff")).response.status, 400);
+          // The download of another version is not continued from the cache.
+          const rest = { range: "bytes=3-" };
+          assert.equal((await get("/page.html", { ...rest, "if-range": '"x"' })).text, first.text);
+          const other = await get("/page.html", { ...rest, "if-match": '"x"' });
+          assert.equal(other.response.status, 412);
           await files.delete("/public/page.html");
           await cluster.until("the platform has put it into its cache", async () => {
             return (await get("/page.html")).text === "<p>from the cluster";

@@ -51,6 +51,20 @@ test("If-Match and If-None-Match name ETags, strong and weak ones", async () => 
   client.close();
 });
 
+test("If-Unmodified-Since refuses a newer file, unless If-Match names it", async () => {
+  const { ask, client } = files();
+  const date = (await ask({}, "HEAD")).headers.get("last-modified") ?? "";
+  const before = new Date(Date.parse(date) - 1000).toUTCString();
+  const statusOf = async (since: string, more = {}) =>
+    (await ask({ "if-unmodified-since": since, ...more })).status;
+  assert.equal(await statusOf(before), 412);
+  assert.equal(await statusOf(before, { range: "bytes=5-" }), 412);
+  assert.equal(await statusOf(before, { "if-match": '"10"' }), 200);
+  assert.equal(await statusOf(date, { range: "bytes=5-" }), 206);
+  assert.equal(await statusOf("no date"), 200);
+  client.close();
+});
+
 test("a file that is replaced between the look and the read is looked at again, once", async () => {
   const { masters, ask, client } = files();
   const status = masters.files.status.bind(masters.files);

@@ -5,6 +5,7 @@
 import type { EdgeStatus } from "../../src/edge/words.ts";
 import type { RockpoolClient } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
+import { withLength } from "./sized_stream.ts";
 
 export type RespondOptions = {
   /** The `Cache-Control` header for successful answers. */
@@ -69,6 +70,14 @@ function headersOf(status: EdgeStatus, options: RespondOptions): Headers {
 const names = (header: string, { etag }: EdgeStatus) =>
   header === "*" || header.split(",").some((one) => one.trim() === etag);
 
+/** Whether the request asks for another version. A date counts only without an ETag. */
+function isOtherVersion(headers: Headers, status: EdgeStatus): boolean {
+  const wanted = headers.get("if-match");
+  if (wanted !== null) return !names(wanted, status);
+  // Dates have whole seconds. A missing or invalid one is NaN.
+  return status.modifiedMs >= Date.parse(headers.get("if-unmodified-since") ?? "") + 1000;
+}
+
 /**
  * Answers a request with conditions or ranges. It reads the file's status first, which costs one
  * more round trip.
@@ -82,8 +91,7 @@ async function answered(
   const status = await client.status(path, signal);
   if (status.isDirectory) throw new EdgeError("NOT_FOUND", `${path} is a directory`);
   if (!status.isCompleted) throw new EdgeError("FAILED_PRECONDITION", `${path} is being written`);
-  const wanted = headers.get("if-match");
-  if (wanted !== null && !names(wanted, status)) return new Response(null, { status: 412 });
+  if (isOtherVersion(headers, status)) return new Response(null, { status: 412 });
   const given = headersOf(status, options);
   const known = headers.get("if-none-match");
   // Weak ETags are valid only in this header.
@@ -104,12 +112,12 @@ async function answered(
   if (range !== undefined)
     given.set("content-range", `bytes ${first}-${last}/${status.lengthBytes}`);
   const { etag } = status;
-  const body =
-    method === "HEAD" ? null : await client.stream(path, { offset: first, length, etag, signal });
-  return new Response(body, { status: range === undefined ? 200 : 206, headers: given });
+  if (method === "HEAD") return new Response(null, { headers: given });
+  const body = await client.stream(path, { offset: first, length, etag, signal });
+  return new Response(withLength(body, length), { status: range === undefined ? 200 : 206, headers: given });
 }
 
-const CONDITIONS = ["range", "if-match", "if-none-match"];
+const CONDITIONS = ["range", "if-match", "if-none-match", "if-unmodified-since"];
 
 /**
  * Answers a GET or HEAD request with a file. Errors of the cluster become HTTP statuses. If the
@@ -129,7 +137,7 @@ export async function respond(
       const { status, length, body } = await client.open(path, { signal });
       const given = headersOf(status, options);
       given.set("content-length", `${length}`);
-      return new Response(body, { headers: given });
+      return new Response(withLength(body, length), { headers: given });
     }
     try {
       return await answered(client, request, path, options);

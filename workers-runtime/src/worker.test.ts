@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { type TestContext, test } from "node:test";
+import { RockpoolError } from "../../src/common/errors.ts";
 import { clusterOf, TOKEN, until } from "./fake_masters.ts";
 import worker from "./worker.ts";
 
@@ -14,7 +15,9 @@ function platform(context: TestContext, variables: Readonly<Record<string, strin
   const cache = {
     match: async () => undefined,
     async put({ url }: Request, response: Response) {
-      put.push(`${new URL(url).pathname} ${(await response.arrayBuffer()).byteLength}`);
+      // The platform's cache may keep a body that breaks off.
+      const bytes = await response.arrayBuffer().catch(() => null);
+      put.push(`${new URL(url).pathname} ${bytes?.byteLength ?? "cut"}`);
     },
   };
   const globals = {
@@ -77,6 +80,21 @@ test("the Worker keeps small files, and no large ones that would wait in memory"
   await (await ask("/a.html", { headers: { range: "bytes=0-1" } })).text();
   await settled();
   assert.deepEqual(put, [`/a.html ${SMALL.length}`]);
+});
+
+test("the Worker keeps no answer that breaks off", async (context) => {
+  const { masters, ask, put, settled } = platform(context);
+  const open = masters.files.open.bind(masters.files);
+  masters.files.open = async (user, path) => ({
+    ...(await open(user, path)),
+    async *chunks() {
+      yield { bytes: SMALL.subarray(0, 5), sums: null };
+      throw new RockpoolError("ABORTED", `${path} was replaced`, "Read it from the beginning");
+    },
+  });
+  await assert.rejects((await ask("/a.html")).text(), { status: "ABORTED" });
+  await settled();
+  assert.deepEqual(put, []);
 });
 
 test("the Worker says that a path is none, or not below its root", async (context) => {

@@ -6,10 +6,11 @@
  *
  * The platform requires that each request makes its own connection, which ends with the answer.
  * Whole files of a few MB are stored in the platform's cache for `ROCKPOOL_MAX_AGE`. The platform
- * also answers range requests from there.
+ * also answers range requests from there, unless they ask for a certain version.
  * @module
  */
 import { connect, type RockpoolClient, respond } from "@rockpool/edge";
+import { sizedStream, withLength } from "./sized_stream.ts";
 
 export type Env = {
   readonly ROCKPOOL_MASTERS: string;
@@ -27,6 +28,8 @@ type DefaultCache = { readonly default?: Cache };
  * not read yet stays in memory.
  */
 const CACHED_BYTES_MAX = 4 * 1024 * 1024;
+/** The cache ignores these conditions, so it would continue a download with another version. */
+const UNKNOWN_TO_CACHE = ["if-range", "if-match", "if-unmodified-since"];
 
 /**
  * The file's path; null when it is outside of the root. @throws URIError for invalid
@@ -55,13 +58,19 @@ function closing(response: Response, client: RockpoolClient, context: Context): 
     client.close();
     return response;
   }
-  const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
+  const { readable, writable } = sizedStream(Number(response.headers.get("content-length")));
   const sent = response.body
     .pipeTo(writable)
     .catch(() => {}) // the reader gets the error, or is gone
     .finally(() => client.close());
   context.waitUntil(sent);
   return new Response(readable, response);
+}
+
+/** Stores an answer once it is complete: a cache may keep the start of one that breaks off. */
+async function keepWhole(cache: Cache, request: Request, answer: Response): Promise<void> {
+  const bytes = await answer.arrayBuffer().catch(() => null); // the client gets the error
+  if (bytes !== null) await cache.put(request, new Response(bytes, answer));
 }
 
 // biome-ignore lint/style/noDefaultExport: how the platform finds it
@@ -75,7 +84,8 @@ export default {
     }
     if (path === null) return new Response("Not found\n", { status: 404 });
     const { default: cache } = (globalThis.caches ?? {}) as DefaultCache;
-    const kept = await cache?.match(request);
+    const isChecked = UNKNOWN_TO_CACHE.some((name) => request.headers.has(name));
+    const kept = isChecked ? undefined : await cache?.match(request);
     if (kept !== undefined) return kept;
     const rockpool = clientOf(env);
     let response: Response;
@@ -87,11 +97,12 @@ export default {
       throw error;
     }
     const answer = closing(response, rockpool, context);
+    const lengthBytes = Number(answer.headers.get("content-length"));
     const isKept =
-      request.method === "GET" &&
-      answer.status === 200 &&
-      Number(answer.headers.get("content-length")) <= CACHED_BYTES_MAX;
-    if (cache !== undefined && isKept) context.waitUntil(cache.put(request, answer.clone()));
-    return answer;
+      request.method === "GET" && answer.status === 200 && lengthBytes <= CACHED_BYTES_MAX;
+    if (cache === undefined || !isKept) return answer;
+    context.waitUntil(keepWhole(cache, request, answer.clone()));
+    // Cloning drops the length.
+    return new Response(answer.body && withLength(answer.body, lengthBytes), answer);
   },
 };
