@@ -2,7 +2,7 @@
  * Sends a file to a data node of HDFS while it is written.
  * @module
  */
-import type { ClientRequest, IncomingMessage } from "node:http";
+import type { ClientRequest } from "node:http";
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import type { UfsStatus, UfsWriter } from "./under_file_system.ts";
@@ -17,9 +17,17 @@ type Unfinished = {
   readonly discard: () => Promise<void>;
 };
 
+type Answer = { readonly status: number; readonly value: unknown };
+
+async function wholeAnswerTo(body: ClientRequest): Promise<Answer> {
+  const response = await answerTo(body);
+  return { status: response.statusCode ?? 0, value: parsed(await textOf(response)) };
+}
+
 export class HdfsWriter implements UfsWriter {
   readonly #file: Unfinished;
-  readonly #answer: Promise<IncomingMessage>;
+  /** Read once: a second reader of the response would not get the reason of a refusal. */
+  readonly #answer: Promise<Answer>;
   #refusal: Promise<never> | null = null;
   #refusedWith: { readonly error: unknown } | null = null;
   /** Ends the running write with an error. */
@@ -29,7 +37,7 @@ export class HdfsWriter implements UfsWriter {
 
   constructor(file: Unfinished) {
     this.#file = file;
-    this.#answer = answerTo(file.body);
+    this.#answer = wholeAnswerTo(file.body);
     this.#answer.catch(() => {}); // thrown by the next write or commit
   }
 
@@ -82,8 +90,8 @@ export class HdfsWriter implements UfsWriter {
 
   async #readRefusal(): Promise<never> {
     const { client, path } = this.#file;
-    const response = await this.#answer;
-    throw client.errorOf(`write ${path}`, response.statusCode ?? 0, parsed(await textOf(response)));
+    const { status, value } = await this.#answer;
+    throw client.errorOf(`write ${path}`, status, value);
   }
 
   async #told<T>(work: Promise<T>): Promise<T> {
@@ -119,14 +127,8 @@ export class HdfsWriter implements UfsWriter {
     try {
       this.#wait(true);
       this.#file.body.end();
-      const response = await this.#told(this.#answer);
-      const text = await this.#told(textOf(response));
-      if (response.statusCode !== 201)
-        throw this.#file.client.errorOf(
-          `write ${this.#file.path}`,
-          response.statusCode ?? 0,
-          parsed(text),
-        );
+      const { status, value } = await this.#told(this.#answer);
+      if (status !== 201) throw this.#file.client.errorOf(`write ${this.#file.path}`, status, value);
       return await this.#file.finish(this.#lengthBytes);
     } catch (error) {
       await this.#file.discard().catch(() => {}); // the first error is the one to report

@@ -156,6 +156,16 @@ describe("HDFS with one name node", { skip }, () => {
     assert.equal(await ufs.remove("/kept", true), true);
   });
 
+  test("a file that exceeds a quota of space is refused with that reason", async () => {
+    const ufs = ufsOf(servers);
+    await ufs.createDirectory("/tight", { ...OWNER, mode: 0o755 });
+    await clientOf(servers).call("PUT", "/tight", "SETQUOTA", { storagespacequota: 1000 });
+    await assert.rejects(put(ufs, "/tight/f", pattern(2000)), {
+      status: "RESOURCE_EXHAUSTED",
+      message: /DiskSpace quota of \/tight/,
+    });
+  });
+
   test("files move to the top and from there, and names that are too long are refused for good", async () => {
     const ufs = ufsOf(servers);
     await put(ufs, "/top/file", pattern(10));
