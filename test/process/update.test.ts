@@ -2,7 +2,7 @@
  * A cluster of the release before is updated while clients use it, one master after the other.
  * Promises under test: no client sees an error; while masters of two builds run, both come to the
  * same namespace from the same entries; what the older one cannot read is refused until it is gone,
- * and works then.
+ * and works then; after that, the older one cannot take part again.
  *
  * The release is built from the repository's history, once: `ROCKPOOL_CACHE` keeps it.
  * @module
@@ -129,5 +129,22 @@ describe(`an update from ${RELEASE}`, { skip: !hasRelease }, () => {
     await expectSame([1, 2, 3]);
     assert.equal((await files.getStatus("/before/a/two")).ttlAction, "DELETE_ALLUXIO");
     assert.deepEqual(writer.failures, []);
+  });
+
+  test("a master that goes back after the update ends, also while nothing is written", async () => {
+    await writer.stop();
+    await files.delete("/before/a/two"); // the release would end at its time to live
+    const leader = await cluster.leader();
+    const number = (leader % 3) + 1;
+    const master = ["master", String(number), "--dir", cluster.dir];
+    assert.equal((await cluster.cli("local", "stop", ...master)).exit, 0);
+    // The command fails if the master ends before it has been seen running.
+    spawnSync(process.execPath, [buildRelease(), "local", "start", ...master]);
+    await cluster.until("it has ended", () => !cluster.isRunning("master", number));
+    assert.match(cluster.log("master", number), /could not be applied/);
+    assert.match(cluster.log("master", leader), /ERROR rules olderBuild/);
+    await cluster.format(number);
+    await cluster.startProcess("master", number);
+    await change("/after-the-downgrade");
   });
 });

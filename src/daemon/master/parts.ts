@@ -22,7 +22,7 @@ import { Proposer } from "../../master/leader/proposer.ts";
 import { Quotas } from "../../master/leader/quotas.ts";
 import { ReplicationKeeper } from "../../master/leader/replication_keeper.ts";
 import { NamespaceReplicationTargets } from "../../master/leader/replication_targets.ts";
-import { RulesAdoption } from "../../master/leader/rules_adoption.ts";
+import { RulesAdoption, type RulesEvent } from "../../master/leader/rules_adoption.ts";
 import { WorkerSlots } from "../../master/leader/worker_slots.ts";
 import { isSeenByWorkers } from "../../master/leader/worker_views.ts";
 import {
@@ -282,8 +282,9 @@ export function createParts(context: DaemonContext, options: PartsOptions): Mast
     timers: world.timers,
     doAllKnow: (newest) =>
       reported.reports.doAllKnow(newest, reported.address, journal.status().members.length - 1),
-    onEvent: telemetry.listen("rules"),
+    onEvent: telemetry.listen<RulesEvent>("rules", { olderBuild: "error" }),
   });
+  reported.reports.onMaster((address, known) => rules.heardFrom(address, known));
   return {
     ...{ store, state, journal, namespace, blocks, persists, copies, control, loadJobs, rules },
     ...{ tokens, quotas, principals, groups, admin, condition, backups, restore, isServing },
