@@ -128,7 +128,8 @@ export class HdfsWriter implements UfsWriter {
       this.#wait(true);
       this.#file.body.end();
       const { status, value } = await this.#told(this.#answer);
-      if (status !== 201) throw this.#file.client.errorOf(`write ${this.#file.path}`, status, value);
+      if (status !== 201)
+        throw this.#file.client.errorOf(`write ${this.#file.path}`, status, value);
       return await this.#file.finish(this.#lengthBytes);
     } catch (error) {
       await this.#file.discard().catch(() => {}); // the first error is the one to report

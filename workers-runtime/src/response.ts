@@ -114,7 +114,10 @@ async function answered(
   const { etag } = status;
   if (method === "HEAD") return new Response(null, { headers: given });
   const body = await client.stream(path, { offset: first, length, etag, signal });
-  return new Response(withLength(body, length), { status: range === undefined ? 200 : 206, headers: given });
+  return new Response(withLength(body, length), {
+    status: range === undefined ? 200 : 206,
+    headers: given,
+  });
 }
 
 const CONDITIONS = ["range", "if-match", "if-none-match", "if-unmodified-since"];
