@@ -7,7 +7,7 @@
  * @module
  */
 import { isRockpoolError } from "../common/errors.ts";
-import type { UfsStatus } from "./under_file_system.ts";
+import type { Confirm, UfsStatus } from "./under_file_system.ts";
 import { objectOf, type WebHdfsClient } from "./webhdfs_client.ts";
 
 const BY_ID = "/.reserved/.inodes";
@@ -47,8 +47,9 @@ export class HdfsDirectories {
   }
 
   /** Makes a directory with its parents. @throws as {@link Find} */
-  async make(path: string, mode: number): Promise<void> {
-    if (await this.makeById(path, mode)) return;
+  async make(path: string, mode: number, confirm?: Confirm): Promise<void> {
+    if (await this.makeById(path, mode, confirm)) return;
+    await confirm?.();
     await this.#client.call("PUT", path, "MKDIRS", { permission: mode.toString(8) });
   }
 
@@ -57,13 +58,14 @@ export class HdfsDirectories {
    * @returns false when it has to be made by its path: the store's folder was never there, or the
    * server knows no ids
    */
-  async makeById(path: string, mode: number | null): Promise<boolean> {
+  async makeById(path: string, mode: number | null, confirm?: Confirm): Promise<boolean> {
     if (this.#root === "/" || VIEW.test(this.#root)) return false;
     const root = await this.#find(this.#root);
     if (root === null) return false;
     if (await this.#isFoundById(root)) {
       const permission = (mode ?? (await this.#modeAbove(path)) | OWNER_WRITES).toString(8);
       const byId = `${BY_ID}/${root.fileId}${path.slice(this.#root.length)}`;
+      await confirm?.();
       await nullIfRefused(this.#client.call("PUT", byId, "MKDIRS", { permission }));
     }
     return (await this.#find(path))?.isDirectory === true;

@@ -38,6 +38,7 @@ import {
   type UfsConfirming,
   type UfsCreateOptions,
   type UfsFounding,
+  type UfsMoving,
   type UfsPlace,
   type UfsReader,
   type UfsRemoval,
@@ -204,12 +205,12 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     return isWrittenByOthers(this.#client, this.#check(path));
   }
 
-  async createDirectory(path: string, options: UfsCreateOptions): Promise<void> {
+  async createDirectory(path: string, options: UfsCreateOptions & UfsConfirming): Promise<void> {
     const clean = this.#check(path);
     const there = await this.#find(clean);
     if (there?.isDirectory === true) return;
     if (there !== null) throw exists(path, "is a file");
-    await this.#directories.make(clean, options.mode);
+    await this.#directories.make(clean, options.mode, options.confirm);
     await this.#folder.noteSeen();
     await this.#give(clean, options.owner, options.group);
   }
@@ -226,7 +227,8 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     for (let attempt = 1; ; attempt++) {
       // Only when they are missing: the root may be renamed before the data node makes the file.
       const isLacking = (await this.#lacksParent(clean)) && mayMake;
-      const makesParents = isLacking && !(await this.#directories.makeById(parentOf(clean), null));
+      const makesParents =
+        isLacking && !(await this.#directories.makeById(parentOf(clean), null, options.confirm));
       try {
         return await this.#begin(clean, { ...options, makesParents });
       } catch (error) {
@@ -339,14 +341,15 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
   async rename(
     from: string,
     to: string,
-    { replaces = false, confirm }: UfsReplacing & UfsConfirming = {},
+    { replaces = false, confirm, confirmStep }: UfsMoving = {},
   ): Promise<void> {
     const source = this.#check(from);
     const target = this.#check(to);
     const status = await this.#find(source);
     if (status === null)
       throw new RockpoolError("NOT_FOUND", `${from} does not exist in the under store`, "");
-    if (await this.#lacksParent(target)) await this.#directories.make(parentOf(target), 0o755);
+    if (await this.#lacksParent(target))
+      await this.#directories.make(parentOf(target), 0o755, confirmStep);
     await this.#rename(status, { source, target, replaces, confirm });
   }
 

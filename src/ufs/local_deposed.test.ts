@@ -71,6 +71,22 @@ for (const [name, remove] of Object.entries(REMOVALS)) {
   });
 }
 
+const OWNER = { owner: "", group: "", mode: 0o755 };
+const MAKINGS = {
+  "a directory": (path: string, confirm: () => void) =>
+    store.createDirectory(path, { ...OWNER, confirm }),
+  "a file": (path: string, confirm: () => void) => store.create(path, { ...OWNER, confirm }),
+  "a rename": (path: string, confirmStep: () => void) => store.rename(from, path, { confirmStep }),
+};
+
+for (const [name, make] of Object.entries(MAKINGS))
+  test(`no further folder is made for ${name}`, async () => {
+    writeFileSync(from, "ours");
+    const confirm = deposedWhen(() => existsSync(to));
+    await assert.rejects(make(join(to, "a/b"), confirm), /deposed/);
+    assert.deepEqual(readdirSync(to), []);
+  });
+
 test("the old name of a file stays once the new one is linked", async () => {
   writeFileSync(from, "ours");
   const confirmStep = deposedWhen(() => existsSync(to));

@@ -15,6 +15,8 @@ import type { UfsConfirming } from "./under_file_system.ts";
 const REMOVED_AT_ONCE = 8;
 /** How often a folder is emptied while others put files into it. */
 const SWEEPS_MAX = 3;
+const ALL_RIGHTS = 0o777;
+const OWNER_RIGHTS = 0o700;
 const SLASH = Buffer.from("/");
 
 async function kindOf(path: string): Promise<"folder" | "other" | "nothing"> {
@@ -26,6 +28,11 @@ async function kindOf(path: string): Promise<"folder" | "other" | "nothing"> {
   }
 }
 
+export type Making = UfsConfirming & {
+  /** The last folder gives others no more than this, also if no `chmod` follows. */
+  readonly mode?: number;
+};
+
 /**
  * Makes a folder and its missing parents, each level once (world/folders.ts explains why). They are
  * durable on return. Does not use that module's function, which is synchronous: a store that hangs
@@ -36,6 +43,7 @@ export async function makeFolders(
   path: string,
   check: StepCheck,
   approve?: (missing: readonly string[]) => Promise<void>,
+  { confirm, mode = ALL_RIGHTS }: Making = {},
 ): Promise<void> {
   const missing: string[] = [];
   let at = path;
@@ -51,8 +59,10 @@ export async function makeFolders(
   try {
     await approve?.(missing);
     for (const folder of missing.toReversed()) {
+      const held = top === null ? folder : join(top.path, relative(at, folder));
+      await confirm?.();
       check();
-      await makeFolder(folder, top === null ? folder : join(top.path, relative(at, folder)));
+      await makeFolder(folder, held, folder === path ? mode | OWNER_RIGHTS : ALL_RIGHTS);
     }
   } finally {
     await top?.close();
@@ -60,9 +70,9 @@ export async function makeFolders(
 }
 
 /** @param held another path to the same place */
-async function makeFolder(folder: string, held: string): Promise<void> {
+async function makeFolder(folder: string, held: string, mode: number): Promise<void> {
   try {
-    await mkdir(held);
+    await mkdir(held, mode);
   } catch (error) {
     // Messages name the path that users know.
     if (error instanceof Error && "path" in error) error.path = folder;

@@ -77,8 +77,14 @@ export async function changeInside(
   const handle = await open(path, O_PATH);
   try {
     const itself = `/proc/self/fd/${handle.fd}`;
-    if (!isInside(realRoot, await readlink(itself))) throw leadsOut(root, path);
-    await changeDurably(itself, checked);
+    if (isInside(realRoot, await readlink(itself))) return await changeDurably(itself, checked);
+    // A handle also follows a file that is moved out of the root, or with it.
+    if (!isInside(realRoot, await realpath(path))) throw leadsOut(root, path);
+    throw new RockpoolError(
+      "UNAVAILABLE",
+      `${path} was moved in the under store while it was changed`,
+      "It is tried again",
+    );
   } finally {
     await handle.close();
   }
@@ -137,6 +143,23 @@ export async function moveToFree(
   await confirm?.();
   check();
   await unlink(from);
+}
+
+/** Whether a path exists. A link without a target counts, too. */
+export async function isTaken(path: string): Promise<boolean> {
+  return (await lstat(path).catch(nullIfNowhere)) !== null;
+}
+
+/** Moves a folder. One that appears at the target meanwhile is replaced only if it is empty. */
+export async function moveFolder(source: string, target: string, check: StepCheck): Promise<void> {
+  if (await isTaken(target)) throw nameTaken(target);
+  check();
+  try {
+    await rename(source, target);
+  } catch (error) {
+    if (/^(ENOTEMPTY|EEXIST|ENOTDIR)$/.test(codeOf(error))) throw nameTaken(target);
+    throw error;
+  }
 }
 
 /** Whether two paths lead to the same entry of one folder, by a link to the folder. */

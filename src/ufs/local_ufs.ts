@@ -27,15 +27,17 @@ import { findUnknownIn, type KnownDirectory, removeKnownIn, type TreeStore } fro
 import { moveAcross } from "./local_across.ts";
 import { describeFile, makeTemporary } from "./local_creation.ts";
 import { leadsNowhere, nullIfNowhere, told, translated } from "./local_errors.ts";
-import { makeFolders, removeTree } from "./local_folders.ts";
+import { type Making, makeFolders, removeTree } from "./local_folders.ts";
 import { type ListedStore, listFolder } from "./local_listing.ts";
 import {
   changeInside,
   isInside,
+  isTaken,
   leadsOut,
   leadsTo,
   localTree,
   lookAnew,
+  moveFolder,
   moveToFree,
   nameTaken,
   shownTarget,
@@ -72,11 +74,6 @@ type Discard<T> = (result: T) => Promise<void>;
 
 function rootStays(path: string): RockpoolError {
   return new RockpoolError("INVALID_ARGUMENT", `${path} is the root of the under store`, "");
-}
-
-/** Whether a path exists. A link without a target counts, too. */
-async function isTaken(path: string): Promise<boolean> {
-  return (await lstat(path).catch(nullIfNowhere)) !== null;
 }
 
 export class LocalUnderFileSystem implements UnderFileSystem {
@@ -234,11 +231,12 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   }
 
   /** The root may have been moved away or unmounted since the change began. */
-  #makeFolders(path: string, check: StepCheck): Promise<void> {
-    return makeFolders(path, check, async (missing) => {
+  #makeFolders(path: string, check: StepCheck, making: Making): Promise<void> {
+    const approve = async (missing: readonly string[]) => {
       await this.#disks?.require(this.#root, path);
       if (missing.includes(this.#root)) await this.#disks?.requireFolder(this.#root);
-    });
+    };
+    return makeFolders(path, check, approve, making);
   }
 
   /** Stats of a file or folder. For a link, those of its target; null when that is not shown. */
@@ -351,12 +349,12 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return listFolder(store, folder, take);
   }
 
-  async createDirectory(path: string, options: UfsCreateOptions): Promise<void> {
+  async createDirectory(path: string, options: UfsCreateOptions & UfsConfirming): Promise<void> {
     await this.#inTurn("create directory", path, async (check) => {
       const clean = await this.#locateToChange(path);
       const before = await this.#stats(clean);
       if (before?.isDirectory()) return;
-      await this.#makeFolders(clean, check);
+      await this.#makeFolders(clean, check, options);
       await this.#changeMode(clean, options.mode, check);
       await this.#give(clean, options, check);
     });
@@ -403,7 +401,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
    */
   async #holdParent(
     path: string,
-    options: UfsReplacing & UfsFounding,
+    options: UfsReplacing & UfsFounding & UfsConfirming,
     check: StepCheck,
   ): Promise<HeldFolder> {
     const folder = dirname(path);
@@ -412,7 +410,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       if (options.replaces !== true && (await isTaken(path))) throw nameTaken(path);
       if (there !== null) return there;
       if (options.makesParents !== false || folder === this.#root)
-        await this.#makeFolders(folder, check);
+        await this.#makeFolders(folder, check, { confirm: options.confirm });
       return await holdFolder(folder);
     } catch (error) {
       await there?.close();
@@ -463,7 +461,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         if (there?.isDirectory())
           throw nameTaken(to, "exists in the under store and is a directory");
         await confirm?.();
-        if (!isBeside) await this.#makeFolders(dirname(target), check);
+        if (!isBeside) await this.#makeFolders(dirname(target), check, { confirm: confirmStep });
         const across = { replaces, check, confirm: confirmStep };
         const isElsewhere = there?.isFile() === true && there.dev !== stats.dev;
         if (isElsewhere && stats.isFile() && !replaces)
@@ -476,7 +474,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
           if (isAlias) await unlink(source);
           else if (replaces && !stats.isDirectory()) await rename(source, target);
           else if (!stats.isDirectory()) await moveToFree(source, target, check, confirmStep);
-          else await this.#moveFolder(source, target, check);
+          else await moveFolder(source, target, check);
         } catch (error) {
           if (codeOf(error) !== "EXDEV" || !stats.isFile()) throw error;
           return moveAcross(this, source, target, across);
@@ -489,18 +487,6 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         await folder?.close();
       }
     });
-  }
-
-  /** Moves a folder. One that appears at the target meanwhile is replaced only if it is empty. */
-  async #moveFolder(source: string, target: string, check: StepCheck): Promise<void> {
-    if (await isTaken(target)) throw nameTaken(target);
-    check();
-    try {
-      await rename(source, target);
-    } catch (error) {
-      if (/^(ENOTEMPTY|EEXIST|ENOTDIR)$/.test(codeOf(error))) throw nameTaken(target);
-      throw error;
-    }
   }
 
   async remove(

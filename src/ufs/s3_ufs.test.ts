@@ -37,6 +37,15 @@ test("a directory's rename that was cut off continues when it is repeated", asyn
   await assert.rejects(ufs.rename("/other", "/to"), { status: "ALREADY_EXISTS" });
 });
 
+test("a leader that is deposed while it looks makes no directory", async () => {
+  const confirm = () => {
+    if (s3.asked.length > 0) throw new RockpoolError("UNAVAILABLE", "deposed", "");
+  };
+  const options = { owner: "", group: "", mode: 0o755, confirm };
+  await assert.rejects(store().createDirectory("/d", options), /deposed/);
+  assert.deepEqual(s3.texts, {});
+});
+
 test("a directory's rename succeeds when somebody removes a file in it meanwhile", async () => {
   for (const name of ["a", "b", "c"]) s3.put(`from/${name}`, name);
   s3.onAsk = (asked) => {

@@ -204,12 +204,16 @@ export class S3UnderFileSystem implements UnderFileSystem {
     return done !== true && value.prefixes.includes(prefix);
   }
 
-  async createDirectory(path: string, _options: UfsCreateOptions): Promise<void> {
+  async createDirectory(
+    path: string,
+    { confirm }: UfsCreateOptions & UfsConfirming,
+  ): Promise<void> {
     const key = this.#check(path);
     if (key === "") return;
     if ((await this.#bucket.head(key)) !== null) throw exists(path, "is a file");
-    if ((await this.#bucket.head(`${key}/`)) === null)
-      await this.#bucket.put(`${key}/`, new Uint8Array());
+    if ((await this.#bucket.head(`${key}/`)) !== null) return;
+    await confirm?.();
+    await this.#bucket.put(`${key}/`, new Uint8Array());
   }
 
   async create(

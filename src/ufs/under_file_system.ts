@@ -213,7 +213,7 @@ export interface UnderFileSystem {
    */
   isBeingWritten?(path: string): Promise<boolean>;
   /** Makes a directory with its parents. No error when it exists. */
-  createDirectory(path: string, options: UfsCreateOptions): Promise<void>;
+  createDirectory(path: string, options: UfsCreateOptions & UfsConfirming): Promise<void>;
   /** `confirm` is called right before the file gets its name. It must not ask this store. */
   create(
     path: string,

@@ -103,6 +103,19 @@ describe("a folder of HDFS that is away", {
         assert.deepEqual(await namesIn(`${root}/d`), ["e"]);
       });
 
+  test("gets no directory from a leader that is deposed", async () => {
+    const store = storeAt("/deposed", null);
+    await put(store, "/deposed/a");
+    const confirm = () => Promise.reject(new Error("no longer leads"));
+    for (const one of [store, others]) {
+      await assert.rejects(one.createDirectory("/deposed/d", { ...OWNER, confirm }), /no longer/);
+      const options = { confirmStep: confirm };
+      await assert.rejects(one.rename("/deposed/a", "/deposed/d/a", options), /no longer/);
+    }
+    await assert.rejects(store.create("/deposed/d/b", { ...OWNER, confirm }), /no longer/);
+    assert.deepEqual(await namesIn("/deposed"), ["a"]);
+  });
+
   test("gives the parents of a file the mode that HDFS gives them", async () => {
     await others.createDirectory("/modes/private", { ...OWNER, mode: 0o550 });
     await put(others, "/modes/private/a/b/file");

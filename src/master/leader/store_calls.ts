@@ -10,13 +10,7 @@ import { unreachable } from "../../common/invariant.ts";
 import { LIST_BATCH } from "../../common/limits.ts";
 import { isFinal } from "../../ufs/store_error.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
-import type {
-  Confirm,
-  UfsCopy,
-  UfsMoving,
-  UfsStatus,
-  UnderFileSystem,
-} from "../../ufs/under_file_system.ts";
+import type { Confirm, UfsCopy, UfsMoving, UfsStatus } from "../../ufs/under_file_system.ts";
 import type { FileInode, Inode, IntentAction, MoveAction } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 import type { StoreVersion } from "../model/store_version.ts";
@@ -70,7 +64,8 @@ export class StoreCalls {
         const { ufsPath, owner, group, mode } = action;
         const store = this.#ufs(ufsPath);
         const path = pathWithinStore(ufsPath);
-        await keepTrying(store.createDirectory(path, { owner, group, mode }));
+        const { confirm } = attempt;
+        await keepTrying(store.createDirectory(path, { owner, group, mode, confirm }));
         return "";
       }
       case "remove":
@@ -87,7 +82,7 @@ export class StoreCalls {
       case "commitFile":
         return this.#commitFile(action, attempt);
       case "setAttributes":
-        await this.#setAttributes(action);
+        await this.#applyAttributes(action.ufsPath, action);
         return "";
       default:
         return unreachable(action);
@@ -342,7 +337,7 @@ export class StoreCalls {
     const isOurs =
       status?.lengthBytes === lengthBytes && (isMoved || (await this.#hasVersion(known, ufsPath)));
     if (isOurs) {
-      await this.#applyAttributes(store, path, { owner, group, mode });
+      await this.#applyAttributes(ufsPath, { owner, group, mode });
       return status.fingerprint;
     }
     // Others have taken it as soon as it appeared: written again, it would reach them twice.
@@ -377,18 +372,12 @@ export class StoreCalls {
     }
   }
 
-  async #setAttributes(action: Extract<IntentAction, { kind: "setAttributes" }>): Promise<void> {
-    const store = this.#ufs(action.ufsPath);
-    await this.#applyAttributes(store, pathWithinStore(action.ufsPath), action);
-  }
-
   /**
    * Sets owner, group and mode. Ignores the refusal of stores that do not support them: the
    * namespace keeps the values in any case.
    */
   async #applyAttributes(
-    store: UnderFileSystem,
-    path: string,
+    ufsPath: string,
     attributes: {
       readonly owner: string | null;
       readonly group: string | null;
@@ -396,6 +385,8 @@ export class StoreCalls {
     },
   ): Promise<void> {
     const { owner, group, mode } = attributes;
+    const store = this.#ufs(ufsPath);
+    const path = pathWithinStore(ufsPath);
     try {
       if (mode !== null) await store.setMode(path, mode);
       if (owner !== null || group !== null) await store.setOwner(path, owner ?? "", group ?? "");
@@ -404,6 +395,8 @@ export class StoreCalls {
       if (isRockpoolError(error, "RESOURCE_EXHAUSTED"))
         throw new RockpoolError("UNAVAILABLE", error.message, error.remedy, { cause: error });
       if (!isFinal(error)) throw error;
+      // The file may have gone away with its store.
+      if (error.status === "NOT_FOUND") await this.#requireStore(ufsPath);
     }
   }
 }
