@@ -176,7 +176,7 @@ class MountDaemon implements Daemon {
       this.#unfinished = await UnfinishedFiles.open(folder, clusterId).catch(
         failed(`noting half-written files in ${folder}`),
       );
-    return this.#unfinished ?? { begin() {}, end() {} };
+    return this.#unfinished ?? { begin() {}, beginDurably: () => false, end() {} };
   }
 
   /** Somebody has unmounted the folder. */

@@ -35,6 +35,11 @@ export function unfinishedName(name: string, fileId: bigint): string {
   return `${name}.unfinished-${fileId}`;
 }
 
+/** The name of an old version that makes way for a new one, if nothing could bring it back. */
+export function replacedName(name: string, fileId: bigint): string {
+  return `${name}.replaced-${fileId}`;
+}
+
 export function isLeftBehind(
   { name, isCompleted, modifiedMs }: Pick<FileStatus, "name" | "isCompleted" | "modifiedMs">,
   nowMs: number,

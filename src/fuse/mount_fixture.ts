@@ -29,10 +29,16 @@ after(async () => {
 type Options = {
   /** Whether the test expects writes that are lost; they are listed in `lost`. */
   readonly mayLose?: boolean;
+  /** Whether the disk of the notes has no room. */
+  readonly isDiskFull?: boolean;
   readonly writeType?: WriteType;
 };
 
-export async function mountFake({ mayLose = false, ...defaults }: Options = {}) {
+export async function mountFake({
+  mayLose = false,
+  isDiskFull = false,
+  ...defaults
+}: Options = {}) {
   const cluster = await FakeCluster.start({ masters: 1, workers: ["w1"] });
   cleanups.push(() => cluster.stop());
   const { masters } = cluster;
@@ -48,6 +54,10 @@ export async function mountFake({ mayLose = false, ...defaults }: Options = {}) 
   const unfinished = new Set<bigint>();
   const notes = {
     begin: ({ id }: { readonly id: bigint }) => void unfinished.add(id),
+    beginDurably({ id }: { readonly id: bigint }) {
+      if (!isDiskFull) unfinished.add(id);
+      return !isDiskFull;
+    },
     end: (id: bigint) => void unfinished.delete(id),
   };
   const spool = new Spool(tmpdir(), 4096 * KB);

@@ -21,7 +21,7 @@ import type { AttributeChange, Caller } from "./request.ts";
 import { type Change, Rewriters } from "./rewriters.ts";
 import type { Spool } from "./scratch.ts";
 import { overwritesUnseen } from "./stale_reads.ts";
-import type { UnfinishedFile } from "./unfinished.ts";
+import type { UnfinishedFiles } from "./unfinished.ts";
 import { VersionReader, WHOLE_BYTES_MAX } from "./version_reader.ts";
 import { isGrowing, type View, versionOf } from "./view.ts";
 
@@ -33,7 +33,7 @@ export type MountEvent =
   | { readonly kind: "requestFailed"; readonly operation: string; readonly error: unknown };
 
 /** Notes which files a killed process would leave behind. */
-export type UnfinishedNotes = { begin(file: UnfinishedFile): void; end(fileId: bigint): void };
+export type UnfinishedNotes = Pick<UnfinishedFiles, "begin" | "beginDurably" | "end">;
 
 /** The file behind a descriptor is gone, or this version of it. */
 const GONE = { NOT_FOUND: "ESTALE" } as const;

@@ -6,8 +6,8 @@ import { OPEN_MODE } from "./protocol.ts";
 const KB = 1024;
 
 /** A mount with the files /d/x and /d/y. */
-async function setUp() {
-  const mount = await mountFake();
+async function setUp({ isDiskFull = false } = {}) {
+  const mount = await mountFake({ isDiskFull });
   const { clients, tree, view } = mount;
   const root = view.nodes.root;
   await clients.use("root", async (files) => {
@@ -48,6 +48,25 @@ test("a replaced file stays readable for who opened it while it was written", as
   const [bytes] = await files.read(reader, 1199 * KB, 4096);
   assert.equal(Buffer.from(bytes ?? []).toString(), "y".repeat(KB));
   await files.release(reader);
+});
+
+test("with a full disk, a replaced file stays in sight until the new one has its name", async () => {
+  const { cluster, files, folder, open, replaceY, spool } = await setUp({ isDiskFull: true });
+  spool.take(4096 * KB);
+  const reader = await open("y", OPEN_MODE.READ_ONLY, folder);
+  const names = () => [...cluster.files.keys()].sort().join(" ");
+  const steps: string[] = [];
+  cluster.atPoint = (method, point) => {
+    if (method === "Rename" && point === "came") steps.push(names());
+    return undefined;
+  };
+  await replaceY();
+  assert.match(steps[1] ?? "", /^\/ \/d \/d\/x \/d\/y\.replaced-\d+$/);
+  assert.match(names(), /^\/ \/\.rockpool-mount-\w+ \/d \/d\/y$/);
+  const [bytes] = await files.read(reader, 1199 * KB, 4096);
+  assert.equal(Buffer.from(bytes ?? []).toString(), "y".repeat(KB));
+  await files.release(reader);
+  assert.equal(names(), "/ /d /d/y");
 });
 
 test("the spool gets back the room of a file whose last writer closes it as it is replaced", async () => {

@@ -11,7 +11,7 @@ import { childOf, nameOf, type Path, parentOf, parsePath } from "../common/path.
 import type { Attributes, Statistics } from "./answer.ts";
 import { setDespiteMode } from "./despite_mode.ts";
 import { answering, FuseError, fuseErrorOf } from "./errno.ts";
-import { isHidden, newHiddenName } from "./hidden_files.ts";
+import { isHidden, newHiddenName, replacedName } from "./hidden_files.ts";
 import type { Node } from "./nodes.ts";
 import type { OpenFiles } from "./open_files.ts";
 import { FILE_TYPE, RENAME_FLAG } from "./protocol.ts";
@@ -217,10 +217,12 @@ export class Tree {
     if (!node.isHere || node.known === null) await this.#view.statusOf(node, caller);
     if (node.isHere) return false;
     const name = newHiddenName();
-    await this.#note(node, caller, { hidden: name, back });
+    const isNoted = await this.#note(node, caller, { hidden: name, back });
     const seen = { path: this.#view.childPath(parent, node.name), id: node.fileId };
     try {
-      node.hiddenPath = await this.#hide(seen, name, caller);
+      node.hiddenPath = await (back === null || isNoted
+        ? this.#hide(seen, name, caller)
+        : this.#moveInSight(seen, caller));
     } catch (error) {
       if (!(error instanceof FuseError && isRockpoolError(error.cause, "ABORTED"))) throw error;
       // Others have replaced the file, perhaps by a directory.
@@ -233,13 +235,38 @@ export class Tree {
     return true;
   }
 
+  /** @returns whether the next mount is sure to learn of a way back */
   async #note(
     { fileId: id, parent }: Node,
     { uid }: Caller,
     place: Pick<UnfinishedFile, "hidden" | "back">,
-  ): Promise<void> {
+  ): Promise<boolean> {
     const user = await this.#view.accounts.users.nameOf(uid);
-    this.#files.unfinished.begin({ id, user, ...place, directoryId: parent?.fileId });
+    const file = { id, user, ...place, directoryId: parent?.fileId };
+    if (place.back !== null) return this.#files.unfinished.beginDurably(file);
+    this.#files.unfinished.begin(file);
+    return false;
+  }
+
+  /** Gives a file a name beside its own that users see, and that no mount removes. */
+  async #moveInSight(seen: SeenPath, caller: Caller): Promise<Path> {
+    const path = parsePath(seen.path);
+    const to = childOf(parentOf(path), replacedName(nameOf(path), seen.id));
+    await this.#view.as(caller, (files) =>
+      files.rename(path, to, { persists: false, ifUnchanged: seen }),
+    );
+    return to;
+  }
+
+  /** Hides and notes a file that was set aside, once another one has its name. */
+  async #giveUp(node: Node, caller: Caller): Promise<void> {
+    const { hiddenPath: path, fileId: id } = node;
+    if (path === null) return;
+    const hidden = isHidden(nameOf(path)) ? nameOf(path) : newHiddenName();
+    await this.#note(node, caller, { hidden, back: null });
+    // If this fails, the file is still removed at its last close.
+    if (hidden !== nameOf(path))
+      node.hiddenPath = await this.#hide({ path, id }, hidden, caller).catch(() => path);
   }
 
   /** Below the mounted directory, so that the file's own one can be removed; else beside it. */
@@ -347,8 +374,7 @@ export class Tree {
           throw error;
         }
       });
-      if (replaced.hiddenPath !== null)
-        await this.#note(replaced, caller, { hidden: nameOf(replaced.hiddenPath), back: null });
+      await this.#giveUp(replaced, caller);
     } finally {
       this.#view.nodes.close(replaced);
       await this.#view.as(caller, (files) => this.#files.dropClosed(replaced, files));

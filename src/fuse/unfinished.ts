@@ -26,6 +26,7 @@ import {
   closeSync,
   constants,
   existsSync,
+  fdatasyncSync,
   mkdirSync,
   openSync,
   readdirSync,
@@ -33,13 +34,13 @@ import {
   renameSync,
   rmSync,
   writeFileSync,
-  writeSync,
 } from "node:fs";
 import { hostname } from "node:os";
-import { join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { codeOf } from "../common/errors.ts";
 import { bootId } from "../world/boot_id.ts";
+import { syncNames } from "../world/folders.ts";
 import { namingFullDisk } from "../world/full_disk.ts";
 
 const VERSION = 1;
@@ -91,6 +92,8 @@ export class UnfinishedFiles {
   #lengthBytes = 0;
   /** The length when only files were noted that were unfinished. */
   #neededBytes = 0;
+  /** A full disk may have cut the last line off. */
+  #isCutOff = false;
   #isClosed = false;
 
   private constructor(path: string, cluster: string) {
@@ -102,7 +105,8 @@ export class UnfinishedFiles {
 
   /** @param cluster id of the cluster, in which files have their ids */
   static async open(folder: string, cluster: string): Promise<UnfinishedFiles> {
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    const first = resolve(mkdirSync(folder, { recursive: true, mode: 0o700 }) ?? folder);
+    for (let at = resolve(folder); at.startsWith(first); at = dirname(at)) syncNames(dirname(at));
     const path = join(folder, randomBytes(12).toString("hex"));
     await promisify(execFile)("mkfifo", ["-m", "600", `${path}${ALIVE}`]);
     return new UnfinishedFiles(path, cluster);
@@ -111,8 +115,9 @@ export class UnfinishedFiles {
   #writeAnew(): number {
     const path = `${this.#path}${NOTES}`;
     const text = this.#header + [...this.#files.values()].map(lineOfFile).join("");
-    namingFullDisk(path, () => writeFileSync(`${path}.new`, text, { mode: 0o600 }));
+    namingFullDisk(path, () => writeFileSync(`${path}.new`, text, { mode: 0o600, flush: true }));
     renameSync(`${path}.new`, path);
+    syncNames(dirname(path));
     this.#lengthBytes = text.length;
     this.#neededBytes = text.length;
     return openSync(path, "a");
@@ -120,17 +125,39 @@ export class UnfinishedFiles {
 
   /** Without a note, which a full disk may prevent, the masters remove the file after a day. */
   begin(file: UnfinishedFile): void {
-    if (this.#isClosed) return;
+    this.#write(file);
+  }
+
+  /** @returns whether the note is on the disk, so that it outlasts a power cut */
+  beginDurably(file: UnfinishedFile): boolean {
+    if (!this.#write(file)) return false;
+    try {
+      fdatasyncSync(this.#notes);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /** @returns false when the disk is full */
+  #write(file: UnfinishedFile): boolean {
+    if (this.#isClosed) return false;
     this.#files.set(file.id, file);
     try {
       if (this.#lengthBytes > Math.max(LENGTH_MAX, 2 * this.#neededBytes)) {
         const old = this.#notes;
         this.#notes = this.#writeAnew();
         closeSync(old);
-      } else this.#lengthBytes += writeSync(this.#notes, lineOfFile(file));
+      } else {
+        const line = `${this.#isCutOff ? "\n" : ""}${lineOfFile(file)}`;
+        writeFileSync(this.#notes, line);
+        this.#lengthBytes += line.length;
+      }
+      this.#isCutOff = false;
     } catch {
-      // The disk is full.
+      this.#isCutOff = true;
     }
+    return !this.#isCutOff;
   }
 
   end(id: bigint): void {
