@@ -298,9 +298,7 @@ export class S3Gateway {
         ? {}
         : { "content-length": bytes.length };
     const isUnread = !incoming.complete;
-    // Nobody can tell whether a client that was not asked for its body will send it.
-    if (isUnread && incoming.headers.expect !== undefined)
-      response.setHeader("connection", "close");
+    // Node closes the connection of a client that waits and was not asked for its body.
     response.writeHead(status, { ...Object.fromEntries(named), ...length });
     if (body instanceof Uint8Array) this.counters.sentBytes += body.length;
     if (!hasBody) response.end();
