@@ -79,6 +79,19 @@ describe("a bucket that is mounted", { skip: why === null ? false : `NOT RUN: ${
     await assert.rejects(files.rename("/s3/old", "/old"), /is a cross mount operation/);
   });
 
+  test("directories that were made here outlast their last file, with each write type", async () => {
+    for (const writeType of ["CACHE_THROUGH", "THROUGH", "ASYNC_THROUGH"] as const) {
+      const directory = `/s3/kept-${writeType}`;
+      const path = `${directory}/below/f`;
+      await files.createDirectory(directory, { mode: 0o750 });
+      await files.writeFile(path, "f", { writeType });
+      await cluster.until("it is persisted", async () => (await files.getStatus(path)).isPersisted);
+      await files.delete(path);
+      await files.getStatus(`${directory}/below`, { loadMetadata: "ALWAYS" });
+      assert.equal((await files.getStatus(directory, { loadMetadata: "ALWAYS" })).mode, 0o750);
+    }
+  });
+
   test("it is followed when its options change, or another bucket takes its place", async () => {
     await assert.rejects(
       files.updateMount("/s3", { properties: propertiesOf({ secret: "wrong" }) }),

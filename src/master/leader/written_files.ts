@@ -22,6 +22,7 @@ import type { Command, CommandOf } from "../model/command.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { AskedStore, StorePatience } from "./store_patience.ts";
+import { OF_OBJECTS } from "./ufs_facts.ts";
 import type { StoreFile } from "./worker_views.ts";
 
 /** Pauses before a file that is not there is looked for again: NFS may show it late. */
@@ -127,13 +128,19 @@ export class WrittenFiles {
   /**
    * Called before a file is completed that is in its store already. A command that fails anyway is
    * left to the caller.
-   * @param file with the fingerprint that the worker reported; "" when the client does not tell it
+   * @param completion with the fingerprint that the worker reported; "" when the client does not tell it
    * @returns the fingerprint to keep. Some shared folders show each host other inode numbers: then
    * it is the one that the masters see, by which they recognize the file later
    * @throws RockpoolError FAILED_PRECONDITION when the store never had the file, as far as the
    * masters see
    */
-  async require(
+  async prepare(call: Call, command: Command, completion: Completion): Promise<string> {
+    const fingerprint = await this.#require(call, command, completion);
+    await this.#persistParents(call.principal, command, completion.path);
+    return fingerprint;
+  }
+
+  async #require(
     { principal }: Call,
     command: Command,
     { path, contentHash, ufsLengthBytes }: Completion,
@@ -163,6 +170,24 @@ export class WrittenFiles {
     const isUnseen =
       contentHash !== "" || (isLocal && (await isMissing()) && (await isElsewhere()));
     throw isUnseen ? unseen(ufsPath) : unwritten(ufsPath, ufsLengthBytes);
+  }
+
+  /**
+   * Has a bucket make objects for the directories above a file. A worker writes only the file's
+   * key, so they would vanish with their last file.
+   */
+  async #persistParents(principal: Principal, command: Command, path: Path): Promise<void> {
+    const { state, ufs, proposer } = this.#parts;
+    if (!OF_OBJECTS.test(ufs(state.view.mounts().resolve(path).mount.ufsUri).type)) return;
+    const parent = parentOf(path);
+    if (targetOf(state.view.walk(parent))?.isInUfs !== false) return;
+    if (!this.#isAllowed(principal, command)) return;
+    try {
+      await proposer.propose(SYSTEM, { kind: "schedulePersist", path: parent });
+    } catch (error) {
+      // Moved or removed meanwhile, which the completion reports.
+      if (!isRockpoolError(error, "NOT_FOUND")) throw error;
+    }
   }
 
   /**

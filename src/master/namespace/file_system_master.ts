@@ -431,7 +431,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     let command = commandFor(contentHash);
     await this.#change(call, command, async () => {
       if (options.ufsLengthBytes !== null)
-        command = commandFor(await this.#written.require(call, command, completion));
+        command = commandFor(await this.#written.prepare(call, command, completion));
       if (place !== undefined) {
         await this.#loader.ensureLoadedForWrite(place.path, freshnessFor(call));
         await this.#unseen.whenSettled(place.path);
