@@ -137,6 +137,15 @@ for (const [where, open] of Object.entries({ folder, bucket, HDFS: hdfs })) {
     await checkBothStay(scene, next);
   });
 
+  test(`${where}: a file that others have removed replaces nothing`, async () => {
+    const { ufs, placeOf, rename, settled, stored, master } = await setUp(open);
+    await ufs.remove(placeOf("from"), false);
+    await rejects(rename(), "FAILED_PRECONDITION", /from is gone from the under store/);
+    assert.equal(await settled(), 1);
+    assert.deepEqual(await stored(), [undefined, OLD]);
+    assert.equal((await master.fileSystem.getStatus(root, at("/to"), STATUS)).lengthBytes, OLD);
+  });
+
   test(`${where}: a rename that waited for its store spares what others have written`, async () => {
     for (const isHanging of [false, true]) {
       const scene = await setUp(open);

@@ -107,15 +107,17 @@ export class StoreCalls {
     // A copy has another time, by which such a version cannot be recognized any more.
     const isDated = isCopied && dateOf(inode.ufsFingerprint) !== null;
     const isKnown = isDated && (await this.#hasVersion(inode, fromUfsPath));
-    let copy: UfsCopy | undefined;
+    let done: Moved | null = {};
     try {
-      if (!isDone) copy = (await this.#rename(fromUfsPath, toUfsPath, options))?.copy;
+      if (!isDone) done = await this.#rename(fromUfsPath, toUfsPath, options);
     } catch (error) {
       // Others may have made a directory of the old name since this one was moved.
       const mayBeMoved = mayBeDone && isRockpoolError(error, "ALREADY_EXISTS");
       if (!mayBeMoved || inode === null || !(await this.#isMoved(move, inode))) throw error;
     }
+    if (done === null && !mayBeDone) await this.#requireReplaced(move, inode);
     if (!isCopied) return "";
+    const copy = done?.copy;
     // The etag may be another one, as in S3 for an object of several parts.
     if (copy !== undefined)
       return isVersionOf(inode, copy.original) ? copy.fingerprint.slice(0, LINE_MAX) : "";
@@ -124,6 +126,22 @@ export class StoreCalls {
     // Others may have written the file since it was loaded: then it must count as changed.
     const isOurs = isKnown || (await this.#isVersion(inode, toUfsPath, moved));
     return isOurs ? moved.fingerprint.slice(0, LINE_MAX) : "";
+  }
+
+  /**
+   * Called when the first attempt of a rename has found nothing at the old name.
+   * @throws RockpoolError FAILED_PRECONDITION when it was to replace a file, which stays
+   */
+  async #requireReplaced(move: MoveAction, inode: Inode | null): Promise<void> {
+    const { kind, fromUfsPath, toUfsPath } = move;
+    if (kind !== "renameOver" && kind !== "renameOverVersions") return;
+    // A store's client may have repeated a call whose answer was lost.
+    if (inode?.kind !== "file" || (await this.#hasVersion(inode, toUfsPath))) return;
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      `${fromUfsPath} is gone from the under store, so ${toUfsPath} is not replaced`,
+      "Write the file again",
+    );
   }
 
   /** Whether the old name of a file has another file by now, or none. */
