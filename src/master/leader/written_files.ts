@@ -128,7 +128,7 @@ export class WrittenFiles {
   /**
    * Called before a file is completed that is in its store already. A command that fails anyway is
    * left to the caller.
-   * @param completion with the fingerprint that the worker reported; "" when the client does not tell it
+   * @param completion with the worker's fingerprint; "" when the client does not tell it
    * @returns the fingerprint to keep. Some shared folders show each host other inode numbers: then
    * it is the one that the masters see, by which they recognize the file later
    * @throws RockpoolError FAILED_PRECONDITION when the store never had the file, as far as the
