@@ -131,6 +131,8 @@ export type CreateFileOptions = {
    * persisted.
    */
   readonly isAsyncPersist?: boolean;
+  /** For THROUGH and CACHE_THROUGH: a worker writes the file to the under store at once. */
+  readonly isThrough?: boolean;
   /**
    * Journals the first block together with the file: it is "given" with the answer, or "kept" for
    * the first call of `newBlockId`. Left out: no block.

@@ -359,7 +359,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
   async createFile(
     call: Call,
     path: Path,
-    { firstBlock, isAsyncPersist = false, ...options }: CreateFileOptions,
+    { firstBlock, isAsyncPersist = false, isThrough, ...options }: CreateFileOptions,
   ): Promise<CreatedFile> {
     if (!this.isReady()) await this.#begin();
     const isKeeping = options.isOverwrite && isAsyncPersist && this.#state.view.rules() >= 4;
@@ -380,6 +380,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       if (firstBlock !== undefined) block = this.#firstBlocks.propose(call, path);
     });
     const proposed = await (block as Promise<BlockId | null> | null);
+    if (isThrough === true) await this.#written.begin(path);
     // An earlier removal in the journal may still be pending in the under store, where the client
     // writes at once.
     await this.#intents.whenClear([this.#ufsPathOf(path)]);

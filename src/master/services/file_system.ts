@@ -294,6 +294,7 @@ function creations(ports: MasterServicePorts) {
         ...ttlOf(common),
         xattr: xattrFromWire(options?.xattr),
         ...(options?.writeType === WritePType.ASYNC_THROUGH ? { isAsyncPersist: true } : {}),
+        ...(isThrough(options?.writeType) ? { isThrough: true } : {}),
         ...(isCached(options?.writeType)
           ? { firstBlock: options?.takesBlock === true ? "given" : "kept" }
           : {}),

@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { readdirSync, statSync } from "node:fs";
+import { test } from "node:test";
+import { RockpoolError } from "../../common/errors.ts";
+import { at, CREATE_DIRECTORY, CREATE_FILE } from "../namespace/master_fixture.ts";
+import { createMaster, root } from "./ufs_fixture.ts";
+
+const THROUGH = { ...CREATE_FILE, isThrough: true };
+
+async function withDirectory(mode: number) {
+  const master = createMaster();
+  await master.fileSystem.createDirectory(root, at("/a/b"), { ...CREATE_DIRECTORY, mode });
+  return master;
+}
+
+test("a private directory is in the store before a worker writes below it", async () => {
+  for (const mode of [0o700, 0o750, 0o711]) {
+    const master = await withDirectory(mode);
+    await master.fileSystem.createFile(root, at("/a/b/c/f"), THROUGH);
+    assert.equal(statSync(`${master.root}/a/b`).mode & 0o777, mode);
+    assert.deepEqual(readdirSync(`${master.root}/a/b`), ["c"]);
+  }
+});
+
+test("nothing is made for a cached file, nor for open directories", async () => {
+  const cases = [
+    [0o700, CREATE_FILE],
+    [0o755, THROUGH],
+  ] as const;
+  for (const [mode, options] of cases) {
+    const master = await withDirectory(mode);
+    await master.fileSystem.createFile(root, at("/a/b/f"), options);
+    assert.deepEqual(readdirSync(master.root), []);
+  }
+});
+
+test("a store that refuses the masters leaves the directories to the worker", async () => {
+  const master = await withDirectory(0o700);
+  master.ufs.before = (call) => {
+    if (call.startsWith("mkdir")) throw new RockpoolError("PERMISSION_DENIED", "refused", "");
+  };
+  const { path } = await master.fileSystem.createFile(root, at("/a/b/f"), THROUGH);
+  assert.equal(path, "/a/b/f");
+  assert.deepEqual(readdirSync(master.root), []);
+});
