@@ -8,8 +8,8 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
+import { finished } from "node:stream/promises";
 import { after, before, describe, test } from "node:test";
-import { promisify } from "node:util";
 import {
   CreateBucketCommand,
   PutObjectCommand,
@@ -23,6 +23,8 @@ import { S3Proxy } from "./s3_proxy.ts";
 const BYTES = 64 * 1024 * 1024;
 /** One chunk of HTTP, which lacks the chunks of S3 inside. */
 const BODY = `${BYTES.toString(16)}\r\n${"no\r\n".repeat(BYTES / 4)}\r\n0\r\n\r\n`;
+
+type Signed = { path: string; query: Record<string, string>; headers: object };
 
 describe("an upload to the S3 API that waits to be asked for its body", () => {
   let cluster: LocalCluster;
@@ -38,7 +40,7 @@ describe("an upload to the S3 API that waits to be asked for its body", () => {
   async function announce(unsigned = {}) {
     const { hostname, port } = new URL(proxy.endpoint);
     const socket = connect(Number(port), hostname);
-    const handle = async ({ path, query, headers }) => {
+    const handle = async ({ path, query, headers }: Signed) => {
       const all = { ...headers, ...unsigned, expect: "100-continue" };
       const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\r\n`);
       socket.write(`PUT ${path}?${new URLSearchParams(query)} HTTP/1.1\r\n${lines.join("")}\r\n`);
@@ -66,7 +68,8 @@ describe("an upload to the S3 API that waits to be asked for its body", () => {
     await once(socket, "readable");
     assert.match(String(socket.read()), /^HTTP\/1.1 100 /);
     const answer = text(socket);
-    await Promise.all([promisify(socket.end.bind(socket, BODY))(), answer]);
+    socket.end(BODY);
+    await Promise.all([finished(socket, { readable: false }), answer]);
     assert.match(await answer, /^HTTP\/1.1 400 .*<Code>/s);
   });
 
