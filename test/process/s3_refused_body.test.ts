@@ -8,7 +8,6 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
-import { finished } from "node:stream/promises";
 import { after, before, describe, test } from "node:test";
 import {
   CreateBucketCommand,
@@ -68,8 +67,7 @@ describe("an upload to the S3 API that waits to be asked for its body", () => {
     await once(socket, "readable");
     assert.match(String(socket.read()), /^HTTP\/1.1 100 /);
     const answer = text(socket);
-    socket.end(BODY);
-    await Promise.all([finished(socket, { readable: false }), answer]);
+    assert.ifError(await new Promise<unknown>((done) => socket.end(BODY, done as () => void)));
     assert.match(await answer, /^HTTP\/1.1 400 .*<Code>/s);
   });
 
