@@ -362,7 +362,8 @@ export class MasterClient {
         path: from,
         dstPath: to,
         options: {
-          commonOptions: { ...this.#commonOptions(), ...seenOf(ifUnchanged) },
+          // With an age, the masters tell when the under store is away, instead of waiting for it.
+          commonOptions: { ...this.#commonOptions(), ...seenOf(ifUnchanged), ageMs: 0 },
           persist: persists,
           s3SyntaxOptions: isOverwrite ? { overwrite: true } : undefined,
         },

@@ -21,6 +21,7 @@ import { messageOf, RockpoolError, type StatusName } from "../../common/errors.t
 import type { UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { Timer, World } from "../../world/ports.ts";
 import type { MasterState } from "../commands/state_machine.ts";
+import type { Call } from "../model/api.ts";
 import type { IntentOutcome } from "../model/command.ts";
 import { type IntentAction, type IntentRow, isMove, ufsPathsOf } from "../model/inode.ts";
 import { isUfsWithin } from "../model/mount_table.ts";
@@ -188,6 +189,7 @@ export class UfsIntents {
    * @param isPatient whether to wait on while an intent does not keep failing and its store
    * answers: a large directory of objects takes many minutes to rename, and Alluxio's clients
    * repeat a call for two
+   * @param held until its signal fires, the wait has no limit
    * @throws RockpoolError the refusal of the under store; UNAVAILABLE when it takes too long; the
    * call may be retried
    */
@@ -195,11 +197,12 @@ export class UfsIntents {
     ids: readonly number[],
     when: AnsweredWhen = "journaled",
     isPatient = false,
+    held?: Call["held"],
   ): Promise<void> {
-    for (const id of ids) await this.#waitFor(id, when, isPatient);
+    for (const id of ids) await this.#waitFor(id, when, isPatient, held);
   }
 
-  #waitFor(id: number, when: AnsweredWhen, isPatient: boolean): Promise<void> {
+  #waitFor(id: number, when: AnsweredWhen, isPatient: boolean, held: Call["held"]): Promise<void> {
     const pending = this.#pending.get(id);
     if (pending?.isVisible === true && when === "visible") return Promise.resolve();
     if (pending === undefined) return answerLate(this.#state, id);
@@ -222,7 +225,7 @@ export class UfsIntents {
       };
       const goesOn = this.#progressLook();
       const look = async () => {
-        const isWaiting = isPatient && (await goesOn(pending));
+        const isWaiting = held?.signal.aborted === false || (isPatient && (await goesOn(pending)));
         if (isOver) return;
         if (isWaiting) {
           timer = this.#world.timers.after(INTENT_WAIT_MS, look);

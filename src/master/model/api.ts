@@ -60,6 +60,11 @@ export type Call = {
    */
   readonly seen?: SeenPath;
   /**
+   * Until its signal fires, a journaled change waits for its under store without a limit. For
+   * callers that take every error for a refusal. The signal is made only when it is read.
+   */
+  readonly held?: { readonly signal: AbortSignal };
+  /**
    * Sums of the time spent in the journal and the under store; left out when they are not measured.
    */
   readonly times?: { queueMs: number; journalMs: number; applyMs: number; underStoreMs: number };

@@ -244,8 +244,8 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     if (result.intentIds.length === 0) return result;
     const begunMs = this.#clock.monotonicMs();
     // Only its writer knows the name that such a file had before.
-    const isNamed = command.kind === "finishFile";
-    await this.#intents.wait(result.intentIds, isNamed ? "visible" : "journaled", true);
+    const when = command.kind === "finishFile" ? "visible" : "journaled";
+    await this.#intents.wait(result.intentIds, when, true, call.held);
     if (call.times !== undefined) call.times.underStoreMs += this.#clock.monotonicMs() - begunMs;
     return result;
   }

@@ -344,7 +344,9 @@ function changes(ports: MasterServicePorts) {
       return {};
     }),
     leaderUnary(ports, methods.Rename, async ({ path, dstPath, options }, context) => {
-      const call = await callOf(ports, context, options?.commonOptions);
+      const asked = await callOf(ports, context, options?.commonOptions);
+      // Alluxio's clients send no age. Under Hadoop they take each error for "not renamed".
+      const call = asked.ageMs === undefined ? { ...asked, held: context } : asked;
       await fileSystem.rename(call, pathOf(path), pathOf(dstPath), {
         isOverwrite: options?.s3SyntaxOptions?.overwrite ?? false,
         persists: options?.persist ?? false,
