@@ -227,6 +227,29 @@ test("a repeated rename takes its own copy for done, and spares what others wrot
   }
 });
 
+test("a rename whose copy has arrived is done, though its answer and its source are lost", async () => {
+  const scene = await setUp(async () => {
+    const { rootUfsUri } = await bucket();
+    return { ufs: new S3UnderFileSystem("/", { ...s3.options, attemptsMax: 2 }), rootUfsUri };
+  });
+  s3.fates = ["doneAndLost"];
+  s3.onAsk = (asked) => {
+    if (asked === "PUT to" && s3.fates.length === 0) s3.objects.delete("from");
+  };
+  await scene.rename();
+  assert.deepEqual(await scene.stored(), [undefined, OURS]);
+});
+
+test("a rename whose source is gone does not take an old file of its length for its copy", async () => {
+  const { fileSystem } = createMasterFixture(await bucket());
+  s3.put("from", "new");
+  s3.put("to", "old");
+  await list({ fileSystem }, "/");
+  s3.objects.delete("from");
+  const renamed = fileSystem.rename(root, at("/from"), at("/to"), { isOverwrite: true });
+  await rejects(renamed, "FAILED_PRECONDITION");
+});
+
 test("the copy of a rename replaces nothing that others write while it is on its way", async () => {
   const scene = await setUp(bucket);
   s3.hasEtagsByKey = false; // one copy

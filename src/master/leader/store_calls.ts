@@ -135,8 +135,15 @@ export class StoreCalls {
   async #requireReplaced(move: MoveAction, inode: Inode | null): Promise<void> {
     const { kind, fromUfsPath, toUfsPath } = move;
     if (kind !== "renameOver" && kind !== "renameOverVersions") return;
+    if (inode?.kind !== "file") return;
     // A store's client may have repeated a call whose answer was lost.
-    if (inode?.kind !== "file" || (await this.#hasVersion(inode, toUfsPath))) return;
+    const found = await this.#ufs(toUfsPath).status(pathWithinStore(toUfsPath));
+    if (found?.lengthBytes === inode.lengthBytes) {
+      if (await this.#isVersion(inode, toUfsPath, found)) return;
+      // A copy may have another etag, and no note of the former one.
+      const isCopied = OF_OBJECTS.test(this.#ufs(toUfsPath).type);
+      if (isCopied && !(await this.#isAny(this.#replacedIn(move), toUfsPath, found))) return;
+    }
     throw new RockpoolError(
       "FAILED_PRECONDITION",
       `${fromUfsPath} is gone from the under store, so ${toUfsPath} is not replaced`,
