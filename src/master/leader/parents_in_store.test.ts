@@ -43,3 +43,13 @@ test("a store that refuses the masters leaves the directories to the worker", as
   assert.equal(path, "/a/b/f");
   assert.deepEqual(readdirSync(master.root), []);
 });
+
+test("a directory that its owner may not change is left to the worker", async () => {
+  const master = await withDirectory(0o700);
+  const create = (path: string, mode: number) =>
+    master.fileSystem.createDirectory(root, at(path), { ...CREATE_DIRECTORY, mode });
+  await create("/a/b/sealed", 0o550);
+  await create("/a/b/sealed/inner", 0o700);
+  await master.fileSystem.createFile(root, at("/a/b/sealed/inner/f"), THROUGH);
+  assert.deepEqual(readdirSync(`${master.root}/a/b`), []);
+});

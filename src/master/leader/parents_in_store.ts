@@ -7,31 +7,42 @@
  */
 import { isRockpoolError } from "../../common/errors.ts";
 import { type Path, parentOf } from "../../common/path.ts";
+import type { Inode } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 
 /** Rights of the group and of others to list a directory, and to enter it. */
 const OPEN_TO_ALL = 0o055;
+/** Rights of the owner to make names in a directory. */
+const OWNER_CHANGES = 0o300;
 
-/** The store makes them after the return, with their owners and modes. */
-export async function persistParents(
+/** The store makes it and those above it after the return, with their owners and modes. */
+export async function persistDirectory(
   proposer: Pick<Proposer, "propose">,
   path: Path,
 ): Promise<void> {
   try {
-    await proposer.propose(SYSTEM, { kind: "schedulePersist", path: parentOf(path) });
+    await proposer.propose(SYSTEM, { kind: "schedulePersist", path });
   } catch (error) {
     // Moved or removed meanwhile, which the file's writer hears of.
     if (!isRockpoolError(error, "NOT_FOUND")) throw error;
   }
 }
 
-/** Whether the store lacks a directory above a path that is closed to some users. */
-export function lacksPrivateParent(view: NamespaceView, path: Path): boolean {
-  const { inodes, missing } = view.walk(parentOf(path));
-  const inStore = missing.length > 0 ? [] : inodes.slice(view.mounts().depthOfMount(path));
-  return inStore.some(
-    ({ kind, isInUfs, mode }) =>
-      kind === "directory" && !isInUfs && (mode & OPEN_TO_ALL) !== OPEN_TO_ALL,
-  );
+/**
+ * The directory down to which the masters make those above a path, since the store lacks one that
+ * is closed to some users; null when there is none. Below one that its owner may not change, only
+ * root could make anything, so that one is left to the worker.
+ */
+export function privateParentOf(view: NamespaceView, path: Path): Path | null {
+  const chain = view.walk(parentOf(path)).inodes.slice(view.mounts().depthOfMount(path));
+  let last: Inode | null = null;
+  let isPrivate = false;
+  for (const inode of chain) {
+    if (inode.kind !== "directory" || inode.isInUfs) continue;
+    if ((inode.mode & OWNER_CHANGES) !== OWNER_CHANGES) break;
+    isPrivate ||= (inode.mode & OPEN_TO_ALL) !== OPEN_TO_ALL;
+    last = inode;
+  }
+  return isPrivate && last !== null ? view.pathOf(last.id) : null;
 }

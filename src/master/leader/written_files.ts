@@ -20,7 +20,7 @@ import type { MasterState } from "../commands/state_machine.ts";
 import type { Call, Principal } from "../model/api.ts";
 import type { Command, CommandOf } from "../model/command.ts";
 import { targetOf } from "../model/inode_tree.ts";
-import { lacksPrivateParent, persistParents } from "./parents_in_store.ts";
+import { persistDirectory, privateParentOf } from "./parents_in_store.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { AskedStore, StorePatience } from "./store_patience.ts";
 import { OF_OBJECTS } from "./ufs_facts.ts";
@@ -181,13 +181,14 @@ export class WrittenFiles {
     const { state, ufs, proposer } = this.#parts;
     if (!OF_OBJECTS.test(ufs(state.view.mounts().resolve(path).mount.ufsUri).type)) return;
     if (targetOf(state.view.walk(parentOf(path)))?.isInUfs !== false) return;
-    if (this.#isAllowed(principal, command)) await persistParents(proposer, path);
+    if (this.#isAllowed(principal, command)) await persistDirectory(proposer, parentOf(path));
   }
 
   /** Called before a worker writes a file to the store, and makes its directories open to all. */
   async begin(path: Path): Promise<void> {
     const { state, proposer } = this.#parts;
-    if (lacksPrivateParent(state.view, path)) await persistParents(proposer, path);
+    const directory = privateParentOf(state.view, path);
+    if (directory !== null) await persistDirectory(proposer, directory);
   }
 
   /**
