@@ -2,8 +2,13 @@ import assert from "node:assert/strict";
 import { readdirSync, statSync } from "node:fs";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
-import { at, CREATE_DIRECTORY, CREATE_FILE } from "../namespace/master_fixture.ts";
-import { createMaster, root } from "./ufs_fixture.ts";
+import {
+  at,
+  CREATE_DIRECTORY,
+  CREATE_FILE,
+  createMasterFixture,
+} from "../namespace/master_fixture.ts";
+import { createMaster, ended, newFolder, rejects, root, WatchedUfs } from "./ufs_fixture.ts";
 
 const THROUGH = { ...CREATE_FILE, isThrough: true };
 
@@ -18,7 +23,7 @@ test("a private directory is in the store before a worker writes below it", asyn
     const master = await withDirectory(mode);
     await master.fileSystem.createFile(root, at("/a/b/c/f"), THROUGH);
     assert.equal(statSync(`${master.root}/a/b`).mode & 0o777, mode);
-    assert.deepEqual(readdirSync(`${master.root}/a/b`), ["c"]);
+    assert.deepEqual(readdirSync(`${master.root}/a/b`), []); // the open one is left to the worker
   }
 });
 
@@ -52,4 +57,32 @@ test("a directory that its owner may not change is left to the worker", async ()
   await create("/a/b/sealed/inner", 0o700);
   await master.fileSystem.createFile(root, at("/a/b/sealed/inner/f"), THROUGH);
   assert.deepEqual(readdirSync(`${master.root}/a/b`), []);
+});
+
+test("a store that is away leaves no incomplete file in a private directory", async () => {
+  const master = await withDirectory(0o700);
+  master.ufs.before = (call) => {
+    if (call.startsWith("mkdir")) throw new RockpoolError("UNAVAILABLE", "away", "");
+  };
+  const created = master.fileSystem.createFile(root, at("/a/b/f"), THROUGH);
+  await rejects(ended(master.world, created), "UNAVAILABLE");
+  assert.deepEqual(master.state.view.walk(at("/a/b/f")).missing, ["f"]);
+});
+
+test("an empty private directory that a full store refuses does not count as persisted", async () => {
+  const master = await withDirectory(0o700);
+  master.ufs.before = (call) => {
+    if (call.startsWith("mkdir")) throw new RockpoolError("RESOURCE_EXHAUSTED", "full", "");
+  };
+  await master.fileSystem.createFile(root, at("/a/b/f"), THROUGH);
+  assert.equal(master.state.view.walk(at("/a/b")).inodes.at(-1)?.isInUfs, false);
+});
+
+test("private directories that come with the file are made, too", async () => {
+  const folder = newFolder();
+  const ufs = new WatchedUfs(folder);
+  const { fileSystem } = createMasterFixture({ ufs, rootUfsUri: folder, umask: 0o077 });
+  await fileSystem.createDirectory(root, at("/a"), { ...CREATE_DIRECTORY, mode: 0o700 });
+  await fileSystem.createFile(root, at("/a/b/f"), THROUGH);
+  assert.equal(statSync(`${folder}/a/b`).mode & 0o777, 0o700);
 });

@@ -24,6 +24,7 @@ import { persistDirectory, privateParentOf } from "./parents_in_store.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { AskedStore, StorePatience } from "./store_patience.ts";
 import { OF_OBJECTS } from "./ufs_facts.ts";
+import type { UfsIntents } from "./ufs_intents.ts";
 import type { StoreFile } from "./worker_views.ts";
 
 /** Pauses before a file that is not there is looked for again: NFS may show it late. */
@@ -38,6 +39,7 @@ type Completion = Pick<CommandOf<"completeFile">, "path" | "ufsLengthBytes" | "c
 type Parts = {
   readonly state: Pick<MasterState, "view">;
   readonly proposer: Pick<Proposer, "check" | "propose">;
+  readonly intents: Pick<UfsIntents, "whenClear">;
   readonly ufs: UfsRegistry;
   readonly patience: StorePatience;
   readonly timers: World["timers"];
@@ -182,6 +184,21 @@ export class WrittenFiles {
     if (!OF_OBJECTS.test(ufs(state.view.mounts().resolve(path).mount.ufsUri).type)) return;
     if (targetOf(state.view.walk(parentOf(path)))?.isInUfs !== false) return;
     if (this.#isAllowed(principal, command)) await persistDirectory(proposer, parentOf(path));
+  }
+
+  /**
+   * Does the work of `begin` before the file is made, which then is not left behind while the
+   * store is away.
+   * @returns false when directories come with the file, and `begin` is still needed
+   */
+  async beginEarly({ principal }: Call, command: Command, path: Path): Promise<boolean> {
+    const { state, intents } = this.#parts;
+    const hasParent = state.view.walk(parentOf(path)).missing.length === 0;
+    if (privateParentOf(state.view, path) === null || !this.#isAllowed(principal, command))
+      return false;
+    await this.begin(path);
+    await intents.whenClear([state.view.mounts().resolve(path).ufsPath]);
+    return hasParent;
   }
 
   /** Called before a worker writes a file to the store, and makes its directories open to all. */

@@ -173,7 +173,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     this.#unseen = new UnseenFiles({ state, intents, proposer, ufs, patience, timers, writers });
     this.storeChanges = new StoreChanges({ state, proposer, intents, ufs });
     const blockSizeBytes = options.loadedBlockSizeBytes;
-    this.#written = new WrittenFiles({ ...parts, proposer, ufs, patience, timers });
+    this.#written = new WrittenFiles({ ...parts, proposer, intents, ufs, patience, timers });
     const loader = new UfsLoader({
       ...{ state, proposer, intents, ufs, patience, world, blockSizeBytes, onEvent },
       syncIntervalMs: options.syncIntervalMs,
@@ -363,13 +363,14 @@ class JournaledFileSystemMaster implements FileSystemMaster {
   ): Promise<CreatedFile> {
     if (!this.isReady()) await this.#begin();
     const isKeeping = options.isOverwrite && isAsyncPersist && this.#state.view.rules() >= 4;
-    const kind = isKeeping ? "replaceFile" : "createFile";
-    const creation = { kind, path, ...options } as const;
+    const creation = { kind: isKeeping ? "replaceFile" : "createFile", path, ...options } as const;
     const isInstead = call.writtenFileId !== undefined; // of an abandoned file, which has parents
     const command = isInstead ? byWriter(this.#state, call, creation) : this.#withParents(creation);
     let block: Promise<BlockId | null> | null = null;
+    let hasParents = false;
     const look = async () => {
       if (!isAsyncPersist) await this.#unseen.checkDisk(path);
+      if (isThrough === true) hasParents = await this.#written.beginEarly(call, command, path);
       if (!options.isOverwrite) return;
       this.#proposer.check(call.principal, command);
       if (isKeeping) await lookAtReplaced({ state: this.#state, loader: this.#loader }, path);
@@ -380,9 +381,8 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       if (firstBlock !== undefined) block = this.#firstBlocks.propose(call, path);
     });
     const proposed = await (block as Promise<BlockId | null> | null);
-    if (isThrough === true) await this.#written.begin(path);
-    // An earlier removal in the journal may still be pending in the under store, where the client
-    // writes at once.
+    if (isThrough === true && !hasParents) await this.#written.begin(path);
+    // The client writes to the under store at once, where an earlier removal may still be pending.
     await this.#intents.whenClear([this.#ufsPathOf(path)]);
     const { view } = this.#state;
     const inode = value.kind === "inode" ? view.inode(view.currentId(value.id)) : null;
