@@ -510,7 +510,7 @@ export class FakeCluster {
           unary(files.Rename, async ({ path = "", dstPath = "", options }) => {
             leading();
             await this.atPoint?.("Rename", "came");
-            return this.#once("Rename", options?.commonOptions?.operationId, () => {
+            const answer = this.#once("Rename", options?.commonOptions?.operationId, () => {
               if (!this.files.has(path)) throw new RockpoolError("NOT_FOUND", `No ${path}`);
               for (const [name, file] of [...this.files])
                 if (name === path || name.startsWith(`${path}/`)) {
@@ -519,6 +519,8 @@ export class FakeCluster {
                 }
               return {};
             });
+            await this.atPoint?.("Rename", "done");
+            return answer;
           }),
           unary(files.Remove, async ({ path = "", options }) => {
             leading();

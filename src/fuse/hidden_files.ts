@@ -7,6 +7,7 @@
  */
 import { randomBytes } from "node:crypto";
 import type { FileStatus } from "../client/file_status.ts";
+import { NAME_BYTES_MAX } from "../common/limits.ts";
 import { childOf, type Path } from "../common/path.ts";
 
 const PREFIX = ".rockpool-mount-";
@@ -30,14 +31,20 @@ export function hiddenIn(directory: Path): Path {
   return childOf(directory, newHiddenName());
 }
 
+/** Cuts a name by whole characters, so that the ending fits. */
+function withEnding(name: string, ending: string): string {
+  const room = new Uint8Array(NAME_BYTES_MAX - ending.length);
+  return name.slice(0, new TextEncoder().encodeInto(name, room).read) + ending;
+}
+
 /** The name of bytes that a program has written to a file before its mount ended. */
 export function unfinishedName(name: string, fileId: bigint): string {
-  return `${name}.unfinished-${fileId}`;
+  return withEnding(name, `.unfinished-${fileId}`);
 }
 
 /** The name of an old version that makes way for a new one, if nothing could bring it back. */
 export function replacedName(name: string, fileId: bigint): string {
-  return `${name}.replaced-${fileId}`;
+  return withEnding(name, `.replaced-${fileId}`);
 }
 
 export function isLeftBehind(

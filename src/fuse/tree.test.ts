@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { RockpoolError } from "../common/errors.ts";
 import { CALLER, mountFake } from "./mount_fixture.ts";
 import { OPEN_MODE } from "./protocol.ts";
 
@@ -67,6 +68,32 @@ test("with a full disk, a replaced file stays in sight until the new one has its
   assert.equal(Buffer.from(bytes ?? []).toString(), "y".repeat(KB));
   await files.release(reader);
   assert.equal(names(), "/ /d /d/y");
+});
+
+test("with a full disk, an open file of the longest name is replaced", async () => {
+  const { clients, cluster, files, folder, open, spool, tree } = await setUp({ isDiskFull: true });
+  const toName = `${"ü".repeat(127)}y`;
+  await clients.use("root", (client) => client.rename("/d/y", `/d/${toName}`));
+  spool.take(4096 * KB);
+  const reader = await open(toName, OPEN_MODE.READ_ONLY, folder);
+  const move = { kind: "rename", name: "x", toNode: folder.id, toName, flags: 0 } as const;
+  await tree.rename(folder, move, CALLER);
+  await files.release(reader);
+  assert.deepEqual([...cluster.files.keys()].sort(), ["/", "/d", `/d/${toName}`]);
+});
+
+test("with a full disk, a file that is set aside late does not lose its name", async () => {
+  const { cluster, files, folder, open, replaceY, spool } = await setUp({ isDiskFull: true });
+  spool.take(4096 * KB);
+  const reader = await open("y", OPEN_MODE.READ_ONLY, folder);
+  cluster.atPoint = (method, point) => {
+    if (method !== "Rename" || point === "came") return undefined;
+    cluster.atPoint = null;
+    throw new RockpoolError("DEADLINE_EXCEEDED", "The under store is late");
+  };
+  await replaceY();
+  await files.release(reader);
+  assert.deepEqual([...cluster.files.keys()].sort(), ["/", "/d", "/d/y"]);
 });
 
 test("the spool gets back the room of a file whose last writer closes it as it is replaced", async () => {

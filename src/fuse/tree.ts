@@ -252,9 +252,15 @@ export class Tree {
   async #moveInSight(seen: SeenPath, caller: Caller): Promise<Path> {
     const path = parsePath(seen.path);
     const to = childOf(parentOf(path), replacedName(nameOf(path), seen.id));
-    await this.#view.as(caller, (files) =>
-      files.rename(path, to, { persists: false, ifUnchanged: seen }),
-    );
+    await this.#view.as(caller, async (files) => {
+      try {
+        await files.rename(path, to, { persists: false, ifUnchanged: seen });
+      } catch (error) {
+        // The masters may have moved it, and only the store is late.
+        const there = await files.getStatus(to).catch(() => null);
+        if (there?.id !== seen.id) throw error;
+      }
+    });
     return to;
   }
 
