@@ -161,3 +161,26 @@ test("a directory keeps its name when the store garbles a key in its listing", a
     assert.deepEqual(s3.texts, before);
   }
 });
+
+test("a rename knows its copies of files that have no etag, as those behind a gateway", async () => {
+  for (const end of ["done", "denied", "others"] as const) {
+    begin();
+    for (const [key, object] of s3.objects) s3.objects.set(key, { ...object, etag: "" });
+    const before = s3.texts;
+    meet("to/d", "busy");
+    await assert.rejects(rename(), { status: "UNAVAILABLE" });
+    s3.onAsk = () => {};
+    if (end === "done") {
+      await rename();
+      assert.deepEqual(s3.texts, MOVED);
+    } else if (end === "denied") {
+      meet("to/d", "denied");
+      await assert.rejects(rename(), DENIED);
+      assert.deepEqual(s3.texts, before);
+    } else {
+      s3.put("to/a", "theirs");
+      await assert.rejects(rename(), { status: "ALREADY_EXISTS" });
+      assert.deepEqual(s3.texts, { ...before, "to/a": "theirs" });
+    }
+  }
+});

@@ -310,7 +310,10 @@ export class S3DirectoryRename {
     const noted = await this.#noted;
     if (versions.some((one) => noted.has(one))) return true;
     // A slow copy looks like one that others have rewritten. A first one may lack its note.
-    const mayBeCopy = copy.notedEtags.length > 0 || this.#wasRemoving;
+    const mayLackNote = copy.notedEtags.length > 0 || this.#wasRemoving;
+    // A file that was put into the folder behind a gateway has no etag, but its copy has one.
+    const untagged = { key, etag: "", lengthBytes };
+    const mayBeCopy = mayLackNote || this.#copied.has(untagged) || noted.has(untagged);
     return mayBeCopy && this.#isAsOriginal(copy, key);
   }
 
