@@ -4,6 +4,7 @@ import type { Command } from "../model/command.ts";
 import { at, NO_CHANGE } from "../namespace/master_fixture.ts";
 import { requireRoom } from "./store_room.ts";
 import { createMaster, newFolder, rejects, root } from "./ufs_fixture.ts";
+import { UfsIntents } from "./ufs_intents.ts";
 
 test("only changes of the store are refused for which too many wait", async () => {
   const { fileSystem, state } = createMaster();
@@ -34,4 +35,16 @@ test("only changes of the store are refused for which too many wait", async () =
     await rejects(ask(command), "RESOURCE_EXHAUSTED", /wait for the under store of \/away, \//);
   await ask(removal("/other"));
   await ask({ kind: "updateMount", path: at("/away"), ...options, properties: [] });
+});
+
+test("a repeated change gets its first result although too many wait by now", async (t) => {
+  const { fileSystem, put } = createMaster();
+  put("a");
+  const call = { ...root, operationId: { high: 1n, low: 2n } };
+  const options = { isOverwrite: false };
+  await fileSystem.rename(call, at("/a"), at("/b"), options);
+  t.mock.getter(UfsIntents.prototype, "pendingCount", () => 20_001);
+  t.mock.method(UfsIntents.prototype, "pendingAt", () => 20_001);
+  await fileSystem.rename(call, at("/a"), at("/b"), options);
+  await rejects(fileSystem.rename(root, at("/b"), at("/c"), options), "RESOURCE_EXHAUSTED");
 });

@@ -7,6 +7,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import type { Path } from "../../common/path.ts";
 import type { Command } from "../model/command.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
+import type { Prepare } from "./proposer.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
 
 /** Maximum number of changes that wait for one under store. */
@@ -46,4 +47,17 @@ export function requireRoom(
       "Check that this under store works",
     );
   }
+}
+
+/** Requires room in the preparation, which a repeated call skips: its own change may be waiting. */
+export function withRoom(
+  intents: UfsIntents,
+  view: NamespaceView,
+  command: Command,
+  prepare: Prepare,
+): Prepare {
+  return () => {
+    requireRoom(intents, view, command);
+    return prepare();
+  };
 }

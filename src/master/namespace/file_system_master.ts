@@ -33,7 +33,7 @@ import { Reclaimer } from "../leader/reclaimer.ts";
 import { lookAtReplaced } from "../leader/replaced_files.ts";
 import { StoreChanges } from "../leader/store_changes.ts";
 import { StorePatience } from "../leader/store_patience.ts";
-import { requireRoom } from "../leader/store_room.ts";
+import { withRoom } from "../leader/store_room.ts";
 import { TtlChecker } from "../leader/ttl_checker.ts";
 import { LINE_MAX } from "../leader/ufs_facts.ts";
 import { UfsIntents } from "../leader/ufs_intents.ts";
@@ -237,9 +237,9 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     onApplied?: () => Promise<void>,
   ): Promise<DedupeRow> {
     await this.#begin();
-    requireRoom(this.#intents, this.#state.view, command);
     const change = ifUnchanged(this.#state.view, call, command);
-    const result = await this.#proposer.change(call, change, prepare, onProposed);
+    const checked = withRoom(this.#intents, this.#state.view, command, prepare);
+    const result = await this.#proposer.change(call, change, checked, onProposed);
     await onApplied?.();
     if (result.intentIds.length === 0) return result;
     const begunMs = this.#clock.monotonicMs();
