@@ -4,7 +4,7 @@
  * sees when the leader is killed. Both run all the time and are measured by turns, since the speed of
  * a shared machine changes. Prints and stores the medians and their ratios. Needs JDK 17 and Maven.
  *
- * `node scripts/bench.mjs anchors [--only=metadata,io,failover] [--rounds=1] [--kills=5]`
+ * `node scripts/bench.mjs anchors [--only=metadata,io,failover] [--rounds=3] [--kills=5]`
  * @module
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -36,7 +36,7 @@ type Figures = Record<string, number>;
 
 const parts = new Set(textFlag("only", "metadata,io,failover").split(","));
 const kills = numberFlag("kills", 5);
-const rounds = numberFlag("rounds", 1);
+const rounds = numberFlag("rounds", 3); // one round would meet servers that have just started
 const beside = textFlag("beside", "alluxio");
 
 async function startAlluxio(folder: string): Promise<Rival> {
