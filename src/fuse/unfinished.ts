@@ -31,7 +31,6 @@ import {
   openSync,
   readdirSync,
   readFileSync,
-  renameSync,
   rmSync,
   writeFileSync,
 } from "node:fs";
@@ -42,6 +41,7 @@ import { codeOf } from "../common/errors.ts";
 import { bootId } from "../world/boot_id.ts";
 import { syncNames } from "../world/folders.ts";
 import { namingFullDisk } from "../world/full_disk.ts";
+import { replaceFile } from "../world/replace_file.ts";
 
 const VERSION = 1;
 const NOTES = ".notes";
@@ -115,9 +115,7 @@ export class UnfinishedFiles {
   #writeAnew(): number {
     const path = `${this.#path}${NOTES}`;
     const text = this.#header + [...this.#files.values()].map(lineOfFile).join("");
-    namingFullDisk(path, () => writeFileSync(`${path}.new`, text, { mode: 0o600, flush: true }));
-    renameSync(`${path}.new`, path);
-    syncNames(dirname(path));
+    namingFullDisk(path, () => replaceFile(path, text, 0o600));
     this.#lengthBytes = text.length;
     this.#neededBytes = text.length;
     return openSync(path, "a");
