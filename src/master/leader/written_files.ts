@@ -189,19 +189,19 @@ export class WrittenFiles {
   /**
    * Does the work of `begin` before the file is made, which then is not left behind while the
    * store is away.
-   * @returns false when directories come with the file, and `begin` is still needed
+   * @returns false when directories may come with the file, and `begin` is still needed
    */
   async beginEarly({ principal }: Call, command: Command, path: Path): Promise<boolean> {
-    const { state, intents } = this.#parts;
+    const { state, proposer, intents } = this.#parts;
+    const directory = privateParentOf(state.view, path);
+    if (directory === null || !this.#isAllowed(principal, command)) return false;
     const hasParent = state.view.walk(parentOf(path)).missing.length === 0;
-    if (privateParentOf(state.view, path) === null || !this.#isAllowed(principal, command))
-      return false;
-    await this.begin(path);
+    await persistDirectory(proposer, directory);
     await intents.whenClear([state.view.mounts().resolve(path).ufsPath]);
     return hasParent;
   }
 
-  /** Called before a worker writes a file to the store, and makes its directories open to all. */
+  /** Has the store make the private directories above a file, which a worker would open to all. */
   async begin(path: Path): Promise<void> {
     const { state, proposer } = this.#parts;
     const directory = privateParentOf(state.view, path);
