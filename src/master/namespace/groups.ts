@@ -147,10 +147,11 @@ export class Principals {
 
   async principalOf(user: string): Promise<Principal> {
     // Read for each call, since the supergroup may change while the master runs.
-    const { arePermissionsChecked, superGroup, superUser } = {
-      ...PRINCIPAL_DEFAULTS,
-      ...this.#options,
-    };
+    const {
+      arePermissionsChecked = PRINCIPAL_DEFAULTS.arePermissionsChecked,
+      superGroup = PRINCIPAL_DEFAULTS.superGroup,
+      superUser = PRINCIPAL_DEFAULTS.superUser,
+    } = this.#options;
     const groups = await this.#groups.groupsOf(user);
     const isSuperuser =
       !arePermissionsChecked ||
