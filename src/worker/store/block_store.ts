@@ -68,6 +68,7 @@ export class BlockStore {
     const evict = (victims: readonly BlockEntry[]) => this.#evict(victims);
     const moves = new TierMoves(tiers, {
       ...(options.promotion ?? PROMOTION),
+      isSynced: options.isSynced,
       watermarks: options.tiers.map(({ watermarks = NO_WATERMARKS }) => watermarks),
     });
     this.#mover = new BlockMover({

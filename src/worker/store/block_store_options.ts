@@ -9,7 +9,7 @@ import type { BlockStoreEvent } from "../api/worker_api.ts";
 import type { Disk } from "./disk.ts";
 import type { LrfuFactors } from "./eviction_order.ts";
 import type { FileStatePort } from "./file_states.ts";
-import type { MovePolicy, Watermarks } from "./tier_moves.ts";
+import type { Promotion, Watermarks } from "./tier_moves.ts";
 
 export type TierOptions = {
   /** Such as "MEM", "SSD" or "HDD"; each tier has its own. */
@@ -39,11 +39,11 @@ export type BlockStoreOptions = {
   /** Order of eviction; left out: least recently used first. */
   readonly lrfu?: LrfuFactors | undefined;
   /** When hot blocks move up; left out: PROMOTION. */
-  readonly promotion?: Omit<MovePolicy, "watermarks"> | undefined;
+  readonly promotion?: Promotion | undefined;
 };
 
 /** Alluxio's defaults. */
-export const PROMOTION: Omit<MovePolicy, "watermarks"> = {
+export const PROMOTION: Promotion = {
   isPromoted: true,
   promoteRatio: 0.9,
   isAligned: true,

@@ -24,6 +24,7 @@ const POLICY: MovePolicy = {
   isPromoted: true,
   promoteRatio: 0.9,
   isAligned: true,
+  isSynced: false,
 };
 const now = (nowMs = 0) => ({ nowMs, askBeforeMs: -Infinity });
 
@@ -97,6 +98,26 @@ test("full tiers evict the coldest block, wherever it lies", () => {
   const placement = tiers.reserve(50, 0, -Infinity);
   assert.ok(placement?.kind === "placed");
   assert.deepEqual([placement.directory, placement.victims.map((one) => one.id)], [1, [id(2)]]);
+});
+
+test("where blocks are synced, an only copy leaves the disks neither when hot nor for room", () => {
+  const tiers = new StorageTiers([directory(0, 100), directory(1, 30), directory(2, 100)]);
+  const moves = new TierMoves(tiers, { ...POLICY, isSynced: true });
+  const onHdd = (n: number) => write(tiers, n, 20, { isPersisted: false, wish: { level: 2 } });
+  const [only, persisted] = [onHdd(1), onHdd(2), onHdd(3)];
+  read(tiers, only, 2);
+  read(tiers, persisted, 2);
+  const asking = moves.next({ nowMs: 0, askBeforeMs: 0 });
+  assert.deepEqual(asking, { kind: "asking", blocks: [persisted, only] });
+  tiers.noteExpendable(persisted, 0);
+  tiers.noteNeeded(only, 0);
+  assert.deepEqual(settle(tiers, moves), [2, 1]);
+  assert.deepEqual([persisted.directory, only.directory], [0, 1]);
+
+  read(tiers, only, 2);
+  assert.equal(moves.next({ nowMs: 0, askBeforeMs: 0 }), null);
+  assert.equal(moves.forRoom(100, 2, now()), null);
+  assert.equal(new TierMoves(tiers, POLICY).forRoom(100, 2, now())?.placement.directory, 0);
 });
 
 test("a tier above its high watermark is emptied to the low one, its coldest blocks first", () => {

@@ -6,7 +6,8 @@
  * first; the lowest tier has no watermarks, because its blocks are evicted only when their room is
  * needed. A hot block moves up while the higher tier is filled to at most `promoteRatio`. When it
  * is fuller than that, its cold blocks make room first (`isAligned`). Pinned blocks stay where they
- * are, except in a directory that fails.
+ * are, except in a directory that fails. Where blocks are synced, one that may be the only copy
+ * leaves the disks for memory only from a directory that fails.
  * @module
  */
 import type { BlockEntry, Placement, Questions } from "./block_entry.ts";
@@ -15,13 +16,19 @@ import type { SearchTimes, StorageTiers } from "./storage_tiers.ts";
 /** Shares of a tier's capacity. */
 export type Watermarks = { readonly high: number; readonly low: number };
 
-export type MovePolicy = {
-  /** For each tier, the highest first. */
-  readonly watermarks: readonly Watermarks[];
+/** When hot blocks move up. */
+export type Promotion = {
   readonly isPromoted: boolean;
   /** Share of a tier that may be in use after a block moved up into it. */
   readonly promoteRatio: number;
   readonly isAligned: boolean;
+};
+
+export type MovePolicy = Promotion & {
+  /** For each tier, the highest first. */
+  readonly watermarks: readonly Watermarks[];
+  /** Whether blocks on disks are to survive a power cut. */
+  readonly isSynced: boolean;
 };
 
 /** Room is charged in the new directory, and `entry.isMoving` is set. */
@@ -35,6 +42,7 @@ export type Move = {
 const TRIES_MAX = 16;
 /** A block that could not be moved, and a tier that could not be emptied, rest for this long. */
 const REST_MS = 10_000;
+const MEMORY = "MEM";
 
 export class TierMoves {
   readonly #tiers: StorageTiers;
@@ -78,6 +86,19 @@ export class TierMoves {
   #directories(isWanted: (level: number) => boolean): readonly number[] {
     const { quotas } = this.#tiers;
     return quotas.all.filter((index) => !quotas.isClosed(index) && isWanted(quotas.levelOf(index)));
+  }
+
+  /** Whether a move would give a block that survives a power cut to memory, which does not. */
+  #endangers(entry: BlockEntry, to: number): boolean {
+    const { quotas } = this.#tiers;
+    const isOnlyOnDisk = !entry.isExpendable && quotas.mediumOf(entry.directory) !== MEMORY;
+    return this.#policy.isSynced && isOnlyOnDisk && quotas.mediumOf(to) === MEMORY;
+  }
+
+  /** Open directories of higher tiers that a block may move to. */
+  #above(entry: BlockEntry): readonly number[] {
+    const own = this.#tiers.quotas.levelOf(entry.directory);
+    return this.#directories((level) => level < own).filter((to) => !this.#endangers(entry, to));
   }
 
   #leaveClosed(times: SearchTimes): Move | Questions | null {
@@ -124,7 +145,14 @@ export class TierMoves {
 
   #moveUp(times: SearchTimes): Move | Questions | null {
     if (!this.#policy.isPromoted) return null;
-    for (const entry of this.#tiers.hot()) {
+    const hot = this.#tiers.hot();
+    const blocks = hot.filter(
+      (entry) =>
+        entry.neededAtMs < times.askBeforeMs &&
+        this.#tiers.quotas.all.some((to) => this.#endangers(entry, to)),
+    );
+    if (blocks.length > 0) return { kind: "asking", blocks };
+    for (const entry of hot) {
       if (this.#canLeaveTier(entry, times.nowMs)) {
         const placement = this.#placeAbove(entry, times);
         if (placement !== null) return asMove(entry, placement);
@@ -139,9 +167,8 @@ export class TierMoves {
 
   #placeAbove(entry: BlockEntry, times: SearchTimes): Placement | Questions | null {
     const { quotas } = this.#tiers;
-    const higher = this.#directories((level) => {
-      if (level >= quotas.levelOf(entry.directory)) return false;
-      const { capacityBytes, usedBytes } = quotas.usageOf(level);
+    const higher = this.#above(entry).filter((index) => {
+      const { capacityBytes, usedBytes } = quotas.usageOf(quotas.levelOf(index));
       return usedBytes + entry.lengthBytes <= this.#policy.promoteRatio * capacityBytes;
     });
     return this.#tiers.reserveMove(entry, higher, "none", times);
@@ -150,10 +177,7 @@ export class TierMoves {
   /** Empties the highest tier that could hold the block, and moves its first block down. */
   #makeRoomAbove(entry: BlockEntry, times: SearchTimes): Move | Questions | null {
     const { quotas } = this.#tiers;
-    const own = quotas.levelOf(entry.directory);
-    const above = this.#directories((level) => level < own).find((index) =>
-      quotas.canEverTake(index, entry.lengthBytes),
-    );
+    const above = this.#above(entry).find((index) => quotas.canEverTake(index, entry.lengthBytes));
     if (above === undefined) return null;
     this.#emptied.add(quotas.levelOf(above));
     return this.#moveDown(times);
@@ -177,7 +201,8 @@ export class TierMoves {
     if (missing <= 0 || elsewhere < missing) return null;
     for (const entry of this.#tiers.idle()) {
       if (entry.directory !== target || !this.#canLeaveTier(entry, times.nowMs)) continue;
-      const placement = this.#tiers.reserveMove(entry, others, "none", times);
+      const safe = others.filter((to) => !this.#endangers(entry, to));
+      const placement = this.#tiers.reserveMove(entry, safe, "none", times);
       if (placement?.kind === "placed") return { kind: "move", entry, placement };
     }
     return null;
