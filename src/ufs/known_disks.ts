@@ -13,7 +13,7 @@
  * A folder in HDFS is noted by its location, which stands for the mount point, too.
  * @module
  */
-import { opendir, readFile, realpath, rename, stat, writeFile } from "node:fs/promises";
+import { mkdir, opendir, readFile, realpath, rename, stat, writeFile } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import { type MountEntry, mountIn, readMounts } from "../world/mount_table.ts";
@@ -286,6 +286,8 @@ export class KnownDisks {
   async #replaceFile(disks: ReadonlyMap<string, string>): Promise<void> {
     if (this.#file === null) return;
     const text = JSON.stringify({ version: VERSION, disks: Object.fromEntries(disks) });
+    // A worker that logs to its standard output has no log folder yet.
+    await mkdir(dirname(this.#file)).catch(onlySystem);
     // Flushed, because disks are missing most often after a power cut.
     await writeFile(`${this.#file}.new`, `${text}\n`, { flush: true });
     await rename(`${this.#file}.new`, this.#file);

@@ -42,7 +42,7 @@ import { KnownHolders, type TokenHolder } from "./masters/token_holders.ts";
 import { workerMetrics } from "./masters/worker_metrics.ts";
 import { BlockStore } from "./store/block_store.ts";
 import type { BlockStoreOptions, TierOptions, TierStatus } from "./store/block_store_options.ts";
-import { nodeDisk } from "./store/disk.ts";
+import { type Disk, nodeDisk } from "./store/disk.ts";
 import { FileStates } from "./store/file_states.ts";
 import { openVerifiedBlock, type VerifiedBlock } from "./store/verified_pieces.ts";
 import { CacheJobs } from "./streams/cache_jobs.ts";
@@ -125,6 +125,8 @@ export type WorkerOptions = {
 export type MasterFollower = { close(): Promise<void> };
 
 export type WorkerDeps = {
+  /** Left out: the disks of this machine. */
+  readonly disk?: Disk;
   /** All of the kernels' arena is used for the slots. */
   readonly kernels: Kernels;
   readonly world: World;
@@ -275,7 +277,8 @@ async function open(
   });
   const store: BlockStore = await BlockStore.open({
     options: checkedStorage(options),
-    ...{ disk: nodeDisk(), kernels, slots, files: home.only(files), clock, timers, onEvent },
+    disk: deps.disk ?? nodeDisk(),
+    ...{ kernels, slots, files: home.only(files), clock, timers, onEvent },
   });
   let address = addressOf(options, options.rpcPort);
   let sync: MasterSync | null = null;

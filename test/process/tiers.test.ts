@@ -4,8 +4,9 @@
  * @module
  */
 import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -125,6 +126,47 @@ describe("a worker with two tiers", () => {
       (await files.getStatus("/pinned")).blocks.every(({ locations }) => locations.length === 0),
     );
   });
+});
+
+test("a worker starts without a disk that is not mounted, and writes nothing in its place", async (t) => {
+  const [disk = "", point = ""] = [1, 2].map(() => mkdtempSync(join(tmpdir(), "rockpool-ssd-")));
+  const mount = () => spawnSync("mount", ["--bind", disk, point]).status === 0;
+  let cluster: LocalCluster | undefined;
+  t.after(async () => {
+    await cluster?.stop();
+    spawnSync("umount", ["--lazy", point]);
+    for (const folder of [disk, point]) rmSync(folder, { recursive: true });
+  });
+  if (!mount()) return t.skip("this user may not mount a folder");
+  const definitions = [
+    "alluxio.worker.tieredstore.levels=2",
+    `${LEVEL}1.alias=SSD`,
+    `${LEVEL}1.dirs.path=${point}`,
+    `${LEVEL}1.dirs.quota=400MB`,
+  ];
+  const started = await LocalCluster.start({
+    ...{ masters: 1, workers: 1, workerBytes: 4 * MB, definitions },
+  });
+  cluster = started;
+  const restart = async (between: () => unknown) => {
+    started.kill("worker", 1, "SIGKILL");
+    await started.until("the worker ended", () => !started.isRunning("worker", 1));
+    between();
+    await started.startProcess("worker", 1);
+  };
+  const files = await FileSystem.connect({ masters: started.masters, writeType: "MUST_CACHE" });
+  t.after(() => files.close());
+  const [large, small] = [randomBytes(6 * MB), randomBytes(1000)];
+  await files.writeFile("/large", large);
+
+  await restart(() => execFileSync("umount", [point]));
+  assert.match(started.log("worker", 1), /are on the disk of \S+, which is not mounted/);
+  await files.writeFile("/small", small);
+  assert.deepEqual(readdirSync(point), []);
+
+  await restart(mount);
+  assert.ok(large.equals(await files.readFile("/large")));
+  assert.ok(small.equals(await files.readFile("/small")));
 });
 
 test("two workers do not share the folder of a lower tier", async (t) => {

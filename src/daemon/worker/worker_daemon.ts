@@ -48,6 +48,7 @@ import { UnderStores } from "../stores/under_stores.ts";
 import { groupMapping } from "../users.ts";
 import { type HolderOf, passwordCheck } from "../web_login.ts";
 import { followMasters } from "../zookeeper_masters.ts";
+import { BlockDisks } from "./block_disks.ts";
 import { capacityOf, workerReadings } from "./worker_metrics.ts";
 import { startWorkerWeb } from "./worker_web.ts";
 
@@ -157,6 +158,7 @@ class WorkerDaemon implements Daemon {
   readonly #worker: WorkerProcess;
   readonly #options: WorkerOptions;
   readonly #temporaries: TemporaryFiles;
+  readonly #disks: BlockDisks;
   #web: WebServer | null = null;
   #s3: S3Service | null = null;
 
@@ -183,13 +185,14 @@ class WorkerDaemon implements Daemon {
     const notes = join(home, TEMPORARIES_FOLDER);
     this.#temporaries = new TemporaryFiles(notes);
     // The first tier may be a RAM disk, which is empty after a reboot.
-    const disks = new KnownDisks(
-      join(configuration.get(CommonKeys.logsDir), `worker.${DISKS_FILE}`),
-    );
+    const logs = configuration.get(CommonKeys.logsDir);
+    const disks = new KnownDisks(join(logs, `worker.${DISKS_FILE}`));
+    this.#disks = new BlockDisks(new KnownDisks(join(logs, `worker.block.${DISKS_FILE}`)));
     const stores = UnderStores.of(configuration, this.#temporaries, "worker", disks);
     this.#worker = createWorker(this.#options, {
       kernels: openKernels({ flavour, arenaBytes: arenaBytesOf(SLOT_COUNT + REQUEST_SLOTS) }),
       world,
+      disk: this.#disks.disk,
       ufs: (rootUri, properties) => stores.at(rootUri, properties),
       onCallEnd: (path, status, tookMs) => telemetry.metrics.countCall(path, status, tookMs),
       onEvent: (event) => {
@@ -217,6 +220,7 @@ class WorkerDaemon implements Daemon {
       );
     void this.#removeLeftovers(); // not awaited, since a store may hang
     const { rpcPort } = await this.#worker.start();
+    await this.#disks.note(this.#folders());
     const { metrics } = telemetry;
     const registrations = () => metrics.eventCount("worker", "masterRegistered");
     for (const reading of workerReadings(this.#worker, registrations)) metrics.serve(reading);
@@ -248,24 +252,24 @@ class WorkerDaemon implements Daemon {
       })),
       ...workerS3Ports(configuration),
     ]);
-    this.#makeFolders();
+    await this.#makeFolders();
   }
 
   /** @throws RockpoolError when no folder can be made. The worker goes on without some of them. */
-  #makeFolders(): void {
+  async #makeFolders(): Promise<void> {
     const { configuration, telemetry } = this.#context;
     const key = TIER_KEYS[0]?.path.key ?? "";
     const folders = this.#folders();
-    const failures = folders.flatMap((path) => {
+    const failures: RockpoolError[] = [];
+    for (const path of folders)
       try {
+        await this.#disks.require(path);
         makeFolder(path, `cached blocks (${key})`, `Set ${key} to folders that this user may make`);
         setMode(path, configuration);
-        return [];
       } catch (error) {
         if (!isRockpoolError(error)) throw error;
-        return [error];
+        failures.push(error);
       }
-    });
     if (failures.length === folders.length) throw failures[0];
     for (const { message, remedy } of failures)
       telemetry.logger.log("warn", "worker", "goes on without a folder", { message, remedy });
