@@ -3,8 +3,8 @@
  *
  * - The AWS SDK is loaded with the first bucket. It repeats failed calls where that is safe, after
  *   growing, random pauses.
- * - Calls that must not be repeated (`putNew`, `complete` with a condition) are made once. Their
- *   callers find out what happened when an answer is lost.
+ * - Calls that must not be repeated (`putNew`, `removeMany`, `complete` with a condition) are made
+ *   once. Their callers find out what happened when an answer is lost.
  * - A `confirm` is called each time that a change is sent.
  * - Failures are RockpoolErrors (s3_errors.ts) that name the location and never a credential.
  * @module
@@ -29,6 +29,7 @@ import {
 import { confirmed, type Loaded, load } from "./s3_loading.ts";
 import { withReason } from "./s3_reason.ts";
 import { removeOneVersion } from "./s3_removal.ts";
+import { confirmOfCopy, copyOfVersion } from "./s3_repeats.ts";
 import type { Confirm } from "./under_file_system.ts";
 
 export type S3Options = {
@@ -232,11 +233,17 @@ export class S3Bucket {
     // A large object may be the copy of one in parts, whose former etags need a new time.
     const look = changes || lengthBytes > PART_BYTES_MIN ? await this.#look(from) : null;
     const isNoted = look !== null && (changes || etagsIn(look.found).formerEtags.length > 0);
-    const made = await this.#copyOnce(from, to, isNoted ? notesBy(look) : {}, replaces, confirm);
+    const copy = (notes: Partial<CopyObjectCommandInput>, over: Replaces) => {
+      const confirmEach = confirmOfCopy(this, to, over, confirm);
+      return copyOfVersion(etag, (condition) =>
+        this.#copyOnce(from, to, { ...notes, ...condition }, over, confirmEach),
+      );
+    };
+    const made = await copy(isNoted ? notesBy(look) : {}, replaces);
     if (isNoted || made === etag || made === "") return made;
     // Etags here are no digests of the bytes, as with encryption by keys: this copy lacks its note.
     this.#areEtagsDigests = false;
-    return this.#copyOnce(from, to, notesBy(await this.#look(from)), { etag: made }, confirm);
+    return copy(notesBy(await this.#look(from)), { etag: made });
   }
 
   /** @returns the copy's etag; "" when the store tells none */
@@ -370,7 +377,7 @@ export class S3Bucket {
   }
 
   /**
-   * Removes objects by one call; see S3Remover, which knows stores that refuse it.
+   * Removes objects by one call, which is made once; see S3Remover, which repeats it.
    * @param objects at most REMOVED_AT_ONCE_MAX
    * @returns keys of objects that stay, since they have another etag
    */
@@ -380,8 +387,8 @@ export class S3Bucket {
       etag === null ? { Key } : { Key, ETag: `"${etag}"` },
     );
     const input = { Bucket: this.#options.bucket, Delete: { Objects, Quiet: true } };
-    const { Errors = [] } = await this.#call(what, ({ sdk, client }) =>
-      client.send(confirmed(new sdk.DeleteObjectsCommand(input), confirm)),
+    const { Errors = [] } = await this.#call(what, ({ sdk, once }) =>
+      once.send(confirmed(new sdk.DeleteObjectsCommand(input), confirm)),
     );
     const isReplaced = ({ Code }: { readonly Code?: string | undefined }) =>
       Code === "PreconditionFailed" || Code === "ConditionalRequestConflict";

@@ -59,6 +59,8 @@ export class S3DirectoryRename {
   #firstNote = "";
   /** Whether an earlier attempt had begun to remove originals. */
   #wasRemoving = false;
+  /** Whether objects that no note lists stay in the old directory. */
+  #sparesNew = false;
   /** Whether the note says that originals are being removed. */
   #isMarked = false;
 
@@ -99,11 +101,15 @@ export class S3DirectoryRename {
   }
 
   /**
+   * @param isFirst whether a note is of another rename with the same names: one that was dropped,
+   * or whose note arrived after its end
    * @throws RockpoolError the store's refusal of a part, such as ALREADY_EXISTS when somebody
    * writes into the new directory: all files have their old names then; UNAVAILABLE when some have
    * not
    */
-  async run(): Promise<void> {
+  async run(isFirst: boolean): Promise<void> {
+    if (isFirst) await this.#unmark();
+    this.#sparesNew = this.#isMarked;
     let isCopied = false;
     try {
       await this.#copyMissing();
@@ -218,7 +224,7 @@ export class S3DirectoryRename {
 
   /** Whether others have made an object since an earlier attempt began to remove originals. */
   async #isNew(object: ListedKey): Promise<boolean> {
-    if (!this.#wasRemoving || object.key.endsWith("/") || this.#copied.has(object)) return false;
+    if (!this.#sparesNew || object.key.endsWith("/") || this.#copied.has(object)) return false;
     this.#noted ??= this.#readNotes();
     return !(await this.#noted).has(object);
   }

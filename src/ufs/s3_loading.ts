@@ -2,6 +2,8 @@
  * Loads the AWS SDK, and sets up its clients and commands.
  * @module
  */
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
 import type { S3ClientConfig } from "@aws-sdk/client-s3";
 import { s3Agents } from "./s3_agents.ts";
 import type { S3Options } from "./s3_client.ts";
@@ -26,6 +28,7 @@ type Command = {
 const ATTEMPTS_MAX = 4;
 const SOCKETS_MAX = 64;
 const SILENCE_MAX_MS = 20_000;
+const ANSWERED_IN_XML = /^(Copy|UploadPartCopy|Complete|DeleteObjects|List)/;
 
 export async function load(options: S3Options): Promise<Loaded> {
   // Hides the SDK's warning that later versions need a newer Node: its version is fixed here.
@@ -50,8 +53,31 @@ export async function load(options: S3Options): Promise<Loaded> {
   const client = new sdk.S3Client(config);
   const { requestHandler } = client.config;
   const once = new sdk.S3Client({ ...config, requestHandler, maxAttempts: 1 });
+  for (const one of [client, once]) noticeErrors(one);
   if (dialect !== null) for (const one of [client, once]) speak(sdk, one, dialect);
   return { sdk, client, once };
+}
+
+/**
+ * A store may answer 200 before it begins to work, and tell of a failure in the body. The SDK takes
+ * that for a success if a line end follows the error, and an empty body for an empty listing.
+ */
+function noticeErrors(client: Client): void {
+  client.middlewareStack.add(
+    (next, { commandName = "" }) =>
+      async (args) => {
+        const result = await next(args);
+        const response = result.response as { statusCode: number; body: Readable }; // as in Node
+        if (response.statusCode !== 200 || !ANSWERED_IN_XML.test(commandName)) return result;
+        const bytes = await buffer(response.body);
+        response.body = Readable.from([bytes]);
+        const xml = bytes.toString().trimEnd();
+        if (xml.endsWith("</Error>") || (xml === "" && commandName.startsWith("List")))
+          response.statusCode = 503;
+        return result;
+      },
+    { step: "deserialize", name: "errorNoticer", priority: "low" },
+  );
 }
 
 /** Has `confirm` called each time that a command is sent, also when the SDK repeats it. */

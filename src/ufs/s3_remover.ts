@@ -3,14 +3,20 @@
  * know that call. A `confirm` is called before each call.
  * @module
  */
+import { forEachOf, pauseAfter } from "./attempts.ts";
 import {
   isUnknownCall,
   type ObjectBucket,
   REMOVED_AT_ONCE_MAX,
   type Removal,
 } from "./s3_client.ts";
+import { S3Error } from "./s3_errors.ts";
 import type { ListedKey } from "./s3_listing.ts";
 import type { Confirm } from "./under_file_system.ts";
+
+const ATTEMPTS_MAX = 4;
+const PAUSE_MIN_MS = 100;
+const LOOKS_AT_ONCE = 16;
 
 export class S3Remover {
   readonly #bucket: ObjectBucket;
@@ -56,7 +62,7 @@ export class S3Remover {
   async #removeSome(objects: readonly Removal[], confirm?: Confirm): Promise<readonly string[]> {
     if (this.#worksInBulk && objects.length > 1)
       try {
-        return await this.#removeInBulk(objects, confirm);
+        return await this.#repeatInBulk(objects, confirm);
       } catch (error) {
         // Older stores do not know the call, or expect another checksum.
         if (!isUnknownCall(error)) throw error;
@@ -66,6 +72,32 @@ export class S3Remover {
     for (const { key, etag } of objects)
       if (etag === null) await this.#bucket.remove(key, confirm);
       else if (!(await this.#bucket.removeVersion(key, etag, confirm))) replaced.push(key);
+    return replaced;
+  }
+
+  /**
+   * A call whose answer is lost may be done, and others may have used the keys since. Some stores
+   * ignore etags here, so the objects are looked at before the call is repeated.
+   */
+  async #repeatInBulk(objects: readonly Removal[], confirm?: Confirm): Promise<readonly string[]> {
+    const replaced: string[] = [];
+    let rest = objects;
+    for (let attempt = 1; rest.length > 0; attempt++)
+      try {
+        return [...replaced, ...(await this.#removeInBulk(rest, confirm))];
+      } catch (error) {
+        const isPassing = error instanceof S3Error && error.status === "UNAVAILABLE";
+        if (!isPassing || attempt === ATTEMPTS_MAX) throw error;
+        await pauseAfter(attempt, PAUSE_MIN_MS);
+        const settled = new Set<string>();
+        await forEachOf(rest, LOOKS_AT_ONCE, async ({ key, etag }) => {
+          if (etag === null) return;
+          const found = await this.#bucket.head(key);
+          if (found?.etag !== etag) settled.add(key);
+          if (found !== null && found.etag !== etag) replaced.push(key);
+        });
+        rest = rest.filter(({ key }) => !settled.has(key));
+      }
     return replaced;
   }
 

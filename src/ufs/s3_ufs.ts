@@ -308,7 +308,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
         `/${source} cannot be moved into itself, to /${target}`,
         "",
       );
-    await this.#renameDirectory(source, target, directory);
+    await this.#renameDirectory(source, target, directory, options);
   }
 
   async #renameFile(
@@ -339,7 +339,12 @@ export class S3UnderFileSystem implements UnderFileSystem {
     if (made !== "") calls.onCopied?.({ original: versionOf(moved), fingerprint: made });
   }
 
-  async #renameDirectory(from: string, to: string, rename: S3DirectoryRename): Promise<void> {
+  async #renameDirectory(
+    from: string,
+    to: string,
+    rename: S3DirectoryRename,
+    { isFirst = false }: UfsMoving,
+  ): Promise<void> {
     const isBegun = await rename.isBegun();
     if (!(await this.#isDirectory(from))) {
       if (isBegun) return rename.forget();
@@ -351,7 +356,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     }
     await this.#requireNoFile(`/${to}`, to);
     if (!isBegun) await this.#requireNoDirectory(`/${to}`, to);
-    await rename.run();
+    await rename.run(isFirst);
   }
 
   /**

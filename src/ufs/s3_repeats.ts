@@ -1,0 +1,49 @@
+/**
+ * Keeps a copy that is repeated, or arrives late, from replacing what was written since. Some
+ * stores ignore the conditions on the new name of a copy.
+ * @module
+ */
+import type { ObjectBucket, Replaces } from "./s3_client.ts";
+import { S3Error } from "./s3_errors.ts";
+import type { Confirm } from "./under_file_system.ts";
+
+/**
+ * A `confirm` for one copy, which looks at the new name each time that the copy is sent again.
+ * It fails as the store's condition would, with S3Error 412.
+ */
+export function confirmOfCopy(
+  bucket: Pick<ObjectBucket, "head" | "uri">,
+  to: string,
+  replaces: Replaces,
+  confirm: Confirm | undefined,
+): Confirm {
+  let isRepeat = false;
+  return async () => {
+    if (isRepeat && replaces !== "anything") {
+      const expected = replaces === "nothing" ? undefined : replaces.etag;
+      if ((await bucket.head(to))?.etag !== expected) {
+        const reason = { code: "PreconditionFailed", http: 412, text: "" };
+        throw new S3Error("FAILED_PRECONDITION", `${bucket.uri}/${to} has changed`, "", reason);
+      }
+    }
+    isRepeat = true;
+    await confirm?.();
+  };
+}
+
+/**
+ * Sends a copy for one version of the original, so that it does nothing if it arrives after that
+ * name was used again. When the store refuses that, it copies whatever version is there.
+ */
+export async function copyOfVersion<T>(
+  etag: string,
+  send: (condition: { readonly CopySourceIfMatch?: string }) => Promise<T>,
+): Promise<T> {
+  if (etag === "") return send({});
+  try {
+    return await send({ CopySourceIfMatch: `"${etag}"` });
+  } catch (error) {
+    if (!(error instanceof S3Error) || ![400, 412, 501].includes(error.http)) throw error;
+    return send({});
+  }
+}
