@@ -214,7 +214,11 @@ export class KnownDisks {
    * folder has files, or lost them otherwise.
    */
   async missingFor(root: string): Promise<string | null> {
-    if (!(await isEmpty(root))) return null;
+    return (await isEmpty(root)) ? this.unmountedFor(root) : null;
+  }
+
+  /** The mount point of a noted folder's disk if that is not mounted, whatever lies below it. */
+  async unmountedFor(root: string): Promise<string | null> {
     const before = (await this.#known()).get(root);
     if (before === undefined) return null;
     const now = await this.#look.mountPointOf(await existing(root));

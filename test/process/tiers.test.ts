@@ -4,9 +4,9 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -128,22 +128,20 @@ describe("a worker with two tiers", () => {
   });
 });
 
-test("a worker starts without a disk that is not mounted, and writes nothing in its place", async (t) => {
-  const [disk = "", point = ""] = [1, 2].map(() => mkdtempSync(join(tmpdir(), "rockpool-ssd-")));
+test("a worker does without a disk that is not mounted, and writes nothing in its place", async (t) => {
+  const top = mkdtempSync(join(tmpdir(), "rockpool-ssd-"));
+  const [disk, point, other] = [join(top, "disk"), join(top, "point"), join(top, "other")];
+  for (const folder of [disk, point]) mkdirSync(folder);
   const mount = () => spawnSync("mount", ["--bind", disk, point]).status === 0;
+  const unmount = () => spawnSync("umount", ["--lazy", point]);
   let cluster: LocalCluster | undefined;
   t.after(async () => {
     await cluster?.stop();
-    spawnSync("umount", ["--lazy", point]);
-    for (const folder of [disk, point]) rmSync(folder, { recursive: true });
+    unmount();
+    rmSync(top, { recursive: true });
   });
   if (!mount()) return t.skip("this user may not mount a folder");
-  const definitions = [
-    "alluxio.worker.tieredstore.levels=2",
-    `${LEVEL}1.alias=SSD`,
-    `${LEVEL}1.dirs.path=${point}`,
-    `${LEVEL}1.dirs.quota=400MB`,
-  ];
+  const definitions = [`${LEVEL}0.dirs.path=${point},${other}`];
   const started = await LocalCluster.start({
     ...{ masters: 1, workers: 1, workerBytes: 4 * MB, definitions },
   });
@@ -156,17 +154,17 @@ test("a worker starts without a disk that is not mounted, and writes nothing in 
   };
   const files = await FileSystem.connect({ masters: started.masters, writeType: "MUST_CACHE" });
   t.after(() => files.close());
-  const [large, small] = [randomBytes(6 * MB), randomBytes(1000)];
-  await files.writeFile("/large", large);
+  const bytes = randomBytes(MB);
+  await files.writeFile("/before", bytes, { blockSizeBytes: MB });
 
-  await restart(() => execFileSync("umount", [point]));
+  // The other folder is gone, too, as that of a RAM disk after a reboot.
+  await restart(() => [unmount(), rmSync(other, { recursive: true })]);
   assert.match(started.log("worker", 1), /are on the disk of \S+, which is not mounted/);
-  await files.writeFile("/small", small);
+  await files.writeFile("/without", bytes, { blockSizeBytes: MB });
   assert.deepEqual(readdirSync(point), []);
 
   await restart(mount);
-  assert.ok(large.equals(await files.readFile("/large")));
-  assert.ok(small.equals(await files.readFile("/small")));
+  for (const path of ["/before", "/without"]) assert.ok(bytes.equals(await files.readFile(path)));
 });
 
 test("two workers do not share the folder of a lower tier", async (t) => {

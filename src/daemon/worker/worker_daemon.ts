@@ -19,7 +19,11 @@ import { openKernels } from "../../kernels/load.ts";
 import { arenaBytesOf } from "../../kernels/slot_pool.ts";
 import type { RpcServerEvent } from "../../rpc/call_runner.ts";
 import { KnownDisks } from "../../ufs/known_disks.ts";
-import { TEMPORARIES_FOLDER, TemporaryFiles } from "../../ufs/temporary_files.ts";
+import {
+  TEMPORARIES_FOLDER,
+  TemporaryFiles,
+  type TemporaryNotes,
+} from "../../ufs/temporary_files.ts";
 import type { WebServer } from "../../web/server.ts";
 import type { WorkerEvent } from "../../worker/api/worker_api.ts";
 import type { BlockStoreOptions } from "../../worker/store/block_store_options.ts";
@@ -157,8 +161,9 @@ class WorkerDaemon implements Daemon {
   readonly #context: DaemonContext;
   readonly #worker: WorkerProcess;
   readonly #options: WorkerOptions;
-  readonly #temporaries: TemporaryFiles;
   readonly #disks: BlockDisks;
+  /** Null until the start has found a folder for them. */
+  #temporaries: TemporaryFiles | null = null;
   #web: WebServer | null = null;
   #s3: S3Service | null = null;
 
@@ -179,16 +184,15 @@ class WorkerDaemon implements Daemon {
       masterOfOtherCluster: "error",
     });
     const flavour = configuration.get(CommonKeys.rockpoolCore);
-    const folders = this.#folders();
-    // A disk that fails must not keep the worker from starting.
-    const home = folders.find(isWritable) ?? folders[0] ?? "";
-    const notes = join(home, TEMPORARIES_FOLDER);
-    this.#temporaries = new TemporaryFiles(notes);
     // The first tier may be a RAM disk, which is empty after a reboot.
     const logs = configuration.get(CommonKeys.logsDir);
     const disks = new KnownDisks(join(logs, `worker.${DISKS_FILE}`));
-    this.#disks = new BlockDisks(new KnownDisks(join(logs, `worker.block.${DISKS_FILE}`)));
-    const stores = UnderStores.of(configuration, this.#temporaries, "worker", disks);
+    this.#disks = new BlockDisks(join(logs, `worker.block.${DISKS_FILE}`), this.#folders());
+    const notes: TemporaryNotes = {
+      note: async (key, path) => this.#temporaries?.note(key, path),
+      forget: (key) => this.#temporaries?.forget(key),
+    };
+    const stores = UnderStores.of(configuration, notes, "worker", disks);
     this.#worker = createWorker(this.#options, {
       kernels: openKernels({ flavour, arenaBytes: arenaBytesOf(SLOT_COUNT + REQUEST_SLOTS) }),
       world,
@@ -212,13 +216,19 @@ class WorkerDaemon implements Daemon {
   async start() {
     const { telemetry } = this.#context;
     await this.#prepare();
-    if (!(await this.#temporaries.open()))
+    const existing = this.#folders().filter(isWritable);
+    const usable = await this.#makeFolders();
+    // A disk that fails or is not mounted must not keep the worker from starting.
+    const home = usable.find((folder) => existing.includes(folder)) ?? usable.find(isWritable);
+    const temporaries = new TemporaryFiles(join(home ?? usable[0] ?? "", TEMPORARIES_FOLDER));
+    this.#temporaries = temporaries;
+    if (!(await temporaries.open()))
       throw new RockpoolError(
         "UNAVAILABLE",
         `Another worker uses the same folders: ${this.#folders().join(", ")}`,
         `Stop it, or give each worker folders of its own (${TIER_KEYS[0]?.path.key})`,
       );
-    void this.#removeLeftovers(); // not awaited, since a store may hang
+    void this.#removeLeftovers(temporaries); // not awaited, since a store may hang
     const { rpcPort } = await this.#worker.start();
     await this.#disks.note(this.#folders());
     const { metrics } = telemetry;
@@ -230,7 +240,7 @@ class WorkerDaemon implements Daemon {
     return { rpcPort, webPort: this.#web.port, ...s3, ...this.#capacity() };
   }
 
-  /** @throws RockpoolError when a port is taken or a folder cannot be created */
+  /** @throws RockpoolError when a port is taken */
   async #prepare(): Promise<void> {
     const { configuration } = this.#context;
     const peers = [...masterRpcAddresses(configuration), ...zookeeperServers(configuration)];
@@ -252,33 +262,37 @@ class WorkerDaemon implements Daemon {
       })),
       ...workerS3Ports(configuration),
     ]);
-    await this.#makeFolders();
   }
 
-  /** @throws RockpoolError when no folder can be made. The worker goes on without some of them. */
-  async #makeFolders(): Promise<void> {
+  /**
+   * @returns those that could be made; the worker goes on without the others
+   * @throws RockpoolError when there is none
+   */
+  async #makeFolders(): Promise<readonly string[]> {
     const { configuration, telemetry } = this.#context;
     const key = TIER_KEYS[0]?.path.key ?? "";
-    const folders = this.#folders();
+    const made: string[] = [];
     const failures: RockpoolError[] = [];
-    for (const path of folders)
+    for (const path of this.#folders())
       try {
         await this.#disks.require(path);
         makeFolder(path, `cached blocks (${key})`, `Set ${key} to folders that this user may make`);
         setMode(path, configuration);
+        made.push(path);
       } catch (error) {
         if (!isRockpoolError(error)) throw error;
         failures.push(error);
       }
-    if (failures.length === folders.length) throw failures[0];
+    if (made.length === 0) throw failures[0];
     for (const { message, remedy } of failures)
       telemetry.logger.log("warn", "worker", "goes on without a folder", { message, remedy });
+    return made;
   }
 
   /** Removes temporary files from under stores that an earlier worker left when it was killed. */
-  async #removeLeftovers(): Promise<void> {
+  async #removeLeftovers(temporaries: TemporaryFiles): Promise<void> {
     const { logger } = this.#context.telemetry;
-    const { removed, failures } = await this.#temporaries.removeLeftovers();
+    const { removed, failures } = await temporaries.removeLeftovers();
     if (removed.length > 0)
       logger.log("info", "worker", "removed unfinished files of the under store", { removed });
     if (failures.length > 0)
@@ -288,7 +302,7 @@ class WorkerDaemon implements Daemon {
   async stop(): Promise<void> {
     await this.#s3?.close(); // its requests need the worker
     await this.#worker.stop();
-    await this.#temporaries.close();
+    await this.#temporaries?.close();
     await this.#web?.close();
   }
 
