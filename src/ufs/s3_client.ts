@@ -83,8 +83,10 @@ export type S3Part = { readonly number: number; readonly etag: string };
 /** What under stores need of a bucket. Other stores of objects offer the same. */
 export type ObjectBucket = Pick<S3Bucket, Exclude<keyof S3Bucket, "beginCopy" | "copyPart">>;
 
-/** An object to remove: in any version when `etag` is null. */
+/** An object to remove: in any version when `etag` is null; "" when it was listed without one. */
 export type Removal = { readonly key: string; readonly etag: string | null };
+
+type CopyFields = Partial<CopyObjectCommandInput>;
 
 export const REMOVED_AT_ONCE_MAX = 1000;
 const MAKER = "rockpool-maker";
@@ -233,10 +235,12 @@ export class S3Bucket {
     // A large object may be the copy of one in parts, whose former etags need a new time.
     const look = changes || lengthBytes > PART_BYTES_MIN ? await this.#look(from) : null;
     const isNoted = look !== null && (changes || etagsIn(look.found).formerEtags.length > 0);
-    const copy = (notes: Partial<CopyObjectCommandInput>, over: Replaces) => {
+    const copy = (notes: CopyFields, over: Replaces) => {
       const confirmEach = confirmOfCopy(this, to, over, confirm);
-      return copyOfVersion(etag, (condition) =>
-        this.#copyOnce(from, to, { ...notes, ...condition }, over, confirmEach),
+      return this.#copyOver(over, (onTarget) =>
+        copyOfVersion(etag, (onOriginal) =>
+          this.#copy(from, to, { ...notes, ...onTarget, ...onOriginal }, confirmEach),
+        ),
       );
     };
     const made = await copy(isNoted ? notesBy(look) : {}, replaces);
@@ -246,25 +250,22 @@ export class S3Bucket {
     return copy(notesBy(await this.#look(from)), { etag: made });
   }
 
-  /** @returns the copy's etag; "" when the store tells none */
-  async #copyOnce(
-    from: string,
-    to: string,
-    notes: Partial<CopyObjectCommandInput>,
+  /** Sends a copy with the condition on its new name, or without where the store refuses that. */
+  async #copyOver(
     replaces: Replaces,
-    confirm?: Confirm,
+    send: (condition: CopyFields) => Promise<string>,
   ): Promise<string> {
     if (replaces !== "anything" && this.#knowsCopyConditions)
       try {
-        return await this.#copy(from, to, { ...notes, ...conditionOf(replaces) }, confirm);
+        return await send(conditionOf(replaces));
       } catch (error) {
         if (!isUnknownCall(error)) throw error;
-        const made = await this.#copy(from, to, notes, confirm);
+        const made = await send({});
         // It was the condition that the store refused. Some know only the one for new objects.
         if (replaces === "nothing") this.#knowsCopyConditions = false;
         return made;
       }
-    return this.#copy(from, to, notes, confirm);
+    return send({});
   }
 
   /** Whether a copy of the object gets another etag: the object came in parts, or is encrypted. */
@@ -272,12 +273,7 @@ export class S3Bucket {
     return etag.includes("-") || !this.#areEtagsDigests;
   }
 
-  async #copy(
-    from: string,
-    to: string,
-    more: Partial<CopyObjectCommandInput>,
-    confirm?: Confirm,
-  ): Promise<string> {
+  async #copy(from: string, to: string, more: CopyFields, confirm?: Confirm): Promise<string> {
     const input = { ...this.#key(to), ...this.#sealed(), ...more, CopySource: this.#source(from) };
     const { CopyObjectResult } = await this.#call(
       `copy ${this.#at(from)} to ${this.#at(to)}`,
@@ -384,7 +380,7 @@ export class S3Bucket {
   async removeMany(objects: readonly Removal[], confirm?: Confirm): Promise<readonly string[]> {
     const what = `remove ${objects.length} objects from ${this.#at(objects[0]?.key ?? "")} on`;
     const Objects = objects.map(({ key: Key, etag }) =>
-      etag === null ? { Key } : { Key, ETag: `"${etag}"` },
+      etag === null || etag === "" ? { Key } : { Key, ETag: `"${etag}"` },
     );
     const input = { Bucket: this.#options.bucket, Delete: { Objects, Quiet: true } };
     const { Errors = [] } = await this.#call(what, ({ sdk, once }) =>

@@ -101,14 +101,14 @@ export class S3DirectoryRename {
   }
 
   /**
-   * @param isFirst whether a note is of another rename with the same names: one that was dropped,
-   * or whose note arrived after its end
+   * @param isNew whether a note is of another rename with the same names: one that was dropped, or
+   * whose note arrived after its end
    * @throws RockpoolError the store's refusal of a part, such as ALREADY_EXISTS when somebody
    * writes into the new directory: all files have their old names then; UNAVAILABLE when some have
    * not
    */
-  async run(isFirst: boolean): Promise<void> {
-    if (isFirst) await this.#unmark();
+  async run(isNew: boolean): Promise<void> {
+    if (isNew && this.#isMarked) await this.#disownCopies();
     this.#sparesNew = this.#isMarked;
     let isCopied = false;
     try {
@@ -181,16 +181,21 @@ export class S3DirectoryRename {
   }
 
   async #removeNotes(): Promise<void> {
+    // The first one last: without it, nobody would look for the others.
+    if (await this.#removeFurtherNotes()) await this.#bucket.remove(this.#note, this.#confirm);
+  }
+
+  /** Removes all notes but the first. @returns whether that one is there */
+  async #removeFurtherNotes(): Promise<boolean> {
     const notes = this.#isBegun ? [] : [...this.#notes];
     if (this.#isBegun)
       for await (const { objects } of this.#bucket.list(this.#note, { isFlat: true }))
         notes.push(...objects.map(({ key }) => key));
-    // The first one last: without it, nobody would look for the others.
     await this.#remover.removeKeys(
       notes.filter((key) => key !== this.#note),
       this.#confirm,
     );
-    if (notes.includes(this.#note)) await this.#bucket.remove(this.#note, this.#confirm);
+    return notes.includes(this.#note);
   }
 
   /** Notes versions before they are copied. */
@@ -220,6 +225,13 @@ export class S3DirectoryRename {
       if (isRefusal(error)) throw this.#halfMoved(error);
       throw error;
     }
+  }
+
+  /** Empties the notes of another rename. Its copies may be the only ones, and must stay. */
+  async #disownCopies(): Promise<void> {
+    await this.#removeFurtherNotes();
+    this.#firstNote = noteFor([]);
+    await this.#unmark();
   }
 
   /** Whether others have made an object since an earlier attempt began to remove originals. */

@@ -110,8 +110,8 @@ function remedyOf(code: string, status: StatusName, settings: StoreSettings | nu
 }
 
 const LINE_MAX = 300;
-/** How other stores say that an object stands in the way of a new one. Amazon answers 412. */
-const TAKEN = /^(File|Object)AlreadyExists$/;
+/** Codes of a failed condition. They do not always come with the status 412. */
+const UNMET = /^((File|Object)AlreadyExists|PreconditionFailed)$/;
 /** A blob that another program has locked. Azure answers 412, as for a replaced one. */
 export const LEASED = "LeaseIdMissing";
 const ARCHIVED = "InvalidObjectState";
@@ -206,6 +206,6 @@ function reasonOf(error: unknown): S3Reason {
   const unnamed = /^Region (is missing|not accepted)/.test(line) ? "BadRegion" : system;
   const code = named ? unnamed : name;
   const text = line === "UnknownError" || line === "" ? (http === 0 ? "" : `HTTP ${http}`) : line;
-  const status = TAKEN.test(code) ? 412 : code === LEASED ? 409 : http === 200 ? 500 : http;
+  const status = UNMET.test(code) ? 412 : code === LEASED ? 409 : http === 200 ? 500 : http;
   return { code, http: status, text: text.slice(0, LINE_MAX) };
 }

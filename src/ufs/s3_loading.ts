@@ -29,6 +29,9 @@ const ATTEMPTS_MAX = 4;
 const SOCKETS_MAX = 64;
 const SILENCE_MAX_MS = 20_000;
 const ANSWERED_IN_XML = /^(Copy|UploadPartCopy|Complete|DeleteObjects|List)/;
+/** The name of the first element of a document. */
+const ROOT = /<(?:\w+:)?(\w+)/;
+const RESULT = /^(Copy|Upload|Complete|Delete|List)/;
 
 export async function load(options: S3Options): Promise<Loaded> {
   // Hides the SDK's warning that later versions need a newer Node: its version is fixed here.
@@ -59,8 +62,9 @@ export async function load(options: S3Options): Promise<Loaded> {
 }
 
 /**
- * A store may answer 200 before it begins to work, and tell of a failure in the body. The SDK takes
- * that for a success if a line end follows the error, and an empty body for an empty listing.
+ * Turns an answer with the status 200 into a failure unless its body is a result. A store may send
+ * the status before it begins to work, and a proxy may send a page of its own. The SDK takes any
+ * well-formed document for a success, and an empty body for an empty listing.
  */
 function noticeErrors(client: Client): void {
   client.middlewareStack.add(
@@ -71,9 +75,9 @@ function noticeErrors(client: Client): void {
         if (response.statusCode !== 200 || !ANSWERED_IN_XML.test(commandName)) return result;
         const bytes = await buffer(response.body);
         response.body = Readable.from([bytes]);
-        const xml = bytes.toString().trimEnd();
-        if (xml.endsWith("</Error>") || (xml === "" && commandName.startsWith("List")))
-          response.statusCode = 503;
+        // Some stores say nothing when they have removed all objects.
+        if (bytes.length === 0 && commandName.startsWith("Delete")) return result;
+        if (!RESULT.test(ROOT.exec(bytes.toString())?.[1] ?? "")) response.statusCode = 503;
         return result;
       },
     { step: "deserialize", name: "errorNoticer", priority: "low" },

@@ -43,7 +43,7 @@ export class S3Remover {
    */
   removeVersions(objects: readonly ListedKey[], confirm?: Confirm): Promise<readonly string[]> {
     // An object that stands for a directory has no bytes to lose.
-    const etagOf = ({ key, etag }: ListedKey) => (key.endsWith("/") || etag === "" ? null : etag);
+    const etagOf = ({ key, etag }: ListedKey) => (key.endsWith("/") ? null : etag);
     return this.#removeAll(
       objects.map((one) => ({ key: one.key, etag: etagOf(one) })),
       confirm,
@@ -71,34 +71,39 @@ export class S3Remover {
     const replaced: string[] = [];
     for (const { key, etag } of objects)
       if (etag === null) await this.#bucket.remove(key, confirm);
-      else if (!(await this.#bucket.removeVersion(key, etag, confirm))) replaced.push(key);
+      else if (!(await this.#removeOne(key, etag, confirm))) replaced.push(key);
     return replaced;
+  }
+
+  /** @returns false when the object has another etag */
+  async #removeOne(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
+    if (etag !== "") return this.#bucket.removeVersion(key, etag, confirm);
+    // A store may tell etags that it does not list.
+    const found = await this.#bucket.head(key);
+    return found === null || this.#bucket.removeSeen(key, found.etag, confirm);
   }
 
   /**
    * A call whose answer is lost may be done, and others may have used the keys since. Some stores
-   * ignore etags here, so the objects are looked at before the call is repeated.
+   * ignore etags here, so the objects are looked at before the call is repeated. Other versions
+   * count as made after the removal.
    */
   async #repeatInBulk(objects: readonly Removal[], confirm?: Confirm): Promise<readonly string[]> {
-    const replaced: string[] = [];
     let rest = objects;
     for (let attempt = 1; rest.length > 0; attempt++)
       try {
-        return [...replaced, ...(await this.#removeInBulk(rest, confirm))];
+        return await this.#removeInBulk(rest, confirm);
       } catch (error) {
         const isPassing = error instanceof S3Error && error.status === "UNAVAILABLE";
         if (!isPassing || attempt === ATTEMPTS_MAX) throw error;
         await pauseAfter(attempt, PAUSE_MIN_MS);
         const settled = new Set<string>();
         await forEachOf(rest, LOOKS_AT_ONCE, async ({ key, etag }) => {
-          if (etag === null) return;
-          const found = await this.#bucket.head(key);
-          if (found?.etag !== etag) settled.add(key);
-          if (found !== null && found.etag !== etag) replaced.push(key);
+          if (etag !== null && (await this.#bucket.head(key))?.etag !== etag) settled.add(key);
         });
         rest = rest.filter(({ key }) => !settled.has(key));
       }
-    return replaced;
+    return [];
   }
 
   async #removeInBulk(objects: readonly Removal[], confirm?: Confirm): Promise<readonly string[]> {
@@ -107,7 +112,7 @@ export class S3Remover {
         objects.map(({ key }) => ({ key, etag: null })),
         confirm,
       );
-    if (this.#knowsConditions && objects.some(({ etag }) => etag !== null))
+    if (this.#knowsConditions && objects.some(({ etag }) => etag !== null && etag !== ""))
       try {
         return await this.#bucket.removeMany(objects, confirm);
       } catch (error) {

@@ -5,6 +5,7 @@
  */
 import type { ObjectBucket, Replaces } from "./s3_client.ts";
 import { S3Error } from "./s3_errors.ts";
+import { isFinal } from "./store_error.ts";
 import type { Confirm } from "./under_file_system.ts";
 
 /**
@@ -43,7 +44,8 @@ export async function copyOfVersion<T>(
   try {
     return await send({ CopySourceIfMatch: `"${etag}"` });
   } catch (error) {
-    if (!(error instanceof S3Error) || ![400, 412, 501].includes(error.http)) throw error;
+    const isRefused = error instanceof S3Error && isFinal(error);
+    if (!isRefused || ![400, 412, 501].includes(error.http)) throw error;
     return send({});
   }
 }

@@ -356,7 +356,8 @@ export class S3UnderFileSystem implements UnderFileSystem {
     }
     await this.#requireNoFile(`/${to}`, to);
     if (!isBegun) await this.#requireNoDirectory(`/${to}`, to);
-    await rename.run(isFirst);
+    // A rename that removes its originals has made the new directory.
+    await rename.run(isFirst || (isBegun && !(await this.#isDirectory(to))));
   }
 
   /**

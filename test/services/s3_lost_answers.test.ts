@@ -5,11 +5,13 @@
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, before, describe, test } from "node:test";
-import { S3Bucket } from "../../src/ufs/s3_client.ts";
+import { S3Bucket, type S3Options } from "../../src/ufs/s3_client.ts";
 import { S3UnderFileSystem } from "../../src/ufs/s3_ufs.ts";
 import { ACCESS_KEY, S3Server, SECRET_KEY } from "./s3_servers.ts";
 
@@ -19,6 +21,8 @@ if (why !== null && process.env["ROCKPOOL_REQUIRE_GO"] === "1")
 const COPY = /x-id=CopyObject/;
 const REMOVAL = /^POST .*\?delete/;
 const ERROR = "<Error><Code>InternalError</Code><Message>Try again</Message></Error>\n";
+const PROLOG = '<?xml version="1.0" encoding="UTF-8"?>\n';
+const PAGE = "<!DOCTYPE html><html><body>Back soon</body></html>";
 
 /** Passes a call on to the server. */
 type Send = () => Promise<IncomingMessage>;
@@ -32,7 +36,10 @@ describe("lost answers of S3", { skip: why === null ? false : `NOT RUN: ${why}` 
   let server: S3Server;
   let store: S3UnderFileSystem;
   let others: S3Bucket;
+  let through: S3Options;
   let fault: Fault | null = null;
+  /** The `If-None-Match` of the last copy. */
+  let condition: string | undefined;
   const proxy = createServer((asked, answer) => {
     pass(asked, answer).catch(() => answer.destroy());
   });
@@ -45,6 +52,7 @@ describe("lost answers of S3", { skip: why === null ? false : `NOT RUN: ${why}` 
       const passed = request({ ...target, method, path, headers }).end(body);
       return (await once(passed, "response"))[0] as IncomingMessage; // as documented
     };
+    if (COPY.test(path ?? "")) condition = headers["if-none-match"];
     const due = fault;
     if (due?.call.test(`${method} ${path} ${body}`)) {
       fault = null;
@@ -63,7 +71,8 @@ describe("lost answers of S3", { skip: why === null ? false : `NOT RUN: ${why}` 
       credentials: { accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY },
     };
     others = new S3Bucket({ ...options, endpoint: server.endpoint });
-    store = new S3UnderFileSystem("/", { ...options, endpoint: `http://127.0.0.1:${port}` });
+    through = { ...options, endpoint: `http://127.0.0.1:${port}` };
+    store = new S3UnderFileSystem("/", through);
   });
   after(async () => {
     proxy.closeAllConnections();
@@ -118,6 +127,37 @@ describe("lost answers of S3", { skip: why === null ? false : `NOT RUN: ${why}` 
     }
   });
 
+  for (const [name, body] of Object.entries({
+    prolog: `${PROLOG}  `,
+    page: PAGE,
+  }))
+    test(`an answer with the status 200 and no result is no success: ${name}`, async () => {
+      await put(`${name}/a`, "one");
+      await put(`${name}/c`, "two");
+      answerWith(COPY, body);
+      await store.rename(`/${name}/a`, `/${name}/b`);
+      assert.deepEqual(await texts(`${name}/a`, `${name}/b`), [null, "one"]);
+      answerWith(/list-type/, body);
+      assert.equal((await store.list(`/${name}`))?.length, 2);
+      answerWith(REMOVAL, body);
+      await store.remove(`/${name}`, true);
+      assert.deepEqual(await texts(`${name}/b`, `${name}/c`), [null, null]);
+    });
+
+  test("an answer that breaks off is asked for again", async () => {
+    await put("broken/a", "one");
+    fault = { call: COPY, act: (_send, answer) => answer.write(PROLOG, () => answer.destroy()) };
+    await store.rename("/broken/a", "/broken/b");
+    assert.deepEqual(await texts("broken/a", "broken/b"), [null, "one"]);
+  });
+
+  test("a repeated copy accepts the object that the first one has made", async () => {
+    await put("own/a", "one");
+    loseAnswer(COPY, "own/other");
+    await store.rename("/own/a", "/own/b");
+    assert.deepEqual(await texts("own/a", "own/b"), [null, "one"]);
+  });
+
   test("a late copy does not take the next file of the old name", async () => {
     await put("late/a", "one");
     const arrive = delay(COPY);
@@ -125,6 +165,39 @@ describe("lost answers of S3", { skip: why === null ? false : `NOT RUN: ${why}` 
     await put("late/a", "two");
     await arrive();
     assert.deepEqual(await texts("late/a", "late/b"), ["two", "one"]);
+  });
+
+  test("a copy keeps its condition after a passing error with the status 400", async () => {
+    await put("timed/a", "one");
+    let arrive = async (): Promise<void> => assert.fail("The copy was not refused");
+    const act = (_send: Send, answer: ServerResponse) => {
+      arrive = delay(COPY);
+      answer.writeHead(400).end("<Error><Code>ExpiredToken</Code></Error>");
+    };
+    fault = { call: COPY, act };
+    await assert.rejects(store.rename("/timed/a", "/timed/b"), /ExpiredToken/);
+    await store.rename("/timed/a", "/timed/b");
+    await put("timed/a", "two");
+    await arrive();
+    assert.deepEqual(await texts("timed/a", "timed/b"), ["two", "one"]);
+  });
+
+  test("a refused copy gives up the condition on its original first", async () => {
+    await put("refused/a", "one");
+    const body = "<Error><Code>NotImplemented</Code></Error>";
+    fault = { call: COPY, act: (_send, answer) => answer.writeHead(501).end(body) };
+    await store.rename("/refused/a", "/refused/b");
+    assert.equal(condition, "*");
+  });
+
+  test("a failed condition within the status 200 counts as one with 412", async () => {
+    await put("within/a", "one");
+    answerWith(COPY, "<Error><Code>PreconditionFailed</Code></Error>");
+    await new S3UnderFileSystem("/", { ...through, attemptsMax: 1 }).rename(
+      "/within/a",
+      "/within/b",
+    );
+    assert.deepEqual(await texts("within/a", "within/b"), [null, "one"]);
   });
 
   test("a repeated copy spares what others have written since the first one", async () => {
@@ -142,6 +215,43 @@ describe("lost answers of S3", { skip: why === null ? false : `NOT RUN: ${why}` 
     assert.deepEqual(await texts("removed/a", "removed/b"), ["theirs", null]);
   });
 
+  test("a repeated removal spares a file that has replaced one without an etag", async () => {
+    for (const names of [["a"], ["a", "b"]]) {
+      const key = `untagged${names.length}`;
+      const folder = join(server.folder("under"), key);
+      mkdirSync(folder);
+      for (const name of names) writeFileSync(join(folder, name), name);
+      loseAnswer(/^DELETE|^POST .*\?delete/, `${key}/a`);
+      await store.remove(`/${key}`, true);
+      assert.deepEqual(await texts(`${key}/a`, `${key}/b`), ["theirs", null]);
+    }
+  });
+
+  test("a file that takes an old name after a lost removal does not replace the moved one", async () => {
+    await put("reused/from/", "");
+    await put("reused/from/a", "one");
+    await put("reused/from/b", "two");
+    loseAnswer(REMOVAL, "reused/from/a");
+    await store.rename("/reused/from", "/reused/to");
+    assert.deepEqual(await texts("reused/from/a", "reused/to/a"), ["theirs", "one"]);
+  });
+
+  test("a new rename does not replace what a dropped one has moved", async () => {
+    await put("dropped/from/a", "one");
+    await put("dropped/from/b", "two");
+    const confirm = async () => {
+      if ((await others.head("dropped/from/a")) === null) throw new Error("dropped");
+    };
+    await assert.rejects(store.rename("/dropped/from", "/dropped/to", { confirm }), /dropped$/);
+    await put("dropped/from/a", "three");
+    for (const isFirst of [true, false])
+      await assert.rejects(store.rename("/dropped/from", "/dropped/to", { isFirst }), /keep both/);
+    assert.deepEqual(await texts("dropped/from/a", "dropped/to/a"), ["three", "one"]);
+    await others.remove("dropped/to/a");
+    await store.rename("/dropped/from", "/dropped/to");
+    assert.deepEqual(await texts("dropped/to/a", "dropped/to/b"), ["three", "two"]);
+  });
+
   test("a late note of a rename does not stop the next one with the same names", async () => {
     await put("noted/from/a", "one");
     const arrive = delay(/^PUT .*tmp\.rename.* 1[0-9a-f]+r$/);
@@ -149,7 +259,7 @@ describe("lost answers of S3", { skip: why === null ? false : `NOT RUN: ${why}` 
     await arrive();
     await store.remove("/noted/to", true);
     await put("noted/from/b", "two");
-    await store.rename("/noted/from", "/noted/to", { isFirst: true });
+    await store.rename("/noted/from", "/noted/to"); // the first attempt may not reach the store
     assert.deepEqual(await texts("noted/from/b", "noted/to/b"), [null, "two"]);
   });
 });
