@@ -6,7 +6,8 @@
  *     with noredirect=true: {"Location": "http://DATANODE/…"}, where the bytes are sent to or read from
  *
  * - One of several name nodes is active. A standby answers StandbyException, and then the next one
- *   is asked. The name node that answered last is asked first.
+ *   is asked. So it is after the answer of an observer (`hdfs_observers.ts`). The name node that
+ *   answered last is asked first.
  * - A call is tried again, with growing pauses, if it never reached a name node, only reads, or may
  *   be repeated. For other changes whose answer was lost, `UnknownOutcome` is thrown, and the
  *   caller finds out what happened.
@@ -27,6 +28,7 @@ import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../c
 import { pauseAfter } from "./attempts.ts";
 import { originOf } from "./hadoop_site.ts";
 import { HdfsLogin, type KerberosLogin } from "./hdfs_login.ts";
+import { HdfsObservers, STATE_BEAN } from "./hdfs_observers.ts";
 import { LostDataNodes } from "./lost_data_nodes.ts";
 
 export type WebHdfsOptions = {
@@ -97,6 +99,8 @@ const JSON_BYTES_MAX = 64 * 1024 * 1024;
 const ATTEMPTS_MAX = 8;
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 3000;
+/** How long the state of a name node counts. With Kerberos each question is a login. */
+const STATE_MS = { plain: 1000, kerberos: 10_000 };
 
 /** The answer to a change was lost, so it is not known whether it was carried out. */
 export class UnknownOutcome extends RockpoolError {
@@ -107,6 +111,10 @@ export class UnknownOutcome extends RockpoolError {
 
 type Verb = "GET" | "PUT" | "POST" | "DELETE";
 export type Parameters = Readonly<Record<string, string | number | boolean>>;
+type Answer =
+  | { readonly kind: "answer"; readonly status: number; readonly value: unknown }
+  /** `refused`: the call was not carried out. `lost`: it may have been. */
+  | { readonly kind: "refused" | "lost"; readonly why: string };
 
 export class WebHdfsClient {
   readonly #options: WebHdfsOptions;
@@ -116,6 +124,7 @@ export class WebHdfsClient {
     async () => (await this.bean("Hadoop:service=NameNode,name=NameNodeInfo"))["LiveNodes"],
   );
   readonly #login: HdfsLogin | null;
+  readonly #observers: HdfsObservers;
   readonly #ca: string | undefined;
   /** Index of the name node to ask first. */
   #active = 0;
@@ -126,6 +135,8 @@ export class WebHdfsClient {
     const { caFile = null } = options;
     this.#login = kerberos === null ? null : new HdfsLogin(kerberos, caFile);
     this.#ca = caFile === null ? undefined : readFileSync(caFile, "utf8");
+    const keptMs = kerberos === null ? STATE_MS.plain : STATE_MS.kerberos;
+    this.#observers = new HdfsObservers((nameNode) => this.#stateOf(nameNode), keptMs);
   }
 
   get silenceMaxMs(): number {
@@ -177,13 +188,29 @@ export class WebHdfsClient {
 
   /** Reads a management bean (JMX) of a name node. */
   async bean(name: string): Promise<Record<string, unknown>> {
-    const target = `/jmx?${new URLSearchParams({ qry: name })}`;
+    const target = beanPage(name);
     const answer =
       this.#login === null
         ? await this.#anywhere("measure", "GET", target, true)
         : parsed(await this.#login.page(this.#options.nameNodes, target));
-    const beans = objectOf(answer)["beans"];
-    return objectOf(Array.isArray(beans) ? beans[0] : null);
+    return beanIn(answer);
+  }
+
+  async #stateOf(nameNode: string): Promise<unknown> {
+    const path = beanPage(STATE_BEAN);
+    if (this.#login !== null)
+      return beanIn(parsed(await this.#login.page([nameNode], path)))["State"];
+    const answer = await this.#ask(new URL(originOf(nameNode)), { method: "GET", path });
+    return answer.kind === "answer" ? beanIn(answer.value)["State"] : undefined;
+  }
+
+  /** The answer of a name node, unless it is an observer among several. */
+  async #askActive(nameNode: string, method: Verb, path: string): Promise<Answer> {
+    const answer = await this.#ask(new URL(originOf(nameNode)), { method, path });
+    const mayLag =
+      answer.kind === "answer" && method === "GET" && this.#options.nameNodes.length > 1;
+    const isLagging = mayLag && (await this.#observers.has(nameNode));
+    return isLagging ? { kind: "refused", why: "it is an observer" } : answer;
   }
 
   /** Asks one name node after the other until one carries out the call or refuses it. */
@@ -199,9 +226,10 @@ export class WebHdfsClient {
       const { nameNodes } = this.#options;
       const at = this.#active % nameNodes.length;
       const nameNode = nameNodes[at] ?? "";
-      const answer = await this.#ask(new URL(originOf(nameNode)), { method: verb, path: target });
+      const answer = await this.#askActive(nameNode, verb, target);
       if (answer.kind === "answer") return this.#judge(what, answer.status, answer.value);
       last = `${nameNode}: ${answer.why}`;
+      this.#observers.forget(nameNode);
       // The next call begins with the next name node, too: one that hangs would hang again.
       if (this.#active % nameNodes.length === at) this.#active = at + 1;
       if (answer.kind === "lost" && !mayRepeat)
@@ -226,14 +254,7 @@ export class WebHdfsClient {
     });
   }
 
-  async #ask(
-    server: URL,
-    what: { readonly method: Verb; readonly path: string },
-  ): Promise<
-    | { readonly kind: "answer"; readonly status: number; readonly value: unknown }
-    /** `refused`: the call was not carried out. `lost`: it may have been. */
-    | { readonly kind: "refused" | "lost"; readonly why: string }
-  > {
+  async #ask(server: URL, what: { readonly method: Verb; readonly path: string }): Promise<Answer> {
     let isSent = false;
     try {
       // `path` is sent as it is, while a URL would drop "." and "..".
@@ -380,6 +401,15 @@ export function parsed(text: string): unknown {
 /** Any JSON value as an object; an empty one if it is none. */
 export function objectOf(value: unknown): Record<string, unknown> {
   return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : {};
+}
+
+function beanPage(name: string): string {
+  return `/jmx?${new URLSearchParams({ qry: name })}`;
+}
+
+function beanIn(page: unknown): Record<string, unknown> {
+  const beans = objectOf(page)["beans"];
+  return objectOf(Array.isArray(beans) ? beans[0] : null);
 }
 
 function exceptionOf(value: unknown): { readonly name: string; readonly message: string } | null {

@@ -324,6 +324,19 @@ describe("HDFS with two name nodes", { skip }, () => {
     assert.equal((await get(ufsOf(servers), "/after")).length, 1000);
   });
 
+  test("an observer that lags is not believed, so renames and removals are done", async (context) => {
+    servers.makeInto("nn1", "Observer");
+    context.after(() => servers.makeInto("nn1", "Standby"));
+    // The observer learns of these files when the active name node ends its log, after minutes.
+    const writer = ufsOf(servers);
+    for (const name of ["a", "b"]) await put(writer, `/observed/${name}`, pattern(10));
+    // A new store asks nn1 first.
+    assert.equal(await ufsOf(servers).remove("/observed/a", false), true);
+    await ufsOf(servers).rename("/observed/b", "/observed/c");
+    const names = (await ufsOf(servers).list("/observed"))?.map(({ name }) => name);
+    assert.deepEqual(names, ["c"]);
+  });
+
   test("a log goes on while name nodes change places, and each of its objects is made once", async () => {
     servers.failOver("nn2", "nn1");
     const stores = [logOf(servers, "/log"), logOf(servers, "/log")] as const;

@@ -151,6 +151,11 @@ export class HdfsServers {
     this.#tool(HA_ADMIN, "-transitionToActive", to);
   }
 
+  /** Gives a name node that is not active another role. */
+  makeInto(name: string, role: "Observer" | "Standby"): void {
+    this.#tool(HA_ADMIN, `-transitionTo${role}`, name);
+  }
+
   async stop(): Promise<void> {
     for (const child of this.#children.values()) {
       if (child.exitCode !== null || child.signalCode !== null) continue;
