@@ -98,6 +98,16 @@ test("calls go to the other name node when one hangs", async () => {
   assert.deepEqual([...hdfs.files.keys()], ["/a/new"]);
 });
 
+test("the reason of a standby does not hide that of the active name node", async () => {
+  const refuse = (exception: string) =>
+    serve((_, answer) =>
+      answer.writeHead(403).end(JSON.stringify({ RemoteException: { exception } })),
+    );
+  const nameNodes = [await refuse("SafeModeException"), await refuse("StandbyException")];
+  const ufs = new HdfsUnderFileSystem("/", { nameNodes, user: "u", uri: "hdfs://fake" });
+  await assert.rejects(ufs.setMode("/a", 0o600), /SafeModeException; .*StandbyException/);
+});
+
 test("a file whose creation fails leaves no temporary file, also when the data node makes it late", async () => {
   const { hdfs, ufs } = await start();
   hdfs.creations.push("hidden");

@@ -221,14 +221,15 @@ export class WebHdfsClient {
     mayRepeat: boolean,
     attemptsMax = ATTEMPTS_MAX,
   ): Promise<unknown> {
-    let last = "";
+    const reasons = new Map<string, string>();
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const { nameNodes } = this.#options;
       const at = this.#active % nameNodes.length;
       const nameNode = nameNodes[at] ?? "";
       const answer = await this.#askActive(nameNode, verb, target);
       if (answer.kind === "answer") return this.#judge(what, answer.status, answer.value);
-      last = `${nameNode}: ${answer.why}`;
+      const last = `${nameNode}: ${answer.why}`;
+      reasons.set(nameNode, last);
       this.#observers.forget(nameNode);
       // The next call begins with the next name node, too: one that hangs would hang again.
       if (this.#active % nameNodes.length === at) this.#active = at + 1;
@@ -240,7 +241,7 @@ export class WebHdfsClient {
     }
     throw new RockpoolError(
       "UNAVAILABLE",
-      `Cannot ${what} in ${this.uri}: no name node does it (${last})`,
+      `Cannot ${what} in ${this.uri}: no name node does it (${[...reasons.values()].join("; ")})`,
       REMEDIES.UNAVAILABLE,
     );
   }
