@@ -9,34 +9,63 @@
 /** The bean whose `State` is "active", "standby" or "observer". */
 export const STATE_BEAN = "Hadoop:service=NameNode,name=NameNodeStatus";
 
+/** Gives no text, or rejects, when the server does not tell its state. */
+type AskState = (nameNode: string) => Promise<unknown>;
 type Verdict = { readonly isObserver: Promise<boolean>; untilMs: number };
 
 export class HdfsObservers {
-  readonly #askState: (nameNode: string) => Promise<unknown>;
+  readonly #nameNodes: readonly string[];
+  readonly #askState: AskState;
   readonly #keptMs: number;
   readonly #verdicts = new Map<string, Verdict>();
+  /** The state that each name node told last. */
+  readonly #told = new Map<string, string>();
+  #wereAllAsked = false;
 
   /** @param keptMs how long an answer counts */
-  constructor(askState: (nameNode: string) => Promise<unknown>, keptMs: number) {
+  constructor(nameNodes: readonly string[], askState: AskState, keptMs: number) {
+    this.#nameNodes = nameNodes;
     this.#askState = askState;
     this.#keptMs = keptMs;
   }
 
-  /** False also for a server that does not tell its state, as a gateway. */
-  has(nameNode: string): Promise<boolean> {
-    const known = this.#verdicts.get(nameNode);
-    if (known !== undefined && performance.now() < known.untilMs) return known.isObserver;
-    const asked = this.#askState(nameNode).finally(() => {
-      verdict.untilMs = performance.now() + this.#keptMs;
-    });
-    const isObserver = asked.then((state) => state === "observer");
-    const verdict: Verdict = { isObserver, untilMs: Infinity };
-    this.#verdicts.set(nameNode, verdict);
-    return isObserver;
+  /** True also for a standby: it may have been an observer when it answered. Never rejects. */
+  async has(nameNode: string): Promise<boolean> {
+    const { isObserver } = this.#verdictOn(nameNode);
+    // Gateways never tell a state, and may be slow to refuse: no call waits for them again.
+    return this.#wereAllAsked && this.#told.size === 0 ? false : isObserver;
   }
 
   /** Called when a name node has not done a call: it may be changing its role. */
   forget(nameNode: string): void {
     this.#verdicts.delete(nameNode);
+  }
+
+  #verdictOn(nameNode: string): Verdict {
+    const known = this.#verdicts.get(nameNode);
+    if (known !== undefined && performance.now() < known.untilMs) return known;
+    const isObserver = this.#judge(nameNode).finally(() => {
+      verdict.untilMs = performance.now() + this.#keptMs;
+    });
+    const verdict: Verdict = { isObserver, untilMs: Infinity };
+    this.#verdicts.set(nameNode, verdict);
+    return verdict;
+  }
+
+  async #judge(nameNode: string): Promise<boolean> {
+    const state = await this.#stateOf(nameNode);
+    if (state !== null) return state === "observer" || state === "standby";
+    const others = this.#nameNodes.filter((other) => other !== nameNode);
+    const states = await Promise.all(others.map((other) => this.#stateOf(other)));
+    this.#wereAllAsked = true;
+    return states.includes("active") || this.#told.get(nameNode) === "observer";
+  }
+
+  async #stateOf(nameNode: string): Promise<string | null> {
+    // A login may fail while the token that calls use is still good.
+    const state = await this.#askState(nameNode).catch(() => null);
+    if (typeof state !== "string") return null;
+    this.#told.set(nameNode, state);
+    return state;
   }
 }

@@ -93,6 +93,7 @@ const OF_THE_MOMENT =
 /** Calls that may be repeated without harm. CREATE, as used here, only names a data node. */
 const REPEATABLE = /^(CREATE|MKDIRS|SETOWNER|SETPERMISSION)$/;
 
+const WEBHDFS = "/webhdfs/v1";
 const SILENCE_MAX_MS = 20_000;
 const SOCKETS_MAX = 64;
 const JSON_BYTES_MAX = 64 * 1024 * 1024;
@@ -136,7 +137,7 @@ export class WebHdfsClient {
     this.#login = kerberos === null ? null : new HdfsLogin(kerberos, caFile);
     this.#ca = caFile === null ? undefined : readFileSync(caFile, "utf8");
     const keptMs = kerberos === null ? STATE_MS.plain : STATE_MS.kerberos;
-    this.#observers = new HdfsObservers((nameNode) => this.#stateOf(nameNode), keptMs);
+    this.#observers = new HdfsObservers(options.nameNodes, (one) => this.#stateOf(one), keptMs);
   }
 
   get silenceMaxMs(): number {
@@ -169,7 +170,7 @@ export class WebHdfsClient {
     const ask = (identity: Readonly<Record<string, string>>) => {
       const query = new URLSearchParams({ op, ...identity });
       for (const [name, value] of Object.entries(parameters)) query.set(name, String(value));
-      const target = `/webhdfs/v1${encoded}?${query}`;
+      const target = `${WEBHDFS}${encoded}?${query}`;
       return this.#anywhere(`${op} ${path}`, verb, target, mayRepeat, attemptsMax);
     };
     const login = this.#login;
@@ -207,10 +208,13 @@ export class WebHdfsClient {
   /** The answer of a name node, unless it is an observer among several. */
   async #askActive(nameNode: string, method: Verb, path: string): Promise<Answer> {
     const answer = await this.#ask(new URL(originOf(nameNode)), { method, path });
+    if (answer.kind !== "answer" || this.#options.nameNodes.length === 1) return answer;
+    // An observer does not know a new token either, and says so before it refuses a change.
     const mayLag =
-      answer.kind === "answer" && method === "GET" && this.#options.nameNodes.length > 1;
+      (method === "GET" && path.startsWith(WEBHDFS)) ||
+      OLD_TOKEN.test(exceptionOf(answer.value)?.message ?? "");
     const isLagging = mayLag && (await this.#observers.has(nameNode));
-    return isLagging ? { kind: "refused", why: "it is an observer" } : answer;
+    return isLagging ? { kind: "refused", why: "it is an observer, or not active" } : answer;
   }
 
   /** Asks one name node after the other until one carries out the call or refuses it. */

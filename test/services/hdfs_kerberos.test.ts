@@ -22,7 +22,7 @@ describe("HDFS with Kerberos", { skip: why === null ? false : `NOT RUN: ${why}` 
 
   before(async () => {
     kdc = await KerberosServer.start();
-    hdfs = await HdfsServers.start(1, 1, kdc);
+    hdfs = await HdfsServers.start(2, 1, kdc);
   });
   after(async () => {
     await hdfs?.stop();
@@ -30,7 +30,11 @@ describe("HDFS with Kerberos", { skip: why === null ? false : `NOT RUN: ${why}` 
   });
 
   /** A store as a master with these properties opens it. */
-  function storeAt(folder: string, properties: Readonly<Record<string, string>>): UnderFileSystem {
+  function storeAt(
+    folder: string,
+    properties: Readonly<Record<string, string>>,
+    uri = hdfs.uri,
+  ): UnderFileSystem {
     const assignments = Object.entries({
       "alluxio.underfs.hdfs.configuration": hdfs.siteFile,
       "alluxio.hadoop.security.krb5.conf": kdc.krb5Conf,
@@ -38,7 +42,7 @@ describe("HDFS with Kerberos", { skip: why === null ? false : `NOT RUN: ${why}` 
       ...properties,
     }).map(([name, value]) => ({ name, value, origin: "test" }));
     const configuration = createConfiguration([{ source: "SITE_PROPERTY", assignments }]);
-    return UnderStores.of(configuration).at(`${hdfs.uri}${folder}`);
+    return UnderStores.of(configuration).at(`${uri}${folder}`);
   }
 
   const login = () => ({
@@ -74,6 +78,13 @@ describe("HDFS with Kerberos", { skip: why === null ? false : `NOT RUN: ${why}` 
     const asked = url.replace("GETDELEGATIONTOKEN", `GETFILESTATUS&delegation=${token}`);
     while (!kdc.get(asked).includes("InvalidToken")) await delay(100); // younger than the store's
     assert.equal(await ufs.status("/none"), null);
+  });
+
+  test("an observer, which does not know new tokens, is passed over by changes and reads", async () => {
+    hdfs.makeInto("nn2", "Observer");
+    const observerFirst = `swebhdfs://${[...hdfs.httpAddresses].reverse().join(",")}`;
+    await storeAt("/", login(), observerFirst).setMode("/", 0o751);
+    assert.equal((await storeAt("/", login(), observerFirst).status("/"))?.mode, 0o751);
   });
 
   test("without a login, or with a wrong one, the error says what to do", async () => {

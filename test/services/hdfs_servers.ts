@@ -7,6 +7,7 @@ import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import {
   closeSync,
+  cpSync,
   mkdirSync,
   mkdtempSync,
   openSync,
@@ -179,13 +180,15 @@ export class HdfsServers {
     for (const name of ["conf", ...[...this.#dataNodes, ...this.#nameNodes].map(({ id }) => id)])
       this.#configure(name);
     this.#java("nn1", [NAME_NODE, "-format", "-force", "-nonInteractive"]);
+    // What `-bootstrapStandby` does, without one more JVM that must trust the certificate.
+    if (this.#isHa)
+      cpSync(join(this.#dir, "names-nn1"), join(this.#dir, "names-nn2"), { recursive: true });
     this.#spawn("nn1", NAME_NODE);
     if (this.#isHa) {
       await this.#until(
         "nn1 answers",
         async () => (await this.#bean(0, "NameNodeStatus")) !== null,
       );
-      this.#java("nn2", [NAME_NODE, "-bootstrapStandby", "-force", "-nonInteractive"]);
       this.#spawn("nn2", NAME_NODE);
       await this.#until(
         "nn2 answers",
@@ -248,7 +251,10 @@ export class HdfsServers {
   }
 
   #java(name: string, words: readonly string[]): void {
+    const kdc = this.#kdc;
+    const login = kdc === null ? {} : { KRB5PRINCIPAL: kdc.principal, KRB5KEYTAB: kdc.keytab };
     execFileSync("java", [...this.#flags, "-cp", this.#classPath(name), ...words], {
+      env: { ...process.env, ...login },
       stdio: "ignore",
     });
   }
@@ -337,7 +343,10 @@ export class HdfsServers {
       ...Object.fromEntries(
         this.#nameNodes.flatMap(({ id, rpcPort, httpPort }) => [
           [`dfs.namenode.rpc-address.ha.${id}`, `${this.#host}:${rpcPort}`],
-          [`dfs.namenode.http-address.ha.${id}`, `${this.#host}:${httpPort}`],
+          [
+            `dfs.namenode.${this.#kdc === null ? "http" : "https"}-address.ha.${id}`,
+            `${this.#host}:${httpPort}`,
+          ],
         ]),
       ),
       "dfs.namenode.shared.edits.dir": `file://${this.#dir}/shared`,

@@ -1,0 +1,74 @@
+/** Tests with fake name nodes whose page `/jmx` fails in ways that real ones do not on demand. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { after, test } from "node:test";
+import { HdfsObservers } from "./hdfs_observers.ts";
+import { WebHdfsClient } from "./webhdfs_client.ts";
+
+type Page = (response: ServerResponse) => void;
+
+const tells =
+  (State: string): Page =>
+  (response) =>
+    response.end(JSON.stringify({ beans: [{ State }] }));
+const FAILURES: Readonly<Record<string, Page>> = {
+  hangs: () => {},
+  breaks: (response) => response.destroy(),
+  forbidden: (response) => response.writeHead(403).end(),
+  overloaded: (response) => response.writeHead(503).end(),
+  html: (response) => response.end("<html>Log in</html>"),
+};
+
+/** A name node that answers each call with its name. @returns host:port */
+async function serve(name: string, jmx: Page): Promise<string> {
+  const server = createServer(({ url = "" }, response) =>
+    url.startsWith("/jmx") ? jmx(response) : response.end(JSON.stringify(name)),
+  );
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  after(() => {
+    server.closeAllConnections();
+    server.close();
+  });
+  const { port } = server.address() as AddressInfo; // it listens on TCP
+  return `127.0.0.1:${port}`;
+}
+
+async function whoAnswers(first: Page, second: Page): Promise<unknown> {
+  const nameNodes = [await serve("first", first), await serve("second", second)];
+  const client = new WebHdfsClient({ nameNodes, user: "u", uri: "hdfs://fake", silenceMaxMs: 500 });
+  return client.call("GET", "/a", "GETFILESTATUS");
+}
+
+test("a name node that does not tell its state is believed unless another one is active", async () => {
+  for (const [how, fails] of Object.entries(FAILURES)) {
+    assert.equal(await whoAnswers(fails, tells("active")), "second", how);
+    assert.equal(await whoAnswers(fails, tells("observer")), "first", how);
+  }
+});
+
+test("a name node that is a standby right after its answer is not believed", async () => {
+  assert.equal(await whoAnswers(tells("standby"), tells("active")), "second");
+});
+
+test("when questions for the state fail, an observer stays one, and reads of others go on", async () => {
+  let isBroken = false;
+  const ask = async (nameNode: string) => {
+    if (isBroken) throw new Error("ENOSPC");
+    return nameNode;
+  };
+  const observers = new HdfsObservers(["observer", "active"], ask, 0);
+  assert.equal(await observers.has("observer"), true);
+  isBroken = true;
+  assert.equal(await observers.has("observer"), true);
+  assert.equal(await observers.has("active"), false);
+});
+
+test("only the first call waits for servers that never tell their state", async () => {
+  let answer = Promise.resolve(undefined);
+  const observers = new HdfsObservers(["a", "b"], () => answer, 0);
+  assert.equal(await observers.has("a"), false);
+  answer = new Promise(() => {});
+  assert.equal(await observers.has("a"), false);
+});
