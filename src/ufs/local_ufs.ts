@@ -45,6 +45,7 @@ import {
 } from "./local_places.ts";
 import { LocalReader, versionOf } from "./local_reader.ts";
 import { spaceOf } from "./local_space.ts";
+import { syncPlace } from "./local_sync.ts";
 import { LocalWriter } from "./local_writer.ts";
 import { LostCalls, type MountLook, type StepCheck } from "./lost_calls.ts";
 import { StoreLanes } from "./store_lanes.ts";
@@ -545,6 +546,12 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       await this.#locateToChange(path);
       return left;
     });
+  }
+
+  async sync(path: string): Promise<void> {
+    await this.#inTurn("sync", path, async () =>
+      syncPlace(this.#root, await this.#locateToChange(path)),
+    );
   }
 
   async setMode(path: string, mode: number): Promise<void> {

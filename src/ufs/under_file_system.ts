@@ -243,6 +243,11 @@ export interface UnderFileSystem {
    * path of an unknown entry that stays; null when there is none
    */
   removeKnown(path: string, known: KnownDirectory): Promise<string | null>;
+  /**
+   * Makes durable what can be seen at a path, or that nothing is there. Missing in stores that show
+   * only durable changes.
+   */
+  sync?(path: string): Promise<void>;
   setMode(path: string, mode: number): Promise<void>;
   /**
    * Changes owner and group; "" leaves one as it is. Stores that cannot change them ignore the

@@ -5,7 +5,15 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -118,5 +126,25 @@ describe("a power cut", { skip: reasonForNoDisk() }, () => {
     await files.setAttribute("/private", { mode: 0o600 });
     await cutAndStart(() => files.close());
     assert.equal(statSync(stored("/private")).mode & 0o777, 0o600);
+  });
+
+  test("keeps a rename that a repeated attempt has found done", async () => {
+    const [, , store] = disks;
+    assert.ok(store !== undefined);
+    const files = await connect();
+    await files.writeFile("/again/old/file", "text", { writeType: "THROUGH" });
+    await assert.rejects(files.getStatus("/again/new"));
+    store.cut();
+    const renamed = files.rename("/again/old", "/again/new");
+    await cluster.until("it has failed", () => /again\/old.*EIO/.test(cluster.log("master", 1)));
+    // As if that attempt had come as far as its sync.
+    cluster.kill("master", 1, "SIGSTOP");
+    await unmount(store);
+    store.mount();
+    renameSync(stored("/again/old"), stored("/again/new"));
+    cluster.kill("master", 1, "SIGCONT");
+    await renamed;
+    await cutAndStart(() => files.close());
+    assert.deepEqual(readdirSync(stored("/again")), ["new"]);
   });
 });

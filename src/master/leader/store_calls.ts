@@ -11,7 +11,13 @@ import { LIST_BATCH } from "../../common/limits.ts";
 import { isFinal } from "../../ufs/store_error.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { Confirm, UfsCopy, UfsMoving, UfsStatus } from "../../ufs/under_file_system.ts";
-import type { FileInode, Inode, IntentAction, MoveAction } from "../model/inode.ts";
+import {
+  type FileInode,
+  type Inode,
+  type IntentAction,
+  type MoveAction,
+  ufsPathsOf,
+} from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 import type { StoreVersion } from "../model/store_version.ts";
 import { keepTrying } from "./intent_answers.ts";
@@ -58,6 +64,7 @@ export class StoreCalls {
    * known one stays
    */
   async carryOut(action: IntentAction, attempt: Attempt): Promise<string> {
+    if (attempt.mayBeDone) await this.#syncPlaces(action);
     await attempt.confirm();
     switch (action.kind) {
       case "makeDirectory": {
@@ -87,6 +94,17 @@ export class StoreCalls {
       default:
         return unreachable(action);
     }
+  }
+
+  /** An earlier attempt may have ended before its sync, and what it did is not done again. */
+  async #syncPlaces(action: IntentAction): Promise<void> {
+    for (const ufsPath of ufsPathsOf(action))
+      try {
+        await this.#ufs(ufsPath).sync?.(pathWithinStore(ufsPath));
+      } catch (error) {
+        // The change itself decides what a refused path means.
+        if (!isFinal(error)) throw error;
+      }
   }
 
   async #move(move: MoveAction, attempt: Attempt): Promise<string> {

@@ -5,9 +5,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { SLOT_BYTES } from "../../common/limits.ts";
 import { writeBlockShape } from "../../rpc/write_messages.ts";
+import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
 import { withWorker } from "../worker_fixture.ts";
 
-test("writing a file again after a lost answer succeeds if the bytes are equal, and leaves other files alone", () =>
+test("writing a file again after a lost answer succeeds if the bytes are equal, and leaves other files alone", (t) =>
   withWorker(async ({ channel, ufsFolder }) => {
     const bytes = randomBytes(2 * SLOT_BYTES + 5);
     const command = (name: string) => ({
@@ -28,7 +29,9 @@ test("writing a file again after a lost answer succeeds if the bytes are equal, 
     const repeat = (name: string, content: Uint8Array) => write(name, content, true);
     const first = await write("f", bytes, false);
     assert.ok(first !== undefined);
+    const sync = t.mock.method(LocalUnderFileSystem.prototype, "sync");
     assert.equal(await repeat("f", bytes), first);
+    assert.equal(sync.mock.callCount(), 1, "the first worker may not have synced the name");
     await assert.rejects(write("f", bytes, false), { status: "ALREADY_EXISTS" });
     const others = [
       bytes.subarray(0, -1),

@@ -47,7 +47,7 @@ export async function openUfsSink(
 ): Promise<Sink> {
   const { ufs, path } = await mounts.locate(options?.mountId, options?.ufsPath, "write");
   const there = isRepeat ? await orNull(ufs.open(path)) : null;
-  if (there !== null) return compareWith(there, path);
+  if (there !== null) return compareWith(there, path, async () => ufs.sync?.(path));
   const create = ufs.create(path, {
     owner: options?.owner ?? "",
     group: options?.group ?? "",
@@ -88,7 +88,8 @@ function lookAgain(error: unknown): never {
   throw new RockpoolError("UNAVAILABLE", error.message, "Write the same again");
 }
 
-function compareWith(reader: UfsReader, path: string): Sink {
+/** @param sync makes the name durable, which the first worker may not have done */
+function compareWith(reader: UfsReader, path: string, sync: () => Promise<void>): Sink {
   const refuse = () =>
     new RockpoolError(
       "ALREADY_EXISTS",
@@ -107,6 +108,7 @@ function compareWith(reader: UfsReader, path: string): Sink {
     commit: async () => {
       const { lengthBytes: wholeBytes, fingerprint } = reader.version;
       if (wholeBytes !== lengthBytes) throw refuse();
+      await sync();
       return { offset: lengthBytes, contentHash: fingerprint };
     },
     abort: () => reader.close(),
