@@ -295,6 +295,7 @@ async function open(
   const access = options.areUsersChecked ? new CheckedAccess(leaderCalls, world) : OPEN_ACCESS;
   const shared = {
     ...{ access, store, slots, mounts, storeFiles, peers, committer, counters, onEvent },
+    leaderCalls,
     localWrites: new LocalWrites(timers),
   };
   const holders = new KnownHolders(leaderCalls, world);

@@ -8,9 +8,13 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { finished } from "node:stream/promises";
 import { after, before, describe, test } from "node:test";
+import type { FileOutStream } from "../../src/client/file_out_stream.ts";
 import type { WriteType } from "../../src/client/file_status.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
+import { ufsFileCommand } from "../../src/client/worker_write.ts";
 import { isRockpoolError } from "../../src/common/errors.ts";
+import { BlockWorker } from "../../src/proto/gen/block_worker.ts";
+import { openChannel } from "../../src/rpc/channel.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const BLOCK_BYTES = 256 * 1024;
@@ -132,6 +136,34 @@ describe("clients that overwrite one path", () => {
         assert.ok(!existsSync(join(cluster.dir, "underFSStorage", path)), path);
         assert.ok(!(await second.exists(path)), path);
       }
+    }
+  });
+
+  test("a removed file that an Alluxio client closes stays out of the store", async () => {
+    const [client] = clients;
+    assert.ok(client !== undefined);
+    const { rpcPort: port } = cluster.node("worker", 1);
+    const auth = { kind: "simple", user: cluster.user } as const;
+    const channel = openChannel({ host: "localhost", port, auth });
+    const writeAsAlluxio = async ({ status }: FileOutStream) => {
+      const call = await channel.bidi(BlockWorker.methods.WriteBlock);
+      call.send({ command: ufsFileCommand(status) });
+      call.send({ chunk: { data: Buffer.from("late") } });
+      call.end();
+      for await (const _ of call.responses);
+    };
+    const create = (path: string) => client.createFile(path, { writeType: "MUST_CACHE" });
+    const [kept, late] = [await create("/job/kept"), await create("/job/late")];
+    try {
+      await client.delete("/job/late");
+      await writeAsAlluxio(kept);
+      await assert.rejects(writeAsAlluxio(late), { status: "NOT_FOUND" });
+      assert.equal(readFileSync(join(cluster.dir, "underFSStorage/job/kept"), "utf8"), "late");
+      assert.ok(!existsSync(join(cluster.dir, "underFSStorage/job/late")));
+      await client.delete("/job", { isRecursive: true });
+    } finally {
+      await Promise.allSettled([kept, late].map((out) => finished(out.destroy())));
+      channel.close();
     }
   });
 });

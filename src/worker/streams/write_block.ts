@@ -24,11 +24,12 @@ import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/blo
 import { RequestType } from "../../proto/gen/block_worker.ts";
 import type { BidiHandler, CallContext } from "../../rpc/service.ts";
 import type { WriteMessage } from "../../rpc/write_messages.ts";
-import type { DataEvent, WorkerCounters } from "../api/worker_api.ts";
+import type { DataEvent, LeaderCalls, WorkerCounters } from "../api/worker_api.ts";
 import type { Committer } from "../masters/committer.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import type { BlockWriter } from "../store/block_writer.ts";
 import { ALLUXIO_WAIT_MAX_MS, WAIT_MAX_MS } from "../store/make_room.ts";
+import { requireAwaited } from "./awaited_file.ts";
 import { BlocksAlong } from "./blocks_along.ts";
 import type { DataAccess } from "./data_access.ts";
 import type { LocalWrites } from "./local_writes.ts";
@@ -39,6 +40,7 @@ import { openUfsSink, type Sink } from "./write_ufs_file.ts";
 export type WriteDeps = {
   readonly store: BlockStore;
   readonly mounts: Mounts;
+  readonly leaderCalls: Pick<LeaderCalls, "unary">;
   readonly committer: Pick<Committer, "commitWritten" | "isInDoubt">;
   /** The id by which the masters know this worker. */
   readonly workerId: () => Promise<bigint>;
@@ -75,6 +77,8 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
     let positionBytes = 0;
     let mayCommit = true;
     let isWithFile = false;
+    /** The file of an Alluxio client; Rockpool's look for theirs by themselves. */
+    let awaitedPath: string | undefined;
     deps.counters.writesActive++;
     try {
       for await (const message of requests) {
@@ -89,6 +93,7 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
           positionBytes = begun?.lengthBytes ?? 0;
           sink = begun?.sink ?? (await openSink(command, deps, wait, message.isRepeat === true));
           if (command?.type !== RequestType.UFS_FILE) continue;
+          if (mayCommit) awaitedPath = command.createUfsFileOptions?.ufsPath;
           const open = async (block: WriteRequestCommand) => {
             await checkWriter(block, context, deps.access);
             // A client that lost its worker sends the blocks before, too, perhaps to the same one.
@@ -116,6 +121,7 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
       }
       if (!mayCommit)
         throw new RockpoolError("CANCELLED", "The write was given up: its client did not commit");
+      if (awaitedPath !== undefined) await requireAwaited(deps.leaderCalls, context, awaitedPath);
       const [last, lastBlockWorkerId] = await Promise.all([
         sink?.commit(isWithFile),
         blocks?.commit(isWithFile),
