@@ -3,22 +3,25 @@
  * @module
  */
 import { constants } from "node:fs";
-import { lstat, open } from "node:fs/promises";
+import { open, realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { codeOf, RockpoolError } from "../common/errors.ts";
-import { synced } from "./held_folder.ts";
-import { nullIfNowhere } from "./local_errors.ts";
+import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
+import { isInside } from "./local_places.ts";
+import type { UfsSyncing } from "./under_file_system.ts";
 
-/** Syncs a file or folder, unless it may not be read. @returns false when it is missing */
-async function syncIfThere(path: string): Promise<boolean> {
-  const handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch((error) =>
-    codeOf(error) === "EACCES" ? "unreadable" : nullIfNowhere(error),
-  );
-  if (typeof handle === "string" || handle === null) return handle !== null;
+/** Answers that waiting does not change. EBADF: only what is open for writing can be synced. */
+const NOT_OFFERED = /^(EACCES|EPERM|EINVAL|EBADF|ENOSYS|ENOTSUP|EOPNOTSUPP)$/;
+
+/** Syncs a file or folder, if its file system allows that. @returns false when it is missing */
+async function syncIfThere(path: string, flags: number): Promise<boolean> {
   try {
-    await synced(handle);
+    const handle = await open(path, constants.O_RDONLY | flags);
+    await handle.sync().finally(() => handle.close());
     return true;
   } catch (error) {
+    if (leadsNowhere(error)) return false;
+    if (NOT_OFFERED.test(codeOf(error))) return true;
     // EROFS is no refusal here: a file system that has lost its disk may answer so.
     throw new RockpoolError(
       "UNAVAILABLE",
@@ -26,15 +29,25 @@ async function syncIfThere(path: string): Promise<boolean> {
       "It is tried again; check the under store",
       { cause: error },
     );
-  } finally {
-    await handle.close();
   }
 }
 
-/** Syncs what is at a path, and the nearest folder above it in the root. */
-export async function syncPlace(root: string, path: string): Promise<void> {
-  const stats = await lstat(path).catch(nullIfNowhere);
-  if (stats?.isFile() || stats?.isDirectory()) await syncIfThere(path);
-  for (let at = path; at !== root && at !== dirname(at); at = dirname(at))
-    if (await syncIfThere(dirname(at))) return;
+/** Syncs the file or folder that a path leads to, if it is inside the root. */
+async function syncTarget(root: string, path: string): Promise<void> {
+  const target = await realpath(path);
+  if (!isInside(await realpath(root), target)) return;
+  const stats = await stat(target);
+  if (stats.isFile() || stats.isDirectory()) await syncIfThere(target, constants.O_NONBLOCK);
+}
+
+/** Syncs what is at a path, the nearest folder above it, and the name of that folder. */
+export async function syncPlace(root: string, path: string, how: UfsSyncing): Promise<void> {
+  if (how.isNameOnly !== true) await syncTarget(root, path).catch(nullIfNowhere);
+  let folder = dirname(path);
+  while (!(await syncIfThere(folder, constants.O_DIRECTORY)) && folder !== "/")
+    folder = dirname(folder);
+  // `makeFolders` syncs each level before it makes the next, so only the last can be unsynced.
+  const above = dirname(folder);
+  const isMountPoint = (await stat(folder)).dev !== (await stat(above)).dev;
+  if (!isMountPoint) await syncIfThere(above, constants.O_DIRECTORY);
 }

@@ -63,6 +63,7 @@ import {
   type UfsReplacing,
   type UfsSpace,
   type UfsStatus,
+  type UfsSyncing,
   type UfsWriter,
   type UnderFileSystem,
 } from "./under_file_system.ts";
@@ -548,9 +549,9 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     });
   }
 
-  async sync(path: string): Promise<void> {
+  async sync(path: string, how: UfsSyncing = {}): Promise<void> {
     await this.#inTurn("sync", path, async () =>
-      syncPlace(this.#root, await this.#locateToChange(path)),
+      syncPlace(this.#root, await this.#locateToChange(path), how),
     );
   }
 

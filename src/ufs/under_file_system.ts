@@ -181,6 +181,11 @@ export type UfsSpace = {
   readonly freeBytes?: number;
 };
 
+export type UfsSyncing = {
+  /** Leaves out bytes, owner and mode: a file that cannot be synced can be renamed or removed. */
+  readonly isNameOnly?: boolean;
+};
+
 /**
  * Errors: RockpoolError NOT_FOUND, ALREADY_EXISTS, PERMISSION_DENIED, RESOURCE_EXHAUSTED (full),
  * UNAVAILABLE (try later).
@@ -247,7 +252,7 @@ export interface UnderFileSystem {
    * Makes durable what can be seen at a path, or that nothing is there. Missing in stores that show
    * only durable changes.
    */
-  sync?(path: string): Promise<void>;
+  sync?(path: string, how?: UfsSyncing): Promise<void>;
   setMode(path: string, mode: number): Promise<void>;
   /**
    * Changes owner and group; "" leaves one as it is. Stores that cannot change them ignore the

@@ -98,9 +98,12 @@ export class StoreCalls {
 
   /** An earlier attempt may have ended before its sync, and what it did is not done again. */
   async #syncPlaces(action: IntentAction): Promise<void> {
+    const { kind } = action;
+    const isNameOnly =
+      kind !== "makeDirectory" && kind !== "commitFile" && kind !== "setAttributes";
     for (const ufsPath of ufsPathsOf(action))
       try {
-        await this.#ufs(ufsPath).sync?.(pathWithinStore(ufsPath));
+        await this.#ufs(ufsPath).sync?.(pathWithinStore(ufsPath), { isNameOnly });
       } catch (error) {
         // The change itself decides what a refused path means.
         if (!isFinal(error)) throw error;
