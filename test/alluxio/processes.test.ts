@@ -15,6 +15,8 @@ import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
+import { ServiceType, ServiceVersionClientService } from "../../src/proto/gen/version.ts";
+import { openChannel } from "../../src/rpc/channel.ts";
 import { fetchJars, isRunnable } from "../interop/java_client.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 
@@ -56,6 +58,20 @@ function answers(port: number): Promise<boolean> {
     });
     socket.once("error", () => tell(false));
   });
+}
+
+async function servesJobWorkers(port: number): Promise<boolean> {
+  const channel = openChannel({ host: "localhost", port, auth: { kind: "none" } });
+  const serviceType = ServiceType.JOB_MASTER_WORKER_SERVICE;
+  try {
+    const { getServiceVersion } = ServiceVersionClientService.methods;
+    await channel.unary(getServiceVersion, { serviceType }, { deadlineMs: 2000 });
+    return true;
+  } catch {
+    return false;
+  } finally {
+    channel.close();
+  }
 }
 
 describe("Alluxio's own processes", { skip: why }, () => {
@@ -191,10 +207,14 @@ describe("Alluxio's own processes", { skip: why }, () => {
       "alluxio.master.journal.type": "UFS",
       "alluxio.master.journal.folder": join(folder, "job-journal"),
     };
-    const isUp = (name: string) => () => answers(ports[`alluxio.job.${name}.port`] ?? 0);
+    const portOf = (name: string) => ports[`alluxio.job.${name}.port`] ?? 0;
     // Its RPC port opens first without services, and a job worker that comes then ends.
-    await start(words("alluxio.master.AlluxioJobMaster", properties), isUp("master.web"));
-    await start(words("alluxio.worker.AlluxioJobWorker", properties), isUp("worker.rpc"));
+    await start(words("alluxio.master.AlluxioJobMaster", properties), () =>
+      servesJobWorkers(portOf("master.rpc")),
+    );
+    await start(words("alluxio.worker.AlluxioJobWorker", properties), () =>
+      answers(portOf("worker.rpc")),
+    );
     const bytes = randomBytes(PART_BYTES);
     const [source, copy] = [join(folder, "source"), join(folder, "copy")];
     await writeFile(source, bytes);
