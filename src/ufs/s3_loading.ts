@@ -56,8 +56,10 @@ export async function load(options: S3Options): Promise<Loaded> {
   const client = new sdk.S3Client(config);
   const { requestHandler } = client.config;
   const once = new sdk.S3Client({ ...config, requestHandler, maxAttempts: 1 });
-  for (const one of [client, once]) noticeErrors(one);
-  if (dialect !== null) for (const one of [client, once]) speak(sdk, one, dialect);
+  for (const one of [client, once]) {
+    noticeErrors(one);
+    if (dialect !== null) speak(sdk, one, dialect);
+  }
   return { sdk, client, once };
 }
 

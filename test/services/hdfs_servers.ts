@@ -180,7 +180,7 @@ export class HdfsServers {
     for (const name of ["conf", ...[...this.#dataNodes, ...this.#nameNodes].map(({ id }) => id)])
       this.#configure(name);
     this.#java("nn1", [NAME_NODE, "-format", "-force", "-nonInteractive"]);
-    // What `-bootstrapStandby` does, without one more JVM that must trust the certificate.
+    // The copy replaces `-bootstrapStandby`, whose JVM would have to trust the certificate.
     if (this.#isHa)
       cpSync(join(this.#dir, "names-nn1"), join(this.#dir, "names-nn2"), { recursive: true });
     this.#spawn("nn1", NAME_NODE);

@@ -26,7 +26,7 @@ const PAGE = "<!DOCTYPE html><html><body>Back soon</body></html>";
 
 /** Passes a call on to the server. */
 type Send = () => Promise<IncomingMessage>;
-/** What the proxy does with the next call whose method, URL and body match. */
+/** A fault of the proxy, for the next call whose method, URL and body match. */
 type Fault = {
   readonly call: RegExp;
   readonly act: (send: Send, answer: ServerResponse) => unknown;
@@ -97,7 +97,7 @@ describe("lost answers of S3", { skip: why === null ? false : `NOT RUN: ${why}` 
     fault = { call, act };
   }
 
-  /** Breaks the connection of a call. @returns what lets the call arrive after all */
+  /** Breaks the connection of a call. @returns a function that delivers the call late */
   function delay(call: RegExp): () => Promise<void> {
     let late: Send = () => assert.fail("There was no such call");
     const act = (send: Send, answer: ServerResponse) => {

@@ -90,9 +90,9 @@ export class TierMoves {
 
   /** Whether a move would give a block that survives a power cut to memory, which does not. */
   #endangers(entry: BlockEntry, to: number): boolean {
+    if (!this.#policy.isSynced || entry.isExpendable) return false;
     const { quotas } = this.#tiers;
-    const isOnlyOnDisk = !entry.isExpendable && quotas.mediumOf(entry.directory) !== MEMORY;
-    return this.#policy.isSynced && isOnlyOnDisk && quotas.mediumOf(to) === MEMORY;
+    return quotas.mediumOf(entry.directory) !== MEMORY && quotas.mediumOf(to) === MEMORY;
   }
 
   /** Open directories of higher tiers that a block may move to. */

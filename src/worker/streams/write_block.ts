@@ -29,12 +29,12 @@ import type { Committer } from "../masters/committer.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import type { BlockWriter } from "../store/block_writer.ts";
 import { ALLUXIO_WAIT_MAX_MS, WAIT_MAX_MS } from "../store/make_room.ts";
-import { requireAwaited } from "./awaited_file.ts";
 import { BlocksAlong } from "./blocks_along.ts";
 import type { DataAccess } from "./data_access.ts";
 import type { LocalWrites } from "./local_writes.ts";
 import type { Mounts } from "./mounts.ts";
 import { OverflowingWrite } from "./overflow_write.ts";
+import { requireInNamespace } from "./removed_file.ts";
 import { openUfsSink, type Sink } from "./write_ufs_file.ts";
 
 export type WriteDeps = {
@@ -78,7 +78,7 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
     let mayCommit = true;
     let isWithFile = false;
     /** The file of an Alluxio client; Rockpool's look for theirs by themselves. */
-    let awaitedPath: string | undefined;
+    let alluxioUfsPath: string | undefined;
     deps.counters.writesActive++;
     try {
       for await (const message of requests) {
@@ -93,7 +93,7 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
           positionBytes = begun?.lengthBytes ?? 0;
           sink = begun?.sink ?? (await openSink(command, deps, wait, message.isRepeat === true));
           if (command?.type !== RequestType.UFS_FILE) continue;
-          if (mayCommit) awaitedPath = command.createUfsFileOptions?.ufsPath;
+          if (mayCommit) alluxioUfsPath = command.createUfsFileOptions?.ufsPath;
           const open = async (block: WriteRequestCommand) => {
             await checkWriter(block, context, deps.access);
             // A client that lost its worker sends the blocks before, too, perhaps to the same one.
@@ -121,7 +121,8 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
       }
       if (!mayCommit)
         throw new RockpoolError("CANCELLED", "The write was given up: its client did not commit");
-      if (awaitedPath !== undefined) await requireAwaited(deps.leaderCalls, context, awaitedPath);
+      if (alluxioUfsPath !== undefined)
+        await requireInNamespace(deps.leaderCalls, context, alluxioUfsPath);
       const [last, lastBlockWorkerId] = await Promise.all([
         sink?.commit(isWithFile),
         blocks?.commit(isWithFile),

@@ -16,7 +16,7 @@ import type { LeaderCalls } from "../api/worker_api.ts";
  * completion.
  * @throws RockpoolError NOT_FOUND when the namespace has none
  */
-export async function requireAwaited(
+export async function requireInNamespace(
   calls: Pick<LeaderCalls, "unary">,
   { caller }: Pick<CallContext, "caller">,
   ufsPath: string,
