@@ -8,6 +8,7 @@ import { SLOT_BYTES } from "../../common/limits.ts";
 import { nodeWorld } from "../../world/node_world.ts";
 import { until } from "../worker_fixture.ts";
 import { BlockStore } from "./block_store.ts";
+import type { WriterOptions } from "./block_writer.ts";
 import { type Disk, nodeDisk } from "./disk.ts";
 import type { FileStatePort } from "./file_states.ts";
 import type { Folder } from "./store_fixture.ts";
@@ -29,7 +30,7 @@ const allNeeded: FileStatePort = { ask: async (blocks) => blocks.map(() => "need
 /** A store with room for three blocks in MEM and for six on SSD. */
 function openTiers(
   folder: Folder,
-  { disk = nodeDisk(), files = allSafe, high = 1 } = {},
+  { disk = nodeDisk(), files = allSafe, high = 1, isSynced = false } = {},
 ): Promise<BlockStore> {
   const tier = (alias: string, blocks: number) => ({
     alias,
@@ -39,7 +40,7 @@ function openTiers(
     watermarks: { high, low: high / 2 },
   });
   return BlockStore.open({
-    options: { tiers: [tier("MEM", 3), tier("SSD", 6)], isSynced: false },
+    options: { tiers: [tier("MEM", 3), tier("SSD", 6)], isSynced },
     ...{ disk, kernels, slots, files },
     ...nodeWorld(),
     onEvent: (event) => folder.events.push(event),
@@ -275,4 +276,27 @@ test("blocks of a directory that is read-only at the start are served, and move 
       for (const n of numbers) assert.deepEqual(await read(again, id(n)), pattern(BLOCK_BYTES, n));
       await again.close();
     }
+  }));
+
+test("a store that syncs keeps new only copies out of memory, also when its disks are full", () =>
+  inFolder(async (folder) => {
+    let state: "needed" | "safe" = "needed";
+    const files: FileStatePort = { ask: async (blocks) => blocks.map(() => state) };
+    const store = await openTiers(folder, { files, isSynced: true });
+    const bytes = pattern(BLOCK_BYTES, 1);
+    const put = async (block: BlockId, options: Partial<WriterOptions> = {}) => {
+      const room = { reserveBytes: BLOCK_BYTES, isPinned: false };
+      const writer = await store.createWriter(block, { ...room, ...options });
+      await writer.append(bytes);
+      await writer.commit();
+      return tierOf(store, block);
+    };
+    for (let n = 1; n <= 6; n++) assert.equal(await put(id(n), { place: { level: 0 } }), "SSD");
+    await assert.rejects(put(id(7)), /only disks take new blocks.*raise the quota of a disk/);
+    assert.equal(await put(id(8), { isInUfs: true }), "MEM");
+    assert.equal(await put(id(9), { place: { mediumType: "MEM" } }), "MEM");
+
+    state = "safe";
+    await put(id(10), { waitSignal: new AbortController().signal });
+    assert.deepEqual([tierOf(store, id(10)), store.has(id(1))], ["SSD", false]);
   }));

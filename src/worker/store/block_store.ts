@@ -96,7 +96,7 @@ export class BlockStore {
       },
     });
     this.#reservations = new Reservations({
-      ...{ tiers, clock, evict, room: this.#room },
+      ...{ tiers, clock, evict, room: this.#room, isSynced: options.isSynced },
       has: (id) => this.has(id),
       whenGone: (id) =>
         removals.of(id) ??

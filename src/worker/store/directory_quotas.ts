@@ -6,6 +6,9 @@
  */
 import { invariant } from "../../common/invariant.ts";
 
+/** Medium of RAM disks. */
+export const MEMORY = "MEM";
+
 export type DirectorySpec = {
   /** Level of the tier; 0 is the highest. */
   readonly level: number;
@@ -20,6 +23,8 @@ export type PlacementWish = {
   readonly mediumType?: string | undefined;
   /** How long the block may become: a directory with that much room is preferred. */
   readonly expectedBytes?: number | undefined;
+  /** The only directories that may take the block; all when left out. */
+  readonly among?: readonly number[] | undefined;
 };
 
 type Directory = DirectorySpec & { chargedBytes: number; isClosed: boolean };
@@ -63,6 +68,11 @@ export class DirectoryQuotas {
 
   mediumOf(index: number): string {
     return this.#at(index).mediumType;
+  }
+
+  /** Whether a directory loses its blocks with the power, as its medium says. */
+  isMemory(index: number): boolean {
+    return this.mediumOf(index) === MEMORY;
   }
 
   quotaBytes(index: number): number {
@@ -125,7 +135,7 @@ export class DirectoryQuotas {
    */
   best(sizeBytes: number, wish: PlacementWish): number | null {
     let best: number | null = null;
-    for (const index of this.all) {
+    for (const index of wish.among ?? this.all) {
       if (!this.canTake(index, sizeBytes)) continue;
       if (best === null || this.#compare(index, best, wish) < 0) best = index;
     }

@@ -56,6 +56,8 @@ export type RoomWish = {
   readonly bytes: number;
   /** Where the room is needed; null: in any directory. */
   readonly directory: number | null;
+  /** The disks, for a new block that may not go to memory. */
+  readonly among?: readonly number[] | undefined;
   /** Ends the wait for room. Undefined: the writer does not wait. */
   readonly waitSignal: AbortSignal | undefined;
   /** Longest wait; WAIT_MAX_MS when left out. */
@@ -170,7 +172,7 @@ export class RoomMaker {
           if (!this.#writers.holders(nowMs).has(fileIdOfBlock(wish.blockId))) this.noteTaken();
           await take(outcome);
           return outcome.directory;
-        } else if (!(await this.#deps.moveAway(wish.bytes, wish.directory))) {
+        } else if (!(await this.#deps.moveAway(wish.bytes, wish.among?.[0] ?? wish.directory))) {
           const isWaiting = endWait !== null;
           if (wish.waitSignal !== undefined)
             endWait ??= this.#writers.add(wish.blockId, wish.openBytes ?? 0, nowMs);
@@ -312,9 +314,9 @@ export class RoomMaker {
     return { mayComeFree, isPersisting, writing, writingBytes, takenBytes };
   }
 
-  #canEverHold({ bytes, directory }: RoomWish): boolean {
+  #canEverHold({ bytes, directory, among }: RoomWish): boolean {
     const { quotas } = this.#tiers;
-    const directories = directory === null ? quotas.all : [directory];
+    const directories = directory === null ? (among ?? quotas.all) : [directory];
     return directories.some((index) => quotas.canEverTake(index, bytes));
   }
 
@@ -393,7 +395,7 @@ function tell(tiers: StorageTiers, block: BlockEntry, state: FileState, nowMs: n
 
 /** The error for a writer that finds no room. It says what takes the room. */
 function noRoom(
-  wish: { readonly blockId: BlockId; readonly bytes: number },
+  wish: Pick<RoomWish, "blockId" | "bytes" | "among">,
   { tiers, name }: RoomMakerDeps,
   search: {
     readonly nowMs: number;
@@ -412,6 +414,7 @@ function noRoom(
         ]),
     ...(usage.pinnedBytes === 0 ? [] : [`${usage.pinnedBytes} bytes by pinned files`]),
     ...(usage.usedBytes === 0 ? [] : [`${usage.usedBytes} bytes are being read`]),
+    ...(wish.among === undefined ? [] : ["only disks take new blocks, since they are synced"]),
     ...(search.outlook === "yield"
       ? ["and other files that are being written need room, too"]
       : []),
@@ -422,7 +425,10 @@ function noRoom(
       : []),
     ...(search.outlook === "store" ? ["and some of these files wait for the under store"] : []),
   ];
-  const quota = "raise alluxio.worker.ramdisk.size (the quota of the tier)";
+  const quota =
+    wish.among === undefined
+      ? "raise alluxio.worker.ramdisk.size (the quota of the tier)"
+      : "raise the quota of a disk (alluxio.worker.tieredstore.levelN.dirs.quota)";
   const removal =
     "remove files whose client was killed, which `fs ls -R /` shows as INCOMPLETE, with `fs rm`";
   const remedy = {

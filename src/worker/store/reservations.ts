@@ -7,7 +7,7 @@ import type { BlockId } from "../../common/ids.ts";
 import type { Clock } from "../../world/ports.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { WriterOptions } from "./block_writer.ts";
-import type { PlacementWish } from "./directory_quotas.ts";
+import { MEMORY, type PlacementWish } from "./directory_quotas.ts";
 import type { RoomMaker } from "./make_room.ts";
 import { untilItFits } from "./retry_when_full.ts";
 import type { StorageTiers } from "./storage_tiers.ts";
@@ -35,6 +35,8 @@ export type ReservationParts = {
   readonly tiers: StorageTiers;
   readonly room: RoomMaker;
   readonly clock: Clock;
+  /** Whether new blocks are to survive a power cut. */
+  readonly isSynced: boolean;
   /** Whether the worker has a complete block of this id. */
   readonly has: (id: BlockId) => boolean;
   /** Resolves when older files of the block are gone; undefined when there are none. */
@@ -88,12 +90,13 @@ export class Reservations {
     this.#writing.add(blockId);
     const { reserveBytes: bytes, isPinned, isInUfs = false, waitSignal, waitMaxMs } = options;
     const rest = { blockId, isPinned, isInUfs, waitSignal, waitMaxMs, isExposed: false };
-    const wish = { ...options.place, expectedBytes: options.expectedBytes };
+    const among = this.#requiredDisks(options);
+    const wish = { ...options.place, expectedBytes: options.expectedBytes, among };
     try {
       const ahead = await this.#openAhead(options, wish);
       if (ahead !== null) return { ...rest, ...ahead };
       const directory = await room.make(
-        { blockId, bytes, isPinned, waitSignal, waitMaxMs, directory: null },
+        { blockId, bytes, isPinned, waitSignal, waitMaxMs, directory: null, among },
         (nowMs, askBeforeMs) => tiers.reserve(bytes, nowMs, askBeforeMs, wish),
         ({ victims }) => evict(victims),
       );
@@ -102,6 +105,19 @@ export class Reservations {
       this.#writing.delete(blockId);
       throw error;
     }
+  }
+
+  /**
+   * The directories on disks, if the block must go to one of them: where blocks are synced, one
+   * that may be the only copy stays out of memory. Not so when its client asks for that medium, or
+   * when no disk could hold it.
+   */
+  #requiredDisks({ isInUfs, place, reserveBytes }: WriterOptions): readonly number[] | undefined {
+    if (!this.#parts.isSynced || isInUfs === true || place?.mediumType === MEMORY) return undefined;
+    const { quotas } = this.#parts.tiers;
+    const fitting = quotas.all.filter((index) => quotas.canEverTake(index, reserveBytes));
+    const disks = fitting.filter((index) => !quotas.isMemory(index));
+    return disks.length > 0 && disks.length < fitting.length ? disks : undefined;
   }
 
   /**

@@ -117,7 +117,7 @@ export class StorageTiers {
   ): Placement | Questions | null {
     const directory = this.quotas.best(sizeBytes, wish);
     if (directory !== null) return this.#placeFree(directory, sizeBytes);
-    return this.#evictFor(this.quotas.all, sizeBytes, { nowMs, askBeforeMs });
+    return this.#evictFor(wish.among ?? this.quotas.all, sizeBytes, { nowMs, askBeforeMs });
   }
 
   #placeFree(directory: number, sizeBytes: number): Placement {

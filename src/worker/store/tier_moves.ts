@@ -42,7 +42,6 @@ export type Move = {
 const TRIES_MAX = 16;
 /** A block that could not be moved, and a tier that could not be emptied, rest for this long. */
 const REST_MS = 10_000;
-const MEMORY = "MEM";
 
 export class TierMoves {
   readonly #tiers: StorageTiers;
@@ -92,7 +91,7 @@ export class TierMoves {
   #endangers(entry: BlockEntry, to: number): boolean {
     if (!this.#policy.isSynced || entry.isExpendable) return false;
     const { quotas } = this.#tiers;
-    return quotas.mediumOf(entry.directory) !== MEMORY && quotas.mediumOf(to) === MEMORY;
+    return !quotas.isMemory(entry.directory) && quotas.isMemory(to);
   }
 
   /** Open directories of higher tiers that a block may move to. */

@@ -48,6 +48,7 @@ class Cluster {
           has: (id) => tiers.get(id) !== undefined,
           whenGone: () => undefined,
           isFound: () => false,
+          isSynced: false,
           spareBytes: () => 0,
         },
         ...{ evict: async () => {}, trim: async () => {} },
