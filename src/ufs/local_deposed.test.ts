@@ -1,18 +1,21 @@
 /** Changes in a local folder whose leader is deposed half way. */
 import assert from "node:assert/strict";
 import {
+  chmodSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
 import { RockpoolError } from "../common/errors.ts";
+import { Accounts } from "./accounts.ts";
 import { HeldNames } from "./held_folder.ts";
 import { moveAcross } from "./local_across.ts";
 import { removeTree } from "./local_folders.ts";
@@ -86,6 +89,23 @@ for (const [name, make] of Object.entries(MAKINGS))
     await assert.rejects(make(join(to, "a/b"), confirm), /deposed/);
     assert.deepEqual(readdirSync(to), []);
   });
+
+test("a directory whose making was cut off is finished, and one of others is not", async (t) => {
+  const isRoot = process.getuid?.() === 0;
+  const options = { owner: isRoot ? "nobody" : "", group: "", mode: 0o770 };
+  const give = t.mock.method(Accounts.prototype, "give");
+  give.mock.mockImplementationOnce(() => Promise.reject(new Error("cut off")));
+  await assert.rejects(store.createDirectory(to, options), /cut off/);
+  mkdirSync(from);
+  chmodSync(from, 0o1777);
+  const theirs = statSync(from);
+
+  const next = new LocalUnderFileSystem(root);
+  for (const path of [to, from]) await next.createDirectory(path, options);
+  assert.equal(statSync(to).mode & 0o7777, 0o770);
+  if (isRoot) assert.equal((await next.status(to))?.owner, "nobody");
+  assert.deepEqual(statSync(from), theirs);
+});
 
 test("the old name of a file stays once the new one is linked", async () => {
   writeFileSync(from, "ours");

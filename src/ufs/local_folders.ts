@@ -2,6 +2,7 @@
  * Makes and removes trees of local folders, step by step.
  * @module
  */
+import type { Stats } from "node:fs";
 import { lstat, mkdir, readdir, rmdir, stat, unlink } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import { codeOf } from "../common/errors.ts";
@@ -16,8 +17,15 @@ const REMOVED_AT_ONCE = 8;
 /** How often a folder is emptied while others put files into it. */
 const SWEEPS_MAX = 3;
 const ALL_RIGHTS = 0o777;
-const OWNER_RIGHTS = 0o700;
 const SLASH = Buffer.from("/");
+
+/**
+ * Mode of a new folder until it has its owner. Others have no use for the sticky bit on a folder
+ * that is closed, so it marks those whose making was cut off.
+ */
+export const UNFINISHED_MODE = 0o1700;
+
+export const isUnfinished = ({ mode }: Stats): boolean => (mode & 0o1777) === UNFINISHED_MODE;
 
 async function kindOf(path: string): Promise<"folder" | "other" | "nothing"> {
   try {
@@ -29,7 +37,7 @@ async function kindOf(path: string): Promise<"folder" | "other" | "nothing"> {
 }
 
 export type Making = UfsConfirming & {
-  /** The last folder gives others no more than this, also if no `chmod` follows. */
+  /** Mode of the last folder, before the umask. */
   readonly mode?: number;
 };
 
@@ -62,7 +70,7 @@ export async function makeFolders(
       const held = top === null ? folder : join(top.path, relative(at, folder));
       await confirm?.();
       check();
-      await makeFolder(folder, held, folder === path ? mode | OWNER_RIGHTS : ALL_RIGHTS);
+      await makeFolder(folder, held, folder === path ? mode : ALL_RIGHTS);
     }
   } finally {
     await top?.close();

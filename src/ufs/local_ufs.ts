@@ -27,7 +27,13 @@ import { findUnknownIn, type KnownDirectory, removeKnownIn, type TreeStore } fro
 import { moveAcross } from "./local_across.ts";
 import { describeFile, makeTemporary } from "./local_creation.ts";
 import { leadsNowhere, nullIfNowhere, told, translated } from "./local_errors.ts";
-import { type Making, makeFolders, removeTree } from "./local_folders.ts";
+import {
+  isUnfinished,
+  type Making,
+  makeFolders,
+  removeTree,
+  UNFINISHED_MODE,
+} from "./local_folders.ts";
 import { type ListedStore, listFolder } from "./local_listing.ts";
 import {
   changeInside,
@@ -355,10 +361,10 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     await this.#inTurn("create directory", path, async (check) => {
       const clean = await this.#locateToChange(path);
       const before = await this.#stats(clean);
-      if (before?.isDirectory()) return;
-      await this.#makeFolders(clean, check, options);
-      await this.#changeMode(clean, options.mode, check);
+      if (before?.isDirectory() && !isUnfinished(before)) return;
+      await this.#makeFolders(clean, check, { confirm: options.confirm, mode: UNFINISHED_MODE });
       await this.#give(clean, options, check);
+      await this.#changeMode(clean, options.mode, check);
     });
   }
 
