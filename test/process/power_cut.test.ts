@@ -67,7 +67,11 @@ describe("a power cut", { skip: reasonForNoDisk() }, () => {
       ...{ masters: 1, workers: 1, parent: join(top, "master") },
       definitions: [
         `alluxio.master.mount.table.root.ufs=${stored("")}`,
-        `alluxio.worker.tieredstore.level0.dirs.path=${join(top, "cache", "tier")}`,
+        "alluxio.worker.tieredstore.levels=2",
+        `alluxio.worker.tieredstore.level0.dirs.path=${join(top, "ram")}`,
+        "alluxio.worker.tieredstore.level1.alias=SSD",
+        `alluxio.worker.tieredstore.level1.dirs.path=${join(top, "cache", "tier")}`,
+        "alluxio.worker.tieredstore.level1.dirs.quota=1GB",
         "rockpool.worker.block.sync.enabled=true",
       ],
     });
@@ -87,6 +91,7 @@ describe("a power cut", { skip: reasonForNoDisk() }, () => {
     for (const disk of disks) disk.cut();
     for (const pid of pids) process.kill(pid, "SIGKILL");
     await onCut();
+    rmSync(join(top, "ram"), { recursive: true });
     for (const disk of disks) await unmount(disk);
     for (const disk of disks) disk.mount();
     await cluster.startAll();
