@@ -23,11 +23,16 @@ export type HeldFolder = {
   close(): Promise<void>;
 };
 
+/** EBADF: only what is open for writing can be synced. */
+export function isSyncNotOffered(error: unknown): boolean {
+  return /^(EINVAL|EBADF|ENOSYS|ENOTSUP|EOPNOTSUPP)$/.test(codeOf(error));
+}
+
 export async function synced(handle: FileHandle): Promise<void> {
   try {
     await handle.sync();
   } catch (error) {
-    if (codeOf(error) !== "EINVAL") throw error;
+    if (!isSyncNotOffered(error)) throw error;
   }
 }
 

@@ -79,3 +79,12 @@ test("a sync passes where none is offered, and is to be repeated where the disk 
   for (syncs.code of ["EIO", "EROFS", "ENOSPC"])
     await assert.rejects(ufs.sync(at("a/b/file")), { status: "UNAVAILABLE" });
 });
+
+test("a change that is made is not refused where folders cannot be synced", async (t) => {
+  const { ufs, at, syncs } = await createStore(t);
+  for (syncs.code of ["EINVAL", "ENOTSUP", "ENOSYS", "EBADF"]) {
+    await ufs.rename(at("a/b"), at(syncs.code));
+    await ufs.rename(at(syncs.code), at("a/b"));
+  }
+  assert.equal(statSync(at("a/b/file")).size, 4);
+});

@@ -6,12 +6,10 @@ import { constants } from "node:fs";
 import { open, realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { codeOf, RockpoolError } from "../common/errors.ts";
+import { isSyncNotOffered } from "./held_folder.ts";
 import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
 import { isInside } from "./local_places.ts";
 import type { UfsSyncing } from "./under_file_system.ts";
-
-/** Answers that waiting does not change. EBADF: only what is open for writing can be synced. */
-const NOT_OFFERED = /^(EACCES|EPERM|EINVAL|EBADF|ENOSYS|ENOTSUP|EOPNOTSUPP)$/;
 
 /** Syncs a file or folder, if its file system allows that. @returns false when it is missing */
 async function syncIfThere(path: string, flags: number): Promise<boolean> {
@@ -21,7 +19,7 @@ async function syncIfThere(path: string, flags: number): Promise<boolean> {
     return true;
   } catch (error) {
     if (leadsNowhere(error)) return false;
-    if (NOT_OFFERED.test(codeOf(error))) return true;
+    if (isSyncNotOffered(error) || /^(EACCES|EPERM)$/.test(codeOf(error))) return true;
     // EROFS is no refusal here: a file system that has lost its disk may answer so.
     throw new RockpoolError(
       "UNAVAILABLE",
