@@ -285,14 +285,20 @@ test("a store that syncs keeps new only copies out of memory, also when its disk
     const store = await openTiers(folder, { files, isSynced: true });
     const bytes = pattern(BLOCK_BYTES, 1);
     const put = async (block: BlockId, options: Partial<WriterOptions> = {}) => {
-      const room = { reserveBytes: BLOCK_BYTES, isPinned: false };
+      const room = { reserveBytes: 0, expectedBytes: BLOCK_BYTES, isPinned: false };
       const writer = await store.createWriter(block, { ...room, ...options });
-      await writer.append(bytes);
-      await writer.commit();
+      try {
+        await writer.append(bytes);
+        await writer.commit();
+      } finally {
+        await writer.abort();
+      }
       return tierOf(store, block);
     };
     for (let n = 1; n <= 6; n++) assert.equal(await put(id(n), { place: { level: 0 } }), "SSD");
-    await assert.rejects(put(id(7)), /only disks take new blocks.*raise the quota of a disk/);
+    // Streams reserve nothing at first. Clients on the worker's host do.
+    for (const reserveBytes of [0, BLOCK_BYTES])
+      await assert.rejects(put(id(7), { reserveBytes }), /only disks take.*the quota of a disk/);
     assert.equal(await put(id(8), { isInUfs: true }), "MEM");
     assert.equal(await put(id(9), { place: { mediumType: "MEM" } }), "MEM");
 

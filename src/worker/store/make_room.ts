@@ -159,6 +159,7 @@ export class RoomMaker {
     take: (placement: Placement) => Promise<void>,
   ): Promise<number> {
     const beganMs = this.#clock.monotonicMs();
+    const crowded = wish.directory ?? wish.among?.[0] ?? null;
     let search = this.newSearch();
     let endWait: ReturnType<WaitingWriters["add"]> | null = null;
     let refusedMs: number | null = null;
@@ -172,7 +173,7 @@ export class RoomMaker {
           if (!this.#writers.holders(nowMs).has(fileIdOfBlock(wish.blockId))) this.noteTaken();
           await take(outcome);
           return outcome.directory;
-        } else if (!(await this.#deps.moveAway(wish.bytes, wish.among?.[0] ?? wish.directory))) {
+        } else if (!(await this.#deps.moveAway(wish.bytes, crowded))) {
           const isWaiting = endWait !== null;
           if (wish.waitSignal !== undefined)
             endWait ??= this.#writers.add(wish.blockId, wish.openBytes ?? 0, nowMs);

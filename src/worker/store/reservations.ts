@@ -24,6 +24,8 @@ export type Reservation = {
   bytes: number;
   readonly isPinned: boolean;
   readonly isInUfs: boolean;
+  /** The disks, for a block that may not go to memory. */
+  readonly among: readonly number[] | undefined;
   /** Room reserved for the whole block before its first byte came; 0 if none was. */
   readonly aheadBytes: number;
   readonly waitSignal: AbortSignal | undefined;
@@ -89,8 +91,8 @@ export class Reservations {
     }
     this.#writing.add(blockId);
     const { reserveBytes: bytes, isPinned, isInUfs = false, waitSignal, waitMaxMs } = options;
-    const rest = { blockId, isPinned, isInUfs, waitSignal, waitMaxMs, isExposed: false };
     const among = this.#requiredDisks(options);
+    const rest = { blockId, isPinned, isInUfs, among, waitSignal, waitMaxMs, isExposed: false };
     const wish = { ...options.place, expectedBytes: options.expectedBytes, among };
     try {
       const ahead = await this.#openAhead(options, wish);
@@ -110,14 +112,14 @@ export class Reservations {
   /**
    * The directories on disks, if the block must go to one of them: where blocks are synced, one
    * that may be the only copy stays out of memory. Not so when its client asks for that medium, or
-   * when no disk could hold it.
+   * when no disk works.
    */
-  #requiredDisks({ isInUfs, place, reserveBytes }: WriterOptions): readonly number[] | undefined {
+  #requiredDisks({ isInUfs, place }: WriterOptions): readonly number[] | undefined {
     if (!this.#parts.isSynced || isInUfs === true || place?.mediumType === MEMORY) return undefined;
     const { quotas } = this.#parts.tiers;
-    const fitting = quotas.all.filter((index) => quotas.canEverTake(index, reserveBytes));
-    const disks = fitting.filter((index) => !quotas.isMemory(index));
-    return disks.length > 0 && disks.length < fitting.length ? disks : undefined;
+    const working = quotas.all.filter((index) => !quotas.isClosed(index));
+    const disks = working.filter((index) => !quotas.isMemory(index));
+    return disks.length > 0 && disks.length < working.length ? disks : undefined;
   }
 
   /**
@@ -141,9 +143,10 @@ export class Reservations {
 
   async extend(reservation: Reservation, moreBytes: number): Promise<void> {
     const { tiers, room, evict, trim } = this.#parts;
-    const { blockId, directory, isPinned, waitSignal, waitMaxMs, bytes: openBytes } = reservation;
+    const { blockId, directory, among, isPinned, waitSignal, waitMaxMs } = reservation;
+    const openBytes = reservation.bytes;
     await room.make(
-      { blockId, bytes: moreBytes, isPinned, waitSignal, waitMaxMs, directory, openBytes },
+      { blockId, bytes: moreBytes, isPinned, waitSignal, waitMaxMs, directory, among, openBytes },
       (nowMs, askBeforeMs) => tiers.extend(directory, moreBytes, nowMs, askBeforeMs),
       ({ victims }) => {
         reservation.bytes += moreBytes;
