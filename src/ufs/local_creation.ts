@@ -1,13 +1,16 @@
 /**
- * Makes the file that a local one is until it is complete.
+ * Makes the file that a local one is until it is complete, and gives new files and folders their
+ * owners and modes.
  * @module
  */
 import { randomBytes } from "node:crypto";
 import { constants, type Stats } from "node:fs";
-import { type FileHandle, open } from "node:fs/promises";
+import { chmod, chown, type FileHandle, open } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { codeOf } from "../common/errors.ts";
 import type { Accounts } from "./accounts.ts";
 import type { HeldFolder } from "./held_folder.ts";
+import { changeInside } from "./local_places.ts";
 import type { UnfinishedFile } from "./local_writer.ts";
 import type { StepCheck } from "./lost_calls.ts";
 import type { TemporaryNotes } from "./temporary_files.ts";
@@ -61,4 +64,27 @@ export async function describeFile(
   };
   await accounts.give(give, owner, group);
   return isMeant ? made : file.stat();
+}
+
+/** Gives a new folder its owner, and then its mode, which ends the mark of an unfinished one. */
+export async function describeFolder(
+  root: string,
+  path: string,
+  { mode, owner, group }: UfsCreateOptions,
+  accounts: Accounts,
+  check: StepCheck,
+): Promise<void> {
+  const setMode = () => changeInside(root, path, (itself) => chmod(itself, mode), check);
+  const setOwner = (uid: number, gid: number) =>
+    changeInside(root, path, (itself) => chown(itself, uid, gid), check);
+  await accounts.give(setOwner, owner, group);
+  try {
+    await setMode();
+  } catch (error) {
+    if (codeOf(error) !== "EPERM") throw error;
+    // With CAP_CHOWN and without CAP_FOWNER, a process can change the mode only of what it owns.
+    await setOwner(process.geteuid?.() ?? -1, -1);
+    await setMode();
+    await accounts.give(setOwner, owner, group);
+  }
 }

@@ -11,6 +11,8 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
+import files from "node:fs/promises";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
@@ -101,10 +103,33 @@ test("a directory whose making was cut off is finished, and one of others is not
   const theirs = statSync(from);
 
   const next = new LocalUnderFileSystem(root);
-  for (const path of [to, from]) await next.createDirectory(path, options);
+  for (const path of [to, from]) await next.createDirectory(path, { ...options, mayBeDone: true });
   assert.equal(statSync(to).mode & 0o7777, 0o770);
   if (isRoot) assert.equal((await next.status(to))?.owner, "nobody");
   assert.deepEqual(statSync(from), theirs);
+});
+
+test("a first mkdir leaves a folder of others that looks unfinished", async () => {
+  mkdirSync(to, 0o1700);
+  await store.createDirectory(to, { owner: "", group: "", mode: 0o777 });
+  assert.equal(statSync(to).mode & 0o7777, 0o1700);
+});
+
+test("a directory is made by a process that may change the mode only of its own", async (t) => {
+  const uid = process.geteuid?.();
+  t.mock.method(files, "chmod", async (path: string, mode: number) => {
+    if (statSync(path).uid !== uid) throw Object.assign(new Error("EPERM"), { code: "EPERM" });
+    chmodSync(path, mode);
+  });
+  syncBuiltinESMExports();
+  try {
+    await store.createDirectory(to, { owner: "nobody", group: "", mode: 0o770 });
+  } finally {
+    t.mock.restoreAll();
+    syncBuiltinESMExports();
+  }
+  assert.equal(statSync(to).mode & 0o7777, 0o770);
+  if (uid === 0) assert.equal((await store.status(to))?.owner, "nobody");
 });
 
 test("the old name of a file stays once the new one is linked", async () => {

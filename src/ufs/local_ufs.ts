@@ -25,7 +25,7 @@ import { type HeldFolder, HeldNames, holdFolder } from "./held_folder.ts";
 import type { KnownDisks } from "./known_disks.ts";
 import { findUnknownIn, type KnownDirectory, removeKnownIn, type TreeStore } from "./known_tree.ts";
 import { moveAcross } from "./local_across.ts";
-import { describeFile, makeTemporary } from "./local_creation.ts";
+import { describeFile, describeFolder, makeTemporary } from "./local_creation.ts";
 import { leadsNowhere, nullIfNowhere, told, translated } from "./local_errors.ts";
 import {
   isUnfinished,
@@ -63,6 +63,7 @@ import {
   type UfsConfirming,
   type UfsCreateOptions,
   type UfsFounding,
+  type UfsMaking,
   type UfsMoving,
   type UfsReader,
   type UfsRemoval,
@@ -357,14 +358,13 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return listFolder(store, folder, take);
   }
 
-  async createDirectory(path: string, options: UfsCreateOptions & UfsConfirming): Promise<void> {
+  async createDirectory(path: string, options: UfsMaking): Promise<void> {
     await this.#inTurn("create directory", path, async (check) => {
       const clean = await this.#locateToChange(path);
       const before = await this.#stats(clean);
-      if (before?.isDirectory() && !isUnfinished(before)) return;
+      if (before?.isDirectory() && !(options.mayBeDone === true && isUnfinished(before))) return;
       await this.#makeFolders(clean, check, { confirm: options.confirm, mode: UNFINISHED_MODE });
-      await this.#give(clean, options, check);
-      await this.#changeMode(clean, options.mode, check);
+      await describeFolder(this.#root, clean, options, this.#accounts, check);
     });
   }
 

@@ -70,6 +70,9 @@ export type UfsFounding = { readonly makesParents?: boolean };
 export type Confirm = () => Promise<void> | void;
 export type UfsConfirming = { readonly confirm?: Confirm | undefined };
 
+/** `mayBeDone`: an earlier call may have made the directory, without its owner and mode. */
+export type UfsMaking = UfsCreateOptions & UfsConfirming & { readonly mayBeDone?: boolean };
+
 /** The version that a rename has moved by a copy, and the fingerprint that the copy got. */
 export type UfsCopy = { readonly original: UfsVersion; readonly fingerprint: string };
 
@@ -218,7 +221,7 @@ export interface UnderFileSystem {
    */
   isBeingWritten?(path: string): Promise<boolean>;
   /** Makes a directory with its parents. No error when it exists. */
-  createDirectory(path: string, options: UfsCreateOptions & UfsConfirming): Promise<void>;
+  createDirectory(path: string, options: UfsMaking): Promise<void>;
   /** `confirm` is called right before the file gets its name. It must not ask this store. */
   create(
     path: string,

@@ -71,8 +71,8 @@ export class StoreCalls {
         const { ufsPath, owner, group, mode } = action;
         const store = this.#ufs(ufsPath);
         const path = pathWithinStore(ufsPath);
-        const { confirm } = attempt;
-        await keepTrying(store.createDirectory(path, { owner, group, mode, confirm }));
+        const { confirm, mayBeDone } = attempt;
+        await keepTrying(store.createDirectory(path, { owner, group, mode, confirm, mayBeDone }));
         return "";
       }
       case "remove":
