@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RockpoolError } from "../common/errors.ts";
+import { markFullStore } from "../common/full_store.ts";
+import { RequestType } from "../proto/gen/block_worker.ts";
 import { GrowingChunk } from "./chunk_memory.ts";
 import type { ClientContext } from "./context.ts";
 import { CHUNK_BYTES, ReplayMemory } from "./replay_memory.ts";
@@ -76,4 +78,16 @@ test("a block that may overflow is given up when workers take long to refuse it"
   const growing = new GrowingChunk(context.replayMemory, CHUNK_BYTES, CHUNK_BYTES);
   growing.add(Buffer.alloc(CHUNK_BYTES));
   await assert.rejects(new PlacedWrite(context, placement).write(growing.finish(1)), /is full/);
+});
+
+test("no other worker is asked when the under store is full", async () => {
+  let callCount = 0;
+  const context = contextWith(async () => {
+    callCount += 1;
+    return markFullStore(new RockpoolError("RESOURCE_EXHAUSTED", "ENOSPC"));
+  });
+  const command = { type: RequestType.UFS_FILE };
+  const placement = { what: "a file", command, spaceBytes: 0, isExtra: false, signal: null };
+  await assert.rejects(new PlacedWrite(context, placement).close(), /has no room: ENOSPC/);
+  assert.equal(callCount, 1);
 });

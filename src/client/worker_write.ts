@@ -11,6 +11,7 @@
  */
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
+import { isFullStore } from "../common/full_store.ts";
 import {
   RequestType,
   WriteRequest,
@@ -143,6 +144,7 @@ function isFinal(error: unknown, { type }: WriteRequestCommandInit): boolean {
   return (
     !(error instanceof RockpoolError) ||
     (error.status === "ALREADY_EXISTS" && type === RequestType.UFS_FILE) ||
+    isFullStore(error) ||
     error.status === "INVALID_ARGUMENT" ||
     error.status === "PERMISSION_DENIED" ||
     error.status === "NOT_FOUND"

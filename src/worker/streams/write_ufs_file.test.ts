@@ -3,6 +3,8 @@ import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { RockpoolError } from "../../common/errors.ts";
+import { isFullStore } from "../../common/full_store.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
 import { writeBlockShape } from "../../rpc/write_messages.ts";
 import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
@@ -45,4 +47,18 @@ test("writing a file again after a lost answer succeeds if the bytes are equal, 
     await repeat("new", bytes);
     assert.deepEqual(readFileSync(join(ufsFolder, "new")), bytes);
     assert.deepEqual(readdirSync(ufsFolder), ["f", "new"]);
+  }));
+
+test("a full under store is told apart from a full worker", (t) =>
+  withWorker(async ({ channel, ufsFolder }) => {
+    t.mock.method(LocalUnderFileSystem.prototype, "create", async () => {
+      throw new RockpoolError("RESOURCE_EXHAUSTED", "ENOSPC");
+    });
+    const createUfsFileOptions = { ufsPath: `file://${ufsFolder}/f`, mountId: 1n };
+    const call = await channel.bidi(writeBlockShape);
+    call.send({ command: { type: 1, id: -1n, createUfsFileOptions } });
+    call.end();
+    await assert.rejects(async () => {
+      for await (const _ of call.responses) assert.fail("It was written");
+    }, isFullStore);
   }));

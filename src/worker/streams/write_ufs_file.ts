@@ -8,6 +8,7 @@
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { markFullStore } from "../../common/full_store.ts";
 import { orNull } from "../../common/or_null.ts";
 import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/block_worker.ts";
 import type { UfsReader } from "../../ufs/under_file_system.ts";
@@ -54,19 +55,19 @@ export async function openUfsSink(
     // Without the bits that let others run a program as its owner.
     mode: (options?.mode ?? MODE_DEFAULT) & 0o777,
   });
-  const writer = await (isRepeat ? create.catch(lookAgain) : create);
+  const writer = await (isRepeat ? create.catch(lookAgain) : create).catch(markFullStore);
   let lengthBytes = 0;
   let isOver = false;
   return {
     append: async (bytes) => {
-      await writer.write(bytes);
+      await writer.write(bytes).catch(markFullStore);
       lengthBytes += bytes.length;
       counters.bytesWrittenUfs += bytes.length;
       store.noteWriteThrough();
     },
     flush: async () => {},
     commit: async () => {
-      const commit = writer.commit();
+      const commit = writer.commit().catch(markFullStore);
       const { fingerprint } = await (isRepeat ? commit.catch(lookAgain) : commit);
       isOver = true;
       return { offset: lengthBytes, contentHash: fingerprint };
