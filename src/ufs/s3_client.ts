@@ -17,6 +17,7 @@ import { orNull } from "../common/or_null.ts";
 import { etagsIn, type Look, lookAt, notesForCopy, PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import type { S3Dialect } from "./s3_dialect.ts";
 import { errorOfObject, S3Error, s3Error } from "./s3_errors.ts";
+import { asListed, isFolderOnly } from "./s3_heads.ts";
 import {
   bare,
   isAfter,
@@ -29,7 +30,7 @@ import {
 import { confirmed, type Loaded, load } from "./s3_loading.ts";
 import { withReason } from "./s3_reason.ts";
 import { removeOneVersion } from "./s3_removal.ts";
-import { confirmOfCopy, copyOfVersion } from "./s3_repeats.ts";
+import { confirmOfCopy, copyOfVersion, requireVersion } from "./s3_repeats.ts";
 import type { Confirm } from "./under_file_system.ts";
 
 export type S3Options = {
@@ -121,6 +122,8 @@ export class S3Bucket {
   async head(key: string): Promise<S3Object | null> {
     const head = this.#call(`look at ${this.#at(key)}`, async ({ sdk, client }) => {
       const found = await client.send(new sdk.HeadObjectCommand(this.#key(key)));
+      const mayBeFolder = found.VersionId === "null" && found.ContentLength === 0;
+      if (mayBeFolder && !key.endsWith("/") && (await isFolderOnly(this, key))) return null;
       return {
         lengthBytes: found.ContentLength ?? 0,
         lastModifiedMs: found.LastModified?.getTime() ?? 0,
@@ -131,19 +134,7 @@ export class S3Bucket {
       };
     });
     const object = await orNull(withReason(head, () => this.list(key, { atOnce: 1 })));
-    return object?.isRecoded === true ? this.#asListed(key, object) : object;
-  }
-
-  /** Only a listing tells the length and the etag of an object that the store unpacks. */
-  async #asListed(key: string, object: S3Object): Promise<S3Object> {
-    for await (const { objects } of this.list(key, { isFlat: true, atOnce: 1 })) {
-      const [first] = objects;
-      if (first === undefined) continue;
-      if (first.key !== key) break;
-      const { lengthBytes, etag } = first;
-      return { ...object, lengthBytes, etag, isRecoded: lengthBytes > 0 };
-    }
-    return object;
+    return object?.isRecoded === true ? asListed(this, key, object) : object;
   }
 
   /**
@@ -162,8 +153,16 @@ export class S3Bucket {
         ...(range === null ? {} : { Range: `bytes=${range.first}-${range.last}` }),
         ...(etag === null ? {} : { IfMatch: `"${etag}"` }),
       });
-      const { Body, ContentRange, $metadata } = await client.send(command);
+      const { Body, ContentRange, ETag, $metadata } = await client.send(command);
       if (!(Body instanceof Readable)) throw new Error("an answer without a body");
+      // Some stores ignore the condition. A proxy may change an etag, so the store is asked again.
+      if (etag !== null && etag !== "" && ETag !== undefined && bare(ETag) !== etag) {
+        Body.on("error", () => {}); // its reader finds it broken
+        await requireVersion(this, key, etag).catch((error: unknown) => {
+          Body.destroy();
+          throw error;
+        });
+      }
       const isFromStart = ContentRange === undefined && $metadata.httpStatusCode === 200;
       if (!isFromStart || range === null || range.first === 0) return Body;
       Body.destroy();
@@ -414,6 +413,7 @@ export class S3Bucket {
       ...(isFlat ? {} : { Delimiter: "/" }),
     };
     let token: string | undefined;
+    const tokens = new Set<string>();
     /** Key after which to go on, for stores that know only the first version of this call. */
     let marker: string | null = null;
     for (;;) {
@@ -437,9 +437,11 @@ export class S3Bucket {
       };
       if (page.IsTruncated !== true) return;
       token = page.NextContinuationToken;
-      if (token !== undefined && marker === null) continue;
+      const isCircle = token !== undefined && tokens.has(token);
+      if (token !== undefined) tokens.add(token);
+      if (token !== undefined && marker === null && !isCircle) continue;
       const last = lastOf([...objects.map(({ key }) => key), ...prefixes]);
-      if (last === null || (marker !== null && !isAfter(last, marker)))
+      if (isCircle || last === null || (marker !== null && !isAfter(last, marker)))
         throw new RockpoolError(
           "UNIMPLEMENTED",
           `Cannot list ${this.#at(prefix)} beyond "${last ?? ""}": the store says that there is more, and does not give it`,

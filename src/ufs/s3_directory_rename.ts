@@ -18,7 +18,7 @@ import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { forEachOf } from "./attempts.ts";
 import type { ObjectBucket, S3Object } from "./s3_client.ts";
 import { exists, folderOf, IN_THE_WAY, nameOf, prefixOf } from "./s3_keys.ts";
-import { type ListedKey, OrderedKeys } from "./s3_listing.ts";
+import { isAfter, type ListedKey, OrderedKeys } from "./s3_listing.ts";
 import { MOVES_MAX, type S3Mover } from "./s3_move.ts";
 import type { S3Remover } from "./s3_remover.ts";
 import { noteFor, REMOVING, tellsOfRemoval, Versions } from "./s3_versions.ts";
@@ -63,6 +63,8 @@ export class S3DirectoryRename {
   #sparesNew = false;
   /** Whether the note says that originals are being removed. */
   #isMarked = false;
+  /** False where a listing is not in the order of bytes: SeaweedFS gives `a/b` before `a-b`. */
+  #isSorted = true;
 
   /** @param from key of the directory, as `to` */
   constructor({ bucket, mover, remover, halfDone, confirm }: Parts, from: string, to: string) {
@@ -160,13 +162,20 @@ export class S3DirectoryRename {
       for await (const { objects } of this.#bucket.list(this.#to, { isFlat: true }))
         for (const { key } of objects) {
           if (nameOf(key).startsWith(TEMPORARY_PREFIX)) continue;
-          if ((await originals.find(this.#oldKeyOf(key))) === null) return true;
+          if (!(await this.#hasOriginal(originals, key))) return true;
         }
     } catch (error) {
       if (!isRefusal(error)) throw error;
       return true; // nobody can tell
     }
     return false;
+  }
+
+  /** A listing in another order than that of bytes hides keys from `originals`. */
+  async #hasOriginal(originals: OrderedKeys, copy: string): Promise<boolean> {
+    const key = this.#oldKeyOf(copy);
+    if ((await originals.find(key)) !== null) return true;
+    return !this.#isSorted && (await this.#bucket.head(key)) !== null;
   }
 
   /** Removes the notes of this rename. */
@@ -251,9 +260,12 @@ export class S3DirectoryRename {
   /** Copies all objects that have no copy yet. */
   async #copyMissing(): Promise<void> {
     const copies = new OrderedKeys(this.#bucket.list(this.#to, { isFlat: true }));
+    let former = "";
     for await (const { objects } of this.#bucket.list(this.#from, { isFlat: true })) {
       const missing: Source[] = [];
       for (const object of objects) {
+        this.#isSorted &&= isAfter(object.key, former);
+        former = object.key;
         const copy = this.#isBegun ? await copies.find(this.#newKeyOf(object.key)) : null;
         if (copy !== null && (await this.#isCopy(copy, object))) this.#add(object);
         else if (!(await this.#isNew(object))) missing.push({ object, mayHaveCopy: copy !== null });
@@ -370,7 +382,7 @@ export class S3DirectoryRename {
     for await (const { objects } of this.#bucket.list(this.#to, { isFlat: true })) {
       const files: string[] = [];
       for (const { key } of objects)
-        if ((await originals.find(this.#oldKeyOf(key))) !== null)
+        if (await this.#hasOriginal(originals, key))
           (key.endsWith("/") ? folders : files).push(key);
       await forEachOf(files, COPIES_AT_ONCE, async (key) => {
         const copy = await this.#bucket.head(key);
@@ -390,8 +402,9 @@ export class S3DirectoryRename {
     const folders: string[] = [];
     let attempts = 0;
     const marked = this.#mark();
+    const passed = new Versions();
     for (let after = ""; ; ) {
-      const [listed] = await Promise.all([this.#listAfter(after), marked]);
+      const [listed] = await Promise.all([this.#listAfter(after, passed), marked]);
       const last = listed.at(-1);
       const objects: ListedKey[] = [];
       for (const object of listed) if (!(await this.#isNew(object))) objects.push(object);
@@ -405,7 +418,9 @@ export class S3DirectoryRename {
       if (replaced.length === 0) {
         for (const { key } of objects) if (key.endsWith("/")) folders.push(key);
         attempts = 0;
-        after = last.key;
+        // Without an order no key tells how far the work has come.
+        if (this.#isSorted) after = last.key;
+        else for (const { key } of listed) passed.add(anyVersionOf(key));
         continue;
       }
       if (++attempts > MOVES_MAX) throw this.#mover.busy(this.#from);
@@ -413,10 +428,15 @@ export class S3DirectoryRename {
     }
   }
 
-  /** The first objects of the old directory after a key. Listings may begin with empty pages. */
-  async #listAfter(after: string): Promise<readonly ListedKey[]> {
-    for await (const { objects } of this.#bucket.list(this.#from, { after, isFlat: true }))
-      if (objects.length > 0) return objects;
+  /**
+   * The first objects of the old directory after a key, but for the passed ones. Listings may begin
+   * with empty pages.
+   */
+  async #listAfter(after: string, passed: Versions): Promise<readonly ListedKey[]> {
+    for await (const { objects } of this.#bucket.list(this.#from, { after, isFlat: true })) {
+      const rest = objects.filter(({ key }) => !passed.has(anyVersionOf(key)));
+      if (rest.length > 0) return rest;
+    }
     return [];
   }
 

@@ -46,6 +46,7 @@ const STATUS_OF_CODE: Readonly<Record<string, StatusName>> = {
   QuotaExceeded: "RESOURCE_EXHAUSTED",
   EntityTooLarge: "RESOURCE_EXHAUSTED",
   XMinioStorageFull: "RESOURCE_EXHAUSTED",
+  XMinioAdminBucketQuotaExceeded: "RESOURCE_EXHAUSTED",
   NotImplemented: "UNIMPLEMENTED",
 };
 const STATUS_OF_HTTP: Readonly<Record<number, StatusName>> = {
@@ -114,6 +115,8 @@ const LINE_MAX = 300;
 const UNMET = /^((File|Object)AlreadyExists|PreconditionFailed)$/;
 /** A blob that another program has locked. Azure answers 412, as for a replaced one. */
 export const LEASED = "LeaseIdMissing";
+/** End of MinIO's InternalError when a disk fills up during a write. */
+const NO_SPACE = /no space left on device\)$/;
 const ARCHIVED = "InvalidObjectState";
 
 /**
@@ -153,7 +156,8 @@ type ObjectError = {
 };
 
 /** Codes with which a store says that it cannot answer at the moment. */
-const OF_STORE = /Internal|Unavailable|SlowDown|Busy|Time(d)?Out|Throttl|TooMany|Down$/i;
+const OF_STORE =
+  /Internal|Unavailable|SlowDown|Busy|Time(d)?Out|Throttl|TooMany|Quorum|NotInitialized|Down$/i;
 
 /**
  * An error of one object in an answer about many, in the form of the SDK's. It has a code and no
@@ -162,6 +166,19 @@ const OF_STORE = /Internal|Unavailable|SlowDown|Busy|Time(d)?Out|Throttl|TooMany
 export function errorOfObject({ Code = "", Message = "" }: ObjectError): unknown {
   const httpStatusCode = Code === "" || OF_STORE.test(Code) ? 503 : 409;
   return { name: Code, message: Message, $metadata: { httpStatusCode } };
+}
+
+/**
+ * The error of an answer that has the status 200 and no result, in the form of the SDK's. An
+ * unknown code is a refusal, unless it blames the store.
+ */
+export function errorOfAnswer(body: string): Error {
+  const field = (name: string) => new RegExp(`<${name}>([^<]+)<`).exec(body)?.[1]?.trim();
+  const code = field("Code") ?? "";
+  const isRefusal =
+    code !== "" && !(code in STATUS_OF_CODE) && !OF_STORE.test(code) && !PASSING.test(code);
+  const error = new Error(field("Message") ?? "an answer with the status 200 and no result");
+  return Object.assign(error, { name: code, $metadata: { httpStatusCode: isRefusal ? 409 : 503 } });
 }
 
 type S3Reason = { readonly code: string; readonly http: number; readonly text: string };
@@ -181,6 +198,7 @@ export function s3Error(
   const { code, http } = reason;
   const status =
     STATUS_OF_CODE[code] ??
+    (NO_SPACE.test(reason.text) ? "RESOURCE_EXHAUSTED" : null) ??
     STATUS_OF_HTTP[http] ??
     (http === 409 && code === "" ? "ABORTED" : null) ??
     (http >= 400 && http < 500 ? "FAILED_PRECONDITION" : "UNAVAILABLE");

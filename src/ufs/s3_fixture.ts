@@ -69,6 +69,12 @@ export class FakeS3 {
   readonly archived = new Set<string>();
   /** False: reads give whole objects, even if a range is asked for. */
   keepsRanges = true;
+  /** As SeaweedFS: `a/b` is listed before `a-b`, and with versions a folder is an empty object. */
+  hasFolders = false;
+  /** Keys in a page of a listing that goes on by tokens. */
+  pageKeysMax = Number.POSITIVE_INFINITY;
+  /** False: a listing begins again whatever its token is. */
+  keepsTokens = true;
   readonly #uploads = new Map<string, Upload>();
   asked: string[] = [];
   /** Called with "METHOD key" before each request is carried out. */
@@ -115,6 +121,9 @@ export class FakeS3 {
     this.kept.clear();
     this.archived.clear();
     this.keepsRanges = true;
+    this.hasFolders = false;
+    this.pageKeysMax = Number.POSITIVE_INFINITY;
+    this.keepsTokens = true;
     this.#uploads.clear();
     this.asked = [];
     this.onAsk = () => {};
@@ -255,6 +264,11 @@ export class FakeS3 {
 
   #get(key: string, request: IncomingMessage, response: ServerResponse): void {
     const found = this.objects.get(key);
+    const isBelow = (one: string) => one.startsWith(`${key}/`);
+    if (found === undefined && this.hasFolders && [...this.objects.keys()].some(isBelow)) {
+      response.writeHead(200, { "content-length": 0, "x-amz-version-id": "null" }).end();
+      return;
+    }
     if (found === undefined) {
       this.#refuse(response, 404, "NoSuchKey");
       return;
@@ -267,6 +281,7 @@ export class FakeS3 {
       etag: `"${this.#etagOf(key, found.bytes)}"`,
       "last-modified": new Date(found.modifiedMs ?? 0).toUTCString(),
       ...(range === undefined ? {} : { "content-range": `${range.replace("=", " ")}/*` }),
+      ...(this.hasFolders ? { "x-amz-version-id": "null" } : {}),
       ...maker,
       ...found.notes,
       ...(found.contentType === undefined ? {} : { "content-type": found.contentType }),
@@ -327,9 +342,13 @@ export class FakeS3 {
   #list(url: URL, response: ServerResponse): void {
     const prefix = url.searchParams.get("prefix") ?? "";
     const isOld = this.keysAtOnce !== null;
-    const after = url.searchParams.get(isOld ? "marker" : "start-after") ?? "";
-    const found = [...this.objects].filter(([key]) => key.startsWith(prefix) && key > after).sort();
-    const page = found.slice(0, this.keysAtOnce ?? found.length);
+    const token = this.keepsTokens ? url.searchParams.get("continuation-token") : null;
+    const after = token ?? url.searchParams.get(isOld ? "marker" : "start-after") ?? "";
+    const placeOf = (key: string) => (this.hasFolders ? key.replaceAll("/", "\0") : key);
+    const found = [...this.objects]
+      .filter(([key]) => key.startsWith(prefix) && placeOf(key) > placeOf(after))
+      .sort(([left], [right]) => (placeOf(left) < placeOf(right) ? -1 : 1));
+    const page = found.slice(0, this.keysAtOnce ?? this.pageKeysMax);
     const isBelow = ([key]: readonly [string, Stored]) =>
       url.searchParams.has("delimiter") && key.indexOf("/", prefix.length) !== -1;
     const prefixes = new Set(
@@ -344,9 +363,11 @@ export class FakeS3 {
         `<Contents><Key>${key.replaceAll("\u0001", "\ufffd")}</Key><Size>${bytes.length}</Size><ETag>${this.#etagOf(key, bytes)}</ETag><LastModified>${new Date(modifiedMs).toISOString()}</LastModified></Contents>`,
     );
     const isCut = page.length < found.length;
+    const next =
+      isCut && !isOld ? `<NextContinuationToken>${page.at(-1)?.[0]}</NextContinuationToken>` : "";
     const encoding = this.hasEncodedKeys ? "<EncodingType>url</EncodingType>" : "";
     response.end(
-      `<ListBucketResult>${encoding}<IsTruncated>${isCut}</IsTruncated>${rows.join("")}${folders.join("")}</ListBucketResult>`,
+      `<ListBucketResult>${encoding}<IsTruncated>${isCut}</IsTruncated>${next}${rows.join("")}${folders.join("")}</ListBucketResult>`,
     );
   }
 

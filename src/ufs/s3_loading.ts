@@ -8,6 +8,7 @@ import type { S3ClientConfig } from "@aws-sdk/client-s3";
 import { s3Agents } from "./s3_agents.ts";
 import type { S3Options } from "./s3_client.ts";
 import { speak } from "./s3_dialect.ts";
+import { errorOfAnswer } from "./s3_errors.ts";
 import type { s3 } from "./s3_sdk.ts";
 import type { Confirm } from "./under_file_system.ts";
 
@@ -79,7 +80,8 @@ function noticeErrors(client: Client): void {
         response.body = Readable.from([bytes]);
         // Some stores say nothing when they have removed all objects.
         if (bytes.length === 0 && commandName.startsWith("Delete")) return result;
-        if (!RESULT.test(ROOT.exec(bytes.toString())?.[1] ?? "")) response.statusCode = 503;
+        const body = bytes.toString();
+        if (!RESULT.test(ROOT.exec(body)?.[1] ?? "")) throw errorOfAnswer(body);
         return result;
       },
     { step: "deserialize", name: "errorNoticer", priority: "low" },

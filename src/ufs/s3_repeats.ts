@@ -9,6 +9,20 @@ import { isFinal } from "./store_error.ts";
 import type { Confirm } from "./under_file_system.ts";
 
 /**
+ * Fails as the store's condition would, with S3Error 412.
+ * @param etag undefined: there must be no object
+ */
+export async function requireVersion(
+  bucket: Pick<ObjectBucket, "head" | "uri">,
+  key: string,
+  etag: string | undefined,
+): Promise<void> {
+  if ((await bucket.head(key))?.etag === etag) return;
+  const reason = { code: "PreconditionFailed", http: 412, text: "" };
+  throw new S3Error("FAILED_PRECONDITION", `${bucket.uri}/${key} has changed`, "", reason);
+}
+
+/**
  * A `confirm` for one copy, which looks at the new name each time that the copy is sent again.
  * It fails as the store's condition would, with S3Error 412.
  */
@@ -20,13 +34,8 @@ export function confirmOfCopy(
 ): Confirm {
   let isRepeat = false;
   return async () => {
-    if (isRepeat && replaces !== "anything") {
-      const expected = replaces === "nothing" ? undefined : replaces.etag;
-      if ((await bucket.head(to))?.etag !== expected) {
-        const reason = { code: "PreconditionFailed", http: 412, text: "" };
-        throw new S3Error("FAILED_PRECONDITION", `${bucket.uri}/${to} has changed`, "", reason);
-      }
-    }
+    if (isRepeat && replaces !== "anything")
+      await requireVersion(bucket, to, replaces === "nothing" ? undefined : replaces.etag);
     isRepeat = true;
     await confirm?.();
   };

@@ -190,6 +190,21 @@ describe("lost answers of S3", { skip: why === null ? false : `NOT RUN: ${why}` 
     assert.equal(condition, "*");
   });
 
+  test("an unknown code within the status 200 is a refusal, and a page passes", async () => {
+    await put("unknown/a", "one");
+    const impatient = new S3UnderFileSystem("/", { ...through, attemptsMax: 1 });
+    for (const [body, status, message] of [
+      ["<Error><Code>KeyDisabled</Code></Error>", "FAILED_PRECONDITION", /KeyDisabled: an answer/],
+      ["<Error><Code>XMinioStorageFull</Code></Error>", "RESOURCE_EXHAUSTED", /StorageFull/],
+      [ERROR, "UNAVAILABLE", /InternalError: Try again$/],
+      [PAGE, "UNAVAILABLE", /b: an answer with the status 200 and no result$/],
+    ] as const) {
+      answerWith(COPY, body);
+      await assert.rejects(impatient.rename("/unknown/a", "/unknown/b"), { status, message });
+    }
+    assert.deepEqual(await texts("unknown/a", "unknown/b"), ["one", null]);
+  });
+
   test("a failed condition within the status 200 counts as one with 412", async () => {
     await put("within/a", "one");
     answerWith(COPY, "<Error><Code>PreconditionFailed</Code></Error>");

@@ -1,0 +1,75 @@
+/** Where MinIO, SeaweedFS and `rclone serve s3` differ from Amazon's store, played by a fake S3. */
+import assert from "node:assert/strict";
+import { after, before, beforeEach, test } from "node:test";
+import { s3Error } from "./s3_errors.ts";
+import { FakeS3 } from "./s3_fixture.ts";
+import { S3UnderFileSystem } from "./s3_ufs.ts";
+
+const s3 = new FakeS3();
+before(() => s3.start());
+beforeEach(() => s3.reset());
+after(() => s3.stop());
+
+const store = () => new S3UnderFileSystem("/", { ...s3.options, attemptsMax: 1 });
+const NAMES = ["part/", "part/a", "part/b", "part-x/c", "part.txt"];
+
+function makeTree(): void {
+  s3.hasFolders = true;
+  s3.pageKeysMax = 3;
+  for (const name of NAMES) s3.put(`from/${name}`, name.endsWith("/") ? "" : name);
+}
+
+function assertTreeIn(directory: string): void {
+  assert.deepEqual(Object.keys(s3.texts), NAMES.map((name) => `${directory}/${name}`).sort());
+}
+
+test("a rename leaves nothing behind where keys are listed folder by folder", async () => {
+  makeTree();
+  await store().rename("/from", "/to");
+  assertTreeIn("to");
+});
+
+test("a refused rename is undone where keys are listed folder by folder", async () => {
+  makeTree();
+  s3.onAsk = (asked) => {
+    s3.fates = [asked === "PUT to/part.txt" ? "denied" : "done"];
+  };
+  await assert.rejects(store().rename("/from", "/to"), { status: "PERMISSION_DENIED" });
+  assertTreeIn("from");
+});
+
+test("a folder that the store shows as an empty object is a directory", async () => {
+  s3.hasFolders = true;
+  for (const key of ["d/f", "empty", "both", "both/f"]) s3.put(key, "");
+  assert.equal((await store().status("/d"))?.isDirectory, true);
+  assert.equal((await store().list("/d"))?.length, 1);
+  assert.equal((await store().status("/empty"))?.isDirectory, false);
+  assert.equal((await store().status("/both"))?.isDirectory, false);
+});
+
+test("a store that ignores the condition of a read mixes no versions", async () => {
+  s3.put("f", "a".repeat(600_000));
+  const reader = await store().open("/f");
+  const half = Buffer.alloc(300_000);
+  await reader.read(half, 0);
+  s3.put("f", "b".repeat(600_000));
+  await assert.rejects(reader.read(half, half.length), { status: "FAILED_PRECONDITION" });
+  await reader.close();
+});
+
+test("a listing whose pages go round in a circle fails", { timeout: 20_000 }, async () => {
+  for (const key of ["a", "b", "c"]) s3.put(key, key);
+  s3.pageKeysMax = 2;
+  s3.keepsTokens = false;
+  await assert.rejects(store().list("/"), /says that there is more, and does not give it/);
+});
+
+test("MinIO's full disk and full bucket count as a full store", () => {
+  for (const [name, httpStatusCode, message] of [
+    ["InternalError", 500, "We encountered an internal error: cause(no space left on device)"],
+    ["XMinioAdminBucketQuotaExceeded", 400, "Bucket quota exceeded"],
+  ] as const) {
+    const error = s3Error("write", { name, message, $metadata: { httpStatusCode } }, []);
+    assert.equal(error.status, "RESOURCE_EXHAUSTED");
+  }
+});
