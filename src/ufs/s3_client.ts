@@ -153,16 +153,16 @@ export class S3Bucket {
         ...(range === null ? {} : { Range: `bytes=${range.first}-${range.last}` }),
         ...(etag === null ? {} : { IfMatch: `"${etag}"` }),
       });
-      const { Body, ContentRange, ETag, $metadata } = await client.send(command);
-      if (!(Body instanceof Readable)) throw new Error("an answer without a body");
+      let answer = await client.send(command);
       // Some stores ignore the condition. A proxy may change an etag, so the store is asked again.
-      if (etag !== null && etag !== "" && ETag !== undefined && bare(ETag) !== etag) {
-        Body.on("error", () => {}); // its reader finds it broken
-        await requireVersion(this, key, etag).catch((error: unknown) => {
-          Body.destroy();
-          throw error;
-        });
+      if (etag !== null && answer.ETag?.includes(etag) === false) {
+        // First: readers that each hold a connection and wait for a second one may never get it.
+        if (answer.Body instanceof Readable) answer.Body.destroy();
+        await requireVersion(this, key, etag);
+        answer = await client.send(command);
       }
+      const { Body, ContentRange, $metadata } = answer;
+      if (!(Body instanceof Readable)) throw new Error("an answer without a body");
       const isFromStart = ContentRange === undefined && $metadata.httpStatusCode === 200;
       if (!isFromStart || range === null || range.first === 0) return Body;
       Body.destroy();

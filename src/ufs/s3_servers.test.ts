@@ -57,6 +57,19 @@ test("a store that ignores the condition of a read mixes no versions", async () 
   await reader.close();
 });
 
+test("a read that gets another etag from a proxy needs no second connection", async () => {
+  s3.put("f", "a".repeat(600_000));
+  s3.onAsk = (asked) => {
+    s3.etag = asked === "GET f" ? "changed" : "stored";
+  };
+  const options = { ...s3.options, attemptsMax: 1, socketsMax: 1 };
+  const reader = await new S3UnderFileSystem("/", options).open("/f");
+  const whole = Buffer.alloc(600_000);
+  await reader.read(whole, 0);
+  await reader.close();
+  assert.equal(whole.toString(), s3.texts["f"]);
+});
+
 test("a listing whose pages go round in a circle fails", { timeout: 20_000 }, async () => {
   for (const key of ["a", "b", "c"]) s3.put(key, key);
   s3.pageKeysMax = 2;
