@@ -4,6 +4,7 @@
  * @module
  */
 import { RockpoolError, type StatusName } from "../common/errors.ts";
+import { unescaped } from "./site_xml.ts";
 import { isFinal, StoreError } from "./store_error.ts";
 
 const STATUS_OF_CODE: Readonly<Record<string, StatusName>> = {
@@ -157,7 +158,7 @@ type ObjectError = {
 
 /** Codes with which a store says that it cannot answer at the moment. */
 const OF_STORE =
-  /Internal|Unavailable|SlowDown|Busy|Time(d)?Out|Throttl|TooMany|Quorum|NotInitialized|Down$/i;
+  /Internal|Unavailable|SlowDown|Busy|Time(d)?Out|Throttl|TooMany|Quorum|NotInitialized|Down$|(Request|Bandwidth)Limit|ServerError|Gateway|^5\d\d$/i;
 
 /**
  * An error of one object in an answer about many, in the form of the SDK's. It has a code and no
@@ -177,7 +178,9 @@ export function errorOfAnswer(body: string): Error {
   const code = field("Code") ?? "";
   const isRefusal =
     code !== "" && !(code in STATUS_OF_CODE) && !OF_STORE.test(code) && !PASSING.test(code);
-  const error = new Error(field("Message") ?? "an answer with the status 200 and no result");
+  const error = new Error(
+    unescaped(field("Message") ?? "an answer with the status 200 and no result"),
+  );
   return Object.assign(error, { name: code, $metadata: { httpStatusCode: isRefusal ? 409 : 503 } });
 }
 

@@ -1,7 +1,7 @@
 /** Where MinIO, SeaweedFS and `rclone serve s3` differ from Amazon's store, played by a fake S3. */
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
-import { s3Error } from "./s3_errors.ts";
+import { errorOfAnswer, s3Error } from "./s3_errors.ts";
 import { FakeS3 } from "./s3_fixture.ts";
 import { S3UnderFileSystem } from "./s3_ufs.ts";
 
@@ -84,5 +84,15 @@ test("MinIO's full disk and full bucket count as a full store", () => {
   ] as const) {
     const error = s3Error("write", { name, message, $metadata: { httpStatusCode } }, []);
     assert.equal(error.status, "RESOURCE_EXHAUSTED");
+  }
+});
+
+test("codes within the status 200 that blame the store's load or a gateway pass", () => {
+  for (const code of ["RequestLimitExceeded", "ServerError", "BadGateway", "503"]) {
+    const answer = errorOfAnswer(
+      `<Error><Code>${code}</Code><Message>It&#39;s so</Message></Error>`,
+    );
+    const { status, message } = s3Error("copy", answer, []);
+    assert.deepEqual([status, message], ["UNAVAILABLE", `Cannot copy: ${code}: It's so`]);
   }
 });

@@ -32,7 +32,7 @@ function wrong(xml: string, at: number, what: string): RockpoolError {
   return new RockpoolError("INVALID_ARGUMENT", `line ${line}: ${what}`, "Correct the file");
 }
 
-function plain(text: string): string {
+export function unescaped(text: string): string {
   return text.replace(/&(?:#(\d+)|#x([\da-f]+)|(\w+));/gi, (whole, decimal, hex, name) => {
     if (name !== undefined) return ENTITIES[String(name)] ?? whole;
     const code = decimal === undefined ? Number.parseInt(hex, 16) : Number(decimal);
@@ -60,12 +60,12 @@ export function parseXml(xml: string): Element {
       open.pop();
     } else if (begun !== undefined) {
       const pairs = [...attributes.matchAll(ATTRIBUTE)].map(
-        ([, name = "", double, single]) => [name, plain(double ?? single ?? "")] as const,
+        ([, name = "", double, single]) => [name, unescaped(double ?? single ?? "")] as const,
       );
       const element = { name: begun, attributes: new Map(pairs), children: [], text: "" };
       inner.children.push(element);
       if (slash !== "/") open.push(element);
-    } else if (!whole.startsWith("<")) inner.text += plain(whole);
+    } else if (!whole.startsWith("<")) inner.text += unescaped(whole);
   }
   const unclosed = open[1];
   if (unclosed !== undefined) throw wrong(xml, xml.length, `<${unclosed.name}> has no end`);
