@@ -72,3 +72,21 @@ test("only the first call waits for servers that never tell their state", async 
   answer = new Promise(() => {});
   assert.equal(await observers.has("a"), false);
 });
+
+test("only the first call waits for a name node that alone does not tell its state", async () => {
+  let own = Promise.resolve(undefined);
+  let other = "standby";
+  let questions = 0;
+  const ask = async (nameNode: string) => {
+    if (nameNode === "other") return other;
+    questions++;
+    return own;
+  };
+  const observers = new HdfsObservers(["silent", "other"], ask, 0);
+  assert.equal(await observers.has("silent"), false);
+  own = new Promise(() => {});
+  assert.equal(await observers.has("silent"), false);
+  other = "active";
+  assert.equal(await observers.has("silent"), true);
+  assert.equal(questions, 2);
+});

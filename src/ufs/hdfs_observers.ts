@@ -13,6 +13,10 @@ export const STATE_BEAN = "Hadoop:service=NameNode,name=NameNodeStatus";
 type AskState = (nameNode: string) => Promise<unknown>;
 type Verdict = { readonly isObserver: Promise<boolean>; untilMs: number };
 
+function lags(state: string): boolean {
+  return state === "observer" || state === "standby";
+}
+
 export class HdfsObservers {
   readonly #nameNodes: readonly string[];
   readonly #askState: AskState;
@@ -20,6 +24,10 @@ export class HdfsObservers {
   readonly #verdicts = new Map<string, Verdict>();
   /** The state that each name node told last. */
   readonly #told = new Map<string, string>();
+  /** Name nodes that left their last question unanswered. */
+  readonly #silent = new Set<string>();
+  /** Silent name nodes that are being asked again. */
+  readonly #retries = new Map<string, Promise<string | null>>();
   #wereAllAsked = false;
 
   /** @param keptMs how long an answer counts */
@@ -53,8 +61,25 @@ export class HdfsObservers {
   }
 
   async #judge(nameNode: string): Promise<boolean> {
-    const state = await this.#stateOf(nameNode);
-    if (state !== null) return state === "observer" || state === "standby";
+    if (!this.#silent.has(nameNode)) {
+      const state = await this.#stateOf(nameNode);
+      return state === null ? this.#judgeByOthers(nameNode) : lags(state);
+    }
+    // Its page may hang again, so the others' answers count if they come first.
+    const byOthers = this.#judgeByOthers(nameNode);
+    const own = this.#retry(nameNode).then((state) => (state === null ? byOthers : lags(state)));
+    return Promise.race([own, byOthers]);
+  }
+
+  #retry(nameNode: string): Promise<string | null> {
+    const asked =
+      this.#retries.get(nameNode) ??
+      this.#stateOf(nameNode).finally(() => this.#retries.delete(nameNode));
+    this.#retries.set(nameNode, asked);
+    return asked;
+  }
+
+  async #judgeByOthers(nameNode: string): Promise<boolean> {
     const others = this.#nameNodes.filter((other) => other !== nameNode);
     const states = await Promise.all(others.map((other) => this.#stateOf(other)));
     this.#wereAllAsked = true;
@@ -64,7 +89,11 @@ export class HdfsObservers {
   async #stateOf(nameNode: string): Promise<string | null> {
     // A login may fail while the token that calls use is still good.
     const state = await this.#askState(nameNode).catch(() => null);
-    if (typeof state !== "string") return null;
+    if (typeof state !== "string") {
+      this.#silent.add(nameNode);
+      return null;
+    }
+    this.#silent.delete(nameNode);
     this.#told.set(nameNode, state);
     return state;
   }
