@@ -8,6 +8,7 @@
 import { isRockpoolError, RockpoolError, type StatusName } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
 import { orNull } from "../common/or_null.ts";
+import { isDamagedInStore } from "../common/store_damage.ts";
 import { BlockWorker } from "../proto/gen/block_worker.ts";
 import type { OpenUfsBlockOptionsInit } from "../proto/gen/protocol.ts";
 import { blockChunks, type ChunksOptions } from "../rpc/block_chunks.ts";
@@ -273,6 +274,7 @@ export class BlockReader {
   async #patienceMs(sourceCount: number): Promise<number> {
     const { workerSearchMs, workerAbsenceMs } = this.#context.patience;
     const normalMs = sourceCount === 0 ? workerAbsenceMs : workerSearchMs;
+    if (isDamagedInStore(this.#lastFailure) && !this.#hasHope) return 0;
     if (this.#isGoneFromUfs) return Math.min(normalMs, GONE_MS);
     if (this.#isLost) return Math.min(normalMs, this.#lastFailure === null ? NOWHERE_MS : GONE_MS);
     if (this.#ufs !== undefined || this.#hasHope || sourceCount > 0) return normalMs;
@@ -337,6 +339,7 @@ export class BlockReader {
   #unreadable(): RockpoolError {
     const { path } = this.#file;
     const cause = this.#lastFailure;
+    if (cause !== null && isDamagedInStore(cause)) return cause;
     const what = `Block ${this.#range.id} of ${path}`;
     const why = cause === null ? "no worker has it" : cause.message;
     if (this.#isLost) {

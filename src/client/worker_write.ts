@@ -12,6 +12,7 @@
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
 import { isFullStore } from "../common/full_store.ts";
+import { isQuotaExceeded } from "../common/quota_error.ts";
 import {
   RequestType,
   WriteRequest,
@@ -145,6 +146,7 @@ function isFinal(error: unknown, { type }: WriteRequestCommandInit): boolean {
     !(error instanceof RockpoolError) ||
     (error.status === "ALREADY_EXISTS" && type === RequestType.UFS_FILE) ||
     isFullStore(error) ||
+    (isQuotaExceeded(error) && type === RequestType.UFS_FILE) ||
     error.status === "INVALID_ARGUMENT" ||
     error.status === "PERMISSION_DENIED" ||
     error.status === "NOT_FOUND"

@@ -18,6 +18,11 @@ export function quotaExceeded(what: string): RockpoolError {
   );
 }
 
+/** The same for a quota of an under store. */
+export function storeQuotaExceeded(what: string, remedy: string): RockpoolError {
+  return new RockpoolError("RESOURCE_EXHAUSTED", `${PREFIX}${what}`, remedy);
+}
+
 export function isQuotaExceeded(error: unknown): boolean {
   return isRockpoolError(error, "RESOURCE_EXHAUSTED") && error.message.startsWith(PREFIX);
 }

@@ -7,10 +7,26 @@
  * they have arrived.
  * @module
  */
-import { messageOf, RockpoolError } from "../common/errors.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
+import { damagedInStore } from "../common/store_damage.ts";
 import { SequentialReader } from "./sequential_reader.ts";
 import type { UfsReader, UfsStatus } from "./under_file_system.ts";
-import { openHdfsStream, type WebHdfsClient } from "./webhdfs_client.ts";
+import { objectOf, openHdfsStream, type WebHdfsClient } from "./webhdfs_client.ts";
+
+/** A stream breaks off up to one packet before the bytes that the data node cannot read. */
+const PACKET_BYTES = 64 * 1024;
+
+/** Whether the name node knows all copies of a block there as corrupt. False if it does not tell. */
+async function isCorruptAt(client: WebHdfsClient, path: string, offset: number): Promise<boolean> {
+  const answer = await client
+    .call("GET", path, "GET_BLOCK_LOCATIONS", { offset, length: PACKET_BYTES }, true)
+    .catch((error: unknown) => {
+      if (!isRockpoolError(error)) throw error;
+      return null;
+    });
+  const blocks = objectOf(objectOf(answer)["LocatedBlocks"])["locatedBlocks"];
+  return Array.isArray(blocks) && blocks.some((block) => objectOf(block)["isCorrupt"] === true);
+}
 
 /**
  * @param opened the version to read
@@ -39,6 +55,13 @@ export function hdfsReader(
       "Read it again",
     );
   };
+  const diagnose = async (positionBytes: number): Promise<void> => {
+    if (!(await isCorruptAt(client, path, positionBytes))) return;
+    throw damagedInStore(
+      `${path} in ${client.uri} has a block without a sound copy near byte ${positionBytes}`,
+      "Look at the file with `hdfs fsck`. Start data nodes that have another copy, or write it again",
+    );
+  };
   const errorOf = (error: unknown): RockpoolError => {
     if (error instanceof RockpoolError) return error;
     return new RockpoolError(
@@ -47,5 +70,6 @@ export function hdfsReader(
       "It is tried again; check the data nodes",
     );
   };
-  return new SequentialReader({ lengthBytes, fingerprint, lastModifiedMs, open, confirm, errorOf });
+  const version = { lengthBytes, fingerprint, lastModifiedMs };
+  return new SequentialReader({ ...version, open, confirm, diagnose, errorOf });
 }

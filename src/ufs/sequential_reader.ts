@@ -37,6 +37,8 @@ export type StreamSource = {
   readonly open: (first: number, end: number) => Promise<Readable>;
   /** Rejects when the file has changed. Left out by stores whose streams keep to one version. */
   readonly confirm?: () => Promise<void>;
+  /** Called when a stream fails at a position. Rejects when another one would fail there, too. */
+  readonly diagnose?: (positionBytes: number) => Promise<void>;
   /** Turns an error of a stream into the error that the reader throws. */
   readonly errorOf: (error: unknown) => RockpoolError;
 };
@@ -87,6 +89,7 @@ export class SequentialReader implements UfsReader {
         this.#drop();
         attempt += 1;
         const isFinal = isRockpoolError(error) && error.status !== "UNAVAILABLE";
+        if (!isFinal) await this.#source.diagnose?.(positionBytes + at);
         if (isFinal || attempt >= ATTEMPTS_MAX) throw errorOf(error);
         await pauseAfter(attempt, PAUSE_MIN_MS);
       }

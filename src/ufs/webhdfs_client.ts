@@ -25,6 +25,7 @@ import {
 } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../common/errors.ts";
+import { storeQuotaExceeded } from "../common/quota_error.ts";
 import { pauseAfter } from "./attempts.ts";
 import { originOf } from "./hadoop_site.ts";
 import { HdfsLogin, type KerberosLogin } from "./hdfs_login.ts";
@@ -303,11 +304,11 @@ export class WebHdfsClient {
     const code = isBadName
       ? "INVALID_ARGUMENT"
       : (STATUS_OF_EXCEPTION[name] ?? (isVerdict ? "FAILED_PRECONDITION" : "UNAVAILABLE"));
-    return new RockpoolError(
-      code,
-      `Cannot ${what} in ${this.uri} as ${this.user}: ${name}${line === "" ? "" : `: ${line}`}`,
-      name === "HTTP 401" ? KERBEROS : (REMEDIES[code] ?? ""),
-    );
+    const text = `Cannot ${what} in ${this.uri} as ${this.user}: ${name}${line === "" ? "" : `: ${line}`}`;
+    const remedy = name === "HTTP 401" ? KERBEROS : (REMEDIES[code] ?? "");
+    // Writers wait for space only: each open file holds a whole block of it until it is closed.
+    if (name === "NSQuotaExceededException") return storeQuotaExceeded(text, remedy);
+    return new RockpoolError(code, text, remedy);
   }
 
   /** Asks for the URL on a data node where a file's bytes are written or read. */

@@ -3,6 +3,7 @@
  * @module
  */
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { isWrittenByOthers } from "../../src/ufs/hdfs_open_files.ts";
@@ -98,6 +99,34 @@ describe("others in HDFS", { skip: why === null ? false : `NOT RUN: ${why}` }, (
       readBytes += chunk.length;
     }
     assert.equal(Buffer.concat(chunks).compare(bytes), 0);
+  });
+
+  test("a write beyond a quota of names is not tried again", async (context) => {
+    await create(hdfs, "/counted/only", OURS);
+    await clientOf(hdfs).call("PUT", "/counted", "SETQUOTA", { namespacequota: 2 });
+    const onRetry = context.mock.fn();
+    const writer = await FileSystem.connect({
+      masters: cluster.masters,
+      user: cluster.user,
+      onRetry,
+    });
+    context.after(() => writer.close());
+    await assert.rejects(writer.writeFile("/counted/more", OURS, { writeType: "THROUGH" }), {
+      status: "RESOURCE_EXHAUSTED",
+      message: /^Quota exceeded: .*NameSpace quota/,
+    });
+    assert.equal(onRetry.mock.callCount(), 0);
+  });
+
+  test("a read of a corrupt block names the damage in HDFS", async () => {
+    const lengthBytes = 12_345;
+    await create(hdfs, "/corrupt", Buffer.alloc(lengthBytes, "a"));
+    for (const path of hdfs.blockFiles(lengthBytes))
+      writeFileSync(path, Buffer.alloc(lengthBytes, "b"));
+    await assert.rejects(files.readFile("/corrupt"), {
+      status: "DATA_LOSS",
+      message: /^Damaged in the under store: \/corrupt /,
+    });
   });
 
   async function textAt(path: string): Promise<string> {

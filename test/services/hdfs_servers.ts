@@ -14,6 +14,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -145,6 +146,15 @@ export class HdfsServers {
         `${name} answers`,
         async () => (await this.#bean(at, "NameNodeStatus")) !== null,
       );
+  }
+
+  /** The files in which the first data node keeps blocks of a length. */
+  blockFiles(lengthBytes: number): readonly string[] {
+    const folder = join(this.#dir, "data-dn");
+    return readdirSync(folder, { recursive: true, encoding: "utf8" })
+      .filter((name) => /blk_\d+$/.test(name))
+      .map((name) => join(folder, name))
+      .filter((path) => statSync(path, { throwIfNoEntry: false })?.size === lengthBytes);
   }
 
   failOver(from: string, to: string): void {
@@ -321,6 +331,8 @@ export class HdfsServers {
       "dfs.client.use.datanode.hostname": "true",
       "dfs.datanode.use.datanode.hostname": "true",
       "dfs.heartbeat.interval": 1,
+      // Data nodes would otherwise try a corrupt block for some 15 s.
+      "dfs.client.retry.window.base": 10,
       "dfs.datanode.du.reserved": 0,
       "dfs.namenode.resource.du.reserved": 0,
       "dfs.namenode.datanode.registration.ip-hostname-check": "false",
