@@ -19,6 +19,7 @@ import { pauseAfter } from "./attempts.ts";
 import { HdfsDirectories } from "./hdfs_directories.ts";
 import { HdfsFolder } from "./hdfs_folder.ts";
 import { isWrittenByOthers } from "./hdfs_open_files.ts";
+import { HdfsPages, limitAfter } from "./hdfs_pages.ts";
 import { hdfsReader } from "./hdfs_reader.ts";
 import { HdfsWriter } from "./hdfs_writer.ts";
 import { KnownDisks } from "./known_disks.ts";
@@ -70,21 +71,13 @@ const IN_THE_WAY = "is not to be replaced";
 type Renaming = UfsConfirming & { readonly source: string; readonly target: string };
 type HdfsStatus = UfsStatus & { readonly fileId: number };
 
-/**
- * The limit of a page that ends with a name. HDFS compares signed bytes, so `é` comes before `a`:
- * later names may have any character where this one has its first beyond ASCII.
- */
-function limitAfter(name: string): string {
-  const at = name.search(/[\u0080-\uffff]/);
-  return at === -1 ? name : name.slice(0, at);
-}
-
 export class HdfsUnderFileSystem implements UnderFileSystem {
   readonly type = "hdfs";
   readonly #client: WebHdfsClient;
   readonly #root: string;
   readonly #folder: HdfsFolder;
   readonly #directories: HdfsDirectories;
+  readonly #pages: HdfsPages;
 
   /**
    * @param root absolute path of the mount's root within HDFS
@@ -92,6 +85,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
    */
   constructor(root: string, options: WebHdfsOptions, disks: KnownDisks | null = null) {
     this.#client = new WebHdfsClient(options);
+    this.#pages = new HdfsPages(this.#client);
     this.#root = root.replace(/\/+$/, "") || "/";
     const exists = async () => this.#root === "/" || (await this.status(this.#root)) !== null;
     this.#folder = new HdfsFolder(options.uri + this.#root, disks ?? new KnownDisks(null), exists);
@@ -169,22 +163,14 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
    */
   async #listAll(clean: string, take: TakePiece): Promise<boolean> {
     for (let startAfter = ""; ; ) {
-      const parameters = startAfter === "" ? {} : { startAfter };
-      const answer = await orNothing(() =>
-        this.#client.call("GET", clean, "LISTSTATUS_BATCH", parameters),
-      );
-      if (answer === null) return false;
+      const page = await orNothing(() => this.#pages.after(clean, startAfter));
+      if (page === null) return false;
       await this.#folder.noteSeen();
-      const listing = objectOf(objectOf(answer)["DirectoryListing"]);
-      const files = objectOf(objectOf(listing["partialListing"])["FileStatuses"])["FileStatus"];
-      const statuses = Array.isArray(files) ? files : [];
-      const nameIn = (status: unknown) => String(objectOf(status)["pathSuffix"] ?? "");
-      if (statuses.some((one) => nameIn(one) === "")) return false; // a file lists itself
-      const isLast = Number(listing["remainingEntries"] ?? 0) === 0 || statuses.length === 0;
-      startAfter = nameIn(statuses.at(-1));
-      const children = statuses.map((one) => statusOf(nameIn(one), one));
-      await take(children, isLast ? undefined : limitAfter(startAfter));
-      if (isLast) return true;
+      if (page.statuses.has("")) return false; // a file lists itself
+      const children = [...page.statuses].map(([name, status]) => statusOf(name, status));
+      startAfter = children.at(-1)?.name ?? "";
+      await take(children, page.isLast ? undefined : limitAfter(startAfter));
+      if (page.isLast) return true;
     }
   }
 
@@ -381,7 +367,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
         if (replaces) await this.#requireClosed(target);
         await confirm?.();
         await this.#client.call("PUT", source, "RENAME", parameters, true);
-        return;
+        break;
       } catch (error) {
         const isUnknown = isRockpoolError(error, "UNAVAILABLE");
         if (!isUnknown && attempt === 1) throw error;
@@ -390,6 +376,14 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
         const mayRetry = isUnknown && attempt < RENAME_ATTEMPTS_MAX;
         if (!mayRetry || (await this.status(source))?.fileId !== status.fileId) throw error;
       }
+    if (there === null || there.fileId === status.fileId) return;
+    // A router renames within one name space, and may show the old file of another one first.
+    if ((await this.status(target))?.fingerprint === there.fingerprint)
+      throw new RockpoolError(
+        "FAILED_PRECONDITION",
+        `${this.#client.uri}${target} is still the old file: the new one is in another name space`,
+        "Write to no mount point of a router that has several destinations",
+      );
   }
 
   async remove(

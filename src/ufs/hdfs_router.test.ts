@@ -1,0 +1,75 @@
+/** Tests with a fake router, which answers as that of Hadoop 3.3.6 does. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { after, test } from "node:test";
+import { HdfsUnderFileSystem } from "./hdfs_ufs.ts";
+
+/** Gives the body of an answer: text as it is, anything else as JSON. */
+type Answers = Readonly<Record<string, (path: string) => unknown>>;
+
+async function routerWith(answers: Answers): Promise<HdfsUnderFileSystem> {
+  const server = createServer(({ url = "" }, response) => {
+    const { pathname, searchParams } = new URL(url, "http://router");
+    const op = searchParams.get("op") ?? "";
+    const answer = answers[op]?.(pathname.replace("/webhdfs/v1", ""));
+    const message = `op=${op} is not supported`;
+    const body = answer ?? {
+      RemoteException: { exception: "UnsupportedOperationException", message },
+    };
+    response.writeHead(answer === undefined ? 400 : 200);
+    response.end(typeof body === "string" ? body : JSON.stringify(body));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  after(() => {
+    server.closeAllConnections();
+    server.close();
+  });
+  const { port } = server.address() as AddressInfo; // it listens on TCP
+  const options = { nameNodes: [`127.0.0.1:${port}`], user: "u", uri: "hdfs://router" };
+  return new HdfsUnderFileSystem("/", options);
+}
+
+function directory(childrenNum: number, names: readonly string[]): Answers {
+  const FileStatus = names.map((pathSuffix) => ({ pathSuffix, type: "FILE" }));
+  return {
+    GETFILESTATUS: () => ({ FileStatus: { type: "DIRECTORY", childrenNum } }),
+    LISTSTATUS: () => ({ FileStatuses: { FileStatus } }),
+  };
+}
+
+test("a directory is listed without pages, and each name once", async () => {
+  const ufs = await routerWith(directory(2, ["mounted", "a", "mounted", "z"]));
+  for (const time of ["first", "second"])
+    assert.deepEqual(
+      (await ufs.list("/d"))?.map(({ name }) => name).sort(),
+      ["a", "mounted", "z"],
+      time,
+    );
+});
+
+test("a listing that lacks entries fails", async () => {
+  const names = Array.from({ length: 1100 }, (_, at) => `f${at}`);
+  assert.equal((await (await routerWith(directory(1100, names))).list("/d"))?.length, 1100);
+  const ufs = await routerWith(directory(1300, names));
+  await assert.rejects(ufs.list("/d"), { status: "FAILED_PRECONDITION", message: /1100 of 1300/ });
+});
+
+test("a listing that breaks off is not taken for an empty one", async () => {
+  for (const op of ["LISTSTATUS", "LISTSTATUS_BATCH"]) {
+    const ufs = await routerWith({
+      ...directory(1, []),
+      [op]: () => '{"FileStatuses":{"FileStatus":[',
+    });
+    await assert.rejects(ufs.list("/d"), { status: "UNAVAILABLE" }, op);
+  }
+});
+
+test("a rename fails when the file to replace stays in another name space", async () => {
+  const ufs = await routerWith({
+    GETFILESTATUS: (path) => ({ FileStatus: { type: "FILE", fileId: path === "/old" ? 1 : 2 } }),
+    RENAME: () => "",
+  });
+  await assert.rejects(ufs.rename("/new", "/old", { replaces: true }), /is still the old file/);
+});
