@@ -1,8 +1,8 @@
 /**
  * The failure of a read whose bytes are damaged in the under store.
  *
- * It shares its status with a worker's damaged copy, which the store can replace. Alluxio's protocol
- * carries only a status and a text, so the text begins with a fixed prefix. Pure.
+ * It shares its status with a worker's damaged copy, which the store can replace. Alluxio's
+ * protocol carries only a status and a text, so the text begins with a fixed prefix. Pure.
  * @module
  */
 import { isRockpoolError, RockpoolError } from "./errors.ts";

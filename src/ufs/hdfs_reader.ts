@@ -16,7 +16,7 @@ import { objectOf, openHdfsStream, type WebHdfsClient } from "./webhdfs_client.t
 /** A stream breaks off up to one packet before the bytes that the data node cannot read. */
 const PACKET_BYTES = 64 * 1024;
 
-/** Whether the name node knows all copies of a block there as corrupt. False if it does not tell. */
+/** Whether all copies of a block there are known as corrupt. False if HDFS does not tell. */
 async function isCorruptAt(client: WebHdfsClient, path: string, offset: number): Promise<boolean> {
   const answer = await client
     .call("GET", path, "GET_BLOCK_LOCATIONS", { offset, length: PACKET_BYTES }, true)
