@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { after, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { HdfsObservers } from "./hdfs_observers.ts";
 import { WebHdfsClient } from "./webhdfs_client.ts";
 
@@ -89,4 +90,16 @@ test("only the first call waits for a name node that alone does not tell its sta
   other = "active";
   assert.equal(await observers.has("silent"), true);
   assert.equal(questions, 2);
+});
+
+test("a name node that was away is believed on its own state, although others fail sooner", async () => {
+  let states: Record<string, string> = { first: "active" };
+  const ask = async (nameNode: string) => {
+    if (nameNode === "second") await nextTurn();
+    return states[nameNode];
+  };
+  const observers = new HdfsObservers(["first", "second"], ask, 0);
+  assert.equal(await observers.has("second"), true);
+  states = { second: "observer" };
+  assert.equal(await observers.has("second"), true);
 });

@@ -13,9 +13,8 @@ export const STATE_BEAN = "Hadoop:service=NameNode,name=NameNodeStatus";
 type AskState = (nameNode: string) => Promise<unknown>;
 type Verdict = { readonly isObserver: Promise<boolean>; untilMs: number };
 
-function lags(state: string): boolean {
-  return state === "observer" || state === "standby";
-}
+/** How long reads wait for the state of a name node that left its last question unanswered. */
+const RETRY_WAIT_MS = 1000;
 
 export class HdfsObservers {
   readonly #nameNodes: readonly string[];
@@ -61,29 +60,29 @@ export class HdfsObservers {
   }
 
   async #judge(nameNode: string): Promise<boolean> {
-    if (!this.#silent.has(nameNode)) {
-      const state = await this.#stateOf(nameNode);
-      return state === null ? this.#judgeByOthers(nameNode) : lags(state);
-    }
-    // Its page may hang again, so the others' answers count if they come first.
-    const byOthers = this.#judgeByOthers(nameNode);
-    const own = this.#retry(nameNode).then((state) => (state === null ? byOthers : lags(state)));
-    return Promise.race([own, byOthers]);
-  }
-
-  #retry(nameNode: string): Promise<string | null> {
-    const asked =
-      this.#retries.get(nameNode) ??
-      this.#stateOf(nameNode).finally(() => this.#retries.delete(nameNode));
-    this.#retries.set(nameNode, asked);
-    return asked;
-  }
-
-  async #judgeByOthers(nameNode: string): Promise<boolean> {
+    const isSilent = this.#silent.has(nameNode);
+    const state = await (isSilent ? this.#retry(nameNode) : this.#stateOf(nameNode));
+    if (state !== null) return state === "observer" || state === "standby";
     const others = this.#nameNodes.filter((other) => other !== nameNode);
     const states = await Promise.all(others.map((other) => this.#stateOf(other)));
     this.#wereAllAsked = true;
     return states.includes("active") || this.#told.get(nameNode) === "observer";
+  }
+
+  /** One question at a time. Null when its answer is late: the page may hang again. */
+  #retry(nameNode: string): Promise<string | null> {
+    const asked =
+      this.#retries.get(nameNode) ??
+      new Promise<string | null>((resolve) => {
+        const timer = setTimeout(resolve, RETRY_WAIT_MS, null);
+        void this.#stateOf(nameNode).then((state) => {
+          clearTimeout(timer);
+          this.#retries.delete(nameNode);
+          resolve(state);
+        });
+      });
+    this.#retries.set(nameNode, asked);
+    return asked;
   }
 
   async #stateOf(nameNode: string): Promise<string | null> {
