@@ -67,9 +67,27 @@ test("a listing that breaks off is not taken for an empty one", async () => {
 });
 
 test("a rename fails when the file to replace stays in another name space", async () => {
+  // Each name space counts its own ids.
+  for (const newId of [1, 2]) {
+    const ufs = await routerWith({
+      GETFILESTATUS: (path) => ({
+        FileStatus: path === "/old" ? { fileId: 1, length: 3 } : { fileId: newId, length: 5 },
+      }),
+      RENAME: () => "",
+    });
+    await assert.rejects(ufs.rename("/new", "/old", { replaces: true }), /is still the old file/);
+  }
+});
+
+test("a rename that was done does not fail with the look after it", async () => {
+  let isDone = false;
   const ufs = await routerWith({
-    GETFILESTATUS: (path) => ({ FileStatus: { type: "FILE", fileId: path === "/old" ? 1 : 2 } }),
-    RENAME: () => "",
+    GETFILESTATUS: (path) => (isDone ? undefined : { FileStatus: { fileId: path.length } }),
+    RENAME: () => {
+      isDone = true;
+      return "";
+    },
   });
-  await assert.rejects(ufs.rename("/new", "/old", { replaces: true }), /is still the old file/);
+  await ufs.rename("/newer", "/old", { replaces: true });
+  assert.equal(isDone, true);
 });

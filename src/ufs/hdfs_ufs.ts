@@ -376,9 +376,13 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
         const mayRetry = isUnknown && attempt < RENAME_ATTEMPTS_MAX;
         if (!mayRetry || (await this.status(source))?.fileId !== status.fileId) throw error;
       }
-    if (there === null || there.fileId === status.fileId) return;
+    if (there === null || there.fingerprint === status.fingerprint) return;
     // A router renames within one name space, and may show the old file of another one first.
-    if ((await this.status(target))?.fingerprint === there.fingerprint)
+    const shown = await this.status(target).catch((error: unknown) => {
+      if (!isRockpoolError(error)) throw error;
+      return null; // the rename is done
+    });
+    if (shown?.fingerprint === there.fingerprint)
       throw new RockpoolError(
         "FAILED_PRECONDITION",
         `${this.#client.uri}${target} is still the old file: the new one is in another name space`,
