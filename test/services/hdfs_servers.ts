@@ -331,8 +331,6 @@ export class HdfsServers {
       "dfs.client.use.datanode.hostname": "true",
       "dfs.datanode.use.datanode.hostname": "true",
       "dfs.heartbeat.interval": 1,
-      // Data nodes would otherwise try a corrupt block for some 15 s.
-      "dfs.client.retry.window.base": 10,
       "dfs.datanode.du.reserved": 0,
       "dfs.namenode.resource.du.reserved": 0,
       "dfs.namenode.datanode.registration.ip-hostname-check": "false",
