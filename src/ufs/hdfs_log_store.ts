@@ -17,6 +17,7 @@ import { pipeline } from "node:stream/promises";
 import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import { pauseAfter } from "./attempts.ts";
+import { pageAfter } from "./hdfs_pages.ts";
 import { requireLogName } from "./log_name.ts";
 import type { LogStore } from "./log_store.ts";
 import { probeFolder, probeLogStore } from "./log_store_probe.ts";
@@ -217,18 +218,14 @@ export class HdfsLogStore implements LogStore {
     const path = this.#path(folder);
     const names: string[] = [];
     for (let startAfter = after; ; ) {
-      const parameters = startAfter === "" ? {} : { startAfter };
-      const answer = await orNull(this.#client.call("GET", path, "LISTSTATUS_BATCH", parameters));
-      const listing = objectOf(objectOf(answer)["DirectoryListing"]);
-      const files = objectOf(objectOf(listing["partialListing"])["FileStatuses"])["FileStatus"];
-      const statuses: readonly unknown[] = Array.isArray(files) ? files : [];
-      for (const one of statuses) {
-        const { pathSuffix, type } = objectOf(one);
-        const name = String(pathSuffix ?? "");
+      const page = await orNull(pageAfter(this.#client, path, startAfter));
+      if (page === null) break;
+      for (const [name, status] of page.statuses) {
         startAfter = name;
-        if (type === "FILE" && name > after && !name.startsWith(TEMPORARY_PREFIX)) names.push(name);
+        const isFile = objectOf(status)["type"] === "FILE";
+        if (isFile && name > after && !name.startsWith(TEMPORARY_PREFIX)) names.push(name);
       }
-      if (Number(listing["remainingEntries"] ?? 0) === 0 || statuses.length === 0) break;
+      if (page.isLast) break;
     }
     return names.sort();
   }

@@ -25,6 +25,40 @@ export function limitAfter(name: string): string {
   return at === -1 ? name : name.slice(0, at);
 }
 
+function pageOf(
+  client: WebHdfsClient,
+  path: string,
+  listing: unknown,
+  remaining: number,
+): HdfsPage {
+  const files = objectOf(objectOf(listing)["FileStatuses"])["FileStatus"];
+  // The status 200 is sent before the entries, so an answer that breaks off has it, too.
+  if (!Array.isArray(files))
+    throw new RockpoolError(
+      "UNAVAILABLE",
+      `Cannot list ${path} in ${client.uri}: the answer is not a whole listing`,
+      "Check the name nodes, and the routers or proxies in front of them",
+    );
+  // A router may name a mount point twice.
+  const statuses = new Map(files.map((one) => [String(objectOf(one)["pathSuffix"] ?? ""), one]));
+  return { statuses, isLast: remaining === 0 || statuses.size === 0 };
+}
+
+/**
+ * A page as name nodes give it.
+ * @param startAfter "" for the first page
+ */
+export async function pageAfter(
+  client: WebHdfsClient,
+  path: string,
+  startAfter: string,
+): Promise<HdfsPage> {
+  const parameters = startAfter === "" ? {} : { startAfter };
+  const answer = await client.call("GET", path, "LISTSTATUS_BATCH", parameters);
+  const { partialListing, remainingEntries } = objectOf(objectOf(answer)["DirectoryListing"]);
+  return pageOf(client, path, partialListing, Number(remainingEntries ?? 0));
+}
+
 export class HdfsPages {
   readonly #client: WebHdfsClient;
   #hasPages = true;
@@ -37,10 +71,7 @@ export class HdfsPages {
   async after(path: string, startAfter: string): Promise<HdfsPage> {
     if (!this.#hasPages && startAfter === "") return this.#whole(path);
     try {
-      const parameters = startAfter === "" ? {} : { startAfter };
-      const answer = await this.#client.call("GET", path, "LISTSTATUS_BATCH", parameters);
-      const { partialListing, remainingEntries } = objectOf(objectOf(answer)["DirectoryListing"]);
-      return this.#pageOf(path, partialListing, Number(remainingEntries ?? 0));
+      return await pageAfter(this.#client, path, startAfter);
     } catch (error) {
       if (startAfter !== "" || !isRockpoolError(error) || !NO_PAGES.test(error.message))
         throw error;
@@ -55,7 +86,7 @@ export class HdfsPages {
    */
   async #whole(path: string): Promise<HdfsPage> {
     const before = await this.#statusOf(path);
-    const page = this.#pageOf(path, await this.#client.call("GET", path, "LISTSTATUS"), 0);
+    const page = pageOf(this.#client, path, await this.#client.call("GET", path, "LISTSTATUS"), 0);
     const count = Number(before["childrenNum"] ?? 0);
     if (count <= PAGE_ENTRIES || page.statuses.size >= count) return page;
     const after = await this.#statusOf(path);
@@ -71,19 +102,5 @@ export class HdfsPages {
 
   async #statusOf(path: string): Promise<Record<string, unknown>> {
     return objectOf(objectOf(await this.#client.call("GET", path, "GETFILESTATUS"))["FileStatus"]);
-  }
-
-  #pageOf(path: string, listing: unknown, remaining: number): HdfsPage {
-    const files = objectOf(objectOf(listing)["FileStatuses"])["FileStatus"];
-    // The status 200 is sent before the entries, so an answer that breaks off has it, too.
-    if (!Array.isArray(files))
-      throw new RockpoolError(
-        "UNAVAILABLE",
-        `Cannot list ${path} in ${this.#client.uri}: the answer is not a whole listing`,
-        "Check the name nodes, and the routers or proxies in front of them",
-      );
-    // A router may name a mount point twice.
-    const statuses = new Map(files.map((one) => [String(objectOf(one)["pathSuffix"] ?? ""), one]));
-    return { statuses, isLast: remaining === 0 || statuses.size === 0 };
   }
 }

@@ -4,12 +4,14 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { after, test } from "node:test";
+import { HdfsLogStore } from "./hdfs_log_store.ts";
 import { HdfsUnderFileSystem } from "./hdfs_ufs.ts";
+import type { WebHdfsOptions } from "./webhdfs_client.ts";
 
 /** Gives the body of an answer: text as it is, anything else as JSON. */
 type Answers = Readonly<Record<string, (path: string) => unknown>>;
 
-async function routerWith(answers: Answers): Promise<HdfsUnderFileSystem> {
+async function startRouter(answers: Answers): Promise<WebHdfsOptions> {
   const server = createServer(({ url = "" }, response) => {
     const { pathname, searchParams } = new URL(url, "http://router");
     const op = searchParams.get("op") ?? "";
@@ -27,8 +29,11 @@ async function routerWith(answers: Answers): Promise<HdfsUnderFileSystem> {
     server.close();
   });
   const { port } = server.address() as AddressInfo; // it listens on TCP
-  const options = { nameNodes: [`127.0.0.1:${port}`], user: "u", uri: "hdfs://router" };
-  return new HdfsUnderFileSystem("/", options);
+  return { nameNodes: [`127.0.0.1:${port}`], user: "u", uri: "hdfs://router" };
+}
+
+async function routerWith(answers: Answers): Promise<HdfsUnderFileSystem> {
+  return new HdfsUnderFileSystem("/", await startRouter(answers));
 }
 
 function directory(childrenNum: number, names: readonly string[]): Answers {
@@ -64,6 +69,11 @@ test("a listing that breaks off is not taken for an empty one", async () => {
     });
     await assert.rejects(ufs.list("/d"), { status: "UNAVAILABLE" }, op);
   }
+});
+
+test("a proxy's page is not taken for the end of a journal", async () => {
+  const options = await startRouter({ LISTSTATUS_BATCH: () => "<html>Please log in</html>" });
+  await assert.rejects(new HdfsLogStore("/j", options).list("log"), { status: "UNAVAILABLE" });
 });
 
 test("a rename fails when the file to replace stays in another name space", async () => {
