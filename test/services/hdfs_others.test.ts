@@ -118,6 +118,25 @@ describe("others in HDFS", { skip: why === null ? false : `NOT RUN: ${why}` }, (
     assert.equal(onRetry.mock.callCount(), 0);
   });
 
+  test("a write beyond a quota of space waits for room", async (context) => {
+    const setQuota = (storagespacequota: number) =>
+      clientOf(hdfs).call("PUT", "/tight", "SETQUOTA", { storagespacequota });
+    await create(hdfs, "/tight/first", OURS);
+    await setQuota(1000);
+    let raised: Promise<unknown> | undefined;
+    const writer = await FileSystem.connect({
+      masters: cluster.masters,
+      user: cluster.user,
+      onRetry: () => {
+        raised ??= setQuota(2 ** 40);
+      },
+    });
+    context.after(() => writer.close());
+    await writer.writeFile("/tight/more", OURS, { writeType: "THROUGH" });
+    assert.notEqual(raised, undefined);
+    await raised;
+  });
+
   test("a read of a corrupt block names the damage in HDFS", async () => {
     const lengthBytes = 12_345;
     await create(hdfs, "/corrupt", Buffer.alloc(lengthBytes, "a"));

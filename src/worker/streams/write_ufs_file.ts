@@ -49,25 +49,27 @@ export async function openUfsSink(
   const { ufs, path } = await mounts.locate(options?.mountId, options?.ufsPath, "write");
   const there = isRepeat ? await orNull(ufs.open(path)) : null;
   if (there !== null) return compareWith(there, path, async () => ufs.sync?.(path));
+  // HDFS charges a whole block for each open file, so its room may be back in a moment.
+  const refuse = ufs.type === "hdfs" ? (error: unknown) => Promise.reject(error) : markFullStore;
   const create = ufs.create(path, {
     owner: options?.owner ?? "",
     group: options?.group ?? "",
     // Without the bits that let others run a program as its owner.
     mode: (options?.mode ?? MODE_DEFAULT) & 0o777,
   });
-  const writer = await (isRepeat ? create.catch(lookAgain) : create).catch(markFullStore);
+  const writer = await (isRepeat ? create.catch(lookAgain) : create).catch(refuse);
   let lengthBytes = 0;
   let isOver = false;
   return {
     append: async (bytes) => {
-      await writer.write(bytes).catch(markFullStore);
+      await writer.write(bytes).catch(refuse);
       lengthBytes += bytes.length;
       counters.bytesWrittenUfs += bytes.length;
       store.noteWriteThrough();
     },
     flush: async () => {},
     commit: async () => {
-      const commit = writer.commit().catch(markFullStore);
+      const commit = writer.commit().catch(refuse);
       const { fingerprint } = await (isRepeat ? commit.catch(lookAgain) : commit);
       isOver = true;
       return { offset: lengthBytes, contentHash: fingerprint };
