@@ -15,6 +15,7 @@
  */
 import { addAbortSignal, Writable } from "node:stream";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
+import { TRUSTED_MS } from "../common/limits.ts";
 import { orNull } from "../common/or_null.ts";
 import { parsePath } from "../common/path.ts";
 import { isQuotaExceeded, quotaExceeded } from "../common/quota_error.ts";
@@ -55,6 +56,7 @@ class FileWriter {
   readonly #writeType: WriteType;
   readonly #persistWaitMs: number;
   readonly #mayOverflow: boolean;
+  readonly #createdMs = performance.now();
   readonly #cancelled = new AbortController();
   readonly #ufs: PlacedWrite | null;
   readonly #written: WrittenBlocks;
@@ -267,7 +269,8 @@ class FileWriter {
 
   async #closeInUfs(): Promise<void> {
     if (this.#ufs === null) return;
-    if (this.#lengthBytes > CHUNK_BYTES) await this.#checkInPlace();
+    const isOld = performance.now() - this.#createdMs > TRUSTED_MS;
+    if (isOld || this.#lengthBytes > CHUNK_BYTES) await this.#checkInPlace();
     try {
       await this.#ufs.close(this.#isAlong);
       this.#isInUfs = true;
@@ -278,8 +281,8 @@ class FileWriter {
   }
 
   /**
-   * Keeps bytes out of the store whose file others have moved or removed. Small files save this
-   * call, as they are rarely open for long.
+   * Keeps bytes out of the store whose file others have moved or removed. Small files that
+   * were just created save this call.
    * @throws RockpoolError NOT_FOUND; the completion reports all else
    */
   async #checkInPlace(): Promise<void> {

@@ -296,6 +296,7 @@ async function open(
   const shared = {
     ...{ access, store, slots, mounts, storeFiles, peers, committer, counters, onEvent },
     leaderCalls,
+    clock,
     localWrites: new LocalWrites(timers),
   };
   const holders = new KnownHolders(leaderCalls, world);

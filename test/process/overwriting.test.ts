@@ -4,7 +4,7 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { finished } from "node:stream/promises";
 import { after, before, describe, test } from "node:test";
@@ -13,8 +13,10 @@ import type { WriteType } from "../../src/client/file_status.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { ufsFileCommand } from "../../src/client/worker_write.ts";
 import { isRockpoolError } from "../../src/common/errors.ts";
+import { TRUSTED_MS } from "../../src/common/limits.ts";
 import { BlockWorker } from "../../src/proto/gen/block_worker.ts";
 import { openChannel } from "../../src/rpc/channel.ts";
+import { writeBlockShape } from "../../src/rpc/write_messages.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const BLOCK_BYTES = 256 * 1024;
@@ -139,7 +141,7 @@ describe("clients that overwrite one path", () => {
     }
   });
 
-  test("a removed file that an Alluxio client closes stays out of the store", async () => {
+  test("a removed or replaced file that an Alluxio client closes stays out of the store", async () => {
     const [client] = clients;
     assert.ok(client !== undefined);
     const { rpcPort: port } = cluster.node("worker", 1);
@@ -154,15 +156,55 @@ describe("clients that overwrite one path", () => {
     };
     const create = (path: string) => client.createFile(path, { writeType: "MUST_CACHE" });
     const [kept, late] = [await create("/job/kept"), await create("/job/late")];
+    const replaced = await create("/job/replaced");
     try {
       await client.delete("/job/late");
+      await client.writeFile("/job/replaced", "new", {
+        writeType: "MUST_CACHE",
+        isOverwrite: true,
+      });
+      await assert.rejects(writeAsAlluxio(replaced), { status: "NOT_FOUND" });
+      assert.ok(!existsSync(join(cluster.dir, "underFSStorage/job/replaced")));
       await writeAsAlluxio(kept);
       await assert.rejects(writeAsAlluxio(late), { status: "NOT_FOUND" });
       assert.equal(readFileSync(join(cluster.dir, "underFSStorage/job/kept"), "utf8"), "late");
       assert.ok(!existsSync(join(cluster.dir, "underFSStorage/job/late")));
       await client.delete("/job", { isRecursive: true });
     } finally {
-      await Promise.allSettled([kept, late].map((out) => finished(out.destroy())));
+      await Promise.allSettled([kept, late, replaced].map((out) => finished(out.destroy())));
+      channel.close();
+    }
+  });
+
+  test("a removed file stays out of the store when its worker or client is late", async () => {
+    const [client] = clients;
+    assert.ok(client !== undefined);
+    const { rpcPort: port } = cluster.node("worker", 1);
+    const auth = { kind: "simple", user: cluster.user } as const;
+    const channel = openChannel({ host: "localhost", port, auth });
+    const create = (name: string) => client.createFile(`/old/${name}`, { writeType: "THROUGH" });
+    const outs = await Promise.all([create("worker"), create("client"), create("kept")]);
+    const [ofWorker, ofClient, kept] = outs;
+    const stored = join(cluster.dir, "underFSStorage/old");
+    try {
+      // As the stream that a client has left with a suspended worker.
+      const call = await channel.bidi(writeBlockShape);
+      call.send({ command: ufsFileCommand(ofWorker.status), isCommitExplicit: true });
+      await cluster.until(
+        "it is begun",
+        () => existsSync(stored) && readdirSync(stored).length > 0,
+      );
+      const lateMs = performance.now() + TRUSTED_MS;
+      for (const { status } of [ofWorker, ofClient]) await client.delete(status.path);
+      await cluster.until("the files are old", () => performance.now() > lateMs);
+      call.send({ commitLength: 0 });
+      call.end();
+      await assert.rejects(call.responses[Symbol.asyncIterator]().next(), { status: "NOT_FOUND" });
+      await assert.rejects(finished(ofClient.end("late")), { status: "NOT_FOUND" });
+      await finished(kept.end("late"));
+      assert.deepEqual(readdirSync(stored), ["kept"]);
+    } finally {
+      await Promise.allSettled(outs.map((out) => finished(out.destroy())));
       channel.close();
     }
   });

@@ -4,6 +4,7 @@
  */
 import { RockpoolError } from "../../common/errors.ts";
 import type { Path } from "../../common/path.ts";
+import { notTheWrittenFile } from "../../common/written_file_error.ts";
 import { type CheckUserRequest, UserRights } from "../../proto/gen/rockpool_internal.ts";
 import type { ServiceTable } from "../../rpc/service.ts";
 import type { FileInfo, Principal } from "../model/api.ts";
@@ -25,7 +26,7 @@ export function userRightsService(ports: MasterServicePorts): ServiceTable {
 
 /** @throws RockpoolError PERMISSION_DENIED, or NOT_FOUND when the file is gone */
 async function check(ports: Ports, request: CheckUserRequest) {
-  const { user, fileId, ufsPath, isWrite } = request;
+  const { user, fileId, ufsPath, isWrite, isCommit } = request;
   const principal = await ports.principalOf({ user, connectionUser: user });
   if (fileId === undefined && ufsPath === undefined) {
     if (principal.isSuperuser) return {};
@@ -38,6 +39,7 @@ async function check(ports: Ports, request: CheckUserRequest) {
   const file = await (fileId === undefined
     ? fileAt(ports, ufsPath ?? "")
     : infoOfId(ports, fileId));
+  if (isCommit === true && file.isCompleted) throw notTheWrittenFile(file.path);
   if (isWrite === true && file.isCompleted)
     throw new RockpoolError(
       "PERMISSION_DENIED",

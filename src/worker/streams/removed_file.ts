@@ -1,22 +1,27 @@
 /**
- * Keeps a file out of the under store that others have removed or moved while it was written.
+ * Keeps a file out of the under store that others have removed, moved or replaced while it was
+ * written.
  *
  * Alluxio's client commits its stream without a look at the namespace, also in a task that was
  * killed. Nobody would know the file, and the removal of a directory above it would be refused.
+ * Rockpool's clients look by themselves, but a worker that was suspended may commit a stream long
+ * after its client has written the file through another one.
  * @module
  */
 import { isRockpoolError } from "../../common/errors.ts";
+import { TRUSTED_MS } from "../../common/limits.ts";
 import { notTheWrittenFile } from "../../common/written_file_error.ts";
 import { UserRights } from "../../proto/gen/rockpool_internal.ts";
 import type { CallContext } from "../../rpc/service.ts";
+import type { Clock } from "../../world/ports.ts";
 import type { LeaderCalls } from "../api/worker_api.ts";
 
 /**
  * Asks the leader for the file at a path of the under store. Other errors are left to the file's
  * completion.
- * @throws RockpoolError NOT_FOUND when the namespace has none
+ * @throws RockpoolError NOT_FOUND when the namespace has none that is being written
  */
-export async function requireInNamespace(
+async function requireInNamespace(
   calls: Pick<LeaderCalls, "unary">,
   { caller }: Pick<CallContext, "caller">,
   ufsPath: string,
@@ -26,9 +31,28 @@ export async function requireInNamespace(
       user: caller?.user ?? "",
       ufsPath,
       isWrite: true,
+      isCommit: true,
     });
   } catch (error) {
     if (!isRockpoolError(error)) throw error;
     if (error.status === "NOT_FOUND") throw notTheWrittenFile(ufsPath);
   }
+}
+
+/**
+ * A check to run right before the file gets its name.
+ * @param isFresh whether the client looks for its file itself: a short stream needs no call then
+ */
+export function namespaceCheck(
+  deps: { readonly leaderCalls: Pick<LeaderCalls, "unary">; readonly clock: Clock },
+  context: Pick<CallContext, "caller">,
+  ufsPath: string,
+  isFresh: boolean,
+): () => Promise<void> {
+  const { leaderCalls, clock } = deps;
+  const trustedUntilMs = isFresh ? clock.monotonicMs() + TRUSTED_MS : -Infinity;
+  return async () => {
+    if (clock.monotonicMs() > trustedUntilMs)
+      await requireInNamespace(leaderCalls, context, ufsPath);
+  };
 }

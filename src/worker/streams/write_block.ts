@@ -24,6 +24,7 @@ import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/blo
 import { RequestType } from "../../proto/gen/block_worker.ts";
 import type { BidiHandler, CallContext } from "../../rpc/service.ts";
 import type { WriteMessage } from "../../rpc/write_messages.ts";
+import type { Clock } from "../../world/ports.ts";
 import type { DataEvent, LeaderCalls, WorkerCounters } from "../api/worker_api.ts";
 import type { Committer } from "../masters/committer.ts";
 import type { BlockStore } from "../store/block_store.ts";
@@ -34,13 +35,14 @@ import type { DataAccess } from "./data_access.ts";
 import type { LocalWrites } from "./local_writes.ts";
 import type { Mounts } from "./mounts.ts";
 import { OverflowingWrite } from "./overflow_write.ts";
-import { requireInNamespace } from "./removed_file.ts";
+import { namespaceCheck } from "./removed_file.ts";
 import { openUfsSink, type Sink } from "./write_ufs_file.ts";
 
 export type WriteDeps = {
   readonly store: BlockStore;
   readonly mounts: Mounts;
   readonly leaderCalls: Pick<LeaderCalls, "unary">;
+  readonly clock: Clock;
   readonly committer: Pick<Committer, "commitWritten" | "isInDoubt">;
   /** The id by which the masters know this worker. */
   readonly workerId: () => Promise<bigint>;
@@ -77,8 +79,6 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
     let positionBytes = 0;
     let mayCommit = true;
     let isWithFile = false;
-    /** The file of an Alluxio client; Rockpool's look for theirs by themselves. */
-    let alluxioUfsPath: string | undefined;
     deps.counters.writesActive++;
     try {
       for await (const message of requests) {
@@ -91,9 +91,15 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
           await checkWriter(command, context, deps.access);
           const begun = await continueLocal(command, deps);
           positionBytes = begun?.lengthBytes ?? 0;
-          sink = begun?.sink ?? (await openSink(command, deps, wait, message.isRepeat === true));
-          if (command?.type !== RequestType.UFS_FILE) continue;
-          if (mayCommit) alluxioUfsPath = command.createUfsFileOptions?.ufsPath;
+          const isRepeat = message.isRepeat === true;
+          if (command?.type !== RequestType.UFS_FILE) {
+            sink = begun?.sink ?? (await openSink(command, deps, wait, isRepeat));
+            continue;
+          }
+          checkOffset(command, 0);
+          const ufsPath = command.createUfsFileOptions?.ufsPath ?? "";
+          const confirm = namespaceCheck(deps, context, ufsPath, !mayCommit);
+          sink = await openUfsSink(command, deps, isRepeat, confirm);
           const open = async (block: WriteRequestCommand) => {
             await checkWriter(block, context, deps.access);
             // A client that lost its worker sends the blocks before, too, perhaps to the same one.
@@ -121,8 +127,6 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
       }
       if (!mayCommit)
         throw new RockpoolError("CANCELLED", "The write was given up: its client did not commit");
-      if (alluxioUfsPath !== undefined)
-        await requireInNamespace(deps.leaderCalls, context, alluxioUfsPath);
       const [last, lastBlockWorkerId] = await Promise.all([
         sink?.commit(isWithFile),
         blocks?.commit(isWithFile),
@@ -179,9 +183,6 @@ async function openSink(
   switch (type) {
     case RequestType.ALLUXIO_BLOCK:
       return (await known()) ?? openBlockSink(command, deps, wait);
-    case RequestType.UFS_FILE:
-      checkOffset(command, 0);
-      return openUfsSink(command, deps, isRepeat);
     case RequestType.UFS_FALLBACK_BLOCK:
       return (await known()) ?? openOverflowSink(command, deps);
     default:

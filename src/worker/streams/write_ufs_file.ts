@@ -11,7 +11,7 @@ import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { markFullStore } from "../../common/full_store.ts";
 import { orNull } from "../../common/or_null.ts";
 import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/block_worker.ts";
-import type { UfsReader } from "../../ufs/under_file_system.ts";
+import type { Confirm, UfsReader } from "../../ufs/under_file_system.ts";
 import type { WorkerCounters } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import type { Mounts } from "./mounts.ts";
@@ -40,11 +40,13 @@ type Deps = {
 /**
  * @param isRepeat whether the client has already committed the same bytes to this path without
  * getting an answer
+ * @param confirm called right before the file gets its name
  */
 export async function openUfsSink(
   { createUfsFileOptions: options }: WriteRequestCommand,
   { mounts, counters, store }: Deps,
   isRepeat: boolean,
+  confirm: Confirm,
 ): Promise<Sink> {
   const { ufs, path } = await mounts.locate(options?.mountId, options?.ufsPath, "write");
   const there = isRepeat ? await orNull(ufs.open(path)) : null;
@@ -56,6 +58,7 @@ export async function openUfsSink(
     group: options?.group ?? "",
     // Without the bits that let others run a program as its owner.
     mode: (options?.mode ?? MODE_DEFAULT) & 0o777,
+    confirm,
   });
   const writer = await (isRepeat ? create.catch(lookAgain) : create).catch(refuse);
   let lengthBytes = 0;
