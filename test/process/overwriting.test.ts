@@ -17,6 +17,7 @@ import { TRUSTED_MS } from "../../src/common/limits.ts";
 import { BlockWorker } from "../../src/proto/gen/block_worker.ts";
 import { openChannel } from "../../src/rpc/channel.ts";
 import { writeBlockShape } from "../../src/rpc/write_messages.ts";
+import { LANES } from "../../src/ufs/store_lanes.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const BLOCK_BYTES = 256 * 1024;
@@ -173,6 +174,45 @@ describe("clients that overwrite one path", () => {
     } finally {
       await Promise.allSettled([kept, late, replaced].map((out) => finished(out.destroy())));
       channel.close();
+    }
+  });
+
+  test("files that wait for the leader's word do not hold up their store", async () => {
+    const [client] = clients;
+    assert.ok(client !== undefined);
+    const { rpcPort: port } = cluster.node("worker", 1);
+    const auth = { kind: "simple", user: cluster.user } as const;
+    const channel = openChannel({ host: "localhost", port, auth });
+    const outs = await Promise.all(
+      Array.from({ length: LANES + 1 }, (_, at) =>
+        client.createFile(`/waiting-${at}`, { writeType: "MUST_CACHE" }),
+      ),
+    );
+    const begin = async ({ status }: FileOutStream) => {
+      const call = await channel.bidi(BlockWorker.methods.WriteBlock, { deadlineMs: 30_000 });
+      const answers = call.responses[Symbol.asyncIterator]();
+      const write = async () => {
+        call.send({ chunk: { data: Buffer.from("a") } });
+        call.send({ command: { flush: true } });
+        await answers.next();
+      };
+      call.send({ command: ufsFileCommand(status) });
+      await write();
+      return { call, answers, write };
+    };
+    try {
+      const [open, ...closed] = await Promise.all(outs.map(begin));
+      cluster.kill("master", 1, "SIGSTOP");
+      try {
+        for (const { call } of closed) call.end();
+        for (let round = 0; round < ROUNDS; round++) await open?.write();
+      } finally {
+        cluster.kill("master", 1, "SIGCONT");
+      }
+      for (const { answers } of closed) assert.equal((await answers.next()).value?.offset, 1);
+    } finally {
+      channel.close();
+      await Promise.allSettled(outs.map((out) => finished(out.destroy())));
     }
   });
 

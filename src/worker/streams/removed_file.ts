@@ -40,7 +40,7 @@ async function requireInNamespace(
 }
 
 /**
- * A check to run right before the file gets its name.
+ * A check to run right before the file gets its name. An answer is trusted for `TRUSTED_MS`.
  * @param isFresh whether the client looks for its file itself: a short stream needs no call then
  */
 export function namespaceCheck(
@@ -50,9 +50,10 @@ export function namespaceCheck(
   isFresh: boolean,
 ): () => Promise<void> {
   const { leaderCalls, clock } = deps;
-  const trustedUntilMs = isFresh ? clock.monotonicMs() + TRUSTED_MS : -Infinity;
+  let trustedUntilMs = isFresh ? clock.monotonicMs() + TRUSTED_MS : -Infinity;
   return async () => {
-    if (clock.monotonicMs() > trustedUntilMs)
-      await requireInNamespace(leaderCalls, context, ufsPath);
+    if (clock.monotonicMs() <= trustedUntilMs) return;
+    await requireInNamespace(leaderCalls, context, ufsPath);
+    trustedUntilMs = clock.monotonicMs() + TRUSTED_MS;
   };
 }

@@ -40,7 +40,7 @@ type Deps = {
 /**
  * @param isRepeat whether the client has already committed the same bytes to this path without
  * getting an answer
- * @param confirm called right before the file gets its name
+ * @param confirm called before the commit, and again right before the file gets its name
  */
 export async function openUfsSink(
   { createUfsFileOptions: options }: WriteRequestCommand,
@@ -53,12 +53,14 @@ export async function openUfsSink(
   if (there !== null) return compareWith(there, path, async () => ufs.sync?.(path));
   // HDFS charges a whole block for each open file, so its room may be back in a moment.
   const refuse = ufs.type === "hdfs" ? (error: unknown) => Promise.reject(error) : markFullStore;
+  let isCommitting = false;
   const create = ufs.create(path, {
     owner: options?.owner ?? "",
     group: options?.group ?? "",
     // Without the bits that let others run a program as its owner.
     mode: (options?.mode ?? MODE_DEFAULT) & 0o777,
-    confirm,
+    // Stores also call it for each missing folder.
+    confirm: () => (isCommitting ? confirm() : undefined),
   });
   const writer = await (isRepeat ? create.catch(lookAgain) : create).catch(refuse);
   let lengthBytes = 0;
@@ -72,6 +74,9 @@ export async function openUfsSink(
     },
     flush: async () => {},
     commit: async () => {
+      // A wait for the leader within the store's call would take one of its few lanes.
+      await confirm();
+      isCommitting = true;
       const commit = writer.commit().catch(refuse);
       const { fingerprint } = await (isRepeat ? commit.catch(lookAgain) : commit);
       isOver = true;
