@@ -1,6 +1,7 @@
 /**
- * Keeps commands for a local cluster that is stopped from reaching another one with the same ports.
- * All local clusters have the same ports unless `--port-offset` shifts them.
+ * Keeps commands for a local cluster from reaching another one, which has the port of a stopped
+ * master. All local clusters have the same ports unless `--port-offset` shifts them, and an offset of
+ * 1000 gives master 1 the ports of another cluster's master 2.
  * @module
  */
 import { realpathSync } from "node:fs";
@@ -20,16 +21,21 @@ function clusterOf(pid: number): string | null {
   return isMaster && isLocalCluster(dirname(home)) ? dirname(home) : null;
 }
 
-/** Spares the search for the owners of ports, which reads the descriptors of all processes. */
-function hasMaster(dir: string): boolean {
+/**
+ * RPC ports of the masters that run. Spares the search for their owners, which reads the
+ * descriptors of all processes.
+ */
+function ownPorts(dir: string): readonly number[] {
   try {
     const shape = readShape(dir);
-    return (shape === null ? [] : planNodes(shape)).some((node) => {
-      const identity = readRunFile(dir, node);
-      return identity !== null && isRunning(identity) && clusterOf(identity.pid) === dir;
-    });
+    return (shape === null ? [] : planNodes(shape))
+      .filter((node) => {
+        const identity = readRunFile(dir, node);
+        return identity !== null && isRunning(identity) && clusterOf(identity.pid) === dir;
+      })
+      .map(({ rpcPort }) => rpcPort);
   } catch (error) {
-    if (error instanceof RockpoolError) return false; // `local` reports damaged files
+    if (error instanceof RockpoolError) return []; // `local` reports damaged files
     throw error;
   }
 }
@@ -41,14 +47,16 @@ function hasMaster(dir: string): boolean {
  */
 export function requireNoOtherCluster(siteFile: string, masters: readonly HostPort[]): void {
   const dir = dirname(realpathSync(dirname(siteFile)));
-  if (!isLocalCluster(dir) || hasMaster(dir)) return;
+  if (!isLocalCluster(dir)) return;
+  const own = ownPorts(dir);
   for (const { host, port } of masters) {
-    const owner = host === HOST ? portOwner(port) : null;
+    const owner = host === HOST && !own.includes(port) ? portOwner(port) : null;
     const other = owner === null ? null : clusterOf(owner.pid);
     if (other === null || isSameFolder(other, dir)) continue;
+    const state = own.length === 0 ? "does not run" : "runs in part";
     throw new RockpoolError(
       "FAILED_PRECONDITION",
-      `The cluster in ${dir} does not run, and the one in ${other} has its port ${port}`,
+      `The cluster in ${dir} ${state}, and the one in ${other} has its port ${port}`,
       `Stop that one and start this one, or use that one: export ALLUXIO_CONF_DIR=${quote(`${other}/conf`)}`,
     );
   }

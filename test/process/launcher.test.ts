@@ -19,7 +19,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { EXIT } from "../../src/common/errors.ts";
-import { prepareFolders, readShape, writeShape } from "../../src/local/cluster_files.ts";
+import { nodeDir, prepareFolders, readShape, writeRunFile, writeShape } from "../../src/local/cluster_files.ts";
 import { planNodes } from "../../src/local/plan.ts";
 import { readProcess } from "../../src/processes/process_table.ts";
 import { freePortOffset } from "./local_cluster.ts";
@@ -133,6 +133,22 @@ describe("a local cluster in the foreground", () => {
     assert.equal(rockpool(other, "fs", "ls", `alluxio://${addresses}/`).text, "");
     const typed = `-Dalluxio.master.rpc.addresses=${addresses}`;
     assert.equal(rockpool(other, "fs", "ls", typed, "/").text, "");
+  });
+
+  test("nor do commands for a cluster of which one master runs", (t) => {
+    const partial = join(folder, "partial");
+    const shape = readShape(dir) ?? assert.fail();
+    prepareFolders(partial, shape);
+    writeShape(partial, shape);
+    // A process in the master's folder, since its ports are taken.
+    const first = planNodes(shape)[0] ?? assert.fail();
+    const master = spawn("cat", { cwd: nodeDir(partial, first) });
+    t.after(() => master.kill());
+    writeRunFile(partial, first, readProcess(master.pid ?? assert.fail()) ?? assert.fail());
+    assert.match(
+      rockpool({ ALLUXIO_CONF_DIR: join(partial, "conf") }, "fs", "mkdir", "/stray").text,
+      /The cluster in \S+partial runs in part, and the one in \S+data has its port/,
+    );
   });
 
   test("each process serves its web port", async () => {
