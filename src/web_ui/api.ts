@@ -76,6 +76,7 @@ export function sendFile(
   onSent: (sentBytes: number) => void,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
+    if (signal.aborted) throw new Error(`${file.name} was cancelled.`);
     const request = new XMLHttpRequest();
     request.open("POST", path);
     request.setRequestHeader("content-type", "application/octet-stream");

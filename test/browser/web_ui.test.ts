@@ -169,6 +169,22 @@ test("a file goes in by upload and out by download, the same to the byte", { ski
   await tab.close();
 });
 
+test("Cancel ends an upload that has not sent anything yet", { skip }, async () => {
+  const tab = await Tab.open(browser);
+  const { page } = tab;
+  await tab.show(await leaderWeb(), "browse?path=%2Fempty", "Browse");
+  await page.route(/webui_browse.*unwanted/, async (route) => {
+    await page.getByRole("button", { name: "Cancel" }).click();
+    await route.continue();
+  });
+  const file = { name: "unwanted", mimeType: "text/plain", buffer: Buffer.from("x") };
+  await page.locator("input[type=file]").setInputFiles(file);
+  const outcome = page.getByText(/unwanted (was cancelled|is there)/);
+  assert.equal(await outcome.textContent(), "unwanted was cancelled.");
+  assert.notEqual((await cluster.cli("fs", "test", "-e", "/empty/unwanted")).exit, 0);
+  await tab.close();
+});
+
 test("directories are made, renamed and deleted, with what goes named before and reasons told in place", {
   skip,
 }, async () => {
