@@ -1,7 +1,7 @@
 /**
  * Keeps commands for a local cluster from reaching another one, which has the port of a stopped
- * master. All local clusters have the same ports unless `--port-offset` shifts them, and an offset of
- * 1000 gives master 1 the ports of another cluster's master 2.
+ * master. All local clusters have the same ports unless `--port-offset` shifts them, and an offset
+ * of 1000 gives master 1 the ports of another cluster's master 2.
  * @module
  */
 import { realpathSync } from "node:fs";
