@@ -19,7 +19,13 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { EXIT } from "../../src/common/errors.ts";
-import { nodeDir, prepareFolders, readShape, writeRunFile, writeShape } from "../../src/local/cluster_files.ts";
+import {
+  nodeDir,
+  prepareFolders,
+  readShape,
+  writeRunFile,
+  writeShape,
+} from "../../src/local/cluster_files.ts";
 import { planNodes } from "../../src/local/plan.ts";
 import { readProcess } from "../../src/processes/process_table.ts";
 import { freePortOffset } from "./local_cluster.ts";
