@@ -5,21 +5,13 @@
  * Pure.
  * @module
  */
-import { isRockpoolError } from "../common/errors.ts";
 import { ACCEPTED_NAMES } from "./accepted_names.ts";
-import { electionTimes, rootUnderStore } from "./cluster.ts";
 import type { Assignment, Configuration } from "./configuration.ts";
 import { MASKED } from "./configuration.ts";
 import type { KeySpec } from "./key_spec.ts";
 import { ALL_KEYS, isSecretName, keyOf } from "./keys.ts";
-import {
-  namesWithoutEffect,
-  refusals,
-  s3Refusals,
-  standingOf,
-  whyIgnored,
-} from "./property_support.ts";
-import { storageTiers } from "./storage_tiers.ts";
+import { namesWithoutEffect, s3Refusals, standingOf, whyIgnored } from "./property_support.ts";
+import { startRefusals } from "./start_refusals.ts";
 import { TIER_KEYS, WorkerKeys } from "./worker_keys.ts";
 
 export type Difference = {
@@ -60,17 +52,6 @@ export function unreadableValues(assignments: readonly Assignment[]): readonly R
     };
     return [{ difference, definition: line }];
   });
-}
-
-/** The refusals of `check`, as differences. */
-function refusalsOf(check: () => unknown): Difference[] {
-  try {
-    check();
-    return [];
-  } catch (error) {
-    if (!isRockpoolError(error, "INVALID_ARGUMENT")) throw error;
-    return [{ isRefused: true, text: error.message, edit: error.remedy }];
-  }
 }
 
 /** Not of interest: a value of this machine, or one that is made of others. */
@@ -136,14 +117,11 @@ export function migrationDifferences(
   placeOf: (name: string) => string | null,
 ): readonly Difference[] {
   const { master, worker } = configurations;
-  const refused = [...refusals(master, "master"), ...refusals(worker, "worker")].map(
+  const refused = [...startRefusals(master, "master"), ...startRefusals(worker, "worker")].map(
     ({ message, remedy }): Difference => ({ isRefused: true, text: message, edit: remedy }),
   );
   const all = [
     ...refused,
-    ...refusalsOf(() => rootUnderStore(master)),
-    ...refusalsOf(() => electionTimes(master)),
-    ...refusalsOf(() => storageTiers(worker)),
     // A cluster without the S3 API starts all the same.
     ...s3Refusals(worker).map(({ message, remedy }) => ({
       isRefused: false,

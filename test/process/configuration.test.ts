@@ -346,6 +346,10 @@ describe("configuration of a cluster", () => {
       bad.stdout,
       /error: Bad value "soon" of alluxio\.master\.worker\.timeout \(.*:1\): expected a duration/,
     );
+    home.site("alluxio.master.mount.table.root.ufs=~/data", "alluxio.worker.tieredstore.levels=2");
+    const unstartable = await home.run(["validateConf"]);
+    assert.equal(unstartable.exit, 255);
+    assert.match(unstartable.stdout, /error: .*root\.ufs=~\/data .*\nerror: .*level1/);
     home.site();
     const none = await home.run(["init", "validate"]);
     assert.match(none.stderr, /Missing required option: type/);

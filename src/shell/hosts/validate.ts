@@ -9,7 +9,8 @@
 import { hostname } from "node:os";
 import { isRockpoolError, messageOf, type RockpoolError } from "../../common/errors.ts";
 import type { Loaded } from "../../conf/load.ts";
-import { refusals, s3Refusals, withoutEffectLines } from "../../conf/property_support.ts";
+import { s3Refusals, withoutEffectLines } from "../../conf/property_support.ts";
+import { startRefusals } from "../../conf/start_refusals.ts";
 import type { HostEntry } from "../../launch/hosts_file.ts";
 import { type ParsedArguments, UsageError } from "../core/arguments.ts";
 import { allHosts, hostRunnerOf, hostsOf } from "../core/cluster_hosts.ts";
@@ -44,7 +45,7 @@ function judge(session: Session, kind: Role): { errors: string[]; warnings: stri
   // A cluster without the S3 API starts all the same.
   const ofS3 = s3Refusals(configuration).map(textOf);
   return {
-    errors: refusals(configuration).map(textOf),
+    errors: startRefusals(configuration, kind).map(textOf),
     warnings: [
       ...loaded.warnings,
       ...configuration.warnings,
