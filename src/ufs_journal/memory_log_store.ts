@@ -28,6 +28,8 @@ export type StoreFate = {
   readonly lateMs?: number;
   /** Returns true for names that a listing leaves out. */
   readonly hides?: (name: string) => boolean;
+  /** Names of removed objects that a listing shows. */
+  readonly stillListed?: readonly string[];
 };
 
 /** The objects that all masters share. */
@@ -93,8 +95,8 @@ export class MemoryLogStore implements LogStore {
 
   list(folder: string, after = ""): Promise<readonly string[]> {
     const prefix = `${folder}/`;
-    return this.#call({ kind: "list", name: folder }, ({ hides = () => false }) =>
-      [...this.#options.shared.objects.keys()]
+    return this.#call({ kind: "list", name: folder }, ({ hides = () => false, stillListed = [] }) =>
+      [...this.#options.shared.objects.keys(), ...stillListed]
         .filter((name) => name.startsWith(prefix) && !hides(name))
         .map((name) => name.slice(prefix.length))
         .filter((name) => !name.includes("/") && name > after)

@@ -154,6 +154,20 @@ test("trimming leaves fences, the newest checkpoints and what is behind them; wh
   assert.equal((await b.log.resume(position)).kind, "behind");
 });
 
+test("a trimmed file that listings still show keeps nobody from the checkpoint", async () => {
+  const { a, b, shared } = masters();
+  await a.lead();
+  await b.catchUp();
+  for (let at = 0; at < 20; at++) await a.append(`${at}`);
+  await a.merge();
+  const { merged } = await a.log.horizon();
+  shared.create(a.log.checkpointName(a.end.index), new Uint8Array());
+  await a.log.trim(a.end.index);
+  const stillListed = merged.map((range) => a.log.mergedName(range));
+  b.fate = () => ({ stillListed });
+  assert.equal((await b.log.after(b.end, true)).kind, "behind");
+});
+
 test("marks of windows are put together, lower ones after the higher one is there", async () => {
   const { a, shared } = masters();
   await a.lead();

@@ -217,7 +217,8 @@ export class UfsLog {
     const { checkpoints, merged } = await this.horizon();
     const next = end.index + 1;
     const range = merged.find(({ first, last }) => first <= next && next <= last);
-    if (range !== undefined) return this.#fromMerged(end, range);
+    const objects = range === undefined ? [] : await this.#fromMerged(end, range);
+    if (objects.length > 0) return { kind: "objects", objects };
     return (checkpoints.at(-1) ?? 0) >= next ? { kind: "behind" } : null;
   }
 
@@ -301,7 +302,7 @@ export class UfsLog {
     );
   }
 
-  async #fromMerged(end: LogEnd, range: Range): Promise<Found> {
+  async #fromMerged(end: LogEnd, range: Range): Promise<readonly LogObject[]> {
     const objects: LogObject[] = [];
     let last = end;
     for (const object of await this.#mergedObjects(range)) {
@@ -314,13 +315,10 @@ export class UfsLog {
       objects.push(object);
       last = endOf(object);
     }
-    return { kind: "objects", objects };
+    return objects;
   }
 
-  /**
-   * The objects of a merged file; none when it was trimmed meanwhile. The next call then finds the
-   * checkpoint.
-   */
+  /** The objects of a merged file; none when it was trimmed. Some stores list it for ever. */
   async #mergedObjects(range: Range): Promise<readonly LogObject[]> {
     const name = this.mergedName(range);
     const bytes = (await this.#read(name)) ?? new Uint8Array();
