@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import { RockpoolError } from "../common/errors.ts";
 import type { LogStore } from "./log_store.ts";
 
-const ROUNDS = 5;
+const RACES = 5;
 const RACERS = 4;
 
 /**
@@ -17,34 +17,41 @@ export async function probeLogStore(
   store: Omit<LogStore, "probe">,
   folder = probeFolder(),
 ): Promise<void> {
-  const names: string[] = [];
+  const names = Array.from({ length: RACES }, (_, at) => `${folder}/${at}`);
   try {
-    for (let round = 0; round < ROUNDS; round++) {
-      const name = `${folder}/${round}`;
-      names.push(name);
-      const bytesOf = (racer: number) => new TextEncoder().encode(`${round} ${racer}`);
-      const outcomes = await Promise.all(
-        Array.from({ length: RACERS }, (_, racer) => store.create(name, bytesOf(racer))),
-      );
-      const winners = outcomes.flatMap((outcome, racer) => (outcome === "created" ? [racer] : []));
-      const [winner] = winners;
-      if (winner === undefined || winners.length > 1)
-        throw refused(
-          store,
-          `of ${RACERS} that created an object at the same time ${winners.length} were told that they did`,
-        );
-      const seen = await store.read(name);
-      if (seen === null) throw refused(store, "an object that was just created is not there");
-      if (Buffer.compare(seen, bytesOf(winner)) !== 0)
-        throw refused(store, "an object that existed was replaced");
-      if ((await store.create(name, bytesOf(RACERS))) !== "exists")
-        throw refused(store, "an object that existed could be created again");
-    }
+    // All at once: some stores let each loser of a race wait for a second.
+    await allEnded(names.map((name) => race(store, name)));
     const listed = await store.list(folder);
-    if (listed.length !== ROUNDS) throw refused(store, "a listing lacks objects that are there");
+    if (listed.length !== RACES) throw refused(store, "a listing lacks objects that are there");
   } finally {
     for (const name of names) await store.remove(name).catch(() => {}); // the probe's own error is the one to report
   }
+}
+
+async function race(store: Omit<LogStore, "probe">, name: string): Promise<void> {
+  const bytesOf = (racer: number) => new TextEncoder().encode(`${name} ${racer}`);
+  const outcomes = await allEnded(
+    Array.from({ length: RACERS }, (_, racer) => store.create(name, bytesOf(racer))),
+  );
+  const winners = outcomes.flatMap((outcome, racer) => (outcome === "created" ? [racer] : []));
+  const [winner] = winners;
+  if (winner === undefined || winners.length > 1)
+    throw refused(
+      store,
+      `of ${RACERS} that created an object at the same time ${winners.length} were told that they did`,
+    );
+  const seen = await store.read(name);
+  if (seen === null) throw refused(store, "an object that was just created is not there");
+  if (Buffer.compare(seen, bytesOf(winner)) !== 0)
+    throw refused(store, "an object that existed was replaced");
+  if ((await store.create(name, bytesOf(RACERS))) !== "exists")
+    throw refused(store, "an object that existed could be created again");
+}
+
+/** Fails only when all calls have ended, so that none makes an object after the cleanup. */
+async function allEnded<T>(calls: readonly Promise<T>[]): Promise<readonly T[]> {
+  await Promise.allSettled(calls);
+  return Promise.all(calls);
 }
 
 export function probeFolder(): string {
