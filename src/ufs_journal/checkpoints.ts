@@ -3,6 +3,9 @@
  * makes checkpoints, from which every master may begin. It merges single objects, and trims the log
  * up to the last checkpoint but one.
  *
+ * A store that was away may have lost its newest objects with its power. So a checkpoint follows
+ * each outage: from there on the log is whole again.
+ *
  * A checkpoint is made and checked in a local folder, and then copied to the store as a whole.
  * Failures in the background are reported and tried again later; the log goes on meanwhile.
  * @module
@@ -31,6 +34,8 @@ import type { UfsLog } from "./ufs_log.ts";
 /** The log itself has no members: the elector knows which masters take part. */
 const NOBODY = { voters: [], learners: [], addresses: new Map() };
 const RETRY_MS = 60_000;
+/** Least time between two checkpoints that outages cause. */
+const OUTAGES_APART_MS = 60_000;
 const MERGE_BYTES_MAX = 8 * 1024 * 1024;
 /** Limit for the list of objects to merge. Older ones wait until they are trimmed. */
 const STARTS_MAX = 100_000;
@@ -68,6 +73,10 @@ export type Installed = {
 export class Checkpoints {
   readonly #options: CheckpointsOptions;
   #commandCount = 0;
+  #appliedIndex: LogIndex = 0;
+  /** The first own entry after an outage, until a checkpoint holds it. "next": none yet. */
+  #afterOutage: LogIndex | "next" | null = null;
+  #afterOutageMs = Number.NEGATIVE_INFINITY;
   #madeMs: number;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
   #making: Promise<StatePosition> | null = null;
@@ -101,8 +110,13 @@ export class Checkpoints {
     this.#onInstalled = null;
   }
 
-  applied(commandCount: number): void {
+  applied(index: LogIndex, commandCount: number): void {
+    this.#appliedIndex = index;
     this.#commandCount += commandCount;
+  }
+
+  outageEnded(): void {
+    this.#afterOutage = "next";
   }
 
   #event(event: JournalEvent): void {
@@ -119,11 +133,13 @@ export class Checkpoints {
   leaderships(epoch: Term, fence: LogIndex): void {
     this.#epoch = epoch;
     this.#starts = [fence];
+    if (this.#afterOutage !== null) this.#afterOutage = fence;
   }
 
   /** The leader has appended an object. Starts maintenance that is due. */
   appended(first: LogIndex, end: LogIndex): void {
     this.#starts.push(first);
+    if (this.#afterOutage === "next") this.#afterOutage = first;
     if (this.#starts.length > STARTS_MAX) this.#starts.splice(0, STARTS_MAX / 2);
     this.tend(end);
   }
@@ -134,13 +150,20 @@ export class Checkpoints {
     if (nowMs < this.#notBeforeMs) return;
     const { entries, intervalMs, log, merging = MERGE_LIMITS } = this.#options;
     const isLate = nowMs - this.#madeMs >= intervalMs && this.#commandCount >= TIMED_ENTRIES_MIN;
-    if (this.#making === null && (this.#commandCount >= entries || isLate))
+    const isOwed =
+      this.#isAfterOutage(this.#appliedIndex) && nowMs - this.#afterOutageMs >= OUTAGES_APART_MS;
+    if (this.#making === null && (this.#commandCount >= entries || isLate || isOwed))
       this.make().catch(() => {}); // `make` reports its failure and tries again later
     if (this.#merging || this.#starts.length < merging.countMin) return;
     const before = log.passedBefore(end - merging.lag);
     // The last object before it may extend beyond it, so that one is left out.
     const count = this.#starts.findLastIndex((start) => start < before);
     if (count >= merging.countMin) void this.#merge(this.#starts.slice(0, count)); // it reports failures
+  }
+
+  /** True when a checkpoint of this entry is the one that an outage calls for. */
+  #isAfterOutage(index: LogIndex): boolean {
+    return typeof this.#afterOutage === "number" && index >= this.#afterOutage;
   }
 
   async #merge(starts: readonly LogIndex[]): Promise<void> {
@@ -216,6 +239,10 @@ export class Checkpoints {
       await store.createFromFile(name, path);
       this.#commandCount -= countBefore;
       this.#madeMs = this.#nowMs();
+      if (this.#isAfterOutage(index)) {
+        this.#afterOutage = null;
+        this.#afterOutageMs = this.#madeMs;
+      }
       const made = { path: `${store.uri}/${name}`, index, sizeBytes };
       this.#event({ kind: "checkpointMade", ...made, tookMs: this.#madeMs - beganMs });
       // The checkpoint counts even if the trimming fails.

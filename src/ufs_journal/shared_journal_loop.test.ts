@@ -222,6 +222,30 @@ test("a leader that does not know of its end collides with the fence, answers no
   assert.ok(one.count("deposed") > 0);
 });
 
+for (const kind of ["create", "read"] as const)
+  test(`what a store has lost in an outage that a ${kind} met comes back with a checkpoint`, async () => {
+    const cluster = new Cluster();
+    const one = await cluster.started();
+    await until(() => one.journal.isServing());
+    await one.propose("a");
+    const synced = new Set(cluster.shared.objects.keys());
+    await one.propose("b");
+    for (const name of cluster.shared.objects.keys())
+      if (!synced.has(name)) cluster.shared.remove(name);
+    one.fate = (call) => (call.kind === kind ? { failure: "before" } : {});
+    const words = kind === "create" ? ["c"] : [];
+    const waiting = words.map((word) => one.propose(word));
+    await until(() => one.count("storeTrouble") > 0);
+    one.fate = () => ({});
+    await Promise.all(waiting);
+    await until(() => one.count("checkpointMade") > 0);
+    const two = await cluster.started();
+    one.elector.depose();
+    await until(() => two.journal.isServing());
+    assert.deepEqual(two.machine.words(), ["a", "b", ...words]);
+    assert.equal(one.count("checkpointMade"), 1);
+  });
+
 test("an append of which nothing is known is answered once, whether it had its effect or not", async () => {
   const [one, two] = await new Cluster().pair();
   for (const failure of ["after", "before"] as const) {

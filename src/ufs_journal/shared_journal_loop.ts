@@ -90,7 +90,10 @@ export class SharedJournalLoop {
     this.#role = new RoleReporter(options, () => this.#end.index);
     this.#appender = new Appender({
       log: options.log,
-      event: (event) => this.#event(event),
+      event: (event) => {
+        if (event.kind === "storeWorksAgain") options.checkpoints.outageEnded();
+        this.#event(event);
+      },
       pause: (ms) => this.#pauses.wait(ms),
     });
   }
@@ -339,7 +342,7 @@ export class SharedJournalLoop {
 
   #applied(index: LogIndex, commandCount: number): void {
     this.#unapplied.appliedThrough(index);
-    this.#options.checkpoints.applied(commandCount);
+    this.#options.checkpoints.applied(index, commandCount);
     if (!this.#unapplied.isFull) this.#news.wake();
     if (this.#announceAt === null || index < this.#announceAt) return;
     this.#announceAt = null;

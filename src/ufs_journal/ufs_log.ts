@@ -54,6 +54,8 @@ import { numberName, Windows } from "./windows.ts";
 const READ_AHEAD = 16;
 const NUMBER = /^[0-9a-f]{16}$/;
 const RANGE = /^([0-9a-f]{16})-([0-9a-f]{16})$/;
+const DAMAGE_REMEDY =
+  "While a master leads, keep it running and run `bin/rockpool journal checkpoint`. Else bring the object back from a copy of the store, or restore the newest backup into a freshly formatted journal";
 
 export type Range = { readonly first: LogIndex; readonly last: LogIndex };
 
@@ -205,7 +207,7 @@ export class UfsLog {
     return new RockpoolError(
       "DATA_LOSS",
       `Entry ${index} of the journal is missing in ${this.#options.store.uri}/${this.#root}`,
-      "Bring the object back from a copy of the store, or restore the newest backup into a freshly formatted journal",
+      DAMAGE_REMEDY,
     );
   }
 
@@ -251,7 +253,7 @@ export class UfsLog {
     return new RockpoolError(
       "DATA_LOSS",
       `${this.#options.store.uri}/${name} is damaged: ${why}`,
-      "Bring the object back from a copy of the store, or restore the newest backup into a freshly formatted journal",
+      DAMAGE_REMEDY,
     );
   }
 
