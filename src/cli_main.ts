@@ -14,7 +14,7 @@ import { defaultHome } from "./conf/load.ts";
 import { asCalled, calledAs } from "./launch/called_as.ts";
 import type { LocalParts } from "./local/cluster.ts";
 import { runCli, type ShellParts } from "./shell/cli.ts";
-import { type Console, Interrupted, sayError } from "./shell/core/console.ts";
+import { type Console, EXIT_OK, Interrupted, sayError } from "./shell/core/console.ts";
 import { isFile, writeWhole } from "./shell/core/file_output.ts";
 import { standardInput } from "./shell/core/standard_input.ts";
 
@@ -35,6 +35,7 @@ const aborter = new AbortController();
 setMaxListeners(0, aborter.signal);
 
 let isOutputGone = false;
+let isTerminated = false;
 
 /** Resolves when standard output accepts more data, or is closed. */
 function roomInOutput(): Promise<void> {
@@ -80,6 +81,12 @@ function makeConsole(): Console {
     cwd: process.cwd(),
     home: defaultHome(home, process.cwd()),
     signal: aborter.signal,
+    catchTermination() {
+      process.once("SIGTERM", () => {
+        isTerminated = true;
+        aborter.abort(new Interrupted());
+      });
+    },
     asCalled: (text) => asCalled(text, command),
   };
 }
@@ -177,6 +184,8 @@ async function main(): Promise<void> {
   // Exit code if the process ends before the command has a result, which is a bug.
   process.exitCode = 70;
   process.exitCode = await runCli(words, makeConsole(), parts);
+  // The parent learns which signal ended the command.
+  if (isTerminated && process.exitCode !== EXIT_OK) process.kill(process.pid, "SIGTERM");
   // After an abort, pending requests are not awaited. After a normal end, exiting at once prevents
   // a late Ctrl-C from changing the exit code.
   if (aborter.signal.aborted || process.stdout.writableLength === 0) process.exit();

@@ -332,6 +332,7 @@ async function runCommand(
     askZooKeeper,
     async (...given) => (await import("../local/other_cluster.ts")).requireNoOtherCluster(...given),
   );
+  if (command.makesFiles === true) console.catchTermination?.();
   try {
     return await Promise.race([
       command.run(session, parseArguments(name, given, command)),
