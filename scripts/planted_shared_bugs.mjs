@@ -106,7 +106,7 @@ export const PLANTED_BUGS = [
     name: "slowMergedFiles",
     shows: ["I8"],
     file: log,
-    find: "if (range !== undefined) return this.#fromMerged(end, range);",
+    find: 'if (objects.length > 0) return { kind: "objects", objects };',
     replace: "",
   },
 ];
