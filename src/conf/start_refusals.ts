@@ -1,5 +1,5 @@
 /**
- * Finds all settings with which a master or a worker does not start, without starting it.
+ * Finds settings with which a master or a worker does not start, without starting it.
  *
  * Pure.
  * @module
