@@ -74,8 +74,8 @@ type Parsed = {
 type Hurt = { readonly first: LogIndex; readonly name: string; readonly why: string };
 
 const REMEDY =
-  "Bring the object back from a copy, or from an older version in the store. If there is none, and a master still leads, keep it running and " +
-  "run `bin/rockpool journal checkpoint`. Else format the journal anew and start from the " +
+  "Bring the object back from a copy, or from an older version in the store. If there is none, and a master still leads, keep it running, " +
+  "make any change, and run `bin/rockpool journal checkpoint`. Else format the journal anew and start from the " +
   "newest backup; `bin/rockpool journal repair --accept-loss-after <n>` says what else can be done";
 const SPARE_REMEDY =
   "Nothing is lost: masters begin from a checkpoint behind it. Find out who changed the store";

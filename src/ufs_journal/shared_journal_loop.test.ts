@@ -246,6 +246,23 @@ for (const kind of ["create", "read"] as const)
     assert.equal(one.count("checkpointMade"), 1);
   });
 
+test("a master before a damaged object, or in it, goes on from a later checkpoint", async () => {
+  const cluster = new Cluster();
+  const one = await cluster.started();
+  await until(() => one.journal.isServing());
+  await one.propose("a");
+  await one.journal.checkpoint();
+  const [name = ""] = [...cluster.shared.objects.keys()].filter((each) => /log.*2$/.test(each));
+  cluster.shared.objects.set(name, new Uint8Array());
+  const two = await cluster.started();
+  await until(() => two.count("sharedJournalDamaged") > 0);
+  await one.propose("b");
+  await one.journal.checkpoint();
+  await until(() => two.machine.words().length === 2);
+  const three = await cluster.started();
+  await until(() => three.machine.words().length === 2);
+});
+
 test("an append of which nothing is known is answered once, whether it had its effect or not", async () => {
   const [one, two] = await new Cluster().pair();
   for (const failure of ["after", "before"] as const) {

@@ -55,7 +55,7 @@ const READ_AHEAD = 16;
 const NUMBER = /^[0-9a-f]{16}$/;
 const RANGE = /^([0-9a-f]{16})-([0-9a-f]{16})$/;
 const DAMAGE_REMEDY =
-  "While a master leads, keep it running and run `bin/rockpool journal checkpoint`. Else bring the object back from a copy of the store, or restore the newest backup into a freshly formatted journal";
+  "While a master leads, keep it running, make any change, and run `bin/rockpool journal checkpoint`. Else bring the object back from a copy of the store, or restore the newest backup into a freshly formatted journal";
 
 export type Range = { readonly first: LogIndex; readonly last: LogIndex };
 
@@ -130,7 +130,18 @@ export class UfsLog {
    * Finds the position of a state in the log.
    * @throws RockpoolError DATA_LOSS when the log does not contain it; UNAVAILABLE
    */
-  async resume({ index, term, membership }: StatePosition): Promise<Resumed> {
+  resume(position: StatePosition): Promise<Resumed> {
+    return this.#resume(position).catch((error: unknown) => this.#pastLoss(position.index, error));
+  }
+
+  /** A checkpoint after `index` leads past a damaged object. Without one the error stands. */
+  async #pastLoss(index: LogIndex, error: unknown): Promise<{ readonly kind: "behind" }> {
+    if (!isRockpoolError(error, "DATA_LOSS")) throw error;
+    if (((await this.horizon()).checkpoints.at(-1) ?? 0) > index) return { kind: "behind" };
+    throw error;
+  }
+
+  async #resume({ index, term, membership }: StatePosition): Promise<Resumed> {
     if (index === 0 || membership === null) {
       const end = { index: 0, epoch: 0, seal: 0 };
       if (index === 0) return { kind: "at", end, rest: [], restIndex: 1 };
@@ -184,7 +195,11 @@ export class UfsLog {
    * time, and before making a fence
    * @throws RockpoolError DATA_LOSS when the next object is damaged or missing; UNAVAILABLE
    */
-  async after(end: LogEnd, isThorough: boolean): Promise<Found> {
+  after(end: LogEnd, isThorough: boolean): Promise<Found> {
+    return this.#after(end, isThorough).catch((error: unknown) => this.#pastLoss(end.index, error));
+  }
+
+  async #after(end: LogEnd, isThorough: boolean): Promise<Found> {
     const single = await this.#read(this.logName(end.index + 1));
     if (single !== null) return this.#ahead(end, single);
     if (!isThorough) return { kind: "end" };
