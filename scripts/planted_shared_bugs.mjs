@@ -43,7 +43,7 @@ export const PLANTED_BUGS = [
   {
     name: "fenceRemovedByTrim",
     file: log,
-    find: "if (!(await this.#isFenceAt(index, this.logName(index)))) superfluous.push(index);",
+    find: "if (!(await this.#isFenceAt(index))) superfluous.push(index);",
     replace: "superfluous.push(index);",
   },
   {

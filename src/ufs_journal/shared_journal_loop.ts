@@ -403,6 +403,7 @@ export class SharedJournalLoop {
     let lostAt: LogIndex | null = null;
     while (isWanted()) {
       if (await this.#follow()) continue;
+      await log.requireUnforked(this.#end);
       if (!elector.isChosenFor(0)) {
         await this.#news.wait(this.#options.tailMs);
         continue;

@@ -218,6 +218,27 @@ export class UfsLog {
     if (!(await this.isBuried(next))) throw this.#missing(next);
   }
 
+  /**
+   * Fails if the store has lost the objects before `end`, and another master has led in their
+   * place. A fence at `end` would hide its changes. @throws RockpoolError DATA_LOSS
+   */
+  async requireUnforked({ index, epoch }: LogEnd): Promise<void> {
+    const first = (await this.singlesBefore(index + 1)).at(-1);
+    const last = first === undefined ? null : await this.#single(first);
+    if (last === null || last === "damaged" || last.epoch <= epoch) return;
+    if (!(await this.isBuried(last.firstIndex))) throw this.#unknown(index, epoch);
+  }
+
+  async #single(first: LogIndex): Promise<LogObject | "damaged" | null> {
+    const bytes = await this.#read(this.logName(first));
+    try {
+      return bytes === null ? null : this.#decode(this.logName(first), bytes);
+    } catch (error) {
+      if (!isRockpoolError(error, "DATA_LOSS")) throw error;
+      return "damaged";
+    }
+  }
+
   #missing(index: LogIndex): RockpoolError {
     return new RockpoolError(
       "DATA_LOSS",
@@ -504,7 +525,7 @@ export class UfsLog {
     // The last object may contain the checkpoint.
     const superfluous: LogIndex[] = [];
     for (const index of singles.slice(0, -1))
-      if (!(await this.#isFenceAt(index, this.logName(index)))) superfluous.push(index);
+      if (!(await this.#isFenceAt(index))) superfluous.push(index);
     await this.#windows.mark(superfluous);
     for (const index of superfluous) names.push(this.logName(index));
     await this.#removeAll(names);
@@ -513,15 +534,10 @@ export class UfsLog {
   }
 
   /** An unreadable object may be a fence, so it stays. */
-  async #isFenceAt(index: LogIndex, name: string): Promise<boolean> {
+  async #isFenceAt(index: LogIndex): Promise<boolean> {
     if (this.#fences.has(index)) return true;
-    const bytes = await this.#read(name);
-    if (bytes === null) return false;
-    try {
-      if (!isFence(this.#decode(name, bytes))) return false;
-    } catch (error) {
-      if (!isRockpoolError(error, "DATA_LOSS")) throw error;
-    }
+    const object = await this.#single(index);
+    if (object === null || (object !== "damaged" && !isFence(object))) return false;
     this.#fences.add(index);
     return true;
   }
