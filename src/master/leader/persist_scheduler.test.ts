@@ -396,6 +396,26 @@ test("files that fail or wait never block later ones", async () => {
   );
 });
 
+test("a file whose name the store keeps refusing waits longer each time", async () => {
+  const scene = new Scene();
+  const task = scene.add(1);
+  scene.blocks.hold("w-a", task);
+  scene.queue.persisted = async () => {
+    // The queue leaves a file out until the store has answered.
+    scene.queue.tasks.delete(task.fileId);
+    await new Promise<void>((resolve) => scene.time.after(2 * POLL_MS, resolve));
+    scene.queue.tasks.set(task.fileId, task);
+    throw new RockpoolError("ALREADY_EXISTS", "taken");
+  };
+  scene.scheduler.start();
+  for (const retryInMs of [1000, 2000, 4000]) {
+    scene.control.last().succeed();
+    await scene.time.pass(3 * POLL_MS + retryInMs);
+    const event = scene.events.at(-1);
+    assert.equal(event?.kind === "persistFailed" && event.retryInMs, retryInMs);
+  }
+});
+
 test("a short copy is never reported as persisted", async () => {
   const scene = new Scene();
   scene.blocks.hold("w-a", scene.add(1, 2));

@@ -349,7 +349,8 @@ export class PersistScheduler {
   /** Ends a round of the queue, and forgets failures of tasks that were not in it. */
   #endRound(): void {
     for (const [fileId, { seenInRound }] of this.#retries) {
-      if (seenInRound < this.#round) this.#forget(fileId);
+      // The queue leaves a file out while it gets its name, which the store may refuse again.
+      if (seenInRound < this.#round && !this.#running.has(fileId)) this.#forget(fileId);
     }
     this.#round++;
     this.#cursor = null;
