@@ -4,8 +4,8 @@
  * @module
  */
 import { isUtf8 } from "node:buffer";
-import { createHash } from "node:crypto";
-import { constants, type Dirent } from "node:fs";
+import { createHash, randomBytes } from "node:crypto";
+import { type BigIntStats, constants, type Dirent } from "node:fs";
 import {
   link,
   lstat,
@@ -25,10 +25,13 @@ import type { TreeEntry, TreeStore } from "./known_tree.ts";
 import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
 import { versionOf } from "./local_reader.ts";
 import type { StepCheck } from "./lost_calls.ts";
-import type { Confirm } from "./under_file_system.ts";
+import type { TemporaryNotes } from "./temporary_files.ts";
+import { type Confirm, TEMPORARY_PREFIX } from "./under_file_system.ts";
 
 /** Errors of file systems that have no hard links, or allow only the owner to make them. */
 const NO_LINKS = /^(EPERM|EOPNOTSUPP|ENOTSUP|ENOSYS|EMLINK)$/;
+/** Errors of a folder that takes no further name. */
+const NO_NEW_NAME = /^(ENOSPC|EDQUOT|ENAMETOOLONG)$/;
 
 export function isInside(root: string, path: string): boolean {
   return root === "/" || path === root || path.startsWith(`${root}/`);
@@ -117,32 +120,87 @@ export async function syncFolder(path: string): Promise<void> {
   }
 }
 
+type FileMove = {
+  readonly check: StepCheck;
+  /** Called before the old name is given up. */
+  readonly confirm?: Confirm | undefined;
+  readonly notes?: TemporaryNotes | null;
+};
+
+/** Inode numbers of network file systems need all 64 bits. */
+function exactStats(path: string): Promise<BigIntStats> {
+  return lstat(path, { bigint: true });
+}
+
+function isSameFile(one: BigIntStats, other: BigIntStats | null): boolean {
+  return one.ino === other?.ino && one.dev === other.dev;
+}
+
+/** Renames a file, and replaces an existing one. */
+export async function moveOver(from: string, to: string, move: FileMove): Promise<void> {
+  const source = await exactStats(from);
+  // Between two hard links of one file, rename(2) does nothing.
+  if (source.nlink > 1n && isSameFile(source, await exactStats(to).catch(nullIfNowhere)))
+    return moveToFree(from, to, move);
+  await move.confirm?.();
+  move.check();
+  await rename(from, to);
+}
+
 /**
  * Renames a file, without replacing an existing one.
- * @param confirm called before the old name is given up
  * @throws RockpoolError ALREADY_EXISTS; other errors of the file system as they are
  */
-export async function moveToFree(
-  from: string,
-  to: string,
-  check: StepCheck,
-  confirm?: Confirm,
-): Promise<void> {
+export async function moveToFree(from: string, to: string, move: FileMove): Promise<void> {
+  const { check, confirm, notes } = move;
+  // Nobody else writes to the name of a temporary file.
+  const moved = basename(from).startsWith(TEMPORARY_PREFIX) ? null : await exactStats(from);
+  check();
   try {
     await link(from, to);
   } catch (error) {
     if (NO_LINKS.test(codeOf(error))) return moveToClaimed(from, to, check, confirm);
     if (codeOf(error) !== "EEXIST") throw error;
-    // An earlier call may have been cut off between `link` and `unlink`: then both names are the
-    // same file. Inode numbers of network file systems need all 64 bits.
-    const exact = { bigint: true } as const;
-    const [source, there] = await Promise.all([lstat(from, exact), lstat(to, exact)]);
-    if (source.ino !== there.ino || source.dev !== there.dev) throw nameTaken(to);
+    // An earlier call may have been cut off after `link`: then both names are the same file.
+    const [source, there] = await Promise.all([exactStats(from), exactStats(to)]);
+    if (!isSameFile(source, there)) throw nameTaken(to);
     if (source.nlink === 1n || (await isOneEntry(from, to))) return;
   }
-  await confirm?.();
-  check();
-  await unlink(from);
+  const key = randomBytes(6).toString("hex");
+  const aside = join(dirname(from), `${TEMPORARY_PREFIX}${key}.moved`);
+  if (moved !== null) await notes?.note(key, aside);
+  try {
+    await confirm?.();
+    check();
+    await (moved === null ? unlink(from) : dropOldName({ from, to, aside }, moved));
+  } finally {
+    if (moved !== null) notes?.forget(key);
+  }
+}
+
+/**
+ * Removes the old name of a file that has its new one. Others may have put another file there, and
+ * unlink(2) has no condition. So the name is moved aside first, and such a file gets it back.
+ */
+async function dropOldName(
+  { from, to, aside }: Readonly<Record<"from" | "to" | "aside", string>>,
+  moved: BigIntStats,
+): Promise<void> {
+  try {
+    await rename(from, aside);
+  } catch (error) {
+    if (!NO_NEW_NAME.test(codeOf(error))) throw error;
+    return unlink(from);
+  }
+  const found = await exactStats(aside);
+  if (!isSameFile(found, moved) && !isSameFile(found, await exactStats(to).catch(nullIfNowhere)))
+    try {
+      await link(aside, from);
+    } catch (error) {
+      // With EEXIST, a still newer file has replaced it.
+      if (codeOf(error) !== "EEXIST") return rename(aside, from);
+    }
+  await unlink(aside);
 }
 
 /** Whether a path exists. A link without a target counts, too. */

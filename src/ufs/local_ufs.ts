@@ -44,6 +44,7 @@ import {
   localTree,
   lookAnew,
   moveFolder,
+  moveOver,
   moveToFree,
   nameTaken,
   shownTarget,
@@ -385,7 +386,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         await options.confirm?.();
         checkCommit();
         if (options.replaces === true) await rename(temporary, clean);
-        else await moveToFree(temporary, clean, checkCommit);
+        else await moveToFree(temporary, clean, { check: checkCommit });
         file.forget();
         await parent.sync();
         // Others may have taken or replaced it already: theirs is not the version that was written.
@@ -470,22 +471,21 @@ export class LocalUnderFileSystem implements UnderFileSystem {
           throw nameTaken(to, "exists in the under store and is a directory");
         await confirm?.();
         if (!isBeside) await this.#makeFolders(dirname(target), check, { confirm: confirmStep });
-        const across = { replaces, check, confirm: confirmStep };
+        const move = { replaces, check, confirm: confirmStep, notes: this.#notes };
         const isElsewhere = there?.isFile() === true && there.dev !== stats.dev;
         if (isElsewhere && stats.isFile() && !replaces)
-          return moveAcross(this, source, target, across);
+          return moveAcross(this, source, target, move);
         // In the place of its own target, a link would lead to itself, and the bytes would be gone.
         const isAlias = replaces && stats.isSymbolicLink() && (await leadsTo(source, target));
         await confirmStep?.();
         check();
         try {
           if (isAlias) await unlink(source);
-          else if (replaces && !stats.isDirectory()) await rename(source, target);
-          else if (!stats.isDirectory()) await moveToFree(source, target, check, confirmStep);
-          else await moveFolder(source, target, check);
+          else if (stats.isDirectory()) await moveFolder(source, target, check);
+          else await (replaces ? moveOver : moveToFree)(source, target, move);
         } catch (error) {
           if (codeOf(error) !== "EXDEV" || !stats.isFile()) throw error;
-          return moveAcross(this, source, target, across);
+          return moveAcross(this, source, target, move);
         }
         check();
         onVisible?.();

@@ -1,0 +1,64 @@
+/** Renames in a local folder whose names other programs use, too. */
+import assert from "node:assert/strict";
+import {
+  existsSync,
+  linkSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, test } from "node:test";
+import { LocalUnderFileSystem } from "./local_ufs.ts";
+
+let [root, from, to] = ["", "", ""];
+let store: LocalUnderFileSystem;
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), "rockpool-places-"));
+  [from, to] = [join(root, "from"), join(root, "to")];
+  store = new LocalUnderFileSystem(root);
+  writeFileSync(from, "moved");
+});
+afterEach(() => rmSync(root, { recursive: true }));
+
+const contents = () =>
+  Object.fromEntries(
+    readdirSync(root).map((name) => [name, readFileSync(join(root, name), "utf8")]),
+  );
+
+/** Runs `others` while the file has both names. */
+function renameWhile(others: () => void): Promise<void> {
+  return store.rename(from, to, { confirmStep: () => (existsSync(to) ? others() : undefined) });
+}
+
+test("a file that others put at the old name during a rename stays", async () => {
+  await renameWhile(() => {
+    writeFileSync(join(root, "next"), "theirs");
+    renameSync(join(root, "next"), from);
+  });
+  assert.deepEqual(contents(), { from: "theirs", to: "moved" });
+});
+
+test("a file that others take from its new name at once loses the old one", async () => {
+  await renameWhile(() => renameSync(to, join(root, "taken")));
+  assert.deepEqual(contents(), { taken: "moved" });
+});
+
+test("a rename over a hard link of the same file removes the old name", async () => {
+  linkSync(from, to);
+  await store.rename(from, to, { replaces: true });
+  assert.deepEqual(contents(), { to: "moved" });
+});
+
+test("a file with hard links stays when it is renamed over itself through a link", async () => {
+  linkSync(from, to);
+  symlinkSync(".", join(root, "here"));
+  await store.rename(from, join(root, "here/from"), { replaces: true });
+  assert.equal(readFileSync(from, "utf8"), "moved");
+});
