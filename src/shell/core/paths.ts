@@ -130,7 +130,7 @@ export async function expandAll(
 }
 
 /**
- * As {@link expandAll}, for commands that remove. As in a shell, a pattern with a slash at its end
+ * As {@link expandAll}, for commands that remove. As in a shell, a pattern that ends in `/` or `/.`
  * matches only directories.
  */
 export async function expandToRemove(
@@ -139,7 +139,7 @@ export async function expandToRemove(
 ): Promise<readonly Target[]> {
   const found: Target[] = [];
   for (const argument of given) {
-    const isOfDirectories = hasWildcard(argument) && argument.endsWith("/");
+    const isOfDirectories = hasWildcard(argument) && /\/\.?$/.test(argument);
     const countBefore = found.length;
     for (const target of await expand(session, argument))
       if (!isOfDirectories || (await statusOf(target)).isDirectory) found.push(target);

@@ -62,6 +62,7 @@ test("fs rm and setTtl take only directories for a wildcard with a slash at its 
   const address = `-Dalluxio.master.rpc.addresses=${channel.address}`;
   for (const [line, exit, paths] of [
     ["rm -R /d/*/", 0, ["/d/sub"]],
+    ["rm -R /d/*/.", 0, ["/d/sub"]],
     ["setTtl /d/*/ 1d", 0, ["/d/sub"]],
     ["rm -R /d/f*/", 255, []],
     ["rm -R /d/*", 0, ["/d/file", "/d/sub"]],
