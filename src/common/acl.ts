@@ -46,6 +46,8 @@ export type DefaultAcl = { readonly mode: number; readonly entries: readonly Acl
 export const ACL_ACTIONS = ["REPLACE", "MODIFY", "REMOVE", "REMOVE_ALL", "REMOVE_DEFAULT"] as const;
 export type AclAction = (typeof ACL_ACTIONS)[number];
 
+export const GROUP_BITS = 0o070;
+
 const DEFAULT = "default";
 const FORM =
   "Write it like user:alice:r-x, group:staff:rwx, mask::r-x, other::--- or default:user:alice:r-x";
@@ -90,6 +92,12 @@ type AclFacts = {
 /** True when there are entries beyond the mode. Listings then show a "+" after the mode. */
 export function hasExtendedAcl({ acl, defaultAcl }: Omit<AclFacts, "mode">): boolean {
   return acl.length > 0 || defaultAcl !== null;
+}
+
+/** The mode with the mask in place of the group's bits, as POSIX shows it; null without a mask. */
+export function modeWithMask({ mode, acl }: Omit<AclFacts, "defaultAcl">): number | null {
+  const mask = acl.find(({ type }) => type === "MASK");
+  return mask === undefined ? null : (mode & ~GROUP_BITS) | (mask.bits << 3);
 }
 
 /** All entries of an inode's lists, as `getfacl` prints them. */

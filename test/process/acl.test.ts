@@ -91,6 +91,19 @@ describe("access control lists", () => {
     assert.equal(shut.exit, 255, "chmod shuts her out");
   });
 
+  test("chmod changes only the named bits of a mask", async () => {
+    await run("touch", "/masked");
+    await run("setfacl", "-m", "user:ann:rwx,mask::-wx", "/masked");
+    for (const [change, bits] of [
+      ["u+x", "rwx r-- r-- rwx -wx"],
+      ["go-w", "rwx r-- r-- rwx --x"],
+    ] as const) {
+      await run("chmod", change, "/masked");
+      const found = (await run("getfacl", "/masked")).match(/(?<=:)[rwx-]{3}$/gm);
+      assert.equal(found?.join(" "), bits, change);
+    }
+  });
+
   test("cp -p keeps owner, group, mode and lists, and fills a directory that ends up read-only", async () => {
     const of = async (folder: string) => {
       const lists = await run("getfacl", folder);

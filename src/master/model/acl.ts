@@ -18,6 +18,7 @@ import {
   type AclEntryType,
   aclEntryText,
   type DefaultAcl,
+  GROUP_BITS,
 } from "../../common/acl.ts";
 import {
   bool,
@@ -52,7 +53,6 @@ export const aclEntry: Codec<AclEntry> = struct({
   isDefault: bool,
 });
 
-const GROUP_BITS = 0o070;
 const BASE_WORDS = { OWNING_USER: "user", OWNING_GROUP: "group", OTHER: "other" } as const;
 type BaseType = keyof typeof BASE_WORDS;
 /** By how many bits the entry's permissions are shifted in the mode. */

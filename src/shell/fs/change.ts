@@ -14,7 +14,7 @@ import { toldWhenSlow } from "../core/late_items.ts";
 import { expand, expandToRemove, statusOf, type Target } from "../core/paths.ts";
 import { isSameCluster } from "../core/same_cluster.ts";
 import type { Session } from "../core/session.ts";
-import { type ModeChange, parseMode } from "./modes.ts";
+import { type ModeChange, parseMode, permissionsAfter } from "./modes.ts";
 import { persist } from "./persist.ts";
 
 const ANY = Number.POSITIVE_INFINITY;
@@ -164,8 +164,10 @@ async function changeModes(
   isRecursive: boolean,
 ): Promise<number> {
   const changeOne = async (status: FileStatus) => {
-    const mode = change.after(status.mode, status.isDirectory);
-    if (mode !== status.mode) await files.setAttribute(status.path, { mode }, { signal });
+    const { mode, entries } = permissionsAfter(status, change);
+    if (entries !== null)
+      await files.setAcl(status.path, { action: "MODIFY", entries }, { signal });
+    else if (mode !== status.mode) await files.setAttribute(status.path, { mode }, { signal });
     return mode;
   };
   const status = await statusOf({ files, path });

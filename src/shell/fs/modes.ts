@@ -2,6 +2,8 @@
  * Parses modes of `fs chmod`. Pure.
  * @module
  */
+import type { FileStatus } from "../../client/file_status.ts";
+import { type AclEntry, GROUP_BITS, modeEntries, modeWithMask } from "../../common/acl.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
 
@@ -41,7 +43,8 @@ function applied(before: number, isDirectory: boolean, { who, how, what }: Claus
 
 /**
  * "640", "0640", "u=rw,g=r,o=", "u+x", "go-w". As in Alluxio, if all clauses have "=", users who
- * are not mentioned get no permissions.
+ * are not mentioned get no permissions. Alluxio refuses empty clauses: without a clause for the
+ * owner, as in "go=", these leave the other bits alone.
  * @throws RockpoolError INVALID_ARGUMENT
  */
 export function parseMode(text: string): ModeChange {
@@ -62,6 +65,26 @@ export function parseMode(text: string): ModeChange {
   }
   const after = (before: number, isDirectory: boolean) =>
     clauses.reduce((mode, clause) => applied(mode, isDirectory, clause), before);
-  const isWhole = clauses.every(({ how, what }) => how === "=" && !what.includes("X"));
+  const isWhole =
+    clauses.every(({ how, what }) => how === "=" && !what.includes("X")) &&
+    (clauses.every(({ what }) => what !== "") || clauses.some(({ who }) => who.includes("u")));
   return isWhole ? { mode: after(0, false), after: () => after(0, false) } : { mode: null, after };
+}
+
+/**
+ * Applies a change to the old mode. Setting the new mode would replace a mask by the group's bits,
+ * so both are changed by entries, each from its own old bits.
+ * @returns `entries` is null without a mask
+ */
+export function permissionsAfter(
+  status: Pick<FileStatus, "mode" | "acl" | "isDirectory">,
+  { after }: ModeChange,
+): { readonly mode: number; readonly entries: readonly AclEntry[] | null } {
+  const plain = after(status.mode, status.isDirectory);
+  const before = modeWithMask(status);
+  if (before === null) return { mode: plain, entries: null };
+  const masked = after(before, status.isDirectory);
+  const mode = (masked & ~GROUP_BITS) | (plain & GROUP_BITS);
+  const mask: AclEntry = { type: "MASK", subject: "", bits: (masked >> 3) & 7, isDefault: false };
+  return { mode, entries: [...modeEntries(mode, false), mask] };
 }
