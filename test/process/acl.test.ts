@@ -104,6 +104,13 @@ describe("access control lists", () => {
     }
   });
 
+  test("an overwrite gives the group nothing that the mask denied", async () => {
+    await run("touch", "/shut");
+    await run("setfacl", "-m", "group::rw-,user:ann:r--,mask::r--", "/shut");
+    await run("copyFromLocal", "--overwrite", import.meta.filename, "/shut");
+    assert.match(await run("ls", "/shut"), /^-rw-r--r-- /);
+  });
+
   test("cp -p keeps owner, group, mode and lists, and fills a directory that ends up read-only", async () => {
     const of = async (folder: string) => {
       const lists = await run("getfacl", folder);

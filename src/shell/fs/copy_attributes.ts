@@ -62,9 +62,7 @@ export async function keepAttributes(source: Entry, to: Place, signal: AbortSign
   const [given] = await Promise.allSettled([
     isOwned ? undefined : to.files.setAttribute(to.path, owned, { signal }),
   ]);
-  await keepLists({ mode, ...access }, found, (change) =>
-    to.files.setAcl(to.path, change, { signal }),
-  );
+  await keepLists(access, found, (change) => to.files.setAcl(to.path, change, { signal }));
   if (given.status === "rejected") throw given.reason;
 }
 

@@ -8,6 +8,7 @@ import { readdir, stat } from "node:fs/promises";
 import { basename, join, normalize } from "node:path";
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
+import { modeWithMask } from "../../common/acl.ts";
 import { codeOf, isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
 import { localRefusal } from "../core/command.ts";
@@ -28,7 +29,7 @@ export type Place =
 
 export const STANDARD: Place = { kind: "standard", path: "-" };
 
-type Access = Pick<FileStatus, "owner" | "group" | "acl" | "defaultAcl">;
+type Access = Pick<FileStatus, "owner" | "group" | "mode" | "acl" | "defaultAcl">;
 
 export type Entry = {
   readonly isDirectory: boolean;
@@ -37,6 +38,7 @@ export type Entry = {
   /** False for an incomplete file of the cluster. */
   readonly isWhole: boolean;
   readonly sizeBytes: number;
+  /** Without the bits that a mask denies to the group. */
   readonly mode: number;
   /** Left out for local files and directories. */
   readonly access?: Access;
@@ -122,19 +124,24 @@ export async function entryOf(place: Place, signal?: AbortSignal): Promise<Entry
 
 function entryOfStatus(status: FileStatus): Entry {
   const { isDirectory, isCompleted, lengthBytes, mode, owner, group, acl, defaultAcl } = status;
-  const access = { owner, group, acl, defaultAcl };
-  const sizeBytes = lengthBytes;
-  return { isDirectory, isStream: false, isWhole: isCompleted, sizeBytes, mode, access };
+  return {
+    isDirectory,
+    isStream: false,
+    isWhole: isCompleted,
+    sizeBytes: lengthBytes,
+    mode: mode & (modeWithMask(status) ?? mode),
+    access: { owner, group, mode, acl, defaultAcl },
+  };
 }
 
 /**
  * @returns entries of a directory; null for a file that was removed meanwhile, or a broken link; an
- * error for a name that is not UTF-8
+ * error for a name that is not UTF-8, or that cannot be examined
  */
 export async function* childrenOf(
   place: Place,
   signal: AbortSignal,
-): AsyncGenerator<{ readonly name: string; readonly entry: Entry | RockpoolError | null }> {
+): AsyncGenerator<{ readonly name: string; readonly entry: Entry | Error | null }> {
   if (place.kind === "standard") return;
   if (place.kind === "cluster") {
     for await (const status of place.files.listStatus(place.path, { signal }))
@@ -144,7 +151,10 @@ export async function* childrenOf(
   for (const bytes of (await readdir(place.path, "buffer")).sort(Buffer.compare)) {
     const name = bytes.toString();
     const found = child(place, name);
-    yield { name, entry: isUtf8(bytes) ? await entryOf(found) : notUtf8(found.path) };
+    const entry = isUtf8(bytes)
+      ? entryOf(found).catch((error: Error) => error)
+      : notUtf8(found.path);
+    yield { name, entry: await entry };
   }
 }
 

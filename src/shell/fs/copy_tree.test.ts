@@ -108,6 +108,16 @@ test("copy() enters no link that leads back to a directory above it", async () =
   assert.deepEqual(readdirSync(to, { recursive: true }).sort(), ["file", "in", "twice"]);
 });
 
+test("copy() continues after a link that cannot be followed", async () => {
+  const [from, to] = [join(folder, "knotted"), join(folder, "unknotted")];
+  mkdirSync(from);
+  for (const name of ["a", "z"]) writeFileSync(join(from, name), name);
+  symlinkSync("m", join(from, "m"));
+  const copied = copy({ kind: "local", path: from }, { kind: "local", path: to });
+  await assert.rejects(copied, /knotted\/m: ELOOP.*\n1 not copied, 2 copied$/);
+  assert.deepEqual(readdirSync(to).sort(), ["a", "z"]);
+});
+
 test("copy() gives a directory its mode after it was filled", async () => {
   const from = join(folder, "closed");
   mkdirSync(join(from, "in"), { recursive: true });

@@ -349,7 +349,7 @@ export class TreeCopy {
           queue.fail(`Failed to copy ${quoted(source)}: Path "${quoted(source)}" does not exist.`);
           continue;
         }
-        if (entry instanceof RockpoolError) {
+        if (entry instanceof Error) {
           queue.fail(`Failed to copy ${quoted(source)}: ${errorText(entry)}`);
           continue;
         }
