@@ -63,6 +63,15 @@ export function javaOptions(variables: Variables, kind: ProcessKind): Assignment
   );
 }
 
+/** Warnings about definitions in JAVA_OPTS variables that are joined to the option before them. */
+export function joinedOptions(variables: Variables): string[] {
+  return [...new Set(Object.values(JAVA_OPTS).flat())].flatMap((name) =>
+    shellWords(variables[name] ?? "")
+      .flatMap((word) => [...word.matchAll(/(?<=\S)-D((?:alluxio|rockpool)\.[\w.]+)=/g)])
+      .map(([, key]) => `${key} has no effect: it is part of the option before it in ${name}`),
+  );
+}
+
 /** Properties that are set by variables of their own. */
 export function environmentAssignments(variables: Variables): Assignment[] {
   const found: Assignment[] = [];

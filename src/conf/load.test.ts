@@ -152,6 +152,14 @@ test("loadConfiguration() names variables of alluxio-env.sh that nothing reads",
   ]);
 });
 
+test("loadConfiguration() names a definition that is joined to the option before it", () => {
+  write("alluxio-env.sh", 'ALLUXIO_JAVA_OPTS="-Xmx1g-Dalluxio.debug=true -Drockpool.core=js"');
+  assert.deepEqual(
+    load().warnings.map((text) => text.replace(/^.*\.sh: /, "")),
+    ["alluxio.debug has no effect: it is part of the option before it in ALLUXIO_JAVA_OPTS"],
+  );
+});
+
 test("loadConfiguration() needs bash for scripts only", () => {
   const variables = { PATH: home };
   write("alluxio-env.sh", "# a comment\n\nexport ALLUXIO_DEBUG=true # plain");

@@ -21,6 +21,7 @@ import { EdgeKeys } from "./edge_keys.ts";
 import {
   environmentAssignments,
   javaOptions,
+  joinedOptions,
   type ProcessKind,
   parseDefinition,
   type Variables,
@@ -200,7 +201,9 @@ function withEnvFile(given: Variables, home: string, confDir: string) {
   return {
     variables,
     text,
-    complaints: [...complaints, ...variablesWithoutEffect(set)].map((one) => `${path}: ${one}`),
+    complaints: [...complaints, ...variablesWithoutEffect(set), ...joinedOptions(variables)].map(
+      (one) => `${path}: ${one}`,
+    ),
   };
 }
 

@@ -76,3 +76,16 @@ test("parseProperties() reports lines that hardly mean what Java reads", () => {
     ],
   );
 });
+
+test("parseProperties() names a setting that has become part of the line before it", () => {
+  const lines = [
+    "a=/xalluxio.debug=true",
+    "b=/y\\",
+    "rockpool.core = js",
+    "c=-Dalluxio.debug=true",
+  ];
+  assert.deepEqual(parseProperties(lines.join("\n")).warnings, [
+    { line: 1, text: "alluxio.debug has no effect: it is part of the value of a" },
+    { line: 2, text: "rockpool.core has no effect: it is part of the value of b" },
+  ]);
+});

@@ -63,6 +63,9 @@ function keyEnd(text: string): number {
   return text.length;
 }
 
+/** A setting that a missing line end, or a backslash before it, has joined to a value. */
+const SWALLOWED_KEY = /(?<!-D)((?:alluxio|rockpool)(?:\.\w+)+)\s*=/;
+
 /** Warnings about lines that are read as in Java but were probably meant differently. */
 function doubtsOf(logical: string, key: string, value: string, end: number): string[] {
   const doubts: string[] = [];
@@ -70,6 +73,9 @@ function doubtsOf(logical: string, key: string, value: string, end: number): str
   if (/^(["']).*\1$/s.test(value)) doubts.push(`the quotes are part of the value of ${key}`);
   if (/(^|[^\\])(\\\\)*\\u(?![0-9a-f]{4})/i.test(logical))
     doubts.push(`\\u needs four hexadecimal digits; write \\\\ for a backslash in ${key}`);
+  const swallowed = SWALLOWED_KEY.exec(value)?.[1];
+  if (swallowed !== undefined)
+    doubts.push(`${swallowed} has no effect: it is part of the value of ${key}`);
   return doubts;
 }
 
