@@ -70,8 +70,9 @@ const connectStrings: FuzzTarget = {
     const again = servers.map(({ host, port }) =>
       host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`,
     );
+    // The last slash keeps a blank at the end of the node's name from being trimmed.
     mustEqual(
-      parseConnectString(`${again.join()}${chroot}`),
+      parseConnectString(`${again.join()}${chroot}/`),
       { servers, chroot },
       "a connect string",
     );
