@@ -263,23 +263,33 @@ test("a master before a damaged object, or in it, goes on from a later checkpoin
   await until(() => three.machine.words().length === 2);
 });
 
-test("who knows entries that the store has lost does not lead once another one has, without them", async () => {
-  const cluster = new Cluster();
-  const one = await cluster.started();
-  await until(() => one.journal.isServing());
-  const synced = new Set(cluster.shared.objects.keys());
-  for (const word of ["a", "b", "c"]) await one.propose(word);
-  for (const name of cluster.shared.objects.keys())
-    if (!synced.has(name)) cluster.shared.remove(name);
-  one.elector.depose();
-  const two = await cluster.started();
-  await until(() => two.journal.isServing());
-  await two.propose("later");
-  two.elector.depose();
-  one.elector.stand();
-  await until(() => one.journal.isServing() || one.count("sharedJournalDamaged") > 0);
-  assert.equal(one.journal.isServing(), false);
-});
+for (const fork of ["of a later epoch", "of the same epoch", "unlisted", "still listed", "damaged"])
+  test(`who knows entries that the store has lost does not lead behind a fork: ${fork}`, async () => {
+    const cluster = new Cluster();
+    const { objects } = cluster.shared;
+    const one = await cluster.started();
+    await until(() => one.journal.isServing());
+    const synced = new Set(objects.keys());
+    if (fork === "of the same epoch") {
+      one.elector.depose();
+      one.elector.stand();
+      await until(() => one.count("fenced") === 2 && one.journal.isServing());
+    }
+    for (const word of ["a", "b", "c"]) await one.propose(word);
+    const lost = [...objects.keys()].filter((name) => !synced.has(name));
+    for (const name of lost) cluster.shared.remove(name);
+    one.elector.depose();
+    const two = await cluster.started();
+    await until(() => two.journal.isServing());
+    await two.propose("later");
+    two.elector.depose();
+    if (fork === "unlisted") one.fate = () => ({ hides: (name) => !synced.has(name) });
+    if (fork === "still listed") one.fate = () => ({ stillListed: lost });
+    if (fork === "damaged") objects.set(lost[1] ?? "", new Uint8Array());
+    one.elector.stand();
+    await until(() => one.journal.isServing() || one.count("sharedJournalDamaged") > 0);
+    assert.equal(one.journal.isServing(), false);
+  });
 
 test("an append of which nothing is known is answered once, whether it had its effect or not", async () => {
   const [one, two] = await new Cluster().pair();

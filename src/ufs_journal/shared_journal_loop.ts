@@ -27,6 +27,7 @@ import { memberIdOf } from "../journal/api/member_ids.ts";
 import type { StatePosition } from "../raft/messages.ts";
 import { Idle, Pauses } from "../world/waiting.ts";
 import { Appender, fatalEvent, isBug, RETRY_MS_MAX, RETRY_MS_MIN } from "./appender.ts";
+import { Lineage } from "./lineage.ts";
 import {
   endOf,
   type LogEnd,
@@ -61,6 +62,7 @@ export class SharedJournalLoop {
   readonly #options: SharedJournalOptions;
   readonly #role: RoleReporter;
   readonly #appender: Appender;
+  readonly #lineage: Lineage;
   /** Wakes the loop when there is something to do. */
   readonly #news: Idle;
   /** Pauses after failures, so that requests do not cause calls to a failing store. */
@@ -88,6 +90,7 @@ export class SharedJournalLoop {
     this.#news = new Idle(options.world.timers);
     this.#pauses = new Pauses(options.world.timers);
     this.#role = new RoleReporter(options, () => this.#end.index);
+    this.#lineage = new Lineage(options.log);
     this.#appender = new Appender({
       log: options.log,
       event: (event) => {
@@ -285,6 +288,7 @@ export class SharedJournalLoop {
   #take(object: LogObject): void {
     const { firstIndex, entries, epoch, madeMs } = object;
     this.#end = endOf(object);
+    this.#lineage.add(firstIndex, object);
     this.#role.lags.record(Math.max(0, this.#options.world.clock.wallMs() - madeMs));
     this.#deliver(firstIndex, epoch, entries);
     if (this.#role.softState.term !== epoch) this.#role.setRole(this.#standbyRole, epoch);
@@ -337,6 +341,8 @@ export class SharedJournalLoop {
     }
     this.#unresumed = null;
     this.#end = resumed.end;
+    this.#lineage.clear();
+    if (resumed.object !== null) this.#lineage.add(resumed.object.firstIndex, resumed.object);
     if (resumed.rest.length > 0) this.#deliver(resumed.restIndex, resumed.end.epoch, resumed.rest);
   }
 
@@ -403,7 +409,7 @@ export class SharedJournalLoop {
     let lostAt: LogIndex | null = null;
     while (isWanted()) {
       if (await this.#follow()) continue;
-      await log.requireUnforked(this.#end);
+      await this.#lineage.requireUnforked(this.#end);
       if (!elector.isChosenFor(0)) {
         await this.#news.wait(this.#options.tailMs);
         continue;
@@ -426,6 +432,7 @@ export class SharedJournalLoop {
       const { index, epoch } = fence.end;
       const tookMs = world.clock.monotonicMs() - beganMs;
       this.#end = fence.end;
+      this.#lineage.add(index, { epoch, writer });
       this.#options.checkpoints.leaderships(epoch, index);
       this.#event({ kind: "fenced", index, epoch, tookMs });
       return { epoch, writer };
@@ -513,6 +520,7 @@ export class SharedJournalLoop {
     }
     this.#role.appends.record(world.clock.monotonicMs() - beganMs);
     this.#end = outcome.end;
+    this.#lineage.add(begin, leadership);
     this.#lastMs = world.clock.monotonicMs();
     const term = leadership.epoch;
     this.#deliver(begin, term, [placeEntry(begin)]);

@@ -77,7 +77,9 @@ export type Found =
 export type Resumed =
   | {
       readonly kind: "at";
-      /** End of the log after the object that the state is in. */
+      /** The object that the state is in; null for an empty state. */
+      readonly object: LogObject | null;
+      /** End of the log after that object. */
       readonly end: LogEnd;
       /** The entries of that object that the state lacks, from `restIndex` on. */
       readonly rest: readonly LogEntry[];
@@ -144,8 +146,8 @@ export class UfsLog {
   async #resume({ index, term, membership }: StatePosition): Promise<Resumed> {
     if (index === 0 || membership === null) {
       const end = { index: 0, epoch: 0, seal: 0 };
-      if (index === 0) return { kind: "at", end, rest: [], restIndex: 1 };
-      throw this.#unknown(index, term);
+      if (index === 0) return { kind: "at", object: null, end, rest: [], restIndex: 1 };
+      throw this.unknown(index, term);
     }
     const first = placeOf(membership);
     const object = await this.#objectAt(first);
@@ -154,12 +156,12 @@ export class UfsLog {
       const { checkpoints } = await this.horizon();
       if ((checkpoints.at(-1) ?? 0) > index) return { kind: "behind" };
       if (await this.isBuried(first)) throw this.#notListed(index);
-      throw this.#unknown(index, term);
+      throw this.unknown(index, term);
     }
     const end = endOf(object);
-    if (end.index < index) throw this.#unknown(index, term);
+    if (end.index < index) throw this.unknown(index, term);
     const rest = object.entries.slice(index - first + 1);
-    return { kind: "at", end, rest, restIndex: index + 1 };
+    return { kind: "at", object, end, rest, restIndex: index + 1 };
   }
 
   /** The object that begins at this index, single or merged; null when there is none. */
@@ -181,7 +183,8 @@ export class UfsLog {
     );
   }
 
-  #unknown(index: LogIndex, term: Term): RockpoolError {
+  /** The error for a state that is not of this log. */
+  unknown(index: LogIndex, term: Term): RockpoolError {
     return new RockpoolError(
       "DATA_LOSS",
       `The metadata of this master stands at entry ${index} of epoch ${term}, which the journal in ${this.#options.store.uri}/${this.#root} does not know`,
@@ -218,18 +221,8 @@ export class UfsLog {
     if (!(await this.isBuried(next))) throw this.#missing(next);
   }
 
-  /**
-   * Fails if the store has lost the objects before `end`, and another master has led in their
-   * place. A fence at `end` would hide its changes. @throws RockpoolError DATA_LOSS
-   */
-  async requireUnforked({ index, epoch }: LogEnd): Promise<void> {
-    const first = (await this.singlesBefore(index + 1)).at(-1);
-    const last = first === undefined ? null : await this.#single(first);
-    if (last === null || last === "damaged" || last.epoch <= epoch) return;
-    if (!(await this.isBuried(last.firstIndex))) throw this.#unknown(index, epoch);
-  }
-
-  async #single(first: LogIndex): Promise<LogObject | "damaged" | null> {
+  /** The unmerged object that begins at this index; null when there is none. */
+  async single(first: LogIndex): Promise<LogObject | "damaged" | null> {
     const bytes = await this.#read(this.logName(first));
     try {
       return bytes === null ? null : this.#decode(this.logName(first), bytes);
@@ -536,7 +529,7 @@ export class UfsLog {
   /** An unreadable object may be a fence, so it stays. */
   async #isFenceAt(index: LogIndex): Promise<boolean> {
     if (this.#fences.has(index)) return true;
-    const object = await this.#single(index);
+    const object = await this.single(index);
     if (object === null || (object !== "damaged" && !isFence(object))) return false;
     this.#fences.add(index);
     return true;
