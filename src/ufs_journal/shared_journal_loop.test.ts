@@ -291,6 +291,25 @@ for (const fork of ["of a later epoch", "of the same epoch", "unlisted", "still 
     assert.equal(one.journal.isServing(), false);
   });
 
+test("a chosen master says so when nothing but its buried fence follows its end", async () => {
+  const cluster = new Cluster();
+  const { objects } = cluster.shared;
+  const [one, two] = await cluster.pair();
+  await one.propose("a");
+  await until(() => two.machine.words().length === 1);
+  two.fate = () => ({ failure: "before" });
+  await until(() => two.count("storeTrouble") > 0);
+  await one.propose("b");
+  const next = [...objects.keys()].find((name) => /log.*4$/.test(name)) ?? "";
+  while (objects.has(next)) await one.propose("c");
+  await one.journal.abandon();
+  one.elector.depose();
+  for (const name of objects.keys()) if (/merged/.test(name)) cluster.shared.remove(name);
+  two.fate = () => ({});
+  await until(() => /do not show yet where entry 4 /.test(JSON.stringify(two.events)));
+  assert.equal(two.journal.isServing(), false);
+});
+
 test("an append of which nothing is known is answered once, whether it had its effect or not", async () => {
   const [one, two] = await new Cluster().pair();
   for (const failure of ["after", "before"] as const) {

@@ -116,7 +116,7 @@ test("while listings do not show what was merged, nobody reads on by a buried fe
   await a.merge();
   await b.log.append(fence);
   b.fate = ({ kind }) => (kind === "list" ? { hides: () => true } : {});
-  assert.deepEqual(await b.catchUp(), []);
+  await assert.rejects(b.catchUp(), /do not show yet where entry 4 /);
   b.fate = () => ({});
   assert.equal((await b.catchUp()).length, 12);
 });

@@ -315,7 +315,9 @@ export class UfsLog {
     if (bytes !== null && follows(this.#decode(next, bytes), endOf(last)))
       return { kind: "objects", objects };
     if (objects.length > 1) return { kind: "objects", objects: objects.slice(0, -1) };
-    return (await this.#elsewhere(end)) ?? { kind: "end" };
+    const found = await this.#elsewhere(end);
+    if (found === null) throw this.#notListed(last.firstIndex);
+    return found;
   }
 
   /**
