@@ -3,17 +3,21 @@ import assert from "node:assert/strict";
 import {
   existsSync,
   linkSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   symlinkSync,
+  utimesSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
+import { asideOf } from "./local_old_name.ts";
 import { LocalUnderFileSystem } from "./local_ufs.ts";
 
 let [root, from, to] = ["", "", ""];
@@ -43,6 +47,49 @@ test("a file that others put at the old name during a rename stays", async () =>
     renameSync(join(root, "next"), from);
   });
   assert.deepEqual(contents(), { from: "theirs", to: "moved" });
+});
+
+test("a new file with the inode number of the moved one stays", async () => {
+  await renameWhile(() => {
+    rmSync(to);
+    writeFileSync(from, "theirs");
+    utimesSync(from, 1, 1);
+  });
+  assert.deepEqual(contents(), { from: "theirs" });
+});
+
+/** What the leader does before it repeats a rename. */
+const syncOldName = () => store.sync(from, { isNameOnly: true });
+
+test("a rename that was cut off with the old name aside leaves nothing hidden", async () => {
+  linkSync(from, to);
+  renameSync(from, asideOf(from));
+  await syncOldName();
+  await store.rename(from, to);
+  assert.deepEqual(contents(), { to: "moved" });
+});
+
+test("a file or folder of others that was left aside gets its name back", async () => {
+  renameSync(from, to);
+  writeFileSync(asideOf(from), "theirs");
+  await syncOldName();
+  assert.deepEqual(contents(), { from: "theirs", to: "moved" });
+  rmSync(from);
+  mkdirSync(asideOf(from));
+  await syncOldName();
+  assert.ok(statSync(from).isDirectory());
+});
+
+test("a file that was left aside is listed when its name is taken, unless it has another", async () => {
+  linkSync(from, to);
+  renameSync(from, asideOf(from));
+  writeFileSync(from, "newer");
+  await syncOldName();
+  assert.deepEqual(contents(), { from: "newer", to: "moved" });
+  writeFileSync(asideOf(from), "theirs");
+  await syncOldName();
+  const listed = (await store.list(root))?.map(({ name }) => contents()[name]);
+  assert.deepEqual(listed?.sort(), ["moved", "newer", "theirs"]);
 });
 
 test("a file that others take from its new name at once loses the old one", async () => {

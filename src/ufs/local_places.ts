@@ -4,8 +4,8 @@
  * @module
  */
 import { isUtf8 } from "node:buffer";
-import { createHash, randomBytes } from "node:crypto";
-import { type BigIntStats, constants, type Dirent } from "node:fs";
+import { createHash } from "node:crypto";
+import { constants, type Dirent } from "node:fs";
 import {
   link,
   lstat,
@@ -23,15 +23,13 @@ import { codeOf, RockpoolError } from "../common/errors.ts";
 import { type HeldNames, holdFolder, O_PATH, synced } from "./held_folder.ts";
 import type { TreeEntry, TreeStore } from "./known_tree.ts";
 import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
+import { dropOldName, exactStats, isSameFile } from "./local_old_name.ts";
 import { versionOf } from "./local_reader.ts";
 import type { StepCheck } from "./lost_calls.ts";
-import type { TemporaryNotes } from "./temporary_files.ts";
 import { type Confirm, TEMPORARY_PREFIX } from "./under_file_system.ts";
 
 /** Errors of file systems that have no hard links, or allow only the owner to make them. */
 const NO_LINKS = /^(EPERM|EOPNOTSUPP|ENOTSUP|ENOSYS|EMLINK)$/;
-/** Errors of a folder that takes no further name. */
-const NO_NEW_NAME = /^(ENOSPC|EDQUOT|ENAMETOOLONG)$/;
 
 export function isInside(root: string, path: string): boolean {
   return root === "/" || path === root || path.startsWith(`${root}/`);
@@ -124,17 +122,7 @@ type FileMove = {
   readonly check: StepCheck;
   /** Called before the old name is given up. */
   readonly confirm?: Confirm | undefined;
-  readonly notes?: TemporaryNotes | null;
 };
-
-/** Inode numbers of network file systems need all 64 bits. */
-function exactStats(path: string): Promise<BigIntStats> {
-  return lstat(path, { bigint: true });
-}
-
-function isSameFile(one: BigIntStats, other: BigIntStats | null): boolean {
-  return one.ino === other?.ino && one.dev === other.dev;
-}
 
 /** Renames a file, and replaces an existing one. */
 export async function moveOver(from: string, to: string, move: FileMove): Promise<void> {
@@ -152,7 +140,7 @@ export async function moveOver(from: string, to: string, move: FileMove): Promis
  * @throws RockpoolError ALREADY_EXISTS; other errors of the file system as they are
  */
 export async function moveToFree(from: string, to: string, move: FileMove): Promise<void> {
-  const { check, confirm, notes } = move;
+  const { check, confirm } = move;
   // Nobody else writes to the name of a temporary file.
   const moved = basename(from).startsWith(TEMPORARY_PREFIX) ? null : await exactStats(from);
   check();
@@ -166,41 +154,9 @@ export async function moveToFree(from: string, to: string, move: FileMove): Prom
     if (!isSameFile(source, there)) throw nameTaken(to);
     if (source.nlink === 1n || (await isOneEntry(from, to))) return;
   }
-  const key = randomBytes(6).toString("hex");
-  const aside = join(dirname(from), `${TEMPORARY_PREFIX}${key}.moved`);
-  if (moved !== null) await notes?.note(key, aside);
-  try {
-    await confirm?.();
-    check();
-    await (moved === null ? unlink(from) : dropOldName({ from, to, aside }, moved));
-  } finally {
-    if (moved !== null) notes?.forget(key);
-  }
-}
-
-/**
- * Removes the old name of a file that has its new one. Others may have put another file there, and
- * unlink(2) has no condition. So the name is moved aside first, and such a file gets it back.
- */
-async function dropOldName(
-  { from, to, aside }: Readonly<Record<"from" | "to" | "aside", string>>,
-  moved: BigIntStats,
-): Promise<void> {
-  try {
-    await rename(from, aside);
-  } catch (error) {
-    if (!NO_NEW_NAME.test(codeOf(error))) throw error;
-    return unlink(from);
-  }
-  const found = await exactStats(aside);
-  if (!isSameFile(found, moved) && !isSameFile(found, await exactStats(to).catch(nullIfNowhere)))
-    try {
-      await link(aside, from);
-    } catch (error) {
-      // With EEXIST, a still newer file has replaced it.
-      if (codeOf(error) !== "EEXIST") return rename(aside, from);
-    }
-  await unlink(aside);
+  await confirm?.();
+  check();
+  await (moved === null ? unlink(from) : dropOldName(from, to, moved, check));
 }
 
 /** Whether a path exists. A link without a target counts, too. */

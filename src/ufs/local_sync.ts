@@ -8,6 +8,7 @@ import { dirname } from "node:path";
 import { codeOf, RockpoolError } from "../common/errors.ts";
 import { isSyncNotOffered } from "./held_folder.ts";
 import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
+import { giveNameBack } from "./local_old_name.ts";
 import { isInside } from "./local_places.ts";
 import type { UfsSyncing } from "./under_file_system.ts";
 
@@ -38,9 +39,13 @@ async function syncTarget(root: string, path: string): Promise<void> {
   if (stats.isFile() || stats.isDirectory()) await syncIfThere(target, constants.O_NONBLOCK);
 }
 
-/** Syncs what is at a path, the nearest folder above it, and the name of that folder. */
+/**
+ * Syncs what is at a path, the nearest folder above it, and the name of that folder. A file that a
+ * rename has left aside gets its name back first, so that the rename can be repeated.
+ */
 export async function syncPlace(root: string, path: string, how: UfsSyncing): Promise<void> {
   if (how.isNameOnly !== true) await syncTarget(root, path).catch(nullIfNowhere);
+  else if (path !== root) await giveNameBack(path).catch(nullIfNowhere);
   let folder = dirname(path);
   while (!(await syncIfThere(folder, constants.O_DIRECTORY)) && folder !== "/")
     folder = dirname(folder);

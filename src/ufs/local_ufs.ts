@@ -471,7 +471,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
           throw nameTaken(to, "exists in the under store and is a directory");
         await confirm?.();
         if (!isBeside) await this.#makeFolders(dirname(target), check, { confirm: confirmStep });
-        const move = { replaces, check, confirm: confirmStep, notes: this.#notes };
+        const move = { replaces, check, confirm: confirmStep };
         const isElsewhere = there?.isFile() === true && there.dev !== stats.dev;
         if (isElsewhere && stats.isFile() && !replaces)
           return moveAcross(this, source, target, move);

@@ -185,7 +185,10 @@ export type UfsSpace = {
 };
 
 export type UfsSyncing = {
-  /** Leaves out bytes, owner and mode: a file that cannot be synced can be renamed or removed. */
+  /**
+   * Before a repeated rename or removal. Leaves out bytes, owner and mode: a file that cannot be
+   * synced can be renamed or removed. A file that a rename has left aside gets its name back.
+   */
   readonly isNameOnly?: boolean;
 };
 
