@@ -82,10 +82,14 @@ test("parseProperties() names a setting that has become part of the line before 
     "a=/xalluxio.debug=true",
     "b=/y\\",
     "rockpool.core = js",
-    "c=-Dalluxio.debug=true",
+    "c=-Dalluxio.debug=true -Dspark.hadoop.alluxio.debug=true",
+    "d=s3://b/alluxio.db=1/x",
+    "s3a.secretKey=Xrockpool.Summer2024=",
+    "e=1s3a.secretKey=X",
   ];
   assert.deepEqual(parseProperties(lines.join("\n")).warnings, [
     { line: 1, text: "alluxio.debug has no effect: it is part of the value of a" },
     { line: 2, text: "rockpool.core has no effect: it is part of the value of b" },
+    { line: 7, text: "s3a.secretKey has no effect: it is part of the value of e" },
   ]);
 });

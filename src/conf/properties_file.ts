@@ -7,6 +7,7 @@
  * after a value is part of the value. That is never intended, so here it is removed and reported.
  * @module
  */
+import { isKnownName } from "./keys.ts";
 
 export type Property = {
   readonly key: string;
@@ -63,8 +64,21 @@ function keyEnd(text: string): number {
   return text.length;
 }
 
-/** A setting that a missing line end, or a backslash before it, has joined to a value. */
-const SWALLOWED_KEY = /(?<!-D)((?:alluxio|rockpool)(?:\.\w+)+)\s*=/;
+/** Longer than any key. */
+const KEY_LENGTH_MAX = 160;
+
+/**
+ * A setting that a missing line end, or a backslash before it, has joined to a value. Only known
+ * keys are named, since the value may be a secret.
+ */
+function swallowedKey(value: string): string | undefined {
+  for (const piece of value.split("=").slice(0, -1)) {
+    const word = /\S*$/.exec(piece.trimEnd().slice(-KEY_LENGTH_MAX))?.[0] ?? "";
+    if (word.startsWith("-D")) continue;
+    for (let at = 0; at < word.length; at++) if (isKnownName(word.slice(at))) return word.slice(at);
+  }
+  return undefined;
+}
 
 /** Warnings about lines that are read as in Java but were probably meant differently. */
 function doubtsOf(logical: string, key: string, value: string, end: number): string[] {
@@ -73,7 +87,7 @@ function doubtsOf(logical: string, key: string, value: string, end: number): str
   if (/^(["']).*\1$/s.test(value)) doubts.push(`the quotes are part of the value of ${key}`);
   if (/(^|[^\\])(\\\\)*\\u(?![0-9a-f]{4})/i.test(logical))
     doubts.push(`\\u needs four hexadecimal digits; write \\\\ for a backslash in ${key}`);
-  const swallowed = SWALLOWED_KEY.exec(value)?.[1];
+  const swallowed = swallowedKey(value);
   if (swallowed !== undefined)
     doubts.push(`${swallowed} has no effect: it is part of the value of ${key}`);
   return doubts;
