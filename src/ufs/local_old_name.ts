@@ -54,24 +54,30 @@ export async function dropOldName(
     await rename(from, aside);
   } catch (error) {
     if (!NO_NEW_NAME.test(codeOf(error))) throw error;
+    check();
     return unlink(from);
   }
-  await ((await isMoved(aside)) ? unlink(aside) : giveNameBack(from));
+  if (!(await isMoved(aside))) return giveNameBack(from, check);
+  check();
+  await unlink(aside);
 }
 
 /** Gives a file that was moved aside its name again. Does nothing when there is none. */
-export async function giveNameBack(path: string): Promise<void> {
+export async function giveNameBack(path: string, check: StepCheck): Promise<void> {
   const aside = asideOf(path);
   const found = await exactStats(aside).catch(nullIfNowhere);
   if (found === null) return;
+  check();
   try {
     await link(aside, path);
   } catch (error) {
+    check();
     // Folders, and files of other owners, may take no link.
     if (codeOf(error) !== "EEXIST") return rename(aside, path);
     // The writer of the newer file found the name free, and may not have meant to replace this one.
     if (found.isDirectory() || found.nlink === 1n)
       return rename(aside, join(dirname(path), KEPT_PREFIX + randomBytes(6).toString("hex")));
   }
+  check();
   await unlink(aside);
 }

@@ -10,6 +10,7 @@ import { isSyncNotOffered } from "./held_folder.ts";
 import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
 import { giveNameBack } from "./local_old_name.ts";
 import { isInside } from "./local_places.ts";
+import type { StepCheck } from "./lost_calls.ts";
 import type { UfsSyncing } from "./under_file_system.ts";
 
 /** Syncs a file or folder, if its file system allows that. @returns false when it is missing */
@@ -43,9 +44,14 @@ async function syncTarget(root: string, path: string): Promise<void> {
  * Syncs what is at a path, the nearest folder above it, and the name of that folder. A file that a
  * rename has left aside gets its name back first, so that the rename can be repeated.
  */
-export async function syncPlace(root: string, path: string, how: UfsSyncing): Promise<void> {
+export async function syncPlace(
+  root: string,
+  path: string,
+  how: UfsSyncing,
+  check: StepCheck,
+): Promise<void> {
   if (how.isNameOnly !== true) await syncTarget(root, path).catch(nullIfNowhere);
-  else if (path !== root) await giveNameBack(path).catch(nullIfNowhere);
+  else if (path !== root) await giveNameBack(path, check).catch(nullIfNowhere);
   let folder = dirname(path);
   while (!(await syncIfThere(folder, constants.O_DIRECTORY)) && folder !== "/")
     folder = dirname(folder);

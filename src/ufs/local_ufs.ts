@@ -556,8 +556,8 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   }
 
   async sync(path: string, how: UfsSyncing = {}): Promise<void> {
-    await this.#inTurn("sync", path, async () =>
-      syncPlace(this.#root, await this.#locateToChange(path), how),
+    await this.#inTurn("sync", path, async (check) =>
+      syncPlace(this.#root, await this.#locateToChange(path), how, check),
     );
   }
 
