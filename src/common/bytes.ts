@@ -346,3 +346,7 @@ export class ByteReader {
     if (this.#at !== this.#end) throw new DecodeError(`${this.#end - this.#at} B are left over`);
   }
 }
+
+export function sameBytes(one: Uint8Array, other: Uint8Array): boolean {
+  return one.length === other.length && one.every((byte, at) => byte === other[at]);
+}

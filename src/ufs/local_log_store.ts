@@ -29,6 +29,7 @@ import {
 import { dirname, join } from "node:path";
 import { codeOf, messageOf, RockpoolError, type StatusName } from "../common/errors.ts";
 import { KnownDisks } from "./known_disks.ts";
+import { isSameFile } from "./local_old_name.ts";
 import { type LogStore, missingJournal } from "./log_store.ts";
 import { probeFolder, probeLogStore } from "./log_store_probe.ts";
 
@@ -221,7 +222,7 @@ async function linked(unfinished: string, path: string): Promise<boolean> {
       stat(unfinished, { bigint: true }),
       stat(path, { bigint: true }),
     ]);
-    return own.ino === there.ino && own.dev === there.dev;
+    return isSameFile(own, there);
   }
 }
 

@@ -58,7 +58,7 @@ test("a new file with the inode number of the moved one stays", async () => {
   assert.deepEqual(contents(), { from: "theirs" });
 });
 
-/** What the leader does before it repeats a rename. */
+/** The leader syncs the old name before it repeats a rename. */
 const syncOldName = () => store.sync(from, { isNameOnly: true });
 
 test("a rename that was cut off with the old name aside leaves nothing hidden", async () => {

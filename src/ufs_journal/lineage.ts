@@ -3,6 +3,7 @@
  * master may lead in their place. A fence behind such a fork would hide that master's changes.
  * @module
  */
+import { sameBytes } from "../common/bytes.ts";
 import type { LogIndex, Term } from "../common/ids.ts";
 import { endOf, isFence, type LogEnd, type LogObject } from "./log_object.ts";
 import type { Leadership, UfsLog } from "./ufs_log.ts";
@@ -43,7 +44,7 @@ export class Lineage {
 
   #isForeign({ epoch, writer }: LogObject, end: LogEnd): boolean {
     const known = this.#writers.get(epoch);
-    return known === undefined ? epoch > end.epoch : known.some((byte, at) => byte !== writer[at]);
+    return known === undefined ? epoch > end.epoch : !sameBytes(known, writer);
   }
 
   /** The last sound object that begins at or before `index`. A listing only says where to look. */

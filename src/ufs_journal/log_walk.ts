@@ -6,7 +6,7 @@
  * merged files and after newer checkpoints, before it counts as missing. The walk may miss the
  * newest entries.
  */
-import { DecodeError } from "../common/bytes.ts";
+import { DecodeError, sameBytes } from "../common/bytes.ts";
 import type { LogIndex } from "../common/ids.ts";
 import type { Crc32c } from "../journal/log/record.ts";
 import type { LogStore } from "../ufs/log_store.ts";
@@ -268,7 +268,7 @@ export class LogWalk {
         endOf(object).index,
         `${this.#uri(name)} is of epoch ${epoch} behind epoch ${previousEpoch}, and ${isFirst ? "a" : "no"} fence`,
       );
-    const isForeign = this.#writer?.some((byte, at) => byte !== writer[at]);
+    const isForeign = !sameBytes(this.#writer ?? writer, writer);
     if (!isFirst && isForeign)
       yield this.#problem(
         endOf(object).index,

@@ -100,6 +100,11 @@ export type UfsLogOptions = {
   readonly windowEntries: number;
 };
 
+/** True when a checkpoint is newer than the state at `index`. */
+function isBehind(index: LogIndex, { checkpoints }: Horizon): boolean {
+  return (checkpoints.at(-1) ?? 0) > index;
+}
+
 export class UfsLog {
   readonly #options: UfsLogOptions;
   readonly #root: string;
@@ -139,7 +144,7 @@ export class UfsLog {
   /** A checkpoint after `index` leads past a damaged object. Without one the error stands. */
   async #pastLoss(index: LogIndex, error: unknown): Promise<{ readonly kind: "behind" }> {
     if (!isRockpoolError(error, "DATA_LOSS")) throw error;
-    if (((await this.horizon()).checkpoints.at(-1) ?? 0) > index) return { kind: "behind" };
+    if (isBehind(index, await this.horizon())) return { kind: "behind" };
     throw error;
   }
 
@@ -153,8 +158,7 @@ export class UfsLog {
     const object = await this.#objectAt(first);
     // An object of another epoch may be a buried fence.
     if (object === null || object.epoch !== term) {
-      const { checkpoints } = await this.horizon();
-      if ((checkpoints.at(-1) ?? 0) > index) return { kind: "behind" };
+      if (isBehind(index, await this.horizon())) return { kind: "behind" };
       if (await this.isBuried(first)) throw this.#notListed(index);
       throw this.unknown(index, term);
     }
@@ -245,12 +249,12 @@ export class UfsLog {
    * listings show neither.
    */
   async #elsewhere(end: LogEnd): Promise<Found | null> {
-    const { checkpoints, merged } = await this.horizon();
+    const horizon = await this.horizon();
     const next = end.index + 1;
-    const range = merged.find(({ first, last }) => first <= next && next <= last);
+    const range = horizon.merged.find(({ first, last }) => first <= next && next <= last);
     const objects = range === undefined ? [] : await this.#fromMerged(end, range);
     if (objects.length > 0) return { kind: "objects", objects };
-    return (checkpoints.at(-1) ?? 0) >= next ? { kind: "behind" } : null;
+    return isBehind(end.index, horizon) ? { kind: "behind" } : null;
   }
 
   /**

@@ -8,7 +8,7 @@
  * still have such blocks.
  * @module
  */
-import { DecodeError } from "../../common/bytes.ts";
+import { DecodeError, sameBytes } from "../../common/bytes.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { ROOT_INODE_ID } from "../../common/ids.ts";
 import type { RestoreRow } from "../model/cluster_rows.ts";
@@ -74,10 +74,6 @@ export function isFresh(view: NamespaceView): boolean {
   if (root === null) return true;
   const hadChildren = root.kind === "directory" && (root.childCount > 0 || root.childVersion > 0);
   return !hadChildren && view.intents(0, 1).length === 0;
-}
-
-function sameBytes(one: Uint8Array, other: Uint8Array): boolean {
-  return one.length === other.length && one.every((byte, at) => byte === other[at]);
 }
 
 export function checkRestoreBegin(
