@@ -26,6 +26,7 @@ import { takenPorts } from "../../src/processes/ports.ts";
 import { askHealth, findLeader } from "../../src/processes/probe.ts";
 import { signalProcess } from "../../src/processes/process_table.ts";
 import { CLI, type CommandResult, runAsProcess, runCommand } from "./commands.ts";
+import { awaitStop, type TestSignal } from "./signals.ts";
 
 const run = promisify(execFile);
 const MAIN = resolve("dist/main.js");
@@ -272,14 +273,11 @@ export class LocalCluster {
     return identity.pid;
   }
 
-  kill(
-    kind: NodeKind,
-    number: number,
-    signal: "SIGKILL" | "SIGSTOP" | "SIGCONT" | "SIGTERM",
-  ): void {
+  kill(kind: NodeKind, number: number, signal: TestSignal | "SIGTERM"): void {
     const identity = runningIdentity(this.processes, this.node(kind, number));
     if (identity === null || !signalProcess(identity, signal))
       throw new Error(`${kind} ${number} does not run`);
+    if (signal === "SIGSTOP") awaitStop(identity.pid);
   }
 
   async startProcess(kind: NodeKind, number: number): Promise<void> {

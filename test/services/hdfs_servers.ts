@@ -21,6 +21,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fetchJars, javaToolchain } from "../interop/java_client.ts";
+import { signalChild, type TestSignal } from "../process/signals.ts";
 import type { KerberosServer } from "./kerberos_server.ts";
 import { freePorts } from "./ports.ts";
 
@@ -133,8 +134,8 @@ export class HdfsServers {
   }
 
   /** Sends a signal to a node. @param name nn1, nn2, dn, dn2 … */
-  signal(name: string, signal: "SIGKILL" | "SIGSTOP" | "SIGCONT"): void {
-    this.#children.get(name)?.kill(signal);
+  signal(name: string, signal: TestSignal): void {
+    signalChild(this.#children.get(name), signal);
   }
 
   async restart(name: string): Promise<void> {

@@ -8,6 +8,7 @@ import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } fro
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { signalChild, type TestSignal } from "../process/signals.ts";
 import { buildGoProgram, type GoProgram, missingGoProgram } from "./go_program.ts";
 import { freePorts } from "./ports.ts";
 
@@ -69,8 +70,8 @@ export class S3Server {
     return join(this.#dir, "data", bucket);
   }
 
-  signal(signal: "SIGKILL" | "SIGSTOP" | "SIGCONT"): void {
-    this.#child?.kill(signal);
+  signal(signal: TestSignal): void {
+    signalChild(this.#child, signal);
   }
 
   async restart(): Promise<void> {

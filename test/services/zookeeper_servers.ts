@@ -19,6 +19,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fetchJars, javaToolchain } from "../interop/java_client.ts";
+import { signalChild, type TestSignal } from "../process/signals.ts";
 import { freePorts } from "./ports.ts";
 
 const JAVA = resolve("test/services/java");
@@ -109,8 +110,8 @@ export class ZooKeeperServers {
     return member.number;
   }
 
-  signal(number: number, signal: "SIGKILL" | "SIGSTOP" | "SIGCONT"): void {
-    this.#member(number).child?.kill(signal);
+  signal(number: number, signal: TestSignal): void {
+    signalChild(this.#member(number).child, signal);
   }
 
   /** Restarts a killed server with the data on its disk. */
