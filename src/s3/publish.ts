@@ -254,7 +254,8 @@ async function take(
       if (!isRockpoolError(error, "ALREADY_EXISTS")) throw error;
       if (await isDirectory(files, path))
         throw new S3Error("ExistingObjectIsDirectory", null, {}, error);
-      if (isNew || tries >= CHANGED_TRIES) throw preconditionFailed("If-None-Match");
+      if (isNew) throw preconditionFailed("If-None-Match");
+      if (tries >= CHANGED_TRIES) throw error;
       // A removal under its new name may have left its bytes in the store, and nothing else.
       await files.setAttribute(out.status.path, { xattr });
     }

@@ -345,6 +345,21 @@ describe("the S3 API", () => {
     for (const one of clients) await one.close();
   });
 
+  test("writers of one key replace a file that only the under store had", async () => {
+    const Key = "unlisted";
+    await keys();
+    const place = `${(await files.getStatus(`/${Bucket}`)).ufsPath.replace("file://", "")}/${Key}`;
+    writeFileSync(place, "of others");
+    const bodies = Array.from({ length: 8 }, (_, at) => `${at}`.repeat(100_000));
+    const put = (Body: string) => client.send(new PutObjectCommand({ Bucket, Key, Body }));
+    await Promise.all(bodies.map(put));
+    const text = (await contentOf(Key)).toString();
+    assert.ok(bodies.includes(text));
+    assert.equal(readFileSync(place, "utf8"), text);
+    assert.deepEqual(await hidden(), []);
+    await client.send(new DeleteObjectCommand({ Bucket, Key }));
+  });
+
   test("conditions hold for who replaces and who removes", async () => {
     const Key = "contested";
     const { ETag } = await client.send(new PutObjectCommand({ Bucket, Key, Body: "first" }));

@@ -102,6 +102,22 @@ export class UfsLoader {
     return this.#load(path, true);
   }
 
+  /**
+   * Like `ensureLoadedForWrite`, before a file is renamed. A pending rename to that name hides what
+   * the store has there, so renames that follow each other would all be refused for it.
+   * @param isInUfs whether the store has the renamed file, so that its caller waits for it anyway
+   */
+  async ensureLoadedForMove(path: Path, freshness: Freshness, isInUfs: boolean): Promise<void> {
+    const { state, intents } = this.#parts;
+    const { view } = state;
+    const walk = view.walk(path);
+    const parent = walk.inodes.at(-2);
+    const isUnsure = parent?.kind === "directory" && !parent.isListed;
+    if (isInUfs && isUnsure && targetOf(walk)?.kind === "file")
+      await intents.whenClear([view.mounts().resolve(path).ufsPath], "above");
+    await this.ensureLoadedForWrite(path, freshness);
+  }
+
   #load(path: Path, trustsListing: boolean): Promise<void> | void {
     const { view } = this.#parts.state;
     const load = (walk: Walk) => {

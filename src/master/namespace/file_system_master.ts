@@ -431,10 +431,10 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       completionBy(this.#state, call, { ...completion, contentHash: seen }, others);
     let command = commandFor(contentHash);
     await this.#change(call, command, async () => {
-      if (options.ufsLengthBytes !== null)
-        command = commandFor(await this.#written.prepare(call, command, completion));
+      const isInUfs = options.ufsLengthBytes !== null;
+      if (isInUfs) command = commandFor(await this.#written.prepare(call, command, completion));
       if (place !== undefined) {
-        await this.#loader.ensureLoadedForWrite(place.path, freshnessFor(call));
+        await this.#loader.ensureLoadedForMove(place.path, freshnessFor(call), isInUfs);
         await this.#unseen.whenSettled(place.path);
         if (isAsyncPersist)
           await lookAtReplaced({ state: this.#state, loader: this.#loader }, place.path);

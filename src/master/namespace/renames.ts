@@ -53,7 +53,8 @@ export class Renames {
     const command = commandFor(persists && view.rules() >= 4 ? "renameToPersist" : "rename");
     const prepare = async () => {
       await loader.ensureLoaded(path, freshnessFor(call));
-      await loader.ensureLoadedForWrite(dstPath, freshnessFor(call));
+      const isInUfs = isOverwrite && targetOf(view.walk(path))?.isInUfs === true;
+      await loader.ensureLoadedForMove(dstPath, freshnessFor(call), isInUfs);
       await unseen.checkClosed(call);
       const wanted = ifUnchanged(view, call, command);
       if (!isOverwrite) return wanted;
