@@ -35,7 +35,7 @@ const aborter = new AbortController();
 setMaxListeners(0, aborter.signal);
 
 let isOutputGone = false;
-let isTerminated = false;
+let endedBy: NodeJS.Signals | null = null;
 
 /** Resolves when standard output accepts more data, or is closed. */
 function roomInOutput(): Promise<void> {
@@ -49,6 +49,17 @@ function roomInOutput(): Promise<void> {
     stdout.once("drain", done);
     aborter.signal.addEventListener("abort", done);
   });
+}
+
+/** Has the command clean up before the process ends by that signal. */
+function endBy(signal: NodeJS.Signals): void {
+  endedBy ??= signal;
+  aborter.abort(new Interrupted());
+}
+
+/** Whether a write failed because its terminal was closed. */
+function isHungUp({ code }: NodeJS.ErrnoException, { isTTY }: NodeJS.WriteStream): boolean {
+  return isTTY && code === "EIO";
 }
 
 function makeConsole(): Console {
@@ -82,9 +93,11 @@ function makeConsole(): Console {
     home: defaultHome(home, process.cwd()),
     signal: aborter.signal,
     catchTermination() {
-      process.once("SIGTERM", () => {
-        isTerminated = true;
-        aborter.abort(new Interrupted());
+      process.once("SIGTERM", endBy);
+      // A closed terminal may send it twice: by the shell, and when that ends.
+      process.on("SIGHUP", endBy);
+      stderr.on("error", (error) => {
+        if (!isHungUp(error, stderr)) throw error;
       });
     },
     asCalled: (text) => asCalled(text, command),
@@ -174,7 +187,7 @@ async function main(): Promise<void> {
   const words = process.argv.slice(2);
   // `rockpool fs cat x | head` closes our output: stop without an error message.
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-    if (error.code !== "EPIPE") throw error;
+    if (error.code !== "EPIPE" && !isHungUp(error, process.stdout)) throw error;
     isOutputGone = true;
     aborter.abort(error);
   });
@@ -185,7 +198,10 @@ async function main(): Promise<void> {
   process.exitCode = 70;
   process.exitCode = await runCli(words, makeConsole(), parts);
   // The parent learns which signal ended the command.
-  if (isTerminated && process.exitCode !== EXIT_OK) process.kill(process.pid, "SIGTERM");
+  if (endedBy !== null && process.exitCode !== EXIT_OK) {
+    process.off(endedBy, endBy);
+    process.kill(process.pid, endedBy);
+  }
   // After an abort, pending requests are not awaited. After a normal end, exiting at once prevents
   // a late Ctrl-C from changing the exit code.
   if (aborter.signal.aborted || process.stdout.writableLength === 0) process.exit();

@@ -491,18 +491,19 @@ describe("the command line", () => {
     await run("fs test -e /interrupted", "", isDone ? 0 : 3);
   });
 
-  test("SIGTERM during a copy leaves no file, and ends the process by that signal", async () => {
-    const env = { ...process.env, ALLUXIO_CONF_DIR: join(cluster.dir, "conf") };
-    const child = spawn(process.execPath, [CLI, "fs", "copyFromLocal", "-", "/ended"], { env });
-    const closed = once(child, "close");
-    child.stdin.write("the beginning");
-    await cluster.until("the copy begins", async () => {
-      return (await cluster.cliProcess("fs", "test", "-f", "/ended")).exit === 0;
+  for (const signal of ["SIGTERM", "SIGHUP"] as const)
+    test(`${signal} during a copy leaves no file, and ends the process by that signal`, async () => {
+      const env = { ...process.env, ALLUXIO_CONF_DIR: join(cluster.dir, "conf") };
+      const child = spawn(process.execPath, [CLI, "fs", "copyFromLocal", "-", "/ended"], { env });
+      const closed = once(child, "close");
+      child.stdin.write("the beginning");
+      await cluster.until("the copy begins", async () => {
+        return (await cluster.cliProcess("fs", "test", "-f", "/ended")).exit === 0;
+      });
+      child.kill(signal);
+      assert.deepEqual(await closed, [null, signal]);
+      await run("fs test -e /ended", "", 3);
     });
-    child.kill("SIGTERM");
-    assert.deepEqual(await closed, [null, "SIGTERM"]);
-    await run("fs test -e /ended", "", 3);
-  });
 
   test("killing the leader during a copy is not noticed", async () => {
     const leader = await cluster.leader();

@@ -30,7 +30,7 @@ export type Console = {
    * it.
    */
   readonly signal: AbortSignal;
-  /** From now on SIGTERM counts as Ctrl-C, so that the command can clean up. */
+  /** From now on SIGTERM and SIGHUP count as Ctrl-C, so that the command can clean up. */
   readonly catchTermination?: () => void;
   /** Adapts a hint to the way in which the user called the command. */
   readonly asCalled?: (text: string) => string;
