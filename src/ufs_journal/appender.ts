@@ -66,7 +66,7 @@ export class Appender {
     for (let isOpen = false; ; isOpen = true) {
       try {
         const appended = await log.append(draft);
-        this.troubleIsOver();
+        if (appended.kind === "appended") this.troubleIsOver();
         this.#writable();
         if (appended.kind === "appended") return appended;
         return { kind: "lost", why: `another master appended at ${draft.name}` };

@@ -37,14 +37,16 @@ export class Lineage {
   async requireUnforked(end: LogEnd): Promise<void> {
     if (end.index === 0 || (await this.#sound(this.#newest))?.seal === end.seal) return;
     const last = await this.#lastThrough(end.index);
-    if (last === null || !this.#isForeign(last, end)) return;
-    if (isFence(last) && (await this.#log.isBuried(last.firstIndex))) return;
+    if (last === null || !this.#isForeign(last)) return;
+    // Such a fence is buried, or it begins a fork whose next objects were merged or trimmed.
+    if (isFence(last) && (await this.#log.isBuried(last.firstIndex)))
+      throw this.#log.notListed(last.firstIndex);
     throw this.#log.unknown(end.index, end.epoch);
   }
 
-  #isForeign({ epoch, writer }: LogObject, end: LogEnd): boolean {
+  #isForeign({ epoch, writer }: LogObject): boolean {
     const known = this.#writers.get(epoch);
-    return known === undefined ? epoch > end.epoch : !sameBytes(known, writer);
+    return known === undefined || !sameBytes(known, writer);
   }
 
   /** The last sound object that begins at or before `index`. A listing only says where to look. */

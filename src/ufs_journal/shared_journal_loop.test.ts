@@ -112,10 +112,14 @@ class Master {
   readonly elector: TestElector;
   readonly journal: ReplicatedJournal<string>;
   fate: (call: StoreCall) => StoreFate = () => ({});
+  /** Added to its monotonic clock. */
+  skippedMs = 0;
 
   constructor(cluster: Cluster, address: string, areReadsStrict: boolean) {
     const { shared, election } = cluster;
-    const world = nodeWorld();
+    const real = nodeWorld();
+    const monotonicMs = () => real.clock.monotonicMs() + this.skippedMs;
+    const world = { ...real, clock: { ...real.clock, monotonicMs } };
     const workFolder = mkdtempSync(join(root, "work-"));
     const fileSystem = nodeFileSystem();
     this.elector = new TestElector(address, election);
@@ -291,7 +295,77 @@ for (const fork of ["of a later epoch", "of the same epoch", "unlisted", "still 
     assert.equal(one.journal.isServing(), false);
   });
 
-test("a chosen master says so when nothing but its buried fence follows its end", async () => {
+test("who was started in lost entries does not lead behind a fork of an earlier epoch", async () => {
+  const cluster = new Cluster();
+  const { objects } = cluster.shared;
+  const one = await cluster.started();
+  await until(() => one.journal.isServing());
+  const synced = new Set(objects.keys());
+  for (const count of [2, 3]) {
+    await one.elector.resign();
+    await until(() => one.count("fenced") === count && one.journal.isServing());
+  }
+  await one.propose("a");
+  await one.journal.close();
+  const again = new Master(cluster, "m1:19998", false);
+  Object.assign(again.machine, { position: () => one.machine.position() });
+  await again.journal.start();
+  await until(() => again.journal.isServing());
+  again.elector.depose();
+  for (const name of objects.keys()) if (!synced.has(name)) cluster.shared.remove(name);
+  const two = await cluster.started();
+  await until(() => two.journal.isServing());
+  await two.propose("later");
+  two.elector.depose();
+  again.elector.stand();
+  await until(() => again.journal.isServing() || again.count("sharedJournalDamaged") > 0);
+  assert.equal(again.journal.isServing(), false);
+});
+
+test("who knows lost entries does not lead behind a fork that is merged and not listed", async () => {
+  const cluster = new Cluster();
+  const { objects } = cluster.shared;
+  const one = await cluster.started();
+  await until(() => one.journal.isServing());
+  const synced = new Set(objects.keys());
+  one.fate = ({ name }) => (/merged/.test(name) ? { failure: "before" } : {});
+  for (const word of "abcdefghi") await one.propose(word);
+  for (const name of objects.keys()) if (!synced.has(name)) cluster.shared.remove(name);
+  one.elector.depose();
+  const two = await cluster.started();
+  await until(() => two.journal.isServing());
+  for (const word of "1234") await two.propose(word);
+  await until(() => two.count("logMerged") > 0);
+  two.elector.depose();
+  one.fate = () => ({ hides: (name) => !synced.has(name) });
+  one.elector.stand();
+  await until(() => one.journal.isServing() || one.count("storeTrouble") > 0);
+  assert.equal(one.journal.isServing(), false);
+});
+
+test("a chosen master says so when the name of its fence is taken and cannot be read", async () => {
+  const cluster = new Cluster();
+  cluster.shared.create = () => "exists";
+  const one = await cluster.started();
+  await until(() => /0001 exists, but cannot be read/.test(JSON.stringify(one.events)));
+  await one.journal.abandon();
+});
+
+test("a leader does not make way for a failure that ended before its leadership", async () => {
+  const [one] = await new Cluster().pair();
+  for (const round of [1, 2]) {
+    one.fate = () => {
+      one.fate = () => ({});
+      return { failure: "before" };
+    };
+    await until(() => one.count("storeWorksAgain") === round);
+    assert.equal(one.count("deposed"), 0);
+    await until(() => one.journal.isServing() && one.count("checkpointMade") > 0);
+    one.skippedMs += 11_000;
+  }
+});
+
+test("a chosen master says so when the merged file after its end is missing", async () => {
   const cluster = new Cluster();
   const { objects } = cluster.shared;
   const [one, two] = await cluster.pair();

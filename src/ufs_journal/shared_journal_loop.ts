@@ -222,7 +222,11 @@ export class SharedJournalLoop {
         failingSinceMs = null;
         this.#appender.troubleIsOver();
       } catch (error) {
-        if (this.#leadership !== null) this.#endReign();
+        if (this.#leadership !== null) {
+          this.#endReign();
+          waitMs = RETRY_MS_MIN;
+          failingSinceMs = null;
+        }
         if (isBug(error)) {
           this.#fail(error);
           return;
@@ -418,7 +422,7 @@ export class SharedJournalLoop {
       const outcome = await this.#appender.append(fence, isWanted);
       // Another master has appended. Its object is read first, and the fence follows after it.
       if (outcome.kind === "lost") {
-        if (lostAt === this.#end.index) await this.#pauses.wait(RETRY_MS_MIN);
+        if (lostAt === this.#end.index && isWanted()) throw log.unreadable(fence);
         lostAt = this.#end.index;
         continue;
       }

@@ -121,6 +121,17 @@ test("while listings do not show what was merged, nobody reads on by a buried fe
   assert.equal((await b.catchUp()).length, 12);
 });
 
+test("a standby before a missing merged file does not take that for the end of the log", async () => {
+  const { a, b, shared } = masters();
+  await a.lead();
+  await a.append("one");
+  await b.catchUp();
+  for (let at = 0; at < 12; at++) await a.append(`more ${at}`);
+  await a.merge();
+  for (const name of shared.objects.keys()) if (/merged/.test(name)) shared.remove(name);
+  await assert.rejects(b.catchUp(), /do not show yet where entry 4 /);
+});
+
 test("a fence that counts is read as such, also when its window has passed since", async () => {
   const { a, b, shared } = masters();
   await a.lead();

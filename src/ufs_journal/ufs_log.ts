@@ -159,7 +159,7 @@ export class UfsLog {
     // An object of another epoch may be a buried fence.
     if (object === null || object.epoch !== term) {
       if (isBehind(index, await this.horizon())) return { kind: "behind" };
-      if (await this.isBuried(first)) throw this.#notListed(index);
+      if (await this.isBuried(first)) throw this.notListed(index);
       throw this.unknown(index, term);
     }
     const end = endOf(object);
@@ -179,7 +179,8 @@ export class UfsLog {
     return bytes === null ? null : this.#decode(this.logName(first), bytes);
   }
 
-  #notListed(index: LogIndex): RockpoolError {
+  /** The error for entries that were merged or trimmed, and that no listing shows. */
+  notListed(index: LogIndex): RockpoolError {
     return new RockpoolError(
       "UNAVAILABLE",
       `Listings of ${this.#options.store.uri}/${this.#root} do not show yet where entry ${index} of the journal is now`,
@@ -210,19 +211,23 @@ export class UfsLog {
     const single = await this.#read(this.logName(end.index + 1));
     if (single !== null) return this.#ahead(end, single);
     if (!isThorough) return { kind: "end" };
-    const found = await this.#elsewhere(end);
-    if (found === null) await this.#demand(end.index + 1);
-    return found ?? { kind: "end" };
+    return (await this.#elsewhere(end)) ?? this.#demand(end);
   }
 
   /**
-   * Fails if later objects exist but the next one does not: somebody removed it by hand. @throws
-   * RockpoolError DATA_LOSS
+   * Fails if later objects exist but the next one does not.
+   * @throws RockpoolError UNAVAILABLE when a master may have merged or trimmed it; else DATA_LOSS
    */
-  async #demand(next: LogIndex): Promise<void> {
+  async #demand(end: LogEnd): Promise<Found> {
+    const next = end.index + 1;
     const later = await this.#options.store.list(`${this.#root}/log`, numberName(next));
-    if (later.length === 0 || (await this.#read(this.logName(next))) !== null) return;
+    if (later.length === 0 || (await this.#read(this.logName(next))) !== null)
+      return { kind: "end" };
     if (!(await this.isBuried(next))) throw this.#missing(next);
+    // It may have been merged since the last listing.
+    const found = await this.#elsewhere(end);
+    if (found === null) throw this.notListed(next);
+    return found;
   }
 
   /** The unmerged object that begins at this index; null when there is none. */
@@ -234,6 +239,15 @@ export class UfsLog {
       if (!isRockpoolError(error, "DATA_LOSS")) throw error;
       return "damaged";
     }
+  }
+
+  /** The error for a name that a create finds taken, and a read does not find. */
+  unreadable({ name }: Draft): RockpoolError {
+    return new RockpoolError(
+      "UNAVAILABLE",
+      `${this.#options.store.uri}/${name} exists, but cannot be read`,
+      "It is tried again; if this goes on, check the store, and the caching of its mount",
+    );
   }
 
   #missing(index: LogIndex): RockpoolError {
@@ -320,7 +334,7 @@ export class UfsLog {
       return { kind: "objects", objects };
     if (objects.length > 1) return { kind: "objects", objects: objects.slice(0, -1) };
     const found = await this.#elsewhere(end);
-    if (found === null) throw this.#notListed(last.firstIndex);
+    if (found === null) throw this.notListed(last.firstIndex);
     return found;
   }
 
@@ -332,7 +346,7 @@ export class UfsLog {
     const found = await this.#elsewhere(end);
     if (found !== null) return found;
     const next = end.index + 1;
-    if (isFence(object) && (await this.isBuried(next))) throw this.#notListed(next);
+    if (isFence(object) && (await this.isBuried(next))) throw this.notListed(next);
     throw this.#damaged(
       this.logName(next),
       `it follows epoch ${object.previousEpoch}, and entry ${end.index} is of epoch ${end.epoch}`,
