@@ -1,6 +1,8 @@
 /** Renames in a local folder whose names other programs use, too. */
 import assert from "node:assert/strict";
 import {
+  chmodSync,
+  chownSync,
   existsSync,
   linkSync,
   mkdirSync,
@@ -108,4 +110,36 @@ test("a file with hard links stays when it is renamed over itself through a link
   symlinkSync(".", join(root, "here"));
   await store.rename(from, join(root, "here/from"), { replaces: true });
   assert.equal(readFileSync(from, "utf8"), "moved");
+});
+
+const [USER, OTHER_USER] = [4000, 4001];
+const AS_ROOT = { skip: process.getuid?.() !== 0 && "it needs root" };
+
+async function renameAsUser(source: string, target: string): Promise<void> {
+  process.seteuid?.(USER);
+  try {
+    await store.rename(source, target);
+  } finally {
+    process.seteuid?.(0);
+  }
+}
+
+test("a rename out of a folder that may not be changed leaves no new name", AS_ROOT, async () => {
+  const open = join(root, "open");
+  mkdirSync(open);
+  chmodSync(root, 0o755);
+  for (const path of [from, open]) chownSync(path, USER, USER);
+  await assert.rejects(renameAsUser(from, join(open, "to")), { status: "PERMISSION_DENIED" });
+  assert.deepEqual([readdirSync(open), readFileSync(from, "utf8")], [[], "moved"]);
+});
+
+test("a file of another owner in a sticky folder keeps its one name", AS_ROOT, async () => {
+  chmodSync(root, 0o1777);
+  chmodSync(from, 0o666);
+  chownSync(from, OTHER_USER, OTHER_USER);
+  await assert.rejects(renameAsUser(from, to), { status: "PERMISSION_DENIED" });
+  assert.deepEqual(contents(), { from: "moved" });
+  chownSync(root, USER, USER);
+  await renameAsUser(from, to);
+  assert.deepEqual(contents(), { to: "moved" });
 });

@@ -5,7 +5,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
-import { constants, type Dirent } from "node:fs";
+import { type BigIntStats, constants, type Dirent } from "node:fs";
 import {
   link,
   lstat,
@@ -30,6 +30,9 @@ import { type Confirm, TEMPORARY_PREFIX } from "./under_file_system.ts";
 
 /** Errors of file systems that have no hard links, or allow only the owner to make them. */
 const NO_LINKS = /^(EPERM|EOPNOTSUPP|ENOTSUP|ENOSYS|EMLINK)$/;
+/** Errors of a folder that keeps its names. */
+const NAME_STAYS = /^(EPERM|EACCES)$/;
+const STICKY = 0o1000;
 
 export function isInside(root: string, path: string): boolean {
   return root === "/" || path === root || path.startsWith(`${root}/`);
@@ -143,10 +146,14 @@ export async function moveToFree(from: string, to: string, move: FileMove): Prom
   const { check, confirm } = move;
   // Nobody else writes to the name of a temporary file.
   const moved = basename(from).startsWith(TEMPORARY_PREFIX) ? null : await exactStats(from);
+  if (moved !== null && (await wouldLinkStay(moved, to)))
+    return moveToClaimed(from, to, check, confirm);
+  let isLinked = true;
   check();
   try {
     await link(from, to);
   } catch (error) {
+    isLinked = false;
     if (NO_LINKS.test(codeOf(error))) return moveToClaimed(from, to, check, confirm);
     if (codeOf(error) !== "EEXIST") throw error;
     // An earlier call may have been cut off after `link`: then both names are the same file.
@@ -156,7 +163,24 @@ export async function moveToFree(from: string, to: string, move: FileMove): Prom
   }
   await confirm?.();
   check();
-  await (moved === null ? unlink(from) : dropOldName(from, to, moved, check));
+  if (moved === null) return unlink(from);
+  try {
+    await dropOldName(from, to, moved, check);
+  } catch (error) {
+    const isUndone = isLinked && NAME_STAYS.test(codeOf(error));
+    // With both names, a write to the new one would change the file that has not moved.
+    if (isUndone && isSameFile(moved, await exactStats(from).catch(nullIfNowhere)))
+      await dropOldName(to, from, moved, check).catch(nullIfNowhere);
+    throw error;
+  }
+}
+
+/** In a sticky folder, a link to a file of another owner can be made, but not removed. */
+async function wouldLinkStay(file: BigIntStats, to: string): Promise<boolean> {
+  const user = process.geteuid?.() ?? 0;
+  if (user === 0 || Number(file.uid) === user) return false;
+  const { mode, uid } = await stat(dirname(to));
+  return (mode & STICKY) !== 0 && uid !== user && !(await isTaken(to));
 }
 
 /** Whether a path exists. A link without a target counts, too. */
