@@ -25,6 +25,7 @@ import { type HeldFolder, HeldNames, holdFolder } from "./held_folder.ts";
 import type { KnownDisks } from "./known_disks.ts";
 import { findUnknownIn, type KnownDirectory, removeKnownIn, type TreeStore } from "./known_tree.ts";
 import { moveAcross } from "./local_across.ts";
+import { findArrived } from "./local_arrivals.ts";
 import { describeFile, describeFolder, makeTemporary } from "./local_creation.ts";
 import { leadsNowhere, nullIfNowhere, told, translated } from "./local_errors.ts";
 import {
@@ -60,6 +61,7 @@ import type { TemporaryNotes } from "./temporary_files.ts";
 import {
   joinPieces,
   othersStay,
+  rootStays,
   type TakePiece,
   type UfsConfirming,
   type UfsCreateOptions,
@@ -81,10 +83,6 @@ const ROOT_KNOWN_MS = 1000;
 
 type Work<T> = (check: StepCheck) => Promise<T>;
 type Discard<T> = (result: T) => Promise<void>;
-
-function rootStays(path: string): RockpoolError {
-  return new RockpoolError("INVALID_ARGUMENT", `${path} is the root of the under store`, "");
-}
 
 export class LocalUnderFileSystem implements UnderFileSystem {
   readonly type = "local";
@@ -538,6 +536,12 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     );
   }
 
+  findArrived(path: string, sinceMs: number): Promise<string | null> {
+    return this.#atOnce("look into", [path], async (check) =>
+      findArrived(await this.#locate(path), sinceMs, check),
+    );
+  }
+
   async removeKnown(path: string, known: KnownDirectory): Promise<string | null> {
     return this.#atOnce("remove", [path], async (check) => {
       const clean = await this.#locateToChange(path);
@@ -562,13 +566,10 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   }
 
   async setMode(path: string, mode: number): Promise<void> {
+    const change = (itself: string) => chmod(itself, mode);
     await this.#inTurn("change the mode of", path, async (check) =>
-      this.#changeMode(await this.#locateToChange(path), mode, check),
+      changeInside(this.#root, await this.#locateToChange(path), change, check),
     );
-  }
-
-  async #changeMode(path: string, mode: number, check: StepCheck): Promise<void> {
-    await changeInside(this.#root, path, (itself) => chmod(itself, mode), check);
   }
 
   async setOwner(path: string, owner: string, group: string): Promise<void> {

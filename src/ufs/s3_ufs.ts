@@ -33,6 +33,7 @@ import { SequentialReader } from "./sequential_reader.ts";
 import {
   joinPieces,
   othersStay,
+  rootStays,
   type TakePiece,
   TEMPORARY_PREFIX,
   type UfsConfirming,
@@ -436,10 +437,6 @@ export class S3UnderFileSystem implements UnderFileSystem {
   async space(): Promise<null> {
     return null; // a bucket has no size limit
   }
-}
-
-function rootStays(path: string): RockpoolError {
-  return new RockpoolError("INVALID_ARGUMENT", `${path} is the root of the under store`, "");
 }
 
 function pathOf(key: string | null): string | null {

@@ -145,6 +145,10 @@ export function othersStay(path: string, rest = "nothing else was removed"): Roc
   );
 }
 
+export function rootStays(path: string): RockpoolError {
+  return new RockpoolError("INVALID_ARGUMENT", `${path} is the root of the under store`, "");
+}
+
 /** Reads one version of a file. Once the file has changed, reads fail with FAILED_PRECONDITION. */
 export interface UfsReader {
   readonly version: UfsVersion;
@@ -249,6 +253,12 @@ export interface UnderFileSystem {
    * @returns its path; null when all entries are known, or there is no directory
    */
   findUnknown(path: string, known: KnownDirectory): Promise<string | null>;
+  /**
+   * Looks for what has come to or below a path since a given time, whatever its time of
+   * modification. Missing in stores that keep no other time.
+   * @returns its path; null when there is none
+   */
+  findArrived?(path: string, sinceMs: number): Promise<string | null>;
   /**
    * Removes the known content of a directory, and the directory if it is empty then. @returns the
    * path of an unknown entry that stays; null when there is none

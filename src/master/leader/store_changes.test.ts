@@ -10,6 +10,7 @@ import {
   STATUS,
   until,
 } from "../namespace/master_fixture.ts";
+import { removeFrom } from "./store_removals.ts";
 import { createMaster, ended, list, newFolder, REMOVE, rejects, root } from "./ufs_fixture.ts";
 
 test("an administrator can retry a refused change that the namespace has kept", async () => {
@@ -57,6 +58,35 @@ test("a removal is not retried when others have put files there since", async ()
   const left = await storeChanges.settle(ids, true);
   assert.equal(existsSync(join(folder, "newer/new")), true);
   assert.ok(left.includes(ids[1] ?? 0));
+});
+
+test("a removal spares what has arrived with an old time, when retried or long delayed", async () => {
+  const { ufs, put, root: folder, ...fixture } = createMaster();
+  const { fileSystem, storeChanges, state } = fixture;
+  const ufsPath = join(folder, "d");
+  put("d/old");
+  utimesSync(join(ufsPath, "old"), 0, 0);
+  ufs.before = (call) => {
+    if (call.startsWith("remove")) throw new RockpoolError("FAILED_PRECONDITION", "a snapshot");
+  };
+  const removal = fileSystem.remove(root, at("/d"), { ...REMOVE, isUnchecked: true });
+  await rejects(removal, "FAILED_PRECONDITION", /a snapshot/);
+  ufs.before = () => {};
+  const madeMs = state.view.intents(0, 1)[0]?.row.madeMs ?? 0;
+  let arrivedMs = madeMs + 1;
+  ufs.findArrived = async (path, sinceMs) => (arrivedMs > sinceMs ? `${path}/old` : null);
+  const ids = storeChanges.list().map(({ id }) => id);
+  assert.deepEqual(await storeChanges.settle(ids, true), ids);
+
+  const attempt = { madeMs, mayBeDone: true, confirm: async () => {}, waitedMs: () => 0 };
+  const repeat = () =>
+    removeFrom(ufs, state.view, { kind: "remove", ufsPath, isRecursive: true }, attempt);
+  arrivedMs = madeMs + 120_000;
+  await rejects(repeat(), "FAILED_PRECONDITION", /old stays/);
+  // An earlier change that was still queued may have put it there.
+  arrivedMs = madeMs + 1000;
+  await repeat();
+  assert.equal(existsSync(ufsPath), false);
 });
 
 test("an unreachable store blocks no other one, and its waiting changes can be given up", async () => {

@@ -114,7 +114,7 @@ export class StoreChanges {
     const { view } = this.#state;
     if (!isStillWanted(view, view.mounts(), action)) return false;
     const { ufsPath } = action;
-    return (await findNewer(this.#ufs(ufsPath), pathWithinStore(ufsPath), madeMs)) !== null;
+    return (await findNewer(this.#ufs(ufsPath), pathWithinStore(ufsPath), madeMs, madeMs)) !== null;
   }
 
   /** @returns false when the change is not pending, or succeeded after all */

@@ -26,6 +26,8 @@ import { knownIn } from "./unseen_files.ts";
 
 /** A first attempt goes by names until it has made no step for so long. */
 const STALLED_MS = 5000;
+/** What arrives so soon after a removal may be the work of changes that were queued before it. */
+const QUEUED_MS = 60_000;
 
 export type Removal = Extract<
   IntentAction,
@@ -96,8 +98,10 @@ export async function removeFrom(
       return;
     }
     default: {
-      const newer =
-        isLate && !isTemporary(path) ? await findNewer(store, path, attempt.madeMs) : null;
+      const { madeMs } = attempt;
+      const isChecked = isLate && !isTemporary(path);
+      const arrivedMs = action.isRecursive ? madeMs + QUEUED_MS : null;
+      const newer = isChecked ? await findNewer(store, path, madeMs, arrivedMs) : null;
       if (newer !== null) throw othersStay(newer);
       // Since rules 1 this is for directories and temporary files: any other file is of others.
       const isDirectory = !action.isRecursive && !isTemporary(path) && view.rules() >= 1;
@@ -108,11 +112,15 @@ export async function removeFrom(
   }
 }
 
-/** A file at or below a path that was changed after a given time; null when there is none. */
+/**
+ * A file at or below a path that was changed after `sinceMs`; null when there is none.
+ * @param arrivedMs what has come there after this time counts, too, where the store can tell
+ */
 export async function findNewer(
   store: UnderFileSystem,
   path: string,
   sinceMs: number,
+  arrivedMs: number | null,
 ): Promise<string | null> {
   const top = await store.status(path);
   if (top === null) return null;
@@ -123,5 +131,5 @@ export async function findNewer(
       if (isDirectory) directories.push(`${at}/${name}`);
       else if (lastModifiedMs > sinceMs) return `${at}/${name}`;
     }
-  return null;
+  return arrivedMs === null ? null : ((await store.findArrived?.(path, arrivedMs)) ?? null);
 }

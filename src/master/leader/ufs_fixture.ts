@@ -44,6 +44,7 @@ export class WatchedUfs implements UnderFileSystem {
   /** Called before each change of the store; may throw or wait. */
   before: (call: string) => Promise<void> | void = () => {};
   placesOf?: NonNullable<UnderFileSystem["placesOf"]>;
+  findArrived?: NonNullable<UnderFileSystem["findArrived"]>;
   /** Where the disk of the store is mounted; null: at its root. */
   mountPoint: string | null = null;
   /** Calls on which the disk works. A test whose time runs ahead of the disk waits for them. */
