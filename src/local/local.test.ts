@@ -128,8 +128,10 @@ test("planNodes() returns the fixed ports, and refuses impossible shapes", () =>
   assert.equal(new Set(ports).size, ports.length);
 });
 
-test("readProcess() identifies processes by id and start time, and signals only those", async () => {
-  const child = spawn(process.execPath, ["-e", "setInterval(() => {}, 1000)"]);
+test("readProcess() identifies processes by id and start time, and signals only those", async (t) => {
+  const child = spawn(process.execPath, ["-e", "console.log(); setInterval(() => {}, 1000)"]);
+  t.after(() => child.kill());
+  await once(child.stdout, "data"); // the command line is empty during exec(2)
   const found = readProcess(child.pid ?? 0);
   assert.ok(found !== null && isRunning(found));
   assert.match(found.command, /setInterval/);
