@@ -33,6 +33,17 @@ export function digestOf(files: readonly string[]): string {
   return hash.digest("hex").slice(0, 12);
 }
 
+/** Gives a finished folder of the cache its name, unless another test was faster. */
+function nameFolder(partial: string, folder: string): string {
+  try {
+    renameSync(partial, folder);
+  } catch (error) {
+    if (!existsSync(folder)) throw error;
+    rmSync(partial, { recursive: true });
+  }
+  return folder;
+}
+
 /**
  * Copies the dependencies of a pom to a folder of the cache, once. The folder's name depends on the
  * pom.
@@ -51,13 +62,7 @@ export function fetchJars(pom: string, label: string): string {
     stdio: ["ignore", "inherit", "inherit"],
   });
   for (const jar of readdirSync(partial)) if (UNWANTED.test(jar)) rmSync(join(partial, jar));
-  try {
-    renameSync(partial, folder);
-  } catch (error) {
-    if (!existsSync(folder)) throw error;
-    rmSync(partial, { recursive: true }); // another test was faster
-  }
-  return folder;
+  return nameFolder(partial, folder);
 }
 
 function compileDrivers(jars: string): string {
@@ -78,8 +83,7 @@ function compileDrivers(jars: string): string {
     "log4j.appender.A.layout.ConversionPattern=%d{HH:mm:ss} %p %c{1}: %m%n",
   ];
   writeFileSync(join(partial, "log4j.properties"), `${log4j.join("\n")}\n`);
-  renameSync(partial, classes);
-  return classes;
+  return nameFolder(partial, classes);
 }
 
 export function isRunnable(command: string, versionFlag: string): boolean {

@@ -220,21 +220,30 @@ describe("versions of a file in the TypeScript client", () => {
   });
 
   test("a reader stays with its version while another one of the same opened file begins anew", async (t) => {
-    await files.writeFile("/two", LONG, { writeType: "THROUGH" });
-    await (await files.openFile("/two")).readAt(BLOCK_BYTES, BLOCK_BYTES);
-    const isCached = async () => (await files.getStatus("/two")).blocks[1]?.locations.length === 1;
-    await cluster.until("the second block is cached", isCached);
-    const opened = await files.openFile("/two");
-    writeFileSync(stored("theirs"), Buffer.alloc(LONG.length, "b"));
-    renameSync(stored("theirs"), stored("two"));
-    const second = opened.chunks({ startBytes: BLOCK_BYTES });
     const getStatus = files.getStatus.bind(files);
-    // The second reader gets cached bytes while the first one asks for the new version.
-    t.mock.method(files, "getStatus", async (path: string) => {
-      assert.equal((await second.next()).value?.[0], LONG[0]);
-      return getStatus(path);
-    });
-    await assert.rejects(buffer(opened.chunks()), { status: "OUT_OF_RANGE" });
-    await assert.rejects(buffer(second), { status: "OUT_OF_RANGE" });
+    /** @returns false when the worker has dropped the old block before the second reader came */
+    async function meet(path: string): Promise<boolean> {
+      await files.writeFile(path, LONG, { writeType: "THROUGH" });
+      await (await files.openFile(path)).readAt(BLOCK_BYTES, BLOCK_BYTES);
+      const isCached = async () => (await getStatus(path)).blocks[1]?.locations.length === 1;
+      await cluster.until("the second block is cached", isCached);
+      const opened = await files.openFile(path);
+      writeFileSync(stored("theirs"), Buffer.alloc(LONG.length, "b"));
+      renameSync(stored("theirs"), stored(path));
+      const second = opened.chunks({ startBytes: BLOCK_BYTES });
+      let given: Uint8Array | undefined;
+      // The second reader gets cached bytes while the first one asks for the new version.
+      const { mock } = t.mock.method(files, "getStatus", async () => {
+        given = (await second.next()).value ?? undefined;
+        return getStatus(path);
+      });
+      await assert.rejects(buffer(opened.chunks()), { status: "OUT_OF_RANGE" });
+      mock.restore();
+      if (given === undefined) return false;
+      assert.equal(given[0], LONG[0]);
+      await assert.rejects(buffer(second), { status: "OUT_OF_RANGE" });
+      return true;
+    }
+    for (let round = 1; !(await meet(`/two-${round}`)); round++) assert.ok(round < 30);
   });
 });
