@@ -34,6 +34,7 @@ import {
   type Confirm,
   joinPieces,
   othersStay,
+  rootStays,
   type TakePiece,
   TEMPORARY_PREFIX,
   type UfsConfirming,
@@ -396,8 +397,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     { isMeant, confirm }: UfsRemoval = {},
   ): Promise<boolean> {
     const clean = this.#check(path);
-    if (clean === this.#root)
-      throw new RockpoolError("INVALID_ARGUMENT", `${path} is the root of the under store`, "");
+    if (clean === this.#root) throw rootStays(path);
     const before = await this.#find(clean);
     if (before === null) return false;
     const isExact = isMeant !== undefined && !before.isDirectory;

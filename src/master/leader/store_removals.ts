@@ -26,7 +26,7 @@ import { knownIn } from "./unseen_files.ts";
 
 /** A first attempt goes by names until it has made no step for so long. */
 const STALLED_MS = 5000;
-/** What arrives so soon after a removal may be the work of changes that were queued before it. */
+/** Changes that were queued before a removal may bring files into its tree for so long. */
 const QUEUED_MS = 60_000;
 
 export type Removal = Extract<
