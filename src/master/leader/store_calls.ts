@@ -31,6 +31,7 @@ const LOOKED_AT_MAX = 100;
 /** A first attempt within this time replaces a persisted file by its name. */
 const PROMPT_MS = 1000;
 
+type Commit = Extract<IntentAction, { kind: "commitFile" }>;
 type Versions = readonly StoreVersion[];
 /** The end of a rename: its copy, if the store has made one and named its version. */
 type Moved = { readonly copy?: UfsCopy };
@@ -337,42 +338,13 @@ export class StoreCalls {
     }
   }
 
-  async #commitFile(
-    action: Extract<IntentAction, { kind: "commitFile" }>,
-    { confirm }: Attempt,
-  ): Promise<string> {
+  async #commitFile(action: Commit, attempt: Attempt): Promise<string> {
     const { fileId, tempUfsPath, ufsPath, lengthBytes, owner, group, mode } = action;
     const store = this.#ufs(ufsPath);
     const path = pathWithinStore(ufsPath);
     const file = this.#view.inode(fileId);
-    const guards = await this.#inPlaceOf(replacedBy(file), ufsPath, confirm);
-    if (tempUfsPath === null) {
-      // An earlier leader may have made the file. An empty file of another program is accepted,
-      // too.
-      const emptyFile = async () => {
-        const there = await store.status(path);
-        return there !== null && !there.isDirectory && there.lengthBytes === 0 ? there : null;
-      };
-      const before = await emptyFile();
-      if (before !== null) return before.fingerprint;
-      try {
-        const { replaces, isExact } = guards;
-        const options = { owner, group, mode, replaces, isExact, confirm };
-        const writer = await keepTrying(store.create(path, options));
-        try {
-          await guards.confirm?.();
-        } catch (error) {
-          await writer.abort();
-          throw error;
-        }
-        return (await keepTrying(writer.commit())).fingerprint;
-      } catch (error) {
-        // An earlier leader may have made it just now.
-        const there = isRockpoolError(error, "ALREADY_EXISTS") ? await emptyFile() : null;
-        if (there === null) throw error;
-        return there.fingerprint;
-      }
-    }
+    const guards = await this.#inPlaceOf(replacedBy(file), ufsPath, attempt.confirm);
+    if (tempUfsPath === null) return this.#makeEmpty(action, guards, attempt);
     const known = { ufsFingerprint: file?.ufsFingerprint ?? "", lengthBytes };
     const moved = await this.#nameFile(tempUfsPath, ufsPath, known, guards);
     // Stores that copy keep no owners or modes. What they have by now may be of others.
@@ -395,6 +367,37 @@ export class StoreCalls {
       `${tempUfsPath}, which was to become ${ufsPath}, is gone`,
       "Persist the file again",
     );
+  }
+
+  /** Empty files look alike, so one that this change may have made counts as its own. */
+  async #makeEmpty(action: Commit, guards: Replacing, attempt: Attempt): Promise<string> {
+    const { ufsPath, owner, group, mode } = action;
+    const store = this.#ufs(ufsPath);
+    const path = pathWithinStore(ufsPath);
+    const emptyFile = async () => {
+      const there = await store.status(path);
+      return there !== null && !there.isDirectory && there.lengthBytes === 0 ? there : null;
+    };
+    const before = await emptyFile();
+    if (before !== null && attempt.mayBeDone) return before.fingerprint;
+    try {
+      const { replaces, isExact } = guards;
+      const options = { owner, group, mode, replaces, isExact, confirm: attempt.confirm };
+      const writer = await keepTrying(store.create(path, options));
+      try {
+        await guards.confirm?.();
+      } catch (error) {
+        await writer.abort();
+        throw error;
+      }
+      return (await keepTrying(writer.commit())).fingerprint;
+    } catch (error) {
+      // An earlier leader may have made it just now, or a call whose answer was lost.
+      const mayBeOurs = before === null && isRockpoolError(error, "ALREADY_EXISTS");
+      const there = mayBeOurs ? await emptyFile() : null;
+      if (there === null) throw error;
+      return there.fingerprint;
+    }
   }
 
   /**
