@@ -3,6 +3,7 @@
  * @module
  */
 import { codeOf, RockpoolError, type StatusName } from "../common/errors.ts";
+import { TOO_LARGE } from "./store_error.ts";
 
 const STATUS_OF_CODE: Readonly<Record<string, StatusName>> = {
   ENOENT: "NOT_FOUND",
@@ -66,7 +67,7 @@ export function translated(error: unknown, what: string, path: string): Rockpool
   return new RockpoolError(
     status,
     `Cannot ${what} ${path} in the under store: ${code || String(error)}${placeOf(error, path)}`,
-    REMEDIES[status] ?? "",
+    code === "EFBIG" ? TOO_LARGE : (REMEDIES[status] ?? ""),
     { cause: error },
   );
 }

@@ -5,7 +5,7 @@
  */
 import { RockpoolError, type StatusName } from "../common/errors.ts";
 import { unescaped } from "./site_xml.ts";
-import { isFinal, StoreError } from "./store_error.ts";
+import { isFinal, StoreError, TOO_LARGE } from "./store_error.ts";
 
 const STATUS_OF_CODE: Readonly<Record<string, StatusName>> = {
   NoSuchKey: "NOT_FOUND",
@@ -84,6 +84,7 @@ const REMEDY_OF_CODE: Readonly<Record<string, string>> = {
     "It is archived: restore it in the store, or copy it there to another storage class, then try again",
   LeaseIdMissing: "Another program has leased the blob: try again when the lease has ended",
   RequestTimeTooSkewed: "Set the clock of this machine",
+  EntityTooLarge: TOO_LARGE,
   KeyTooLongError: "S3 takes paths of up to 1024 bytes",
 };
 /** Errors about who asks, not about what he may. */
