@@ -117,10 +117,13 @@ describe("the command line", () => {
     assert.equal(readFileSync(join(folder, "back"), "utf8"), "hello world\n");
     for (const line of [
       "fs copyToLocal /t/moved @back/",
+      "fs copyToLocal /t/moved @back/.",
       "fs cp --overwrite /t/small /t/moved/",
+      "fs cp --overwrite /t/small /t/moved/.",
       "fs copyFromLocal --overwrite @small /t/moved/",
     ])
       await run(line, /^\S+ is a file, but is named as a folder .*\n$/, 255);
+    await run("fs rm -s --alluxioOnly /t/moved", /^Missing argument for option: s\n/, 255);
     await run("fs rm /t/moved", "/t/moved has been removed\n");
     await run(
       "fs rm /t",

@@ -7,7 +7,7 @@ import type { Attributes } from "../../client/master_client.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { parseDurationMs } from "../../common/units.ts";
 import { visible } from "../../common/visible.ts";
-import type { ParsedArguments } from "../core/arguments.ts";
+import { type ParsedArguments, UsageError } from "../core/arguments.ts";
 import { type Command, type CommandTable, countOf, forEachOf, RECURSIVE } from "../core/command.ts";
 import { EXIT_OK, say, sayNames } from "../core/console.ts";
 import { toldWhenSlow } from "../core/late_items.ts";
@@ -120,6 +120,9 @@ const rm: Command = {
   argumentsMin: 1,
   argumentsMax: ANY,
   async run(session, given) {
+    // Without its value, -s would take the next option for it, such as --alluxioOnly.
+    if (given.values("s").some((value) => value.startsWith("-")))
+      throw new UsageError("Missing argument for option: s");
     const isAlluxioOnly = given.has("alluxioOnly");
     await forEachOf(await expandToRemove(session, given.positional), async (target) => {
       const status = await statusOf(target);

@@ -214,14 +214,14 @@ async function clusterSources(session: Session, argument: string): Promise<Sourc
   };
 }
 
-/** @param argument the target as it was given; a slash at its end means a folder */
+/** @param argument the target as it was given; `/` or `/.` at its end means a folder */
 async function copyAll(
   copy: TreeCopy,
   sources: Sources,
   to: Place,
   argument: string,
 ): Promise<number> {
-  if (argument.endsWith("/") && to.kind !== "standard") await copy.refuseFile(to);
+  if (/\/\.?$/.test(argument) && to.kind !== "standard") await copy.refuseFile(to);
   if (sources.needFolder && to.kind !== "standard") await copy.makeFolderFor(to);
   await forEachOf(sources.places, (from) => copy.copy(from, to));
   return EXIT_OK;
