@@ -215,6 +215,33 @@ test("unmounting keeps the store; only a removal discards unpersisted files", as
   await rejects(fileSystem.mountedStore(mountId), "NOT_FOUND");
 });
 
+test("a removal from the cluster alone unmounts no store that a delayed file is to reach", async () => {
+  const { fileSystem, mount } = createWithOther();
+  await mount("/m");
+  await fileSystem.createFile(root, at("/m/new"), CREATE_FILE);
+  const delayed = { ...COMPLETE, isAsyncPersist: true, persistWaitMs: 3_600_000 };
+  await fileSystem.completeFile(root, at("/m/new"), delayed);
+  const remove = (isUnchecked: boolean) =>
+    fileSystem.remove(root, at("/m"), {
+      ...{ isRecursive: true, isAlluxioOnly: true, unmounts: true, isUnchecked },
+    });
+  const pending = /\/m\/new is still on its way/;
+  await rejects(remove(false), "FAILED_PRECONDITION", pending);
+  await rejects(remove(true), "FAILED_PRECONDITION", pending);
+  await fileSystem.updateMount(root, at("/m"), { ...PLAIN, isReadOnly: true });
+  await rejects(remove(false), "FAILED_PRECONDITION", pending);
+  await remove(true);
+  assert.equal((await fileSystem.mountPoints(root)).length, 1);
+});
+
+test("the refused removal of the root unmounts nothing", async () => {
+  const { fileSystem, mount } = createWithOther();
+  await mount("/m");
+  const removal = fileSystem.remove(root, at("/"), { ...REMOVE, unmounts: true });
+  await rejects(removal, "INVALID_ARGUMENT", /Cannot delete the root/);
+  assert.equal((await fileSystem.mountPoints(root)).length, 2);
+});
+
 test("unmount() loses no file that is completed at that moment", async () => {
   const { fileSystem, blockNamespace, mount } = createWithOther();
   // The completion comes one turn later each time, so that some come after the check of the tree.

@@ -17,7 +17,7 @@ import type { World } from "../../world/ports.ts";
 import { invalid } from "../commands/context.ts";
 import { checkUpdateMount, pendingIn } from "../commands/mount.ts";
 import type { MasterState } from "../commands/state_machine.ts";
-import type { Call, MountOptions } from "../model/api.ts";
+import type { Call, MountOptions, RemoveOptions } from "../model/api.ts";
 import type { Command, CommandOf } from "../model/command.ts";
 import type { MountRow } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
@@ -28,6 +28,7 @@ import { inTime } from "./in_time.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { checkNoAlias } from "./mount_aliases.ts";
 import { storeIfUsable } from "./mounted_stores.ts";
+import { checkPersisted } from "./pending_persists.ts";
 import { INTENT_WAIT_MS, type UfsIntents } from "./ufs_intents.ts";
 import type { UfsLoader } from "./ufs_loader.ts";
 
@@ -112,16 +113,23 @@ export class Mounter {
     this.#parts.onEvent({ kind: "mounted", path, ufsUri: location });
   }
 
-  /** @param options `isLossy`: unmounts even if files that only the cache has are lost */
-  async unmount(call: Call, path: Path, { isLossy }: { readonly isLossy: boolean }): Promise<void> {
-    await this.#parts.begin();
+  /**
+   * @param removal the removal that unmounts, and gives up files that only the cache has. One from
+   * the cluster alone is refused for files on their way to the store.
+   */
+  async unmount(call: Call, path: Path, removal: RemoveOptions | null): Promise<void> {
+    const { begin, state, pause } = this.#parts;
+    await begin();
     checkSuperuser(call.principal);
     const command = { kind: "unmount", path } as const;
-    if (isLossy) {
+    // Below a read-only mount, no other removal gives a file up.
+    const isGivenUp = removal?.isUnchecked === true && state.view.mounts().at(path)?.isReadOnly;
+    if (removal === null) await this.#changeKept(call, command);
+    else if (removal.isAlluxioOnly && isGivenUp !== true)
+      await this.#changeKept(call, command, () => checkPersisted(state, path, pause));
+    else {
       await this.#whenSettled(path);
       await this.#parts.change(call, command);
-    } else {
-      await this.#changeKept(call, command);
     }
     this.#parts.onEvent({ kind: "unmounted", path });
   }
@@ -217,11 +225,15 @@ export class Mounter {
    * Removes or replaces a mount, unless that would lose a file. No file is completed between the
    * check and the change.
    */
-  async #changeKept(call: Call, command: CommandOf<"mount" | "unmount">): Promise<void> {
+  async #changeKept(
+    call: Call,
+    command: CommandOf<"mount" | "unmount">,
+    check = () => this.#checkKeeps(command.path),
+  ): Promise<void> {
     const { path } = command;
     await this.#whenSettled(path);
     await this.#parts.hold(path, async () => {
-      await this.#checkKeeps(path);
+      await check();
       await this.#parts.change(call, command);
     });
   }

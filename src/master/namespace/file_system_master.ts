@@ -461,7 +461,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       await this.#loader.whenLoadedWithin(path);
       await this.#unseen.checkNone(path);
     }
-    if (unmounts && (await this.#unmountWithin(call, path))) return;
+    if (unmounts && (await this.#unmountWithin(call, path, options))) return;
     const takesAll = takesTree && isUnchecked && this.#state.view.rules() >= 1;
     const command: Command = takesAll
       ? { kind: "removeUnchecked", path }
@@ -480,7 +480,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
    * @returns whether the path itself was a mount point that this call, or an earlier attempt of it,
    * unmounted
    */
-  async #unmountWithin(call: Call, path: Path): Promise<boolean> {
+  async #unmountWithin(call: Call, path: Path, removal: RemoveOptions): Promise<boolean> {
     await this.#begin();
     const { principal, operationId } = call;
     const command = { kind: "unmount", path } as const;
@@ -490,11 +490,11 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     }
     this.#proposer.requireRemembered(call);
     for (const { path: inner } of this.#state.view.mounts().within(path)) {
-      if (inner === "/") break; // cannot be removed; the check refuses it later
+      if (path === "/") break; // cannot be removed; the check refuses it later
       // Only the mount at the path itself uses the call's operation id, since others must not get
       // its result.
       const own = inner === path ? call : { ...call, operationId: null };
-      await this.#mounter.unmount(own, inner as Path, { isLossy: true });
+      await this.#mounter.unmount(own, inner as Path, removal);
       this.#reclaimer.wake();
       if (inner === path) return true;
     }
@@ -552,7 +552,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
   }
 
   async unmount(call: Call, path: Path): Promise<void> {
-    await this.#mounter.unmount(call, path, { isLossy: false });
+    await this.#mounter.unmount(call, path, null);
     this.#reclaimer.wake();
   }
 
