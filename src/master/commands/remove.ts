@@ -150,6 +150,7 @@ export function setAside({ editor, timeMs }: ChangeContext, file: Inode): void {
  * of an interrupted client.
  */
 export function distrust(editor: NamespaceEditor, directoryId: InodeId): void {
+  editor.noteDistrusted(directoryId);
   const directory = editor.directory(directoryId);
   if (!directory.isInUfs || !directory.isListed) return;
   editor.put(

@@ -75,6 +75,11 @@ export type MasterState = {
    * one listener.
    */
   onCopiesWanted(listener: (fileIds: readonly InodeId[]) => void): void;
+  /**
+   * Called after each commit for each directory whose under store may have got ahead of it, listed
+   * or not; one listener.
+   */
+  onDistrusted(listener: (directoryId: InodeId) => void): void;
 };
 
 /** Evicts the oldest entry first; simple, since a miss costs only a decode. */
@@ -143,6 +148,7 @@ export function createMasterState({
   let tellIntents: (intentIds: readonly number[]) => void = () => {};
   let tellCommands: ((commands: readonly Command[]) => void) | null = null;
   let tellCopiesWanted: ((fileIds: readonly InodeId[]) => void) | null = null;
+  let tellDistrusted: (directoryId: InodeId) => void = () => {};
   let position = positionOf(store);
   let indexes = indexProgress(store, position.index);
   let usage = usageProgress(store, position.index);
@@ -195,6 +201,7 @@ export function createMasterState({
     for (const [id, inode] of outcome.inodes) cache.changed(id, inode);
     if (outcome.removedBlocks.length > 0) onBlocksRemoved(outcome.removedBlocks);
     if (outcome.newIntents.length > 0) tellIntents(outcome.newIntents);
+    for (const id of outcome.distrusted) tellDistrusted(id);
     if (done.length > 0) tellCommands?.(done);
     const wanting = tellCopiesWanted === null ? [] : filesWanting(outcome.inodes);
     if (wanting.length > 0) tellCopiesWanted?.(wanting);
@@ -253,6 +260,9 @@ export function createMasterState({
     },
     onCopiesWanted(listener) {
       tellCopiesWanted = listener;
+    },
+    onDistrusted(listener) {
+      tellDistrusted = listener;
     },
   };
 }

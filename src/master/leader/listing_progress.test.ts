@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, renameSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
@@ -12,7 +12,7 @@ import {
   STATUS,
   until,
 } from "../namespace/master_fixture.ts";
-import { createMaster, list, REMOVE, rejects, root } from "./ufs_fixture.ts";
+import { COMPLETE, createMaster, list, REMOVE, rejects, root } from "./ufs_fixture.ts";
 
 const NAMES = ["a", "b", "c", "d", "e", "f"];
 const pathsOf = (names: readonly string[]) => names.map((name) => `/d/${name}`);
@@ -235,3 +235,25 @@ test("a tree that a reader has begun to list is removed once it is loaded", asyn
   await removed;
   assert.equal(existsSync(join(master.root, "d")), false);
 });
+
+for (const how of ["a removal", "a time to live"])
+  test(`a file that leaves the cluster alone by ${how} during a load is listed again`, async () => {
+    const master = createSlowStore();
+    const { fileSystem, world, events } = master;
+    const reader = readerOf(master);
+    assert.deepEqual(await reader.next(), pathsOf(["a", "b"]));
+    if (how === "a removal")
+      await fileSystem.remove(root, at("/d/a"), { ...REMOVE, isAlluxioOnly: true });
+    else {
+      const ttl = { ttlMs: 1, ttlAction: "DELETE_ALLUXIO" } as const;
+      await fileSystem.createFile(root, at("/d/0"), { ...CREATE_FILE, ...ttl });
+      master.put("d/0", "");
+      await fileSystem.completeFile(root, at("/d/0"), { ...COMPLETE, ufsLengthBytes: 0 });
+      world.pass(1000);
+      await until(() => events.some(({ kind }) => kind === "ttlExpired"));
+    }
+    master.allowAll();
+    await reader.rest();
+    assert.deepEqual(await list(master, "/d"), pathsOf(readdirSync(join(master.root, "d"))));
+    assert.equal(master.isListed(), true);
+  });

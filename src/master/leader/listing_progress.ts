@@ -20,12 +20,22 @@ export function limitOf(name: string): string {
 export class ListingProgress {
   #before = "";
   #isInOrder = true;
+  #hasGap = false;
   #end: "done" | { readonly error: unknown } | null = null;
   #waiting: (() => void)[] = [];
 
   /** Whether readers may have entries of the directory. */
   get hasBegun(): boolean {
     return this.#before !== "";
+  }
+
+  /** Whether a child that the store may still have has left the namespace meanwhile. */
+  get hasGap(): boolean {
+    return this.#hasGap;
+  }
+
+  noteGap(): void {
+    this.#hasGap = true;
   }
 
   /** Notes that all children before a limit are in the namespace. @param before of `limitOf` */

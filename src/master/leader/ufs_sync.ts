@@ -146,6 +146,7 @@ export class UfsSync {
 
   constructor(parts: UfsSyncParts) {
     this.#parts = parts;
+    parts.state.onDistrusted((id) => this.#listings.get(id)?.noteGap());
   }
 
   /**
@@ -292,6 +293,7 @@ export class UfsSync {
         isWhole: () =>
           isThere &&
           !watch.isMoved &&
+          !progress.hasGap &&
           [...watch.names].every((name) => view.childId(directoryId, name) !== null),
         isFollowed: () => progress.hasBegun,
       };

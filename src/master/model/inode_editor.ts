@@ -71,6 +71,7 @@ export class NamespaceEditor {
   #mounts: MountTable | null = null;
   readonly #removedBlocks: BlockId[] = [];
   readonly #newIntents: number[] = [];
+  readonly #distrusted = new Set<InodeId>();
   #usageProgress: UsageProgress;
   /** Null when no inode was counted yet. */
   #usage: UsageEditor | null = null;
@@ -165,6 +166,11 @@ export class NamespaceEditor {
   removeMount({ mountId }: MountRow): void {
     this.transaction.remove(idKey(TABLE.mount, BigInt(mountId)));
     this.#mounts = null;
+  }
+
+  /** Notes that the under store may have more in a directory than the namespace. Changes no row. */
+  noteDistrusted(directoryId: InodeId): void {
+    this.#distrusted.add(directoryId);
   }
 
   /** Sets the quota with a key of quota.ts. */
@@ -358,6 +364,7 @@ export class NamespaceEditor {
     readonly inodes: ReadonlyMap<InodeId, Inode | null>;
     readonly removedBlocks: readonly BlockId[];
     readonly newIntents: readonly number[];
+    readonly distrusted: ReadonlySet<InodeId>;
     readonly usage: UsageProgress;
   } {
     const inodes = new Map<InodeId, Inode | null>();
@@ -376,6 +383,12 @@ export class NamespaceEditor {
     const usage = this.#areQuotasChanged
       ? usageProgressFor(this.transaction, this.#usageProgress)
       : this.#usageProgress;
-    return { inodes, removedBlocks: this.#removedBlocks, newIntents: this.#newIntents, usage };
+    return {
+      inodes,
+      removedBlocks: this.#removedBlocks,
+      newIntents: this.#newIntents,
+      distrusted: this.#distrusted,
+      usage,
+    };
   }
 }
