@@ -20,6 +20,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
 import { asideOf } from "./local_old_name.ts";
+import { claim } from "./local_places.ts";
 import { LocalUnderFileSystem } from "./local_ufs.ts";
 
 let [root, from, to] = ["", "", ""];
@@ -110,6 +111,15 @@ test("a file with hard links stays when it is renamed over itself through a link
   symlinkSync(".", join(root, "here"));
   await store.rename(from, join(root, "here/from"), { replaces: true });
   assert.equal(readFileSync(from, "utf8"), "moved");
+});
+
+test("a rename that was cut off after it reserved the name is repeated", async () => {
+  await claim(join(root, "other"), to);
+  await assert.rejects(store.rename(from, to), { status: "ALREADY_EXISTS" });
+  rmSync(to);
+  await claim(from, to);
+  await store.rename(from, to);
+  assert.deepEqual(contents(), { to: "moved" });
 });
 
 const [USER, OTHER_USER] = [4000, 4001];

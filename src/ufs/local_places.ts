@@ -158,7 +158,11 @@ export async function moveToFree(from: string, to: string, move: FileMove): Prom
     if (codeOf(error) !== "EEXIST") throw error;
     // An earlier call may have been cut off after `link`: then both names are the same file.
     const [source, there] = await Promise.all([exactStats(from), exactStats(to)]);
-    if (!isSameFile(source, there)) throw nameTaken(to);
+    if (!isSameFile(source, there)) {
+      // Or after it has reserved the name: link(2) reports a taken name before other errors.
+      if (await isClaim(from, to)) return moveToClaimed(from, to, check, confirm);
+      throw nameTaken(to);
+    }
     if (source.nlink === 1n || (await isOneEntry(from, to))) return;
   }
   await confirm?.();
