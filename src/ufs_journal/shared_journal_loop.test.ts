@@ -365,6 +365,23 @@ test("a leader does not make way for a failure that ended before its leadership"
   }
 });
 
+test("a leader whose store fails again and again makes way after 10 s of it in all", async () => {
+  const [one, two] = await new Cluster().pair();
+  for (const round of [1, 2, 3]) {
+    await until(() => one.journal.isServing());
+    one.skippedMs += 5000;
+    let left = 3;
+    one.fate = ({ name }) => {
+      if (!/\/log\//.test(name) || left-- <= 0) return {};
+      if (left === 1) one.skippedMs += 3500;
+      return { failure: "before" };
+    };
+    await until(() => one.count("storeWorksAgain") === round);
+    assert.equal(one.count("deposed"), round === 3 ? 1 : 0);
+  }
+  await until(() => two.journal.isServing());
+});
+
 test("a chosen master says so when the merged file after its end is missing", async () => {
   const cluster = new Cluster();
   const { objects } = cluster.shared;

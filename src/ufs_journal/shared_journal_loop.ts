@@ -172,11 +172,7 @@ export class SharedJournalLoop {
     const tookMs = world.clock.monotonicMs() - beganMs;
     const { index, epoch } = this.#end;
     this.#event({ kind: "sharedJournalOpened", index, epoch, tookMs });
-    this.#post({
-      kind: "started",
-      status: this.#role.status(),
-      softState: this.#role.softState,
-    });
+    this.#post({ kind: "started", status: this.#role.status(), softState: this.#role.softState });
     this.#loop = this.#run();
     this.#role.begin();
   }
@@ -214,6 +210,7 @@ export class SharedJournalLoop {
     let waitMs = RETRY_MS_MIN;
     let failingSinceMs: number | null = null;
     while (!this.#isClosed) {
+      const beganMs = clock.monotonicMs();
       try {
         const choice = this.#choice;
         if (choice !== null) await this.#lead(choice);
@@ -225,7 +222,10 @@ export class SharedJournalLoop {
         if (this.#leadership !== null) {
           this.#endReign();
           waitMs = RETRY_MS_MIN;
-          failingSinceMs = null;
+          // Outages add up while the leaderships between them are short.
+          const ledMs = clock.monotonicMs() - beganMs;
+          if (ledMs > STEP_ASIDE_MS) failingSinceMs = null;
+          else if (failingSinceMs !== null) failingSinceMs += ledMs;
         }
         if (isBug(error)) {
           this.#fail(error);
