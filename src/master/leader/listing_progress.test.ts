@@ -240,8 +240,7 @@ for (const how of ["a removal", "a time to live"])
   test(`a file that leaves the cluster alone by ${how} during a load is listed again`, async () => {
     const master = createSlowStore();
     const { fileSystem, world, events } = master;
-    const reader = readerOf(master);
-    assert.deepEqual(await reader.next(), pathsOf(["a", "b"]));
+    await pageOf(master, "");
     if (how === "a removal")
       await fileSystem.remove(root, at("/d/a"), { ...REMOVE, isAlluxioOnly: true });
     else {
@@ -253,7 +252,16 @@ for (const how of ["a removal", "a time to live"])
       await until(() => events.some(({ kind }) => kind === "ttlExpired"));
     }
     master.allowAll();
-    await reader.rest();
     assert.deepEqual(await list(master, "/d"), pathsOf(readdirSync(join(master.root, "d"))));
     assert.equal(master.isListed(), true);
   });
+
+test("a later page does not follow a load from which a file has left", async () => {
+  const master = createSlowStore(["a", "b", "c", "d", "e", "f", "g", "h"]);
+  master.store.allowedCount = 3;
+  await pageOf(master, "c");
+  await master.fileSystem.remove(root, at("/d/b"), { ...REMOVE, isAlluxioOnly: true });
+  const page = pageOf(master, "a");
+  master.allowAll();
+  assert.equal((await page).fileInfos[0]?.name, "b");
+});

@@ -68,7 +68,7 @@ export class ListingProgress {
   }
 
   /**
-   * Waits until more is in the namespace than a reader knows of.
+   * Waits until more is in the namespace than a reader knows of; after a gap, until the end.
    * @param known the limit that the reader has; "" for none
    * @returns the new limit; null when the comparison is done
    * @throws the error of the comparison
@@ -77,7 +77,7 @@ export class ListingProgress {
     for (;;) {
       if (this.#end === "done") return null;
       if (this.#end !== null) throw this.#end.error;
-      if (this.#isInOrder && this.#before > known) return this.#before;
+      if (this.#isInOrder && !this.#hasGap && this.#before > known) return this.#before;
       await new Promise<void>((wake) => this.#waiting.push(wake));
     }
   }

@@ -18,6 +18,7 @@ import {
   until,
 } from "../namespace/master_fixture.ts";
 import { Proposer, SYSTEM } from "./proposer.ts";
+import { RunningListings } from "./running_listings.ts";
 import { TtlChecker } from "./ttl_checker.ts";
 import { COMPLETE, createMaster, list, newFolder, REMOVE, root } from "./ufs_fixture.ts";
 
@@ -201,6 +202,7 @@ test("a TTL that rules 1 gave to a directory without times begins with rules 2",
     proposer: proposer as Proposer, // it asks for nothing else
     intents: { pendingCount: 0, pendingAt: () => 0 },
     reclaimer: { wake() {} },
+    listings: new RunningListings(),
     waits: { async end() {} },
     writers: { async removeAbandoned() {} },
     world,
@@ -511,6 +513,7 @@ test("no TTL action is applied in a store with thousands of pending changes, or 
     proposer,
     intents,
     reclaimer: { wake() {} },
+    listings: new RunningListings(),
     waits: { async end() {} },
     writers: { async removeAbandoned() {} },
     world,

@@ -31,6 +31,7 @@ import { pendingPersists } from "./pending_persists.ts";
 import type { PersistWaits } from "./persist_waits.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { Reclaimer } from "./reclaimer.ts";
+import type { RunningListings } from "./running_listings.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
 import type { Writers } from "./writers.ts";
 
@@ -61,6 +62,7 @@ export type TtlCheckerParts = {
   readonly proposer: Proposer;
   readonly intents: Pick<UfsIntents, "pendingCount" | "pendingAt">;
   readonly reclaimer: Pick<Reclaimer, "wake">;
+  readonly listings: Pick<RunningListings, "spare">;
   readonly waits: Pick<PersistWaits, "end">;
   readonly writers: Pick<Writers, "removeAbandoned">;
   readonly world: Pick<World, "clock" | "timers">;
@@ -279,14 +281,15 @@ export class TtlChecker {
   }
 
   async #remove(listed: readonly Listed[], action: TtlAction, throughMs: number): Promise<void> {
-    const { state, reclaimer, onEvent } = this.#parts;
+    const { state, reclaimer, listings, onEvent } = this.#parts;
     const { view } = state;
     const context = { view, mounts: view.mounts(), principal: SYSTEM };
     for (const { path } of listed) {
       const reason = removalProblem(context, path, action);
       if (reason !== null) onEvent({ kind: "ttlRefused", path, reason });
     }
-    await this.#propose(listed, action, throughMs);
+    const propose = (some: readonly Listed[]) => this.#propose(some, action, throughMs);
+    await (action === "DELETE_ALLUXIO" ? listings.spare(listed, propose) : propose(listed));
     reclaimer.wake();
   }
 

@@ -54,6 +54,8 @@ export type ListingParts = {
   readonly view: NamespaceView;
   /** Called before a directory's children are read. */
   readonly prepare: (directoryId: InodeId) => Prepared;
+  /** Called when the walk is done with a directory. */
+  readonly onLeft?: (directoryId: InodeId) => void;
   /** Whether to go into a subdirectory. */
   readonly mayEnter: (directory: DirectoryInode) => boolean;
   /** Like `mayEnter`, where the under store is asked: true keeps the walk out. */
@@ -84,7 +86,7 @@ function childNow(view: NamespaceView, parentId: InodeId, { id, name }: ChildEnt
  * @yields up to `batchSize` entries at a time, never none
  */
 export async function* walkTree(
-  { view, prepare, mayEnter, endsAt, pause, onRemoved }: ListingParts,
+  { view, prepare, onLeft, mayEnter, endsAt, pause, onRemoved }: ListingParts,
   frames: readonly Frame[],
   options: { readonly isRecursive: boolean; readonly batchSize: number },
 ): AsyncGenerator<readonly Listed[]> {
@@ -117,6 +119,7 @@ export async function* walkTree(
       }
       if (frame.page.length === 0) {
         stack.pop();
+        onLeft?.(frame.directoryId);
         continue;
       }
     }

@@ -189,9 +189,9 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     });
     this.persistQueue = new JournaledPersistQueue({ state, proposer, intents });
     this.#waits = new PersistWaits({ state, proposer, world });
-    const waits = this.#waits;
     this.ttl = new TtlChecker({
-      ...{ state, proposer, intents, reclaimer, waits, world, onEvent, writers },
+      ...{ state, proposer, intents, reclaimer, world, onEvent, writers },
+      ...{ waits: this.#waits, listings: this.#reader.listings },
     });
     this.#attributes = new AttributeChanger({
       ...{ journal, state, loader, reader: this.#reader, begin },

@@ -18,7 +18,8 @@ import type { ApplyResult } from "../commands/apply.ts";
 import { type CheckContext, notFound, walkToExisting } from "../commands/context.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { storeIfUsable } from "../leader/mounted_stores.ts";
-import { freshnessFor, type UfsLoader } from "../leader/ufs_loader.ts";
+import { type RunningListing, RunningListings } from "../leader/running_listings.ts";
+import { type Freshness, freshnessFor, type UfsLoader } from "../leader/ufs_loader.ts";
 import type {
   BlockLocations,
   Call,
@@ -73,6 +74,7 @@ type NamespaceReaderParts = {
 };
 
 export class NamespaceReader {
+  readonly listings = new RunningListings();
   readonly #journal: JournalSystem<ApplyResult>;
   readonly #state: MasterState;
   readonly #ufs: UfsRegistry;
@@ -161,13 +163,18 @@ export class NamespaceReader {
     const frames = [{ directoryId: inode.id, path, afterName: null }];
     const options = { isRecursive, batchSize: LIST_BATCH };
     const onRemoved = this.#replacements(call, path, loadMetadata);
-    const { prepare, ...listing } = this.#followingParts(call, loadMetadata);
+    const running = this.listings.begin();
+    const { prepare, ...listing } = this.#followingParts(call, loadMetadata, running);
     const refusals = new ListingRefusals(this.#state.view);
     const prepareOrNote = (id: InodeId) =>
       id === inode.id ? prepare(id) : refusals.prepare(id, () => prepare(id));
     const parts = { ...listing, prepare: prepareOrNote, onRemoved };
-    for await (const batch of walkTree(parts, frames, options))
-      yield this.#places.addTo(this.#infosOf(batch));
+    try {
+      for await (const batch of walkTree(parts, frames, options))
+        yield this.#places.addTo(this.#infosOf(batch));
+    } finally {
+      running.end();
+    }
     refusals.end();
   }
 
@@ -196,9 +203,10 @@ export class NamespaceReader {
   }
 
   /** As `listingParts`; the walk goes through a directory while it is being loaded. */
-  #followingParts(call: Call, loadMetadata: LoadMetadata): ListingParts {
-    const prepare = (id: InodeId) => this.#loader.follow(id, freshnessFor(call, loadMetadata));
-    return { ...this.listingParts(call, loadMetadata), prepare };
+  #followingParts(call: Call, loadMetadata: LoadMetadata, running: RunningListing): ListingParts {
+    const freshness = freshnessFor(call, loadMetadata);
+    const prepare = (id: InodeId) => running.enter(id, () => this.#loader.follow(id, freshness));
+    return { ...this.listingParts(call, loadMetadata), prepare, onLeft: running.leave };
   }
 
   /**
@@ -230,7 +238,17 @@ export class NamespaceReader {
     };
   }
 
-  async listStatusPartial(caller: Call, path: Path, options: ListPageOptions): Promise<ListPage> {
+  listStatusPartial(call: Call, path: Path, options: ListPageOptions): Promise<ListPage> {
+    const running = this.listings.begin();
+    return this.#page(call, path, options, running).finally(running.end);
+  }
+
+  async #page(
+    caller: Call,
+    path: Path,
+    options: ListPageOptions,
+    running: RunningListing,
+  ): Promise<ListPage> {
     const { isRecursive, prefix } = options;
     // The first page synchronizes metadata as the caller requests; later pages use the result.
     const isFirst = options.offset.kind === "start";
@@ -242,12 +260,15 @@ export class NamespaceReader {
       return { fileInfos: [this.infoOf(inode, path)], isTruncated: false, fileCount: 1 };
     const freshness = freshnessFor(call, loadMetadata);
     // A position in a tree is looked up in the directory, which must be complete for that.
-    const loading = await (options.withoutCount === true && !isRecursive
-      ? this.#loader.follow(inode.id, freshness)
-      : this.#loader.ensureListed(inode.id, freshness));
+    const loading = await running.enter(inode.id, () =>
+      options.withoutCount === true && !isRecursive
+        ? this.#loader.follow(inode.id, freshness)
+        : this.#loader.ensureListed(inode.id, freshness),
+    );
     const after = this.#startOf(path, options.offset);
-    const { prepare, ...listing } = this.#followingParts(call, loadMetadata);
-    const frames = framesAfter(listing, inode.id, path, { after, isRecursive });
+    const { prepare, ...listing } = this.#followingParts(call, loadMetadata, running);
+    const find = () => framesAfter(listing, inode.id, path, { after, isRecursive });
+    const frames = await this.#loadedFrames(find, freshness, running);
     let toSkip = options.offset.kind === "skip" ? options.offset.count : 0;
     const batchSize = Math.max(1, Math.min(options.batchSize || LIST_BATCH, LIST_BATCH * 10));
     const found: Listed[] = [];
@@ -257,7 +278,7 @@ export class NamespaceReader {
     const isCounted = options.offset.kind === "skip";
     const { prepare: prepareNew } = isCounted
       ? { prepare }
-      : this.#followingParts(caller, options.loadMetadata);
+      : this.#followingParts(caller, options.loadMetadata, running);
     const parts = {
       ...listing,
       onRemoved: this.#replacements(call, path, loadMetadata),
@@ -288,6 +309,22 @@ export class NamespaceReader {
       isTruncated: found.length > batchSize,
       fileCount: isKnown && !isRecursive ? now.childCount : -1,
     };
+  }
+
+  /** A position in a tree may be below directories that only the under store has. */
+  async #loadedFrames(
+    find: () => Frame[],
+    freshness: Freshness,
+    running: RunningListing,
+  ): Promise<Frame[]> {
+    for (let loadedCount = 1; ; ) {
+      const frames = find();
+      const { directoryId, afterName } = frames.at(-1) as Frame; // the top is always there
+      if (frames.length <= loadedCount || afterName === null) return frames;
+      if (this.#state.view.childId(directoryId, afterName) !== null) return frames;
+      loadedCount = frames.length;
+      await running.enter(directoryId, () => this.#loader.ensureListed(directoryId, freshness));
+    }
   }
 
   /** The name, or path below the directory, after which a page begins. */
