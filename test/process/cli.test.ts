@@ -123,6 +123,10 @@ describe("the command line", () => {
       "fs copyFromLocal --overwrite @small /t/moved/",
     ])
       await run(line, /^\S+ is a file, but is named as a folder .*\n$/, 255);
+    await runHere("fs copyToLocal /t/moved @new/", /^Created directory: .*\n.*\/new\/moved\n$/);
+    await runHere("fs cp --overwrite /t/moved /n/.", /\nCopied \S+ to \/n\/moved\n$/);
+    await runHere("fs cp -R --overwrite /n /n2/", "Copied /n/moved to /n2/moved\n");
+    await runHere("fs cp /t/moved /n/file/", "Copied /t/moved to /n/file\n");
     await run("fs rm -s --alluxioOnly /t/moved", /^Missing argument for option: s\n/, 255);
     await run("fs rm /t/moved", "/t/moved has been removed\n");
     await run(

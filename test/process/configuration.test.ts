@@ -95,6 +95,7 @@ describe("configuration of a cluster", () => {
       /"QUICK" is no value of .*: give one of MUST_CACHE/,
     );
     await refused([...add, "novalue", "/a"], /expecting argument in the format of "key=val"/);
+    await refused(["fsadmin", "pathConf", "remove", "-R", "--keys", "", "/"], /names no property/);
     await refused(["fsadmin", "pathConf", "remove", "/nothing"], /has no properties of its own/);
     await refused(
       ["fsadmin", "pathConf", "change", "/a"],

@@ -53,6 +53,13 @@ async function pathRemove(session: Session, given: ParsedArguments, path: string
     .flatMap((text) => text.split(","))
     .map((key) => key.trim())
     .filter((key) => key !== "");
+  // An unset variable in a script must not mean all properties.
+  if (given.has("keys") && keys.length === 0)
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      "--keys names no property",
+      "Leave it out to remove all",
+    );
   const { byPath } = await opened.files.masterDefaults();
   const below = (one: string) =>
     one === opened.path || one.startsWith(opened.path === "/" ? "/" : `${opened.path}/`);

@@ -58,6 +58,20 @@ test("parseArguments() reports errors", () => {
   );
 });
 
+test("parseArguments() takes no option for the value of the one before it", () => {
+  for (const word of ["-R", "-Rh", "-c5", "--recursive", "-recursive", "-domain=x", "--recursiv"])
+    assert.throws(
+      () => parsed("--sort", word, "/a"),
+      new UsageError("Missing argument for option: sort"),
+      word,
+    );
+  assert.throws(() => parsed("-hc", "-R", "/a"), new UsageError("Missing argument for option: c"));
+  for (const word of ["-1", "-", "-x", "-Rx", "-%N", "--%N--", "R", ""])
+    assert.equal(parsed("--sort", word, "/a"), `sort=${word} /a`);
+  assert.equal(parsed("--sort=-R", "/a"), "sort=-R /a");
+  assert.equal(parsed("-c-R", "/a"), "c=-R /a");
+});
+
 test("splitProperties() removes -Dkey=value before --", () => {
   const { properties, rest } = splitProperties(["-Da.b=c=d", "ls", "-De=", "/x", "--", "-Df=g"]);
   assert.deepEqual(

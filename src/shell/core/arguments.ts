@@ -3,7 +3,7 @@
  *
  * Options may be anywhere, long ones with one dash or two (`-domain`, `--domain`), with their value
  * after a space or "=". Single letters may be combined (`-Rh`), `--` ends the options, and
- * `-Dkey=value` sets a property.
+ * `-Dkey=value` sets a property. A value that looks like an option needs the "=".
  * @module
  */
 import { didYouMean, nearest } from "./suggest.ts";
@@ -115,8 +115,19 @@ class Scan {
       return;
     }
     const value = given ?? this.#words[this.#next++];
-    if (value === undefined) throw new UsageError(`Missing argument for option: ${name}`);
+    if (value === undefined || (given === undefined && this.#isFlag(value)))
+      throw new UsageError(`Missing argument for option: ${name}`);
     held.push(value);
+  }
+
+  /** Whether a word is an option of this command, or has the form of a long one. */
+  #isFlag(word: string): boolean {
+    if (!isOption(word)) return false;
+    if (/^--[a-z][\w-]*(=|$)/i.test(word)) return true;
+    if (this.#byName.has(word.slice(1).split("=")[0] ?? "")) return true;
+    const flags = [...word.slice(1)].map((letter) => this.#byName.get(letter));
+    const end = flags.findIndex((flag) => flag === undefined || flag.value !== undefined);
+    return end < 0 || flags[end] !== undefined;
   }
 }
 

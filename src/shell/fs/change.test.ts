@@ -71,3 +71,16 @@ test("fs rm and setTtl take only directories for a wildcard with a slash at its 
     assert.deepEqual([result.exit, taken.splice(0)], [exit, paths], line);
   }
 });
+
+test("fs setTtl refuses two actions, of which Alluxio takes the first", async () => {
+  const changed: string[] = [];
+  const { channel } = await startMaster(true, {
+    setAttribute: async (_, path) => void changed.push(path),
+  });
+  const address = `-Dalluxio.master.rpc.addresses=${channel.address}`;
+  const setTtl = (action: string) =>
+    run("fs", address, "setTtl", "--action", "free", "/f", "1h", "--action", action);
+  assert.match((await setTtl("delete")).said, /^Give one --action\n/);
+  assert.deepEqual(changed, []);
+  assert.equal((await setTtl("FREE")).exit, 0);
+});

@@ -120,7 +120,7 @@ const rm: Command = {
   argumentsMin: 1,
   argumentsMax: ANY,
   async run(session, given) {
-    // Without its value, -s would take the next option for it, such as --alluxioOnly.
+    // Without its value, -s would take a mistyped option for it, such as -alluxioonly.
     if (given.values("s").some((value) => value.startsWith("-")))
       throw new UsageError("Missing argument for option: s");
     const isAlluxioOnly = given.has("alluxioOnly");
@@ -296,6 +296,8 @@ const setTtl: Command = {
         "Write it like 500ms, 10s, 5min or 1h",
       );
     const ttlAction = ttlActionOf(given.value("action"));
+    if (given.values("action").some((text) => ttlActionOf(text) !== ttlAction))
+      throw new UsageError("Give one --action");
     await forEachOf(await expandToRemove(session, [argument]), async (target) => {
       await change(session, target, { ttlMs, ttlAction }, true);
       await sayNames(

@@ -221,7 +221,8 @@ async function copyAll(
   to: Place,
   argument: string,
 ): Promise<number> {
-  if (/\/\.?$/.test(argument) && to.kind !== "standard") await copy.refuseFile(to);
+  if (/\/\.?$/.test(argument) && to.kind !== "standard")
+    await copy.takeAsFolder(to, sources.places[0]);
   if (sources.needFolder && to.kind !== "standard") await copy.makeFolderFor(to);
   await forEachOf(sources.places, (from) => copy.copy(from, to));
   return EXIT_OK;

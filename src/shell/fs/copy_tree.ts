@@ -271,14 +271,22 @@ export class TreeCopy {
     return target;
   }
 
-  /** @throws RockpoolError FAILED_PRECONDITION when a target that is named as a folder is a file */
-  async refuseFile(to: Place): Promise<void> {
-    if ((await this.#entryOf(to))?.isDirectory !== false) return;
-    throw new RockpoolError(
-      "FAILED_PRECONDITION",
-      `${quoted(to)} is a file, but is named as a folder`,
-      "Name a folder, or leave out the last slash to replace the file",
-    );
+  /**
+   * Prepares a target that is named as a folder. Where files are replaced, a missing one is created
+   * for a file: copies at the same time would all take its name, and one would be left.
+   * @throws RockpoolError FAILED_PRECONDITION when the target is a file
+   */
+  async takeAsFolder(to: Place, from: Place | undefined): Promise<void> {
+    const found = await this.#entryOf(to);
+    if (found?.isDirectory === false)
+      throw new RockpoolError(
+        "FAILED_PRECONDITION",
+        `${quoted(to)} is a file, but is named as a folder`,
+        "Name a folder, or leave out the last slash to replace the file",
+      );
+    if (found !== null || from === undefined || !this.#mayReplace(to)) return;
+    const source = await this.#entryOf(from);
+    if (source?.isDirectory === false && !source.isStream) await this.makeFolderFor(to);
   }
 
   /** Creates the target folder for the files of a wildcard, if it does not exist. */
