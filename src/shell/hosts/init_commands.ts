@@ -9,8 +9,10 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { RockpoolError } from "../../common/errors.ts";
+import { visible } from "../../common/visible.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
-import type { Configuration } from "../../conf/configuration.ts";
+import { type Configuration, isOurs } from "../../conf/configuration.ts";
+import { isKnownName } from "../../conf/keys.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { MountKeys } from "../../conf/mount_keys.ts";
 import { SecurityKeys } from "../../conf/security_keys.ts";
@@ -87,6 +89,20 @@ function requireStopped(session: Session, kind: StoringKind): void {
   );
 }
 
+/** Why the configuration may name other folders than the user means; null without a reason. */
+function slipIn({ console, definitions }: Session, configuration: Configuration): string | null {
+  const defined = new Map(definitions.map((text) => [text.split("=")[0] ?? "", text]));
+  const unknown = [...defined.keys()].find(
+    (name) => isOurs(name) && !isKnownName(name) && !configuration.isReferredTo(name),
+  );
+  if (unknown !== undefined) return `Unknown property ${visible(unknown)} (-D)`;
+  const named =
+    defined.get("alluxio.conf.dir")?.replace(/^[^=]*=/, "") ??
+    (console.env["ALLUXIO_CONF_DIR"] || null);
+  if (named === null || existsSync(named)) return null;
+  return `the configuration folder "${visible(named)}" does not exist`;
+}
+
 async function formatHere(
   session: Session,
   kind: StoringKind,
@@ -101,6 +117,13 @@ async function formatHere(
     return EXIT_OK;
   }
   requireStopped(session, kind);
+  const slip = used.length === 0 ? null : slipIn(session, configuration);
+  if (slip !== null)
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      `${used.join(", ")} is not formatted: ${slip}`,
+      "Correct the name, or leave it out",
+    );
   if (kind === "worker") requireCacheAlone(configuration);
   if (given.has("look")) {
     await say(console, used.length === 0 ? EMPTY : lossOf(kind, used));
@@ -278,6 +301,12 @@ function copyDir(parts: ProcessParts): Command {
           'Write "." for the current folder',
         );
       const path = resolve(console.cwd, named);
+      if (path === "/")
+        throw new RockpoolError(
+          "INVALID_ARGUMENT",
+          "The root of the disk is not copied: it would replace the system of the other hosts",
+          "Name a file or folder below it",
+        );
       if (!existsSync(path))
         throw new RockpoolError(
           "NOT_FOUND",
