@@ -113,7 +113,7 @@ test("the local cluster of the current folder counts before that of the installa
   assert.deepEqual(await mastersIn(home), ["localhost:1"]);
 });
 
-test("a command says which site file it reads when ALLUXIO_CONF_DIR names no folder", () => {
+test("a command says which site file it reads when ALLUXIO_CONF_DIR has none", () => {
   const cwd = mkdtempSync(join(home, "place-"));
   mkdirSync(join(cwd, "data/conf"), { recursive: true });
   writeFileSync(join(cwd, "data/local.json"), "{}");
@@ -127,6 +127,24 @@ test("a command says which site file it reads when ALLUXIO_CONF_DIR names no fol
     toldWith({ ALLUXIO_CONF_DIR: join(home, "typo") }),
     /^warning: \S+typo \(ALLUXIO_CONF_DIR\) does not exist: \S+data.conf.alluxio-site.properties is/,
   );
+  assert.match(toldWith({ ALLUXIO_CONF_DIR: cwd }), /\(ALLUXIO_CONF_DIR\) has no alluxio-site/);
+  assert.equal(toldWith({ ALLUXIO_CONF_DIR: join(cwd, "data/conf") }), "");
   assert.equal(toldWith({ ALLUXIO_CONF_DIR: join(home, "conf") }), "");
   assert.equal(toldWith({}), "");
+});
+
+test("a master that -D names counts before the local cluster", async () => {
+  const cwd = mkdtempSync(join(home, "place-"));
+  mkdirSync(join(cwd, "data/conf"), { recursive: true });
+  writeFileSync(join(cwd, "data/local.json"), "{}");
+  const site = "alluxio.master.rpc.addresses=localhost:1,localhost:2";
+  writeFileSync(join(cwd, "data/conf/alluxio-site.properties"), site);
+  const mastersWith = async (...given: string[]) => {
+    const definitions = given.map((text) => `alluxio.master.${text}`);
+    return (await new Session({ ...CONSOLE, cwd }, definitions).masters()).join();
+  };
+  assert.equal(await mastersWith("hostname=other"), "other:19998");
+  assert.equal(await mastersWith("hostname=localhost", "rpc.port=3"), "localhost:3");
+  for (const given of [[], ["hostname=localhost"], ["hostname=localhost", "rpc.port=2"]])
+    assert.equal(await mastersWith(...given), "localhost:1,localhost:2");
 });

@@ -8,7 +8,7 @@
  * @module
  */
 import { existsSync } from "node:fs";
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { type MasterPlace, parseUri, placeText, resolveMasters } from "../../client/authority.ts";
 import { ownDefaults } from "../../client/cluster_defaults.ts";
 import type { FileSystem } from "../../client/file_system.ts";
@@ -19,8 +19,8 @@ import { masterRpcAddresses } from "../../conf/cluster.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import type { Configuration } from "../../conf/configuration.ts";
 import type { ProcessKind } from "../../conf/environment.ts";
-import { formatHostPort, type HostPort } from "../../conf/key_spec.ts";
-import { type Loaded, loadConfiguration, localConfDirs } from "../../conf/load.ts";
+import { formatHostPort, type HostPort, type KeySpec } from "../../conf/key_spec.ts";
+import { type Loaded, loadConfiguration, localConfDirs, SITE_FILE } from "../../conf/load.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { requireSafe } from "../../conf/property_support.ts";
 import { dialTls } from "../../conf/security_keys.ts";
@@ -60,6 +60,15 @@ const cannotAsk: AskZooKeeper = (_, connect) =>
 /** @throws RockpoolError when the masters of a site file are those of another cluster */
 export type CheckMasters = (siteFile: string, masters: readonly HostPort[]) => Promise<void>;
 
+/** Whether `-D` gives a host or a port that none of the configured masters has. */
+function namesOtherMaster(configuration: Configuration): boolean {
+  const differs = <T>(spec: KeySpec<T>, value: T) =>
+    configuration.source(spec.key) === "SYSTEM_PROPERTY" && configuration.get(spec) !== value;
+  return masterRpcAddresses(configuration).every(
+    ({ host, port }) => differs(MasterKeys.hostname, host) || differs(MasterKeys.rpcPort, port),
+  );
+}
+
 export class Session {
   readonly console: Console;
   readonly #definitions: readonly string[];
@@ -95,8 +104,12 @@ export class Session {
   loaded(): Loaded {
     const { home, cwd } = this.console;
     if (this.#loaded === null) {
-      const loaded = this.loadFor("client", localConfDirs([home, cwd]));
-      this.#tellWarnings(loaded);
+      const localDirs = localConfDirs([home, cwd]);
+      const isLocal = ({ siteFile }: Loaded) => localDirs.includes(dirname(siteFile ?? ""));
+      const found = this.loadFor("client", localDirs);
+      const isOverruled = isLocal(found) && namesOtherMaster(found.configuration);
+      const loaded = isOverruled ? this.loadFor("client") : found;
+      this.#tellWarnings(loaded, isLocal(loaded));
       this.#loaded = loaded;
     }
     return this.#loaded;
@@ -105,12 +118,18 @@ export class Session {
   /**
    * Prints warnings to standard error, so that standard output has only results. Daemons report
    * warnings about site files.
+   * @param isLocal whether the site file is that of a local cluster
    */
-  #tellWarnings({ configuration, confDir, siteFile }: Loaded): void {
+  #tellWarnings({ configuration, confDir, siteFile }: Loaded, isLocal: boolean): void {
     const own = configuration.warnings.filter((text) => / \((-D|environment variable )/.test(text));
     const named = this.console.env["ALLUXIO_CONF_DIR"];
-    if (named && resolve(named) === confDir && siteFile !== null && !existsSync(confDir))
-      own.push(`${confDir} (ALLUXIO_CONF_DIR) does not exist: ${siteFile} is read`);
+    if (named && resolve(named) === confDir && siteFile !== null) {
+      const tell = (why: string) =>
+        own.push(`${confDir} (ALLUXIO_CONF_DIR) ${why}: ${siteFile} is read`);
+      const expected = [dirname(siteFile), resolve(this.console.home, "conf")];
+      if (!existsSync(confDir)) tell("does not exist");
+      else if (isLocal && !expected.includes(confDir)) tell(`has no ${SITE_FILE}`);
+    }
     for (const text of own) this.console.err(`warning: ${text}\n`);
   }
 
