@@ -116,6 +116,12 @@ export class TreeMoves {
     return this.#claim(claims, work);
   }
 
+  /** The end of a hold or move of a tree that has this path; null when there is none. */
+  whenFree(path: Path): Promise<void> | null {
+    if (this.#movingCount === 0) return null;
+    return this.#find(({ tree }) => tree !== null && isWithin(tree, path))?.done ?? null;
+  }
+
   #enter<R>(place: Path | null, tree: Path | null, work: () => Promise<R>): Promise<R> {
     return place === null ? work() : this.#claim([{ place, tree }], work);
   }

@@ -64,7 +64,16 @@ function requireReadable(command: Command, { view }: MasterState): void {
   );
 }
 
-/** Work before a command is checked. May return another command of the same kind to propose. */
+/** The path of a command that may make directories; null for others. */
+function createdBy(command: Command): Path | null {
+  if (command.kind === "createWithParents") return command.creation.path;
+  return command.kind === "createDirectory" ? command.path : null;
+}
+
+/**
+ * Work before a command is checked. May return another command of the same kind to propose. That of
+ * a creation may be repeated.
+ */
 export type Prepare = () => Promise<Command> | Promise<void> | void;
 
 export class Proposer {
@@ -107,7 +116,12 @@ export class Proposer {
       return first;
     }
     this.requireRemembered(call);
-    const command = (await prepare()) ?? wanted;
+    let command = (await prepare()) ?? wanted;
+    // A held tree may leave the cluster alone. Made anew, it would hide what its store has.
+    for (let held = this.#heldAt(command); held !== null; held = this.#heldAt(command)) {
+      await held;
+      command = (await prepare()) ?? wanted;
+    }
     try {
       this.check(principal, command);
     } catch {
@@ -120,6 +134,11 @@ export class Proposer {
     const proposed = this.propose(principal, command, operationId, call.times);
     onProposed?.();
     return proposed;
+  }
+
+  #heldAt(command: Command): Promise<void> | null {
+    const path = createdBy(command);
+    return path === null ? null : this.#moves.whenFree(path);
   }
 
   /** @throws RockpoolError UNKNOWN when an earlier try of the call may have been carried out */

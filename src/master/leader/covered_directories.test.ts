@@ -1,0 +1,30 @@
+/** A new directory counts as listed, so none may be made over one that the under store has. */
+import assert from "node:assert/strict";
+import { renameSync } from "node:fs";
+import { test } from "node:test";
+import { at, CREATE_FILE, STATUS, until } from "../namespace/master_fixture.ts";
+import { createMaster, list, REMOVE, rejects, root, writeAsync } from "./ufs_fixture.ts";
+
+test("a file that is created while its directory leaves the cluster hides no others", async () => {
+  const master = createMaster();
+  const { fileSystem, journal } = master;
+  master.put("d/old");
+  await list(master, "/d");
+  const propose = journal.propose.bind(journal);
+  const removal = { isProposed: false, isLetThrough: false };
+  journal.propose = async (payload) => {
+    removal.isProposed = true;
+    await until(() => removal.isLetThrough);
+    return propose(payload);
+  };
+  const removed = fileSystem.remove(root, at("/d"), { ...REMOVE, isAlluxioOnly: true });
+  await until(() => removal.isProposed);
+  const created = fileSystem.createFile(root, at("/d/new"), {
+    ...CREATE_FILE,
+    isAsyncPersist: true,
+  });
+  await new Promise(setImmediate);
+  removal.isLetThrough = true;
+  await Promise.all([removed, created]);
+  assert.deepEqual(await list(master, "/d"), ["/d/new", "/d/old"]);
+});
