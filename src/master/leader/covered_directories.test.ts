@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { renameSync } from "node:fs";
 import { test } from "node:test";
-import { at, CREATE_FILE, STATUS, until } from "../namespace/master_fixture.ts";
+import { at, CREATE_FILE, until } from "../namespace/master_fixture.ts";
 import { createMaster, list, REMOVE, rejects, root, writeAsync } from "./ufs_fixture.ts";
 
 test("a file that is created while its directory leaves the cluster hides no others", async () => {
@@ -26,5 +26,19 @@ test("a file that is created while its directory leaves the cluster hides no oth
   await new Promise(setImmediate);
   removal.isLetThrough = true;
   await Promise.all([removed, created]);
+  assert.deepEqual(await list(master, "/d"), ["/d/new", "/d/old"]);
+});
+
+test("no parent is made while the store that may have it is away", async () => {
+  const master = createMaster();
+  master.put("d/old");
+  master.put("e/old");
+  await list(master, "/e");
+  renameSync(master.root, `${master.root}.away`);
+  await rejects(writeAsync(master, "/d/new", [1]), "UNAVAILABLE", /not there/);
+  await writeAsync(master, "/new", [1]);
+  await writeAsync(master, "/e/f/new", [1]);
+  renameSync(`${master.root}.away`, master.root);
+  await writeAsync(master, "/d/new", [1]);
   assert.deepEqual(await list(master, "/d"), ["/d/new", "/d/old"]);
 });

@@ -279,8 +279,9 @@ export class UfsLoader {
       if (status === null) {
         // A store whose folder or disk is away answers the same for every name.
         const canBeAway = ufs(mount.ufsUri).knownDisk !== undefined;
-        if (canBeAway && !trustsListing && isUnknown(next.directory))
-          await this.#sync.requireStore(next.directory.id);
+        // A new parent counts as listed, and would hide the files that the store has in it.
+        const mustKnow = trustsListing ? next.child !== path : isUnknown(next.directory);
+        if (canBeAway && mustKnow) await this.#sync.requireStore(next.directory.id);
         return;
       }
       // Uses the requested name, since a store that ignores case may return another one.
