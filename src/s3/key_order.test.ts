@@ -94,3 +94,17 @@ test("listKeys() lists any tree from any marker as S3 defines it", async () => {
     { numRuns: 2000 },
   );
 });
+
+test("a directory whose objects only its under store knows is a common prefix", async () => {
+  const all = treeOf(["empty/", "stored/a"]);
+  const tree: Tree = {
+    ...all,
+    async *children(path, startAfter) {
+      for await (const page of all.children(path, startAfter))
+        yield page.map((status) => ({ ...status, lengthBytes: 0 }));
+    },
+    isObject: () => false,
+  };
+  const query = { root: "/b", prefix: "", delimiter: "/", after: "" };
+  assert.deepEqual(await listed(tree, query), ["stored/"]);
+});

@@ -147,7 +147,9 @@ class Walk {
       for (const { key, status } of entries) {
         if (status.name.startsWith(HIDDEN)) continue;
         const listed = this.#listedOf(key, status);
-        if (listed !== null) page.push(listed);
+        const isDoubtful = listed?.kind === "prefix" && status.lengthBytes === 0;
+        const isLeftOver = isDoubtful && (await this.#isLeftOver(`${path}/${status.name}`, status));
+        if (listed !== null && !isLeftOver) page.push(listed);
         if (!status.isDirectory || !isTree) continue;
         yield page;
         page = [];
@@ -162,10 +164,18 @@ class Walk {
     const { after, delimiter } = this.#query;
     if (compareKeys(key, after) <= 0) return null;
     if (!status.isDirectory) return status.isCompleted ? { kind: "object", key, status } : null;
-    const isObject = this.#tree.isObject(status);
-    if (delimiter !== "/") return isObject ? { kind: "object", key, status } : null;
-    // Directories without an object and without children are left by interrupted uploads.
-    return isObject || status.lengthBytes > 0 ? { kind: "prefix", key } : null;
+    if (delimiter === "/") return { kind: "prefix", key };
+    return this.#tree.isObject(status) ? { kind: "object", key, status } : null;
+  }
+
+  /**
+   * Interrupted uploads leave directories without an object and without children. The length of a
+   * directory does not count the children that only its under store has.
+   */
+  async #isLeftOver(path: string, directory: FileStatus): Promise<boolean> {
+    if (this.#tree.isObject(directory)) return false;
+    for await (const page of this.#tree.children(path, "")) if (page.length > 0) return false;
+    return true;
   }
 }
 
