@@ -42,3 +42,15 @@ test("no parent is made while the store that may have it is away", async () => {
   await writeAsync(master, "/d/new", [1]);
   assert.deepEqual(await list(master, "/d"), ["/d/new", "/d/old"]);
 });
+
+test("a directory that is loaded for a new file, and leaves at once, is loaded again", async () => {
+  const master = createMaster();
+  master.put("d/old");
+  master.ufs.before = async (call) => {
+    if (!call.endsWith("/d/new")) return;
+    master.ufs.before = () => {};
+    await master.fileSystem.remove(root, at("/d"), { ...REMOVE, isAlluxioOnly: true });
+  };
+  await writeAsync(master, "/d/new", [1]);
+  assert.deepEqual(await list(master, "/d"), ["/d/new", "/d/old"]);
+});

@@ -272,7 +272,8 @@ export class UfsLoader {
         .status(pathWithinStore(ufsPath))
         .finally(() => intents.unwatch(watch));
       // A directory above was moved meanwhile: the store may have answered for another one.
-      if (watch.isMoved) {
+      // One that has left the cluster alone is loaded again.
+      if (watch.isMoved || view.pathOf(next.directory.id) === null) {
         attempts += 1;
         continue;
       }
