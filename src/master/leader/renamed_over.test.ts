@@ -1,6 +1,6 @@
 /** Renames over persisted files that are made late or repeated, while others use the store. */
 import assert from "node:assert/strict";
-import { chmodSync, readFileSync } from "node:fs";
+import { chmodSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
@@ -428,4 +428,29 @@ test("a refused rename brings no cached file back to a name that was removed or 
   assert.equal((await refusedAfter(removalOf("/to"))).path, null);
   const creation = { kind: "createFile", path: at("/to"), ...CREATE_FILE } as const;
   assert.equal((await refusedAfter(moveOnTo("/next"), creation)).path, null);
+});
+
+test("two files are renamed over a third while the first is getting its name", async () => {
+  const master = createMaster();
+  const { fileSystem, state } = master;
+  master.put("name", "old");
+  master.put("second", "second");
+  await list(master, "/");
+  await writeAsync(master, "/first", [5]);
+  const commit = { isHeld: false, isReleased: false };
+  master.ufs.before = async (call) => {
+    if (!call.startsWith("rename")) return;
+    commit.isHeld = true;
+    await until(() => commit.isReleased);
+  };
+  const persisted = persistNext(master, "first");
+  await until(() => commit.isHeld);
+  const isPending = (count: number) => state.view.intents(0, 9).length === count;
+  const first = fileSystem.rename(root, at("/first"), at("/name"), { isOverwrite: true });
+  const second = fileSystem.rename(root, at("/second"), at("/name"), { isOverwrite: true });
+  await until(() => isPending(3));
+  commit.isReleased = true;
+  await Promise.all([persisted, first, second]);
+  assert.deepEqual(readdirSync(master.root), ["name"]);
+  assert.equal(readFileSync(join(master.root, "name"), "utf8"), "second");
 });

@@ -242,7 +242,9 @@ export class StoreCalls {
     // It has bytes of others that its version does not show.
     if (await store.isBeingWritten?.(pathWithinStore(fromUfsPath))) return;
     if (kind === "renameNew" || !(await this.#hasAny(file.replaces, toUfsPath))) {
-      await this.#rename(fromUfsPath, toUfsPath, { confirm, confirmStep: confirm });
+      // A file that was set aside on its way to the store still replaces what its rename meant.
+      const replacing = await this.#inPlaceOf(this.#replacedIn(move), toUfsPath, confirm);
+      await this.#rename(fromUfsPath, toUfsPath, replacing);
       return;
     }
     // The file now replaces the one at its new path, which stays there until then.
