@@ -14,7 +14,7 @@ import type { Inode } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { ttlEndOf } from "../model/ttl_index.ts";
 import { type ChangeContext, type CheckContext, NOTHING, type Outcome } from "./context.ts";
-import { checkRemove, detach, distrust } from "./remove.ts";
+import { checkRemove, detach, noteLeft } from "./remove.ts";
 
 /** Why a path, with everything below it, cannot be removed; null when it can. */
 export function removalProblem(
@@ -53,7 +53,7 @@ export function expire(
       const isKept = action === "DELETE_ALLUXIO";
       intentIds.push(...detach(context, inode, isKept ? "keep" : "removeExpired"));
       // The next listing loads the entry from the under store again.
-      if (isKept && editor.view.rules() >= 4) distrust(editor, inode.parentId);
+      if (isKept && editor.view.rules() >= 4) noteLeft(editor, inode);
       else if (isKept) editor.put({ ...editor.directory(inode.parentId), isListed: false });
     } else {
       // Otherwise the TTL would stay expired and be retried for ever.

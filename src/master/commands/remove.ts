@@ -13,7 +13,7 @@ import type { CommandOf } from "../model/command.ts";
 import { type Inode, type IntentAction, NO_PARENT, versionsInStore } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { lastOf } from "../model/inode_tree.ts";
-import { listedBefore } from "../model/listed_before.ts";
+import { listedBefore, wasListedBefore } from "../model/listed_before.ts";
 import {
   type ChangeContext,
   type CheckContext,
@@ -61,8 +61,7 @@ export function remove(
   const intentIds = detach(context, target, inUfs);
   const { editor } = context;
   // The store still has it, so the next listing shows it.
-  const isStored = target.isInUfs || versionsInStore(target).length > 0;
-  if (isAlluxioOnly && isStored && editor.view.rules() >= 3) distrust(editor, target.parentId);
+  if (isAlluxioOnly && isStored(target) && editor.view.rules() >= 3) noteLeft(editor, target);
   return { value: { kind: "none" }, intentIds };
 }
 
@@ -156,6 +155,21 @@ export function distrust(editor: NamespaceEditor, directoryId: InodeId): void {
   editor.put(
     editor.view.rules() >= 4 ? listedBefore(directory) : { ...directory, isListed: false },
   );
+}
+
+function isStored(inode: Inode): boolean {
+  return inode.isInUfs || versionsInStore(inode).length > 0;
+}
+
+/**
+ * Marks the directory of an inode that has left the cluster alone as not listed. If the under store
+ * keeps that child, listings need the store.
+ */
+export function noteLeft(editor: NamespaceEditor, child: Inode): void {
+  distrust(editor, child.parentId);
+  const directory = editor.directory(child.parentId);
+  if (editor.view.rules() >= 7 && isStored(child) && wasListedBefore(directory))
+    editor.put({ ...directory, ufsFingerprint: "" });
 }
 
 /**

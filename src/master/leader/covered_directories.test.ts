@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { renameSync } from "node:fs";
 import { test } from "node:test";
-import { at, CREATE_FILE, until } from "../namespace/master_fixture.ts";
+import { at, CREATE_DIRECTORY, CREATE_FILE, until } from "../namespace/master_fixture.ts";
 import { createMaster, list, REMOVE, rejects, root, writeAsync } from "./ufs_fixture.ts";
 
 test("a file that is created while its directory leaves the cluster hides no others", async () => {
@@ -53,4 +53,20 @@ test("a directory that is loaded for a new file, and leaves at once, is loaded a
   };
   await writeAsync(master, "/d/new", [1]);
   assert.deepEqual(await list(master, "/d"), ["/d/new", "/d/old"]);
+});
+
+test("no directory takes a name while the store that may have it is away", async () => {
+  const master = createMaster();
+  const { fileSystem } = master;
+  master.put("d/old");
+  master.put("e/old");
+  await list(master, "/e");
+  renameSync(master.root, `${master.root}.away`);
+  const make = (path: string) => fileSystem.createDirectory(root, at(path), CREATE_DIRECTORY);
+  await rejects(make("/d"), "UNAVAILABLE", /not there/);
+  await make("/e/new");
+  const renamed = fileSystem.rename(root, at("/e/new"), at("/d"), { isOverwrite: false });
+  await rejects(renamed, "UNAVAILABLE", /not there/);
+  renameSync(`${master.root}.away`, master.root);
+  assert.deepEqual(await list(master, "/d"), ["/d/old"]);
 });

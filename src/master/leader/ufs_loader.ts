@@ -17,7 +17,7 @@ import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import { TEMPORARY_PREFIX } from "../../ufs/under_file_system.ts";
 import type { Call, LoadMetadata } from "../model/api.ts";
 import type { UfsFact } from "../model/command.ts";
-import type { DirectoryInode } from "../model/inode.ts";
+import type { DirectoryInode, Inode } from "../model/inode.ts";
 import { lastOf, targetOf, type Walk } from "../model/inode_tree.ts";
 import { wasListedBefore, wasOnlyCached } from "../model/listed_before.ts";
 import type { Listed, Prepared } from "../model/listing.ts";
@@ -58,6 +58,9 @@ function isUnknown(directory: DirectoryInode): boolean {
   return !directory.isListed && !wasOnlyCached(directory) && !wasListedBefore(directory);
 }
 
+/** What is to be created at a path that is loaded; null when it is only read. */
+type Made = Inode["kind"] | null;
+
 /** For internal work of the masters. */
 const ONCE = freshnessFor({ syncIntervalMs: -1 });
 
@@ -85,7 +88,7 @@ export class UfsLoader {
    */
   ensureLoaded(path: Path, freshness: Freshness = ONCE): Promise<void> | void {
     if (isBarred(freshness)) return;
-    const load = () => this.#load(path, false);
+    const load = () => this.#load(path, null);
     const compared = this.#synced(path, freshness, (intervalMs) =>
       this.#sync.ensureCompared(path, intervalMs),
     );
@@ -97,9 +100,13 @@ export class UfsLoader {
    * were listed before, unless the call has a sync interval. That saves one query for each new
    * file.
    */
-  ensureLoadedForWrite(path: Path, freshness: Freshness): Promise<void> | void {
+  ensureLoadedForWrite(
+    path: Path,
+    freshness: Freshness,
+    made: Inode["kind"],
+  ): Promise<void> | void {
     if (this.#intervalAt(path, freshness) >= 0) return this.ensureLoaded(path, freshness);
-    return this.#load(path, true);
+    return this.#load(path, made);
   }
 
   /**
@@ -115,15 +122,14 @@ export class UfsLoader {
     const isUnsure = parent?.kind === "directory" && !parent.isListed;
     if (isInUfs && isUnsure && targetOf(walk)?.kind === "file")
       await intents.whenClear([view.mounts().resolve(path).ufsPath], "above");
-    await this.ensureLoadedForWrite(path, freshness);
+    await this.ensureLoadedForWrite(path, freshness, "file");
   }
 
-  #load(path: Path, trustsListing: boolean): Promise<void> | void {
+  #load(path: Path, made: Made): Promise<void> | void {
     const { view } = this.#parts.state;
     const load = (walk: Walk) => {
-      if (this.#askable(walk, trustsListing) === null) return;
-      const key = `${trustsListing ? "write" : "path"} ${path}`;
-      return this.#joined(key, () => this.#loadPath(path, trustsListing));
+      if (this.#askable(walk, made !== null) === null) return;
+      return this.#joined(`${made} ${path}`, () => this.#loadPath(path, made));
     };
     const walk = view.walk(path);
     const found = this.#restored.ensureFoundOn(walk);
@@ -257,13 +263,13 @@ export class UfsLoader {
     return { directory, child: childOf(parent, name) };
   }
 
-  async #loadPath(path: Path, trustsListing: boolean): Promise<void> {
+  async #loadPath(path: Path, made: Made): Promise<void> {
     const { state, intents, ufs, patience, blockSizeBytes, world } = this.#parts;
     const { view } = state;
     let attempts = 0;
     while (attempts < ATTEMPTS_MAX) {
       await intents.whenClear([view.mounts().resolve(path).ufsPath]);
-      const next = this.#askable(view.walk(path), trustsListing);
+      const next = this.#askable(view.walk(path), made !== null);
       if (next === null) return;
       const { mount, ufsPath } = view.mounts().resolve(next.child);
       const store = patience.askable(ufs(mount.ufsUri), mount.ufsUri);
@@ -280,8 +286,9 @@ export class UfsLoader {
       if (status === null) {
         // A store whose folder or disk is away answers the same for every name.
         const canBeAway = ufs(mount.ufsUri).knownDisk !== undefined;
-        // A new parent counts as listed, and would hide the files that the store has in it.
-        const mustKnow = trustsListing ? next.child !== path : isUnknown(next.directory);
+        // A new directory counts as listed, and would hide the files that the store has in it.
+        const makesDirectory = made === "directory" || next.child !== path;
+        const mustKnow = made === null ? isUnknown(next.directory) : makesDirectory;
         if (canBeAway && mustKnow) await this.#sync.requireStore(next.directory.id);
         return;
       }

@@ -1,7 +1,7 @@
 /**
  * Marks directories that count as not listed although the cluster has known all their children:
- * those of a backup, and those whose under store may have a file that was removed here alone. While
- * their store is away, listings may show what the cluster knows.
+ * those of a backup, and those whose under store may have a file whose write or removal has failed.
+ * While their store is away, listings may show what the cluster knows.
  *
  * The mark takes the place of the fingerprint, which directories do not have. Marks with a number,
  * as older builds restored them, hold until the children change.

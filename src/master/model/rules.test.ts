@@ -144,3 +144,18 @@ test("new rules are adopted once every other master reports that it knows them",
   look();
   assert.deepEqual(asked, [RULES]);
 });
+
+test("a directory whose stored file has left loses its mark only under rules 7", () => {
+  const marks = [6, 7].map((rules) => {
+    const replica = new Replica();
+    const { view } = replica.state;
+    replica.run(INITIALIZE);
+    replica.run({ kind: "adoptRules", rules });
+    const path = at("/d/f");
+    replica.run({ kind: "createFile", path, ...CREATE_FILE });
+    replica.run({ kind: "completeFile", path, ...COMPLETE, ufsLengthBytes: 0 });
+    replica.run({ kind: "remove", path, isRecursive: false, isAlluxioOnly: true });
+    return lastOf(view.walk(path)).ufsFingerprint;
+  });
+  assert.deepEqual(marks, ["listed ", ""]);
+});

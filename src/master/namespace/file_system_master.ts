@@ -65,8 +65,8 @@ import type {
   SetAttributeOptions,
 } from "../model/api.ts";
 import type { Command, CommandOf } from "../model/command.ts";
-import type { DedupeRow, DirectoryInode, Inode } from "../model/inode.ts";
-import { lastOf, targetOf } from "../model/inode_tree.ts";
+import type { DedupeRow, DirectoryInode } from "../model/inode.ts";
+import { targetOf } from "../model/inode_tree.ts";
 import type { Listed } from "../model/listing.ts";
 import { checkAccessTo, checkTraversal, EXECUTE, READ } from "../model/permissions.ts";
 import { AttributeChanger } from "./attribute_changer.ts";
@@ -74,6 +74,7 @@ import { checkMayRemoveTree, freeTree, inconsistentPaths, type Tree } from "./fr
 import { JournaledBlocks } from "./journaled_blocks.ts";
 import { FILE_SYSTEM_MASTER_DEFAULTS, type FileSystemMasterOptions } from "./namespace_options.ts";
 import { NamespaceReader } from "./namespace_reader.ts";
+import { type Creation, prepareToMake } from "./new_paths.ts";
 import { removeChecked } from "./removal_check.ts";
 import { Renames } from "./renames.ts";
 
@@ -104,9 +105,6 @@ export type NamespaceServices = {
   /** Called by the {@link Restorer} after a restore, to start the leader's background work. */
   restored(): void;
 };
-
-/** Whether the namespace knows all that the under store has in a directory. */
-const isListed = (inode: Inode) => inode.kind === "directory" && inode.isListed;
 
 export function createFileSystemMaster(parts: FileSystemMasterParts): NamespaceServices {
   const master = new JournaledFileSystemMaster(parts);
@@ -306,7 +304,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     if (options.allowExists && (await this.#isDirectoryAsAsked(call, path, options))) return;
     if (!this.isReady()) await this.#begin();
     const command = this.#withParents({ kind: "createDirectory", path, ...options });
-    await this.#change(call, command, () => this.#prepareToMake(call, path));
+    await this.#change(call, command, () => this.#prepareToMake({ call, path, kind: "directory" }));
   }
 
   /** Adds a mode for missing parents, since that of the path may let all users write. */
@@ -335,25 +333,9 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     return holds();
   }
 
-  /**
-   * Waits until pending removals at the path are done in the under store, since a client or the
-   * masters will write there.
-   * @param look looks at what is to be replaced
-   */
-  async #prepareToMake(call: Call, path: Path, look?: () => Promise<void>): Promise<void> {
-    const { view } = this.#state;
-    for (let isKnown = false; !isKnown; ) {
-      const before = lastOf(view.walk(path));
-      await this.#loader.ensureLoadedForWrite(path, freshnessFor(call));
-      await this.#intents.whenClear([this.#ufsPathOf(path)]);
-      await look?.();
-      // Others may have moved a directory there meanwhile, or removed a file from the cluster
-      // alone: then the store may have one of that name.
-      const walk = view.walk(path);
-      const now = lastOf(walk);
-      const isSame = now.id === before.id && isListed(now) === isListed(before);
-      isKnown = isSame || walk.missing.length === 0;
-    }
+  #prepareToMake(creation: Creation): Promise<void> {
+    const parts = { view: this.#state.view, loader: this.#loader, intents: this.#intents };
+    return prepareToMake(parts, creation);
   }
 
   async createFile(
@@ -376,7 +358,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       if (isKeeping) await lookAtReplaced({ state: this.#state, loader: this.#loader }, path);
       await this.#unseen.uncover(path);
     };
-    const prepare = () => this.#prepareToMake(call, path, look);
+    const prepare = () => this.#prepareToMake({ call, path, kind: "file", look });
     const { value } = await this.#change(call, command, prepare, () => {
       if (firstBlock !== undefined) block = this.#firstBlocks.propose(call, path);
     });

@@ -53,8 +53,11 @@ export class Renames {
     const command = commandFor(persists && view.rules() >= 4 ? "renameToPersist" : "rename");
     const prepare = async () => {
       await loader.ensureLoaded(path, freshnessFor(call));
-      const isInUfs = isOverwrite && targetOf(view.walk(path))?.isInUfs === true;
-      await loader.ensureLoadedForMove(dstPath, freshnessFor(call), isInUfs);
+      const moved = targetOf(view.walk(path));
+      const isInUfs = moved?.isInUfs === true;
+      await (moved?.kind === "directory" && !isInUfs
+        ? loader.ensureLoadedForWrite(dstPath, freshnessFor(call), "directory")
+        : loader.ensureLoadedForMove(dstPath, freshnessFor(call), isOverwrite && isInUfs));
       await unseen.checkClosed(call);
       const wanted = ifUnchanged(view, call, command);
       if (!isOverwrite) return wanted;
