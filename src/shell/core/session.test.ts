@@ -133,18 +133,53 @@ test("a command says which site file it reads when ALLUXIO_CONF_DIR has none", (
   assert.equal(toldWith({}), "");
 });
 
-test("a master that -D names counts before the local cluster", async () => {
+/** A folder with a local cluster, whose site file has these lines, too. */
+function besideCluster(...lines: string[]): string {
   const cwd = mkdtempSync(join(home, "place-"));
   mkdirSync(join(cwd, "data/conf"), { recursive: true });
   writeFileSync(join(cwd, "data/local.json"), "{}");
-  const site = "alluxio.master.rpc.addresses=localhost:1,localhost:2";
+  const site = ["alluxio.master.rpc.addresses=localhost:1,localhost:2", ...lines].join("\n");
   writeFileSync(join(cwd, "data/conf/alluxio-site.properties"), site);
+  return cwd;
+}
+
+test("a master that -D names counts before the local cluster", async () => {
+  const cwd = besideCluster();
   const mastersWith = async (...given: string[]) => {
     const definitions = given.map((text) => `alluxio.master.${text}`);
     return (await new Session({ ...CONSOLE, cwd }, definitions).masters()).join();
   };
   assert.equal(await mastersWith("hostname=other"), "other:19998");
+  assert.equal(await mastersWith("address=other"), "other:19998");
   assert.equal(await mastersWith("hostname=localhost", "rpc.port=3"), "localhost:3");
   for (const given of [[], ["hostname=localhost"], ["hostname=localhost", "rpc.port=2"]])
     assert.equal(await mastersWith(...given), "localhost:1,localhost:2");
+});
+
+test("the local cluster counts unless the command line names another master", () => {
+  const isLocal = (cwd: string, definitions: string[], env = {}) =>
+    new Session({ ...CONSOLE, cwd, env }, definitions).loaded().siteFile?.startsWith(cwd) === true;
+  const zooKeeper = ["alluxio.zookeeper.enabled=true", "alluxio.zookeeper.address=localhost:3"];
+  assert.deepEqual(
+    [
+      isLocal(besideCluster(), ["alluxio.master.hostname=127.0.0.1"]),
+      isLocal(besideCluster(), [], { ALLUXIO_JAVA_OPTS: "-Dalluxio.master.hostname=other" }),
+      isLocal(besideCluster(...zooKeeper, "alluxio.master.journal.type=UFS"), []),
+    ],
+    [true, true, true],
+  );
+});
+
+test("-D does not lead from the local cluster to the masters of a third site file", (context) => {
+  const user = mkdtempSync(join(home, "user-"));
+  mkdirSync(join(user, ".alluxio"));
+  const site = "alluxio.master.rpc.addresses=m1:19998,m2:19998";
+  writeFileSync(join(user, ".alluxio/alluxio-site.properties"), site);
+  const { HOME } = process.env;
+  context.after(() => void Object.assign(process.env, { HOME }));
+  process.env["HOME"] = user;
+  const loadedFor = (host: string) =>
+    new Session({ ...CONSOLE, cwd: besideCluster() }, [`alluxio.master.hostname=${host}`]).loaded();
+  assert.throws(() => loadedFor("other"), /-D names a master that neither the local cluster nor/);
+  assert.ok(loadedFor("m2").siteFile?.startsWith(user));
 });

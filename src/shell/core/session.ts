@@ -4,7 +4,7 @@
  *
  * Sources of the masters' addresses, highest priority first: the authority of a path, `-D`,
  * environment and site file, the local cluster in `data/` of the current folder or the package,
- * localhost.
+ * localhost. A host or port alone counts before the local cluster only on the command line.
  * @module
  */
 import { existsSync } from "node:fs";
@@ -18,7 +18,7 @@ import { visible } from "../../common/visible.ts";
 import { masterRpcAddresses } from "../../conf/cluster.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import type { Configuration } from "../../conf/configuration.ts";
-import type { ProcessKind } from "../../conf/environment.ts";
+import { type ProcessKind, parseDefinition } from "../../conf/environment.ts";
 import { formatHostPort, type HostPort, type KeySpec } from "../../conf/key_spec.ts";
 import { type Loaded, loadConfiguration, localConfDirs, SITE_FILE } from "../../conf/load.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
@@ -26,6 +26,7 @@ import { requireSafe } from "../../conf/property_support.ts";
 import { dialTls } from "../../conf/security_keys.ts";
 import { UserKeys } from "../../conf/user_keys.ts";
 import { ZooKeeperKeys } from "../../conf/zookeeper_keys.ts";
+import { isLoopbackAddress } from "../../world/addresses.ts";
 import type { Console } from "./console.ts";
 import { credentialsFor, loginOf } from "./credentials.ts";
 import type { SavedLogin } from "./saved_login.ts";
@@ -60,12 +61,16 @@ const cannotAsk: AskZooKeeper = (_, connect) =>
 /** @throws RockpoolError when the masters of a site file are those of another cluster */
 export type CheckMasters = (siteFile: string, masters: readonly HostPort[]) => Promise<void>;
 
-/** Whether `-D` gives a host or a port that none of the configured masters has. */
-function namesOtherMaster(configuration: Configuration): boolean {
-  const differs = <T>(spec: KeySpec<T>, value: T) =>
-    configuration.source(spec.key) === "SYSTEM_PROPERTY" && configuration.get(spec) !== value;
-  return masterRpcAddresses(configuration).every(
-    ({ host, port }) => differs(MasterKeys.hostname, host) || differs(MasterKeys.rpcPort, port),
+/** Whether the command line gives a host or a port that none of the configured masters has. */
+function namesOtherMaster({ configuration }: Loaded, definitions: readonly string[]): boolean {
+  const names = new Set(definitions.map((text) => parseDefinition(text, "-D")?.name));
+  const given = <T>(spec: KeySpec<T>) =>
+    [spec.key, ...spec.aliases].some((name) => names.has(name)) ? configuration.get(spec) : null;
+  const [host, port] = [given(MasterKeys.hostname), given(MasterKeys.rpcPort)];
+  if (host === null && port === null) return false;
+  const plain = (name: string) => (isLoopbackAddress(name) ? "localhost" : name);
+  return !masterRpcAddresses(configuration).some(
+    (one) => plain(one.host) === plain(host ?? one.host) && one.port === (port ?? one.port),
   );
 }
 
@@ -107,8 +112,15 @@ export class Session {
       const localDirs = localConfDirs([home, cwd]);
       const isLocal = ({ siteFile }: Loaded) => localDirs.includes(dirname(siteFile ?? ""));
       const found = this.loadFor("client", localDirs);
-      const isOverruled = isLocal(found) && namesOtherMaster(found.configuration);
+      const isOverruled = isLocal(found) && namesOtherMaster(found, this.#definitions);
       const loaded = isOverruled ? this.loadFor("client") : found;
+      const isThird = isOverruled && loaded.siteFile !== null && !isLocal(loaded);
+      if (isThird && namesOtherMaster(loaded, this.#definitions))
+        throw new RockpoolError(
+          "INVALID_ARGUMENT",
+          `-D names a master that neither the local cluster nor ${loaded.siteFile} has`,
+          `Name it with -D${MasterKeys.rpcAddresses.key}=HOST:PORT`,
+        );
       this.#tellWarnings(loaded, isLocal(loaded));
       this.#loaded = loaded;
     }
