@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { LIST_BATCH } from "../../common/limits.ts";
 import { at, CREATE_FILE, LIST, NO_CHANGE, STATUS, until } from "../namespace/master_fixture.ts";
 import { RunningListings } from "./running_listings.ts";
-import { COMPLETE, createMaster, root } from "./ufs_fixture.ts";
+import { COMPLETE, createMaster, newFolder, root } from "./ufs_fixture.ts";
 
 const ENDED = { ttlMs: 1, ttlAction: "DELETE_ALLUXIO" } as const;
 const FIRST = Array.from({ length: LIST_BATCH }, (_, n) => `/d/a${String(n).padStart(5, "0")}`);
@@ -48,6 +48,28 @@ test("a listing that is given up holds nothing back", async () => {
   assert.equal(expired().includes(at("/d/z")), false);
   await listing.return?.(undefined);
   await untilExpired("/d/z");
+});
+
+test("a time to live that waits for a listing is refused once", async () => {
+  const master = createMaster();
+  const { fileSystem, world, events } = master;
+  for (const path of [...FIRST, "/d/sub/f"]) master.put(path);
+  utimesSync(join(master.root, "d/sub"), 1, 1);
+  const mount = { isRemount: false, isReadOnly: false, isShared: false, properties: new Map() };
+  await fileSystem.mount(root, at("/d/sub/mounted"), { ...mount, ufsUri: newFolder() });
+  const listing = fileSystem.listStatus(root, at("/d"), LIST)[Symbol.asyncIterator]();
+  await listing.next();
+  await fileSystem.setAttribute(root, at("/d/sub"), { ...NO_CHANGE, ...ENDED });
+  const passRounds = async () => {
+    for (let round = 0; round < 20; round++) {
+      world.pass(1000);
+      await new Promise(setImmediate);
+    }
+  };
+  await passRounds();
+  await listing.return?.(undefined);
+  await passRounds();
+  assert.equal(events.filter(({ kind }) => kind === "ttlRefused").length, 1);
 });
 
 test("a listing waits for a removal that is on its way, until it leaves the directory", async () => {

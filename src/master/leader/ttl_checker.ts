@@ -283,12 +283,14 @@ export class TtlChecker {
   async #remove(listed: readonly Listed[], action: TtlAction, throughMs: number): Promise<void> {
     const { state, reclaimer, listings, onEvent } = this.#parts;
     const { view } = state;
-    const context = { view, mounts: view.mounts(), principal: SYSTEM };
-    for (const { path } of listed) {
-      const reason = removalProblem(context, path, action);
-      if (reason !== null) onEvent({ kind: "ttlRefused", path, reason });
-    }
-    const propose = (some: readonly Listed[]) => this.#propose(some, action, throughMs);
+    const propose = (some: readonly Listed[]) => {
+      const context = { view, mounts: view.mounts(), principal: SYSTEM };
+      for (const { path } of some) {
+        const reason = removalProblem(context, path, action);
+        if (reason !== null) onEvent({ kind: "ttlRefused", path, reason });
+      }
+      return this.#propose(some, action, throughMs);
+    };
     await (action === "DELETE_ALLUXIO" ? listings.spare(listed, propose) : propose(listed));
     reclaimer.wake();
   }
