@@ -108,3 +108,24 @@ test("a directory whose objects only its under store knows is a common prefix", 
   const query = { root: "/b", prefix: "", delimiter: "/", after: "" };
   assert.deepEqual(await listed(tree, query), ["stored/"]);
 });
+
+test("directories that seem empty are looked into some at a time, as far as keys are read", async () => {
+  const all = treeOf(Array.from({ length: 100 }, (_, n) => `d${100 + n}/a`));
+  const looks = { count: 0, running: 0, runningMax: 0 };
+  const tree: Tree = {
+    ...all,
+    async *children(path, startAfter) {
+      const found: FileStatus[] = [];
+      looks.count += 1;
+      looks.running += 1;
+      looks.runningMax = Math.max(looks.runningMax, looks.running);
+      for await (const page of all.children(path, startAfter)) found.push(...page);
+      looks.running -= 1;
+      yield found.map((status) => ({ ...status, lengthBytes: 0 }));
+    },
+  };
+  const query = { root: "/b", prefix: "", delimiter: "/", after: "" };
+  for await (const page of listKeys(tree, query)) if (page.length > 0) break;
+  assert.deepEqual([looks.count, looks.runningMax], [17, 16]);
+  assert.equal((await listed(tree, query)).length, 100);
+});

@@ -14,6 +14,9 @@
 import type { FileStatus } from "../client/file_status.ts";
 import { HIDDEN, parentOf } from "./names.ts";
 
+/** Directories that seem empty, and are listed at the same time to find out. */
+const LOOKS_AT_ONCE = 16;
+
 /** What a listing reads. */
 export type Tree = {
   /** The children of a directory after a name, sorted by name. Nothing if it is no directory. */
@@ -144,18 +147,20 @@ class Walk {
     const isTree = this.#query.delimiter !== "/";
     for await (const entries of inKeyOrder(this.#entries(path, keyOfDirectory, wanted))) {
       let page: Listed[] = [];
+      const doubtful: Entry[] = [];
       for (const { key, status } of entries) {
         if (status.name.startsWith(HIDDEN)) continue;
         const listed = this.#listedOf(key, status);
-        const isDoubtful = listed?.kind === "prefix" && status.lengthBytes === 0;
-        const isLeftOver = isDoubtful && (await this.#isLeftOver(`${path}/${status.name}`, status));
-        if (listed !== null && !isLeftOver) page.push(listed);
-        if (!status.isDirectory || !isTree) continue;
-        yield page;
+        if (listed !== null) page.push(listed);
+        if (listed?.kind === "prefix" && status.lengthBytes === 0 && !this.#tree.isObject(status))
+          doubtful.push({ key, status });
+        const goesDown = status.isDirectory && isTree;
+        if (!goesDown && doubtful.length < LOOKS_AT_ONCE) continue;
+        yield await this.#withoutLeftOver(path, page, doubtful.splice(0));
         page = [];
-        yield* this.keys(`${path}/${status.name}`, key, "");
+        if (goesDown) yield* this.keys(`${path}/${status.name}`, key, "");
       }
-      yield page;
+      yield await this.#withoutLeftOver(path, page, doubtful);
     }
   }
 
@@ -172,8 +177,19 @@ class Walk {
    * Interrupted uploads leave directories without an object and without children. The length of a
    * directory does not count the children that only its under store has.
    */
-  async #isLeftOver(path: string, directory: FileStatus): Promise<boolean> {
-    if (this.#tree.isObject(directory)) return false;
+  async #withoutLeftOver(
+    path: string,
+    page: readonly Listed[],
+    doubtful: readonly Entry[],
+  ): Promise<readonly Listed[]> {
+    if (doubtful.length === 0) return page;
+    const looks = doubtful.map(({ status }) => this.#isEmpty(`${path}/${status.name}`));
+    const areEmpty = await Promise.all(looks);
+    const leftOver = new Set(doubtful.flatMap(({ key }, at) => (areEmpty[at] ? [key] : [])));
+    return page.filter(({ key }) => !leftOver.has(key));
+  }
+
+  async #isEmpty(path: string): Promise<boolean> {
     for await (const page of this.#tree.children(path, "")) if (page.length > 0) return false;
     return true;
   }
