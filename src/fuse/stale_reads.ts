@@ -19,6 +19,7 @@ import { lineageOf } from "./lineage.ts";
 import type { Node } from "./nodes.ts";
 import { OPEN_MODE } from "./protocol.ts";
 import type { Caller } from "./request.ts";
+import { linkTargetOf } from "./symbolic_links.ts";
 import type { View } from "./view.ts";
 
 /** At least so many of the last versions that were read are remembered, and at most twice that. */
@@ -28,6 +29,7 @@ const FINDINGS_MAX = 1000;
 export const KEPT_MS = 10_000;
 
 type Finding = { readonly oldId: bigint; readonly newId: bigint; readonly untilMs: number };
+type Newer = { readonly id: bigint; readonly isStillEmpty: boolean };
 
 /** The status in the namespace, whatever interval is configured. */
 const UNCOMPARED: StatusOptions = { syncIntervalMs: -1 };
@@ -44,12 +46,17 @@ function isFromStore(now: FileStatus, before: FileStatus): boolean {
   return now.isCompleted && now.isPersisted && !isCached && lineageOf(now) !== lineageOf(before);
 }
 
-/** The id of the store's version, if the namespace has shown another one until now; else null. */
-async function newerThan(files: FileSystem, path: Path, fileId: bigint): Promise<bigint | null> {
+function isEmpty(status: FileStatus): boolean {
+  return !status.isDirectory && status.lengthBytes === 0 && linkTargetOf(status) === null;
+}
+
+/** The store's version, if the namespace has shown another one until now; else null. */
+async function newerThan(files: FileSystem, path: Path, fileId: bigint): Promise<Newer | null> {
   const before = await orNull(files.getStatus(path, UNCOMPARED));
   if (before?.id !== fileId || !before.isPersisted) return null;
   const now = await orNull(files.getStatus(path, COMPARED));
-  return now !== null && now.id !== fileId && isFromStore(now, before) ? now.id : null;
+  if (now === null || now.id === fileId || !isFromStore(now, before)) return null;
+  return { id: now.id, isStillEmpty: isEmpty(before) && isEmpty(now) };
 }
 
 function refusalAt(path: Path): FuseError {
@@ -86,6 +93,15 @@ export class StaleReads {
   }
 
   /**
+   * Called before `check` when a file is removed. One that was shown as empty counts as read: tar
+   * and `find -empty` know its bytes without an open.
+   */
+  noteIfEmpty(node: Node | null): void {
+    const status = node?.draft === null ? node.known?.status : undefined;
+    if (status?.isPersisted === true && isEmpty(status)) this.note(status.id);
+  }
+
+  /**
    * Called before a file is removed or replaced.
    * @throws FuseError ESTALE, so that the kernel forgets the old version; ECANCELED when it repeats
    * the request
@@ -110,8 +126,11 @@ export class StaleReads {
       path,
       comparison.catch(() => undefined),
     );
-    if (!(await comparison)) return;
-    this.#refused.set(caller.pid, path);
+    const newer = await comparison;
+    if (newer === null) return;
+    // The repeated request goes on, with a condition: others may hold the empty file open.
+    if (newer.isStillEmpty) this.note(newer.id);
+    else this.#refused.set(caller.pid, path);
     this.#view.nodes.detach(node);
     throw new FuseError("ESTALE");
   }
@@ -133,12 +152,11 @@ export class StaleReads {
     });
   }
 
-  /** @returns whether the store has a newer version */
-  async #compare(path: Path, oldId: bigint, caller: Caller): Promise<boolean> {
-    const newId = await this.#view.as(caller, (files) => newerThan(files, path, oldId));
-    if (newId === null) return false;
-    this.#findings.set(path, { oldId, newId, untilMs: performance.now() + KEPT_MS });
-    return true;
+  async #compare(path: Path, oldId: bigint, caller: Caller): Promise<Newer | null> {
+    const newer = await this.#view.as(caller, (files) => newerThan(files, path, oldId));
+    if (newer !== null)
+      this.#findings.set(path, { oldId, newId: newer.id, untilMs: performance.now() + KEPT_MS });
+    return newer;
   }
 
   #isKept(path: Path, fileId: bigint): boolean {

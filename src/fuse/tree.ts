@@ -168,6 +168,7 @@ export class Tree {
 
   async unlink(parent: Node, name: string, caller: Caller): Promise<void> {
     const node = parent.children.get(name) ?? null;
+    this.#view.staleReads.noteIfEmpty(node);
     await this.#view.staleReads.check(node, caller);
     const path = this.#view.childPath(parent, name);
     await this.#checkNamed(node, caller);

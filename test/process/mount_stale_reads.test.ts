@@ -83,6 +83,27 @@ describe("a cached file that others change in the store", { skip: reasonNotToMou
     assert.equal(await sh("cat grown"), "theirs\n");
   });
 
+  for (const [name, script] of [
+    ["swept", "find swept -empty -delete"],
+    ["archived", "tar cf archive --remove-files archived"],
+  ] as const)
+    test(`a file that was shown as empty and has grown stays after ${script}`, async () => {
+      await mounted.files.writeFile(`/${name}`, "", { writeType: "CACHE_THROUGH", mode: 0o644 });
+      await appendFile(inStore(name), "theirs\n");
+      await assert.rejects(sh(script), CANCELED);
+      assert.equal(await sh(`cat ${name}`), "theirs\n");
+      await sh(`rm ${name}`);
+    });
+
+  test("a file that is still empty is removed, also if they have written it anew", async () => {
+    for (const name of ["blank", "blanked"])
+      await mounted.files.writeFile(`/${name}`, "", { writeType: "CACHE_THROUGH" });
+    await rm(inStore("blanked"));
+    await writeFile(inStore("blanked"), "");
+    await sh("rm blank blanked");
+    assert.deepEqual([inStore("blank"), inStore("blanked")].filter(existsSync), []);
+  });
+
   test("a file that nobody has read goes by its name", async () => {
     await outdate("unread");
     await sh("rm unread");
