@@ -15,12 +15,15 @@ export function copyRules({ ttlMs, ttlAction, replicationMin, replicationMax }: 
 /** The new version belongs to whom the old one belonged, if this user may give it away. */
 export async function inherit(upload: Upload, old: FileStatus): Promise<void> {
   const { files, status, path } = upload;
-  const { acl, isPinned, mode } = old;
+  const { acl, isPinned, mode, ttlMs, ttlAction } = old;
   const xattr = keptXattr(old.xattr);
-  if (isPinned || xattr.size > 0 || mode !== status.mode)
+  // Others may have changed it since the upload began.
+  const hasOtherTtl = ttlMs !== status.ttlMs || (ttlMs >= 0 && ttlAction !== status.ttlAction);
+  if (isPinned || hasOtherTtl || xattr.size > 0 || mode !== status.mode)
     await upload.setAttribute({
       // To unpin a file would also take its minimum number of copies.
       ...(isPinned ? { isPinned } : {}),
+      ...(hasOtherTtl ? { ttlMs, ttlAction } : {}),
       ...{ mode, xattr },
     });
   if (acl.length > 0) await files.setAcl(path, { action: "MODIFY", entries: acl });

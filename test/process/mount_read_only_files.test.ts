@@ -56,6 +56,22 @@ describe("read-only files of a user in a mount", { skip: reasonNotToMount() }, (
     assert.ok(now.xattr.has("color"));
   });
 
+  for (const [name, ttlMs, ttlAction] of [
+    ["spared", -1, "DELETE"],
+    ["freed", 3_600_000, "FREE"],
+  ] as const)
+    test(`a new version takes the time to live of its close: ${name}`, async () => {
+      const path = `/own/${name}`;
+      await shell(`echo old >${name}`);
+      await mounted.files.setAttribute(path, { ttlMs: 3_600_000, ttlAction: "DELETE" });
+      const file = await mounted.open(at(path), "a");
+      await file.write(Buffer.alloc(2 * 1024 ** 2)); // so much begins the new version
+      await mounted.files.setAttribute(path, { ttlMs, ttlAction, mode: 0o444 });
+      await file.close();
+      const now = await mounted.files.getStatus(path);
+      assert.deepEqual([now.ttlMs, now.ttlAction], [ttlMs, ttlAction]);
+    });
+
   test("they appear again after others have removed them", async () => {
     await appendAfter("removed", (path) => mounted.files.delete(path));
   });
