@@ -60,6 +60,18 @@ describe("a cached file that others change in the store", { skip: reasonNotToMou
     assert.equal(await mounted.files.exists("/moved"), false);
   });
 
+  test("mv of a tree to another store takes their files along", async () => {
+    const other = join(mounted.cluster.dir, "trees");
+    await mkdir(other);
+    await mounted.files.mount("/trees", other);
+    await outdate("tree/sub/known");
+    assert.equal(await sh("ls tree/sub"), "known\n");
+    await writeFile(inStore("tree/sub/unseen"), "unseen\n");
+    await sh("mv tree trees/");
+    assert.equal(await sh("cat trees/tree/sub/*"), "theirs\nunseen\n");
+    assert.equal(existsSync(inStore("tree")), false);
+  });
+
   test("writing back a changed copy fails once", async () => {
     await runTwice("copied", "sed 's/$/!/' copied > copy; cat copy > copied");
     assert.equal(await mounted.text("/copied"), "theirs!\n");
