@@ -12,6 +12,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import { type Configuration, isOurs } from "../../conf/configuration.ts";
+import { parseDefinition } from "../../conf/environment.ts";
 import { isKnownName } from "../../conf/keys.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { MountKeys } from "../../conf/mount_keys.ts";
@@ -91,14 +92,13 @@ function requireStopped(session: Session, kind: StoringKind): void {
 
 /** Why the configuration may name other folders than the user means; null without a reason. */
 function slipIn({ console, definitions }: Session, configuration: Configuration): string | null {
-  const defined = new Map(definitions.map((text) => [text.split("=")[0] ?? "", text]));
+  const given = definitions.flatMap((text) => parseDefinition(text, "-D") ?? []);
+  const defined = new Map(given.map(({ name, value }) => [name, value]));
   const unknown = [...defined.keys()].find(
     (name) => isOurs(name) && !isKnownName(name) && !configuration.isReferredTo(name),
   );
   if (unknown !== undefined) return `Unknown property ${visible(unknown)} (-D)`;
-  const named =
-    defined.get("alluxio.conf.dir")?.replace(/^[^=]*=/, "") ??
-    (console.env["ALLUXIO_CONF_DIR"] || null);
+  const named = defined.get("alluxio.conf.dir") ?? (console.env["ALLUXIO_CONF_DIR"] || null);
   if (named === null || existsSync(named)) return null;
   return `the configuration folder "${visible(named)}" does not exist`;
 }
