@@ -17,8 +17,9 @@ export async function inherit(upload: Upload, old: FileStatus): Promise<void> {
   const { files, status, path } = upload;
   const { acl, isPinned, mode, ttlMs, ttlAction } = old;
   const xattr = keptXattr(old.xattr);
-  // Others may have changed it since the upload began.
-  const hasOtherTtl = ttlMs !== status.ttlMs || (ttlMs >= 0 && ttlAction !== status.ttlAction);
+  // Others may have changed that of either file since the upload began.
+  const now = await files.getStatus(path, { syncIntervalMs: -1 });
+  const hasOtherTtl = ttlMs !== now.ttlMs || (ttlMs >= 0 && ttlAction !== now.ttlAction);
   if (isPinned || hasOtherTtl || xattr.size > 0 || mode !== status.mode)
     await upload.setAttribute({
       // To unpin a file would also take its minimum number of copies.

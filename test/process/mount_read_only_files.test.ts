@@ -72,6 +72,16 @@ describe("read-only files of a user in a mount", { skip: reasonNotToMount() }, (
       assert.deepEqual([now.ttlMs, now.ttlAction], [ttlMs, ttlAction]);
     });
 
+  test("a new version keeps no time to live that only its directory gave it", async () => {
+    await shell("mkdir timed; echo old >timed/f");
+    const file = await mounted.open(at("/own/timed/f"), "a");
+    await file.write(Buffer.alloc(2 * 1024 ** 2));
+    assert.equal((await mounted.cluster.cli("fs", "setTtl", "/own/timed", "1h")).exit, 0);
+    await mounted.files.setAttribute("/own/timed/f", { ttlMs: -1 });
+    await file.close();
+    assert.equal((await mounted.files.getStatus("/own/timed/f")).ttlMs, -1);
+  });
+
   test("they appear again after others have removed them", async () => {
     await appendAfter("removed", (path) => mounted.files.delete(path));
   });
