@@ -120,6 +120,7 @@ export class Directories {
     const opened = this.#open.get(request.handle);
     if (opened === undefined) throw new FuseError("EBADF");
     const { node } = opened;
+    if (opened.run === null) await this.#view.copiedTrees.compare(node, caller);
     // A program that begins anew wants to see what has changed.
     if (opened.run === null) opened.run = this.#recentOf(node, caller) ?? this.#begin(node, caller);
     else if (request.offset === 0) opened.run = this.#begin(node, caller);

@@ -342,9 +342,9 @@ export class Tree {
           ),
         ),
         { INVALID_ARGUMENT: "EXDEV" },
-      ).catch(async (error: unknown) => {
+      ).catch((error: unknown) => {
         if (node.isDirectory && error instanceof FuseError && error.code === "EXDEV")
-          await this.#compareTree(node, from, caller);
+          this.#view.copiedTrees.note(node, caller);
         throw error;
       });
       if (node.isDirectory) nodes.moveHidden(from, to);
@@ -357,17 +357,6 @@ export class Tree {
       nodes.move(node, toParent, toName);
       for (const changed of [node, parent, toParent]) this.#view.changed(changed);
     });
-  }
-
-  /**
-   * Compares a tree with its store before a program copies it. `mv` lists it again to remove it,
-   * and would take what only that listing shows.
-   */
-  async #compareTree(node: Node, path: Path, caller: Caller): Promise<void> {
-    await this.#view.as(caller, async (files) => {
-      for await (const _ of files.listStatus(path, { isRecursive: true, loadMetadata: "ALWAYS" }));
-    });
-    this.#view.changed(node);
   }
 
   /** Moves another file or directory to the place of this one, which stays if that fails. */

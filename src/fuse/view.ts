@@ -12,6 +12,7 @@ import { NAME_BYTES_MAX } from "../common/limits.ts";
 import { childOf, type Path } from "../common/path.ts";
 import type { Accounts } from "./accounts.ts";
 import type { Attributes, Entry } from "./answer.ts";
+import { CopiedTrees } from "./copied_trees.ts";
 import { answering, FuseError } from "./errno.ts";
 import { lineageOf } from "./lineage.ts";
 import type { Node, Nodes } from "./nodes.ts";
@@ -71,6 +72,7 @@ export class View {
   readonly nodes: Nodes;
   readonly places: Places;
   readonly staleReads = new StaleReads(this);
+  readonly copiedTrees = new CopiedTrees(this);
   readonly accounts: Accounts;
   readonly clients: UserClients;
   readonly validMs: number;

@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
-import { appendFile, mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { appendFile, mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { promisify } from "node:util";
@@ -70,6 +70,18 @@ describe("a cached file that others change in the store", { skip: reasonNotToMou
     await sh("mv tree trees/");
     assert.equal(await sh("cat trees/tree/sub/*"), "theirs\nunseen\n");
     assert.equal(existsSync(inStore("tree")), false);
+  });
+
+  test("the listing of a tree waits for the store, not the rename, which stops others", async () => {
+    const other = join(mounted.cluster.dir, "late");
+    await mkdir(other);
+    await mounted.files.mount("/late", other);
+    await cache("slow/sub/known");
+    assert.equal(await sh("ls slow/sub"), "known\n");
+    await writeFile(inStore("slow/sub/unseen"), "unseen\n");
+    await assert.rejects(rename(mounted.at("/slow"), mounted.at("/late/slow")), { code: "EXDEV" });
+    assert.equal(await sh("ls slow/sub"), "known\n");
+    assert.equal(await sh("ls slow > /dev/null; ls slow/sub"), "known\nunseen\n");
   });
 
   test("writing back a changed copy fails once", async () => {

@@ -1,0 +1,45 @@
+/**
+ * Compares a tree with its store before a program copies it to another one. `mv` lists it again to
+ * remove it, and would take what only that listing shows.
+ *
+ * The program waits in its first listing, not in the refused rename. No signal ends a rename, and
+ * during one the kernel stops all others between directories, and listings of both parents.
+ * @module
+ */
+import type { Node } from "./nodes.ts";
+import type { Caller } from "./request.ts";
+import type { View } from "./view.ts";
+
+type Refusal = { readonly uid: number; comparison: Promise<void> | null };
+
+export class CopiedTrees {
+  readonly #view: View;
+  readonly #refusals = new WeakMap<Node, Refusal>();
+
+  constructor(view: View) {
+    this.#view = view;
+  }
+
+  /** The rename of a directory has ended with EXDEV. */
+  note(node: Node, { uid }: Caller): void {
+    this.#refusals.set(node, { uid, comparison: null });
+  }
+
+  /** Called before a directory is listed. @throws FuseError when the comparison fails */
+  async compare(node: Node, caller: Caller): Promise<void> {
+    const refusal = this.#refusals.get(node);
+    if (refusal?.uid !== caller.uid) return;
+    refusal.comparison ??= this.#list(node, caller).finally(() => {
+      if (this.#refusals.get(node) === refusal) this.#refusals.delete(node);
+    });
+    await refusal.comparison;
+  }
+
+  async #list(node: Node, caller: Caller): Promise<void> {
+    const path = this.#view.nodes.pathOf(node);
+    await this.#view.as(caller, async (files) => {
+      for await (const _ of files.listStatus(path, { isRecursive: true, loadMetadata: "ALWAYS" }));
+    });
+    this.#view.changed(node);
+  }
+}
