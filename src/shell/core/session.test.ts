@@ -128,6 +128,8 @@ test("a command says which site file it reads when ALLUXIO_CONF_DIR has none", (
     /^warning: \S+typo \(ALLUXIO_CONF_DIR\) does not exist: \S+data.conf.alluxio-site.properties is/,
   );
   assert.match(toldWith({ ALLUXIO_CONF_DIR: cwd }), /\(ALLUXIO_CONF_DIR\) has no alluxio-site/);
+  writeFileSync(join(cwd, "alluxio-env.sh"), "");
+  assert.equal(toldWith({ ALLUXIO_CONF_DIR: cwd }), "");
   assert.equal(toldWith({ ALLUXIO_CONF_DIR: join(cwd, "data/conf") }), "");
   assert.equal(toldWith({ ALLUXIO_CONF_DIR: join(home, "conf") }), "");
   assert.equal(toldWith({}), "");

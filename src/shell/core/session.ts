@@ -8,7 +8,7 @@
  * @module
  */
 import { existsSync } from "node:fs";
-import { dirname, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { type MasterPlace, parseUri, placeText, resolveMasters } from "../../client/authority.ts";
 import { ownDefaults } from "../../client/cluster_defaults.ts";
 import type { FileSystem } from "../../client/file_system.ts";
@@ -20,7 +20,13 @@ import { CommonKeys } from "../../conf/common_keys.ts";
 import type { Configuration } from "../../conf/configuration.ts";
 import { type ProcessKind, parseDefinition } from "../../conf/environment.ts";
 import { formatHostPort, type HostPort, type KeySpec } from "../../conf/key_spec.ts";
-import { type Loaded, loadConfiguration, localConfDirs, SITE_FILE } from "../../conf/load.ts";
+import {
+  ENV_FILE,
+  type Loaded,
+  loadConfiguration,
+  localConfDirs,
+  SITE_FILE,
+} from "../../conf/load.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { requireSafe } from "../../conf/property_support.ts";
 import { dialTls } from "../../conf/security_keys.ts";
@@ -139,8 +145,9 @@ export class Session {
       const tell = (why: string) =>
         own.push(`${confDir} (ALLUXIO_CONF_DIR) ${why}: ${siteFile} is read`);
       const expected = [dirname(siteFile), resolve(this.console.home, "conf")];
+      const isMeant = expected.includes(confDir) || existsSync(join(confDir, ENV_FILE));
       if (!existsSync(confDir)) tell("does not exist");
-      else if (isLocal && !expected.includes(confDir)) tell(`has no ${SITE_FILE}`);
+      else if (isLocal && !isMeant) tell(`has no ${SITE_FILE}`);
     }
     for (const text of own) this.console.err(`warning: ${text}\n`);
   }
