@@ -116,10 +116,12 @@ export class TreeMoves {
     return this.#claim(claims, work);
   }
 
-  /** The end of a hold or move of a tree that has this path; null when there is none. */
-  whenFree(path: Path): Promise<void> | null {
+  /** The end of a hold or move of a tree that has one of these paths; null when there is none. */
+  whenFree(paths: readonly Path[]): Promise<void> | null {
     if (this.#movingCount === 0) return null;
-    return this.#find(({ tree }) => tree !== null && isWithin(tree, path))?.done ?? null;
+    for (const { tree, done } of this.#deeds)
+      if (tree !== null && paths.some((path) => isWithin(tree, path))) return done;
+    return null;
   }
 
   #enter<R>(place: Path | null, tree: Path | null, work: () => Promise<R>): Promise<R> {
@@ -128,13 +130,8 @@ export class TreeMoves {
 
   /** Makes all claims in one turn, so that each waits only for earlier ones. */
   async #claim<R>(claims: readonly Claim[], work: () => Promise<R>): Promise<R> {
-    while (this.#movingCount > 0) {
-      const above = this.#find(
-        ({ tree }) => tree !== null && claims.some(({ place }) => isWithin(tree, place)),
-      );
-      if (above === undefined) break;
-      await above.done;
-    }
+    const places = claims.map(({ place }) => place);
+    for (let held = this.whenFree(places); held !== null; held = this.whenFree(places)) await held;
     const trees = claims.flatMap(({ tree }) => (tree === null ? [] : [tree]));
     const before =
       trees.length === 0
@@ -155,11 +152,6 @@ export class TreeMoves {
       this.#movingCount -= trees.length;
       end();
     }
-  }
-
-  #find(matches: (deed: Deed) => boolean): Deed | undefined {
-    for (const deed of this.#deeds) if (matches(deed)) return deed;
-    return undefined;
   }
 
   async #checkTree(path: Path, dstPath: Path): Promise<void> {

@@ -138,7 +138,7 @@ export class Proposer {
 
   #heldAt(command: Command): Promise<void> | null {
     const path = createdBy(command);
-    return path === null ? null : this.#moves.whenFree(path);
+    return path === null ? null : this.#moves.whenFree([path]);
   }
 
   /** @throws RockpoolError UNKNOWN when an earlier try of the call may have been carried out */

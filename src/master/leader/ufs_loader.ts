@@ -58,7 +58,7 @@ function isUnknown(directory: DirectoryInode): boolean {
   return !directory.isListed && !wasOnlyCached(directory) && !wasListedBefore(directory);
 }
 
-/** What is to be created at a path that is loaded; null when it is only read. */
+/** The kind of inode to create at a loaded path; null when the path is only read. */
 type Made = Inode["kind"] | null;
 
 /** For internal work of the masters. */

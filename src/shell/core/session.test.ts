@@ -114,10 +114,7 @@ test("the local cluster of the current folder counts before that of the installa
 });
 
 test("a command says which site file it reads when ALLUXIO_CONF_DIR has none", () => {
-  const cwd = mkdtempSync(join(home, "place-"));
-  mkdirSync(join(cwd, "data/conf"), { recursive: true });
-  writeFileSync(join(cwd, "data/local.json"), "{}");
-  writeFileSync(join(cwd, "data/conf/alluxio-site.properties"), "");
+  const cwd = besideCluster();
   const toldWith = (env: Console["env"]) => {
     const told: string[] = [];
     new Session({ ...CONSOLE, cwd, env, err: (text) => void told.push(text) }, []).loaded();

@@ -113,24 +113,23 @@ export class Session {
   }
 
   loaded(): Loaded {
-    const { home, cwd } = this.console;
-    if (this.#loaded === null) {
-      const localDirs = localConfDirs([home, cwd]);
-      const isLocal = ({ siteFile }: Loaded) => localDirs.includes(dirname(siteFile ?? ""));
-      const found = this.loadFor("client", localDirs);
-      const isOverruled = isLocal(found) && namesOtherMaster(found, this.#definitions);
-      const loaded = isOverruled ? this.loadFor("client") : found;
-      const isThird = isOverruled && loaded.siteFile !== null && !isLocal(loaded);
+    if (this.#loaded !== null) return this.#loaded;
+    const localDirs = localConfDirs([this.console.home, this.console.cwd]);
+    const isLocal = ({ siteFile }: Loaded) => localDirs.includes(dirname(siteFile ?? ""));
+    let loaded = this.loadFor("client", localDirs);
+    if (isLocal(loaded) && namesOtherMaster(loaded, this.#definitions)) {
+      loaded = this.loadFor("client");
+      const isThird = loaded.siteFile !== null && !isLocal(loaded);
       if (isThird && namesOtherMaster(loaded, this.#definitions))
         throw new RockpoolError(
           "INVALID_ARGUMENT",
           `-D names a master that neither the local cluster nor ${loaded.siteFile} has`,
           `Name it with -D${MasterKeys.rpcAddresses.key}=HOST:PORT`,
         );
-      this.#tellWarnings(loaded, isLocal(loaded));
-      this.#loaded = loaded;
     }
-    return this.#loaded;
+    this.#tellWarnings(loaded, isLocal(loaded));
+    this.#loaded = loaded;
+    return loaded;
   }
 
   /**
