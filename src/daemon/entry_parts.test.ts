@@ -18,6 +18,7 @@ import type { Path } from "../common/path.ts";
 import { LiveConfiguration } from "../conf/live.ts";
 import { loadConfiguration } from "../conf/load.ts";
 import { hex64 } from "../journal/api/member_ids.ts";
+import { lockLmdb } from "../kv/lmdb_lock.ts";
 import { type BackupHeader, BackupWriter, headerOf } from "../master/backup/backup_file.ts";
 import { mountCommand } from "../master/commands/state_fixture.ts";
 import { type Command, encodeEntry } from "../master/model/command.ts";
@@ -112,6 +113,24 @@ test("formatMaster() refuses a folder with other files", async () => {
   const precious = file("journal/thesis.tex");
   await assert.rejects(formatMaster(configure(), 1), /thesis\.tex/);
   assert.equal(readFileSync(precious, "utf8"), "journal/thesis.tex");
+});
+
+test("formatMaster() changes nothing while a master of another journal has the metadata", async () => {
+  await formatMaster(configure(), 1);
+  const rows = file("metastore/store.mdb");
+  const unlock = lockLmdb(join(home, "metastore"));
+  for (const type of ["EMBEDDED", "UFS"]) {
+    const other = [
+      `alluxio.master.journal.type=${type}`,
+      `alluxio.master.journal.folder=${home}/other`,
+    ];
+    await assert.rejects(formatMaster(configure(other), 2), /metadata folder .* is open in/);
+  }
+  assert.equal(existsSync(join(home, "other")), false);
+  assert.ok(existsSync(rows));
+  unlock();
+  await formatMaster(configure(), 2);
+  assert.deepEqual(readdirSync(join(home, "metastore")), []);
 });
 
 test("formatWorker() empties the data folders of all tiers and nothing else", () => {

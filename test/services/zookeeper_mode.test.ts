@@ -237,9 +237,10 @@ describe("masters with ZooKeeper", { skip: why === null ? false : `NOT RUN: ${wh
     const { exit, stdout, stderr } = await cluster.masterCli(
       leader,
       ...["journal", "format", "-y", ...found, `-Dalluxio.master.journal.folder=${shared}`],
+      `-Dalluxio.master.metastore.dir=${join(folder, "metastore-of-another-host")}`,
     );
     assert.notEqual(exit, 0);
-    assert.match(`${stdout}${stderr}`, /run/);
+    assert.match(`${stdout}${stderr}`, /Masters run that share the journal/);
     assert.deepEqual(readdirSync(shared).sort(), before);
   });
 

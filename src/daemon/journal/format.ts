@@ -20,12 +20,13 @@ import { TIER_KEYS, WorkerKeys } from "../../conf/worker_keys.ts";
 import { isFormatUnfinished } from "../../journal/members/journal_folder.ts";
 import { formatJournal } from "../../journal/tools/journal_format.ts";
 import { crc32c } from "../../kernels/fallback.ts";
+import { lockLmdb } from "../../kv/lmdb_lock.ts";
 import { requireCacheAlone } from "../../local/state_folders.ts";
 import type { JournalContent } from "../../shell/hosts/process_commands.ts";
 import { lockFolders } from "../../worker/folder_locks.ts";
 import { makeFolder } from "../../world/folders.ts";
 import { nodeWorld } from "../../world/node_world.ts";
-import { DISKS_FILE, METASTORE_FILE } from "./metastore_files.ts";
+import { metadataFiles } from "./metastore_files.ts";
 import { formatSharedJournal, lookAtShared } from "./shared_journal.ts";
 
 /** Whether a host name is this machine, as far as can be decided without a name server. */
@@ -63,15 +64,28 @@ export async function formatMaster(
   mayErase = true,
 ): Promise<readonly string[]> {
   rootUnderStore(configuration);
+  const metastore = configuration.get(MasterKeys.metastoreDir);
+  // A master may run with this metadata and another journal. The lock is not held on, since the
+  // two may share a folder, in which the journal allows no other file.
+  withMetastore(metastore, () => {});
   const folder = hasSharedJournal(configuration)
     ? await formatSharedJournal(configuration, nodeWorld(), mayErase)
     : await formatEmbedded(configuration, nowMs);
-  const metastore = configuration.get(MasterKeys.metastoreDir);
-  // Disks belong to the host: one that is missing now must be missed afterwards, too.
-  for (const name of existsSync(metastore) ? readdirSync(metastore) : [])
-    if (METASTORE_FILE.test(name) && name !== DISKS_FILE)
-      rmSync(join(metastore, name), { force: true });
+  withMetastore(metastore, () => {
+    for (const name of metadataFiles(metastore)) rmSync(join(metastore, name), { force: true });
+  });
   return [folder, metastore];
+}
+
+/** Does something under the lock of a folder with metadata, if that exists. */
+function withMetastore(folder: string, action: () => void): void {
+  if (!existsSync(folder)) return;
+  const unlock = lockLmdb(folder);
+  try {
+    action();
+  } finally {
+    unlock();
+  }
 }
 
 async function formatEmbedded(configuration: Configuration, nowMs: number): Promise<string> {

@@ -13,20 +13,12 @@
  * Builds that do not know `journal.incarnation` leave it in place.
  * @module
  */
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from "node:fs";
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { hex64 } from "../../journal/api/member_ids.ts";
 import { nodeFileSystem } from "../../journal/log/file_system.ts";
-import { LMDB_LOCK, lockLmdb } from "../../kv/lmdb_lock.ts";
-import { DISKS_FILE, METASTORE_FILE } from "./metastore_files.ts";
+import { lockLmdb } from "../../kv/lmdb_lock.ts";
+import { metadataFiles } from "./metastore_files.ts";
 
 const GROUP_FILE = "journal.group";
 const INCARNATION_FILE = "journal.incarnation";
@@ -98,10 +90,9 @@ export function bindMetastore(folder: string, owner: MetastoreOwner): string | n
 }
 
 function setAside(folder: string, id: string): string | null {
-  const names = readdirSync(folder)
-    // Disks belong to the host, not to a journal.
-    .filter((name) => METASTORE_FILE.test(name) && name !== LMDB_LOCK && name !== DISKS_FILE)
-    .sort((one, other) => MOVED_LAST.indexOf(one) - MOVED_LAST.indexOf(other));
+  const names = metadataFiles(folder).sort(
+    (one, other) => MOVED_LAST.indexOf(one) - MOVED_LAST.indexOf(other),
+  );
   if (!names.includes(ROWS_FILE)) return null;
   const aside = join(folder, `other-journal-${id}`);
   mkdirSync(aside, { recursive: true });
