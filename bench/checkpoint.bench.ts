@@ -32,15 +32,11 @@ import { createMasterState, type MasterState } from "../src/master/commands/stat
 import { idsRow } from "../src/master/model/cluster_rows.ts";
 import {
   type DirectoryInode,
-  dentryKey,
-  dentryValue,
   type FileInode,
-  IDS_KEY,
-  idKey,
   inodeRow,
   STORE_SCHEMA_VERSION,
-  TABLE,
 } from "../src/master/model/inode.ts";
+import { dentryKey, dentryValue, IDS_KEY, idKey, TABLE } from "../src/master/model/row_keys.ts";
 import { nodeWorld } from "../src/world/node_world.ts";
 import { createFile, FIRST_COMMANDS, Log } from "./commands.ts";
 import { type BenchResult, type BenchTarget, numberFlag, percentile, report } from "./harness.ts";

@@ -6,7 +6,7 @@ import { isRockpoolError } from "../../common/errors.ts";
 import type { Path } from "../../common/path.ts";
 import { crc32c } from "../../kernels/fallback.ts";
 import { Replica, through } from "../commands/state_fixture.ts";
-import { NAMESPACE_KEYS, POSITION_KEY, TABLE } from "../model/inode.ts";
+import { NAMESPACE_KEYS, POSITION_KEY, TABLE } from "../model/row_keys.ts";
 import { CREATE_FILE, FakeWorld, until } from "../namespace/master_fixture.ts";
 import { BackupReader, BackupWriter, digestText, isTrailer, verifyBackup } from "./backup_file.ts";
 import { backupOf, MemoryFile, namespaceRows, smallBackup, usedReplica } from "./backup_fixture.ts";

@@ -35,8 +35,8 @@ import {
 import { RockpoolError } from "../../common/errors.ts";
 import { crc32c } from "../../kernels/fallback.ts";
 import type { KeyValue } from "../../kv/kv.ts";
-import { TABLE } from "../model/inode.ts";
 import { checkRow } from "../model/row_check.ts";
+import { TABLE } from "../model/row_keys.ts";
 
 const MAGIC = "RPBACKUP";
 const VERSION = 1;

@@ -19,7 +19,8 @@ import {
 import { createMasterState } from "../commands/state_machine.ts";
 import { createMaster, list, REMOVE, rejects } from "../leader/ufs_fixture.ts";
 import { type Command, encodeEntry } from "../model/command.ts";
-import { idKey, STORE_SCHEMA_VERSION, TABLE } from "../model/inode.ts";
+import { STORE_SCHEMA_VERSION } from "../model/inode.ts";
+import { idKey, TABLE } from "../model/row_keys.ts";
 import {
   at,
   CREATE_DIRECTORY,

@@ -9,7 +9,7 @@ import type { KeyValue, KeyValueReader } from "../../kv/kv.ts";
 import type { World } from "../../world/ports.ts";
 import { Turns } from "../../world/turns.ts";
 import type { MasterState } from "../commands/state_machine.ts";
-import { NAMESPACE_KEYS } from "../model/inode.ts";
+import { NAMESPACE_KEYS } from "../model/row_keys.ts";
 import { type BackupTrailer, RowDigest } from "./backup_file.ts";
 
 /** Rows that are read and hashed in a millisecond or two. */

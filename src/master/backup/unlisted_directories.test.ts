@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ROOT_INODE_ID } from "../../common/ids.ts";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
-import { idKey, inodeRow, TABLE } from "../model/inode.ts";
+import { inodeRow } from "../model/inode.ts";
+import { idKey, TABLE } from "../model/row_keys.ts";
 import { unlisted } from "./unlisted_directories.ts";
 
 test("unlisted() gives directories that an older build has restored the mark of others", () => {

@@ -5,8 +5,9 @@
  * @module
  */
 import type { KeyValue } from "../../kv/kv.ts";
-import { inodeRow, isFileRow, TABLE } from "../model/inode.ts";
+import { inodeRow, isFileRow } from "../model/inode.ts";
 import { listedBefore, wasListedBefore } from "../model/listed_before.ts";
+import { TABLE } from "../model/row_keys.ts";
 
 /** The same row, but that of a directory says that its under store may have further children. */
 export function unlisted(row: KeyValue): KeyValue {

@@ -11,8 +11,9 @@ import { unreachable } from "../../common/invariant.ts";
 import type { KeyValueReader } from "../../kv/kv.ts";
 import type { OperationId } from "../model/api.ts";
 import type { Command, JournalEntry } from "../model/command.ts";
-import { type ApplyValue, type DedupeRow, dedupeKey, dedupeRow } from "../model/inode.ts";
+import { type ApplyValue, type DedupeRow, dedupeRow } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
+import { dedupeKey } from "../model/row_keys.ts";
 import { adoptRules } from "../model/rules.ts";
 import {
   checkRename,

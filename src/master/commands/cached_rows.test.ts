@@ -4,8 +4,8 @@ import type { InodeId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
 import { MemoryKeyValueStore } from "../../kv/memory_kv.ts";
 import type { Command, CommandOf } from "../model/command.ts";
-import { dentryKey, dentryValue } from "../model/inode.ts";
 import { NamespaceView, targetOf } from "../model/inode_tree.ts";
+import { dentryKey, dentryValue } from "../model/row_keys.ts";
 import { noting, TreeCache } from "../model/tree_cache.ts";
 import { INITIALIZE, mountCommand, Replica } from "./state_fixture.ts";
 

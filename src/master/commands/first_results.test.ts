@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Path } from "../../common/path.ts";
-import { dedupeKey } from "../model/inode.ts";
 import { resultOrderRow } from "../model/result_order.ts";
+import { dedupeKey } from "../model/row_keys.ts";
 import { RULES } from "../model/rules.ts";
 import { checkRows, INITIALIZE, Replica } from "./state_fixture.ts";
 

@@ -8,9 +8,10 @@
  * @module
  */
 import type { KeyValueReader } from "../../kv/kv.ts";
-import { type DedupeRow, dedupeRow, idKey, TABLE } from "../model/inode.ts";
+import { type DedupeRow, dedupeRow } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { resultOrderRow } from "../model/result_order.ts";
+import { idKey, TABLE } from "../model/row_keys.ts";
 
 /** How much the clocks of leaders may differ. */
 const SKEW_MS = 30_000;

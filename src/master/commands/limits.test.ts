@@ -10,7 +10,8 @@ import {
 } from "../../common/limits.ts";
 import type { Path } from "../../common/path.ts";
 import { createMaster, rejects, root } from "../leader/ufs_fixture.ts";
-import { pathConfigurationKey, pathConfigurationRow } from "../model/inode.ts";
+import { pathConfigurationRow } from "../model/inode.ts";
+import { pathConfigurationKey } from "../model/row_keys.ts";
 import {
   at,
   CREATE_DIRECTORY,

@@ -9,7 +9,8 @@ import { RockpoolError } from "../../common/errors.ts";
 import { CONFIGURED_PATH_BYTES_MAX } from "../../common/limits.ts";
 import { byteLengthOf } from "../../common/path.ts";
 import type { CommandOf } from "../model/command.ts";
-import { pathConfigurationKey, pathConfigurationRow } from "../model/inode.ts";
+import { pathConfigurationRow } from "../model/inode.ts";
+import { pathConfigurationKey } from "../model/row_keys.ts";
 import { type ChangeContext, type CheckContext, NOTHING, type Outcome } from "./context.ts";
 
 /** Limits, since clients fetch the whole table when they start. */

@@ -6,7 +6,7 @@
  * @module
  */
 import type { CommandOf } from "../model/command.ts";
-import { type Inode, idKey } from "../model/inode.ts";
+import type { Inode } from "../model/inode.ts";
 import { lastOf } from "../model/inode_tree.ts";
 import { checkSuperuser } from "../model/permissions.ts";
 import {
@@ -18,6 +18,7 @@ import {
   userKey,
   userQuota,
 } from "../model/quota.ts";
+import { idKey } from "../model/row_keys.ts";
 import {
   type ChangeContext,
   type CheckContext,

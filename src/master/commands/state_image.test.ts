@@ -10,7 +10,8 @@ import type { KeyValueStore } from "../../kv/kv.ts";
 import { openLmdb } from "../../kv/lmdb_kv.ts";
 import { MemoryKeyValueStore } from "../../kv/memory_kv.ts";
 import { namespaceRows, usedReplica } from "../backup/backup_fixture.ts";
-import { POSITION_KEY, positionRow, STORE_SCHEMA_VERSION } from "../model/inode.ts";
+import { positionRow, STORE_SCHEMA_VERSION } from "../model/inode.ts";
+import { POSITION_KEY } from "../model/row_keys.ts";
 import { through } from "./state_fixture.ts";
 import { createMasterState, type MasterState } from "./state_machine.ts";
 

@@ -18,10 +18,11 @@ import type { CommittedEntry, StateMachine } from "../../journal/api/journal_sys
 import type { KeyValueReader, KeyValueStore, KeyValueTransaction } from "../../kv/kv.ts";
 import type { StatePosition } from "../../raft/messages.ts";
 import { type Command, decodeEntry } from "../model/command.ts";
-import { type Inode, POSITION_KEY, positionRow, STORE_SCHEMA_VERSION } from "../model/inode.ts";
+import { type Inode, positionRow, STORE_SCHEMA_VERSION } from "../model/inode.ts";
 import { NamespaceEditor } from "../model/inode_editor.ts";
 import { NamespaceView } from "../model/inode_tree.ts";
 import { asksForCopies } from "../model/replication_index.ts";
+import { POSITION_KEY } from "../model/row_keys.ts";
 import { extendIndexes, indexProgress, putIndexProgress } from "../model/store_indexes.ts";
 import { noting, TreeCache } from "../model/tree_cache.ts";
 import {

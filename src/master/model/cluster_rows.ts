@@ -1,6 +1,6 @@
 /**
  * Rows about ids and restores. They belong to this cluster, not to the namespace, and are no part
- * of backups; see inode.ts.
+ * of backups; see row_keys.ts.
  * @module
  */
 import { bytes, row, struct, uint } from "../../common/codec.ts";

@@ -16,14 +16,10 @@ import { type IdsRow, idsRow, type RestoreRow, restoreRow } from "./cluster_rows
 import { blockIdsOf } from "./file_blocks.ts";
 import {
   type DirectoryInode,
-  dentryKey,
-  dentryValue,
   type FileInode,
-  IDS_KEY,
   type Inode,
   type IntentAction,
   type IntentRow,
-  idKey,
   inodeRow,
   intentRow,
   lengthRow,
@@ -31,16 +27,22 @@ import {
   mountRow,
   type PersistRow,
   persistRow,
-  RESTORE_KEY,
-  STATE_KEY,
   type StateRow,
   stateRow,
-  TABLE,
 } from "./inode.ts";
 import { EMPTY_STATE, type InodeOverlay, NamespaceView } from "./inode_tree.ts";
 import type { MountTable } from "./mount_table.ts";
 import { FOLDER_QUOTAS, putQuota, type Quota } from "./quota.ts";
 import { asksForCopies, forgetCopies, noteCopies } from "./replication_index.ts";
+import {
+  dentryKey,
+  dentryValue,
+  IDS_KEY,
+  idKey,
+  RESTORE_KEY,
+  STATE_KEY,
+  TABLE,
+} from "./row_keys.ts";
 import type { TreeCache } from "./tree_cache.ts";
 import { moveTtlEnd, ttlEndOf } from "./ttl_index.ts";
 import { COUNT_ANEW, UsageEditor, type UsageProgress, usageProgressFor } from "./usage_index.ts";

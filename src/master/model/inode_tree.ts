@@ -9,34 +9,36 @@ import { byteLengthOf, childOf, namesOf, type Path, ROOT_PATH } from "../../comm
 import type { KeyValueReader } from "../../kv/kv.ts";
 import { type IdsRow, idsRow, type RestoreRow, restoreRow } from "./cluster_rows.ts";
 import {
-  dentryKey,
-  IDS_KEY,
   type Inode,
   type IntentRow,
-  idKey,
-  idOfDentryValue,
-  idOfKey,
   inodeRow,
   intentRow,
   lengthRow,
   type MountRow,
   mountRow,
   NO_PARENT,
-  nameOfDentryKey,
   type PathConfigurationRow,
   type PersistRow,
-  pathConfigurationKey,
   pathConfigurationRow,
-  pathOfConfigurationKey,
   persistRow,
-  RESTORE_KEY,
-  STATE_KEY,
   type StateRow,
   stateRow,
-  TABLE,
 } from "./inode.ts";
 import { MountTable } from "./mount_table.ts";
 import { type FileWithCopies, filesWithCopies } from "./replication_index.ts";
+import {
+  dentryKey,
+  IDS_KEY,
+  idKey,
+  idOfDentryValue,
+  idOfKey,
+  nameOfDentryKey,
+  pathConfigurationKey,
+  pathOfConfigurationKey,
+  RESTORE_KEY,
+  STATE_KEY,
+  TABLE,
+} from "./row_keys.ts";
 import { rulesOf } from "./rules.ts";
 import type { TreeCache } from "./tree_cache.ts";
 

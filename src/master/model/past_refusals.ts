@@ -12,7 +12,7 @@
  */
 import { row, struct, text, uint } from "../../common/codec.ts";
 import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
-import { idKey } from "./inode.ts";
+import { idKey } from "./row_keys.ts";
 
 export const PAST_REFUSALS = 0xfc;
 /** A refusal is kept for an hour, and at least until so many later intents were made. */

@@ -13,7 +13,7 @@ import { ByteWriter } from "../../common/bytes.ts";
 import { nullable, row, struct, uint, type ValueOf } from "../../common/codec.ts";
 import type { InodeId } from "../../common/ids.ts";
 import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
-import { idKey, idOfKey } from "./inode.ts";
+import { idKey, idOfKey } from "./row_keys.ts";
 
 export const FOLDER_QUOTAS = 0x0f;
 export const USER_QUOTAS = 0x10;

@@ -12,7 +12,8 @@
 import { RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
-import { type FileInode, type Inode, idKey, idOfKey } from "./inode.ts";
+import type { FileInode, Inode } from "./inode.ts";
+import { idKey, idOfKey } from "./row_keys.ts";
 
 export const COPIES_TABLE = 0xf5;
 const HOLDS = Uint8Array.of(1);

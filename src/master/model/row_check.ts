@@ -1,6 +1,6 @@
 /**
- * Checks rows of a backup before they are restored: key and value must have the form that inode.ts
- * describes.
+ * Checks rows of a backup before they are restored: key and value must have the form that
+ * row_keys.ts and inode.ts describe.
  *
  * Pure. Checks each row by itself, not whether the rows are consistent with each other.
  * @module
@@ -9,21 +9,18 @@ import { DecodeError } from "../../common/bytes.ts";
 import {
   dedupeRow,
   type Inode,
-  idOfKey,
   inodeRow,
   intentRow,
   lengthRow,
   mountRow,
-  nameOfDentryKey,
   pathConfigurationRow,
-  pathOfConfigurationKey,
   persistRow,
   stateRow,
-  TABLE,
 } from "./inode.ts";
 import { PERSIST_WAITS } from "./persist_wait_index.ts";
 import { FOLDER_QUOTAS, quotaRow, USER_QUOTAS, userOfKey } from "./quota.ts";
 import { resultOrderRow } from "./result_order.ts";
+import { idOfKey, nameOfDentryKey, pathOfConfigurationKey, TABLE } from "./row_keys.ts";
 
 const ID_KEY_BYTES = 9;
 const ID_BYTES = 8;

@@ -18,8 +18,9 @@ import { decode, encode, oneOf, struct, uint, type ValueOf } from "../../common/
 import type { InodeId } from "../../common/ids.ts";
 import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
 import { inodeId } from "./command.ts";
-import { idKey, inodeRow, TABLE } from "./inode.ts";
+import { inodeRow } from "./inode.ts";
 import { asksForCopies, COPIES_TABLE, noteCopies } from "./replication_index.ts";
+import { idKey, TABLE } from "./row_keys.ts";
 import { moveTtlEnd, TTL_TABLE, ttlEndOf } from "./ttl_index.ts";
 
 const PROGRESS_KEY = Uint8Array.of(0xf4);

@@ -9,8 +9,8 @@
 import type { InodeId } from "../../common/ids.ts";
 import type { KeyValueTransaction } from "../../kv/kv.ts";
 import type { RestoreRow } from "./cluster_rows.ts";
-import { idOfKey, nameOfDentryKey, TABLE } from "./inode.ts";
 import type { MountTable } from "./mount_table.ts";
+import { idOfKey, nameOfDentryKey, TABLE } from "./row_keys.ts";
 import { RULES_TABLE } from "./rules.ts";
 
 /** About 100 B each. When there are more, all are forgotten; a miss costs only a read of a row. */

@@ -22,8 +22,9 @@ import { decode, encode, oneOf, struct, u64, uint, type ValueOf } from "../../co
 import type { InodeId } from "../../common/ids.ts";
 import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
 import { inodeId } from "./command.ts";
-import { type Inode, idKey, inodeRow, NO_PARENT, TABLE } from "./inode.ts";
+import { type Inode, inodeRow, NO_PARENT } from "./inode.ts";
 import { hasQuotas, QUOTA_USER_CHARS_MAX, userKey } from "./quota.ts";
+import { idKey, TABLE } from "./row_keys.ts";
 
 const FOLDERS = 0xf9;
 const USERS = 0xfa;

@@ -12,8 +12,9 @@ import type { BlockId, InodeId } from "../../common/ids.ts";
 import type { KeyValueReader } from "../../kv/kv.ts";
 import type { Clock, Timer, Timers } from "../../world/ports.ts";
 import { blockIdsOf } from "../model/file_blocks.ts";
-import { type FileInode, idKey, inodeRow, TABLE } from "../model/inode.ts";
+import { type FileInode, inodeRow } from "../model/inode.ts";
 import { isHeld } from "../model/replication_index.ts";
+import { idKey, TABLE } from "../model/row_keys.ts";
 
 /** About two milliseconds of work. */
 const SLICE_ROWS = 250;

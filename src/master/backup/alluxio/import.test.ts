@@ -15,7 +15,8 @@ import {
   InodeFileEntry,
   type InodeFileEntryInit,
 } from "../../../proto/gen/alluxio_journal.ts";
-import { type Inode, inodeRow, mountRow, stateRow, TABLE } from "../../model/inode.ts";
+import { type Inode, inodeRow, mountRow, stateRow } from "../../model/inode.ts";
+import { TABLE } from "../../model/row_keys.ts";
 import { FakeWorld } from "../../namespace/master_fixture.ts";
 import { BackupReader, digestText, isTrailer } from "../backup_file.ts";
 import { MemoryFile } from "../backup_fixture.ts";

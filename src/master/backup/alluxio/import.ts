@@ -40,24 +40,26 @@ import {
 import type { World } from "../../../world/ports.ts";
 import { Turns } from "../../../world/turns.ts";
 import {
-  dentryKey,
-  dentryValue,
   type Inode,
-  idKey,
-  idOfKey,
   inodeRow,
   isFileRow,
   lengthRow,
   type MountRow,
   mountRow,
-  pathConfigurationKey,
   pathConfigurationRow,
-  STATE_KEY,
   STORE_SCHEMA_VERSION,
   stateRow,
-  TABLE,
 } from "../../model/inode.ts";
 import { persistWaitKey } from "../../model/persist_wait_index.ts";
+import {
+  dentryKey,
+  dentryValue,
+  idKey,
+  idOfKey,
+  pathConfigurationKey,
+  STATE_KEY,
+  TABLE,
+} from "../../model/row_keys.ts";
 import { type BackupSink, type BackupSummary, BackupWriter } from "../backup_file.ts";
 import { GAP } from "../first_new_id.ts";
 import { type DirectoryPlace, DirectoryTable } from "./directory_table.ts";
