@@ -10,7 +10,13 @@ import { RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import type { CommandOf } from "../model/command.ts";
-import { type Inode, type IntentAction, NO_PARENT, versionsInStore } from "../model/inode.ts";
+import {
+  type Inode,
+  type IntentAction,
+  isStored,
+  NO_PARENT,
+  versionsInStore,
+} from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { lastOf } from "../model/inode_tree.ts";
 import { listedBefore, wasListedBefore } from "../model/listed_before.ts";
@@ -155,10 +161,6 @@ export function distrust(editor: NamespaceEditor, directoryId: InodeId): void {
   editor.put(
     editor.view.rules() >= 4 ? listedBefore(directory) : { ...directory, isListed: false },
   );
-}
-
-function isStored(inode: Inode): boolean {
-  return inode.isInUfs || versionsInStore(inode).length > 0;
 }
 
 /**

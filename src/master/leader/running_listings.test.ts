@@ -11,7 +11,7 @@ const ENDED = { ttlMs: 1, ttlAction: "DELETE_ALLUXIO" } as const;
 const FIRST = Array.from({ length: LIST_BATCH }, (_, n) => `/d/a${String(n).padStart(5, "0")}`);
 
 /** Begins a recursive listing of /d, and stops before the path whose time to live then ends. */
-async function stoppedBefore(ending: string) {
+async function stoppedBefore(ending: string, { isBeingReplaced = false } = {}) {
   const master = createMaster();
   const { fileSystem, world, events } = master;
   for (const path of [...FIRST, "/d/sub/f", "/d/z", "/other"]) master.put(path);
@@ -21,6 +21,10 @@ async function stoppedBefore(ending: string) {
   const batches = fileSystem.listStatus(root, at("/d"), { ...LIST, isRecursive: true });
   const listing = batches[Symbol.asyncIterator]();
   const paths = ((await listing.next()).value ?? []).map(({ path }: { path: string }) => path);
+  if (isBeingReplaced) {
+    const options = { ...CREATE_FILE, isOverwrite: true, isAsyncPersist: true };
+    await fileSystem.createFile(root, at(ending), options);
+  }
   for (const path of [ending, "/other"])
     await fileSystem.setAttribute(root, at(path), { ...NO_CHANGE, ...ENDED });
   const expired = () => events.flatMap((one) => (one.kind === "ttlExpired" ? one.path : []));
@@ -42,6 +46,15 @@ for (const ending of ["/d/z", "/d/sub"])
     assert.deepEqual(expired().toSorted(), ["/d/zz-cached", "/other"]);
     await untilExpired(ending);
   });
+
+test("DELETE_ALLUXIO of an unfinished new version waits for a listing, too", async () => {
+  const stopped = await stoppedBefore("/d/z", { isBeingReplaced: true });
+  const { listing, paths, untilExpired } = stopped;
+  for await (const batch of { [Symbol.asyncIterator]: () => listing })
+    paths.push(...batch.map(({ path }) => path));
+  assert.deepEqual(paths.slice(LIST_BATCH), ["/d/sub", "/d/sub/f", "/d/z"]);
+  await untilExpired("/d/z");
+});
 
 test("a listing that is given up holds nothing back", async () => {
   const { listing, expired, untilExpired } = await stoppedBefore("/d/z");

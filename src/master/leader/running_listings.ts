@@ -4,6 +4,7 @@
  * @module
  */
 import type { InodeId } from "../../common/ids.ts";
+import { isStored } from "../model/inode.ts";
 import type { Listed, Loading, Prepared } from "../model/listing.ts";
 
 export type RunningListing = {
@@ -51,7 +52,7 @@ export class RunningListings {
   ): Promise<void> {
     const listings = [...this.#listings];
     const unlisted = listed.filter(
-      ({ inode }) => !inode.isInUfs || !listings.some((entered) => entered.has(inode.parentId)),
+      ({ inode }) => !isStored(inode) || !listings.some((entered) => entered.has(inode.parentId)),
     );
     if (unlisted.length === 0) return;
     const directoryIds = new Set(unlisted.map(({ inode }) => inode.parentId));

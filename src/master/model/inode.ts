@@ -400,6 +400,11 @@ export function versionsInStore(inode: Inode): readonly StoreVersion[] {
   return isInUfs ? [{ ufsFingerprint, lengthBytes }, ...replaces] : replaces;
 }
 
+/** Whether the under store has the inode, or a version that it is to replace. */
+export function isStored(inode: Inode): boolean {
+  return inode.isInUfs || versionsInStore(inode).length > 0;
+}
+
 export function isMove(action: IntentAction): action is MoveAction {
   return "toUfsPath" in action;
 }
