@@ -17,3 +17,8 @@ test("an empty file with a target is a link, as it was stored by every version",
     assert.equal(typeOf(file), 0o100000);
   }
 });
+
+test("so is a file that holds its target", () => {
+  assert.deepEqual(linkTargetOf(fileWith("rockpool.link", 4)), Buffer.from("../a"));
+  assert.equal(linkTargetOf(fileWith("color", 4)), null);
+});

@@ -1,6 +1,7 @@
 /**
- * Symbolic links. The cluster has none, so a link is an empty file with its target in the extended
- * attribute `rockpool.link`, as UTF-8. Other clients see an empty file.
+ * Symbolic links. The cluster has none, so a link is a file with its target in the extended
+ * attribute `rockpool.link`, as UTF-8. The file has the same bytes, since under stores and copies
+ * keep no attributes; it may also be empty.
  *
  * Pure.
  * @module
@@ -13,7 +14,8 @@ export const LINK_ATTRIBUTE = "rockpool.link";
 /** Null for what is no link. */
 export function linkTargetOf({ xattr, lengthBytes }: FileStatus): Uint8Array | null {
   const target = xattr.get(LINK_ATTRIBUTE);
-  return target === undefined || lengthBytes > 0 ? null : target;
+  if (target === undefined) return null;
+  return lengthBytes === 0 || lengthBytes === target.length ? target : null;
 }
 
 export function typeOf(status: FileStatus): FileType {

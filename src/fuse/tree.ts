@@ -153,7 +153,7 @@ export class Tree {
     const path = this.#view.childPath(parent, name);
     const xattr = new Map([[LINK_ATTRIBUTE, Buffer.from(target)]]);
     await this.#view.as(caller, (files) =>
-      files.writeFile(path, "", { isRecursive: false, xattr }),
+      files.writeFile(path, target, { isRecursive: false, xattr }),
     );
     this.#view.changed(parent);
     return this.#view.lookup(parent, name, caller);
