@@ -2,8 +2,9 @@
  * Compares a tree with its store before a program copies it to another one. `mv` lists it again to
  * remove it, and would take what only that listing shows.
  *
- * The program waits in its first listing, not in the refused rename. No signal ends a rename, and
- * during one the kernel stops all others between directories, and listings of both parents.
+ * The program waits when it opens the directory. During a rename, the kernel stops all others
+ * between directories, and listings of both parents. A failed readdir(3) looks like the end of the
+ * directory to BusyBox, whose `mv` would copy nothing and remove everything.
  * @module
  */
 import type { Node } from "./nodes.ts";
@@ -25,7 +26,7 @@ export class CopiedTrees {
     this.#refusals.set(node, { uid, comparison: null });
   }
 
-  /** Called before a directory is listed. @throws FuseError when the comparison fails */
+  /** Called before a directory is opened. @throws FuseError when the comparison fails */
   async compare(node: Node, caller: Caller): Promise<void> {
     const refusal = this.#refusals.get(node);
     if (refusal?.uid !== caller.uid) return;

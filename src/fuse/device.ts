@@ -24,7 +24,15 @@ const NOBODY_WAITS = new Set(["ENOENT", "ENODEV"]);
 
 /** Requests that a program may give up. */
 const GIVEN_UP: ReadonlySet<string> = new Set([
-  ...["read", "getAttributes", "readDirectory", "statistics", "access", "flush", "fsync"],
+  ...["read", "getAttributes", "readDirectory", "statistics", "access", "fsync"],
+]);
+/**
+ * Requests that only a program which is asked to end gives up, and the error that it gets. A close
+ * cannot be repeated, and programs take its EINTR for success. Few repeat an opendir(3).
+ */
+const GIVEN_UP_TO_END: ReadonlyMap<string, number> = new Map([
+  ["flush", constants.errno.EIO],
+  ["openDirectory", constants.errno.EINTR],
 ]);
 /**
  * A signal ends a request only after this time. Some programs get signals all the time, and do not
@@ -37,8 +45,8 @@ export class FuseDevice {
   readonly #handle: (request: FuseRequest) => void;
   readonly #ended: PromiseWithEnd = promiseWithEnd();
   #readers = 0;
-  /** Requests without an answer that may be given up. For a flush: the thread that closes. */
-  readonly #pending = new Map<number, number | null>();
+  /** Requests without an answer that may be given up, and the threads that wait. */
+  readonly #pending = new Map<number, { readonly kind: string; readonly pid: number }>();
 
   /**
    * @param descriptor of /dev/fuse, with a mount that belongs to it
@@ -76,26 +84,23 @@ export class FuseDevice {
       this.send(unique, statusAnswer(unique, fuseErrorOf(error).errno));
       return;
     }
-    const { operation, unique } = request;
-    if (GIVEN_UP.has(operation.kind))
-      this.#pending.set(unique, operation.kind === "flush" ? request.pid : null);
+    const { operation, unique, pid } = request;
+    const { kind } = operation;
+    if (GIVEN_UP.has(kind) || GIVEN_UP_TO_END.has(kind)) this.#pending.set(unique, { kind, pid });
     if (operation.kind === "interrupt") this.#interrupt(operation.unique);
     else this.#handle(request);
   }
 
-  /**
-   * Ctrl-C ends a program that waits for a cluster without a leader. A close cannot be repeated,
-   * and programs take its EINTR for success, so it goes on after other signals.
-   */
+  /** Ctrl-C ends a program that waits for a cluster without a leader, or for a store. */
   #interrupt(unique: number): void {
     if (!this.#pending.has(unique)) return;
     setTimeout(() => {
-      const closer = this.#pending.get(unique);
-      if (closer === undefined) return;
+      const waiting = this.#pending.get(unique);
+      if (waiting === undefined) return;
+      const errno = GIVEN_UP_TO_END.get(waiting.kind);
       // The kernel tells only of the first signal.
-      if (closer !== null && !isAskedToEnd(closer)) return this.#interrupt(unique);
-      const { EINTR, EIO } = constants.errno;
-      this.send(unique, statusAnswer(unique, closer === null ? EINTR : EIO));
+      if (errno !== undefined && !isAskedToEnd(waiting.pid)) return this.#interrupt(unique);
+      this.send(unique, statusAnswer(unique, errno ?? constants.errno.EINTR));
     }, GIVE_UP_AFTER_MS).unref();
   }
 

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import type { UserClients } from "../client/user_clients.ts";
+import { RockpoolError } from "../common/errors.ts";
 import { ROOT_PATH } from "../common/path.ts";
 import type { Accounts } from "./accounts.ts";
 import { Directories } from "./directories.ts";
@@ -35,7 +36,13 @@ function entriesOf(answer: Uint8Array) {
 /** A mount that shows these children of its root. */
 function mounted(children: readonly FileStatus[]) {
   const asked = { pages: 0, statuses: 0 };
+  const store = { isAway: false, compared: [] as string[] };
   const files = {
+    async *listStatus(path: string) {
+      if (store.isAway) throw new RockpoolError("UNAVAILABLE", "The store is away");
+      store.compared.push(path);
+      yield* children;
+    },
     getStatus: async () => {
       asked.statuses += 1;
       return statusOf("", 1, true);
@@ -53,7 +60,7 @@ function mounted(children: readonly FileStatus[]) {
   const accounts = { users: ids, groups: ids } as unknown as Accounts;
   const nodes = new Nodes(ROOT_PATH, statusOf("", 1, true));
   const view = new View({ nodes, clients, accounts, ownUser: "root", validMs: 60_000 });
-  return { asked, nodes, view, directories: new Directories(view) };
+  return { asked, store, nodes, view, directories: new Directories(view) };
 }
 
 test("a directory that is listed again and again is asked for once, until the mount changes something", async () => {
@@ -79,6 +86,14 @@ test("a directory that is listed again and again is asked for once, until the mo
   assert.deepEqual(await names({ ...CALLER, uid: 7 }), ["a", "b", "c", "d"]);
   children.push(statusOf("e", 6));
   assert.deepEqual(await names({ ...CALLER, uid: 7 }, true), ["a", "b", "c", "d", "e"]);
+});
+
+test("a tree that cannot be compared for a move fails to open, and only once", async () => {
+  const { store, nodes, view, directories } = mounted([]);
+  store.isAway = true;
+  view.copiedTrees.note(nodes.root, CALLER);
+  await assert.rejects(directories.open(nodes.root, CALLER), { code: "EIO" });
+  await directories.open(nodes.root, CALLER);
 });
 
 test("a directory that was opened early shows what the mount has changed until it is read", async () => {

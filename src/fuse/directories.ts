@@ -92,8 +92,9 @@ export class Directories {
     this.#view = view;
   }
 
-  /** @throws FuseError EACCES */
+  /** @throws FuseError EACCES; EIO when a tree cannot be compared for its move */
   async open(node: Node, caller: Caller): Promise<number> {
+    await this.#view.copiedTrees.compare(node, caller);
     if (this.#recentOf(node, caller) === null) {
       const path = this.#view.nodes.pathOf(node);
       const askedAt = this.#view.changeCount;
@@ -120,7 +121,6 @@ export class Directories {
     const opened = this.#open.get(request.handle);
     if (opened === undefined) throw new FuseError("EBADF");
     const { node } = opened;
-    if (opened.run === null) await this.#view.copiedTrees.compare(node, caller);
     // A program that begins anew wants to see what has changed.
     if (opened.run === null) opened.run = this.#recentOf(node, caller) ?? this.#begin(node, caller);
     else if (request.offset === 0) opened.run = this.#begin(node, caller);
