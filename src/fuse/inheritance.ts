@@ -14,13 +14,13 @@ export function copyRules({ ttlMs, ttlAction, replicationMin, replicationMax }: 
 
 /** The new version belongs to whom the old one belonged, if this user may give it away. */
 export async function inherit(upload: Upload, old: FileStatus): Promise<void> {
-  const { files, status, path } = upload;
+  const { files, path } = upload;
   const { acl, isPinned, mode, ttlMs, ttlAction } = old;
   const xattr = keptXattr(old.xattr);
-  // Others may have changed that of either file since the upload began.
+  // Others may have changed either file since the upload began.
   const now = await files.getStatus(path, { syncIntervalMs: -1 });
   const hasOtherTtl = ttlMs !== now.ttlMs || (ttlMs >= 0 && ttlAction !== now.ttlAction);
-  if (isPinned || hasOtherTtl || xattr.size > 0 || mode !== status.mode)
+  if (isPinned || hasOtherTtl || xattr.size > 0 || mode !== now.mode)
     await upload.setAttribute({
       // To unpin a file would also take its minimum number of copies.
       ...(isPinned ? { isPinned } : {}),
@@ -28,7 +28,7 @@ export async function inherit(upload: Upload, old: FileStatus): Promise<void> {
       ...{ mode, xattr },
     });
   if (acl.length > 0) await files.setAcl(path, { action: "MODIFY", entries: acl });
-  if (old.owner === status.owner && old.group === status.group) return;
+  if (old.owner === now.owner && old.group === now.group) return;
   try {
     await files.setAttribute(path, { owner: old.owner, group: old.group });
   } catch (error) {

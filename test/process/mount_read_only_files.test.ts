@@ -82,6 +82,19 @@ describe("read-only files of a user in a mount", { skip: reasonNotToMount() }, (
     assert.equal((await mounted.files.getStatus("/own/timed/f")).ttlMs, -1);
   });
 
+  test("a new version keeps no mode or owner that only its directory gave it", async () => {
+    await run("sh", wordsOf("mkdir opened; echo old >opened/f"));
+    const { mode, owner } = await mounted.files.getStatus("/own/opened/f");
+    const file = await mounted.open(at("/own/opened/f"), "a");
+    await file.write(Buffer.alloc(2 * 1024 ** 2));
+    assert.equal((await mounted.cluster.cli("fs", "chmod", "-R", "777", "/own/opened")).exit, 0);
+    assert.equal((await mounted.cluster.cli("fs", "chown", "-R", "nobody", "/own/opened")).exit, 0);
+    await mounted.files.setAttribute("/own/opened/f", { mode, owner });
+    await file.close();
+    const now = await mounted.files.getStatus("/own/opened/f");
+    assert.deepEqual([now.mode, now.owner], [mode, owner]);
+  });
+
   test("they appear again after others have removed them", async () => {
     await appendAfter("removed", (path) => mounted.files.delete(path));
   });
