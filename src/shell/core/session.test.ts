@@ -127,6 +127,8 @@ test("a command says which site file it reads when ALLUXIO_CONF_DIR has none", (
   assert.match(toldWith({ ALLUXIO_CONF_DIR: cwd }), /\(ALLUXIO_CONF_DIR\) has no alluxio-site/);
   writeFileSync(join(cwd, "alluxio-env.sh"), "");
   assert.equal(toldWith({ ALLUXIO_CONF_DIR: cwd }), "");
+  writeFileSync(join(cwd, "alluxio-env.sh"), "ALLUXIO_MASTER_HOSTNAME=other");
+  assert.match(toldWith({ ALLUXIO_CONF_DIR: cwd }), /has no alluxio-site/);
   assert.equal(toldWith({ ALLUXIO_CONF_DIR: join(cwd, "data/conf") }), "");
   assert.equal(toldWith({ ALLUXIO_CONF_DIR: join(home, "conf") }), "");
   assert.equal(toldWith({}), "");
@@ -177,8 +179,12 @@ test("-D does not lead from the local cluster to the masters of a third site fil
   const { HOME } = process.env;
   context.after(() => void Object.assign(process.env, { HOME }));
   process.env["HOME"] = user;
-  const loadedFor = (host: string) =>
-    new Session({ ...CONSOLE, cwd: besideCluster() }, [`alluxio.master.hostname=${host}`]).loaded();
+  const loadedFor = (host: string, ...more: string[]) =>
+    new Session({ ...CONSOLE, cwd: besideCluster() }, [
+      `alluxio.master.hostname=${host}`,
+      ...more,
+    ]).loaded();
+  assert.ok(loadedFor("other", "alluxio.master.rpc.addresses=10.0.0.1:19998"));
   assert.throws(() => loadedFor("other"), /-D names a master that neither the local cluster nor/);
   assert.ok(loadedFor("m2").siteFile?.startsWith(user));
 });

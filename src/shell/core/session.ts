@@ -67,17 +67,29 @@ const cannotAsk: AskZooKeeper = (_, connect) =>
 /** @throws RockpoolError when the masters of a site file are those of another cluster */
 export type CheckMasters = (siteFile: string, masters: readonly HostPort[]) => Promise<void>;
 
-/** Whether the command line gives a host or a port that none of the configured masters has. */
-function namesOtherMaster({ configuration }: Loaded, definitions: readonly string[]): boolean {
+function isDefined<T>(spec: KeySpec<T>, definitions: readonly string[]): boolean {
   const names = new Set(definitions.map((text) => parseDefinition(text, "-D")?.name));
-  const given = <T>(spec: KeySpec<T>) =>
-    [spec.key, ...spec.aliases].some((name) => names.has(name)) ? configuration.get(spec) : null;
-  const [host, port] = [given(MasterKeys.hostname), given(MasterKeys.rpcPort)];
+  return [spec.key, ...spec.aliases].some((name) => names.has(name));
+}
+
+/** Whether none of the configured masters has this host and port; null stands for any. */
+function isOtherMaster(
+  configuration: Configuration,
+  host: string | null,
+  port: number | null,
+): boolean {
   if (host === null && port === null) return false;
   const plain = (name: string) => (isLoopbackAddress(name) ? "localhost" : name);
   return !masterRpcAddresses(configuration).some(
     (one) => plain(one.host) === plain(host ?? one.host) && one.port === (port ?? one.port),
   );
+}
+
+/** Whether the command line gives a host or a port that none of the configured masters has. */
+function namesOtherMaster({ configuration }: Loaded, definitions: readonly string[]): boolean {
+  const given = <T>(spec: KeySpec<T>) =>
+    isDefined(spec, definitions) ? configuration.get(spec) : null;
+  return isOtherMaster(configuration, given(MasterKeys.hostname), given(MasterKeys.rpcPort));
 }
 
 export class Session {
@@ -120,7 +132,8 @@ export class Session {
     if (isLocal(loaded) && namesOtherMaster(loaded, this.#definitions)) {
       loaded = this.loadFor("client");
       const isThird = loaded.siteFile !== null && !isLocal(loaded);
-      if (isThird && namesOtherMaster(loaded, this.#definitions))
+      const isListed = isDefined(MasterKeys.rpcAddresses, this.#definitions);
+      if (isThird && !isListed && namesOtherMaster(loaded, this.#definitions))
         throw new RockpoolError(
           "INVALID_ARGUMENT",
           `-D names a master that neither the local cluster nor ${loaded.siteFile} has`,
@@ -144,9 +157,11 @@ export class Session {
       const tell = (why: string) =>
         own.push(`${confDir} (ALLUXIO_CONF_DIR) ${why}: ${siteFile} is read`);
       const expected = [dirname(siteFile), resolve(this.console.home, "conf")];
-      const isMeant = expected.includes(confDir) || existsSync(join(confDir, ENV_FILE));
+      const isMeant = () =>
+        existsSync(join(confDir, ENV_FILE)) &&
+        !isOtherMaster(configuration, configuration.get(MasterKeys.hostname), null);
       if (!existsSync(confDir)) tell("does not exist");
-      else if (isLocal && !isMeant) tell(`has no ${SITE_FILE}`);
+      else if (isLocal && !expected.includes(confDir) && !isMeant()) tell(`has no ${SITE_FILE}`);
     }
     for (const text of own) this.console.err(`warning: ${text}\n`);
   }
