@@ -24,15 +24,17 @@ const NOBODY_WAITS = new Set(["ENOENT", "ENODEV"]);
 
 /** Requests that a program may give up. */
 const GIVEN_UP: ReadonlySet<string> = new Set([
-  ...["read", "getAttributes", "readDirectory", "statistics", "access", "fsync"],
+  ...["read", "getAttributes", "statistics", "access", "fsync"],
 ]);
 /**
  * Requests that only a program which is asked to end gives up, and the error that it gets. A close
- * cannot be repeated, and programs take its EINTR for success. Few repeat an opendir(3).
+ * cannot be repeated, and programs take its EINTR for success. Few repeat an opendir(3), and some
+ * take a failed readdir(3) for the end of the directory.
  */
 const GIVEN_UP_TO_END: ReadonlyMap<string, number> = new Map([
   ["flush", constants.errno.EIO],
   ["openDirectory", constants.errno.EINTR],
+  ["readDirectory", constants.errno.EINTR],
 ]);
 /**
  * A signal ends a request only after this time. Some programs get signals all the time, and do not

@@ -1,5 +1,5 @@
 /**
- * Programs that get signals while their close waits for a worker.
+ * Programs that get signals while they wait for a worker or a master.
  * @module
  */
 import assert from "node:assert/strict";
@@ -19,7 +19,11 @@ const SYNCER = `use POSIX; use IO::Handle; $| = 1; $SIG{USR1} = sub {};
   open(F, "+<", $ARGV[0]); syswrite(F, "new"); print "syncing "; <STDIN>; F->sync;
   print "closing "; print close(F) ? "done" : "errno " . ($! + 0);`;
 
-describe("a close that waits", { skip: reasonNotToMount() }, () => {
+/** Lists a directory when its input ends, and says whether it got the file. */
+const LISTER = `$| = 1; $SIG{$_} = sub {} for qw(INT USR1); opendir(D, $ARGV[0]);
+  print "opened "; <STDIN>; print "listing "; my @names = readdir(D); print grep(/f/, @names) ? "all" : "none";`;
+
+describe("a call that waits", { skip: reasonNotToMount() }, () => {
   const mounted = useMount();
 
   function startWriter(t: TestContext, path: string, script = WRITER) {
@@ -32,7 +36,7 @@ describe("a close that waits", { skip: reasonNotToMount() }, () => {
     return writer;
   }
 
-  test("goes on after a harmless signal, and fails after Ctrl-C", async (t) => {
+  test("a close goes on after a harmless signal, and fails after Ctrl-C", async (t) => {
     const { cluster } = mounted;
     cluster.kill("worker", 1, "SIGSTOP");
     t.after(() => cluster.kill("worker", 1, "SIGCONT"));
@@ -50,7 +54,28 @@ describe("a close that waits", { skip: reasonNotToMount() }, () => {
     assert.equal(await mounted.text("/patient"), "new");
   });
 
-  test("reports the failure of a sync that a signal has ended", async (t) => {
+  test("a listing goes on after a harmless signal, and ends after Ctrl-C", async (t) => {
+    const { cluster, files } = mounted;
+    for (const path of ["/whole/f", "/cut/f"]) await files.writeFile(path, "");
+    const both = [startWriter(t, "/whole", LISTER), startWriter(t, "/cut", LISTER)] as const;
+    const [patient, ended] = both;
+    await cluster.until("both have opened", () => both.every(({ said }) => said !== ""));
+    cluster.kill("master", 1, "SIGSTOP");
+    t.after(() => cluster.kill("master", 1, "SIGCONT"));
+    for (const { child } of both) child.stdin.end();
+    const isListing = ({ said }: typeof ended) => said === "opened listing ";
+    await cluster.until("both list", () => both.every(isListing));
+    await cluster.until("Ctrl-C has ended one", () => {
+      patient.child.kill("SIGUSR1");
+      ended.child.kill("SIGINT");
+      return !isListing(ended);
+    });
+    cluster.kill("master", 1, "SIGCONT");
+    await cluster.until("the other has listed", () => !isListing(patient));
+    assert.deepEqual([patient.said, ended.said], ["opened listing all", "opened listing none"]);
+  });
+
+  test("a close reports the failure of a sync that a signal has ended", async (t) => {
     const { cluster, files } = mounted;
     for (const path of ["/synced", "/theirs"]) await files.writeFile(path, "old");
     const writer = startWriter(t, "/synced", SYNCER);
