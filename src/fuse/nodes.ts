@@ -22,9 +22,9 @@ export type Known = {
   readonly askedMs: number;
 };
 
-/** The number that stat(2) shows for a file. */
+/** The number that stat(2) shows for a file. The root's id is 0, which readdir(3) passes over. */
 export function inodeOf({ id }: FileStatus): number {
-  return Number(BigInt.asUintN(53, id));
+  return Number(BigInt.asUintN(53, id)) || Number.MAX_SAFE_INTEGER;
 }
 
 export class Node {

@@ -352,6 +352,7 @@ export class Tree {
     const target = { into: nodes.pathOf(toParent), replaced };
     await this.#files.moves.run(node, target, caller, async () => {
       if (replaced === null) await move();
+      else if (replaced.isDirectory) await this.#inPlaceOfEmpty(replaced, toParent, caller, move);
       else await this.#inPlaceOf(replaced, toParent, caller, move);
       if (replaced !== null) replaced.fate = "removed";
       nodes.move(node, toParent, toName);
@@ -359,15 +360,42 @@ export class Tree {
     });
   }
 
-  /** Moves another file or directory to the place of this one, which stays if that fails. */
+  /**
+   * Moves a directory to the place of an empty one, as POSIX allows. The masters replace files
+   * only, so that one is removed first, and made anew if the move fails.
+   */
+  async #inPlaceOfEmpty(
+    replaced: Node,
+    parent: Node,
+    caller: Caller,
+    move: () => Promise<void>,
+  ): Promise<void> {
+    const path = this.#view.childPath(parent, replaced.name);
+    const { mode, owner, group, acl, xattr } = await this.#view.statusOf(replaced, caller);
+    await this.removeDirectory(parent, replaced.name, caller);
+    try {
+      await move();
+    } catch (error) {
+      const remake = async (files: FileSystem) => {
+        await files.createDirectory(path, { isRecursive: false, mode });
+        await files.setAttribute(path, { mode, xattr });
+        if (acl.length > 0) await files.setAcl(path, { action: "MODIFY", entries: acl });
+        await files.setAttribute(path, { owner, group });
+      };
+      // The program is to hear why the move failed.
+      await this.#view.as(caller, remake).catch(() => undefined);
+      this.#view.changed(parent);
+      throw error;
+    }
+  }
+
+  /** Moves another file to the place of this one, which stays if that fails. */
   async #inPlaceOf(
     replaced: Node,
     parent: Node,
     caller: Caller,
     move: () => Promise<void>,
   ): Promise<void> {
-    // The masters replace files only. An empty directory may be replaced by another, says POSIX.
-    if (replaced.isDirectory) await this.removeDirectory(parent, replaced.name, caller);
     if (!replaced.isUsedFile) return move();
     const path = this.#view.childPath(parent, replaced.name);
     const isOpen = replaced.openCount > 0;

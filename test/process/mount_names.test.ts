@@ -4,7 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdir, rename, rmdir, unlink } from "node:fs/promises";
+import { chown, mkdir, rename, rmdir, stat, unlink } from "node:fs/promises";
+import { join } from "node:path";
 import { describe, test } from "node:test";
 import { useMount } from "./mounted_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
@@ -52,6 +53,27 @@ describe("names of a mount that others have taken", { skip: reasonNotToMount() }
       await assert.rejects(rename(at("/mine"), at(path)), path);
       assert.equal(await text(path), "theirs");
     }
+  });
+
+  test("an empty directory stays when no other can take its place", async () => {
+    const store = join(mounted.cluster.dir, "other store");
+    await mkdir(store);
+    await mounted.files.mount("/other", store);
+    await mounted.files.writeFile("/source/f", "mine");
+    await mkdir(at("/other/empty"), { mode: 0o710 });
+    await chown(at("/other/empty"), 65534, 65534);
+    await assert.rejects(rename(at("/source"), at("/other/empty")), { code: "EXDEV" });
+    const { mode, uid } = await stat(at("/other/empty"));
+    assert.deepEqual([mode, uid], [0o40710, 65534]);
+    assert.equal((await mounted.files.getStatus("/other/empty")).mode, 0o710);
+    assert.equal(spawnSync("mv", ["-T", at("/source"), at("/other/empty")]).status, 0);
+    assert.equal(await text("/other/empty/f"), "mine");
+  });
+
+  test("directories of the root list their parent", async () => {
+    await mkdir(at("/top"));
+    assert.equal(String(spawnSync("ls", ["-a", at("/top")]).stdout), ".\n..\n");
+    assert.notEqual((await stat(at("/"))).ino, 0);
   });
 
   test("the removal of an open file leaves a directory alone", async () => {
