@@ -440,7 +440,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       try {
         const now = await handle.stat();
         await this.#noteDisk(clean, now);
-        return new LocalReader(handle, path, versionOf(now));
+        return await LocalReader.of(handle, path, now);
       } catch (error) {
         await handle.close();
         throw error;
