@@ -27,10 +27,10 @@ import {
 const BLOCK_BYTES = SLOT_BYTES + 100_000;
 const allNeeded: FileStatePort = { ask: async (blocks) => blocks.map(() => "needed") };
 
-/** A store with room for three blocks in MEM and for six on SSD. */
+/** A store with room for three blocks in MEM and, by default, for six on SSD. */
 function openTiers(
   folder: Folder,
-  { disk = nodeDisk(), files = allSafe, high = 1, isSynced = false } = {},
+  { disk = nodeDisk(), files = allSafe, high = 1, isSynced = false, ssd = 6, hdd = 0 } = {},
 ): Promise<BlockStore> {
   const tier = (alias: string, blocks: number) => ({
     alias,
@@ -39,8 +39,9 @@ function openTiers(
     ],
     watermarks: { high, low: high / 2 },
   });
+  const tiers = [tier("MEM", 3), tier("SSD", ssd), ...(hdd > 0 ? [tier("HDD", hdd)] : [])];
   return BlockStore.open({
-    options: { tiers: [tier("MEM", 3), tier("SSD", 6)], isSynced },
+    options: { tiers, isSynced },
     ...{ disk, kernels, slots, files },
     ...nodeWorld(),
     onEvent: (event) => folder.events.push(event),
@@ -305,4 +306,21 @@ test("a store that syncs keeps new only copies out of memory, also when its disk
     state = "safe";
     await put(id(10), { waitSignal: new AbortController().signal });
     assert.deepEqual([tierOf(store, id(10)), store.has(id(1))], ["SSD", false]);
+  }));
+
+test("a store that syncs makes room on a later disk when the first is too small", () =>
+  inFolder(async (folder) => {
+    const store = await openTiers(folder, { files: allNeeded, isSynced: true, ssd: 1, hdd: 3 });
+    const onHdd = { reserveBytes: BLOCK_BYTES, isPinned: false, place: { mediumType: "HDD" } };
+    for (const n of [1, 2]) {
+      const writer = await store.createWriter(id(n), onHdd);
+      await writer.append(pattern(BLOCK_BYTES, n));
+      await writer.commit();
+    }
+    await write(store, id(3), pattern(2 * BLOCK_BYTES, 3), false, 2 * BLOCK_BYTES);
+    assert.deepEqual(
+      [1, 2, 3].map((n) => tierOf(store, id(n))),
+      ["SSD", "HDD", "HDD"],
+    );
+    assert.deepEqual(await read(store, id(1)), pattern(BLOCK_BYTES, 1));
   }));

@@ -112,15 +112,15 @@ export class BlockMover {
 
   /**
    * Moves blocks that may not be evicted out of a directory until a writer has room.
-   * @param directory null for any directory
+   * @param candidates the directories whose room would serve the writer
    * @returns whether there is more room now
    */
-  async makeRoom(sizeBytes: number, directory: number | null): Promise<boolean> {
+  async makeRoom(sizeBytes: number, candidates: readonly number[]): Promise<boolean> {
     const { moves, clock } = this.#parts;
     let isAnyMoved = false;
     for (let count = 0; count < MOVES_FOR_ROOM_MAX && !this.#isClosed; count++) {
       const times = { nowMs: clock.monotonicMs(), askBeforeMs: -Infinity };
-      const next = moves.forRoom(sizeBytes, directory, times);
+      const next = moves.forRoom(sizeBytes, candidates, times);
       if (next === null) break;
       isAnyMoved = (await this.move(next)) || isAnyMoved;
     }

@@ -79,7 +79,7 @@ export class BlockStore {
     });
     this.#room = new RoomMaker({
       ...{ ...deps, tiers, name: options.tiers.map(({ alias }) => alias).join(", ") },
-      moveAway: (bytes, directory) => this.#mover.makeRoom(bytes, directory),
+      moveAway: (bytes, candidates) => this.#mover.makeRoom(bytes, candidates),
       unfinished: () => this.#reservations.ids(),
     });
     const onListed = (id: BlockId) => this.#tell("added", id);

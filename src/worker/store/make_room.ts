@@ -77,9 +77,9 @@ export type RoomMakerDeps = {
   readonly timers: Timers;
   /**
    * Moves blocks that may not be evicted to other directories. Resolves to whether there is more
-   * room in the directory now.
+   * room in one of the candidates now.
    */
-  readonly moveAway: (bytes: number, directory: number | null) => Promise<boolean>;
+  readonly moveAway: (bytes: number, candidates: readonly number[]) => Promise<boolean>;
   /** Blocks that are being written. */
   readonly unfinished: () => Iterable<BlockId>;
 };
@@ -159,7 +159,6 @@ export class RoomMaker {
     take: (placement: Placement) => Promise<void>,
   ): Promise<number> {
     const beganMs = this.#clock.monotonicMs();
-    const crowded = wish.directory ?? wish.among?.[0] ?? null;
     let search = this.newSearch();
     let endWait: ReturnType<WaitingWriters["add"]> | null = null;
     let refusedMs: number | null = null;
@@ -173,7 +172,7 @@ export class RoomMaker {
           if (!this.#writers.holders(nowMs).has(fileIdOfBlock(wish.blockId))) this.noteTaken();
           await take(outcome);
           return outcome.directory;
-        } else if (!(await this.#deps.moveAway(wish.bytes, crowded))) {
+        } else if (!(await this.#deps.moveAway(wish.bytes, this.#candidates(wish)))) {
           const isWaiting = endWait !== null;
           if (wish.waitSignal !== undefined)
             endWait ??= this.#writers.add(wish.blockId, wish.openBytes ?? 0, nowMs);
@@ -315,10 +314,14 @@ export class RoomMaker {
     return { mayComeFree, isPersisting, writing, writingBytes, takenBytes };
   }
 
-  #canEverHold({ bytes, directory, among }: RoomWish): boolean {
+  /** The directories whose room would serve the writer. */
+  #candidates({ directory, among }: RoomWish): readonly number[] {
+    return directory === null ? (among ?? this.#tiers.quotas.all) : [directory];
+  }
+
+  #canEverHold(wish: RoomWish): boolean {
     const { quotas } = this.#tiers;
-    const directories = directory === null ? (among ?? quotas.all) : [directory];
-    return directories.some((index) => quotas.canEverTake(index, bytes));
+    return this.#candidates(wish).some((index) => quotas.canEverTake(index, wish.bytes));
   }
 
   async #pause({ blockId, waitSignal }: RoomWish): Promise<void> {

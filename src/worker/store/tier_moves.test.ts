@@ -116,8 +116,8 @@ test("where blocks are synced, an only copy leaves the disks neither when hot no
 
   read(tiers, only, 2);
   assert.equal(moves.next({ nowMs: 0, askBeforeMs: 0 }), null);
-  assert.equal(moves.forRoom(100, 2, now()), null);
-  assert.equal(new TierMoves(tiers, POLICY).forRoom(100, 2, now())?.placement.directory, 0);
+  assert.equal(moves.forRoom(100, [2], now()), null);
+  assert.equal(new TierMoves(tiers, POLICY).forRoom(100, [2], now())?.placement.directory, 0);
 });
 
 test("a tier above its high watermark is emptied to the low one, its coldest blocks first", () => {
@@ -189,11 +189,11 @@ test("forRoom() moves blocks that may not be evicted to where there is room", ()
   for (const n of [1, 2]) write(tiers, n, 30, { isPersisted: false });
   write(tiers, 3, 60, { isPersisted: false });
   assert.equal(tiers.reserve(60, 0, -Infinity), null);
-  const move = moves.forRoom(60, null, now());
+  const move = moves.forRoom(60, [0, 1], now());
   assert.ok(move !== null);
   carryOut(tiers, move);
   assert.equal(tiers.reserve(60, 0, -Infinity)?.kind, "placed");
-  assert.equal(moves.forRoom(60, null, now()), null); // not enough room in all
+  assert.equal(moves.forRoom(60, [0, 1], now()), null); // not enough room in all
 });
 
 type Step =

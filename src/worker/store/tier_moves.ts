@@ -185,15 +185,14 @@ export class TierMoves {
   /**
    * A move that helps to make room for a writer, when no block may be evicted: files that are not
    * persisted move to directories with free room.
-   * @param directory where the room is needed; null for any
+   * @param candidates room is made in the one of them that has most
    */
-  forRoom(sizeBytes: number, directory: number | null, times: SearchTimes): Move | null {
+  forRoom(sizeBytes: number, candidates: readonly number[], times: SearchTimes): Move | null {
     const { quotas } = this.#tiers;
-    const fitting = this.#directories(() => true)
-      .filter((index) => quotas.canEverTake(index, sizeBytes))
+    const [target] = candidates
+      .filter((index) => !quotas.isClosed(index) && quotas.canEverTake(index, sizeBytes))
       .sort((a, b) => quotas.freeBytes(b) - quotas.freeBytes(a));
-    const target = directory ?? fitting[0];
-    if (target === undefined || !fitting.includes(target)) return null;
+    if (target === undefined) return null;
     const others = this.#directories(() => true).filter((index) => index !== target);
     const missing = sizeBytes - quotas.freeBytes(target);
     const elsewhere = others.reduce((sum, index) => sum + Math.max(0, quotas.freeBytes(index)), 0);
