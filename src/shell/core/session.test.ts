@@ -179,12 +179,18 @@ test("-D does not lead from the local cluster to the masters of a third site fil
   const { HOME } = process.env;
   context.after(() => void Object.assign(process.env, { HOME }));
   process.env["HOME"] = user;
+  const cwd = besideCluster("alluxio.master.embedded.journal.addresses=localhost:3");
   const loadedFor = (host: string, ...more: string[]) =>
-    new Session({ ...CONSOLE, cwd: besideCluster() }, [
-      `alluxio.master.hostname=${host}`,
-      ...more,
-    ]).loaded();
+    new Session({ ...CONSOLE, cwd }, [`alluxio.master.hostname=${host}`, ...more]).loaded();
   assert.ok(loadedFor("other", "alluxio.master.rpc.addresses=10.0.0.1:19998"));
   assert.throws(() => loadedFor("other"), /-D names a master that neither the local cluster nor/);
   assert.ok(loadedFor("m2").siteFile?.startsWith(user));
+  // With these site files, the list does not decide which masters are asked.
+  for (const [other, list] of [
+    ["alluxio.master.embedded.journal.addresses=m1:19200", ""],
+    ["alluxio.zookeeper.enabled=true\nalluxio.zookeeper.address=z:2181", "10.0.0.1:19998"],
+  ] as const) {
+    writeFileSync(join(user, ".alluxio/alluxio-site.properties"), other);
+    assert.throws(() => loadedFor("other", `alluxio.master.rpc.addresses=${list}`), /-D names a/);
+  }
 });

@@ -92,6 +92,13 @@ function namesOtherMaster({ configuration }: Loaded, definitions: readonly strin
   return isOtherMaster(configuration, given(MasterKeys.hostname), given(MasterKeys.rpcPort));
 }
 
+/** Whether the masters are those of a list on the command line. ZooKeeper counts before a list. */
+function listsMasters({ configuration }: Loaded, definitions: readonly string[]): boolean {
+  const { rpcAddresses, zookeeperEnabled } = MasterKeys;
+  if (configuration.get(zookeeperEnabled) || configuration.get(rpcAddresses) === null) return false;
+  return isDefined(rpcAddresses, definitions);
+}
+
 export class Session {
   readonly console: Console;
   readonly #definitions: readonly string[];
@@ -132,12 +139,12 @@ export class Session {
     if (isLocal(loaded) && namesOtherMaster(loaded, this.#definitions)) {
       loaded = this.loadFor("client");
       const isThird = loaded.siteFile !== null && !isLocal(loaded);
-      const isListed = isDefined(MasterKeys.rpcAddresses, this.#definitions);
+      const isListed = listsMasters(loaded, this.#definitions);
       if (isThird && !isListed && namesOtherMaster(loaded, this.#definitions))
         throw new RockpoolError(
           "INVALID_ARGUMENT",
           `-D names a master that neither the local cluster nor ${loaded.siteFile} has`,
-          `Name it with -D${MasterKeys.rpcAddresses.key}=HOST:PORT`,
+          `Name it only with -D${MasterKeys.rpcAddresses.key}=HOST:PORT`,
         );
     }
     this.#tellWarnings(loaded, isLocal(loaded));
