@@ -5,6 +5,7 @@
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem, SeenPath } from "../client/file_system.ts";
 import type { Attributes as AttributeUpdate } from "../client/master_client.ts";
+import { allAclEntries } from "../common/acl.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import { childOf, nameOf, type Path, parentOf, parsePath } from "../common/path.ts";
@@ -362,7 +363,8 @@ export class Tree {
 
   /**
    * Moves a directory to the place of an empty one, as POSIX allows. The masters replace files
-   * only, so that one is removed first, and made anew if the move fails.
+   * only, so that one is removed when they refuse for its sake, and made anew if the move then
+   * fails.
    */
   async #inPlaceOfEmpty(
     replaced: Node,
@@ -370,8 +372,14 @@ export class Tree {
     caller: Caller,
     move: () => Promise<void>,
   ): Promise<void> {
+    try {
+      return await move();
+    } catch (error) {
+      if (!(error instanceof FuseError && error.code === "EEXIST")) throw error;
+    }
     const path = this.#view.childPath(parent, replaced.name);
-    const { mode, owner, group, acl, xattr } = await this.#view.statusOf(replaced, caller);
+    const old = await this.#view.statusOf(replaced, caller);
+    const { mode, owner, group, xattr } = old;
     await this.removeDirectory(parent, replaced.name, caller);
     try {
       await move();
@@ -379,7 +387,9 @@ export class Tree {
       const remake = async (files: FileSystem) => {
         await files.createDirectory(path, { isRecursive: false, mode });
         await files.setAttribute(path, { mode, xattr });
-        if (acl.length > 0) await files.setAcl(path, { action: "MODIFY", entries: acl });
+        // It has inherited the default list of its parent.
+        await files.setAcl(path, { action: "REMOVE_DEFAULT" });
+        await files.setAcl(path, { action: "REPLACE", entries: allAclEntries(old) });
         await files.setAttribute(path, { owner, group });
       };
       // The program is to hear why the move failed.

@@ -7,6 +7,7 @@ import { spawnSync } from "node:child_process";
 import { chown, mkdir, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, test } from "node:test";
+import { allAclEntries } from "../../src/common/acl.ts";
 import { useMount } from "./mounted_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
 
@@ -62,12 +63,32 @@ describe("names of a mount that others have taken", { skip: reasonNotToMount() }
     await mounted.files.writeFile("/source/f", "mine");
     await mkdir(at("/other/empty"), { mode: 0o710 });
     await chown(at("/other/empty"), 65534, 65534);
+    const before = await mounted.files.getStatus("/other/empty");
     await assert.rejects(rename(at("/source"), at("/other/empty")), { code: "EXDEV" });
+    assert.equal((await mounted.files.getStatus("/other/empty")).id, before.id);
     const { mode, uid } = await stat(at("/other/empty"));
     assert.deepEqual([mode, uid], [0o40710, 65534]);
     assert.equal((await mounted.files.getStatus("/other/empty")).mode, 0o710);
     assert.equal(spawnSync("mv", ["-T", at("/source"), at("/other/empty")]).status, 0);
     assert.equal(await text("/other/empty/f"), "mine");
+  });
+
+  test("an empty directory that is made anew has its own access control lists", async () => {
+    const { cluster, files } = mounted;
+    await files.writeFile("/large/f", "too much");
+    for (const path of ["/small/plain", "/small/listed"]) await files.createDirectory(path);
+    await files.quotas.set({ path: "/small" }, { bytesMax: 1 });
+    for (const words of [
+      ["user:ann:rwx,mask::r-x,default:user:ben:r-x", "/small/listed"],
+      ["default:user:cleo:rwx", "/small"],
+    ])
+      assert.equal((await cluster.cli("fs", "setfacl", "-m", ...words)).exit, 0);
+    for (const path of ["/small/plain", "/small/listed"]) {
+      const before = allAclEntries(await files.getStatus(path));
+      // Node has no name for EDQUOT.
+      await assert.rejects(rename(at("/large"), at(path)), { errno: -122 });
+      assert.deepEqual(allAclEntries(await files.getStatus(path)), before);
+    }
   });
 
   test("directories of the root list their parent", async () => {
