@@ -4,7 +4,9 @@ import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { LocalReaders, openFile } from "./local_reader.ts";
 import { LocalUnderFileSystem } from "./local_ufs.ts";
+import { LANES, StoreLanes } from "./store_lanes.ts";
 
 const EXT4 = 0xef53;
 const XFS = 0x58465342;
@@ -33,4 +35,19 @@ test("a file that is opened during one long write has none of the bytes before i
     await Promise.all([writing, reader.close()]);
     assert.equal(last[0], version);
   }
+});
+
+test("all readers of a version wait for its write in one lane", async (context) => {
+  const lanes = new StoreLanes(root);
+  const readers = new LocalReaders(lanes);
+  const files = [];
+  for (const name of ["a", "b"]) {
+    const path = join(root, name);
+    writeFileSync(path, Buffer.alloc(1024 * 1024));
+    for (let n = 0; n < LANES; n++) files.push(await openFile(path, async () => {}));
+  }
+  const run = context.mock.method(lanes, "run");
+  const opened = await Promise.all(files.map((file) => readers.of(file, "/f")));
+  assert.equal(run.mock.callCount(), 2);
+  await Promise.all(opened.map((reader) => reader.close()));
 });

@@ -6,6 +6,7 @@ import { constants, type Stats } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { codeOf, RockpoolError } from "../common/errors.ts";
 import { told } from "./local_errors.ts";
+import type { StoreLanes } from "./store_lanes.ts";
 import type { UfsReader, UfsVersion } from "./under_file_system.ts";
 
 /** Longer than one write(2), of 2 GiB at most, takes on a slow disk. */
@@ -26,8 +27,7 @@ export function versionOf({ mtimeMs, size, ino }: Stats): UfsVersion {
  * bytes, and ordinary reads pass it. A direct read waits for the inode's lock on Linux. At the end
  * of the file it does not touch the disk.
  */
-async function passWrite({ fd }: FileHandle, { size, ctimeMs }: Stats): Promise<void> {
-  if (size <= SHORT_BYTES || Date.now() - ctimeMs > WRITE_MAX_MS) return;
+async function passWrite({ fd }: FileHandle, { size }: Stats): Promise<void> {
   try {
     const direct = await open(`/proc/self/fd/${fd}`, constants.O_RDONLY | constants.O_DIRECT);
     await direct.read(new Uint8Array(1), 0, 1, size).finally(() => direct.close());
@@ -37,18 +37,65 @@ async function passWrite({ fd }: FileHandle, { size, ctimeMs }: Stats): Promise<
   }
 }
 
-export class LocalReader implements UfsReader {
+/** A file that is open for reading, with the status that it had then. */
+export type OpenFile = { readonly handle: FileHandle; readonly stats: Stats };
+
+/** @param check may refuse the file, which is then closed */
+export async function openFile(
+  path: string,
+  check: (stats: Stats) => Promise<void>,
+): Promise<OpenFile> {
+  const handle = await open(path, constants.O_RDONLY);
+  try {
+    const stats = await handle.stat();
+    await check(stats);
+    return { handle, stats };
+  } catch (error) {
+    await handle.close();
+    throw error;
+  }
+}
+
+/** Makes the readers of one store. */
+export class LocalReaders {
+  readonly #lanes: StoreLanes;
+  /** Waits for writes, by device and version. All readers of a version take one lane for it. */
+  readonly #waits = new Map<string, Promise<void>>();
+
+  constructor(lanes: StoreLanes) {
+    this.#lanes = lanes;
+  }
+
+  /** Resolves when the file has all bytes of its version. Closes the file if it rejects. */
+  async of(file: OpenFile, path: string): Promise<UfsReader> {
+    const reader = this.#lanes.reader(new LocalReader(file.handle, path, versionOf(file.stats)));
+    try {
+      await this.#written(file);
+      return reader;
+    } catch (error) {
+      // A store that is away closes it once it answers.
+      reader.close().catch(() => undefined);
+      throw error;
+    }
+  }
+
+  #written({ handle, stats }: OpenFile): Promise<void> | undefined {
+    if (stats.size <= SHORT_BYTES || Date.now() - stats.ctimeMs > WRITE_MAX_MS) return;
+    const key = `${stats.dev}-${versionOf(stats).fingerprint}`;
+    const wait =
+      this.#waits.get(key) ??
+      this.#lanes.run(() => passWrite(handle, stats)).finally(() => this.#waits.delete(key));
+    this.#waits.set(key, wait);
+    return wait;
+  }
+}
+
+class LocalReader implements UfsReader {
   readonly #handle: FileHandle;
   readonly #path: string;
   readonly version: UfsVersion;
 
-  /** @param stats of the open file */
-  static async of(handle: FileHandle, path: string, stats: Stats): Promise<LocalReader> {
-    await passWrite(handle, stats);
-    return new LocalReader(handle, path, versionOf(stats));
-  }
-
-  private constructor(handle: FileHandle, path: string, version: UfsVersion) {
+  constructor(handle: FileHandle, path: string, version: UfsVersion) {
     this.#handle = handle;
     this.#path = path;
     this.version = version;

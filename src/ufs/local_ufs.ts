@@ -15,8 +15,8 @@
  * - A call whose folder is unmounted fails, and takes no further step (`lost_calls.ts`).
  * @module
  */
-import { constants, type Stats } from "node:fs";
-import { chmod, chown, lstat, open, realpath, rename, rmdir, stat, unlink } from "node:fs/promises";
+import type { Stats } from "node:fs";
+import { chmod, chown, lstat, realpath, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import { codeOf, RockpoolError } from "../common/errors.ts";
 import { Accounts } from "./accounts.ts";
@@ -51,7 +51,7 @@ import {
   shownTarget,
   syncFolder,
 } from "./local_places.ts";
-import { LocalReader, versionOf } from "./local_reader.ts";
+import { LocalReaders, openFile, versionOf } from "./local_reader.ts";
 import { spaceOf } from "./local_space.ts";
 import { syncPlace } from "./local_sync.ts";
 import { LocalWriter } from "./local_writer.ts";
@@ -91,6 +91,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   readonly #notes: TemporaryNotes | null;
   readonly #disks: KnownDisks | null;
   readonly #lanes: StoreLanes;
+  readonly #readers: LocalReaders;
   readonly #exact = new ExactFolders();
   readonly #lost: LostCalls;
   /** The root without links, as it was until lately. */
@@ -117,6 +118,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     this.#root = root.length > 1 ? root.replace(/\/+$/, "") || "/" : root;
     this.#check(this.#root);
     this.#lanes = new StoreLanes(this.#root);
+    this.#readers = new LocalReaders(this.#lanes);
     this.#lost = new LostCalls(this.#root, options.mountLook);
   }
 
@@ -436,17 +438,10 @@ export class LocalUnderFileSystem implements UnderFileSystem {
           `${path} is not a file in the under store`,
           "It may have been removed there",
         );
-      const handle = await open(clean, constants.O_RDONLY);
-      try {
-        const now = await handle.stat();
-        await this.#noteDisk(clean, now);
-        return await LocalReader.of(handle, path, now);
-      } catch (error) {
-        await handle.close();
-        throw error;
-      }
+      return await openFile(clean, (now) => this.#noteDisk(clean, now));
     };
-    return this.#lanes.reader(await this.#inTurn("open", path, begin, (late) => late.close()));
+    const file = await this.#inTurn("open", path, begin, (late) => late.handle.close());
+    return await this.#readers.of(file, path);
   }
 
   async rename(
