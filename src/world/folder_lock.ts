@@ -79,11 +79,14 @@ function isAlive(pid: number, cause: unknown): boolean {
   }
 }
 
-export type FolderLockOptions = {
+export type LockWords = {
   /** Subject of the error, for example "The journal folder /journal". */
   readonly subject: string;
   /** Advice when another process has the lock. */
   readonly remedy: string;
+};
+
+export type FolderLockOptions = LockWords & {
   /**
    * Called with the pid of the process that left its lock behind; 0 when the lock does not name it.
    */
@@ -222,6 +225,20 @@ export function lockFolderAt(path: string, options: FolderLockOptions): () => vo
   };
 }
 
+/**
+ * Looks at a lock without writing anything.
+ * @throws RockpoolError UNAVAILABLE when a live process has it
+ */
+export function requireUnlockedAt(path: string, words: LockWords): void {
+  const holder = holderOf(path, contentOf(path) ?? "");
+  if (holder.isRunning) throw heldBy(holder, words);
+}
+
+function heldBy({ pid, isElsewhere }: Holder, { subject, remedy }: LockWords): RockpoolError {
+  const where = isElsewhere ? " of another container or host" : "";
+  return new RockpoolError("UNAVAILABLE", `${subject} is open in process ${pid}${where}`, remedy);
+}
+
 /** Takes as much of two pages as the disk of a lock has. */
 function keepRoom(room: string, lockPath: string): void {
   try {
@@ -245,15 +262,10 @@ function lock(path: string, options: FolderLockOptions): () => void {
     if (makeNew(path, mine)) return held();
     const old = contentOf(path);
     if (old === null) continue; // it was released meanwhile
-    const { pid, isRunning, isElsewhere } = holderOf(path, old);
-    if (isRunning && contentOf(path) === old)
-      throw new RockpoolError(
-        "UNAVAILABLE",
-        `${options.subject} is open in process ${pid}${isElsewhere ? " of another container or host" : ""}`,
-        options.remedy,
-      );
-    if (isRunning || !takeOver(path, old, mine)) continue;
-    options.onTakenOver(pid);
+    const holder = holderOf(path, old);
+    if (holder.isRunning && contentOf(path) === old) throw heldBy(holder, options);
+    if (holder.isRunning || !takeOver(path, old, mine)) continue;
+    options.onTakenOver(holder.pid);
     return held();
   }
   throw new RockpoolError(

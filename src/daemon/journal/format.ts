@@ -20,11 +20,12 @@ import { TIER_KEYS, WorkerKeys } from "../../conf/worker_keys.ts";
 import { isFormatUnfinished } from "../../journal/members/journal_folder.ts";
 import { formatJournal } from "../../journal/tools/journal_format.ts";
 import { crc32c } from "../../kernels/fallback.ts";
-import { lockLmdb } from "../../kv/lmdb_lock.ts";
+import { lockLmdb, requireUnlockedLmdb } from "../../kv/lmdb_lock.ts";
 import { requireCacheAlone } from "../../local/state_folders.ts";
 import type { JournalContent } from "../../shell/hosts/process_commands.ts";
 import { lockFolders } from "../../worker/folder_locks.ts";
 import { makeFolder } from "../../world/folders.ts";
+import { isDiskFull } from "../../world/full_disk.ts";
 import { nodeWorld } from "../../world/node_world.ts";
 import { metadataFiles } from "./metastore_files.ts";
 import { formatSharedJournal, lookAtShared } from "./shared_journal.ts";
@@ -65,24 +66,27 @@ export async function formatMaster(
 ): Promise<readonly string[]> {
   rootUnderStore(configuration);
   const metastore = configuration.get(MasterKeys.metastoreDir);
-  // A master may run with this metadata and another journal. The lock is not held on, since the
+  // A master may run with this metadata and another journal. The lock is taken later, since the
   // two may share a folder, in which the journal allows no other file.
-  withMetastore(metastore, () => {});
+  requireUnlockedLmdb(metastore);
   const folder = hasSharedJournal(configuration)
     ? await formatSharedJournal(configuration, nodeWorld(), mayErase)
     : await formatEmbedded(configuration, nowMs);
-  withMetastore(metastore, () => {
-    for (const name of metadataFiles(metastore)) rmSync(join(metastore, name), { force: true });
-  });
+  if (existsSync(metastore)) removeMetadata(metastore);
   return [folder, metastore];
 }
 
-/** Does something under the lock of a folder with metadata, if that exists. */
-function withMetastore(folder: string, action: () => void): void {
-  if (!existsSync(folder)) return;
-  const unlock = lockLmdb(folder);
+function removeMetadata(folder: string): void {
+  let unlock = () => {};
   try {
-    action();
+    unlock = lockLmdb(folder);
+  } catch (error) {
+    // Without the lock, a master that starts during the removal is not kept out.
+    if (!isDiskFull(error)) throw error;
+    requireUnlockedLmdb(folder);
+  }
+  try {
+    for (const name of metadataFiles(folder)) rmSync(join(folder, name), { force: true });
   } finally {
     unlock();
   }
