@@ -6,6 +6,7 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { compareNames } from "./hdfs_pages.ts";
 
 type File = { readonly fileId: number; length: number };
 
@@ -14,12 +15,6 @@ export type Refusal = { readonly status: number; readonly exception?: string };
 
 export type RenameFate = "done" | "lost" | "doneAndLost" | "lostAndDoneLater";
 
-/** The order of HDFS: by signed bytes. */
-function compareNames(left: string, right: string): number {
-  const signed = (name: string) => Buffer.from(name).map((byte) => byte ^ 0x80);
-  return Buffer.compare(signed(left), signed(right));
-}
-
 export class FakeHdfs {
   readonly files = new Map<string, File>();
   /** Outcomes of the next renames, in order; "done" when the list is empty. */
@@ -27,6 +22,8 @@ export class FakeHdfs {
   asked = 0;
   /** Entries in one answer to a listing. */
   listedAtOnce = 1000;
+  /** Whether parameters are read as by HttpFS, which knows each in one spelling. */
+  isGateway = false;
   /** The next removal is done, its answer is lost, and the name is taken again. */
   losesRemoval = false;
   /** The next removal is refused by a standby, and the name is taken again. */
@@ -104,6 +101,12 @@ export class FakeHdfs {
     return folder === "/" || [...this.files.keys()].some((name) => name.startsWith(folder));
   }
 
+  #startAfter(query: URLSearchParams): string {
+    const mixed = query.get("startAfter") ?? "";
+    if (this.isGateway) return mixed;
+    return query.get("startafter") ?? mixed.replace(/(%[0-9A-F]{2})+/g, decodeURIComponent);
+  }
+
   /** The next files of a folder. */
   #list(folder: string, startAfter: string) {
     const rest = [...this.files]
@@ -141,7 +144,7 @@ export class FakeHdfs {
         break;
       case "LISTSTATUS_BATCH":
         if (this.#hasFolderOf(`${path}/`))
-          answer({ DirectoryListing: this.#list(path, url.searchParams.get("startAfter") ?? "") });
+          answer({ DirectoryListing: this.#list(path, this.#startAfter(url.searchParams)) });
         else missing();
         break;
       case "GETFILEBLOCKLOCATIONS":

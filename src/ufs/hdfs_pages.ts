@@ -4,7 +4,7 @@
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
-import { objectOf, type WebHdfsClient } from "./webhdfs_client.ts";
+import { objectOf, type Parameters, type WebHdfsClient } from "./webhdfs_client.ts";
 
 export type HdfsPage = {
   /** The JSON of each entry by its name, in the order of HDFS. */
@@ -15,6 +15,14 @@ export type HdfsPage = {
 /** The default of `dfs.ls.limit`. */
 const PAGE_ENTRIES = 1000;
 const NO_PAGES = /UnsupportedOperationException: op=LISTSTATUS_BATCH/;
+/** A name that no decoding changes. */
+const PLAIN_NAME = /^[\w.=-]+$/;
+
+/** The order of HDFS: by signed bytes. */
+export function compareNames(left: string, right: string): number {
+  const signed = (name: string) => Buffer.from(name).map((byte) => byte ^ 0x80);
+  return Buffer.compare(signed(left), signed(right));
+}
 
 /**
  * The limit of a page that ends with a name. HDFS compares signed bytes, so `é` comes before `a`:
@@ -53,10 +61,18 @@ export async function pageAfter(
   path: string,
   startAfter: string,
 ): Promise<HdfsPage> {
-  const parameters = startAfter === "" ? {} : { startAfter };
-  const answer = await client.call("GET", path, "LISTSTATUS_BATCH", parameters);
-  const { partialListing, remainingEntries } = objectOf(objectOf(answer)["DirectoryListing"]);
-  return pageOf(client, path, partialListing, Number(remainingEntries ?? 0));
+  const ask = async (parameters: Parameters) => {
+    const answer = await client.call("GET", path, "LISTSTATUS_BATCH", parameters);
+    const { partialListing, remainingEntries } = objectOf(objectOf(answer)["DirectoryListing"]);
+    return pageOf(client, path, partialListing, Number(remainingEntries ?? 0));
+  };
+  if (startAfter === "") return ask({});
+  if (PLAIN_NAME.test(startAfter)) return ask({ startAfter });
+  // Name nodes decode a query twice if a parameter has a capital letter: `%3A` becomes a colon.
+  const page = await ask({ startafter: startAfter });
+  const [first] = page.statuses.keys();
+  // HttpFS knows only the other spelling, and has begun anew.
+  return first === undefined || compareNames(first, startAfter) > 0 ? page : ask({ startAfter });
 }
 
 export class HdfsPages {

@@ -195,6 +195,17 @@ test("the limits of a listing hold although HDFS gives names beyond ASCII first"
   assert.deepEqual(pieces, ["é<", "\u{1f600}<", "a<a", "bé<b", "b1<b1", "c<"]);
 });
 
+for (const server of ["name node", "gateway"])
+  test(`list() goes on after names with percent escapes, on a ${server}`, async () => {
+    const { hdfs, ufs } = await start();
+    hdfs.isGateway = server === "gateway";
+    hdfs.listedAtOnce = 1;
+    const names = ["10%3A00", "10%3A01", "10%3A02", "11%3A00", "é%3A"];
+    for (const name of names) hdfs.put(`/many/${name}`);
+    const listed = (await ufs.list("/many"))?.map(({ name }) => name);
+    assert.deepEqual(listed, names);
+  });
+
 const EXACT = { isMeant: () => true };
 
 test("remove() leaves a file that its writer closes with more bytes while it is looked at", async () => {

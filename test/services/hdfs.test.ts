@@ -8,6 +8,7 @@ import { after, before, describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { isRockpoolError } from "../../src/common/errors.ts";
 import { HdfsLogStore } from "../../src/ufs/hdfs_log_store.ts";
+import { pageAfter } from "../../src/ufs/hdfs_pages.ts";
 import { HdfsUnderFileSystem } from "../../src/ufs/hdfs_ufs.ts";
 import { testLogStore } from "../../src/ufs/log_store_contract.ts";
 import { testUnderFileSystem } from "../../src/ufs/under_file_system_contract.ts";
@@ -75,6 +76,16 @@ describe("HDFS with one name node", { skip }, () => {
 
   // A write takes it 0.1 s: so fewer races than elsewhere.
   testLogStore("hdfs", async (folder) => logOf(servers, `/logs/${folder}`), 10);
+
+  test("a page of a listing begins right after its name, whatever characters that has", async () => {
+    const client = clientOf(servers);
+    const names = ["%2e", "10%3A00", "10%3A01", "a b", "a%2520", "a%2B", "a&b", "a+b", "{a", "{a}"];
+    for (const name of names) await client.call("PUT", `/pages/${name}`, "MKDIRS");
+    for (const [at, name] of names.entries()) {
+      const { statuses } = await pageAfter(client, "/pages", name);
+      assert.deepEqual([...statuses.keys()], names.slice(at + 1), name);
+    }
+  });
 
   test("a log leaves nothing hidden behind, nor does its probe", async () => {
     const log = logOf(servers, "/tidy");
