@@ -22,7 +22,7 @@ export class FakeHdfs {
   asked = 0;
   /** Entries in one answer to a listing. */
   listedAtOnce = 1000;
-  /** Whether parameters are read as by HttpFS, which knows each in one spelling. */
+  /** Whether it reads parameters as HttpFS: trimmed, in one spelling, and not all. */
   isGateway = false;
   /** The next removal is done, its answer is lost, and the name is taken again. */
   losesRemoval = false;
@@ -183,6 +183,7 @@ export class FakeHdfs {
         request.on("end", () => response.writeHead(201).end());
         break;
       case "RENAME":
+        if (this.isGateway) url.searchParams.delete("renameoptions");
         if (this.#isRenamed(path, url.searchParams, response)) break;
         if (url.searchParams.has("renameoptions")) missing();
         else answer({ boolean: false });
@@ -224,7 +225,8 @@ export class FakeHdfs {
    */
   #isRenamed(from: string, parameters: URLSearchParams, response: ServerResponse): boolean {
     this.asked++;
-    const to = parameters.get("destination") ?? "";
+    const given = parameters.get("destination") ?? "";
+    const to = (this.isGateway ? given.trim() : given).replace(/\/$/, "");
     const mayReplace = parameters.get("renameoptions") === "OVERWRITE";
     const fate = this.renames.shift() ?? "done";
     const move = (): boolean => {

@@ -206,6 +206,32 @@ for (const server of ["name node", "gateway"])
     assert.deepEqual(listed, names);
   });
 
+test("a new name keeps the blank at its end on a gateway", async () => {
+  const { hdfs, ufs } = await start();
+  hdfs.isGateway = true;
+  hdfs.put("/a/from");
+  await ufs.rename("/a/from", "/a/to ");
+  assert.deepEqual([...hdfs.files.keys()], ["/a/to "]);
+});
+
+test("a write fails on a gateway when others take its name at the last moment", async () => {
+  const { hdfs, ufs } = await start();
+  hdfs.isGateway = true;
+  const writer = await ufs.create("/a/f", { ...OPTIONS, confirm: () => void hdfs.put("/a/f", 5) });
+  await assert.rejects(writer.commit(), { status: "ALREADY_EXISTS" });
+  assert.deepEqual([...hdfs.files.keys()], ["/a/f"]);
+});
+
+test("a rename that a gateway does not carry out fails", async () => {
+  const { hdfs, ufs } = await start();
+  hdfs.isGateway = true;
+  hdfs.put("/a/from");
+  hdfs.put("/a/to");
+  await assert.rejects(ufs.rename("/a/from", "/a/to", { replaces: true }), /replaces no file/);
+  const confirm = () => void hdfs.files.delete("/a/from");
+  await assert.rejects(ufs.rename("/a/from", "/a/free", { confirm }), { status: "NOT_FOUND" });
+});
+
 const EXACT = { isMeant: () => true };
 
 test("remove() leaves a file that its writer closes with more bytes while it is looked at", async () => {

@@ -21,6 +21,7 @@ import { HdfsFolder } from "./hdfs_folder.ts";
 import { isWrittenByOthers } from "./hdfs_open_files.ts";
 import { HdfsPages, limitAfter } from "./hdfs_pages.ts";
 import { hdfsReader } from "./hdfs_reader.ts";
+import { renameOnce } from "./hdfs_rename.ts";
 import { HdfsWriter } from "./hdfs_writer.ts";
 import { KnownDisks } from "./known_disks.ts";
 import {
@@ -359,15 +360,14 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     const there = await this.status(target);
     if (there?.isDirectory === true) throw exists(target, "is a directory");
     if (there !== null && !replaces) throw exists(target, IN_THE_WAY);
-    // With `renameoptions` HDFS never moves the source into an existing directory.
-    const parameters = { destination: target, renameoptions: replaces ? "OVERWRITE" : "NONE" };
+    const isThere = async (path: string) => (await this.#find(path)) !== null;
     for (let attempt = 1; ; attempt++)
       try {
         // Each time: others may write while a name node hangs. `confirm` may compare the version,
         // which changes when a file is closed, so it comes last.
         if (replaces) await this.#requireClosed(target);
         await confirm?.();
-        await this.#client.call("PUT", source, "RENAME", parameters, true);
+        await renameOnce(this.#client, { source, target, replaces }, isThere);
         break;
       } catch (error) {
         const isUnknown = isRockpoolError(error, "UNAVAILABLE");
