@@ -256,6 +256,7 @@ test("a file counts as closed when the server will not tell whether it is open",
     { status: 400, exception: "IllegalArgumentException" },
     { status: 400, exception: "UnsupportedOperationException" },
     { status: 404, exception: "QueryParamException" },
+    { status: 500, exception: "QueryParamException" },
     { status: 400 },
     { status: 403 },
   ]) {

@@ -59,6 +59,8 @@ const STATUS_OF_EXCEPTION: Readonly<Record<string, StatusName>> = {
   InvalidPathException: "INVALID_ARGUMENT",
   IllegalArgumentException: "INVALID_ARGUMENT",
   HadoopIllegalArgumentException: "INVALID_ARGUMENT",
+  // HttpFS sends it with the status 500 for an operation that it lacks.
+  QueryParamException: "FAILED_PRECONDITION",
   NSQuotaExceededException: "RESOURCE_EXHAUSTED",
   DSQuotaExceededException: "RESOURCE_EXHAUSTED",
   QuotaByStorageTypeExceededException: "RESOURCE_EXHAUSTED",
