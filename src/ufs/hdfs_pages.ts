@@ -67,12 +67,21 @@ export async function pageAfter(
     return pageOf(client, path, partialListing, Number(remainingEntries ?? 0));
   };
   if (startAfter === "") return ask({});
-  if (PLAIN_NAME.test(startAfter)) return ask({ startAfter });
-  // Name nodes decode a query twice if a parameter has a capital letter: `%3A` becomes a colon.
-  const page = await ask({ startafter: startAfter });
-  const [first] = page.statuses.keys();
-  // HttpFS knows only the other spelling, and has begun anew.
-  return first === undefined || compareNames(first, startAfter) > 0 ? page : ask({ startAfter });
+  if (!PLAIN_NAME.test(startAfter)) {
+    // Name nodes decode a query twice if a parameter has a capital letter: `%3A` becomes a colon.
+    const page = await ask({ startafter: startAfter });
+    const [first] = page.statuses.keys();
+    // A gateway that knows only the other spelling has begun anew.
+    if (first === undefined || compareNames(first, startAfter) > 0) return page;
+  }
+  const page = await ask({ startAfter });
+  const last = [...page.statuses.keys()].at(-1) ?? "";
+  if (page.isLast || compareNames(last, startAfter) > 0) return page;
+  throw new RockpoolError(
+    "FAILED_PRECONDITION",
+    `Cannot list ${path} in ${client.uri}: the server does not go on after "${startAfter}"`,
+    "Let proxies pass the query on as it is, or mount the name nodes",
+  );
 }
 
 export class HdfsPages {

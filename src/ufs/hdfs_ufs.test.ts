@@ -206,6 +206,19 @@ for (const server of ["name node", "gateway"])
     assert.deepEqual(listed, names);
   });
 
+test("list() fails when a server gives the same page again", async () => {
+  for (const pathSuffix of ["plain", "10%3A00"]) {
+    let asked = 0;
+    const nameNode = await serve((_, response) => {
+      const partialListing = { FileStatuses: { FileStatus: [{ pathSuffix, type: "FILE" }] } };
+      const remainingEntries = ++asked < 10 ? 1 : 0;
+      response.end(JSON.stringify({ DirectoryListing: { partialListing, remainingEntries } }));
+    });
+    const options = { nameNodes: [nameNode], user: "u", uri: "hdfs://fake" };
+    await assert.rejects(new HdfsUnderFileSystem("/", options).list("/many"), /does not go on/);
+  }
+});
+
 test("a new name keeps the blank at its end on a gateway", async () => {
   const { hdfs, ufs } = await start();
   hdfs.isGateway = true;
