@@ -10,20 +10,33 @@ const searchOf = (path: string, rest = "") =>
 
 test("the hash tells which path a request means", () => {
   for (const path of ["/a/b", "/a b", "/R&D.csv", "/a%20b", "/100%", "/a+b", "/é&é=1&c"]) {
-    const found = namedPath(searchOf(path, "&recursive=True"), "ufsFullPath", idOf(path), true);
+    const found = namedPath(searchOf(path, "&recursive=True"), "ufsFullPath", idOf(path));
     assert.equal(found, path);
   }
 });
 
-test("a path that was cut is refused for changes", () => {
-  const search = searchOf("/data#old", "&recursive=True");
-  assert.throws(() => namedPath(search, "ufsFullPath", idOf("/data#old"), true), /means another/);
-  assert.equal(namedPath(search, "ufsFullPath", idOf("/data#old"), false), "/data");
+test("a path may have escapes of its own beside those of the package", () => {
+  const names = [
+    "2024-01-01 00%3A00%3A00",
+    "50%25 off",
+    "São Paulo%2FSP",
+    "%7Bé} %22😀%22",
+    "R&D %3F",
+  ];
+  for (const path of names.map((name) => `/k=${name}/part-0`)) {
+    const search = searchOf(path, "&chunkSize=1").replace("}", "%7D");
+    assert.equal(namedPath(search, "ufsFullPath", idOf(path)), path);
+  }
+});
+
+test("a path that did not arrive is refused", () => {
+  for (const [path, sent] of Object.entries({ "/data#old": "/data", "/%41": "/A" }))
+    assert.throws(() => namedPath(searchOf(sent), "ufsFullPath", idOf(path)), /means another/);
 });
 
 test("without a hash, the usual reading counts", () => {
-  assert.equal(namedPath("?ufsFullPath=/a%20b&x=1", "ufsFullPath", "1", true), "/a b");
-  assert.throws(() => namedPath("?x=1", "ufsFullPath", "1", true), /ufsFullPath= is missing/);
+  assert.equal(namedPath("?ufsFullPath=/a%20b&x=1", "ufsFullPath", "1"), "/a b");
+  assert.throws(() => namedPath("?x=1", "ufsFullPath", "1"), /ufsFullPath= is missing/);
 });
 
 test("a new name, which has no hash, ends at the next parameter only", () => {

@@ -242,8 +242,7 @@ export class PythonApi {
     const [, version, name = "", id = ""] = request.path.split("/");
     if (version !== "v1") return null;
     if (name === "node") return this.#node(request);
-    const isChange = request.method === "POST";
-    const actions = isChange ? CHANGES : READS;
+    const actions = request.method === "POST" ? CHANGES : READS;
     const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
     if (action === undefined) return null;
     try {
@@ -251,7 +250,7 @@ export class PythonApi {
       const textOf = (parameter: string) => {
         if (parameter === "path") return request.query.get(parameter) ?? "";
         if (parameter === "dstPath") return newName(request.search);
-        return namedPath(request.search, parameter, id, isChange);
+        return namedPath(request.search, parameter, id);
       };
       const path = (parameter: string) => this.#paths.pathOf(textOf(parameter));
       return await action({ files: await this.#files(), request, path });

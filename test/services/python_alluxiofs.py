@@ -80,6 +80,14 @@ def refusal(call):
     return ""
 
 
+# Names as Spark gives them to partitions, beside those that they would be without their escapes.
+PARTS = ("ts=2024-01-01 00%3A00", "ts=2024-01-01 00:00", "k=50%25 off", "k=50% off", "k=é%2F[a]")
+for name in PARTS:
+    files.write_bytes(f"{ROOT}/parts/{name}", name.encode())
+for name in PARTS:
+    case(f"bytes of {name}", name.encode(), files.read_bytes(f"{ROOT}/parts/{name}"))
+case("cut name", True, refusal(lambda: files.read_bytes(f"{ROOT}/big#2")) != "")
+
 # A copy to a directory above would put b/b/f over b/f before that is read.
 UP = f"{ROOT}/up"
 for name in ("b/f", "b/b/f"):
