@@ -13,8 +13,10 @@
 import { createHash } from "node:crypto";
 import { RockpoolError } from "../common/errors.ts";
 
-/** A longer text is not searched for the path. */
-const READINGS_MAX = 100;
+/** A text with more "&" is not searched further for the path. */
+const ENDS_MAX = 100;
+/** Bounds the work for one request, over all ends. */
+const PARTLY_DECODED_MAX = 256;
 /** Each kind of escapes doubles the readings. Those of further kinds count as the path's own. */
 const KINDS_MAX = 6;
 /** One escape of ASCII, or all in a row beyond it. */
@@ -41,7 +43,7 @@ const kindOf = (escaped: string) => (escaped < "%80" ? escaped : "beyond ASCII")
 function* partlyDecoded(text: string): Generator<string> {
   const doubtful = (text.match(ESCAPE) ?? []).filter((one) => !SENT_PLAIN.test(decoded(one)));
   const kinds = [...new Set(doubtful.map(kindOf))].slice(0, KINDS_MAX);
-  for (let choice = 0; choice < 2 ** kinds.length; choice++) {
+  for (let choice = 1; choice < 2 ** kinds.length; choice++) {
     const chosen = kinds.filter((_, at) => (choice >> at) & 1);
     yield text.replace(ESCAPE, (one) => (chosen.includes(kindOf(one)) ? decoded(one) : one));
   }
@@ -49,14 +51,15 @@ function* partlyDecoded(text: string): Generator<string> {
 
 /** Each way to read a parameter's text, the usual one first. */
 function* readingsOf(text: string): Generator<string> {
-  let end = text.indexOf("&");
-  for (let count = 0; count < READINGS_MAX; count++) {
-    const part = end < 0 ? text : text.slice(0, end);
-    yield decoded(part);
-    yield* partlyDecoded(part);
-    if (end < 0) return;
-    end = text.indexOf("&", end + 1);
-  }
+  const ends = [...text.matchAll(/&|$/g)].slice(0, ENDS_MAX);
+  const parts = ends.map(({ index }) => text.slice(0, index));
+  for (const part of parts) yield* [decoded(part), part];
+  let count = 0;
+  for (const part of parts)
+    for (const reading of partlyDecoded(part)) {
+      if (++count > PARTLY_DECODED_MAX) return;
+      yield reading;
+    }
 }
 
 const missing = (name: string) =>
