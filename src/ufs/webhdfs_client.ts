@@ -10,7 +10,7 @@
  *   answered last is asked first.
  * - A call is tried again, with growing pauses, if it never reached a name node, only reads, or may
  *   be repeated. For other changes whose answer was lost, `UnknownOutcome` is thrown, and the
- *   caller finds out what happened.
+ *   caller finds out what happened. A router is waited for longer (`hdfs_late_calls.ts`).
  * - `fetch` is not used: data nodes answer every PUT with "100 Continue", and `fetch` takes that
  *   for an error if it was not requested.
  * @module
@@ -28,6 +28,7 @@ import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../c
 import { storeQuotaExceeded } from "../common/quota_error.ts";
 import { pauseAfter } from "./attempts.ts";
 import { originOf } from "./hadoop_site.ts";
+import { limitChange, ROUTER_BEAN } from "./hdfs_late_calls.ts";
 import { HdfsLogin, type KerberosLogin } from "./hdfs_login.ts";
 import { HdfsObservers, STATE_BEAN } from "./hdfs_observers.ts";
 import { LostDataNodes } from "./lost_data_nodes.ts";
@@ -140,7 +141,8 @@ export class WebHdfsClient {
     this.#login = kerberos === null ? null : new HdfsLogin(kerberos, caFile);
     this.#ca = caFile === null ? undefined : readFileSync(caFile, "utf8");
     const keptMs = kerberos === null ? STATE_MS.plain : STATE_MS.kerberos;
-    this.#observers = new HdfsObservers(options.nameNodes, (one) => this.#stateOf(one), keptMs);
+    const stateOf = async (one: string) => (await this.#beanOf(one, STATE_BEAN))["State"];
+    this.#observers = new HdfsObservers(options.nameNodes, stateOf, keptMs);
   }
 
   get silenceMaxMs(): number {
@@ -200,17 +202,31 @@ export class WebHdfsClient {
     return beanIn(answer);
   }
 
-  async #stateOf(nameNode: string): Promise<unknown> {
-    const path = beanPage(STATE_BEAN);
-    if (this.#login !== null)
-      return beanIn(parsed(await this.#login.page([nameNode], path)))["State"];
-    const answer = await this.#ask(new URL(originOf(nameNode)), { method: "GET", path });
-    return answer.kind === "answer" ? beanIn(answer.value)["State"] : undefined;
+  /** A bean of one server; empty if it shows none. */
+  async #beanOf(
+    nameNode: string,
+    name: string,
+    options: Pick<RequestOptions, "agent"> = {},
+  ): Promise<Record<string, unknown>> {
+    const path = beanPage(name);
+    if (this.#login !== null) return beanIn(parsed(await this.#login.page([nameNode], path)));
+    const answer = await this.#ask(nameNode, { ...options, method: "GET", path });
+    return answer.kind === "answer" ? beanIn(answer.value) : {};
+  }
+
+  /** Asks by a connection of its own: changes that wait may hold all others. */
+  async #isRouter(nameNode: string): Promise<boolean> {
+    return (await this.#beanOf(nameNode, ROUTER_BEAN, { agent: false }))["name"] === ROUTER_BEAN;
   }
 
   /** The answer of a name node, unless it is an observer among several. */
-  async #askActive(nameNode: string, method: Verb, path: string): Promise<Answer> {
-    const answer = await this.#ask(new URL(originOf(nameNode)), { method, path });
+  async #askActive(
+    nameNode: string,
+    method: Verb,
+    path: string,
+    mayRepeat: boolean,
+  ): Promise<Answer> {
+    const answer = await this.#ask(nameNode, { method, path }, mayRepeat);
     if (answer.kind !== "answer" || this.#options.nameNodes.length === 1) return answer;
     // An observer does not know a new token either, and says so before it refuses a change.
     const mayLag =
@@ -233,7 +249,7 @@ export class WebHdfsClient {
       const { nameNodes } = this.#options;
       const at = this.#active % nameNodes.length;
       const nameNode = nameNodes[at] ?? "";
-      const answer = await this.#askActive(nameNode, verb, target);
+      const answer = await this.#askActive(nameNode, verb, target, mayRepeat);
       if (answer.kind === "answer") return this.#judge(what, answer.status, answer.value);
       const last = `${nameNode}: ${answer.why}`;
       reasons.set(nameNode, last);
@@ -262,11 +278,13 @@ export class WebHdfsClient {
     });
   }
 
-  async #ask(server: URL, what: { readonly method: Verb; readonly path: string }): Promise<Answer> {
+  async #ask(nameNode: string, what: RequestOptions, mayRepeat = true): Promise<Answer> {
+    const server = new URL(originOf(nameNode));
     let isSent = false;
     try {
       // `path` is sent as it is, while a URL would drop "." and "..".
       const asked = this.#request(server, { ...what, timeout: this.silenceMaxMs });
+      if (!mayRepeat) limitChange(asked, this.silenceMaxMs, () => this.#isRouter(nameNode));
       asked.once("socket", (socket) => {
         if (socket.connecting) socket.once("connect", () => (isSent = true));
         else isSent = true;
