@@ -4,8 +4,15 @@
  * @module
  */
 import { once } from "node:events";
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import {
+  createServer,
+  type IncomingMessage,
+  type RequestListener,
+  type Server,
+  type ServerResponse,
+} from "node:http";
 import type { AddressInfo } from "node:net";
+import { after } from "node:test";
 import { compareNames } from "./hdfs_pages.ts";
 
 type File = { readonly fileId: number; length: number };
@@ -14,6 +21,18 @@ type File = { readonly fileId: number; length: number };
 export type Refusal = { readonly status: number; readonly exception?: string };
 
 export type RenameFate = "done" | "lost" | "doneAndLost" | "lostAndDoneLater";
+
+/** A server for answers that `FakeHdfs` does not give. It ends with the test. @returns host:port */
+export async function serve(answer: RequestListener): Promise<string> {
+  const server = createServer(answer);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  after(() => {
+    server.closeAllConnections();
+    server.close();
+  });
+  const { port } = server.address() as AddressInfo; // it listens on TCP
+  return `127.0.0.1:${port}`;
+}
 
 export class FakeHdfs {
   readonly files = new Map<string, File>();

@@ -1,28 +1,21 @@
 /** Tests with a fake server that holds a removal, as a router does while a name node hangs. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
-import { after, test } from "node:test";
+import type { ServerResponse } from "node:http";
+import { test } from "node:test";
+import { serve } from "./hdfs_fixture.ts";
 import { UnknownOutcome, WebHdfsClient } from "./webhdfs_client.ts";
 
 /** @param onProbe gives the beans, and may answer the removal; null: the server is silent */
 async function remove(onProbe: (held: ServerResponse) => object[] | null): Promise<unknown> {
   let held: ServerResponse | null = null;
-  const server = createServer(({ method }, response) => {
+  const server = await serve(({ method }, response) => {
     if (method === "DELETE") held = response;
     else if (held !== null) {
       const beans = onProbe(held);
       if (beans !== null) response.end(JSON.stringify({ beans }));
     }
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  after(() => {
-    server.closeAllConnections();
-    server.close();
-  });
-  const { port } = server.address() as AddressInfo; // it listens on TCP
-  const options = { nameNodes: [`127.0.0.1:${port}`], user: "u", uri: "hdfs://fake" };
+  const options = { nameNodes: [server], user: "u", uri: "hdfs://fake" };
   const client = new WebHdfsClient({ ...options, silenceMaxMs: 2000 });
   return client.call("DELETE", "/f", "DELETE", {}, true);
 }

@@ -1,10 +1,9 @@
 /** Tests with fake name nodes whose page `/jmx` fails in ways that real ones do not on demand. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
-import { after, test } from "node:test";
+import type { ServerResponse } from "node:http";
+import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { serve } from "./hdfs_fixture.ts";
 import { HdfsObservers } from "./hdfs_observers.ts";
 import { WebHdfsClient } from "./webhdfs_client.ts";
 
@@ -23,21 +22,14 @@ const FAILURES: Readonly<Record<string, Page>> = {
 };
 
 /** A name node that answers each call with its name. @returns host:port */
-async function serve(name: string, jmx: Page): Promise<string> {
-  const server = createServer(({ url = "" }, response) =>
+function startNameNode(name: string, jmx: Page): Promise<string> {
+  return serve(({ url = "" }, response) =>
     url.startsWith("/jmx") ? jmx(response) : response.end(JSON.stringify(name)),
   );
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  after(() => {
-    server.closeAllConnections();
-    server.close();
-  });
-  const { port } = server.address() as AddressInfo; // it listens on TCP
-  return `127.0.0.1:${port}`;
 }
 
 async function whoAnswers(first: Page, second: Page): Promise<unknown> {
-  const nameNodes = [await serve("first", first), await serve("second", second)];
+  const nameNodes = [await startNameNode("first", first), await startNameNode("second", second)];
   const client = new WebHdfsClient({ nameNodes, user: "u", uri: "hdfs://fake", silenceMaxMs: 500 });
   return client.call("GET", "/a", "GETFILESTATUS");
 }

@@ -1,9 +1,7 @@
 /** Tests with a fake router, which answers as that of Hadoop 3.3.6 does. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { serve } from "./hdfs_fixture.ts";
 import { HdfsLogStore } from "./hdfs_log_store.ts";
 import { HdfsUnderFileSystem } from "./hdfs_ufs.ts";
 import type { WebHdfsOptions } from "./webhdfs_client.ts";
@@ -12,7 +10,7 @@ import type { WebHdfsOptions } from "./webhdfs_client.ts";
 type Answers = Readonly<Record<string, (path: string) => unknown>>;
 
 async function startRouter(answers: Answers): Promise<WebHdfsOptions> {
-  const server = createServer(({ url = "" }, response) => {
+  const router = await serve(({ url = "" }, response) => {
     const { pathname, searchParams } = new URL(url, "http://router");
     const op = searchParams.get("op") ?? "";
     const answer = answers[op]?.(pathname.replace("/webhdfs/v1", ""));
@@ -23,13 +21,7 @@ async function startRouter(answers: Answers): Promise<WebHdfsOptions> {
     response.writeHead(answer === undefined ? 400 : 200);
     response.end(typeof body === "string" ? body : JSON.stringify(body));
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  after(() => {
-    server.closeAllConnections();
-    server.close();
-  });
-  const { port } = server.address() as AddressInfo; // it listens on TCP
-  return { nameNodes: [`127.0.0.1:${port}`], user: "u", uri: "hdfs://router" };
+  return { nameNodes: [router], user: "u", uri: "hdfs://router" };
 }
 
 async function routerWith(answers: Answers): Promise<HdfsUnderFileSystem> {

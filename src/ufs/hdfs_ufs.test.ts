@@ -1,12 +1,9 @@
 /** Tests with a fake HDFS for lost answers, slow writers and servers that are gone. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer, type RequestListener } from "node:http";
-import type { AddressInfo } from "node:net";
 import { after, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { isRockpoolError } from "../common/errors.ts";
-import { FakeHdfs } from "./hdfs_fixture.ts";
+import { FakeHdfs, serve } from "./hdfs_fixture.ts";
 import { HdfsUnderFileSystem } from "./hdfs_ufs.ts";
 
 const OPTIONS = { owner: "", group: "", mode: 0o644 };
@@ -16,18 +13,6 @@ async function start(silenceMaxMs = 20_000) {
   const nameNode = await hdfs.start();
   const options = { nameNodes: [nameNode], user: "u", uri: "hdfs://fake", silenceMaxMs };
   return { hdfs, ufs: new HdfsUnderFileSystem("/", options) };
-}
-
-/** @returns host:port */
-async function serve(answer: RequestListener): Promise<string> {
-  const server = createServer(answer);
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  after(() => {
-    server.closeAllConnections();
-    server.close();
-  });
-  const { port } = server.address() as AddressInfo; // it listens on TCP
-  return `127.0.0.1:${port}`;
 }
 
 test("rename() finds out whether it was done when answers are lost", async () => {

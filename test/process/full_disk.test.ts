@@ -17,7 +17,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { after, before, describe, test } from "node:test";
+import { after, before, describe, type TestContext, test } from "node:test";
 import { loadConfiguration } from "../../src/conf/load.ts";
 import { formatMaster } from "../../src/daemon/journal/format.ts";
 import { lockLmdb } from "../../src/kv/lmdb_lock.ts";
@@ -29,6 +29,28 @@ const CASES = [
   { kind: "master", name: "metastore", freePages: 1 }, // enough for its lock
   { kind: "worker", name: "cache", freePages: 0 },
 ] as const;
+
+/**
+ * Mounts a tmpfs on a new folder until the test ends, or skips the test.
+ * @param cleanUp runs when nothing is mounted there any more
+ * @returns whether it is mounted
+ */
+function mountDisk(t: TestContext, folder: string, size: string, cleanUp: () => void): boolean {
+  mkdirSync(folder);
+  const isMounted =
+    spawnSync("mount", ["-t", "tmpfs", "-o", `size=${size}`, "tmpfs", folder]).status === 0;
+  t.after(() => {
+    if (isMounted) execFileSync("umount", ["--lazy", folder]);
+    cleanUp();
+  });
+  if (!isMounted) t.skip("this user may not mount a tmpfs");
+  return isMounted;
+}
+
+function fill(folder: string, name: string, freePages = 0): void {
+  const { bavail, bsize } = statfsSync(folder);
+  writeFileSync(join(folder, name), Buffer.alloc((bavail - freePages) * bsize));
+}
 
 describe("a start on a full disk", () => {
   let cluster: LocalCluster;
@@ -43,20 +65,15 @@ describe("a start on a full disk", () => {
       const folder = join(cluster.dir, `${kind}-1`, name);
       const aside = `${folder}.aside`;
       renameSync(folder, aside);
-      mkdirSync(folder);
-      const isMounted =
-        spawnSync("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", folder]).status === 0;
-      t.after(() => {
-        if (isMounted) execFileSync("umount", ["--lazy", folder]);
+      const putBack = () => {
         rmSync(folder, { recursive: true });
         renameSync(aside, folder);
-      });
-      if (!isMounted) return t.skip("this user may not mount a tmpfs");
+      };
+      if (!mountDisk(t, folder, "8m", putBack)) return;
       // The log is large, and the start fails before it is read.
       const filter = (path: string) => !basename(path).startsWith("wal-");
       cpSync(aside, folder, { recursive: true, filter });
-      const { bavail, bsize } = statfsSync(folder);
-      writeFileSync(join(folder, "filling"), Buffer.alloc((bavail - freePages) * bsize));
+      fill(folder, "filling", freePages);
       await assert.rejects(cluster.startProcess(kind, 1));
       const said =
         cluster
@@ -71,18 +88,7 @@ describe("a start on a full disk", () => {
 test("a format removes metadata that fills its disk, unless a master has it", async (t) => {
   const home = mkdtempSync(join(tmpdir(), "rockpool-full-"));
   const folder = join(home, "metastore");
-  mkdirSync(folder);
-  const isMounted =
-    spawnSync("mount", ["-t", "tmpfs", "-o", "size=1m", "tmpfs", folder]).status === 0;
-  t.after(() => {
-    if (isMounted) execFileSync("umount", ["--lazy", folder]);
-    rmSync(home, { recursive: true });
-  });
-  if (!isMounted) return t.skip("this user may not mount a tmpfs");
-  const fill = (name: string) => {
-    const { bavail, bsize } = statfsSync(folder);
-    writeFileSync(join(folder, name), Buffer.alloc(bavail * bsize));
-  };
+  if (!mountDisk(t, folder, "1m", () => rmSync(home, { recursive: true }))) return;
   const { configuration } = loadConfiguration({
     kind: "master",
     definitions: [],
@@ -90,10 +96,10 @@ test("a format removes metadata that fills its disk, unless a master has it", as
     home,
   });
   const unlock = lockLmdb(folder);
-  fill("store.mdb");
+  fill(folder, "store.mdb");
   await assert.rejects(formatMaster(configuration, 1), /metadata folder .* is open in/);
   unlock();
-  fill("incoming.mdb");
+  fill(folder, "incoming.mdb");
   await formatMaster(configuration, 1);
   assert.deepEqual(readdirSync(folder), []);
 });
