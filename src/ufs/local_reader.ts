@@ -70,7 +70,7 @@ export class LocalReaders {
   async of(file: OpenFile, path: string): Promise<UfsReader> {
     const reader = this.#lanes.reader(new LocalReader(file.handle, path, versionOf(file.stats)));
     try {
-      await this.#written(file);
+      await this.#written(file, reader.version);
       return reader;
     } catch (error) {
       // A store that is away closes it once it answers.
@@ -79,9 +79,9 @@ export class LocalReaders {
     }
   }
 
-  #written({ handle, stats }: OpenFile): Promise<void> | undefined {
+  #written({ handle, stats }: OpenFile, { fingerprint }: UfsVersion): Promise<void> | undefined {
     if (stats.size <= SHORT_BYTES || Date.now() - stats.ctimeMs > WRITE_MAX_MS) return;
-    const key = `${stats.dev}-${versionOf(stats).fingerprint}`;
+    const key = `${stats.dev}-${fingerprint}`;
     const wait =
       this.#waits.get(key) ??
       this.#lanes.run(() => passWrite(handle, stats)).finally(() => this.#waits.delete(key));

@@ -81,8 +81,8 @@ function removeMetadata(folder: string): void {
   try {
     unlock = lockLmdb(folder);
   } catch (error) {
-    // Without the lock, a master that starts during the removal is not kept out.
     if (!isDiskFull(error)) throw error;
+    // Without the lock, a master that starts during the removal is not kept out.
     requireUnlockedLmdb(folder);
   }
   try {
