@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import fc from "fast-check";
 import { isRockpoolError } from "../common/errors.ts";
+import { mountTmpfs, NO_TMPFS } from "../world/tmpfs_fixture.ts";
 import { fuseErrorOf } from "./errno.ts";
 import { MEMORY_BYTES_MAX, Scratch, Spool } from "./scratch.ts";
 
@@ -60,8 +60,8 @@ test("scratches share a limit, and give back what they took", async () => {
 test("a full disk loses nothing of what a scratch had before", async (context) => {
   const disk = mkdtempSync(join(tmpdir(), "rockpool-full-"));
   after(() => rmSync(disk, { recursive: true }));
-  const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=1280k", "tmpfs", disk]);
-  if (mounted.status !== 0) return context.skip("this host may not mount a small disk");
+  const unmount = mountTmpfs(disk, 1280 * 1024);
+  if (unmount === null) return context.skip(NO_TMPFS);
   const other = new Scratch(new Spool(disk, 10 * MEMORY_BYTES_MAX));
   const scratch = new Scratch(new Spool(disk, 10 * MEMORY_BYTES_MAX));
   const isFull = (error: unknown) => fuseErrorOf(error).code === "ENOSPC";
@@ -81,6 +81,6 @@ test("a full disk loses nothing of what a scratch had before", async (context) =
   } finally {
     await scratch.close();
     await other.close();
-    spawnSync("umount", [disk]);
+    unmount();
   }
 });

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import {
   existsSync,
@@ -19,6 +18,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { isRockpoolError } from "../common/errors.ts";
+import { mountTmpfs, NO_TMPFS } from "../world/tmpfs_fixture.ts";
 import { Accounts } from "./accounts.ts";
 import { claim, moveToClaimed, syncFolder } from "./local_places.ts";
 import { LocalUnderFileSystem } from "./local_ufs.ts";
@@ -93,8 +93,8 @@ test("local: the error names a mounted disk that prevents the removal of a tree"
   const { ufs, root } = createStore();
   const disk = join(root, "tree", "disk");
   mkdirSync(disk, { recursive: true });
-  const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=64k", "tmpfs", disk]);
-  if (mounted.status !== 0) return context.skip("nothing can be mounted here");
+  const unmount = mountTmpfs(disk, 64 * 1024);
+  if (unmount === null) return context.skip(NO_TMPFS);
   try {
     const isRefused = {
       status: "FAILED_PRECONDITION",
@@ -104,7 +104,7 @@ test("local: the error names a mounted disk that prevents the removal of a tree"
     const known = { child: () => ({ child: () => null }) };
     await assert.rejects(ufs.removeKnown(join(root, "tree"), known), isRefused);
   } finally {
-    spawnSync("umount", [disk]);
+    unmount();
   }
   assert.equal(await ufs.remove(join(root, "tree"), true), true);
 });

@@ -4,7 +4,6 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
 import {
   cpSync,
   mkdirSync,
@@ -21,6 +20,7 @@ import { after, before, describe, type TestContext, test } from "node:test";
 import { loadConfiguration } from "../../src/conf/load.ts";
 import { formatMaster } from "../../src/daemon/journal/format.ts";
 import { lockLmdb } from "../../src/kv/lmdb_lock.ts";
+import { mountTmpfs, NO_TMPFS } from "../../src/world/tmpfs_fixture.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const CASES = [
@@ -35,16 +35,15 @@ const CASES = [
  * @param cleanUp runs when nothing is mounted there any more
  * @returns whether it is mounted
  */
-function mountDisk(t: TestContext, folder: string, size: string, cleanUp: () => void): boolean {
+function mountDisk(t: TestContext, folder: string, sizeMib: number, cleanUp: () => void): boolean {
   mkdirSync(folder);
-  const isMounted =
-    spawnSync("mount", ["-t", "tmpfs", "-o", `size=${size}`, "tmpfs", folder]).status === 0;
+  const unmount = mountTmpfs(folder, sizeMib * 2 ** 20);
   t.after(() => {
-    if (isMounted) execFileSync("umount", ["--lazy", folder]);
+    unmount?.();
     cleanUp();
   });
-  if (!isMounted) t.skip("this user may not mount a tmpfs");
-  return isMounted;
+  if (unmount === null) t.skip(NO_TMPFS);
+  return unmount !== null;
 }
 
 function fill(folder: string, name: string, freePages = 0): void {
@@ -69,7 +68,7 @@ describe("a start on a full disk", () => {
         rmSync(folder, { recursive: true });
         renameSync(aside, folder);
       };
-      if (!mountDisk(t, folder, "8m", putBack)) return;
+      if (!mountDisk(t, folder, 8, putBack)) return;
       // The log is large, and the start fails before it is read.
       const filter = (path: string) => !basename(path).startsWith("wal-");
       cpSync(aside, folder, { recursive: true, filter });
@@ -88,7 +87,7 @@ describe("a start on a full disk", () => {
 test("a format removes metadata that fills its disk, unless a master has it", async (t) => {
   const home = mkdtempSync(join(tmpdir(), "rockpool-full-"));
   const folder = join(home, "metastore");
-  if (!mountDisk(t, folder, "1m", () => rmSync(home, { recursive: true }))) return;
+  if (!mountDisk(t, folder, 1, () => rmSync(home, { recursive: true }))) return;
   const { configuration } = loadConfiguration({
     kind: "master",
     definitions: [],

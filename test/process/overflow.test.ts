@@ -3,7 +3,6 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,6 +11,7 @@ import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
 import { FileSystem } from "../../src/library.ts";
+import { mountTmpfs, NO_TMPFS } from "../../src/world/tmpfs_fixture.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { S3Proxy } from "./s3_proxy.ts";
 import { reasonNotToMount } from "./this_host.ts";
@@ -95,9 +95,10 @@ test("the S3 API writes such files, in blocks of the masters' size", async (t) =
 /** One worker whose blocks lie on a RAM disk of this size. */
 async function startOnRamDisk(t: TestContext, sizeBytes: number) {
   const ram = mkdtempSync(join(tmpdir(), "rockpool-ram-"));
-  execFileSync("mount", ["-t", "tmpfs", "-o", `size=${sizeBytes}`, "tmpfs", ram]);
+  const unmount = mountTmpfs(ram, sizeBytes);
+  assert.ok(unmount, NO_TMPFS);
   t.after(() => {
-    execFileSync("umount", ["--lazy", ram]);
+    unmount();
     rmSync(ram, { recursive: true });
   });
   return { ram, ...(await start(t, 1, `alluxio.worker.tieredstore.level0.dirs.path=${ram}`)) };
