@@ -31,6 +31,23 @@ test("a removal is waited for while a router holds it", async () => {
   assert.deepEqual(answer, { boolean: true });
 });
 
+test("a router that once leaves its page unanswered is waited for", async () => {
+  let probes = 0;
+  const answer = await remove((held) => {
+    if (++probes === 3) held.end('{"boolean":true}');
+    return probes === 2 ? null : ROUTER;
+  });
+  assert.deepEqual(answer, { boolean: true });
+});
+
+test("a removal is given up at a router that has stopped answering", async () => {
+  let probes = 0;
+  await assert.rejects(
+    remove(() => (++probes === 1 ? ROUTER : null)),
+    UnknownOutcome,
+  );
+});
+
 test("a removal is given up at a name node, and at a server that hangs", async () => {
   for (const beans of [[], null])
     await assert.rejects(

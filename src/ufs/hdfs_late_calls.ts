@@ -12,6 +12,8 @@ import type { ClientRequest } from "node:http";
 export const ROUTER_BEAN = "Hadoop:service=Router,name=JvmMetrics";
 /** Half an hour by default. Linux ends a router's connection to a dead host in about 15 minutes. */
 const SILENCES_MAX = 90;
+/** Questions in a row that a known router may leave open: one that pauses still has the call. */
+const MISSES_MAX = 2;
 
 /**
  * Ends a request that has no answer after `silenceMaxMs`, unless its server is a living router.
@@ -23,22 +25,23 @@ export function limitChange(
   isRouter: () => Promise<boolean>,
 ): void {
   let timer: NodeJS.Timeout | undefined;
-  const wait = (silences: number) => {
+  const wait = (silences: number, missesLeft: number) => {
     timer = setTimeout(() => {
       let isHeld = false;
       isRouter().then(
         (is) => (isHeld = is),
-        () => {}, // the request ends as silent
+        () => {}, // counts as no answer
       );
       timer = setTimeout(() => {
-        if (isHeld && silences < SILENCES_MAX) wait(silences + 1);
+        const left = isHeld ? MISSES_MAX : missesLeft - 1;
+        if (left >= 0 && silences < SILENCES_MAX) wait(silences + 1, left);
         else asked.destroy(new Error("silent for too long"));
       }, silenceMaxMs / 2);
     }, silenceMaxMs / 2);
   };
   asked.once("socket", (socket) => {
     socket.setTimeout(0);
-    wait(1);
+    wait(1, 0);
   });
   asked.once("close", () => clearTimeout(timer));
 }
