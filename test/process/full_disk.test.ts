@@ -4,6 +4,7 @@
  * @module
  */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import {
   cpSync,
   mkdirSync,
@@ -84,16 +85,14 @@ describe("a start on a full disk", () => {
     });
 });
 
+const configurationAt = (home: string) =>
+  loadConfiguration({ kind: "master", definitions: [], variables: {}, home }).configuration;
+
 test("a format removes metadata that fills its disk, unless a master has it", async (t) => {
   const home = mkdtempSync(join(tmpdir(), "rockpool-full-"));
   const folder = join(home, "metastore");
   if (!mountDisk(t, folder, 1, () => rmSync(home, { recursive: true }))) return;
-  const { configuration } = loadConfiguration({
-    kind: "master",
-    definitions: [],
-    variables: {},
-    home,
-  });
+  const configuration = configurationAt(home);
   const unlock = lockLmdb(folder);
   fill(folder, "store.mdb");
   await assert.rejects(formatMaster(configuration, 1), /metadata folder .* is open in/);
@@ -101,4 +100,16 @@ test("a format removes metadata that fills its disk, unless a master has it", as
   fill(folder, "incoming.mdb");
   await formatMaster(configuration, 1);
   assert.deepEqual(readdirSync(folder), []);
+});
+
+test("a format leaves the journal if the metadata cannot be removed", async (t) => {
+  const home = mkdtempSync(join(tmpdir(), "rockpool-full-"));
+  const folder = join(home, "metastore");
+  if (!mountDisk(t, folder, 1, () => rmSync(home, { recursive: true }))) return;
+  const configuration = configurationAt(home);
+  const [journal = ""] = await formatMaster(configuration, 1);
+  const before = readdirSync(journal);
+  execFileSync("mount", ["-o", "remount,ro", folder]);
+  await assert.rejects(formatMaster(configuration, 2), /EROFS/);
+  assert.deepEqual(readdirSync(journal), before);
 });

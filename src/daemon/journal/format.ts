@@ -66,27 +66,31 @@ export async function formatMaster(
 ): Promise<readonly string[]> {
   rootUnderStore(configuration);
   const metastore = configuration.get(MasterKeys.metastoreDir);
-  // A master may run with this metadata and another journal. The lock is taken later, since the
+  // A master may run with this metadata and another journal. The lock is not held on, since the
   // two may share a folder, in which the journal allows no other file.
-  requireUnlockedLmdb(metastore);
+  withMetastore(metastore, () => {});
   const folder = hasSharedJournal(configuration)
     ? await formatSharedJournal(configuration, nodeWorld(), mayErase)
     : await formatEmbedded(configuration, nowMs);
-  if (existsSync(metastore)) removeMetadata(metastore);
+  withMetastore(metastore, () => {
+    for (const name of metadataFiles(metastore)) rmSync(join(metastore, name), { force: true });
+  });
   return [folder, metastore];
 }
 
-function removeMetadata(folder: string): void {
+/** Does something under the lock of a folder with metadata, if that exists. */
+function withMetastore(folder: string, action: () => void): void {
+  if (!existsSync(folder)) return;
   let unlock = () => {};
   try {
     unlock = lockLmdb(folder);
   } catch (error) {
     if (!isDiskFull(error)) throw error;
-    // Without the lock, a master that starts during the removal is not kept out.
+    // Without the lock, a master that starts meanwhile is not kept out.
     requireUnlockedLmdb(folder);
   }
   try {
-    for (const name of metadataFiles(folder)) rmSync(join(folder, name), { force: true });
+    action();
   } finally {
     unlock();
   }
