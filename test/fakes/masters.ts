@@ -315,7 +315,7 @@ export async function startMaster(
     },
     tokens: { find: () => null, add: async () => {}, list: () => [], remove: async () => 0 },
     areUsersProved: false,
-    storeChanges: { list: () => [], settle: async (ids) => ids },
+    storeChanges: { list: () => [], pendingCount: 0, settle: async (ids) => ids },
     unpersisted: { list: () => [], retry: () => {} },
     loadJobs: {
       async submit(call, request) {

@@ -89,6 +89,21 @@ test("a removal spares what has arrived with an old time, when retried or long d
   assert.equal(existsSync(ufsPath), false);
 });
 
+test("a change that hangs in its store is counted, and not listed", async () => {
+  const { put, ufs, ...fixture } = createMaster();
+  const { fileSystem, storeChanges } = fixture;
+  put("f");
+  await list(fixture, "/");
+  let answer: (() => void) | undefined;
+  ufs.before = () => new Promise<void>((resolve) => (answer = resolve));
+  const removal = fileSystem.remove(root, at("/f"), REMOVE);
+  await until(() => answer !== undefined);
+  assert.deepEqual([storeChanges.pendingCount, storeChanges.list()], [1, []]);
+  answer?.();
+  await removal;
+  assert.equal(storeChanges.pendingCount, 0);
+});
+
 test("an unreachable store blocks no other one, and its waiting changes can be given up", async () => {
   const { put, ufs, ...fixture } = createMaster();
   const { fileSystem, storeChanges, world } = fixture;

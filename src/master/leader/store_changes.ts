@@ -43,7 +43,12 @@ export class StoreChanges {
     this.#ufs = parts.ufs;
   }
 
-  /** The changes, oldest first. */
+  /** Number of changes that are neither done nor refused. */
+  get pendingCount(): number {
+    return this.#intents.pendingCount;
+  }
+
+  /** The changes that have failed, oldest first. */
   list(): readonly StoreChange[] {
     const waiting = this.#intents.waiting(LISTED_MAX).map(({ id, action, failure }) => ({
       ...{ id, what: describe(action), reason: failure, isRefused: false, isTakenBack: false },

@@ -58,7 +58,7 @@ export type MetricReading =
 export type MasterServicePorts = {
   readonly fileSystem: FileSystemMaster;
   readonly blocks: BlockMaster;
-  readonly storeChanges: Pick<StoreChanges, "list" | "settle">;
+  readonly storeChanges: Pick<StoreChanges, "list" | "pendingCount" | "settle">;
   /** Files that could not be persisted yet, with the latest error. */
   readonly unpersisted: {
     readonly list: () => readonly { readonly path: string; readonly reason: string }[];

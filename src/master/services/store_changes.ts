@@ -30,7 +30,11 @@ export function underStoreAdminService(ports: MasterServicePorts): ServiceTable 
       }),
       leaderUnary(ports, methods.GetStoreChanges, async (_request, context) => {
         await requireSuperuser(ports, context, "see what under stores refused");
-        return { changes: [...ports.storeChanges.list()], files: [...ports.unpersisted.list()] };
+        return {
+          changes: [...ports.storeChanges.list()],
+          files: [...ports.unpersisted.list()],
+          pendingCount: ports.storeChanges.pendingCount,
+        };
       }),
       leaderUnary(ports, methods.SettleStoreChanges, async ({ ids, isRetried }, context) => {
         await requireSuperuser(ports, context, "settle what under stores refused");

@@ -17,3 +17,13 @@ test("reports count and list what under stores lack, with the reasons", () => {
   assert.deepEqual(lines.slice(0, 2), ["7  tried again: remove /ufs/a", "    away"]);
   assert.deepEqual(lines.slice(-2), ["/data/f", `    ${FILE.reason}`]);
 });
+
+test("changes that have not failed are counted, and keep the report from calling all done", () => {
+  const lines = (pendingCount: number, ...refusals: boolean[]) => {
+    const changes = refusals.map((isRefused) => ({ ...CHANGE, isRefused, isTakenBack: false }));
+    return unfinishedLines({ changes, files: [], pendingCount }).slice(2 * changes.length);
+  };
+  assert.deepEqual(lines(2), ["Changes under way: 2"]);
+  assert.deepEqual(lines(2, true, false), ["Changes under way: 1"]);
+  assert.deepEqual(lines(1, true, false), []);
+});

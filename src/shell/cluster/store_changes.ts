@@ -32,13 +32,17 @@ function standingOf({ isRefused, isTakenBack }: StoreChange): string {
   return isTakenBack ? "refused, undone" : "refused";
 }
 
-export function unfinishedLines({ changes, files }: GetStoreChangesResponse): readonly string[] {
-  if (changes.length + files.length === 0) return ["Under stores have done all changes."];
+export function unfinishedLines(found: GetStoreChangesResponse): readonly string[] {
+  const { changes, files, pendingCount = 0 } = found;
+  const underWay = Math.max(0, pendingCount - changes.filter(({ isRefused }) => !isRefused).length);
+  if (changes.length + files.length + underWay === 0)
+    return ["Under stores have done all changes."];
   return [
     ...changes.flatMap((change) => [
       `${change.id}  ${standingOf(change)}: ${change.what}`,
       `    ${change.reason}`,
     ]),
+    ...(underWay === 0 ? [] : [`Changes under way: ${underWay}`]),
     ...(files.length === 0
       ? []
       : [
