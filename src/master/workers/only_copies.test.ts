@@ -3,12 +3,18 @@ import { test } from "node:test";
 import { type BlockId, blockIdOf, fileIdOfBlock, type WorkerId } from "../../common/ids.ts";
 import { MemoryKeyValueStore } from "../../kv/memory_kv.ts";
 import { nodeWorld } from "../../world/node_world.ts";
+import { NO_PARENT } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 import { persistWaitKey } from "../model/persist_wait_index.ts";
 import { createBlockMaster } from "./block_master.ts";
 import { findOnlyCopies } from "./only_copies.ts";
 
-type File = { readonly persistence: string; readonly isCompleted: boolean };
+type File = {
+  readonly persistence: string;
+  readonly isCompleted: boolean;
+  /** Only for a file without a path. */
+  readonly parentId?: bigint;
+};
 
 /** Workers with blocks of these files, by their numbers. */
 function scene(files: Readonly<Record<number, File>>) {
@@ -48,7 +54,8 @@ function scene(files: Readonly<Record<number, File>>) {
       const file = files[Number(numberOf(fileId))];
       return file === undefined ? null : { kind: "file", ...file };
     },
-    pathOf: (fileId: bigint) => `/${numberOf(fileId)}`,
+    pathOf: (fileId: bigint) =>
+      files[Number(numberOf(fileId))]?.parentId === undefined ? `/${numberOf(fileId)}` : null,
     currentId: (fileId: bigint) => fileId,
     rows,
   } as unknown as NamespaceView; // only these are called
@@ -115,4 +122,16 @@ test("the copy of a silent worker does not count, although the worker is not los
     added: [],
   });
   assert.deepEqual(await counts(), [0, 0]);
+});
+
+test("a file that a waiting rename replaces is waited for, unlike one in a removed directory", async () => {
+  const { blocks, start, find } = scene({
+    1: { persistence: "TO_BE_PERSISTED", isCompleted, parentId: NO_PARENT },
+    2: { persistence: "NOT_PERSISTED", isCompleted, parentId: NO_PARENT },
+    3: { persistence: "TO_BE_PERSISTED", isCompleted, parentId: 7n },
+  });
+  const leaving = start("w1", [id(1), id(2), id(3)]);
+  blocks.setStanding(leaving, true);
+  const { waiting, unpersisted } = await find(leaving);
+  assert.deepEqual([waiting, unpersisted.count], [{ count: 2, examples: [] }, 0]);
 });
