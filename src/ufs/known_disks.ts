@@ -14,7 +14,7 @@
  * @module
  */
 import { mkdir, opendir, readFile, realpath, rename, stat, writeFile } from "node:fs/promises";
-import { dirname, join, relative } from "node:path";
+import { dirname, isAbsolute, join, relative } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import { type MountEntry, mountIn, readMounts } from "../world/mount_table.ts";
 import { nullIfNowhere } from "./local_errors.ts";
@@ -23,6 +23,8 @@ import { isInside } from "./local_places.ts";
 import { TEMPORARY_PREFIX } from "./under_file_system.ts";
 
 const VERSION = 1;
+/** Stands for the disk of a folder that nobody has seen here. It never counts as unmounted. */
+const SOME_DISK = "/";
 
 function mountsIfListed(): readonly MountEntry[] {
   try {
@@ -86,6 +88,7 @@ export class KnownDisks {
   readonly #unused = new Set<string>();
   #disks: Promise<Map<string, string>> | null = null;
   #written: Promise<void> = Promise.resolve();
+  #isInUse: (root: string) => boolean = () => false;
 
   /**
    * @param file keeps them after the end of the process; null: nothing does
@@ -94,6 +97,11 @@ export class KnownDisks {
   constructor(file: string | null, look: DiskLook = { mountPointOf, deviceOf, identityOf }) {
     this.#file = file;
     this.#look = look;
+  }
+
+  /** Lets local folders be missed that are not noted, but are known to have existed. */
+  expectWhere(isInUse: (root: string) => boolean): void {
+    this.#isInUse = (root) => isAbsolute(root) && isInUse(root);
   }
 
   /** Whether a store, and a device in it, are noted since the process began. */
@@ -193,9 +201,9 @@ export class KnownDisks {
     return (await this.#known()).has(root) && !this.#unused.has(root);
   }
 
-  /** The mount point of the disk on which a store had files; null when none were seen. */
+  /** The mount point of the disk on which a store had files; null when none are known. */
   async diskOf(root: string): Promise<string | null> {
-    return (await this.#known()).get(root) ?? null;
+    return (await this.#known()).get(root) ?? (this.#isInUse(root) ? SOME_DISK : null);
   }
 
   /**
@@ -206,7 +214,8 @@ export class KnownDisks {
     if (disk === null) return void this.#unused.add(root);
     this.#unused.delete(root);
     const disks = await this.#known();
-    if (!disks.has(root)) disks.set(root, disk);
+    const isVague = disks.get(root) === SOME_DISK && !this.#devices.has(root);
+    if (!disks.has(root) || isVague) disks.set(root, disk);
   }
 
   /**
@@ -235,7 +244,8 @@ export class KnownDisks {
 
   /** Whether the folder of a store had files, and is not there. */
   async isMissed(root: string): Promise<boolean> {
-    const hadFiles = this.#devices.has(root) || (await this.isExpected(root));
+    const hadFiles =
+      this.#devices.has(root) || (await this.isExpected(root)) || this.#isInUse(root);
     return hadFiles && (await this.#look.deviceOf(root)) === null;
   }
 

@@ -30,7 +30,7 @@ import { groupMapping } from "../users.ts";
 import { ExpiredObjects } from "./expired_objects.ts";
 import { FirstBackup } from "./first_backup.ts";
 import { masterReadings } from "./metrics.ts";
-import { MountDisks, storeNotes } from "./mount_disks.ts";
+import { isFolderInUse, MountDisks, storeNotes } from "./mount_disks.ts";
 import { MasterObservers } from "./observers.ts";
 import { createParts, type MasterParts } from "./parts.ts";
 import { requireSoundBackup } from "./restore.ts";
@@ -148,6 +148,7 @@ class MasterDaemon implements Daemon {
     const [rootGroup = user] = await groups.groupsOf(user).catch((): readonly string[] => []);
     const parts = createParts(this.#context, { place, store, stores, backup, groups, rootGroup });
     this.#parts = parts;
+    disks.expectWhere((folder) => isFolderInUse(parts.state.view, folder));
     const note = storeNotes(disks, (uri, properties) => stores.at(uri, properties));
     this.#disks = new MountDisks(note, () => parts.state.view.mounts(), world.clock);
     const objects = new ExpiredObjects({

@@ -3,11 +3,13 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
+import { ROOT_INODE_ID } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
 import { INITIALIZE, mountCommand, Replica } from "../../master/commands/state_fixture.ts";
 import { KnownDisks } from "../../ufs/known_disks.ts";
+import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
 import { FakeTime } from "../../world/time_fixture.ts";
-import { MountDisks, REST_MS, storeNotes } from "./mount_disks.ts";
+import { isFolderInUse, MountDisks, REST_MS, storeNotes } from "./mount_disks.ts";
 
 let home = "";
 beforeEach(() => {
@@ -58,6 +60,62 @@ test("a master that never used a mounted store misses its disk", async () => {
   renameSync(disk, `${disk}.away`);
   mkdirSync(root, { recursive: true });
   assert.equal(await new KnownDisks(file, look).missingFor(root), disk);
+});
+
+/** A master that has never seen the folders of its stores, since they are away. */
+function createNewcomer() {
+  const { state, run } = bound(new Replica());
+  const disks = new KnownDisks(null);
+  disks.expectWhere((folder) => isFolderInUse(state.view, folder));
+  const open = (folder: string) => new LocalUnderFileSystem(folder, { disks });
+  return { state, run, open };
+}
+const IS_MISSED = { status: "UNAVAILABLE", message: /is not there/ };
+const MAKING = { owner: "", group: "", mode: 0o755 };
+
+test("a master that has never seen a mounted folder does not make it again", async () => {
+  const folder = join(home, "nfs", "data");
+  const { run, open } = createNewcomer();
+  run({ ...INITIALIZE, rootUfsUri: "s3://bucket" });
+  run(mountCommand("/m", `file://${folder}`));
+  const store = open(folder);
+  await assert.rejects(store.createDirectory(`${folder}/d`, MAKING), IS_MISSED);
+  await assert.rejects(store.remove(`${folder}/f`, false), IS_MISSED);
+  const worker = new LocalUnderFileSystem(folder, { disks: new KnownDisks(null) });
+  await worker.expectDisk(await store.knownDisk());
+  await assert.rejects(worker.create(`${folder}/f`, MAKING), IS_MISSED);
+  assert.equal(existsSync(folder), false);
+  await open(`${folder}/backups`).requireFolder(); // is no mount's folder
+  // An empty folder gives its files up.
+  mkdirSync(folder, { recursive: true });
+  await store.createDirectory(`${folder}/d`, MAKING);
+});
+
+test("it misses the folder of the root once the namespace has a file there", async () => {
+  const folder = join(home, "root");
+  const { state, run, open } = createNewcomer();
+  const store = open(folder);
+  await store.requireFolder();
+  run({ ...INITIALIZE, rootUfsUri: folder });
+  const load = (directoryId: typeof ROOT_INODE_ID, name: string, isDirectory: boolean) => {
+    const directory = state.view.existing(directoryId);
+    assert.equal(directory.kind, "directory");
+    const { childVersion } = directory;
+    const fact = { ...MAKING, name, isDirectory, lengthBytes: 0, lastModifiedMs: 5 };
+    const facts = [{ ...fact, fingerprint: "p" }];
+    const rest = { blockSizeBytes: 100, isListed: true };
+    run({ kind: "loadedFromUfs", directoryId, childVersion, facts, ...rest });
+    return state.view.child(directoryId, name)?.id ?? assert.fail("it is loaded");
+  };
+  run(mountCommand("/m", "s3://bucket"));
+  load(state.view.child(ROOT_INODE_ID, "m")?.id ?? assert.fail("it is mounted"), "f", false);
+  // Its `mkdir` may be the one that makes the folder.
+  const directoryId = load(ROOT_INODE_ID, "d", true);
+  await store.requireFolder();
+  assert.equal(await store.knownDisk(), null);
+  load(directoryId, "f", false);
+  await assert.rejects(store.requireFolder(), IS_MISSED);
+  assert.notEqual(await store.knownDisk(), null);
 });
 
 test("stores that hang hold few threads, and are not asked again", async () => {

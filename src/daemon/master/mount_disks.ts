@@ -8,8 +8,10 @@
  * @module
  */
 import { isRockpoolError } from "../../common/errors.ts";
+import { ROOT_INODE_ID } from "../../common/ids.ts";
 import { ROOT_PATH } from "../../common/path.ts";
 import type { MountRow } from "../../master/model/inode.ts";
+import type { NamespaceView } from "../../master/model/inode_tree.ts";
 import type { MountTable } from "../../master/model/mount_table.ts";
 import type { KnownDisks } from "../../ufs/known_disks.ts";
 import type { MountedUfs } from "../../ufs/ufs_uri.ts";
@@ -24,6 +26,38 @@ const HANGING_MS = 10_000;
 const HANGING_MAX = 8;
 /** Pause before stores that showed no files are looked at again. */
 export const REST_MS = 30_000;
+
+/** Inodes among which a file of the root's store is searched. */
+const SEARCHED_MAX = 256;
+
+/** Whether the namespace has a file in the root's store. Directories may be yet to be made. */
+function hasFileInRoot(view: NamespaceView): boolean {
+  const mounts = view.mounts();
+  const directories = [ROOT_INODE_ID];
+  let left = SEARCHED_MAX;
+  for (let at = directories.pop(); at !== undefined && left > 0; at = directories.pop())
+    for (const { id } of view.children(at, null, Math.ceil(left / 4))) {
+      left--;
+      const inode = view.inodeInPassing(id);
+      if (inode?.persistence !== "PERSISTED") continue;
+      if (inode.kind === "file" && inode.isCompleted) return true;
+      const path = inode.kind === "directory" ? view.pathOf(id) : null;
+      if (path !== null && !mounts.isMountPoint(path)) directories.push(id);
+    }
+  return false;
+}
+
+/**
+ * Whether the namespace tells that a local store's folder has existed. A master that is new, or has
+ * lost its disk, has no notes of stores that were away since.
+ */
+export function isFolderInUse(view: NamespaceView, folder: string): boolean {
+  if (view.restoring() !== null || !view.isInitialized()) return false;
+  const mount = view.mounts().overlapping(folder);
+  if (mount === null || locate(mount.ufsUri).path !== folder) return false;
+  // Other folders than that of the root were there when they were mounted.
+  return mount.path !== ROOT_PATH || hasFileInRoot(view);
+}
 
 /** Notes the store of a mount. Never rejects. @returns false when it has to be looked at again */
 export type NoteStore = (mount: Pick<MountRow, "path" | "ufsUri">) => Promise<boolean>;
