@@ -184,7 +184,7 @@ function listings(ports: MasterServicePorts) {
             ...listOptions(options?.options),
             offset: offsetOf(directory, options),
             batchSize: wanted > 0 ? Math.min(wanted, PAGE_ENTRIES_MAX) : PAGE_ENTRIES_MAX,
-            prefix: options?.prefix ?? "",
+            prefix: prefixOf(options?.prefix ?? ""),
             ...(!hasBlocks && { hasPlaces: false }),
             withoutCount: options?.startAfter !== undefined,
           },
@@ -212,19 +212,27 @@ async function sendBatch(batch: readonly FileInfo[], out: Outbound<Uint8Array>):
   }
 }
 
+/** Alluxio's clients write a prefix as a path whose root is the listed directory. */
+function prefixOf(prefix: string): string {
+  if (!prefix.startsWith("/")) return prefix;
+  const names = prefix.split("/").filter((name) => name !== "");
+  return names.join("/");
+}
+
 function offsetOf(directory: Path, options: ListStatusPartialPOptions | undefined): ListOffset {
   if (options?.offsetId !== undefined && options.offsetId !== 0n)
     return { kind: "afterId", id: options.offsetId as InodeId }; // unknown ids are not found
   if (options?.offsetCount !== undefined && options.offsetCount > 0)
     return { kind: "skip", count: options.offsetCount };
-  if (options?.startAfter === undefined || options.startAfter === "") return { kind: "start" };
-  // `startAfter` may be a whole path or a name.
+  const startAfter = options?.startAfter ?? "";
+  if (startAfter === "" || startAfter === directory) return { kind: "start" };
+  // `startAfter` may be a whole path, or one from the directory on.
   const within = directory === "/" ? "/" : `${directory}/`;
-  const { startAfter } = options;
-  return {
-    kind: "afterName",
-    name: startAfter.startsWith(within) ? startAfter.slice(within.length) : startAfter,
-  };
+  const below = startAfter.startsWith(within) ? startAfter.slice(within.length) : startAfter;
+  // The child `b-1` comes after all that is in `b`, but its name before the text `b/`.
+  const [child = ""] = below.split("/");
+  const isCut = options?.options?.recursive !== true && child !== "";
+  return { kind: "afterName", name: isCut ? child : below };
 }
 
 function ttlOf(common: FileSystemMasterCommonPOptions | undefined): {

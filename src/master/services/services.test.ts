@@ -16,6 +16,7 @@ import { Bits, TtlAction } from "../../proto/gen/common.ts";
 import {
   FileSystemMasterClientService,
   FileSystemMasterWorkerService,
+  type ListStatusPartialPOptionsInit,
   LoadMetadataPType,
   PAclAction,
   PAclEntryType,
@@ -27,7 +28,7 @@ import {
   MetaMasterConfigurationService,
 } from "../../proto/gen/meta_master.ts";
 import { ServiceType, ServiceVersionClientService } from "../../proto/gen/version.ts";
-import type { FileInfo } from "../model/api.ts";
+import type { FileInfo, ListPageOptions } from "../model/api.ts";
 
 const fs = FileSystemMasterClientService.methods;
 const fsWorker = FileSystemMasterWorkerService.methods;
@@ -400,6 +401,23 @@ test("ListStatusPartial understands all three kinds of offset", async () => {
   );
   assert.equal(argument<{ batchSize: number }>({ calls }, 0, 2).batchSize, 3);
   assert.equal(argument<{ batchSize: number }>({ calls }, 1, 2).batchSize, 10_000);
+});
+
+test("ListStatusPartial takes a prefix and a position as Alluxio's masters do", async () => {
+  const { channel, calls } = await startMaster();
+  const ask = async (options: ListStatusPartialPOptionsInit) => {
+    await channel.unary(fs.ListStatusPartial, { path: "/d", options });
+    return argument<ListPageOptions>({ calls }, calls.length - 1, 2);
+  };
+  const prefixes = { "/p": "p", "/": "", "/p/": "p", "/p//q": "p/q", p: "p", "p/": "p/" };
+  for (const [prefix, wanted] of Object.entries(prefixes))
+    assert.equal((await ask({ prefix })).prefix, wanted, prefix);
+  for (const startAfter of ["b/", "b/y", "/d/b/", "/d/b/y"])
+    assert.deepEqual((await ask({ startAfter })).offset, { kind: "afterName", name: "b" });
+  const options = { recursive: true };
+  const deep = await ask({ options, startAfter: "/d/b/y" });
+  assert.deepEqual(deep.offset, { kind: "afterName", name: "b/y" });
+  assert.deepEqual((await ask({ options, startAfter: "/d" })).offset, { kind: "start" });
 });
 
 test("numbers that the journal cannot store are refused or limited", async () => {
