@@ -71,6 +71,7 @@
                 <transformer implementation="org.apache.maven.plugins.shade.resource.ServicesResourceTransformer"/>
               </transformers>
               <relocations>
+                <relocation><pattern>com.amazonaws</pattern><shadedPattern>${own}.com.amazonaws</shadedPattern></relocation>
                 <relocation><pattern>com.codahale</pattern><shadedPattern>${own}.com.codahale</shadedPattern></relocation>
                 <relocation><pattern>com.fasterxml</pattern><shadedPattern>${own}.com.fasterxml</shadedPattern></relocation>
                 <relocation><pattern>com.google</pattern><shadedPattern>${own}.com.google</shadedPattern></relocation>
@@ -87,6 +88,8 @@
                 <relocation><pattern>org.eclipse.jetty</pattern><shadedPattern>${own}.org.eclipse.jetty</shadedPattern></relocation>
                 <relocation><pattern>org.joda</pattern><shadedPattern>${own}.org.joda</shadedPattern></relocation>
                 <relocation><pattern>org.reflections</pattern><shadedPattern>${own}.org.reflections</shadedPattern></relocation>
+                <relocation><pattern>org.rocksdb</pattern><shadedPattern>${own}.org.rocksdb</shadedPattern></relocation>
+                <relocation><pattern>software.amazon</pattern><shadedPattern>${own}.software.amazon</shadedPattern></relocation>
               </relocations>
             </configuration>
           </execution>
