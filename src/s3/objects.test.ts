@@ -11,6 +11,7 @@ import {
   type Xattr,
 } from "./attributes.ts";
 import { checkRemoval } from "./conditions.ts";
+import { parentOf } from "./names.ts";
 import { Objects } from "./objects.ts";
 
 type Given = { readonly ifUnchanged?: SeenPath };
@@ -142,4 +143,26 @@ test("a folder goes although its last object was removed while it was", async ()
   const options = { user: "me", overridesLocks: false, nowMs: Date.now };
   await new Objects(fake as unknown as FileSystem, options).remove("b", "d/", () => {});
   assert.deepEqual(removed, ["/b/d"]);
+});
+
+test("a repeated removal takes the folders that a gateway has left when it died", async () => {
+  const childCounts = new Map([
+    ["/b", 1],
+    ["/b/d", 1],
+    ["/b/d/e", 0],
+  ]);
+  const xattr = encodeAttributes({ isImplied: true });
+  const fake: Partial<Record<keyof FileSystem, unknown>> = {
+    getStatus: async (path: string) => {
+      if (!childCounts.has(path)) throw new RockpoolError("NOT_FOUND", "It is gone");
+      return { id: 1n, path, isDirectory: true, lengthBytes: childCounts.get(path), xattr };
+    },
+    delete: async (path: string) => {
+      childCounts.delete(path);
+      childCounts.set(parentOf(path), 0);
+    },
+  };
+  const options = { user: "me", overridesLocks: false, nowMs: Date.now };
+  await new Objects(fake as unknown as FileSystem, options).remove("b", "d/e/k", () => {});
+  assert.deepEqual([...childCounts.keys()], ["/b"]);
 });

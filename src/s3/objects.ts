@@ -385,7 +385,8 @@ export class Objects {
         if (!isMissing(error)) throw error;
         if (tries > 1) break;
         await this.bucket(bucket);
-        return;
+        // A gateway may have died between the removal of the object and that of its directories.
+        return removeImplied(this.files, bucketPath(bucket), path).catch(() => undefined);
       }
     // A directory that had children when it was removed has become an implied one.
     const from = isDirectoryKey(key) ? `${path}/` : path;
