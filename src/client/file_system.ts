@@ -253,7 +253,7 @@ export class FileSystem {
     yield* this.#context.master.listStatus(parsePath(path), wanted, signalOf(options));
   }
 
-  /** Lists a directory in pages of up to 1000, which takes less time than one by one. */
+  /** Lists a directory in pages, which takes less time than one by one. */
   listPages(path: string, options: ListPagesOptions = {}): AsyncGenerator<readonly FileStatus[]> {
     const wanted = { loadMetadata: "ONCE", startAfter: "", hasBlocks: true, ...options } as const;
     return this.#context.master.listPages(parsePath(path), wanted, signalOf(options));

@@ -28,6 +28,8 @@ export type PagesWish = {
   readonly startAfter: string;
   /** Whether the statuses tell of blocks, and of what is cached. */
   readonly hasBlocks: boolean;
+  readonly pageEntries?: number;
+  readonly syncIntervalMs?: number | undefined;
 };
 
 /** See `StatusOptions`. */
@@ -80,7 +82,7 @@ export async function* listStatus(
 export function listPages(
   port: MasterPort,
   path: string,
-  { startAfter, loadMetadata, hasBlocks, syncIntervalMs }: PagesWish & Synced,
+  { startAfter, loadMetadata, hasBlocks, pageEntries, syncIntervalMs }: PagesWish,
   signal: Signal,
 ): AsyncGenerator<readonly FileStatus[]> {
   const options = {
@@ -88,7 +90,7 @@ export function listPages(
     commonOptions: { syncIntervalMs },
     ...(hasBlocks ? {} : { withoutBlocks: true }),
   };
-  return pagesOf(port, path, startAfter, options, signal);
+  return pagesOf(port, path, startAfter, options, signal, pageEntries);
 }
 
 async function* pagesOf(
@@ -97,12 +99,13 @@ async function* pagesOf(
   begin: string,
   options: ListStatusPOptionsInit,
   signal: Signal,
+  batchSize = PAGE_ENTRIES,
 ): AsyncGenerator<readonly FileStatus[]> {
   let startAfter = begin;
   for (;;) {
     const { fileInfos, isTruncated } = await port.unary(
       ListStatusPartial,
-      { path, options: { options, batchSize: PAGE_ENTRIES, startAfter } },
+      { path, options: { options, batchSize, startAfter } },
       signal,
     );
     const page = fileInfos.map(fileStatusOf);

@@ -201,7 +201,12 @@ export class MasterClient {
 
   /** The children in the masters' order; for a file, the file itself. */
   listStatus(path: string, wanted: ListWish, signal: Signal): AsyncGenerator<FileStatus> {
-    return listStatus(this.#port, path, this.#synced(wanted), signal);
+    return listStatus(
+      this.#port,
+      path,
+      { ...wanted, syncIntervalMs: this.#syncIntervalMs },
+      signal,
+    );
   }
 
   /** The children of a directory after a name, in pages that are fetched as they are read. */
@@ -210,11 +215,8 @@ export class MasterClient {
     wanted: PagesWish,
     signal: Signal,
   ): AsyncGenerator<readonly FileStatus[]> {
-    return listPages(this.#port, path, this.#synced(wanted), signal);
-  }
-
-  #synced<T>(wanted: T) {
-    return { ...wanted, syncIntervalMs: this.#syncIntervalMs };
+    const { syncIntervalMs = this.#syncIntervalMs } = wanted;
+    return listPages(this.#port, path, { ...wanted, syncIntervalMs }, signal);
   }
 
   async createDirectory(path: string, options: CreateDirectoryOptions, signal: Signal) {

@@ -148,12 +148,15 @@ export type ListOptions = CallOptions & {
   readonly loadMetadata?: LoadMetadata;
 };
 
-export type ListPagesOptions = Omit<ListOptions, "isRecursive"> & {
-  /**
-   * False: nothing is told of blocks and of what is cached, which takes less time. Default: true.
-   */
-  readonly hasBlocks?: boolean;
-};
+export type ListPagesOptions = Omit<ListOptions, "isRecursive"> &
+  Pick<StatusOptions, "syncIntervalMs"> & {
+    /** Most entries of a page. Default: 1000. */
+    readonly pageEntries?: number;
+    /**
+     * False: nothing is told of blocks and of what is cached, which takes less time. Default: true.
+     */
+    readonly hasBlocks?: boolean;
+  };
 
 export type RenameOptions = CallOptions &
   IfUnchanged & {

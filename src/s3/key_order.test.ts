@@ -2,33 +2,40 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { FileStatus } from "../client/file_status.ts";
-import { compareKeys, type Listed, type ListingQuery, listKeys, type Tree } from "./key_order.ts";
+import { compareKeys, type ListingQuery, listKeys, type Tree } from "./key_order.ts";
+import { HIDDEN } from "./names.ts";
 
-/** A tree with these keys. Directories that no key names are implied. */
-function treeOf(keys: readonly string[]): Tree {
+/**
+ * A tree with these keys. Directories that no key names are implied.
+ * @param unfinished what uploads have left: incomplete or hidden files, and implied directories
+ */
+function treeOf(keys: readonly string[], unfinished: readonly string[] = []): Tree {
   const children = new Map<string, Map<string, FileStatus>>([["/b", new Map()]]);
-  for (const key of keys) {
+  for (const key of [...keys, ...unfinished]) {
+    const isCompleted = keys.includes(key) || key.includes(HIDDEN);
     const names = key.split("/");
     for (const [depth, name] of names.entries()) {
       if (name === "") continue;
       const isDirectory = depth < names.length - 1;
       const parent = ["/b", ...names.slice(0, depth)].join("/");
       const path = `${parent}/${name}`;
-      const status = { name, path, isDirectory, isCompleted: true, lengthBytes: 1 } as FileStatus;
+      const status = { name, path, isDirectory, isCompleted } as FileStatus;
       children.get(parent)?.set(name, status);
       if (isDirectory && !children.has(path)) children.set(path, new Map());
     }
   }
-  return {
+  const tree: Tree = {
     async *children(path, startAfter) {
       const names = [...(children.get(path)?.keys() ?? [])].sort(compareKeys);
       const later = names.filter((one) => startAfter === "" || compareKeys(one, startAfter) > 0);
       for (let at = 0; at < later.length; at += 2)
         yield later.slice(at, at + 2).map((one) => children.get(path)?.get(one) as FileStatus);
     },
+    knownChildren: (path) => tree.children(path, ""),
     child: async (path, name) => children.get(path)?.get(name) ?? null,
     isObject: ({ path }) => keys.includes(`${path.slice("/b/".length)}/`),
   };
+  return tree;
 }
 
 /** What S3 answers for such keys, by its definition. */
@@ -43,10 +50,14 @@ function wantedOf(keys: readonly string[], { prefix, delimiter, after }: Listing
   return [...wanted];
 }
 
+async function joined<T>(pages: AsyncIterable<readonly T[]>): Promise<T[]> {
+  const found: T[] = [];
+  for await (const page of pages) found.push(...page);
+  return found;
+}
+
 async function listed(tree: Tree, query: ListingQuery): Promise<string[]> {
-  const found: Listed[] = [];
-  for await (const page of listKeys(tree, query)) found.push(...page);
-  return found.map(({ key }) => key);
+  return (await joined(listKeys(tree, query))).map(({ key }) => key);
 }
 
 const name = fc.string({
@@ -82,14 +93,16 @@ test("listKeys() lists any tree from any marker as S3 defines it", async () => {
     ),
     { maxLength: 20 },
   );
+  const ending = fc.constantFrom("/", "/unfinished", `/${HIDDEN}1`, `/${HIDDEN}2/part`);
+  const unfinished = fc.array(fc.tuple(path, ending).map((parts) => parts.join("")));
   await fc.assert(
-    fc.asyncProperty(keys, query, async (given, wanted) => {
+    fc.asyncProperty(keys, unfinished, query, async (given, left, wanted) => {
       // A name is a file or a directory.
-      const held = given.filter(
-        (key) => key.endsWith("/") || !given.some((other) => other.startsWith(`${key}/`)),
-      );
+      const all = [...given, ...left];
+      const isHeld = (key: string) => !all.some((other) => other.startsWith(`${key}/`));
+      const held = given.filter(isHeld);
       const whole = { root: "/b", ...wanted };
-      assert.deepEqual(await listed(treeOf(held), whole), wantedOf(held, whole));
+      assert.deepEqual(await listed(treeOf(held, left), whole), wantedOf(held, whole));
     }),
     { numRuns: 2000 },
   );
@@ -99,33 +112,32 @@ test("a directory whose objects only its under store knows is a common prefix", 
   const all = treeOf(["empty/", "stored/a"]);
   const tree: Tree = {
     ...all,
-    async *children(path, startAfter) {
-      for await (const page of all.children(path, startAfter))
-        yield page.map((status) => ({ ...status, lengthBytes: 0 }));
-    },
+    knownChildren: treeOf(["empty/", "stored/"]).knownChildren,
     isObject: () => false,
   };
   const query = { root: "/b", prefix: "", delimiter: "/", after: "" };
   assert.deepEqual(await listed(tree, query), ["stored/"]);
 });
 
-test("directories that seem empty are looked into some at a time, as far as keys are read", async () => {
+test("implied directories are looked into some at a time, as far as keys are read", async () => {
   const all = treeOf(Array.from({ length: 100 }, (_, n) => `d${100 + n}/a`));
   const looks = { count: 0, running: 0, runningMax: 0 };
   const tree: Tree = {
     ...all,
     async *children(path, startAfter) {
-      const found: FileStatus[] = [];
+      yield await joined(all.children(path, startAfter));
+    },
+    async *knownChildren(path) {
       looks.count += 1;
       looks.running += 1;
       looks.runningMax = Math.max(looks.runningMax, looks.running);
-      for await (const page of all.children(path, startAfter)) found.push(...page);
+      const found = await joined(all.knownChildren(path));
       looks.running -= 1;
-      yield found.map((status) => ({ ...status, lengthBytes: 0 }));
+      yield found;
     },
   };
   const query = { root: "/b", prefix: "", delimiter: "/", after: "" };
   for await (const page of listKeys(tree, query)) if (page.length > 0) break;
-  assert.deepEqual([looks.count, looks.runningMax], [17, 16]);
+  assert.deepEqual([looks.count, looks.runningMax], [16, 16]);
   assert.equal((await listed(tree, query)).length, 100);
 });

@@ -14,13 +14,15 @@
 import type { FileStatus } from "../client/file_status.ts";
 import { HIDDEN, parentOf } from "./names.ts";
 
-/** Directories that seem empty, and are listed at the same time to find out. */
+/** Implied directories that are searched for an object at the same time. */
 const LOOKS_AT_ONCE = 16;
 
 /** What a listing reads. */
 export type Tree = {
   /** The children of a directory after a name, sorted by name. Nothing if it is no directory. */
   readonly children: (path: string, startAfter: string) => AsyncIterable<readonly FileStatus[]>;
+  /** The children that are known without asking the under store, in small pages. */
+  readonly knownChildren: (path: string) => AsyncIterable<readonly FileStatus[]>;
   /** Null when there is none. */
   readonly child: (path: string, name: string) => Promise<FileStatus | null>;
   /** Whether S3 has an object for a directory itself. */
@@ -152,7 +154,7 @@ class Walk {
         if (status.name.startsWith(HIDDEN)) continue;
         const listed = this.#listedOf(key, status);
         if (listed !== null) page.push(listed);
-        if (listed?.kind === "prefix" && status.lengthBytes === 0 && !this.#tree.isObject(status))
+        if (listed?.kind === "prefix" && !this.#tree.isObject(status))
           doubtful.push({ key, status });
         const goesDown = status.isDirectory && isTree;
         if (!goesDown && doubtful.length < LOOKS_AT_ONCE) continue;
@@ -174,8 +176,8 @@ class Walk {
   }
 
   /**
-   * Interrupted uploads leave directories without an object and without children. The length of a
-   * directory does not count the children that only its under store has.
+   * Uploads that run or were interrupted have directories without objects. S3 has no such prefixes,
+   * and Hadoop's S3A fails at them.
    */
   async #withoutLeftOver(
     path: string,
@@ -190,8 +192,20 @@ class Walk {
   }
 
   async #isEmpty(path: string): Promise<boolean> {
-    for await (const page of this.#tree.children(path, "")) if (page.length > 0) return false;
-    return true;
+    const { knownChildren, children } = this.#tree;
+    if (await this.#hasObject(path, knownChildren)) return false;
+    return !(await this.#hasObject(path, (at) => children(at, "")));
+  }
+
+  async #hasObject(path: string, childrenOf: Tree["knownChildren"]): Promise<boolean> {
+    for await (const page of childrenOf(path)) {
+      const shown = page.filter(({ name }) => !name.startsWith(HIDDEN));
+      if (shown.some((one) => (one.isDirectory ? this.#tree.isObject(one) : one.isCompleted)))
+        return true;
+      for (const { name, isDirectory } of shown)
+        if (isDirectory && (await this.#hasObject(`${path}/${name}`, childrenOf))) return true;
+    }
+    return false;
   }
 }
 

@@ -9,7 +9,7 @@
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem, SeenPath } from "../client/file_system.ts";
 import type { OpenedFile } from "../client/opened_file.ts";
-import type { StatusOptions } from "../client/options.ts";
+import type { ListPagesOptions, StatusOptions } from "../client/options.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import {
   ATTRIBUTE,
@@ -53,6 +53,8 @@ type Freshness = Pick<StatusOptions, "loadMetadata">;
  * written another one into the under store. It fails when the store does not answer.
  */
 export const COMPARED: Freshness = { loadMetadata: "ALWAYS" };
+/** A listing that does not ask the under store, and is seldom read beyond its first entry. */
+const KNOWN: ListPagesOptions = { loadMetadata: "NEVER", syncIntervalMs: -1, pageEntries: 4 };
 
 export type StoredObject = Version & {
   readonly key: string;
@@ -434,7 +436,8 @@ export class Objects {
   /** The tree that listings read. */
   tree(root: string): Tree {
     return {
-      children: (path, startAfter) => this.#children(root, path, startAfter),
+      children: (path, startAfter) => this.#children(root, path, { startAfter }),
+      knownChildren: (path) => this.#children(root, path, KNOWN),
       child: async (path, name) => {
         try {
           return await this.files.getStatus(`${path}/${name}`);
@@ -450,10 +453,10 @@ export class Objects {
   async *#children(
     root: string,
     path: string,
-    startAfter: string,
+    options: ListPagesOptions,
   ): AsyncGenerator<readonly FileStatus[]> {
     try {
-      const pages = this.files.listPages(path, { startAfter, hasBlocks: false });
+      const pages = this.files.listPages(path, { ...options, hasBlocks: false });
       for await (const page of pages) {
         if (page[0]?.path === path) return; // a file, which has no children
         for (const status of page) if (status.name.startsWith(HIDDEN)) this.#removeLeft(status);

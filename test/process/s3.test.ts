@@ -262,7 +262,12 @@ describe("the S3 API", () => {
     await client.send(new PutObjectCommand({ ...other, Key: "deep/one", Body: "x" }));
     await leave("/interrupted/one");
     writeFileSync(await leave("/interrupted/deep/.rockpool-s3-1"), "stored, too");
+    const prefixes = async () =>
+      (await client.send(new ListObjectsV2Command({ ...other, Delimiter: "/" }))).CommonPrefixes;
+    for (const at of [2, 3, 4, 5]) await leave(`/interrupted/deep/.rockpool-s3-${at}`);
+    assert.deepEqual(await prefixes(), [{ Prefix: "deep/" }]);
     await client.send(new DeleteObjectCommand({ ...other, Key: "deep/one" }));
+    assert.equal(await prefixes(), undefined);
     await client.send(new DeleteBucketCommand(other));
     for (const out of left) out.destroy();
     const written = ["first", Key].map((one) => ({ Key: one }));
