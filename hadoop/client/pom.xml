@@ -75,10 +75,12 @@
                 <relocation><pattern>com.codahale</pattern><shadedPattern>${own}.com.codahale</shadedPattern></relocation>
                 <relocation><pattern>com.fasterxml</pattern><shadedPattern>${own}.com.fasterxml</shadedPattern></relocation>
                 <relocation><pattern>com.google</pattern><shadedPattern>${own}.com.google</shadedPattern></relocation>
+                <relocation><pattern>com.rabbitmq</pattern><shadedPattern>${own}.com.rabbitmq</shadedPattern></relocation>
                 <relocation><pattern>io.grpc</pattern><shadedPattern>${own}.io.grpc</shadedPattern></relocation>
                 <relocation><pattern>io.netty</pattern><shadedPattern>${own}.io.netty</shadedPattern></relocation>
                 <relocation><pattern>io.opencensus</pattern><shadedPattern>${own}.io.opencensus</shadedPattern></relocation>
                 <relocation><pattern>io.perfmark</pattern><shadedPattern>${own}.io.perfmark</shadedPattern></relocation>
+                <relocation><pattern>io.prometheus</pattern><shadedPattern>${own}.io.prometheus</shadedPattern></relocation>
                 <relocation><pattern>javassist</pattern><shadedPattern>${own}.javassist</shadedPattern></relocation>
                 <relocation><pattern>org.apache.commons</pattern><shadedPattern>${own}.org.apache.commons</shadedPattern></relocation>
                 <relocation><pattern>org.apache.curator</pattern><shadedPattern>${own}.org.apache.curator</shadedPattern></relocation>

@@ -10,11 +10,18 @@ import { canRun, clientJar } from "./engine.ts";
 
 const isReady = canRun("THE CLIENT'S JAR", { jar: "--version", mvn: "-version" });
 
-test("the jar hides neither the SDK of S3A nor the RocksDB of streams", { skip: !isReady }, () => {
+/** Libraries of S3A, of streams and their state, and of metrics. */
+const OF_ENGINES = [
+  "com/amazonaws/",
+  "software/amazon/",
+  "com/rabbitmq/",
+  "org/rocksdb/",
+  "io/prometheus/",
+];
+
+test("the jar hides no library that engines bring", { skip: !isReady }, () => {
   const names = execFileSync("jar", ["tf", clientJar()], { encoding: "utf8", maxBuffer: 2 ** 26 });
   const classes = names.split("\n").filter((name) => name.endsWith(".class"));
-  const hiding = ["com/amazonaws/", "software/amazon/", "org/rocksdb/"].filter((folder) =>
-    classes.some((name) => name.startsWith(folder)),
-  );
+  const hiding = OF_ENGINES.filter((folder) => classes.some((name) => name.startsWith(folder)));
   assert.deepEqual(hiding, []);
 });
