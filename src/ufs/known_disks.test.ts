@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { after, test } from "node:test";
+import { after, type TestContext, test } from "node:test";
 import { KnownDisks, mountPointOf } from "./known_disks.ts";
 import { makeFolders } from "./local_folders.ts";
 import { LocalUnderFileSystem } from "./local_ufs.ts";
@@ -313,4 +313,40 @@ test("a device within a store that is no mount is looked at once", async (t) => 
   await disks.noteWithin(root, inner);
   assert.deepEqual([disks.isNoted(root, 7), disks.isNoted(root, 8)], [true, false]);
   assert.equal(await disks.innerOf(root, join(inner, "f")), null);
+});
+
+/** A worker that has written a file to a store on this disk, which is empty after its restart. */
+async function restartedWorker(t: TestContext, diskOf: (root: string) => string) {
+  const home = mkdtempSync(join(tmpdir(), "rockpool-disks-"));
+  t.after(() => rmSync(home, { recursive: true }));
+  const root = join(home, "data");
+  let disk = diskOf(root);
+  const look = { mountPointOf: async () => disk, deviceOf: async () => 1 };
+  const open = () => new KnownDisks(join(home, "disks.json"), look);
+  const first = open();
+  await first.expect(root, disk);
+  mkdirSync(join(root, "d"), { recursive: true });
+  await first.note(root);
+  rmSync(join(root, "d"), { recursive: true });
+  disk = "/";
+  return { root, disks: open() };
+}
+
+test("a worker keeps its note of a disk that the leader had named before", async (t) => {
+  const { root, disks } = await restartedWorker(t, (root) => root);
+  await disks.expect(root, "/"); // from a leader that has never seen the disk
+  assert.equal(await disks.missingFor(root), root);
+});
+
+test("a worker that has a store on its own disk does not miss the leader's mount of it", async (t) => {
+  const { root, disks } = await restartedWorker(t, () => "/");
+  await disks.expect(root, root);
+  assert.equal(await disks.missingFor(root), null);
+});
+
+test("a disk that one leader has named counts, whatever those without notes say", async () => {
+  const root = join(tmpdir(), "rockpool-disks-nowhere");
+  const disks = new KnownDisks(null, { mountPointOf: async () => "/", deviceOf: async () => 1 });
+  for (const disk of ["/", root, "/", null]) await disks.expect(root, disk);
+  assert.equal(await disks.missingFor(root), root);
 });

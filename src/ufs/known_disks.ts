@@ -86,6 +86,8 @@ export class KnownDisks {
   readonly #subvolumes = new Set<number>();
   /** Stores in which the leader has seen no files. Notes of them may be from an earlier cluster. */
   readonly #unused = new Set<string>();
+  /** Disks that the leader has named. They are not written, and yield to the notes. */
+  readonly #told = new Map<string, string>();
   #disks: Promise<Map<string, string>> | null = null;
   #written: Promise<void> = Promise.resolve();
   #isInUse: (root: string) => boolean = () => false;
@@ -198,12 +200,16 @@ export class KnownDisks {
 
   /** Whether a store is noted, unless the leader has said that it is unused. */
   async isExpected(root: string): Promise<boolean> {
-    return (await this.#known()).has(root) && !this.#unused.has(root);
+    return (await this.#diskBefore(root)) !== undefined && !this.#unused.has(root);
+  }
+
+  async #diskBefore(root: string): Promise<string | undefined> {
+    return (await this.#known()).get(root) ?? this.#told.get(root);
   }
 
   /** The mount point of the disk on which a store had files; null when none are known. */
   async diskOf(root: string): Promise<string | null> {
-    return (await this.#known()).get(root) ?? (this.#isInUse(root) ? SOME_DISK : null);
+    return (await this.#diskBefore(root)) ?? (this.#isInUse(root) ? SOME_DISK : null);
   }
 
   /**
@@ -213,9 +219,7 @@ export class KnownDisks {
   async expect(root: string, disk: string | null): Promise<void> {
     if (disk === null) return void this.#unused.add(root);
     this.#unused.delete(root);
-    const disks = await this.#known();
-    const isVague = disks.get(root) === SOME_DISK && !this.#devices.has(root);
-    if (!disks.has(root) || isVague) disks.set(root, disk);
+    if (disk !== SOME_DISK || !this.#told.has(root)) this.#told.set(root, disk);
   }
 
   /**
@@ -228,7 +232,7 @@ export class KnownDisks {
 
   /** The mount point of a noted folder's disk if that is not mounted, whatever lies below it. */
   async unmountedFor(root: string): Promise<string | null> {
-    const before = (await this.#known()).get(root);
+    const before = await this.#diskBefore(root);
     if (before === undefined) return null;
     const now = await this.#look.mountPointOf(await existing(root));
     return before !== now && isInside(now, before) ? before : null;
