@@ -190,6 +190,19 @@ export class KnownDisks {
     }
   }
 
+  /**
+   * Notes the disk of a store that has never shown files here, until it does.
+   * @param ask tells the disk on which another master has seen them
+   */
+  async noteUnseen(root: string, ask: () => Promise<string | null>): Promise<void> {
+    const disks = await this.#known();
+    if (disks.has(root)) return;
+    const disk = await ask();
+    if (disk === null || disk === SOME_DISK || disks.has(root)) return;
+    disks.set(root, disk);
+    await this.#write(disks).catch(onlySystem);
+  }
+
   /** Notes that a folder in HDFS was there. Fails never, as `note`. */
   async noteFolder(location: string): Promise<void> {
     const disks = await this.#known();

@@ -56,11 +56,11 @@ export type MasterConfigurationParts = {
 export class MasterConfiguration implements ConfigurationPort {
   readonly address: string;
   readonly reports: ConfigReports;
+  readonly standby: StandbyReporter;
   readonly #live: LiveConfiguration;
   readonly #context: DaemonContext;
   readonly #state: MasterState;
   readonly #proposer: Proposer;
-  readonly #standby: StandbyReporter;
 
   constructor({ context, state, journal, isServing }: MasterConfigurationParts) {
     const { live, configuration, world } = context;
@@ -74,7 +74,7 @@ export class MasterConfiguration implements ConfigurationPort {
     this.address = formatHostPort(own);
     this.#proposer = new Proposer(journal, state, world.clock);
     this.reports = new ConfigReports(world.clock, () => live.get(MasterKeys.standbyTimeout));
-    this.#standby = new StandbyReporter({
+    this.standby = new StandbyReporter({
       masters: masterRpcAddresses(configuration),
       inquire: masterInquiry(configuration, world),
       auth: processCredentials(configuration),
@@ -86,15 +86,15 @@ export class MasterConfiguration implements ConfigurationPort {
       isServing,
       timers: world.timers,
     });
-    live.onChange(() => this.#standby.changed());
+    live.onChange(() => this.standby.changed());
   }
 
   start(): void {
-    this.#standby.start();
+    this.standby.start();
   }
 
   close(): void {
-    this.#standby.close();
+    this.standby.close();
   }
 
   clusterDefaults(): ReadonlyMap<string, string> {

@@ -149,7 +149,11 @@ class MasterDaemon implements Daemon {
     const parts = createParts(this.#context, { place, store, stores, backup, groups, rootGroup });
     this.#parts = parts;
     disks.expectWhere((folder) => isFolderInUse(parts.state.view, folder));
-    const note = storeNotes(disks, (uri, properties) => stores.at(uri, properties));
+    const note = storeNotes(
+      disks,
+      (uri, properties) => stores.at(uri, properties),
+      parts.configuration.standby,
+    );
     this.#disks = new MountDisks(note, () => parts.state.view.mounts(), world.clock);
     const objects = new ExpiredObjects({
       view: parts.state.view,

@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
+import { RockpoolError } from "../../common/errors.ts";
 import { ROOT_INODE_ID } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
 import { INITIALIZE, mountCommand, Replica } from "../../master/commands/state_fixture.ts";
@@ -22,8 +23,14 @@ function createStandby(disks: Pick<KnownDisks, "note">) {
   const { state, run } = bound(new Replica());
   const time = new FakeTime();
   run({ ...INITIALIZE, rootUfsUri: "s3://bucket" });
-  const notes = { note: (root: string) => disks.note(root), noteFolder: async () => {} };
-  const note = storeNotes(notes, () => assert.fail("no store is opened"));
+  const notes = {
+    note: (root: string) => disks.note(root),
+    noteFolder: async () => {},
+    noteUnseen: async () => {},
+  };
+  const note = storeNotes(notes, () => assert.fail("no store is opened"), {
+    diskOf: async () => null,
+  });
   return { run, time, watch: new MountDisks(note, () => state.view.mounts(), time.clock) };
 }
 const bound = (replica: Replica) => ({
@@ -60,6 +67,31 @@ test("a master that never used a mounted store misses its disk", async () => {
   renameSync(disk, `${disk}.away`);
   mkdirSync(root, { recursive: true });
   assert.equal(await new KnownDisks(file, look).missingFor(root), disk);
+});
+
+test("a master that finds a store empty keeps the leader's disk until it sees files", async () => {
+  const root = join(home, "nfs");
+  mkdirSync(root);
+  const open = () =>
+    new KnownDisks(join(home, "disks.json"), {
+      mountPointOf: async () => "/",
+      deviceOf: async () => 1,
+    });
+  const missedAfter = async (diskOf: () => Promise<string | null>) => {
+    const note = storeNotes(open(), () => assert.fail("no store is opened"), { diskOf });
+    await note({ mountId: 2, path: "/m" as Path, ufsUri: root });
+    return open().missingFor(root);
+  };
+  const noLeader = () => Promise.reject(new RockpoolError("UNAVAILABLE", "No master leads"));
+  for (const vague of [noLeader, async () => null, async () => "/"])
+    assert.equal(await missedAfter(vague), null);
+  assert.equal(await missedAfter(async () => root), root);
+  assert.equal(await missedAfter(noLeader), root);
+  // This host has the files on its own disk.
+  writeFileSync(join(root, "f"), "x");
+  await missedAfter(noLeader);
+  rmSync(join(root, "f"));
+  assert.equal(await missedAfter(async () => root), null);
 });
 
 /** A master that has never seen the folders of its stores, since they are away. */

@@ -1,6 +1,6 @@
 /**
  * Notes the disks of all local under stores, and the folders of those in HDFS, on every master, so
- * that each one would miss them when it leads.
+ * that each one would miss them when it leads. One that finds a local store empty asks the leader.
  *
  * A master learns of a mount soon after it has applied it, also by a checkpoint. Stores are looked
  * at beside all other work, and few at a time: one that hangs holds a thread, and only delays the
@@ -13,6 +13,7 @@ import { ROOT_PATH } from "../../common/path.ts";
 import type { MountRow } from "../../master/model/inode.ts";
 import type { NamespaceView } from "../../master/model/inode_tree.ts";
 import type { MountTable } from "../../master/model/mount_table.ts";
+import type { StandbyReporter } from "../../master/services/standby_reporter.ts";
 import type { KnownDisks } from "../../ufs/known_disks.ts";
 import type { MountedUfs } from "../../ufs/ufs_uri.ts";
 import type { Clock } from "../../world/ports.ts";
@@ -60,16 +61,21 @@ export function isFolderInUse(view: NamespaceView, folder: string): boolean {
 }
 
 /** Notes the store of a mount. Never rejects. @returns false when it has to be looked at again */
-export type NoteStore = (mount: Pick<MountRow, "path" | "ufsUri">) => Promise<boolean>;
+export type NoteStore = (mount: Pick<MountRow, "mountId" | "path" | "ufsUri">) => Promise<boolean>;
 
 export function storeNotes(
-  disks: Pick<KnownDisks, "note" | "noteFolder">,
+  disks: Pick<KnownDisks, "note" | "noteFolder" | "noteUnseen">,
   open: MountedUfs,
+  leader: Pick<StandbyReporter, "diskOf">,
 ): NoteStore {
-  return async ({ path: mountPath, ufsUri }) => {
+  return async ({ mountId, path: mountPath, ufsUri }) => {
     try {
       const { kind, store, path } = locate(ufsUri);
-      if (kind === "local") return await disks.note(path);
+      if (kind === "local") {
+        if (await disks.note(path)) return true;
+        await disks.noteUnseen(path, () => leader.diskOf(BigInt(mountId)));
+        return false;
+      }
       if (kind !== "hdfs") return true;
       // Other folders than that of the root were there when they were mounted.
       if (mountPath === ROOT_PATH && (await open(ufsUri, null).status(path)) === null) return false;

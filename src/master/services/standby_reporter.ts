@@ -1,11 +1,12 @@
 /**
  * Reports from a standby to the leader: its configuration to each new leader, then regular
- * heartbeats.
+ * heartbeats. Its questions to the leader take the same connection.
  *
  * The cluster works without them; a failed report is repeated with the next heartbeat.
  * @module
  */
 import { isRockpoolError } from "../../common/errors.ts";
+import { FileSystemMasterWorkerService } from "../../proto/gen/file_system_master.ts";
 import { MetaCommand, MetaMasterMasterService } from "../../proto/gen/meta_master.ts";
 import { MasterChannel, type MasterChannelOptions } from "../../rpc/master_channel.ts";
 import type { Timer, Timers } from "../../world/ports.ts";
@@ -15,6 +16,7 @@ import type { ConfigurationPort } from "./configuration_port.ts";
 
 /** Limit for the search for the leader in one heartbeat. */
 const PATIENCE_MS = 2000;
+const CALL = { deadlineMs: PATIENCE_MS };
 
 export type StandbyReporterOptions = {
   readonly masters: MasterChannelOptions["addresses"];
@@ -55,6 +57,18 @@ export class StandbyReporter {
     this.#hasChanged = true;
   }
 
+  /**
+   * The mount point of the disk on which the leader has seen files of a mounted store.
+   * @returns null when it has seen none, or this master is no standby
+   * @throws RockpoolError UNAVAILABLE when no leader answers; NOT_FOUND when the mount is gone
+   */
+  async diskOf(mountId: bigint): Promise<string | null> {
+    if (!this.#hasOtherLeader()) return null;
+    const { GetUfsInfo } = FileSystemMasterWorkerService.methods;
+    const { ufsInfo } = await this.#leader().unary(GetUfsInfo, { mountId }, CALL);
+    return ufsInfo?.disk ?? null;
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
@@ -68,9 +82,20 @@ export class StandbyReporter {
     });
   }
 
-  async #beat(): Promise<void> {
+  #hasOtherLeader(): boolean {
     const { isServing, inquire, masters } = this.#options;
-    if (isServing() || (inquire === undefined && masters.length < 2)) return;
+    return !this.#isClosed && !isServing() && (inquire !== undefined || masters.length > 1);
+  }
+
+  #leader(): MasterChannel {
+    const { masters, inquire, auth } = this.#options;
+    const retry = { baseMs: 50, maxMs: 500, budgetMs: PATIENCE_MS };
+    this.#channel ??= new MasterChannel({ addresses: masters, inquire, auth, retry });
+    return this.#channel;
+  }
+
+  async #beat(): Promise<void> {
+    if (!this.#hasOtherLeader()) return;
     try {
       await this.#report();
     } catch (error) {
@@ -81,26 +106,24 @@ export class StandbyReporter {
   }
 
   async #report(): Promise<void> {
-    const { masters, inquire, auth, configuration, startedMs, version, address } = this.#options;
-    const retry = { baseMs: 50, maxMs: 500, budgetMs: PATIENCE_MS };
-    this.#channel ??= new MasterChannel({ addresses: masters, inquire, auth, retry });
+    const { configuration, startedMs, version, address } = this.#options;
+    const leader = this.#leader();
     const { methods } = MetaMasterMasterService;
-    const options = { deadlineMs: PATIENCE_MS };
     const isKnown =
-      this.#registeredWith !== null && this.#registeredWith === this.#channel.leaderAddress();
+      this.#registeredWith !== null && this.#registeredWith === leader.leaderAddress();
     if (isKnown && !this.#hasChanged && this.#masterId !== null) {
       const beat = { masterId: this.#masterId, options: {} };
-      const { command } = await this.#channel.unary(methods.MasterHeartbeat, beat, options);
+      const { command } = await leader.unary(methods.MasterHeartbeat, beat, CALL);
       if (command !== MetaCommand.MetaCommand_Register) return;
     }
     const masterAddress = { host: address.host, rpcPort: address.port };
-    const { masterId } = await this.#channel.unary(methods.GetMasterId, { masterAddress }, options);
+    const { masterId } = await leader.unary(methods.GetMasterId, { masterAddress }, CALL);
     this.#masterId = masterId ?? null;
     this.#hasChanged = false;
     const configs = [...configuration.entries()];
     const revision = revisionOfRules(RULES);
     const about = { configs, startTimeMs: startedMs, version, revision };
-    await this.#channel.unary(methods.RegisterMaster, { masterId, options: about }, options);
-    this.#registeredWith = this.#channel.leaderAddress();
+    await leader.unary(methods.RegisterMaster, { masterId, options: about }, CALL);
+    this.#registeredWith = leader.leaderAddress();
   }
 }
