@@ -33,6 +33,7 @@ import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { Reclaimer } from "./reclaimer.ts";
 import type { RunningListings } from "./running_listings.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
+import { heldByRenames } from "./waiting_renames.ts";
 import type { Writers } from "./writers.ts";
 
 /** Interval of the checks. */
@@ -60,7 +61,7 @@ export type TtlExpired = Extract<NamespaceEvent, { kind: "ttlExpired" }>;
 export type TtlCheckerParts = {
   readonly state: MasterState;
   readonly proposer: Proposer;
-  readonly intents: Pick<UfsIntents, "pendingCount" | "pendingAt">;
+  readonly intents: Pick<UfsIntents, "pendingCount" | "pendingAt" | "pendingActions">;
   readonly reclaimer: Pick<Reclaimer, "wake">;
   readonly listings: Pick<RunningListings, "spare">;
   readonly waits: Pick<PersistWaits, "end">;
@@ -201,7 +202,7 @@ export class TtlChecker {
     });
     await this.#date(ends);
     for (const action of ["DELETE", "DELETE_ALLUXIO"] as const) {
-      const ended = found.filter(({ inode }) => inode.ttlAction === action);
+      const ended = this.#withoutRenamed(found.filter(({ inode }) => inode.ttlAction === action));
       const toRemove = action === "DELETE" ? ended : await this.#withoutPending(ended, pending);
       const [unsure, others] = apart(
         toRemove,
@@ -256,6 +257,18 @@ export class TtlChecker {
   }
 
   /**
+   * Leaves out what a waiting rename needs to bring back the file that it replaces. DELETE of a
+   * directory is meant for that file, too.
+   */
+  #withoutRenamed(listed: readonly Listed[]): readonly Listed[] {
+    if (listed.length === 0) return listed;
+    const held = heldByRenames(this.#parts.state.view, this.#parts.intents);
+    return listed.filter(
+      (one) => !held.has(one.inode.id) || (isTree(one) && one.inode.ttlAction === "DELETE"),
+    );
+  }
+
+  /**
    * Whether an inode may be, or hold, a file that is to be persisted when its removal is applied.
    * The entry itself passes over queued files only, not delayed ones.
    */
@@ -275,7 +288,7 @@ export class TtlChecker {
     // Nothing is completed there between the search and the change.
     await proposer.hold(paths, async () => {
       const ids = await pendingPersists(state, new Turns(world).pause);
-      const persisted = listed.filter(({ inode }) => !ids.has(inode.id));
+      const persisted = this.#withoutRenamed(listed).filter(({ inode }) => !ids.has(inode.id));
       if (persisted.length > 0) await this.#remove(persisted, action, throughMs);
     });
   }

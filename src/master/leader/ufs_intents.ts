@@ -147,6 +147,10 @@ export class UfsIntents {
     return this.#pending.size;
   }
 
+  pendingActions(): readonly IntentAction[] {
+    return Array.from(this.#pending.values(), ({ action }) => action);
+  }
+
   /** Number of pending intents for the store of a mount. */
   pendingAt(mountId: number): number {
     return this.#stores.get(mountId)?.size ?? 0;

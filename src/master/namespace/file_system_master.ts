@@ -451,6 +451,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const parts = {
       ...{ state: this.#state, loader: this.#loader, unseen: this.#unseen, pause: this.#pause },
       ...{ proposer: this.#proposer, mayRemoveTree: this.#checkMayRemoveTree.bind(this) },
+      intents: this.#intents,
     };
     const change = (prepare: Prepare) => this.#change(call, command, prepare);
     await removeChecked(parts, { call, path, options }, change);

@@ -9,6 +9,7 @@ import { checkPersisted } from "../leader/pending_persists.ts";
 import type { Prepare, Proposer } from "../leader/proposer.ts";
 import { freshnessFor, type UfsLoader } from "../leader/ufs_loader.ts";
 import type { UnseenFiles } from "../leader/unseen_files.ts";
+import { checkNoRenameWaits, type PendingActions } from "../leader/waiting_renames.ts";
 import type { Call, LoadMetadata, RemoveOptions } from "../model/api.ts";
 import type { DirectoryInode } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
@@ -21,6 +22,7 @@ export type RemovalParts = {
   readonly loader: Pick<UfsLoader, "ensureLoaded" | "ensureListed" | "whenLoadedWithin">;
   readonly unseen: Pick<UnseenFiles, "checkClosed" | "checkNone" | "noteFolderOf">;
   readonly proposer: Pick<Proposer, "hold">;
+  readonly intents: PendingActions;
   readonly mayRemoveTree: (
     call: Call,
     directory: DirectoryInode,
@@ -38,7 +40,7 @@ export async function removeChecked(
   { call, path, options }: Removal,
   remove: (prepare: Prepare) => Promise<unknown>,
 ): Promise<void> {
-  const { state, proposer, pause } = parts;
+  const { state, proposer, intents, pause } = parts;
   let release = () => {};
   const untilReleased = () =>
     new Promise<void>((resolve) => {
@@ -53,6 +55,7 @@ export async function removeChecked(
         return untilReleased();
       });
     });
+    checkNoRenameWaits(state.view, intents, path);
     await checkPersisted(state, path, pause);
   };
   await remove(prepare).finally(() => release());

@@ -1,0 +1,86 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { RockpoolError } from "../../common/errors.ts";
+import { at, NO_CHANGE, STATUS, until } from "../namespace/master_fixture.ts";
+import { createMaster, list, rejects, root, writeAsync } from "./ufs_fixture.ts";
+
+const HOUR_MS = 3_600_000;
+
+/** `/d/new` is renamed over `/d/old`, which only workers have. The store has not answered yet. */
+async function waitingRename() {
+  const fixture = createMaster();
+  const { fileSystem, put, ufs } = fixture;
+  put("d/new");
+  put("other", "");
+  await list(fixture, "/", { isRecursive: true });
+  await writeAsync(fixture, "/d/old", [5]);
+  const oldId = async () => (await fileSystem.getStatus(root, at("/d/old"), STATUS)).id;
+  const cachedId = await oldId();
+  const answer = { resolve: () => {}, reject: (_: Error) => {} };
+  const answered = new Promise<void>((resolve, reject) => {
+    Object.assign(answer, { resolve, reject });
+  });
+  ufs.before = (call) => (call.startsWith("rename") ? answered : undefined);
+  const renamed = fileSystem.rename(root, at("/d/new"), at("/d/old"), { isOverwrite: true });
+  await until(() => ufs.calls.some((call) => call.startsWith("rename")));
+  return {
+    fixture,
+    async refuse() {
+      answer.reject(new RockpoolError("PERMISSION_DENIED", "No right"));
+      await rejects(renamed, "PERMISSION_DENIED");
+      assert.deepEqual(fixture.removedBlocks, []);
+      assert.equal(await oldId(), cachedId);
+    },
+    async allow() {
+      answer.resolve();
+      await renamed;
+    },
+  };
+}
+
+type Fixture = ReturnType<typeof createMaster>;
+
+/** Lets the times to live of a path and of `/other` end, and waits for the end of that check. */
+async function expire(fixture: Fixture, path: string, ttlAction: "DELETE" | "DELETE_ALLUXIO") {
+  const { fileSystem, world, state } = fixture;
+  const end = (one: string, action: typeof ttlAction | "FREE") =>
+    fileSystem.setAttribute(root, at(one), { ...NO_CHANGE, ttlMs: 1, ttlAction: action });
+  await end(path, ttlAction);
+  // FREE is the last action of a check.
+  await end("/other", "FREE");
+  const { id } = await fileSystem.getStatus(root, at("/other"), STATUS);
+  const { createdMs } = state.view.existing(id);
+  world.pass(Math.max(0, createdMs - world.clock.wallMs()) + HOUR_MS);
+  await until(() => state.view.existing(id).ttlMs < 0);
+}
+
+for (const [path, action] of [
+  ["/d/old", "DELETE"],
+  ["/d/old", "DELETE_ALLUXIO"],
+  ["/d", "DELETE_ALLUXIO"],
+] as const)
+  test(`${action} of ${path} does not cost the file that a refused rename was to replace`, async () => {
+    const { fixture, refuse } = await waitingRename();
+    await expire(fixture, path, action);
+    await refuse();
+  });
+
+test("a time to live that waited for a rename ends after it", async () => {
+  const { fixture, allow } = await waitingRename();
+  await expire(fixture, "/d/old", "DELETE_ALLUXIO");
+  await allow();
+  fixture.world.pass(1000);
+  await until(() =>
+    fixture.events.some((event) => event.kind === "ttlExpired" && event.path === "/d/old"),
+  );
+});
+
+for (const path of ["/d", "/d/old"])
+  test(`${path} does not leave the cluster alone while a rename over a cached file waits`, async () => {
+    const { fixture, refuse } = await waitingRename();
+    const remove = (one: string) =>
+      fixture.fileSystem.remove(root, at(one), { isRecursive: true, isAlluxioOnly: true });
+    await rejects(remove(path), "FAILED_PRECONDITION", /a rename there waits/);
+    await refuse();
+    await remove("/other");
+  });
