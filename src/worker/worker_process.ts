@@ -275,10 +275,11 @@ async function open(
     hasBlocks: () => store.blockCount > 0 || store.found.hasOwn(),
     onEvent,
   });
+  const ownFiles = home.only(files, leaderCalls, timers);
   const store: BlockStore = await BlockStore.open({
     options: checkedStorage(options),
     disk: deps.disk ?? nodeDisk(),
-    ...{ kernels, slots, files: home.only(files), clock, timers, onEvent },
+    ...{ kernels, slots, files: ownFiles, clock, timers, onEvent },
   });
   let address = addressOf(options, options.rpcPort);
   let sync: MasterSync | null = null;
@@ -332,7 +333,7 @@ async function open(
   );
   sync.start();
   const foundBlocks = new FoundBlockCheck({
-    ...{ store, calls: leaderCalls, files: home.only(files), timers, onEvent },
+    ...{ store, calls: leaderCalls, files: ownFiles, timers, onEvent },
   });
   foundBlocks.start();
   store.missing.start();

@@ -42,6 +42,21 @@ test("masters of another cluster learn of no blocks, and have none removed", () 
     assert.ok(master.blocks.has(BLOCK));
   }));
 
+test("a running worker frees nothing on the word of a leader that was formatted meanwhile", () =>
+  withWorker(async (fixture) => {
+    const { master, channel, worker } = fixture;
+    await until(() => master.registrations === 1);
+    await writeBlock(fixture);
+    master.persistenceOf = () => null;
+    // The worker has not been asked to register again yet.
+    master.clusterId = "another";
+    await channel.unary(BlockWorker.methods.FreeWorker, {});
+    assert.equal(worker.status().blockCount, 1);
+    master.clusterId = "cluster";
+    await channel.unary(BlockWorker.methods.FreeWorker, {});
+    assert.equal(worker.status().blockCount, 0);
+  }));
+
 test("a worker that was empty for a while notes the cluster of its next blocks", () =>
   withWorker(async (fixture) => {
     const { master, blocksFolder, channel } = fixture;

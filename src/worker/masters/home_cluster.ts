@@ -19,11 +19,14 @@ import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { ClusterIdentity } from "../../proto/gen/rockpool_internal.ts";
 import type { RpcChannel } from "../../rpc/channel.ts";
-import type { MasterEvent } from "../api/worker_api.ts";
+import type { Timers } from "../../world/ports.ts";
+import type { LeaderCalls, MasterEvent } from "../api/worker_api.ts";
 import type { FileState, FileStatePort } from "../store/file_states.ts";
 
 export const CLUSTER_FILE = "cluster";
 const CALL_DEADLINE_MS = 5_000;
+/** A writer that finds no room waits for this answer. */
+const LEADER_WAIT_MS = 2_000;
 const REMEDY =
   "Correct the addresses of the masters. If an older version has run here with these masters since, remove the file `cluster` in these folders. If they were formatted, and nobody needs these blocks, run `rockpool cache format` on this host. Then start the worker again";
 
@@ -158,12 +161,37 @@ export class HomeCluster {
     return isWritten;
   }
 
-  /** The answers of masters about files count only if the blocks are those of their cluster. */
-  only(files: FileStatePort): FileStatePort {
+  /**
+   * The answers of masters about files count only if the blocks are those of their cluster.
+   * @param leader the channel by which `files` asks
+   */
+  only(files: FileStatePort, leader: LeaderCalls, timers: Timers): FileStatePort {
     return {
-      ask: async (blockIds: readonly BlockId[]): Promise<readonly FileState[]> =>
-        this.#isConfirmed ? files.ask(blockIds) : blockIds.map(() => "unknown"),
+      ask: async (blockIds: readonly BlockId[]): Promise<readonly FileState[]> => {
+        const unknown = () => blockIds.map(() => "unknown" as const);
+        if (!this.#isConfirmed) return unknown();
+        const states = await files.ask(blockIds);
+        // Masters that were formatted answer before they have asked this worker to register.
+        return !states.includes("safe") || (await this.#isOwn(leader, timers)) ? states : unknown();
+      },
     };
+  }
+
+  /** Whether the leader is of the blocks' cluster; false when it does not answer. */
+  async #isOwn(leader: LeaderCalls, timers: Timers): Promise<boolean> {
+    if (this.#ids.size === 0) return true;
+    const patience = new AbortController();
+    const timer = timers.after(LEADER_WAIT_MS, () => patience.abort());
+    try {
+      const { GetCluster } = ClusterIdentity.methods;
+      const { clusterId } = await leader.unary(GetCluster, {}, { signal: patience.signal });
+      return [...this.#ids.values()].some((id) => id === clusterId);
+    } catch (error) {
+      if (!isRockpoolError(error)) throw error;
+      return error.status === "UNIMPLEMENTED"; // an older build
+    } finally {
+      timer.cancel();
+    }
   }
 }
 
