@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
+import { blockIdsOf } from "../model/file_blocks.ts";
+import { SetAsideError } from "../model/set_aside_error.ts";
 import { at, NO_CHANGE, STATUS, until } from "../namespace/master_fixture.ts";
 import { createMaster, list, rejects, root, writeAsync } from "./ufs_fixture.ts";
 
@@ -25,6 +27,7 @@ async function waitingRename() {
   await until(() => ufs.calls.some((call) => call.startsWith("rename")));
   return {
     fixture,
+    cachedId,
     async refuse() {
       answer.reject(new RockpoolError("PERMISSION_DENIED", "No right"));
       await rejects(renamed, "PERMISSION_DENIED");
@@ -73,6 +76,16 @@ test("a time to live that waited for a rename ends after it", async () => {
   await until(() =>
     fixture.events.some((event) => event.kind === "ttlExpired" && event.path === "/d/old"),
   );
+});
+
+test("the blocks of a file that a waiting rename replaces keep their lengths", async () => {
+  const { fixture, cachedId, refuse } = await waitingRename();
+  const file = fixture.state.view.existing(cachedId);
+  assert.ok(file.kind === "file");
+  const lengths = blockIdsOf(file).map((id) => fixture.blockNamespace.blockLength(id));
+  assert.deepEqual(lengths, [5]);
+  await assert.rejects(fixture.fileSystem.getFilePath(root, cachedId), SetAsideError);
+  await refuse();
 });
 
 for (const path of ["/d", "/d/old"])

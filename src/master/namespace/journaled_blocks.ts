@@ -11,7 +11,7 @@ import type { MasterState } from "../commands/state_machine.ts";
 import { type Proposer, SYSTEM } from "../leader/proposer.ts";
 import type { BlockNamespace } from "../model/api.ts";
 import { blockIndexIn, blockLengthIn } from "../model/file_blocks.ts";
-import { NO_PARENT } from "../model/inode.ts";
+import { type FileInode, NO_PARENT } from "../model/inode.ts";
 
 export type JournaledBlocksParts = {
   readonly journal: Pick<JournalSystem<ApplyResult>, "readBarrier">;
@@ -50,19 +50,23 @@ export class JournaledBlocks implements BlockNamespace {
   }
 
   mayHave(blockId: BlockId): boolean {
-    const { view } = this.#parts.state;
-    const file = view.inode(fileIdOfBlock(blockId));
-    if (file?.kind !== "file") return false;
-    // A replaced file without a parent may get its name back (commands/take_back.ts).
-    if (file.parentId !== NO_PARENT && view.chainOf(file.id) === null) return false;
-    return blockIndexIn(file, blockId) !== null;
+    const file = this.#fileOf(blockId);
+    return file !== null && blockIndexIn(file, blockId) !== null;
   }
 
   blockLength(blockId: BlockId): number | null {
+    const file = this.#fileOf(blockId);
+    if (file === null) return null;
+    return blockLengthIn(file, blockId) ?? this.#parts.state.view.blockRow(blockId);
+  }
+
+  /** Null when it was removed. */
+  #fileOf(blockId: BlockId): FileInode | null {
     const { view } = this.#parts.state;
     const file = view.inode(fileIdOfBlock(blockId));
-    if (file?.kind !== "file" || view.chainOf(file.id) === null) return null;
-    return blockLengthIn(file, blockId) ?? view.blockRow(blockId);
+    if (file?.kind !== "file") return null;
+    // A replaced file without a parent may get its name back (commands/take_back.ts).
+    return file.parentId === NO_PARENT || view.chainOf(file.id) !== null ? file : null;
   }
 
   whenCurrent(then: () => void): void {

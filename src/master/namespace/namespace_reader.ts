@@ -50,6 +50,7 @@ import {
   mayFind,
   READ,
 } from "../model/permissions.ts";
+import { SetAsideError } from "../model/set_aside_error.ts";
 import { BlockPlaces } from "./block_places.ts";
 import { type BlockFinder, fileInfoOf } from "./file_info.ts";
 import { ListingRefusals } from "./listing_refusals.ts";
@@ -344,8 +345,7 @@ export class NamespaceReader {
     const path = view.pathOf(id);
     if (path !== null && mayFind(principal, view.walk(path))) return path;
     const inode = view.inode(id);
-    if (inode?.kind === "file" && inode.parentId === NO_PARENT)
-      throw new RockpoolError("UNAVAILABLE", `File ${id} is being replaced`, "Ask again");
+    if (inode?.kind === "file" && inode.parentId === NO_PARENT) throw new SetAsideError(id);
     throw new RockpoolError("NOT_FOUND", `inodeId ${id} does not exist`, "Check the id");
   }
 

@@ -27,6 +27,7 @@ import {
 } from "../../proto/gen/meta_master.ts";
 import { MetricsMasterClientService } from "../../proto/gen/metric_master.ts";
 import { ConfigurationAdmin, JournalAdmin } from "../../proto/gen/rockpool_internal.ts";
+import { SetAsideError } from "../model/set_aside_error.ts";
 
 const journal = JournalMasterClientService.methods;
 const admin = JournalAdmin.methods;
@@ -317,6 +318,18 @@ test("GetFileInfo finds a file that is renamed during the lookup", async () => {
   await assert.rejects(ask(), withStatus("NOT_FOUND", /inodeId 1/));
   paths.push(...Array.from({ length: 9 }, () => "/left"));
   await assert.rejects(ask(), withStatus("UNAVAILABLE"));
+});
+
+test("eviction is told that a file under a waiting rename is needed; readers ask again", async () => {
+  const { channel } = await startMaster(true, {
+    getFilePath: () => Promise.reject(new SetAsideError(FILE.id)),
+  });
+  const { fileInfo } = await channel.unary(fsWorker.GetFileInfo, { fileId: FILE.id });
+  assert.deepEqual([fileInfo?.fileId, fileInfo?.persistenceState], [FILE.id, "NOT_PERSISTED"]);
+  await assert.rejects(
+    channel.unary(fsWorker.GetFileInfo, { fileId: FILE.id, options: { isCompared: false } }),
+    withStatus("UNAVAILABLE"),
+  );
 });
 
 test("every master shows the quorum; only the leader changes it, for a superuser", async () => {

@@ -24,6 +24,7 @@ import { ClusterIdentity, FoundBlocks, WorkerFarewell } from "../../proto/gen/ro
 import { bidi, ENCODED, type ServiceTable, unary } from "../../rpc/service.ts";
 import { SharedAnswer } from "../../rpc/shared_answer.ts";
 import type { BlockMaster, FileInfo, HeartbeatReply, WorkerRegistration } from "../model/api.ts";
+import { SetAsideError } from "../model/set_aside_error.ts";
 import { leaderUnary, type MasterServicePorts, requireServing, SYSTEM_CALL } from "./ports.ts";
 import {
   addressFromWire,
@@ -66,7 +67,14 @@ async function fileInfoOf(ports: MasterServicePorts, { fileId, options }: GetFil
   if (fileId === undefined)
     throw new RockpoolError("INVALID_ARGUMENT", "The request has no file id");
   const isCompared = options?.isCompared === true;
-  return { fileInfo: fileInfoToWire(await infoOfId(ports, fileId, isCompared)) };
+  try {
+    return { fileInfo: fileInfoToWire(await infoOfId(ports, fileId, isCompared)) };
+  } catch (error) {
+    // Eviction sends no options and needs no path. It takes an error for an absent leader, and
+    // then evicts nothing.
+    if (!(error instanceof SetAsideError) || options !== undefined) throw error;
+    return { fileInfo: { fileId, persistenceState: "NOT_PERSISTED" } };
+  }
 }
 
 export async function infoOfId(

@@ -1,0 +1,12 @@
+/**
+ * The error for the path of a file that a waiting rename has set aside (commands/take_back.ts).
+ * @module
+ */
+import { RockpoolError } from "../../common/errors.ts";
+import type { InodeId } from "../../common/ids.ts";
+
+export class SetAsideError extends RockpoolError {
+  constructor(id: InodeId) {
+    super("UNAVAILABLE", `File ${id} is being replaced`, "Ask again");
+  }
+}
