@@ -11,7 +11,6 @@ import {
   type Xattr,
 } from "./attributes.ts";
 import { checkRemoval } from "./conditions.ts";
-import { parentOf } from "./names.ts";
 import { Objects } from "./objects.ts";
 
 type Given = { readonly ifUnchanged?: SeenPath };
@@ -145,24 +144,17 @@ test("a folder goes although its last object was removed while it was", async ()
   assert.deepEqual(removed, ["/b/d"]);
 });
 
-test("a repeated removal takes the folders that a gateway has left when it died", async () => {
-  const childCounts = new Map([
-    ["/b", 1],
-    ["/b/d", 1],
-    ["/b/d/e", 0],
-  ]);
+test("the removal of a missing key leaves the folders that an upload has just made", async () => {
   const xattr = encodeAttributes({ isImplied: true });
+  const removed: string[] = [];
   const fake: Partial<Record<keyof FileSystem, unknown>> = {
     getStatus: async (path: string) => {
-      if (!childCounts.has(path)) throw new RockpoolError("NOT_FOUND", "It is gone");
-      return { id: 1n, path, isDirectory: true, lengthBytes: childCounts.get(path), xattr };
+      if (path === "/b/d/k") throw new RockpoolError("NOT_FOUND", "It is gone");
+      return { id: 1n, path, isDirectory: true, lengthBytes: 0, xattr };
     },
-    delete: async (path: string) => {
-      childCounts.delete(path);
-      childCounts.set(parentOf(path), 0);
-    },
+    delete: async (path: string) => removed.push(path),
   };
   const options = { user: "me", overridesLocks: false, nowMs: Date.now };
-  await new Objects(fake as unknown as FileSystem, options).remove("b", "d/e/k", () => {});
-  assert.deepEqual([...childCounts.keys()], ["/b"]);
+  await new Objects(fake as unknown as FileSystem, options).remove("b", "d/k", () => {});
+  assert.deepEqual(removed, []);
 });

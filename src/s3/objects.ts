@@ -387,8 +387,7 @@ export class Objects {
         if (!isMissing(error)) throw error;
         if (tries > 1) break;
         await this.bucket(bucket);
-        // A gateway may have died between the removal of the object and that of its directories.
-        return removeImplied(this.files, bucketPath(bucket), path).catch(() => undefined);
+        return; // Empty directories above it stay: an upload may have just made them.
       }
     // A directory that had children when it was removed has become an implied one.
     const from = isDirectoryKey(key) ? `${path}/` : path;
