@@ -28,6 +28,7 @@ function treeOf(keys: readonly string[], unfinished: readonly string[] = []): Tr
     async *children(path, startAfter) {
       const names = [...(children.get(path)?.keys() ?? [])].sort(compareKeys);
       const later = names.filter((one) => startAfter === "" || compareKeys(one, startAfter) > 0);
+      if (later.length === 0 && children.has(path)) yield [];
       for (let at = 0; at < later.length; at += 2)
         yield later.slice(at, at + 2).map((one) => children.get(path)?.get(one) as FileStatus);
     },
@@ -117,6 +118,16 @@ test("a directory whose objects only its under store knows is a common prefix", 
   };
   const query = { root: "/b", prefix: "", delimiter: "/", after: "" };
   assert.deepEqual(await listed(tree, query), ["stored/"]);
+});
+
+test("a directory that is closed to the user, or was just renamed, keeps its prefixes", async () => {
+  const all = treeOf(["closed/a", "outer/closed/a"], ["left/over/"]);
+  async function* children(path: string, startAfter = "") {
+    if (!path.endsWith("/closed")) yield* all.children(path, startAfter);
+  }
+  const tree: Tree = { ...all, children, knownChildren: children };
+  const query = { root: "/b", prefix: "", delimiter: "/", after: "" };
+  assert.deepEqual(await listed(tree, query), ["closed/", "outer/"]);
 });
 
 test("implied directories are looked into some at a time, as far as keys are read", async () => {

@@ -19,7 +19,10 @@ const LOOKS_AT_ONCE = 16;
 
 /** What a listing reads. */
 export type Tree = {
-  /** The children of a directory after a name, sorted by name. Nothing if it is no directory. */
+  /**
+   * The children of a directory after a name, sorted by name. An empty directory has an empty page.
+   * There is no page if it is no directory, or the user may not list it.
+   */
   readonly children: (path: string, startAfter: string) => AsyncIterable<readonly FileStatus[]>;
   /** The children that are known without asking the under store, in small pages. */
   readonly knownChildren: (path: string) => AsyncIterable<readonly FileStatus[]>;
@@ -193,19 +196,22 @@ class Walk {
 
   async #isEmpty(path: string): Promise<boolean> {
     const { knownChildren, children } = this.#tree;
-    if (await this.#hasObject(path, knownChildren)) return false;
-    return !(await this.#hasObject(path, (at) => children(at, "")));
+    if (await this.#mayHaveObject(path, knownChildren)) return false;
+    return !(await this.#mayHaveObject(path, (at) => children(at, "")));
   }
 
-  async #hasObject(path: string, childrenOf: Tree["knownChildren"]): Promise<boolean> {
+  /** Also true when a directory is closed to the user, or gone: it may have another name now. */
+  async #mayHaveObject(path: string, childrenOf: Tree["knownChildren"]): Promise<boolean> {
+    let isListed = false;
     for await (const page of childrenOf(path)) {
+      isListed = true;
       const shown = page.filter(({ name }) => !name.startsWith(HIDDEN));
       if (shown.some((one) => (one.isDirectory ? this.#tree.isObject(one) : one.isCompleted)))
         return true;
       for (const { name, isDirectory } of shown)
-        if (isDirectory && (await this.#hasObject(`${path}/${name}`, childrenOf))) return true;
+        if (isDirectory && (await this.#mayHaveObject(`${path}/${name}`, childrenOf))) return true;
     }
-    return false;
+    return !isListed;
   }
 }
 
