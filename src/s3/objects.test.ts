@@ -158,3 +158,17 @@ test("the removal of a missing key leaves the folders that an upload has just ma
   await new Objects(fake as unknown as FileSystem, options).remove("b", "d/k", () => {});
   assert.deepEqual(removed, []);
 });
+
+test("a folder is made although others remove its empty parent meanwhile", async () => {
+  const asked: string[] = [];
+  const fake: Partial<Record<keyof FileSystem, unknown>> = {
+    getStatus: async (path: string) => ({ id: 1n, path, isDirectory: true, xattr: new Map() }),
+    createDirectory: async (path: string) => {
+      if (asked.push(path) === 2) throw new RockpoolError("NOT_FOUND", "The parent is gone");
+    },
+  };
+  const options = { user: "me", overridesLocks: false, nowMs: Date.now };
+  const objects = new Objects(fake as unknown as FileSystem, options);
+  await objects.putDirectory("b", "d/e/", {}, { kind: "none" });
+  assert.deepEqual(asked, ["/b/d", "/b/d/e", "/b/d", "/b/d/e"]);
+});

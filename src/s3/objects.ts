@@ -28,6 +28,7 @@ import { type BucketLocks, lockState, newLock } from "./locks.ts";
 import { bucketPath, HIDDEN, isDirectoryKey, keyPath } from "./names.ts";
 import {
   CHANGED_TRIES,
+  CREATE_TRIES,
   hasNoObjects,
   isChanged,
   makeParents,
@@ -292,18 +293,34 @@ export class Objects {
     original?: FileStatus,
   ): Promise<void> {
     const path = keyPath(bucket, key);
-    const root = bucketPath(bucket);
     const xattr = this.#encodeNew(await this.locksOf(bucket), attributes);
     if (original !== undefined) {
       const look = () => this.#matching(bucket, key, condition, original);
       return this.#change(look, async () => xattr);
     }
     if (condition.kind === "matches") checkWrite(condition, await this.find(bucket, key));
-    await makeParents(this.files, root, path);
+    for (let tries = 1; ; tries++)
+      try {
+        await makeParents(this.files, bucketPath(bucket), path);
+        return await this.#makeDirectory(bucket, key, xattr, condition);
+      } catch (error) {
+        if (!isRockpoolError(error, "NOT_FOUND")) throw error;
+        await this.bucket(bucket);
+        if (tries === CREATE_TRIES) throw error;
+      }
+  }
+
+  /** @throws RockpoolError NOT_FOUND when others have just removed it or its parent */
+  async #makeDirectory(
+    bucket: string,
+    key: string,
+    xattr: Xattr,
+    condition: WriteCondition,
+  ): Promise<void> {
+    const path = keyPath(bucket, key);
     try {
       await this.files.createDirectory(path, { ...STAYS, isRecursive: false, xattr });
     } catch (error) {
-      if (isRockpoolError(error, "NOT_FOUND")) await this.bucket(bucket);
       if (!isRockpoolError(error, "ALREADY_EXISTS")) throw error;
       const look = () => this.files.getStatus(path);
       await this.#change(look, async (status) => {

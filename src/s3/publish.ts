@@ -27,7 +27,7 @@ import { HIDDEN, parentOf } from "./names.ts";
  */
 const SMALL_BYTES_MAX = 64 * 1024;
 /** Another client may remove an empty directory between its creation and that of the file. */
-const TRIES = 5;
+export const CREATE_TRIES = 5;
 /**
  * Tries to change an object that others replace again and again. Whenever one fails, somebody
  * else's change was made, so this many clients may write an object at the same time.
@@ -140,7 +140,7 @@ async function create(
       if (tries > 1) await makeParents(files, root, path);
       return await files.createFile(place, { isRecursive: false, ...described, signal });
     } catch (error) {
-      if (!isChanged(error) || tries === TRIES) throw error;
+      if (!isChanged(error) || tries === CREATE_TRIES) throw error;
     }
   }
 }
