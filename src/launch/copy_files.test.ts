@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { setVariable } from "../world/variables_fixture.ts";
 import { copyToHosts } from "./copy_files.ts";
 import { HostRunner } from "./host_runner.ts";
 import { parseHosts } from "./hosts_file.ts";
@@ -18,12 +19,12 @@ case "$script" in *"command -v rsync"* | *.mark*) /bin/sh -c "$script" | grep -v
 exec /bin/sh -c "$script"
 `;
 
-test("files that other hosts share stay whole when tar copies them", async () => {
+test("files that other hosts share stay whole when tar copies them", async (t) => {
   const [shared, temporary] = [join(folder, "shared"), join(folder, "tmp")];
   for (const one of [shared, temporary]) mkdirSync(one);
   writeFileSync(join(folder, "ssh"), SSH, { mode: 0o755 });
-  process.env["PATH"] = `${folder}:${process.env["PATH"]}`;
-  process.env["TMPDIR"] = temporary;
+  setVariable(t, "PATH", `${folder}:${process.env["PATH"]}`);
+  setVariable(t, "TMPDIR", temporary);
   const content = randomBytes(1024 * 1024);
   const files = ["a", "b", "c"].map((name) => join(shared, name));
   for (const file of files) writeFileSync(file, content);

@@ -3,6 +3,7 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { hostname, tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { setVariable } from "../world/variables_fixture.ts";
 import { failureLines, inParallel, runOnHosts, summaryLine } from "./group.ts";
 import { HostRunner, isThisHost } from "./host_runner.ts";
 import { parseHost } from "./hosts_file.ts";
@@ -70,20 +71,14 @@ test("run() ends after its time limit, or when it is aborted", async () => {
   assert.equal((await running).trouble, "interrupted");
 });
 
-test("run() reports a missing ssh program", async () => {
-  const path = process.env["PATH"];
-  process.env["PATH"] = folder;
-  try {
-    const { trouble, exitCode } = await runner.run("198.51.100.7", ["x"]);
-    assert.equal(exitCode, 255);
-    assert.match(trouble ?? "", /no ssh program here/);
-  } finally {
-    process.env["PATH"] = path;
-  }
+test("run() reports a missing ssh program", async (t) => {
+  setVariable(t, "PATH", folder);
+  const { trouble, exitCode } = await runner.run("198.51.100.7", ["x"]);
+  assert.equal(exitCode, 255);
+  assert.match(trouble ?? "", /no ssh program here/);
 });
 
-test("run() distinguishes exit code 255 of our command from that of ssh", async () => {
-  const path = process.env["PATH"];
+test("run() distinguishes exit code 255 of our command from that of ssh", async (t) => {
   const fake = join(folder, "ssh");
   const script =
     '#!/bin/sh\nfor last; do :; done\n[ "$FAIL" = 1 ] && { echo "h: Permission denied (publickey)." >&2; exit 255; }\nexec /bin/sh -c "$last"\n';
@@ -93,18 +88,12 @@ test("run() distinguishes exit code 255 of our command from that of ssh", async 
   writeFileSync(command, '#!/bin/sh\necho "said $1"\nexit 255\n');
   chmodSync(command, 0o755);
   const options = { command, variables: {}, sshWords: [], signal: new AbortController().signal };
-  process.env["PATH"] = `${folder}:${path}`;
-  try {
-    const ours = await new HostRunner(options).run("198.51.100.7", ["x"]);
-    assert.deepEqual([ours.exitCode, ours.stdout, ours.trouble], [255, "said x\n", null]);
-    process.env["FAIL"] = "1";
-    const theirs = await new HostRunner(options).run("198.51.100.7", ["x"]);
-    assert.match(theirs.trouble ?? "", /does not let this user in/);
-  } finally {
-    process.env["PATH"] = path;
-    process.env["FAIL"] = undefined;
-    delete process.env["FAIL"];
-  }
+  setVariable(t, "PATH", `${folder}:${process.env["PATH"]}`);
+  const ours = await new HostRunner(options).run("198.51.100.7", ["x"]);
+  assert.deepEqual([ours.exitCode, ours.stdout, ours.trouble], [255, "said x\n", null]);
+  setVariable(t, "FAIL", "1");
+  const theirs = await new HostRunner(options).run("198.51.100.7", ["x"]);
+  assert.match(theirs.trouble ?? "", /does not let this user in/);
 });
 
 test("S0-28 runOnHosts() prints one line for each host, and failureLines() the failures with reasons", async () => {

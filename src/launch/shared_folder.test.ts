@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { setVariable } from "../world/variables_fixture.ts";
 import { copyToHosts } from "./copy_files.ts";
 import { HostRunner } from "./host_runner.ts";
 import { parseHosts } from "./hosts_file.ts";
@@ -17,9 +18,9 @@ for script; do :; done
 exec /bin/sh -c "$script"
 `;
 
-test("a host that shares the folder gets no copy, and one that does not answer fails", async () => {
+test("a host that shares the folder gets no copy, and one that does not answer fails", async (t) => {
   writeFileSync(join(folder, "ssh"), SSH, { mode: 0o755 });
-  process.env["PATH"] = `${folder}:${process.env["PATH"]}`;
+  setVariable(t, "PATH", `${folder}:${process.env["PATH"]}`);
   const shared = join(folder, "shared");
   const file = join(shared, "file");
   mkdirSync(shared);

@@ -6,6 +6,7 @@ import { after, test } from "node:test";
 import { FakeCluster, until } from "../../../test/fake_cluster.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import { RockpoolError } from "../../common/errors.ts";
+import { setVariable } from "../../world/variables_fixture.ts";
 import type { Console } from "./console.ts";
 import { Session } from "./session.ts";
 
@@ -176,9 +177,7 @@ test("-D does not lead from the local cluster to the masters of a third site fil
   mkdirSync(join(user, ".alluxio"));
   const site = "alluxio.master.rpc.addresses=m1:19998,m2:19998";
   writeFileSync(join(user, ".alluxio/alluxio-site.properties"), site);
-  const { HOME } = process.env;
-  context.after(() => void Object.assign(process.env, { HOME }));
-  process.env["HOME"] = user;
+  setVariable(context, "HOME", user);
   const cwd = besideCluster("alluxio.master.embedded.journal.addresses=localhost:3");
   const loadedFor = (host: string, ...more: string[]) =>
     new Session({ ...CONSOLE, cwd }, [`alluxio.master.hostname=${host}`, ...more]).loaded();

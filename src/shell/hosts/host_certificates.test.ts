@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { HostRunner } from "../../launch/host_runner.ts";
 import { parseHosts } from "../../launch/hosts_file.ts";
+import { setVariable } from "../../world/variables_fixture.ts";
 import { openAuthority } from "./certificate_authority.ts";
 import { secretsOf, send } from "./host_certificates.ts";
 
@@ -39,9 +40,9 @@ test("a file with a mistyped key stays as it is", async () => {
   assert.equal(readFileSync(path, "utf8"), ONE + OTHER);
 });
 
-test("a host whose keys were not read gets no others", async () => {
+test("a host whose keys were not read gets no others", async (t) => {
   writeFileSync(join(root, "ssh"), SSH, { mode: 0o755 });
-  process.env["PATH"] = `${root}:${process.env["PATH"]}`;
+  setVariable(t, "PATH", `${root}:${process.env["PATH"]}`);
   const folder = newFolder();
   const hosts = parseHosts("localhost:1\n", "workers");
   const authority = { trusted: "", signer: { cert: "", key: "" } };
