@@ -255,6 +255,7 @@ export class FileSystem {
 
   /** Lists a directory in pages, which takes less time than one by one. */
   listPages(path: string, options: ListPagesOptions = {}): AsyncGenerator<readonly FileStatus[]> {
+    checked(options);
     const wanted = { loadMetadata: "ONCE", startAfter: "", hasBlocks: true, ...options } as const;
     return this.#context.master.listPages(parsePath(path), wanted, signalOf(options));
   }

@@ -130,6 +130,13 @@ test("a directory that is closed to the user, or was just renamed, keeps its pre
   assert.deepEqual(await listed(tree, query), ["closed/", "outer/"]);
 });
 
+test("a search gives up among many directories without objects, and their prefix is listed", async () => {
+  const left = (top: string, length: number) => Array.from({ length }, (_, n) => `${top}/${n}/`);
+  const tree = treeOf([], [...left("few", 63), ...left("many", 64)]);
+  const query = { root: "/b", prefix: "", delimiter: "/", after: "" };
+  assert.deepEqual(await listed(tree, query), ["many/"]);
+});
+
 test("implied directories are looked into some at a time, as far as keys are read", async () => {
   const all = treeOf(Array.from({ length: 100 }, (_, n) => `d${100 + n}/a`));
   const looks = { count: 0, running: 0, runningMax: 0 };

@@ -16,6 +16,8 @@ import { HIDDEN, parentOf } from "./names.ts";
 
 /** Implied directories that are searched for an object at the same time. */
 const LOOKS_AT_ONCE = 16;
+/** Directories that one search lists, one after the other. */
+const SEARCHED_MAX = 64;
 
 /** What a listing reads. */
 export type Tree = {
@@ -200,8 +202,16 @@ class Walk {
     return !(await this.#mayHaveObject(path, (at) => children(at, "")));
   }
 
-  /** Also true when a directory is closed to the user, or gone: it may have another name now. */
-  async #mayHaveObject(path: string, childrenOf: Tree["knownChildren"]): Promise<boolean> {
+  /**
+   * Also true when there are too many directories, or one is closed to the user, or gone: it may
+   * have another name now.
+   */
+  async #mayHaveObject(
+    path: string,
+    childrenOf: Tree["knownChildren"],
+    searched = { count: 0 },
+  ): Promise<boolean> {
+    if (++searched.count > SEARCHED_MAX) return true;
     let isListed = false;
     for await (const page of childrenOf(path)) {
       isListed = true;
@@ -209,7 +219,8 @@ class Walk {
       if (shown.some((one) => (one.isDirectory ? this.#tree.isObject(one) : one.isCompleted)))
         return true;
       for (const { name, isDirectory } of shown)
-        if (isDirectory && (await this.#mayHaveObject(`${path}/${name}`, childrenOf))) return true;
+        if (isDirectory && (await this.#mayHaveObject(`${path}/${name}`, childrenOf, searched)))
+          return true;
     }
     return !isListed;
   }

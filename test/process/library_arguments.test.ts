@@ -39,6 +39,7 @@ describe("wrong arguments of the TypeScript client", () => {
     "unknown action of a time to live": (path) =>
       files.setAttribute(path, untyped({ ttlMs: 0, ttlAction: "delete_alluxio" })),
     "endless time to live": (path) => files.setAttribute(path, { ttlMs: Infinity }),
+    "empty pages": async (_, folder) => files.listPages(folder, { pageEntries: 0 }).next(),
     "unknown write type": (path) =>
       files.writeFile(path, "new", untyped({ isOverwrite: true, writeType: "through" })),
     "unknown write type of a client": () =>
