@@ -202,7 +202,8 @@ export class TtlChecker {
     });
     await this.#date(ends);
     for (const action of ["DELETE", "DELETE_ALLUXIO"] as const) {
-      const ended = this.#withoutRenamed(found.filter(({ inode }) => inode.ttlAction === action));
+      const due = found.filter(({ inode }) => inode.ttlAction === action);
+      const ended = this.#withoutRenamed(due, action);
       const toRemove = action === "DELETE" ? ended : await this.#withoutPending(ended, pending);
       const [unsure, others] = apart(
         toRemove,
@@ -258,14 +259,14 @@ export class TtlChecker {
 
   /**
    * Leaves out what a waiting rename needs to bring back the file that it replaces. DELETE of a
-   * directory is meant for that file, too.
+   * directory above that file is meant for it, too.
    */
-  #withoutRenamed(listed: readonly Listed[]): readonly Listed[] {
+  #withoutRenamed(listed: readonly Listed[], action: TtlAction): readonly Listed[] {
     if (listed.length === 0) return listed;
-    const held = heldByRenames(this.#parts.state.view, this.#parts.intents);
-    return listed.filter(
-      (one) => !held.has(one.inode.id) || (isTree(one) && one.inode.ttlAction === "DELETE"),
-    );
+    const { state, intents } = this.#parts;
+    const inodes = listed.map(({ inode }) => inode);
+    const held = heldByRenames(state.view, intents, inodes, action === "DELETE");
+    return listed.filter(({ inode }) => !held.has(inode.id));
   }
 
   /**
@@ -288,7 +289,9 @@ export class TtlChecker {
     // Nothing is completed there between the search and the change.
     await proposer.hold(paths, async () => {
       const ids = await pendingPersists(state, new Turns(world).pause);
-      const persisted = this.#withoutRenamed(listed).filter(({ inode }) => !ids.has(inode.id));
+      const persisted = this.#withoutRenamed(listed, action).filter(
+        ({ inode }) => !ids.has(inode.id),
+      );
       if (persisted.length > 0) await this.#remove(persisted, action, throughMs);
     });
   }

@@ -8,11 +8,12 @@ import { createMaster, list, rejects, root, writeAsync } from "./ufs_fixture.ts"
 
 const HOUR_MS = 3_600_000;
 
-/** `/d/new` is renamed over `/d/old`, which only workers have. The store has not answered yet. */
-async function waitingRename() {
+/** A file is renamed over `/d/old`, which only workers have. The store has not answered yet. */
+async function waitingRename(from = "d/new") {
   const fixture = createMaster();
   const { fileSystem, put, ufs } = fixture;
-  put("d/new");
+  put("d/kept");
+  put(from);
   put("other", "");
   await list(fixture, "/", { isRecursive: true });
   await writeAsync(fixture, "/d/old", [5]);
@@ -23,7 +24,7 @@ async function waitingRename() {
     Object.assign(answer, { resolve, reject });
   });
   ufs.before = (call) => (call.startsWith("rename") ? answered : undefined);
-  const renamed = fileSystem.rename(root, at("/d/new"), at("/d/old"), { isOverwrite: true });
+  const renamed = fileSystem.rename(root, at(`/${from}`), at("/d/old"), { isOverwrite: true });
   await until(() => ufs.calls.some((call) => call.startsWith("rename")));
   return {
     fixture,
@@ -68,6 +69,20 @@ for (const [path, action] of [
     await refuse();
   });
 
+for (const action of ["DELETE", "DELETE_ALLUXIO"] as const)
+  test(`${action} of the directory that a renamed file has left waits for the store`, async () => {
+    const { fixture, refuse } = await waitingRename("stage/job/new");
+    await expire(fixture, "/stage", action);
+    await refuse();
+  });
+
+test("DELETE of the directory of both names does not wait for the store", async () => {
+  const { fixture, allow } = await waitingRename();
+  await expire(fixture, "/d", "DELETE");
+  assert.ok(fixture.events.some((event) => event.kind === "ttlExpired" && event.path === "/d"));
+  await allow();
+});
+
 test("a time to live that waited for a rename ends after it", async () => {
   const { fixture, allow } = await waitingRename();
   await expire(fixture, "/d/old", "DELETE_ALLUXIO");
@@ -88,9 +103,9 @@ test("the blocks of a file that a waiting rename replaces keep their lengths", a
   await refuse();
 });
 
-for (const path of ["/d", "/d/old"])
+for (const path of ["/d", "/d/old", "/stage"])
   test(`${path} does not leave the cluster alone while a rename over a cached file waits`, async () => {
-    const { fixture, refuse } = await waitingRename();
+    const { fixture, refuse } = await waitingRename("stage/new");
     const remove = (one: string) =>
       fixture.fileSystem.remove(root, at(one), { isRecursive: true, isAlluxioOnly: true });
     await rejects(remove(path), "FAILED_PRECONDITION", /a rename there waits/);

@@ -1,28 +1,58 @@
 /**
  * Finds what must stay in the namespace while renames over files that only workers have wait for
- * their stores. After a refusal such a file gets its name back only if its directory and the
- * renamed file are still there (commands/take_back.ts).
+ * their stores. After a refusal such a file gets its name back only if its directory, the
+ * renamed file and the directory that this has left are still there (commands/take_back.ts).
  * @module
  */
 import { RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { type Path, parentOf } from "../../common/path.ts";
 import { pathOfUfs } from "../commands/take_back.ts";
+import type { Inode } from "../model/inode.ts";
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
 
 export type PendingActions = Pick<UfsIntents, "pendingActions">;
 
-/** The renamed files, and the directories above them and above the names that they took. */
-export function heldByRenames(view: NamespaceView, intents: PendingActions): ReadonlySet<InodeId> {
-  const ids = new Set<InodeId>();
+/**
+ * Those of some inodes that must stay: the renamed files, and the directories above them and above
+ * their old and new names.
+ * @param takesReplaced whether removing a directory is meant for the replaced files in it, too
+ */
+export function heldByRenames(
+  view: NamespaceView,
+  intents: PendingActions,
+  inodes: readonly Inode[],
+  takesReplaced = false,
+): ReadonlySet<InodeId> {
+  const asked = new Set(inodes.map(({ id }) => id));
+  const hasDirectory = inodes.some(({ kind }) => kind === "directory");
+  const held = new Set<InodeId>();
+  // Thousands of renames may wait, most of them between the same folders.
+  const seen = new Set<string>();
   for (const action of intents.pendingActions()) {
     if (action.kind !== "renameOver") continue;
-    const path = pathOfUfs(view.mounts(), action.toUfsPath);
-    const above = path === null ? [] : view.walk(parentOf(path)).inodes;
-    for (const { id } of [...above, ...(view.chainOf(action.inodeId) ?? [])]) ids.add(id);
+    const { inodeId, fromUfsPath, toUfsPath } = action;
+    if (asked.has(inodeId)) held.add(inodeId);
+    if (!hasDirectory) continue;
+    const way = [folderOf(fromUfsPath), folderOf(toUfsPath), view.inode(inodeId)?.parentId].join(
+      "\0",
+    );
+    if (seen.has(way)) continue;
+    seen.add(way);
+    const aboveNew = above(view, toUfsPath);
+    const aboveNow = view.chainOf(inodeId)?.map(({ id }) => id) ?? [];
+    for (const id of [...aboveNew, ...aboveNow, ...above(view, fromUfsPath)])
+      if (asked.has(id) && !(takesReplaced && aboveNew.includes(id))) held.add(id);
   }
-  return ids;
+  return held;
+}
+
+const folderOf = (ufsPath: string) => ufsPath.slice(0, ufsPath.lastIndexOf("/"));
+
+function above(view: NamespaceView, ufsPath: string): readonly InodeId[] {
+  const path = pathOfUfs(view.mounts(), ufsPath);
+  return path === null ? [] : view.walk(parentOf(path)).inodes.map(({ id }) => id);
 }
 
 /**
@@ -31,7 +61,7 @@ export function heldByRenames(view: NamespaceView, intents: PendingActions): Rea
  */
 export function checkNoRenameWaits(view: NamespaceView, intents: PendingActions, path: Path): void {
   const target = targetOf(view.walk(path));
-  if (target === null || !heldByRenames(view, intents).has(target.id)) return;
+  if (target === null || heldByRenames(view, intents, [target]).size === 0) return;
   throw new RockpoolError(
     "FAILED_PRECONDITION",
     `Cannot remove ${path} from the cluster alone: a rename there waits for the under store`,
