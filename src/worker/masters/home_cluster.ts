@@ -18,7 +18,7 @@ import { join } from "node:path";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { ClusterIdentity } from "../../proto/gen/rockpool_internal.ts";
-import type { RpcChannel } from "../../rpc/channel.ts";
+import type { CallOptions, RpcChannel } from "../../rpc/channel.ts";
 import type { Timers } from "../../world/ports.ts";
 import type { LeaderCalls, MasterEvent } from "../api/worker_api.ts";
 import type { FileState, FileStatePort } from "../store/file_states.ts";
@@ -183,12 +183,11 @@ export class HomeCluster {
     const patience = new AbortController();
     const timer = timers.after(LEADER_WAIT_MS, () => patience.abort());
     try {
-      const { GetCluster } = ClusterIdentity.methods;
-      const { clusterId } = await leader.unary(GetCluster, {}, { signal: patience.signal });
-      return [...this.#ids.values()].some((id) => id === clusterId);
+      const theirs = await clusterOf(leader, { signal: patience.signal });
+      return theirs === null || [...this.#ids.values()].includes(theirs);
     } catch (error) {
       if (!isRockpoolError(error)) throw error;
-      return error.status === "UNIMPLEMENTED"; // an older build
+      return false;
     } finally {
       timer.cancel();
     }
@@ -209,10 +208,12 @@ function onlySystem(error: unknown): void {
 }
 
 /** "": it does not know yet. Null: an older build, which does not tell. */
-async function clusterOf(master: Master): Promise<string | null> {
+async function clusterOf(
+  master: Pick<Master, "unary">,
+  options: CallOptions = { deadlineMs: CALL_DEADLINE_MS },
+): Promise<string | null> {
   try {
     const { GetCluster } = ClusterIdentity.methods;
-    const options = { deadlineMs: CALL_DEADLINE_MS };
     return (await master.unary(GetCluster, {}, options)).clusterId ?? "";
   } catch (error) {
     if (isRockpoolError(error, "UNIMPLEMENTED")) return null;
