@@ -13,8 +13,8 @@ import {
   type FileInode,
   type IntentAction,
   isMove,
+  isSetAside,
   type MoveAction,
-  NO_PARENT,
 } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { lastOf, type NamespaceView, targetOf } from "../model/inode_tree.ts";
@@ -184,7 +184,7 @@ export function settleReplaced(
 ): void {
   const { editor, timeMs } = context;
   const file = action.kind === "renameOver" ? editor.view.inode(action.replacedId) : null;
-  if (file?.kind !== "file" || file.parentId !== NO_PARENT) return;
+  if (file?.kind !== "file" || !isSetAside(file)) return;
   const path = isSpared ? pathOfUfs(editor.mounts(), action.toUfsPath) : null;
   const parent = path === null ? null : targetOf(editor.view.walk(parentOf(path)));
   if (path === null || parent?.kind !== "directory" || editor.view.child(parent.id, nameOf(path))) {

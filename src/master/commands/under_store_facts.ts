@@ -13,6 +13,7 @@ import {
   type Inode,
   type IntentAction,
   isMove,
+  isSetAside,
   NO_PARENT,
 } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
@@ -393,7 +394,7 @@ function fileSettled(
     editor.addIntent({ kind: "remove", ufsPath: tempUfsPath, isRecursive: false }, timeMs);
   const file = editor.view.inode(fileId);
   if (file?.kind !== "file" || file.persistence !== "TO_BE_PERSISTED") return;
-  if (refusal === null && file.parentId === NO_PARENT) {
+  if (refusal === null && isSetAside(file)) {
     // A rename has set it aside, and replaces this version. If that is refused, the file does.
     const replaces = [{ ufsFingerprint, lengthBytes: file.lengthBytes }];
     editor.put({ ...file, isInUfs: false, ufsFingerprint: "", replaces });

@@ -10,7 +10,7 @@
 import type { InodeId } from "../../common/ids.ts";
 import type { Clock } from "../../world/ports.ts";
 import type { MasterState } from "../commands/state_machine.ts";
-import { NO_PARENT } from "../model/inode.ts";
+import { isSetAside } from "../model/inode.ts";
 import { type PersistWait, waitsThrough } from "../model/persist_wait_index.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 
@@ -83,7 +83,7 @@ export class PersistWaits {
     const { view } = this.#state;
     const file = view.inode(view.currentId(fileId));
     if (file?.kind !== "file") return false;
-    if (!file.isCompleted || file.parentId === NO_PARENT) return true;
+    if (!file.isCompleted || isSetAside(file)) return true;
     const path = view.pathOf(file.id);
     return path !== null && view.mounts().resolve(path).mount.isReadOnly;
   }

@@ -15,7 +15,7 @@ import type { InodeId } from "../../common/ids.ts";
 import { nameOf, type Path } from "../../common/path.ts";
 import type { DirectoryInode } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
-import { trimUfsUri } from "../model/mount_table.ts";
+import { trimUfsUri, ufsParentOf } from "../model/mount_table.ts";
 import { GIVEN_UP } from "./intent_answers.ts";
 
 /** Directories that are remembered; the first ones are forgotten for later ones. */
@@ -54,7 +54,7 @@ export class TemporaryPlaces {
    */
   refuse(fileId: InodeId, tempUfsPath: string): boolean {
     const directories = this.#directoriesAbove(fileId);
-    const refused = tempUfsPath.slice(0, tempUfsPath.lastIndexOf("/"));
+    const refused = ufsParentOf(tempUfsPath);
     const at = directories.findIndex((directory) => this.#placeOf(directory) === refused);
     const next = at < 0 ? undefined : directories[at + 1];
     if (next !== undefined) this.#chosen.set(next.id, true);
@@ -63,7 +63,7 @@ export class TemporaryPlaces {
 
   /** Called when the directory of a temporary path is missing in the store. */
   leave(fileId: InodeId, tempUfsPath: string): void {
-    const missing = tempUfsPath.slice(0, tempUfsPath.lastIndexOf("/"));
+    const missing = ufsParentOf(tempUfsPath);
     for (const directory of this.#directoriesAbove(fileId))
       if (this.#placeOf(directory) === missing) this.#chosen.delete(directory.id);
   }

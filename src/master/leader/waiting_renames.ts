@@ -10,6 +10,7 @@ import { type Path, parentOf } from "../../common/path.ts";
 import { pathOfUfs } from "../commands/take_back.ts";
 import type { Inode } from "../model/inode.ts";
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
+import { ufsParentOf } from "../model/mount_table.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
 
 export type PendingActions = Pick<UfsIntents, "pendingActions">;
@@ -35,9 +36,8 @@ export function heldByRenames(
     const { inodeId, fromUfsPath, toUfsPath } = action;
     if (asked.has(inodeId)) held.add(inodeId);
     if (!hasDirectory) continue;
-    const way = [folderOf(fromUfsPath), folderOf(toUfsPath), view.inode(inodeId)?.parentId].join(
-      "\0",
-    );
+    const folders = [fromUfsPath, toUfsPath].map(ufsParentOf);
+    const way = [...folders, view.inode(inodeId)?.parentId].join("\0");
     if (seen.has(way)) continue;
     seen.add(way);
     const aboveNew = above(view, toUfsPath);
@@ -47,8 +47,6 @@ export function heldByRenames(
   }
   return held;
 }
-
-const folderOf = (ufsPath: string) => ufsPath.slice(0, ufsPath.lastIndexOf("/"));
 
 function above(view: NamespaceView, ufsPath: string): readonly InodeId[] {
   const path = pathOfUfs(view.mounts(), ufsPath);

@@ -125,6 +125,14 @@ export type Inode = FileInode | DirectoryInode;
 
 export const NO_PARENT = -1n as InodeId;
 
+/**
+ * Whether a waiting rename has taken a file's name. It gets that back if the store refuses
+ * (commands/take_back.ts).
+ */
+export function isSetAside(file: FileInode): boolean {
+  return file.parentId === NO_PARENT;
+}
+
 function defaultAclOf(inode: Inode): AccessList | null {
   return inode.kind === "directory" ? inode.defaultAcl : null;
 }

@@ -33,6 +33,11 @@ function below(path: Path, ancestor: string): string {
   return path.slice(ancestor.length);
 }
 
+/** The location of the folder that holds a location. */
+export function ufsParentOf(ufsPath: string): string {
+  return ufsPath.slice(0, ufsPath.lastIndexOf("/"));
+}
+
 export function isUfsWithin(ancestor: string, ufsPath: string): boolean {
   return ufsPath === ancestor || ufsPath.startsWith(`${ancestor}/`);
 }

@@ -11,7 +11,7 @@ import type { MasterState } from "../commands/state_machine.ts";
 import { type Proposer, SYSTEM } from "../leader/proposer.ts";
 import type { BlockNamespace } from "../model/api.ts";
 import { blockIndexIn, blockLengthIn } from "../model/file_blocks.ts";
-import { type FileInode, NO_PARENT } from "../model/inode.ts";
+import { type FileInode, isSetAside } from "../model/inode.ts";
 
 export type JournaledBlocksParts = {
   readonly journal: Pick<JournalSystem<ApplyResult>, "readBarrier">;
@@ -65,8 +65,7 @@ export class JournaledBlocks implements BlockNamespace {
     const { view } = this.#parts.state;
     const file = view.inode(fileIdOfBlock(blockId));
     if (file?.kind !== "file") return null;
-    // A replaced file without a parent may get its name back (commands/take_back.ts).
-    return file.parentId === NO_PARENT || view.chainOf(file.id) !== null ? file : null;
+    return isSetAside(file) || view.chainOf(file.id) !== null ? file : null;
   }
 
   whenCurrent(then: () => void): void {

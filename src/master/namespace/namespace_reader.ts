@@ -32,7 +32,7 @@ import type {
   MountedStore,
   MountPoint,
 } from "../model/api.ts";
-import { type DirectoryInode, type Inode, NO_PARENT } from "../model/inode.ts";
+import { type DirectoryInode, type Inode, isSetAside } from "../model/inode.ts";
 import { lastOf, targetOf } from "../model/inode_tree.ts";
 import {
   type Frame,
@@ -345,7 +345,7 @@ export class NamespaceReader {
     const path = view.pathOf(id);
     if (path !== null && mayFind(principal, view.walk(path))) return path;
     const inode = view.inode(id);
-    if (inode?.kind === "file" && inode.parentId === NO_PARENT) throw new SetAsideError(id);
+    if (inode?.kind === "file" && isSetAside(inode)) throw new SetAsideError(id);
     throw new RockpoolError("NOT_FOUND", `inodeId ${id} does not exist`, "Check the id");
   }
 

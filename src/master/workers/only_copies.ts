@@ -9,7 +9,7 @@
 import { fileIdOfBlock, type InodeId, type WorkerId } from "../../common/ids.ts";
 import type { World } from "../../world/ports.ts";
 import { Turns } from "../../world/turns.ts";
-import { NO_PARENT } from "../model/inode.ts";
+import { isSetAside } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 import { waitPages } from "../model/persist_wait_index.ts";
 import type { SoftBlockMaster } from "./block_master.ts";
@@ -60,10 +60,8 @@ export async function findOnlyCopies(
       const file = view.inodeInPassing(fileId);
       if (file?.kind !== "file" || file.persistence === "PERSISTED") continue;
       if (blocks.locationsOf(blockId).some((place) => inService.has(place.workerId))) continue;
-      // It gets its name back if the store refuses the rename over it (commands/take_back.ts).
-      const isSetAside = file.parentId === NO_PARENT;
-      if (!isSetAside && view.pathOf(fileId) === null) continue; // it was removed
-      const isWaiting = isSetAside || file.persistence === "TO_BE_PERSISTED";
+      if (!isSetAside(file) && view.pathOf(fileId) === null) continue; // it was removed
+      const isWaiting = isSetAside(file) || file.persistence === "TO_BE_PERSISTED";
       (!file.isCompleted ? unfinished : isWaiting ? waiting : unpersisted).add(fileId);
     }
   if (unpersisted.size > 0)
