@@ -4,6 +4,21 @@
  */
 import type { Timers } from "./ports.ts";
 
+/** Runs work with a signal that fires after some time. */
+export async function withTimeLimit<T>(
+  timers: Timers,
+  timeMs: number,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const patience = new AbortController();
+  const timer = timers.after(timeMs, () => patience.abort());
+  try {
+    return await work(patience.signal);
+  } finally {
+    timer.cancel();
+  }
+}
+
 /** An event to wait for. It may already have happened. */
 export class Latch {
   #isOpen = false;

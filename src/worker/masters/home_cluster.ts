@@ -20,6 +20,7 @@ import type { BlockId } from "../../common/ids.ts";
 import { ClusterIdentity } from "../../proto/gen/rockpool_internal.ts";
 import type { CallOptions, RpcChannel } from "../../rpc/channel.ts";
 import type { Timers } from "../../world/ports.ts";
+import { withTimeLimit } from "../../world/waiting.ts";
 import type { LeaderCalls, MasterEvent } from "../api/worker_api.ts";
 import type { FileState, FileStatePort } from "../store/file_states.ts";
 
@@ -180,16 +181,14 @@ export class HomeCluster {
   /** Whether the leader is of the blocks' cluster; false when it does not answer. */
   async #isOwn(leader: LeaderCalls, timers: Timers): Promise<boolean> {
     if (this.#ids.size === 0) return true;
-    const patience = new AbortController();
-    const timer = timers.after(LEADER_WAIT_MS, () => patience.abort());
     try {
-      const theirs = await clusterOf(leader, { signal: patience.signal });
+      const theirs = await withTimeLimit(timers, LEADER_WAIT_MS, (signal) =>
+        clusterOf(leader, { signal }),
+      );
       return theirs === null || [...this.#ids.values()].includes(theirs);
     } catch (error) {
       if (!isRockpoolError(error)) throw error;
       return false;
-    } finally {
-      timer.cancel();
     }
   }
 }

@@ -14,6 +14,7 @@ import { fileIdOfBlock } from "../../common/ids.ts";
 import type { FileInfo } from "../../proto/gen/file_system_master.ts";
 import { FileSystemMasterWorkerService } from "../../proto/gen/file_system_master.ts";
 import type { Clock, Timers } from "../../world/ports.ts";
+import { withTimeLimit } from "../../world/waiting.ts";
 import type { LeaderCalls } from "../api/worker_api.ts";
 
 /**
@@ -103,7 +104,9 @@ export class FileStates implements FileStatePort {
 
   async #find(fileId: InodeId): Promise<FileState> {
     try {
-      const state = await this.#askLeader(fileId);
+      const state = await withTimeLimit(this.#timers, ANSWER_MAX_MS, (signal) =>
+        this.#askLeader(fileId, signal),
+      );
       if (state !== "safe") this.#remember(fileId, state);
       return state;
     } catch (error) {
@@ -123,25 +126,19 @@ export class FileStates implements FileStatePort {
     }
   }
 
-  async #askLeader(fileId: InodeId): Promise<Exclude<FileState, "unknown">> {
-    const patience = new AbortController();
-    const timer = this.#timers.after(ANSWER_MAX_MS, () => patience.abort());
-    try {
-      // A file that is renamed while the master looks for it can seem to be missing. So it counts
-      // as deleted only when it is missing twice.
-      for (let tries = 0; tries < 2; tries++) {
-        const info = await this.#infoOf(fileId, patience.signal);
-        if (info === null) continue;
-        // Only an answer about this very file counts: another one may have taken its path.
-        if (info.fileId !== fileId) return "needed";
-        if (info.persistenceState === "PERSISTED") return "safe";
-        if (info.persistenceState === "TO_BE_PERSISTED") return "persisting";
-        return info.completed === false ? "writing" : "needed";
-      }
-      return "safe";
-    } finally {
-      timer.cancel();
+  async #askLeader(fileId: InodeId, signal: AbortSignal): Promise<Exclude<FileState, "unknown">> {
+    // A file that is renamed while the master looks for it can seem to be missing. So it counts
+    // as deleted only when it is missing twice.
+    for (let tries = 0; tries < 2; tries++) {
+      const info = await this.#infoOf(fileId, signal);
+      if (info === null) continue;
+      // Only an answer about this very file counts: another one may have taken its path.
+      if (info.fileId !== fileId) return "needed";
+      if (info.persistenceState === "PERSISTED") return "safe";
+      if (info.persistenceState === "TO_BE_PERSISTED") return "persisting";
+      return info.completed === false ? "writing" : "needed";
     }
+    return "safe";
   }
 
   /** Null when the master knows no such file. */
