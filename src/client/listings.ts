@@ -16,29 +16,28 @@ import type { MasterPort } from "./ports.ts";
 const { ListStatus, ListStatusPartial } = FileSystemMasterClientService.methods;
 const PAGE_ENTRIES = 1000;
 
-export type ListWish = {
+/** See `StatusOptions`. */
+export type Synced = { readonly syncIntervalMs?: number | undefined };
+
+export type ListWish = Synced & {
   readonly isRecursive: boolean;
   readonly loadMetadata: LoadMetadata;
   /** Fetch a directory in pages, from the name after this one; "": from the first. */
   readonly startAfter?: string | undefined;
 };
 
-export type PagesWish = {
+export type PagesWish = Synced & {
   readonly loadMetadata: LoadMetadata;
   readonly startAfter: string;
   /** Whether the statuses tell of blocks, and of what is cached. */
   readonly hasBlocks: boolean;
   readonly pageEntries?: number;
-  readonly syncIntervalMs?: number | undefined;
 };
-
-/** See `StatusOptions`. */
-type Synced = { readonly syncIntervalMs: number | undefined };
 
 export async function* listStatus(
   port: MasterPort,
   path: string,
-  { isRecursive, loadMetadata, startAfter, syncIntervalMs }: ListWish & Synced,
+  { isRecursive, loadMetadata, startAfter, syncIntervalMs }: ListWish,
   signal: Signal,
 ): AsyncGenerator<FileStatus> {
   const options = {

@@ -48,7 +48,7 @@ import {
   type TtlAction,
   type WorkerStatus,
 } from "./file_status.ts";
-import { type ListWish, listPages, listStatus, type PagesWish } from "./listings.ts";
+import { type ListWish, listPages, listStatus, type PagesWish, type Synced } from "./listings.ts";
 import type {
   AttributeTarget,
   CompleteFileOptions,
@@ -201,12 +201,7 @@ export class MasterClient {
 
   /** The children in the masters' order; for a file, the file itself. */
   listStatus(path: string, wanted: ListWish, signal: Signal): AsyncGenerator<FileStatus> {
-    return listStatus(
-      this.#port,
-      path,
-      { ...wanted, syncIntervalMs: this.#syncIntervalMs },
-      signal,
-    );
+    return listStatus(this.#port, path, this.#synced(wanted), signal);
   }
 
   /** The children of a directory after a name, in pages that are fetched as they are read. */
@@ -215,8 +210,11 @@ export class MasterClient {
     wanted: PagesWish,
     signal: Signal,
   ): AsyncGenerator<readonly FileStatus[]> {
-    const { syncIntervalMs = this.#syncIntervalMs } = wanted;
-    return listPages(this.#port, path, { ...wanted, syncIntervalMs }, signal);
+    return listPages(this.#port, path, this.#synced(wanted), signal);
+  }
+
+  #synced<T extends Synced>(wanted: T): T {
+    return { ...wanted, syncIntervalMs: wanted.syncIntervalMs ?? this.#syncIntervalMs };
   }
 
   async createDirectory(path: string, options: CreateDirectoryOptions, signal: Signal) {

@@ -195,19 +195,20 @@ export class KnownDisks {
    * @param ask tells the disk on which another master has seen them
    */
   async noteUnseen(root: string, ask: () => Promise<string | null>): Promise<void> {
-    const disks = await this.#known();
-    if (disks.has(root)) return;
+    if ((await this.#known()).has(root)) return;
     const disk = await ask();
-    if (disk === null || disk === SOME_DISK || disks.has(root)) return;
-    disks.set(root, disk);
-    await this.#write(disks).catch(onlySystem);
+    if (disk !== null && disk !== SOME_DISK) await this.#noteIfNew(root, disk);
   }
 
   /** Notes that a folder in HDFS was there. Fails never, as `note`. */
-  async noteFolder(location: string): Promise<void> {
+  noteFolder(location: string): Promise<void> {
+    return this.#noteIfNew(location, location);
+  }
+
+  async #noteIfNew(root: string, disk: string): Promise<void> {
     const disks = await this.#known();
-    if (disks.has(location)) return;
-    disks.set(location, location);
+    if (disks.has(root)) return;
+    disks.set(root, disk);
     await this.#write(disks).catch(onlySystem);
   }
 
