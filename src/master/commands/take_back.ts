@@ -89,8 +89,16 @@ export function redirectLater(editor: NamespaceEditor, id: number, refused: Move
   }
 }
 
-/** @param id that of the intent */
-export function undoRefusedChange(context: ChangeContext, id: number, action: IntentAction): void {
+/**
+ * @param id that of the intent
+ * @param action with its present paths
+ */
+export function undoRefusedChange(
+  context: ChangeContext,
+  id: number,
+  action: IntentAction,
+  moves: readonly DirectoryMove[],
+): void {
   switch (action.kind) {
     case "makeDirectory":
       notMade(context, action.ufsPath);
@@ -108,7 +116,11 @@ export function undoRefusedChange(context: ChangeContext, id: number, action: In
       const isTakenBack = moveBack(context, action);
       // The store still has there what was removed or moved on since.
       if (!isTakenBack && context.editor.view.rules() >= 4) showAgain(context, action.fromUfsPath);
-      settleReplaced(context, action, isTakenBack || hasMovedOn(context.editor.view, id, action));
+      const file = setAsideBy(context.editor.view, action);
+      if (file === null) break;
+      const isSpared = isTakenBack || hasMovedOn(context.editor.view, id, action);
+      if (isSpared && giveNameBack(context, file, action.toUfsPath)) break;
+      if (!handOver(context.editor, file, id, action, moves)) context.editor.removeInode(file);
       break;
     }
     case "setAttributes": // the namespace's values apply
@@ -167,33 +179,61 @@ function moveBack(context: ChangeContext, action: MoveAction): boolean {
 
 /** Whether a later rename takes a file away from the name of the cached one that it replaced. */
 function hasMovedOn(view: NamespaceView, id: number, refused: MoveAction): boolean {
-  if (refused.kind !== "renameOver" || view.rules() < 6) return false;
+  if (view.rules() < 6) return false;
   return view
     .intents(id, Infinity)
     .some(({ row: { action } }) => isMove(action) && action.inodeId === refused.inodeId);
 }
 
-/**
- * Ends the wait of a file that a rename replaces, and that only workers have: it gets its name
- * back if it is spared and the name is free, or is deleted.
- */
-export function settleReplaced(
-  context: ChangeContext,
-  action: MoveAction,
-  isSpared: boolean,
-): void {
+/** The file that only workers have, and that a rename has set aside. */
+export function setAsideBy(view: NamespaceView, action: MoveAction): FileInode | null {
+  const file = action.kind === "renameOver" ? view.inode(action.replacedId) : null;
+  return file?.kind === "file" && isSetAside(file) ? file : null;
+}
+
+/** @returns whether the name was free */
+function giveNameBack(context: ChangeContext, file: FileInode, ufsPath: string): boolean {
   const { editor, timeMs } = context;
-  const file = action.kind === "renameOver" ? editor.view.inode(action.replacedId) : null;
-  if (file?.kind !== "file" || !isSetAside(file)) return;
-  const path = isSpared ? pathOfUfs(editor.mounts(), action.toUfsPath) : null;
+  const path = pathOfUfs(editor.mounts(), ufsPath);
   const parent = path === null ? null : targetOf(editor.view.walk(parentOf(path)));
-  if (path === null || parent?.kind !== "directory" || editor.view.child(parent.id, nameOf(path))) {
-    editor.removeInode(file);
-    return;
-  }
+  if (path === null || parent?.kind !== "directory" || editor.view.child(parent.id, nameOf(path)))
+    return false;
   const again: FileInode = { ...file, parentId: parent.id, name: nameOf(path) };
   editor.link(parent.id, again, timeMs);
   if (again.persistence === "TO_BE_PERSISTED") toBePersisted(context, again);
+  return true;
+}
+
+/**
+ * Leaves a file set aside for the next change at its name, if that renames another file there: the
+ * store may refuse this, too.
+ * @returns whether there is such a rename
+ */
+function handOver(
+  editor: NamespaceEditor,
+  file: FileInode,
+  id: number,
+  refused: MoveAction,
+  moves: readonly DirectoryMove[],
+): boolean {
+  const { view } = editor;
+  if (view.rules() < 8) return false;
+  const name = refused.toUfsPath;
+  const next = view.intents(id, Infinity).find(({ id: laterId, row }) => {
+    if (row.refusal !== null || row.action.kind === "setAttributes") return false;
+    const action = atPresent(row.action, laterId, moves);
+    if (isMove(action)) return action.inodeId !== refused.inodeId && action.toUfsPath === name;
+    const isRemoval = action.kind.startsWith("remove");
+    return isRemoval ? isUfsWithin(action.ufsPath, name) : action.ufsPath === name;
+  });
+  if (next === undefined || !isMove(next.row.action)) return false;
+  const { kind, inodeId, fromUfsPath, toUfsPath } = next.row.action;
+  const isOfFile = kind === "renameOverVersions" || view.inode(inodeId)?.kind === "file";
+  // A `renameOver` has set aside a newer file of that name.
+  if (kind === "renameOver" || !isOfFile) return false;
+  const action = { inodeId, replacedId: file.id, fromUfsPath, toUfsPath };
+  editor.putIntent(next.id, { ...next.row, action: { kind: "renameOver", ...action } });
+  return true;
 }
 
 /**

@@ -37,7 +37,7 @@ import {
   isStillWanted,
   pathOfUfs,
   redirectLater,
-  settleReplaced,
+  setAsideBy,
   undoRefusedChange,
 } from "./take_back.ts";
 
@@ -341,7 +341,7 @@ export function intentsDone(
     const row = { ...found, action: atPresent(found.action, outcome.id, moves) };
     if (row.action.kind === "commitFile") fileSettled(context, row.action, outcome);
     else if (outcome.refusal !== null) {
-      undoRefusedChange(context, outcome.id, row.action);
+      undoRefusedChange(context, outcome.id, row.action, moves);
       if (
         isMove(found.action) &&
         view.rules() >= 5 &&
@@ -350,7 +350,8 @@ export function intentsDone(
         redirectLater(editor, outcome.id, found.action);
     } else if (isMove(row.action)) {
       fileMoved(editor, row.action.inodeId, outcome);
-      settleReplaced(context, row.action, false);
+      const replaced = setAsideBy(view, row.action);
+      if (replaced !== null) editor.removeInode(replaced);
     }
     if (row.action.kind === "removeKnown" && editor.view.inode(row.action.directoryId) !== null)
       editor.addReclaimable(row.action.directoryId);
