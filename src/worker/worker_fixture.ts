@@ -65,6 +65,8 @@ export class FakeMaster {
   isLeader = true;
   /** Null while the master does not know it. */
   clusterId: string | null = "cluster";
+  /** Called before the cluster is told. A test can let it throw, as the first release does. */
+  onGetCluster: () => void = () => {};
   pinned: bigint[] = [];
   pinPolls = 0;
   command: CommandInit | null = null;
@@ -136,7 +138,10 @@ export class FakeMaster {
   }
 
   #identityTable(): ServiceTable {
-    const answer = () => (this.clusterId === null ? {} : { clusterId: this.clusterId });
+    const answer = () => {
+      this.onGetCluster();
+      return this.clusterId === null ? {} : { clusterId: this.clusterId };
+    };
     return {
       name: ClusterIdentity.name,
       isAuthenticated: true,

@@ -89,7 +89,9 @@ export class HomeCluster {
   async check(master: Master): Promise<void> {
     await this.#forgetEmpty();
     const ids = new Set(this.#ids.values());
-    if (ids.size > 0) {
+    if (ids.size === 0) {
+      this.#isNoted = false; // a master that did not tell its cluster may have been updated
+    } else {
       const theirs = await clusterOf(master);
       if (theirs === "")
         throw new RockpoolError("UNAVAILABLE", `${master.address} does not know its cluster yet`);
