@@ -112,3 +112,18 @@ for (const path of ["/d", "/d/old", "/stage"])
     await refuse();
     await remove("/other");
   });
+
+for (const how of ["rm", "DELETE", "DELETE_ALLUXIO"] as const)
+  test(`the directory that a renamed file has left is kept from ${how} under a new name`, async () => {
+    const { fixture, refuse } = await waitingRename("stage/new");
+    const { fileSystem, state, ufs } = fixture;
+    const moved = fileSystem.rename(root, at("/stage"), at("/done"), { isOverwrite: false });
+    await until(() => state.view.walk(at("/done")).missing.length === 0);
+    if (how === "rm") {
+      const options = { isRecursive: true, isAlluxioOnly: true };
+      await rejects(fileSystem.remove(root, at("/done"), options), "FAILED_PRECONDITION");
+    } else await expire(fixture, "/done", how);
+    ufs.before = () => undefined;
+    await refuse();
+    await moved;
+  });

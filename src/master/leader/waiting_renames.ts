@@ -7,8 +7,8 @@
 import { RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { type Path, parentOf } from "../../common/path.ts";
-import { pathOfUfs } from "../commands/take_back.ts";
-import type { Inode } from "../model/inode.ts";
+import { atPresent, directoryMoves, pathOfUfs } from "../commands/take_back.ts";
+import { type Inode, isMove, type MoveAction } from "../model/inode.ts";
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import { ufsParentOf } from "../model/mount_table.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
@@ -27,15 +27,15 @@ export function heldByRenames(
   takesReplaced = false,
 ): ReadonlySet<InodeId> {
   const asked = new Set(inodes.map(({ id }) => id));
-  const hasDirectory = inodes.some(({ kind }) => kind === "directory");
-  const held = new Set<InodeId>();
+  const moves = intents.pendingActions().filter(isMove);
+  const renames = moves.filter(({ kind }) => kind === "renameOver");
+  const held = new Set(renames.map(({ inodeId }) => inodeId).filter((id) => asked.has(id)));
+  if (renames.length === 0 || !inodes.some(({ kind }) => kind === "directory")) return held;
+  // Only the other kinds of renames can move a directory.
+  const present = renames.length === moves.length ? renames : presentRenames(view);
   // Thousands of renames may wait, most of them between the same folders.
   const seen = new Set<string>();
-  for (const action of intents.pendingActions()) {
-    if (action.kind !== "renameOver") continue;
-    const { inodeId, fromUfsPath, toUfsPath } = action;
-    if (asked.has(inodeId)) held.add(inodeId);
-    if (!hasDirectory) continue;
+  for (const { inodeId, fromUfsPath, toUfsPath } of present) {
     const folders = [fromUfsPath, toUfsPath].map(ufsParentOf);
     const way = [...folders, view.inode(inodeId)?.parentId].join("\0");
     if (seen.has(way)) continue;
@@ -46,6 +46,16 @@ export function heldByRenames(
       if (asked.has(id) && !(takesReplaced && aboveNew.includes(id))) held.add(id);
   }
   return held;
+}
+
+/** The waiting renames, with the paths at which a refusal would take them back now. */
+function presentRenames(view: NamespaceView): readonly MoveAction[] {
+  const moves = directoryMoves(view);
+  return view
+    .intents(0, Infinity)
+    .filter(({ row }) => row.refusal === null && row.action.kind === "renameOver")
+    .map(({ id, row }) => atPresent(row.action, id, moves))
+    .filter(isMove);
 }
 
 function above(view: NamespaceView, ufsPath: string): readonly InodeId[] {
