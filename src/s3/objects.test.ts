@@ -172,3 +172,22 @@ test("a folder is made although others remove its empty parent meanwhile", async
   await objects.putDirectory("b", "d/e/", {}, { kind: "none" });
   assert.deepEqual(asked, ["/b/d", "/b/d/e", "/b/d", "/b/d/e"]);
 });
+
+test("If-Match does not bring back a folder that is removed after the look", async () => {
+  const paths = new Set(["/b", "/b/d"]);
+  const gone = () => new RockpoolError("NOT_FOUND", "It is gone");
+  const fake: Partial<Record<keyof FileSystem, unknown>> = {
+    getStatus: async (path: string) => {
+      if (!paths.has(path)) throw gone();
+      if (path === "/b/d") paths.delete(path);
+      return { id: 1n, path, isDirectory: true, xattr: new Map() };
+    },
+    createDirectory: async (path: string) => paths.add(path),
+    setAttribute: () => Promise.reject(gone()),
+  };
+  const options = { user: "me", overridesLocks: false, nowMs: Date.now };
+  const objects = new Objects(fake as unknown as FileSystem, options);
+  const put = objects.putDirectory("b", "d/", {}, { kind: "matches", header: "*" });
+  await assert.rejects(put, { code: "NoSuchKey" });
+  assert.deepEqual([...paths], ["/b"]);
+});

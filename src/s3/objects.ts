@@ -294,11 +294,10 @@ export class Objects {
   ): Promise<void> {
     const path = keyPath(bucket, key);
     const xattr = this.#encodeNew(await this.locksOf(bucket), attributes);
-    if (original !== undefined) {
+    if (condition.kind === "matches" || original !== undefined) {
       const look = () => this.#matching(bucket, key, condition, original);
       return this.#change(look, async () => xattr);
     }
-    if (condition.kind === "matches") checkWrite(condition, await this.find(bucket, key));
     for (let tries = 1; ; tries++)
       try {
         await makeParents(this.files, bucketPath(bucket), path);
