@@ -76,7 +76,9 @@ describe("administration", () => {
     assert.equal(text.split(" STANDBY ").length - 1, 2);
     const json = JSON.parse(await expect("info report --format json", /^\{/)) as {
       masterVersions: { address: string; state: string }[];
+      pendingChanges?: number;
     };
+    assert.equal(typeof json.pendingChanges, "number");
     assert.equal(json.masterVersions.find(({ state }) => state === "PRIMARY")?.address, leader);
     const yaml = await expect("info report --format yaml", /^masterAddress: "/);
     assert.match(yaml, new RegExp(`address: "${leader}"\n {4}state: "PRIMARY"`));

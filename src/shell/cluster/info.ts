@@ -94,7 +94,7 @@ async function summary(session: Session, given: ParsedArguments): Promise<void> 
     session,
     given,
     () => [...summaryLines(info, workers), ...unfinishedSummary(unfinished)],
-    () => summaryJson(info, workers, unfinished.files),
+    () => summaryJson(info, workers, unfinished),
   );
 }
 

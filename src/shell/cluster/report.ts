@@ -5,6 +5,7 @@
  */
 import type { ClusterInfo, WorkerStatus } from "../../client/file_status.ts";
 import { formatSize } from "../../common/units.ts";
+import type { GetStoreChangesResponse } from "../../proto/gen/rockpool_internal.ts";
 import { formatTime } from "../core/listing.ts";
 import type { Json } from "../core/output.ts";
 
@@ -176,14 +177,11 @@ export function nodeLines(workers: readonly WorkerStatus[]): string[] {
   ];
 }
 
-/**
- * The same report as JSON.
- * @param unpersisted files that could not be persisted, with the reasons
- */
+/** The same report as JSON, with what under stores lack. */
 export function summaryJson(
   info: ClusterInfo,
   workers: readonly WorkerStatus[],
-  unpersisted: readonly { readonly path: string; readonly reason: string }[] = [],
+  { files, pendingCount }: GetStoreChangesResponse,
 ): Json {
   const live = workers.filter((worker) => worker.isLive);
   const tiers = (of: (worker: WorkerStatus) => ReadonlyMap<string, number>) =>
@@ -210,7 +208,8 @@ export function summaryJson(
     liveWorkers: live.length,
     lostWorkers: workers.filter((one) => !one.isLive && !isDecommissioned(one)).length,
     decommissionedWorkers: workers.filter(isDecommissioned).length,
-    unpersistedFiles: unpersisted.map(({ path, reason }) => ({ path, reason })),
+    unpersistedFiles: files.map(({ path, reason }) => ({ path, reason })),
+    ...(pendingCount === undefined ? {} : { pendingChanges: pendingCount }),
     totalCapacity: formatSize(capacity),
     totalCapacityOnTiers: tiers(capacityTiers),
     usedCapacity: formatSize(used),
