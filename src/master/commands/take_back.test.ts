@@ -8,7 +8,7 @@ import { RULES } from "../model/rules.ts";
 import { at, CREATE_FILE } from "../namespace/master_fixture.ts";
 import { checkRows, INITIALIZE, Replica } from "./state_fixture.ts";
 
-/** A namespace with the persisted files `/a`, `/b` and `/c`, and the cached one `/d/t`. */
+/** A namespace with some persisted files, and the cached one `/d/t`. */
 function setUp(rules = RULES) {
   const replica = new Replica();
   const { view } = replica.state;
@@ -29,7 +29,7 @@ function setUp(rules = RULES) {
       checkRows(replica);
     }
   };
-  for (const name of ["/a", "/b", "/c", "/d/other"]) write(name, true);
+  for (const name of ["/a", "/b", "/c", "/d/other", "/stage/a"]) write(name, true);
   const cachedId = write("/d/t", false);
   answer(null);
   return {
@@ -88,22 +88,33 @@ test("before rules 8 the first refusal ends the cached file", () => {
   assert.equal(view.inode(cachedId), null);
 });
 
-test("no chain of three refused renames leaves the cached file's name without a file", () => {
+test("a renamed file whose old name is taken or gone makes way for the cached one", () => {
+  const blockers: Command[] = [
+    { kind: "createFile", path: at("/stage/a"), ...CREATE_FILE },
+    { kind: "remove", path: at("/stage"), isRecursive: true, isAlluxioOnly: false },
+  ];
+  for (const blocker of blockers)
+    for (const rules of [7, 8]) {
+      const { run, view, rename, answer, cachedId } = setUp(rules);
+      const { id } = lastOf(view.walk(at("/stage/a")));
+      rename("/stage/a /d/t");
+      run(blocker);
+      answer("It is read-only");
+      assert.equal(lastOf(view.walk(at("/d/t"))).id, rules < 8 ? id : cachedId, blocker.kind);
+    }
+});
+
+test("a cached file outlives all chains of three refused renames that begin over it", () => {
   const names = ["/a", "/b", "/d/t", "/u"];
-  const moves = names.flatMap((from) => names.filter((to) => to !== from).map((to) => [from, to]));
-  const failed: string[] = [];
-  for (const second of moves) {
+  const moves = names.flatMap((from) => names.map((to) => [from, to] as const));
+  const lost: string[] = [];
+  for (const second of moves)
     for (const third of moves) {
       const { view, rename, answer, cachedId } = setUp();
-      const chain = [["/a", "/d/t"], second, third].filter(([from = "", to]) => {
-        const isThere = view.walk(at(from)).missing.length === 0;
-        if (isThere) rename(`${from} ${to}`);
-        return isThere;
-      });
+      for (const [from, to] of [["/a", "/d/t"], second, third])
+        if (view.walk(at(from)).missing.length === 0) rename(`${from} ${to}`);
       answer("It is read-only");
-      const isLost = view.inode(cachedId) === null && view.walk(at("/d/t")).missing.length > 0;
-      if (isLost) failed.push(chain.join("; "));
+      if (view.pathOf(cachedId) !== "/d/t") lost.push(`${second} then ${third}`);
     }
-  }
-  assert.deepEqual(failed, []);
+  assert.deepEqual(lost, []);
 });

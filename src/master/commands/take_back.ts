@@ -22,7 +22,7 @@ import { isUfsWithin, type MountTable } from "../model/mount_table.ts";
 import { keepRefusal } from "../model/past_refusals.ts";
 import { type ChangeContext, ensureInUfs, NOTHING, type Outcome } from "./context.ts";
 import { toBePersisted } from "./create.ts";
-import { distrust } from "./remove.ts";
+import { detach, distrust } from "./remove.ts";
 
 type DirectoryMove = { readonly id: number; readonly from: string; readonly to: string };
 
@@ -99,6 +99,7 @@ export function undoRefusedChange(
   action: IntentAction,
   moves: readonly DirectoryMove[],
 ): void {
+  const { editor } = context;
   switch (action.kind) {
     case "makeDirectory":
       notMade(context, action.ufsPath);
@@ -115,12 +116,13 @@ export function undoRefusedChange(
     case "renameOverVersions": {
       const isTakenBack = moveBack(context, action);
       // The store still has there what was removed or moved on since.
-      if (!isTakenBack && context.editor.view.rules() >= 4) showAgain(context, action.fromUfsPath);
-      const file = setAsideBy(context.editor.view, action);
+      if (!isTakenBack && editor.view.rules() >= 4) showAgain(context, action.fromUfsPath);
+      const file = setAsideBy(editor.view, action);
       if (file === null) break;
-      const isSpared = isTakenBack || hasMovedOn(context.editor.view, id, action);
+      const isSpared =
+        isTakenBack || hasMovedOn(editor.view, id, action) || makeWay(context, action);
       if (isSpared && giveNameBack(context, file, action.toUfsPath)) break;
-      if (!handOver(context.editor, file, id, action, moves)) context.editor.removeInode(file);
+      if (!handOver(editor, file, id, action, moves)) editor.removeInode(file);
       break;
     }
     case "setAttributes": // the namespace's values apply
@@ -183,6 +185,19 @@ function hasMovedOn(view: NamespaceView, id: number, refused: MoveAction): boole
   return view
     .intents(id, Infinity)
     .some(({ row: { action } }) => isMove(action) && action.inodeId === refused.inodeId);
+}
+
+/**
+ * Forgets a renamed file that cannot get its old name back, if the store still has it there.
+ * @returns whether its new name is free by that
+ */
+function makeWay(context: ChangeContext, refused: MoveAction): boolean {
+  const { view } = context.editor;
+  const renamed = view.inode(refused.inodeId);
+  if (view.rules() < 8 || renamed?.persistence !== "PERSISTED") return false;
+  if (view.pathOf(renamed.id) !== pathOfUfs(view.mounts(), refused.toUfsPath)) return false;
+  detach(context, renamed, "keep");
+  return true;
 }
 
 /** The file that only workers have, and that a rename has set aside. */

@@ -1,7 +1,8 @@
 /**
  * Finds what must stay in the namespace while renames over files that only workers have wait for
- * their stores. After a refusal such a file gets its name back only if its directory, the
- * renamed file and the directory that this has left are still there (commands/take_back.ts).
+ * their stores. After a refusal such a file needs its directory and the renamed file to get its
+ * name back. A renamed file that is not persisted also needs the directory that it has left
+ * (commands/take_back.ts).
  * @module
  */
 import { RockpoolError } from "../../common/errors.ts";
