@@ -267,6 +267,20 @@ test("a file with a persist delay is persisted only after it", async () => {
   assert.deepEqual(pending(), ["/now", "/hour"]);
 });
 
+test("a rename that persists takes a file that is being written when it is complete", async () => {
+  const fixture = createMaster();
+  const { fileSystem, blockNamespace, persistQueue } = fixture;
+  await fileSystem.createFile(root, at("/open"), CREATE_FILE);
+  await blockNamespace.commitBlock(await fileSystem.newBlockId(root, at("/open")), 5);
+  await fileSystem.rename(root, at("/open"), at("/f"), { isOverwrite: false, persists: true });
+  await pass(fixture, HOUR_MS);
+  assert.deepEqual(persistQueue.pending(1, null), []);
+  const never = { ...COMPLETE, isAsyncPersist: true, persistWaitMs: -1 };
+  await fileSystem.completeFile(root, at("/f"), never);
+  await pass(fixture, 3000);
+  assert.equal(persistQueue.pending(1, null).length, 1);
+});
+
 test("a persist delay that ends while the mount is read-only lasts until it is writable", async () => {
   const fixture = createMaster();
   const { fileSystem, persistQueue } = fixture;

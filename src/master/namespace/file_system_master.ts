@@ -198,7 +198,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       checkMayRemoveTree: (call, directory) => this.#checkMayRemoveTree(call, directory, "once"),
     });
     this.#renames = new Renames({
-      ...{ state, loader, unseen: this.#unseen, proposer, pause: this.#pause },
+      ...{ state, loader, unseen: this.#unseen, proposer, waits: this.#waits, pause: this.#pause },
       change: (call, command, prepare, onApplied) =>
         this.#change(call, command, prepare, undefined, onApplied),
     });

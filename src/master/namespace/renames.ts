@@ -7,6 +7,7 @@ import type { Path } from "../../common/path.ts";
 import { ifUnchanged } from "../commands/if_unchanged.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { pendingPersistWithin } from "../leader/pending_persists.ts";
+import type { PersistWaits } from "../leader/persist_waits.ts";
 import { type Prepare, type Proposer, SYSTEM } from "../leader/proposer.ts";
 import { lookAtReplaced } from "../leader/replaced_files.ts";
 import { freshnessFor, type UfsLoader } from "../leader/ufs_loader.ts";
@@ -22,6 +23,7 @@ type Parts = {
   readonly loader: UfsLoader;
   readonly unseen: UnseenFiles;
   readonly proposer: Proposer;
+  readonly waits: Pick<PersistWaits, "begin">;
   /** @param onApplied runs before the under store is waited for, which may fail */
   readonly change: (
     call: Call,
@@ -85,11 +87,13 @@ export class Renames {
   }
 
   async #persistAt(path: Path): Promise<void> {
-    const { state, proposer, pause } = this.#parts;
+    const { state, proposer, waits, pause } = this.#parts;
     const { view } = state;
     const inode = targetOf(view.walk(path));
     // Moved or removed since, or queued together with the rename.
     if (inode === null || (inode.kind === "file" && inode.persistence !== "NOT_PERSISTED")) return;
+    if (inode.kind === "file" && !inode.isCompleted && view.rules() >= 1)
+      return waits.begin(inode.id, 0);
     const walk = { view, prepare: () => {}, mayEnter: () => true, pause };
     await persistTree({ path, inode, walk }, async (id: InodeId) => {
       const now = view.pathOf(id);
