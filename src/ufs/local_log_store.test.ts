@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -35,4 +35,27 @@ test("a log whose file system is unmounted neither ends there nor goes on in the
   renameSync(`${disk}.away`, disk);
   assert.equal(await store.read("log/2"), null);
   assert.equal(await store.create("log/2", Uint8Array.of(2)), "created");
+});
+
+test("a folder that is moved away while an object is created is not made again", async () => {
+  for (const movedAfter of [1, 2, 3]) {
+    const folder = join(home, `moved-${movedAfter}`);
+    let looksLeft = Number.POSITIVE_INFINITY;
+    const look = {
+      mountPointOf: async () => "/",
+      async deviceOf() {
+        const device = existsSync(folder) ? 1 : null;
+        if (--looksLeft === 0) renameSync(folder, `${folder}.away`);
+        return device;
+      },
+    };
+    const store = new LocalLogStore(folder, new KnownDisks(null, look));
+    await store.create("group/log/1", Uint8Array.of(1));
+    await store.read("group/log/1");
+    looksLeft = movedAfter;
+    const made = await store.create("group/log/2", Uint8Array.of(2)).catch(({ status }) => status);
+    const isMoved = looksLeft <= 0;
+    assert.equal(made, isMoved ? "FAILED_PRECONDITION" : "created");
+    assert.equal(existsSync(folder), !isMoved);
+  }
 });

@@ -29,6 +29,7 @@ import {
 import { dirname, join } from "node:path";
 import { codeOf, messageOf, RockpoolError, type StatusName } from "../common/errors.ts";
 import { KnownDisks } from "./known_disks.ts";
+import { nullIfNowhere } from "./local_errors.ts";
 import { isSameFile } from "./local_old_name.ts";
 import { type LogStore, missingJournal } from "./log_store.ts";
 import { probeFolder, probeLogStore } from "./log_store_probe.ts";
@@ -99,8 +100,7 @@ export class LocalLogStore implements LogStore {
     let mayBeThere = false;
     try {
       await this.#disks.require(this.#folder);
-      if (await this.#disks.isMissed(this.#folder)) throw missingJournal(this.#folder);
-      await this.#makeFolder(folder);
+      await this.#makeWithin(dirname(name));
       await write(unfinished);
       mayBeThere = true;
       const isOurs = await linked(unfinished, path);
@@ -112,6 +112,23 @@ export class LocalLogStore implements LogStore {
     } finally {
       await unlink(unfinished).catch(() => {}); // the file was not made, or the folder is gone
     }
+  }
+
+  /** Makes one level at a time: the journal's own folder may be moved away at any moment. */
+  async #makeWithin(name: string): Promise<void> {
+    if (name === ".") {
+      if (await this.#disks.isMissed(this.#folder)) throw missingJournal(this.#folder);
+      if (!(await this.#disks.isExpected(this.#folder))) await this.#makeFolder(this.#folder);
+      return;
+    }
+    const folder = this.#path(name);
+    if ((await stat(folder).catch(nullIfNowhere)) !== null) return;
+    await this.#makeWithin(dirname(name));
+    await mkdir(folder).catch((error: unknown) => {
+      if (codeOf(error) !== "EEXIST") throw error; // else another master has just made it
+    });
+    await syncPath(folder);
+    await syncPath(dirname(folder));
   }
 
   async #makeFolder(folder: string): Promise<void> {
