@@ -6,6 +6,7 @@
  * @module
  */
 import { isRockpoolError } from "../../common/errors.ts";
+import { isFileId } from "../../common/ids.ts";
 import { unreachable } from "../../common/invariant.ts";
 import { nameOf, type Path, parentOf } from "../../common/path.ts";
 import type { CommandOf } from "../model/command.ts";
@@ -18,11 +19,15 @@ import {
 } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { lastOf, type NamespaceView, targetOf } from "../model/inode_tree.ts";
+import { listedBefore } from "../model/listed_before.ts";
 import { isUfsWithin, type MountTable } from "../model/mount_table.ts";
 import { keepRefusal } from "../model/past_refusals.ts";
 import { type ChangeContext, ensureInUfs, NOTHING, type Outcome } from "./context.ts";
 import { toBePersisted } from "./create.ts";
 import { detach, distrust } from "./remove.ts";
+
+/** Entries that one refusal looks at, so that its time does not grow with the size of a tree. */
+const COVERING_MAX = 10_000;
 
 type DirectoryMove = { readonly id: number; readonly from: string; readonly to: string };
 
@@ -109,6 +114,7 @@ export function undoRefusedChange(
     case "removeKnown":
     case "removeVersions":
       showAgain(context, action.ufsPath);
+      if (editor.view.rules() >= 8) showCovered(editor, action.ufsPath);
       break;
     case "rename":
     case "renameNew":
@@ -158,6 +164,23 @@ function showAgain(context: ChangeContext, ufsPath: string): void {
   const path = pathOfUfs(editor.mounts(), ufsPath);
   const directory = path === null ? null : targetOf(editor.view.walk(parentOf(path)));
   if (directory?.kind === "directory") distrust(editor, directory.id);
+}
+
+/** Lists the directories again that have taken the name of a tree which the store has kept. */
+function showCovered(editor: NamespaceEditor, ufsPath: string): void {
+  const path = pathOfUfs(editor.mounts(), ufsPath);
+  const top = path === null ? null : targetOf(editor.view.walk(path));
+  if (top?.kind !== "directory") return;
+  const directories = [top.id];
+  let left = COVERING_MAX;
+  for (const id of directories) {
+    const directory = editor.directory(id);
+    if (directory.isInUfs) distrust(editor, id);
+    else editor.put(listedBefore(directory));
+    const children = left > 0 ? editor.view.children(id, null, left) : [];
+    left -= children.length;
+    for (const child of children) if (!isFileId(child.id)) directories.push(child.id);
+  }
 }
 
 /** @returns whether the inode has its old name again */

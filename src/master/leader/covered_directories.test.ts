@@ -2,8 +2,10 @@
 import assert from "node:assert/strict";
 import { renameSync } from "node:fs";
 import { test } from "node:test";
+import { RockpoolError } from "../../common/errors.ts";
+import { lastOf } from "../model/inode_tree.ts";
 import { at, CREATE_DIRECTORY, CREATE_FILE, until } from "../namespace/master_fixture.ts";
-import { createMaster, list, REMOVE, rejects, root, writeAsync } from "./ufs_fixture.ts";
+import { COMPLETE, createMaster, list, REMOVE, rejects, root, writeAsync } from "./ufs_fixture.ts";
 
 test("a file that is created while its directory leaves the cluster hides no others", async () => {
   const master = createMaster();
@@ -70,3 +72,27 @@ test("no directory takes a name while the store that may have it is away", async
   renameSync(`${master.root}.away`, master.root);
   assert.deepEqual(await list(master, "/d"), ["/d/old"]);
 });
+
+for (const persists of [false, true])
+  test(`a ${persists ? "persisted" : "cached"} directory hides nothing of one whose removal is refused`, async () => {
+    const master = createMaster();
+    const { fileSystem, state, ufs } = master;
+    for (const name of ["d/old", "d/e/old"]) master.put(name);
+    await list(master, "/", { isRecursive: true });
+    await fileSystem.createFile(root, at("/stage/e/new"), CREATE_FILE);
+    await fileSystem.completeFile(root, at("/stage/e/new"), COMPLETE);
+    let isRefused = false;
+    ufs.before = async (call) => {
+      if (!call.startsWith("remove")) return;
+      await until(() => isRefused);
+      throw new RockpoolError("PERMISSION_DENIED", "No right");
+    };
+    const removed = fileSystem.remove(root, at("/d"), REMOVE);
+    await until(() => state.view.walk(at("/d")).missing.length > 0);
+    await fileSystem.rename(root, at("/stage"), at("/d"), { isOverwrite: false, persists });
+    await until(() => lastOf(state.view.walk(at("/d/e"))).isInUfs === persists);
+    isRefused = true;
+    await rejects(removed, "PERMISSION_DENIED");
+    assert.deepEqual(await list(master, "/d/e"), ["/d/e/new", "/d/e/old"]);
+    assert.deepEqual(await list(master, "/d"), ["/d/e", "/d/old"]);
+  });
