@@ -26,12 +26,16 @@ async function waitingRename(from = "d/new") {
   ufs.before = (call) => (call.startsWith("rename") ? answered : undefined);
   const renamed = fileSystem.rename(root, at(`/${from}`), at("/d/old"), { isOverwrite: true });
   await until(() => ufs.calls.some((call) => call.startsWith("rename")));
+  const refuseAll = () => {
+    answer.reject(new RockpoolError("PERMISSION_DENIED", "No right"));
+    return rejects(renamed, "PERMISSION_DENIED");
+  };
   return {
     fixture,
     cachedId,
+    refuseAll,
     async refuse() {
-      answer.reject(new RockpoolError("PERMISSION_DENIED", "No right"));
-      await rejects(renamed, "PERMISSION_DENIED");
+      await refuseAll();
       assert.deepEqual(fixture.removedBlocks, []);
       assert.equal(await oldId(), cachedId);
     },
@@ -126,4 +130,18 @@ for (const how of ["rm", "DELETE", "DELETE_ALLUXIO"] as const)
     ufs.before = () => undefined;
     await refuse();
     await moved;
+  });
+
+for (const how of ["rm", "DELETE", "DELETE_ALLUXIO"] as const)
+  test(`a second file that is renamed onto the name of the cached one is kept from ${how}`, async () => {
+    const { fixture, cachedId, refuseAll } = await waitingRename();
+    const { fileSystem, state } = fixture;
+    const second = fileSystem.rename(root, at("/d/kept"), at("/d/old"), { isOverwrite: true });
+    await until(() => state.view.walk(at("/d/kept")).missing.length > 0);
+    if (how === "rm") {
+      const options = { isRecursive: false, isAlluxioOnly: true };
+      await rejects(fileSystem.remove(root, at("/d/old"), options), "FAILED_PRECONDITION");
+    } else await expire(fixture, "/d/old", how);
+    await Promise.all([refuseAll(), rejects(second, "PERMISSION_DENIED")]);
+    assert.equal(state.view.pathOf(cachedId), "/d/old");
   });

@@ -1,8 +1,8 @@
 /**
  * Finds what must stay in the namespace while renames over files that only workers have wait for
  * their stores. After a refusal such a file needs its directory and the renamed file to get its
- * name back. A renamed file that is not persisted also needs the directory that it has left
- * (commands/take_back.ts).
+ * name back. A renamed file that is not persisted also needs the directory that it has left. The
+ * same holds for later renames to that name, which may take the file over (commands/take_back.ts).
  * @module
  */
 import { RockpoolError } from "../../common/errors.ts";
@@ -30,10 +30,13 @@ export function heldByRenames(
   const asked = new Set(inodes.map(({ id }) => id));
   const moves = intents.pendingActions().filter(isMove);
   const renames = moves.filter(({ kind }) => kind === "renameOver");
-  const held = new Set(renames.map(({ inodeId }) => inodeId).filter((id) => asked.has(id)));
-  if (renames.length === 0 || !inodes.some(({ kind }) => kind === "directory")) return held;
-  // Only the other kinds of renames can move a directory.
+  const hasDirectory = inodes.some(({ kind }) => kind === "directory");
+  const isConcerned = hasDirectory || moves.some(({ inodeId }) => asked.has(inodeId));
+  if (renames.length === 0 || !isConcerned) return new Set();
+  // Only the other kinds of renames can move a directory, or take a file over.
   const present = renames.length === moves.length ? renames : presentRenames(view);
+  const held = new Set(present.map(({ inodeId }) => inodeId).filter((id) => asked.has(id)));
+  if (!hasDirectory) return held;
   // Thousands of renames may wait, most of them between the same folders.
   const seen = new Set<string>();
   for (const { inodeId, fromUfsPath, toUfsPath } of present) {
@@ -49,14 +52,21 @@ export function heldByRenames(
   return held;
 }
 
-/** The waiting renames, with the paths at which a refusal would take them back now. */
+/**
+ * The waiting renames over cached files and later ones to their names, with the paths at which a
+ * refusal would take them back now.
+ */
 function presentRenames(view: NamespaceView): readonly MoveAction[] {
   const moves = directoryMoves(view);
-  return view
-    .intents(0, Infinity)
-    .filter(({ row }) => row.refusal === null && row.action.kind === "renameOver")
-    .map(({ id, row }) => atPresent(row.action, id, moves))
-    .filter(isMove);
+  const names = new Set<string>();
+  const found: MoveAction[] = [];
+  for (const { id, row } of view.intents(0, Infinity)) {
+    const action = atPresent(row.action, id, moves);
+    if (row.refusal !== null || !isMove(action)) continue;
+    if (action.kind === "renameOver") names.add(action.toUfsPath);
+    if (names.has(action.toUfsPath)) found.push(action);
+  }
+  return found;
 }
 
 function above(view: NamespaceView, ufsPath: string): readonly InodeId[] {
