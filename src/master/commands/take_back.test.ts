@@ -118,3 +118,15 @@ test("a cached file outlives all chains of three refused renames that begin over
     }
   assert.deepEqual(lost, []);
 });
+
+test("a cached file is back when the renamed one has moved on without a rename in the store", () => {
+  for (const rules of [7, 8]) {
+    const { run, view, rename, answer, cachedId } = setUp(rules);
+    const path = at("/a");
+    run({ kind: "replaceFile", path, ...CREATE_FILE, isOverwrite: true });
+    run({ kind: "completeFile", path, ...COMPLETE });
+    rename("/a /d/t", "/d/t /b");
+    answer("It is read-only");
+    assert.equal(view.pathOf(cachedId), rules < 8 ? null : "/d/t");
+  }
+});

@@ -205,6 +205,9 @@ function moveBack(context: ChangeContext, action: MoveAction): boolean {
 /** Whether a later rename takes a file away from the name of the cached one that it replaced. */
 function hasMovedOn(view: NamespaceView, id: number, refused: MoveAction): boolean {
   if (view.rules() < 6) return false;
+  // A file that is not persisted may have moved without a rename in the store.
+  const path = view.rules() < 8 ? null : view.pathOf(refused.inodeId);
+  if (path !== null && path !== pathOfUfs(view.mounts(), refused.toUfsPath)) return true;
   return view
     .intents(id, Infinity)
     .some(({ row: { action } }) => isMove(action) && action.inodeId === refused.inodeId);
