@@ -5,7 +5,17 @@ import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import { lastOf } from "../model/inode_tree.ts";
 import { at, CREATE_DIRECTORY, CREATE_FILE, until } from "../namespace/master_fixture.ts";
-import { COMPLETE, createMaster, list, REMOVE, rejects, root, writeAsync } from "./ufs_fixture.ts";
+import { ASK_AGAIN_MS } from "./store_patience.ts";
+import {
+  COMPLETE,
+  createMaster,
+  ended,
+  list,
+  REMOVE,
+  rejects,
+  root,
+  writeAsync,
+} from "./ufs_fixture.ts";
 
 test("a file that is created while its directory leaves the cluster hides no others", async () => {
   const master = createMaster();
@@ -96,3 +106,28 @@ for (const persists of [false, true])
     assert.deepEqual(await list(master, "/d/e"), ["/d/e/new", "/d/e/old"]);
     assert.deepEqual(await list(master, "/d"), ["/d/e", "/d/old"]);
   });
+
+test("a directory that is listed while its store is away hides nothing of a refused removal", async () => {
+  const master = createMaster();
+  const { fileSystem, state, ufs, world } = master;
+  master.put("d/old");
+  await list(master, "/", { isRecursive: true });
+  await fileSystem.createFile(root, at("/stage/new"), CREATE_FILE);
+  await fileSystem.completeFile(root, at("/stage/new"), COMPLETE);
+  let isRefused = false;
+  ufs.before = async (call) => {
+    if (!call.startsWith("remove")) return;
+    await until(() => isRefused);
+    throw new RockpoolError("PERMISSION_DENIED", "No right");
+  };
+  const removed = fileSystem.remove(root, at("/d"), REMOVE);
+  await until(() => state.view.walk(at("/d")).missing.length > 0);
+  await fileSystem.rename(root, at("/stage"), at("/d"), { isOverwrite: false });
+  isRefused = true;
+  await rejects(removed, "PERMISSION_DENIED");
+  renameSync(master.root, `${master.root}.away`);
+  assert.deepEqual(await ended(world, list(master, "/d")), ["/d/new"]);
+  renameSync(`${master.root}.away`, master.root);
+  world.pass(ASK_AGAIN_MS);
+  assert.deepEqual(await list(master, "/d"), ["/d/new", "/d/old"]);
+});

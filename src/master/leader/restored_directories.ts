@@ -16,7 +16,7 @@ import { wasOnlyCached } from "../model/listed_before.ts";
 import { LostStores } from "./lost_stores.ts";
 import { SYSTEM } from "./proposer.ts";
 import { ATTEMPTS_MAX, changesTooFast, factOf } from "./ufs_facts.ts";
-import type { UfsSyncParts } from "./ufs_sync.ts";
+import type { UfsSync, UfsSyncParts } from "./ufs_sync.ts";
 
 /** A directory that the store may have by now, in one that it had already. */
 type Unasked = {
@@ -38,13 +38,19 @@ function unaskedOn({ inodes, names }: Walk): Unasked | null {
 
 export class RestoredDirectories {
   readonly #parts: UfsSyncParts;
+  readonly #sync: Pick<UfsSync, "requireStore">;
   readonly #lost: LostStores;
   readonly #onAway: (path: Path, error: RockpoolError) => void;
   readonly #running = new Map<InodeId, Promise<boolean>>();
 
   /** @param onAway called when a store is away, and the backup's entries are shown */
-  constructor(parts: UfsSyncParts, onAway: (path: Path, error: RockpoolError) => void) {
+  constructor(
+    parts: UfsSyncParts,
+    sync: Pick<UfsSync, "requireStore">,
+    onAway: (path: Path, error: RockpoolError) => void,
+  ) {
     this.#parts = parts;
+    this.#sync = sync;
     this.#lost = new LostStores(parts);
     this.#onAway = onAway;
   }
@@ -98,6 +104,9 @@ export class RestoredDirectories {
     const { mount, ufsPath } = state.view.mounts().resolve(path);
     const store = patience.askable(ufs(mount.ufsUri), mount.ufsUri);
     const status = await store.status(pathWithinStore(ufsPath));
+    // A store whose folder or disk is away answers the same for every name.
+    if (status === null && ufs(mount.ufsUri).knownDisk !== undefined)
+      await this.#sync.requireStore(parent.id);
     const times = { blockSizeBytes, nowMs: world.clock.wallMs() };
     const fact =
       status?.isDirectory === true ? factOf({ ...status, name: child.name }, mount, times) : null;

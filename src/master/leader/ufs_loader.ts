@@ -79,7 +79,9 @@ export class UfsLoader {
   constructor(parts: UfsLoaderParts) {
     this.#parts = parts;
     this.#sync = new UfsSync(parts);
-    this.#restored = new RestoredDirectories(parts, (path, error) => this.#tell(path, error));
+    this.#restored = new RestoredDirectories(parts, this.#sync, (path, error) =>
+      this.#tell(path, error),
+    );
   }
 
   /**
