@@ -123,6 +123,7 @@ export function undoRefusedChange(
       const isTakenBack = moveBack(context, action);
       // The store still has there what was removed or moved on since.
       if (!isTakenBack && editor.view.rules() >= 4) showAgain(context, action.fromUfsPath);
+      if (!isTakenBack && editor.view.rules() >= 8) showCovered(editor, action.fromUfsPath);
       const file = setAsideBy(editor.view, action);
       if (file === null) break;
       const isSpared =

@@ -131,3 +131,27 @@ test("a directory that is listed while its store is away hides nothing of a refu
   world.pass(ASK_AGAIN_MS);
   assert.deepEqual(await list(master, "/d"), ["/d/new", "/d/old"]);
 });
+
+for (const persists of [false, true])
+  test(`a ${persists ? "persisted" : "cached"} directory hides nothing of one whose rename is refused`, async () => {
+    const master = createMaster();
+    const { fileSystem, state, ufs } = master;
+    for (const name of ["d/old", "d/e/old"]) master.put(name);
+    await list(master, "/", { isRecursive: true });
+    await fileSystem.createFile(root, at("/stage/e/new"), CREATE_FILE);
+    await fileSystem.completeFile(root, at("/stage/e/new"), COMPLETE);
+    let isRefused = false;
+    ufs.before = async (call) => {
+      if (!call.startsWith("rename")) return;
+      await until(() => isRefused);
+      throw new RockpoolError("PERMISSION_DENIED", "No right");
+    };
+    const moved = fileSystem.rename(root, at("/d"), at("/before"), { isOverwrite: false });
+    await until(() => state.view.walk(at("/d")).missing.length > 0);
+    await fileSystem.rename(root, at("/stage"), at("/d"), { isOverwrite: false, persists });
+    await until(() => lastOf(state.view.walk(at("/d/e"))).isInUfs === persists);
+    isRefused = true;
+    await rejects(moved, "PERMISSION_DENIED");
+    assert.deepEqual(await list(master, "/d/e"), ["/d/e/new", "/d/e/old"]);
+    assert.deepEqual(await list(master, "/d"), ["/d/e", "/d/old"]);
+  });

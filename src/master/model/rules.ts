@@ -15,7 +15,7 @@
  * | 5 | a change that the under store refuses is undone where its directory is by then, and later changes follow a rename that is undone; what the writer of a replaced file has put there gives way to the new file; a file ends with the block that is committed with it |
  * | 6 | the intent of a rename over a persisted file holds the versions that it may replace; `updateMount` may change the root; a time to live that has ended with FREE leaves that action; a file that is just getting its name in the under store is kept until a rename over it is made; a cached file gets its name back after a refused rename over it, also when the renamed file has moved on; a file in the under store keeps no copies when its client has asked for too few blocks |
  * | 7 | a directory loses the mark that it was listed when a stored child is removed from the cluster alone |
- * | 8 | after a refused rename over a cached file, that file is back also when the renamed one is persisted and cannot move back, or has moved on in the namespace alone; it waits for a later rename to its name; a directory that has taken the name of one whose removal is refused is listed again |
+ * | 8 | after a refused rename over a cached file, that file is back also when the renamed one is persisted and cannot move back, or has moved on in the namespace alone; it waits for a later rename to its name; a directory that has taken the name of one whose removal or rename is refused is listed again |
  *
  * The leader raises the number by an entry of its own, `adoptRules`, once all masters know the new
  * rules (rules_adoption.ts); a new cluster starts with the newest. To change a rule of a release:
