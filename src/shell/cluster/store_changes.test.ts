@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { unfinishedLines, unfinishedSummary } from "./store_changes.ts";
+import { notDroppedLines, unfinishedLines, unfinishedSummary } from "./store_changes.ts";
 
 const CHANGE = { id: 7, what: "remove /ufs/a", reason: "away", isRefused: false };
 const FILE = { path: "/data/f", reason: "Cannot create /ufs/x in the under store: EACCES" };
@@ -26,4 +26,10 @@ test("changes that have not failed are counted, and keep the report from calling
   assert.deepEqual(lines(2), ["Changes under way: 2"]);
   assert.deepEqual(lines(2, true, false), ["Changes under way: 1"]);
   assert.deepEqual(lines(1, true, false), []);
+});
+
+test("giving up all changes tells of those that are still under way", () => {
+  const lines = (pendingCount: number) => notDroppedLines({ changes: [], files: [], pendingCount });
+  assert.deepEqual(lines(0), []);
+  assert.match(lines(2745).join(), /still under way: 2745\. .* again/);
 });

@@ -54,6 +54,14 @@ export function unfinishedLines(found: GetStoreChangesResponse): readonly string
   ];
 }
 
+/** Changes that wait behind others have not failed yet, so `--all` does not name them. */
+export function notDroppedLines({ pendingCount = 0 }: GetStoreChangesResponse): readonly string[] {
+  if (pendingCount === 0) return [];
+  return [
+    `Changes still under way: ${pendingCount}. Stores will make them if they can. Run this command again to give up those that fail`,
+  ];
+}
+
 type Chosen = { readonly ids: readonly number[]; readonly fileCount: number };
 
 async function chosenBy(session: Session, given: ParsedArguments): Promise<Chosen> {
@@ -89,6 +97,9 @@ function settling(isRetried: boolean, words: Pick<Command, "summary"> & { left: 
       );
       if (isRetried && fileCount > 0)
         await say(session.console, `Persists ${fileCount} files that failed before`);
+      if (!isRetried && given.has("all"))
+        for (const line of notDroppedLines(await admin.unfinishedInStores()))
+          await say(session.console, line);
       for (const id of left) sayError(session.console, `${id}: ${words.left}`);
       return left.length === 0 ? EXIT_OK : EXIT_FAILED;
     },
