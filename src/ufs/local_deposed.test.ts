@@ -3,12 +3,14 @@ import assert from "node:assert/strict";
 import {
   chmodSync,
   existsSync,
+  lstatSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import files from "node:fs/promises";
@@ -23,6 +25,7 @@ import { moveAcross } from "./local_across.ts";
 import { removeTree } from "./local_folders.ts";
 import { changeInside, localTree } from "./local_places.ts";
 import { LocalUnderFileSystem } from "./local_ufs.ts";
+import { TEMPORARY_PREFIX } from "./under_file_system.ts";
 
 /** Calls that a folder gets at a time. */
 const LANES = 12;
@@ -138,6 +141,68 @@ test("the old name of a file stays once the new one is linked", async () => {
   await assert.rejects(store.rename(from, to, { confirmStep }), /deposed/);
   assert.ok(existsSync(from));
 });
+
+type Change = {
+  readonly prepare: () => void;
+  readonly make: (confirm: () => void) => Promise<unknown>;
+  /** A call that the file system refuses, and its error. */
+  readonly refuses?: readonly ["link" | "rename", string];
+};
+
+const makeFile = () => writeFileSync(from, "ours");
+const renameIt = (confirm: () => void) => store.rename(from, to, { confirm, confirmStep: confirm });
+const CHANGES: Record<string, Change> = {
+  "a rename of a folder": { prepare: () => mkdirSync(from), make: renameIt },
+  "a rename of a file": { prepare: makeFile, make: renameIt },
+  "a rename without hard links": { prepare: makeFile, make: renameIt, refuses: ["link", "EPERM"] },
+  "a rename on a full disk": { prepare: makeFile, make: renameIt, refuses: ["rename", "ENOSPC"] },
+  "a rename that replaces": {
+    prepare: makeFile,
+    make: (confirm) => store.rename(from, to, { replaces: true, confirm, confirmStep: confirm }),
+  },
+  "a removal of a file": {
+    prepare: makeFile,
+    make: (confirm) => store.remove(from, false, { confirm }),
+  },
+  "a removal of a link to a folder": {
+    prepare: () => symlinkSync(".", from),
+    make: (confirm) => store.removeKnown(from, { child: () => null, confirm }),
+  },
+};
+
+for (const [name, { prepare, make, refuses }] of Object.entries(CHANGES))
+  test(`${name} changes no name once the leader is deposed, whichever call it waits for`, async (t) => {
+    const names = () => readdirSync(root).filter((found) => !found.startsWith(TEMPORARY_PREFIX));
+    let callsLeft = 0;
+    let namesThen: string[] = [];
+    const answered = () => {
+      if (--callsLeft === 0) namesThen = names();
+    };
+    t.mock.method(files, "lstat", async (...call: Parameters<typeof lstatSync>) => {
+      answered();
+      return lstatSync(...call);
+    });
+    if (refuses !== undefined)
+      t.mock.method(files, refuses[0], async () => {
+        answered();
+        throw Object.assign(new Error("refused"), { code: refuses[1] });
+      });
+    syncBuiltinESMExports();
+    try {
+      for (let calls = 1; callsLeft <= 0; calls++) {
+        for (const found of readdirSync(root)) rmSync(join(root, found), { recursive: true });
+        prepare();
+        callsLeft = calls;
+        await make(deposedWhen(() => callsLeft <= 0)).catch((error: unknown) =>
+          assert.match(String(error), /deposed/),
+        );
+        if (callsLeft <= 0) assert.deepEqual(names(), namesThen, `deposed in call ${calls}`);
+      }
+    } finally {
+      t.mock.restoreAll();
+      syncBuiltinESMExports();
+    }
+  });
 
 test("a copy on another disk replaces nothing", async () => {
   writeFileSync(from, "ours");

@@ -9,7 +9,7 @@ import { codeOf } from "../common/errors.ts";
 import { HeldNames, holdFolder } from "./held_folder.ts";
 import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
 import { syncFolder } from "./local_places.ts";
-import type { StepCheck } from "./lost_calls.ts";
+import type { StepCheck, Steps } from "./lost_calls.ts";
 import type { UfsConfirming } from "./under_file_system.ts";
 
 /** Calls at a time for one tree. */
@@ -89,8 +89,6 @@ async function makeFolder(folder: string, held: string, mode: number): Promise<v
   }
   await syncFolder(dirname(held));
 }
-
-type Steps = UfsConfirming & { readonly check: StepCheck };
 
 /** The removal of one tree. Each of its lanes makes one call at a time. */
 type Removal = Steps & {

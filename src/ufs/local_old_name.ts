@@ -12,7 +12,7 @@ import { link, lstat, rename, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { codeOf } from "../common/errors.ts";
 import { nullIfNowhere } from "./local_errors.ts";
-import type { StepCheck } from "./lost_calls.ts";
+import type { StepCheck, Steps } from "./lost_calls.ts";
 import { TEMPORARY_PREFIX } from "./under_file_system.ts";
 
 /** Errors of a folder that takes no further name. */
@@ -39,7 +39,7 @@ export async function dropOldName(
   from: string,
   to: string,
   moved: BigIntStats,
-  check: StepCheck,
+  { check, confirm }: Steps,
 ): Promise<void> {
   const isMoved = async (path: string) => {
     const found = await exactStats(path);
@@ -49,11 +49,13 @@ export async function dropOldName(
   };
   if (!(await isMoved(from))) return;
   const aside = asideOf(from);
+  await confirm?.();
   check();
   try {
     await rename(from, aside);
   } catch (error) {
     if (!NO_NEW_NAME.test(codeOf(error))) throw error;
+    await confirm?.();
     check();
     return unlink(from);
   }

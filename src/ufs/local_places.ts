@@ -25,7 +25,7 @@ import type { TreeEntry, TreeStore } from "./known_tree.ts";
 import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
 import { dropOldName, exactStats, isSameFile } from "./local_old_name.ts";
 import { versionOf } from "./local_reader.ts";
-import type { StepCheck } from "./lost_calls.ts";
+import type { StepCheck, Steps } from "./lost_calls.ts";
 import { type Confirm, TEMPORARY_PREFIX } from "./under_file_system.ts";
 
 /** Errors of file systems that have no hard links, or allow only the owner to make them. */
@@ -121,14 +121,8 @@ export async function syncFolder(path: string): Promise<void> {
   }
 }
 
-type FileMove = {
-  readonly check: StepCheck;
-  /** Called before the old name is given up. */
-  readonly confirm?: Confirm | undefined;
-};
-
 /** Renames a file, and replaces an existing one. */
-export async function moveOver(from: string, to: string, move: FileMove): Promise<void> {
+export async function moveOver(from: string, to: string, move: Steps): Promise<void> {
   const source = await exactStats(from);
   // Between two hard links of one file, rename(2) does nothing.
   if (source.nlink > 1n && isSameFile(source, await exactStats(to).catch(nullIfNowhere)))
@@ -142,13 +136,14 @@ export async function moveOver(from: string, to: string, move: FileMove): Promis
  * Renames a file, without replacing an existing one.
  * @throws RockpoolError ALREADY_EXISTS; other errors of the file system as they are
  */
-export async function moveToFree(from: string, to: string, move: FileMove): Promise<void> {
+export async function moveToFree(from: string, to: string, move: Steps): Promise<void> {
   const { check, confirm } = move;
   // Nobody else writes to the name of a temporary file.
   const moved = basename(from).startsWith(TEMPORARY_PREFIX) ? null : await exactStats(from);
   if (moved !== null && (await wouldLinkStay(moved, to)))
     return moveToClaimed(from, to, check, confirm);
   let isLinked = true;
+  await confirm?.();
   check();
   try {
     await link(from, to);
@@ -165,16 +160,18 @@ export async function moveToFree(from: string, to: string, move: FileMove): Prom
     }
     if (source.nlink === 1n || (await isOneEntry(from, to))) return;
   }
-  await confirm?.();
-  check();
-  if (moved === null) return unlink(from);
+  if (moved === null) {
+    await confirm?.();
+    check();
+    return unlink(from);
+  }
   try {
-    await dropOldName(from, to, moved, check);
+    await dropOldName(from, to, moved, move);
   } catch (error) {
     const isUndone = isLinked && NAME_STAYS.test(codeOf(error));
     // With both names, a write to the new one would change the file that has not moved.
     if (isUndone && isSameFile(moved, await exactStats(from).catch(nullIfNowhere)))
-      await dropOldName(to, from, moved, check).catch(nullIfNowhere);
+      await dropOldName(to, from, moved, { check }).catch(nullIfNowhere);
     throw error;
   }
 }
@@ -193,9 +190,10 @@ export async function isTaken(path: string): Promise<boolean> {
 }
 
 /** Moves a folder. One that appears at the target meanwhile is replaced only if it is empty. */
-export async function moveFolder(source: string, target: string, check: StepCheck): Promise<void> {
+export async function moveFolder(source: string, target: string, move: Steps): Promise<void> {
   if (await isTaken(target)) throw nameTaken(target);
-  check();
+  await move.confirm?.();
+  move.check();
   try {
     await rename(source, target);
   } catch (error) {
@@ -240,6 +238,7 @@ export async function moveToClaimed(
   check: StepCheck,
   confirm?: Confirm,
 ): Promise<void> {
+  await confirm?.();
   check();
   await claim(from, to);
   await confirm?.();

@@ -474,7 +474,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         check();
         try {
           if (isAlias) await unlink(source);
-          else if (stats.isDirectory()) await moveFolder(source, target, check);
+          else if (stats.isDirectory()) await moveFolder(source, target, move);
           else await (replaces ? moveOver : moveToFree)(source, target, move);
         } catch (error) {
           if (codeOf(error) !== "EXDEV" || !stats.isFile()) throw error;
@@ -546,7 +546,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       const tree = this.#treeFor(check, known);
       const left = stats?.isDirectory() ? await removeKnownIn(tree, clean, known) : null;
       check();
-      if (stats?.isSymbolicLink()) await unlink(clean);
+      if (stats?.isSymbolicLink()) await tree.removeFile(clean);
       if (stats !== null) await syncFolder(dirname(clean)).catch(nullIfNowhere);
       // Files that went away with the store half way only seem to be removed.
       await this.#locateToChange(path);

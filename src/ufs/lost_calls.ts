@@ -9,6 +9,7 @@
 import { stat } from "node:fs/promises";
 import { RockpoolError } from "../common/errors.ts";
 import { type MountEntry, mountIn, recentMounts } from "../world/mount_table.ts";
+import type { UfsConfirming } from "./under_file_system.ts";
 
 /** Age from which the mounts of a call are compared, and time between two comparisons. */
 export const LOOK_EVERY_MS = 1000;
@@ -18,6 +19,9 @@ export const LOOK_EVERY_MS = 1000;
  * @throws RockpoolError UNAVAILABLE when the call is lost or over
  */
 export type StepCheck = () => void;
+
+/** `confirm` and then `check` come right before a change, with no call to the store in between. */
+export type Steps = UfsConfirming & { readonly check: StepCheck };
 
 /** How a machine's mounts are looked at. */
 export type MountLook = {
