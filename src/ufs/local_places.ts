@@ -140,8 +140,7 @@ export async function moveToFree(from: string, to: string, move: Steps): Promise
   const { check, confirm } = move;
   // Nobody else writes to the name of a temporary file.
   const moved = basename(from).startsWith(TEMPORARY_PREFIX) ? null : await exactStats(from);
-  if (moved !== null && (await wouldLinkStay(moved, to)))
-    return moveToClaimed(from, to, check, confirm);
+  if (moved !== null && (await wouldLinkStay(moved, to))) return moveToClaimed(from, to, move);
   let isLinked = true;
   await confirm?.();
   check();
@@ -149,13 +148,13 @@ export async function moveToFree(from: string, to: string, move: Steps): Promise
     await link(from, to);
   } catch (error) {
     isLinked = false;
-    if (NO_LINKS.test(codeOf(error))) return moveToClaimed(from, to, check, confirm);
+    if (NO_LINKS.test(codeOf(error))) return moveToClaimed(from, to, move);
     if (codeOf(error) !== "EEXIST") throw error;
     // An earlier call may have been cut off after `link`: then both names are the same file.
     const [source, there] = await Promise.all([exactStats(from), exactStats(to)]);
     if (!isSameFile(source, there)) {
       // Or after it has reserved the name: link(2) reports a taken name before other errors.
-      if (await isClaim(from, to)) return moveToClaimed(from, to, check, confirm);
+      if (await isClaim(from, to)) return moveToClaimed(from, to, move);
       throw nameTaken(to);
     }
     if (source.nlink === 1n || (await isOneEntry(from, to))) return;
@@ -235,8 +234,7 @@ export async function leadsTo(alias: string, path: string): Promise<boolean> {
 export async function moveToClaimed(
   from: string,
   to: string,
-  check: StepCheck,
-  confirm?: Confirm,
+  { check, confirm }: Steps,
 ): Promise<void> {
   await confirm?.();
   check();

@@ -46,21 +46,12 @@ test("moveToClaimed() continues a move that was killed after it reserved the nam
   assert.ok(from !== undefined && other !== undefined && to !== undefined);
   for (const path of [from, other]) writeFileSync(path, path);
   await claim(from, to);
-  await assert.rejects(
-    moveToClaimed(other, to, () => {}),
-    { status: "ALREADY_EXISTS" },
-  );
-  await moveToClaimed(from, to, () => {});
+  await assert.rejects(moveToClaimed(other, to, { check() {} }), { status: "ALREADY_EXISTS" });
+  await moveToClaimed(from, to, { check() {} });
   assert.equal(readFileSync(to, "utf8"), from);
-  await assert.rejects(
-    moveToClaimed(other, to, () => {}),
-    { status: "ALREADY_EXISTS" },
-  );
+  await assert.rejects(moveToClaimed(other, to, { check() {} }), { status: "ALREADY_EXISTS" });
   writeFileSync(to, "");
-  await assert.rejects(
-    moveToClaimed(other, to, () => {}),
-    { status: "ALREADY_EXISTS" },
-  );
+  await assert.rejects(moveToClaimed(other, to, { check() {} }), { status: "ALREADY_EXISTS" });
   assert.equal(readFileSync(other, "utf8"), other);
 });
 

@@ -83,75 +83,46 @@ test("no directory takes a name while the store that may have it is away", async
   assert.deepEqual(await list(master, "/d"), ["/d/old"]);
 });
 
-for (const persists of [false, true])
-  test(`a ${persists ? "persisted" : "cached"} directory hides nothing of one whose removal is refused`, async () => {
-    const master = createMaster();
-    const { fileSystem, state, ufs } = master;
-    for (const name of ["d/old", "d/e/old"]) master.put(name);
-    await list(master, "/", { isRecursive: true });
-    await fileSystem.createFile(root, at("/stage/e/new"), CREATE_FILE);
-    await fileSystem.completeFile(root, at("/stage/e/new"), COMPLETE);
-    let isRefused = false;
-    ufs.before = async (call) => {
-      if (!call.startsWith("remove")) return;
-      await until(() => isRefused);
-      throw new RockpoolError("PERMISSION_DENIED", "No right");
-    };
-    const removed = fileSystem.remove(root, at("/d"), REMOVE);
-    await until(() => state.view.walk(at("/d")).missing.length > 0);
-    await fileSystem.rename(root, at("/stage"), at("/d"), { isOverwrite: false, persists });
-    await until(() => lastOf(state.view.walk(at("/d/e"))).isInUfs === persists);
-    isRefused = true;
-    await rejects(removed, "PERMISSION_DENIED");
-    assert.deepEqual(await list(master, "/d/e"), ["/d/e/new", "/d/e/old"]);
-    assert.deepEqual(await list(master, "/d"), ["/d/e", "/d/old"]);
-  });
-
-test("a directory that is listed while its store is away hides nothing of a refused removal", async () => {
+/** The cached directory `/stage` takes the name `/d`, whose removal or rename is then refused. */
+async function coverRefused(change: "remove" | "rename", persists = false) {
   const master = createMaster();
-  const { fileSystem, state, ufs, world } = master;
-  master.put("d/old");
+  const { fileSystem, state, ufs } = master;
+  for (const name of ["d/old", "d/e/old"]) master.put(name);
   await list(master, "/", { isRecursive: true });
-  await fileSystem.createFile(root, at("/stage/new"), CREATE_FILE);
-  await fileSystem.completeFile(root, at("/stage/new"), COMPLETE);
+  await fileSystem.createFile(root, at("/stage/e/new"), CREATE_FILE);
+  await fileSystem.completeFile(root, at("/stage/e/new"), COMPLETE);
   let isRefused = false;
   ufs.before = async (call) => {
-    if (!call.startsWith("remove")) return;
+    if (!call.startsWith(change)) return;
     await until(() => isRefused);
     throw new RockpoolError("PERMISSION_DENIED", "No right");
   };
-  const removed = fileSystem.remove(root, at("/d"), REMOVE);
+  const changed =
+    change === "remove"
+      ? fileSystem.remove(root, at("/d"), REMOVE)
+      : fileSystem.rename(root, at("/d"), at("/before"), { isOverwrite: false });
   await until(() => state.view.walk(at("/d")).missing.length > 0);
-  await fileSystem.rename(root, at("/stage"), at("/d"), { isOverwrite: false });
+  await fileSystem.rename(root, at("/stage"), at("/d"), { isOverwrite: false, persists });
+  await until(() => lastOf(state.view.walk(at("/d/e"))).isInUfs === persists);
   isRefused = true;
-  await rejects(removed, "PERMISSION_DENIED");
+  await rejects(changed, "PERMISSION_DENIED");
+  return master;
+}
+
+for (const change of ["remove", "rename"] as const)
+  for (const persists of [false, true])
+    test(`a ${persists ? "persisted" : "cached"} directory hides nothing that the store refuses to ${change}`, async () => {
+      const master = await coverRefused(change, persists);
+      assert.deepEqual(await list(master, "/d/e"), ["/d/e/new", "/d/e/old"]);
+      assert.deepEqual(await list(master, "/d"), ["/d/e", "/d/old"]);
+    });
+
+test("a directory that is listed while its store is away hides nothing of a refused removal", async () => {
+  const master = await coverRefused("remove");
+  const { world } = master;
   renameSync(master.root, `${master.root}.away`);
-  assert.deepEqual(await ended(world, list(master, "/d")), ["/d/new"]);
+  assert.deepEqual(await ended(world, list(master, "/d")), ["/d/e"]);
   renameSync(`${master.root}.away`, master.root);
   world.pass(ASK_AGAIN_MS);
-  assert.deepEqual(await list(master, "/d"), ["/d/new", "/d/old"]);
+  assert.deepEqual(await list(master, "/d"), ["/d/e", "/d/old"]);
 });
-
-for (const persists of [false, true])
-  test(`a ${persists ? "persisted" : "cached"} directory hides nothing of one whose rename is refused`, async () => {
-    const master = createMaster();
-    const { fileSystem, state, ufs } = master;
-    for (const name of ["d/old", "d/e/old"]) master.put(name);
-    await list(master, "/", { isRecursive: true });
-    await fileSystem.createFile(root, at("/stage/e/new"), CREATE_FILE);
-    await fileSystem.completeFile(root, at("/stage/e/new"), COMPLETE);
-    let isRefused = false;
-    ufs.before = async (call) => {
-      if (!call.startsWith("rename")) return;
-      await until(() => isRefused);
-      throw new RockpoolError("PERMISSION_DENIED", "No right");
-    };
-    const moved = fileSystem.rename(root, at("/d"), at("/before"), { isOverwrite: false });
-    await until(() => state.view.walk(at("/d")).missing.length > 0);
-    await fileSystem.rename(root, at("/stage"), at("/d"), { isOverwrite: false, persists });
-    await until(() => lastOf(state.view.walk(at("/d/e"))).isInUfs === persists);
-    isRefused = true;
-    await rejects(moved, "PERMISSION_DENIED");
-    assert.deepEqual(await list(master, "/d/e"), ["/d/e/new", "/d/e/old"]);
-    assert.deepEqual(await list(master, "/d"), ["/d/e", "/d/old"]);
-  });
