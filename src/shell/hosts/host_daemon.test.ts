@@ -78,7 +78,8 @@ test("a process that has ended does not count as healthy when another one answer
   let questions = 0;
   daemon.health = async () => {
     questions += 1;
-    while (daemon.running() !== null) await new Promise((resolve) => setTimeout(resolve, 1));
+    // `running()` is null earlier: an ending process loses its command line first.
+    while (readProcess(noted()) !== null) await new Promise((resolve) => setTimeout(resolve, 1));
     // The other process answers from the second query on.
     return questions === 1
       ? null
