@@ -12,6 +12,7 @@ import { nameOf, type Path, parentOf } from "../../common/path.ts";
 import type { CommandOf } from "../model/command.ts";
 import {
   type FileInode,
+  type Inode,
   type IntentAction,
   isMove,
   isSetAside,
@@ -150,10 +151,14 @@ export function pathOfUfs(mounts: MountTable, ufsPath: string): Path | null {
   }
 }
 
+function inodeAt(editor: NamespaceEditor, ufsPath: string): Inode | null {
+  const path = pathOfUfs(editor.mounts(), ufsPath);
+  return path === null ? null : targetOf(editor.view.walk(path));
+}
+
 function notMade(context: ChangeContext, ufsPath: string): void {
   const { editor } = context;
-  const path = pathOfUfs(editor.mounts(), ufsPath);
-  const directory = path === null ? null : targetOf(editor.view.walk(path));
+  const directory = inodeAt(editor, ufsPath);
   // A directory with children may have some of them in the store.
   if (directory?.kind === "directory" && directory.isInUfs && directory.childCount === 0)
     editor.put({ ...directory, isInUfs: false, persistence: "NOT_PERSISTED" });
@@ -169,8 +174,7 @@ function showAgain(context: ChangeContext, ufsPath: string): void {
 
 /** Lists the directories again that have taken the name of a tree which the store has kept. */
 function showCovered(editor: NamespaceEditor, ufsPath: string): void {
-  const path = pathOfUfs(editor.mounts(), ufsPath);
-  const top = path === null ? null : targetOf(editor.view.walk(path));
+  const top = inodeAt(editor, ufsPath);
   if (top?.kind !== "directory") return;
   const directories = [top.id];
   let left = COVERING_MAX;
@@ -327,8 +331,7 @@ export function settleRefusals(
 function askAgain(context: ChangeContext, action: IntentAction, timeMs: number): readonly number[] {
   const { editor } = context;
   if (action.kind === "makeDirectory") {
-    const path = pathOfUfs(editor.mounts(), action.ufsPath);
-    const directory = path === null ? null : targetOf(editor.view.walk(path));
+    const directory = inodeAt(editor, action.ufsPath);
     const chain = directory === null ? null : editor.view.chainOf(directory.id);
     // The directory was marked as missing in the store, perhaps with some of its parents; create
     // all of them.
