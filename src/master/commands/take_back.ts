@@ -42,11 +42,11 @@ export function directoryMoves(view: NamespaceView): readonly DirectoryMove[] {
 }
 
 /** A change with the paths that it has after later renames of directories above it. */
-export function atPresent(
-  action: IntentAction,
+export function atPresent<T extends IntentAction>(
+  action: T,
   id: number,
   moves: readonly DirectoryMove[],
-): IntentAction {
+): T {
   if (moves.length === 0) return action;
   return withPlaces(action, (ufsPath) => {
     let place = ufsPath;
@@ -57,7 +57,7 @@ export function atPresent(
   });
 }
 
-function withPlaces(action: IntentAction, placeOf: (ufsPath: string) => string): IntentAction {
+function withPlaces<T extends IntentAction>(action: T, placeOf: (ufsPath: string) => string): T {
   if (!isMove(action)) return { ...action, ufsPath: placeOf(action.ufsPath) };
   const { fromUfsPath, toUfsPath } = action;
   return { ...action, fromUfsPath: placeOf(fromUfsPath), toUfsPath: placeOf(toUfsPath) };

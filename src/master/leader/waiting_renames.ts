@@ -61,8 +61,8 @@ function presentRenames(view: NamespaceView): readonly MoveAction[] {
   const names = new Set<string>();
   const found: MoveAction[] = [];
   for (const { id, row } of view.intents(0, Infinity)) {
+    if (row.refusal !== null || !isMove(row.action)) continue;
     const action = atPresent(row.action, id, moves);
-    if (row.refusal !== null || !isMove(action)) continue;
     if (action.kind === "renameOver") names.add(action.toUfsPath);
     if (names.has(action.toUfsPath)) found.push(action);
   }
