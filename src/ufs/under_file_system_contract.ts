@@ -6,7 +6,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isRockpoolError, RockpoolError, type StatusName } from "../common/errors.ts";
 import type { KnownDirectory } from "./known_tree.ts";
-import type { UfsReplacing, UfsVersion, UnderFileSystem } from "./under_file_system.ts";
+import {
+  TEMPORARY_PREFIX,
+  type UfsReplacing,
+  type UfsVersion,
+  type UnderFileSystem,
+} from "./under_file_system.ts";
 
 const OWNER = { owner: "", group: "", mode: 0o644 };
 
@@ -279,6 +284,18 @@ export function testUnderFileSystem(
     assert.equal(await ufs.remove(`${root}/d/b/theirs`, true), true);
     await put(ufs, `${root}/d/b/c`, "back");
     assert.equal(await ufs.removeKnown(`${root}/d`, known), null);
+    assert.equal(await ufs.status(`${root}/d`), null);
+  });
+
+  check("a temporary file goes with its directory, and only with it", async (ufs, root) => {
+    const temporary = `${root}/d/${TEMPORARY_PREFIX}left`;
+    await put(ufs, temporary, "half");
+    await put(ufs, `${root}/d/theirs`, "theirs");
+    assert.match((await ufs.removeKnown(`${root}/d`, knowing({}))) ?? "", /\/d\/theirs/);
+    assert.equal(await get(ufs, temporary), "half");
+    await ufs.remove(`${root}/d/theirs`, false);
+    assert.equal(await ufs.findUnknown(`${root}/d`, knowing({})), null);
+    assert.equal(await ufs.removeKnown(`${root}/d`, knowing({})), null);
     assert.equal(await ufs.status(`${root}/d`), null);
   });
 

@@ -9,7 +9,8 @@
  * waited long, behind other changes or for a store that hangs.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import type { KnownDirectory } from "../../ufs/known_tree.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import {
   othersStay,
@@ -105,10 +106,29 @@ export async function removeFrom(
       if (newer !== null) throw othersStay(newer);
       // Since rules 1 this is for directories and temporary files: any other file is of others.
       const isDirectory = !action.isRecursive && !isTemporary(path) && view.rules() >= 1;
-      const isMeant = isDirectory ? () => false : undefined;
-      const confirm = confirmFor(isLate || isDirectory || isTemporary(path));
-      await store.remove(path, action.isRecursive, { confirm, isMeant });
+      if (isDirectory) return removeEmpty(store, path, attempt.confirm);
+      const confirm = confirmFor(isLate || isTemporary(path));
+      await store.remove(path, action.isRecursive, { confirm });
     }
+  }
+}
+
+/** Removes a directory that is empty, but for the temporary files of writers that did not finish. */
+async function removeEmpty(
+  store: UnderFileSystem,
+  path: string,
+  confirm: Attempt["confirm"],
+): Promise<void> {
+  try {
+    await store.remove(path, false, { confirm, isMeant: () => false });
+  } catch (error) {
+    if (!isRockpoolError(error, "FAILED_PRECONDITION")) throw error;
+    if ((await store.status(path))?.isDirectory !== true) throw error;
+    const nothing: KnownDirectory = { child: () => null, confirm };
+    // The search ends at the first entry of others, while a removal lists them all.
+    const left =
+      (await store.findUnknown(path, nothing)) ?? (await store.removeKnown(path, nothing));
+    if (left !== null) throw othersStay(left);
   }
 }
 
