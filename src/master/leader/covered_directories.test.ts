@@ -1,6 +1,6 @@
 /** A new directory counts as listed, so none may be made over one that the under store has. */
 import assert from "node:assert/strict";
-import { renameSync } from "node:fs";
+import { existsSync, renameSync } from "node:fs";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import { lastOf } from "../model/inode_tree.ts";
@@ -11,6 +11,7 @@ import {
   createMaster,
   ended,
   list,
+  persistNext,
   REMOVE,
   rejects,
   root,
@@ -125,4 +126,28 @@ test("a directory that is listed while its store is away hides nothing of a refu
   renameSync(`${master.root}.away`, master.root);
   world.pass(ASK_AGAIN_MS);
   assert.deepEqual(await list(master, "/d"), ["/d/e", "/d/old"]);
+});
+
+test("a refused rename is not retried when it would take along the files of a reused name", async () => {
+  const master = await coverRefused("rename");
+  const { storeChanges, ufs } = master;
+  ufs.before = () => {};
+  await writeAsync(master, "/d/newer", [1]);
+  await persistNext(master, "x");
+  await until(() => storeChanges.pendingCount === 0);
+  const ids = storeChanges.list().map(({ id }) => id);
+  assert.equal(ids.length, 1);
+  const left = await storeChanges.settle(ids, true);
+  assert.equal(existsSync(`${master.root}/d/newer`), true);
+  assert.deepEqual(left, ids);
+});
+
+test("a refused rename is retried while only the cache has what took its old name", async () => {
+  const master = await coverRefused("rename");
+  const { storeChanges, ufs } = master;
+  ufs.before = () => {};
+  const ids = storeChanges.list().map(({ id }) => id);
+  assert.deepEqual(await storeChanges.settle(ids, true), []);
+  assert.equal(existsSync(`${master.root}/before/old`), true);
+  assert.deepEqual(await list(master, "/d"), ["/d/e"]);
 });

@@ -5,8 +5,9 @@
 import { isRockpoolError } from "../../common/errors.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { MasterState } from "../commands/state_machine.ts";
-import { isStillWanted } from "../commands/take_back.ts";
-import type { IntentRow } from "../model/inode.ts";
+import { isStillWanted, pathOfUfs } from "../commands/take_back.ts";
+import { type IntentRow, isMove } from "../model/inode.ts";
+import { targetOf } from "../model/inode_tree.ts";
 import { describe } from "./intent_answers.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import { findNewer } from "./store_removals.ts";
@@ -78,7 +79,7 @@ export class StoreChanges {
    * @param isRetried retries the changes; otherwise they are given up, and undone in the namespace
    * if possible
    * @returns ids of changes that could be neither retried nor given up, since they are done or
-   * undone, or would remove files that came later; only users can repeat them
+   * undone, or would remove or move files that came later; only users can repeat them
    * @throws RockpoolError the current error of the store
    */
   async settle(ids: readonly number[], isRetried: boolean): Promise<readonly number[]> {
@@ -113,10 +114,15 @@ export class StoreChanges {
     await this.#intents.wait(intentIds);
   }
 
-  /** Whether a removal of all that a directory holds would take files that came after it. */
+  /** Whether a rename, or a removal of a whole directory, would take what came after it. */
   async #takesNewer({ action, madeMs }: IntentRow): Promise<boolean> {
-    if (action.kind !== "remove" || !action.isRecursive) return false;
     const { view } = this.#state;
+    if (isMove(action)) {
+      // What the store has at the old name may belong to another inode by now.
+      const path = pathOfUfs(view.mounts(), action.fromUfsPath);
+      return path !== null && targetOf(view.walk(path))?.isInUfs === true;
+    }
+    if (action.kind !== "remove" || !action.isRecursive) return false;
     if (!isStillWanted(view, view.mounts(), action)) return false;
     const { ufsPath } = action;
     return (await findNewer(this.#ufs(ufsPath), pathWithinStore(ufsPath), madeMs, madeMs)) !== null;

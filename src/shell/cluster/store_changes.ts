@@ -110,7 +110,7 @@ export const COMMANDS: CommandTable = {
   retryChanges: settling(true, {
     summary: "Retries changes that under stores refused or have not made yet.",
     left:
-      "it was taken back, or is done, or would now remove files that others have put there since; " +
+      "it was taken back, or is done, or would now remove or move files that have come there since; " +
       "look at the path with `fs ls -f -R`, then repeat the command if it is still wanted",
   }),
   dropChanges: settling(false, {
