@@ -154,12 +154,12 @@ export class Draft {
     const state = this.#state;
     const isAtEnd = at === this.lengthBytes;
     if (state.kind === "upload" && isAtEnd && !state.upload.isEnded && this.#turnCount === 0)
-      return this.#inTurn(() => {
+      return this.inTurn(() => {
         this.#touch();
         return state.upload.append(bytes);
       });
     const own = Buffer.from(bytes);
-    return this.#inTurn(async () => {
+    return this.inTurn(async () => {
       this.#touch();
       const offsetBytes = isDoubted ? await this.#endFor(at) : at;
       if (await this.#append(offsetBytes, own)) return;
@@ -178,7 +178,7 @@ export class Draft {
   }
 
   /** Runs a call after those before it; at once if there are none. */
-  async #inTurn<T>(call: () => Promise<T>): Promise<T> {
+  async inTurn<T>(call: () => Promise<T>): Promise<T> {
     this.#turnCount += 1;
     try {
       return await this.#turns.run(call);
@@ -232,7 +232,7 @@ export class Draft {
 
   /** Null: the cluster has the bytes. */
   read(offsetBytes: number, lengthBytes: number): Promise<Uint8Array | null> {
-    return this.#inTurn(async () => {
+    return this.inTurn(async () => {
       const state = this.#state;
       if (state.kind === "stored") return null;
       const scratch =
@@ -242,7 +242,7 @@ export class Draft {
   }
 
   truncate(lengthBytes: number): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.inTurn(async () => {
       this.#isAnew ||= lengthBytes === 0;
       if (lengthBytes === this.lengthBytes) return;
       this.#touch();
@@ -319,7 +319,7 @@ export class Draft {
    * @throws the reason it cannot; FuseError ESTALE when others have written the file since
    */
   commit(then: () => Promise<void> = async () => {}): Promise<void> {
-    return this.#inTurn(() => this.#commitChanges().then(then));
+    return this.inTurn(() => this.#commitChanges().then(then));
   }
 
   /**
@@ -327,7 +327,7 @@ export class Draft {
    * @param into where a directory above the file goes; null: the file itself moves
    */
   hold(move: () => Promise<void>, into: Path | null): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.inTurn(async () => {
       const upload = this.#state.kind === "upload" ? this.#state.upload : null;
       const follows = upload === null || (await canFollow(upload, into));
       this.#opened = null;
@@ -382,7 +382,7 @@ export class Draft {
 
   /** Makes sure that the cluster takes a new version. @throws the reason it does not */
   prepare(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.inTurn(async () => {
       if (this.#isRemoved || this.#state.kind !== "scratch" || this.#prepared !== null) return;
       if (this.#created === null) this.#prepared = await this.#begin();
     });
@@ -495,7 +495,7 @@ export class Draft {
 
   /** Brings the bytes to this host, so that the cluster's file can be replaced. */
   fetch(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.inTurn(async () => {
       if (this.#state.kind !== "stored") return;
       const scratch = await this.#toScratch(this.lengthBytes);
       this.#state = { kind: "scratch", scratch, isChanged: false };
@@ -507,7 +507,7 @@ export class Draft {
    * @param removal frees the name, if the cluster's file still has it. If it fails, the file stays
    */
   remove(removal: (hasName: boolean) => Promise<void>): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.inTurn(async () => {
       this.#isRemoved = true;
       const state = this.#state;
       try {
@@ -551,7 +551,7 @@ export class Draft {
    * @returns where; "empty": there are none; null: the draft had no changes
    */
   abandon(): Promise<Path | "empty" | null> {
-    return this.#inTurn(async () => {
+    return this.inTurn(async () => {
       const state = this.#state;
       try {
         if (this.#isRemoved || state.kind === "stored" || !this.hasChanges) return null;
@@ -571,7 +571,7 @@ export class Draft {
 
   /** Gives up what was not committed. */
   close(): Promise<void> {
-    return this.#inTurn(() => this.#close());
+    return this.inTurn(() => this.#close());
   }
 
   async #close(): Promise<void> {

@@ -80,6 +80,11 @@ export class Node {
     return this.draft?.hasChanges === true;
   }
 
+  /** Changes attributes between two commits: a new version takes over only what it has seen. */
+  betweenCommits(change: () => Promise<void>): Promise<void> {
+    return this.draft?.inTurn(change) ?? change();
+  }
+
   /** Whether a file of the cluster is its version, or one that its draft will replace. */
   shows(status: FileStatus): boolean {
     const { draft } = this;

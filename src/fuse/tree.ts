@@ -61,20 +61,23 @@ export class Tree {
     caller: Caller,
   ): Promise<Attributes> {
     if (change.sizeBytes !== undefined) await this.#files.truncate(node, change, caller, handle);
+    await node.betweenCommits(() => this.#update(node, change, caller));
+    return this.attributes(node, caller);
+  }
+
+  async #update(node: Node, change: AttributeChange, caller: Caller): Promise<void> {
     const status = await this.#view.statusOf(node, caller);
     const update = await this.#updateOf(node, change, status);
-    if (Object.keys(update).length > 0) {
-      await this.#change(caller, (files) => {
-        const set = (one: AttributeUpdate) => this.#view.places.setAttribute(node, files, one);
-        const look = () => {
-          this.#view.changed(node); // the known mode may be old
-          return this.#view.statusOf(node, caller);
-        };
-        return setDespiteMode({ set, look }, update);
-      });
-      this.#view.changed(node);
-    }
-    return this.attributes(node, caller);
+    if (Object.keys(update).length === 0) return;
+    await this.#change(caller, (files) => {
+      const set = (one: AttributeUpdate) => this.#view.places.setAttribute(node, files, one);
+      const look = () => {
+        this.#view.changed(node); // the known mode may be old
+        return this.#view.statusOf(node, caller);
+      };
+      return setDespiteMode({ set, look }, update);
+    });
+    this.#view.changed(node);
   }
 
   /** Only an owner may change attributes; programs expect EPERM of others, not EACCES. */

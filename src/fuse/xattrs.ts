@@ -82,7 +82,9 @@ export class Xattrs {
     change: { xattr?: ReadonlyMap<string, Uint8Array>; removedXattr?: readonly string[] },
     caller: Caller,
   ): Promise<void> {
-    await this.#view.as(caller, (files) => this.#view.places.setAttribute(node, files, change));
+    await node.betweenCommits(() =>
+      this.#view.as(caller, (files) => this.#view.places.setAttribute(node, files, change)),
+    );
     this.#view.changed(node);
   }
 }

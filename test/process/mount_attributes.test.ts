@@ -1,0 +1,29 @@
+/**
+ * Modes and times of files on a mount.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { chmod, stat, utimes, writeFile } from "node:fs/promises";
+import { describe, test } from "node:test";
+import { useMount } from "./mounted_cluster.ts";
+import { reasonNotToMount } from "./this_host.ts";
+
+describe("attributes on a mount", { skip: reasonNotToMount() }, () => {
+  const mounted = useMount([], 2);
+  const { at, open } = mounted;
+
+  test("those that are set right after a file was emptied stay", async () => {
+    for (let calls = 0; calls < 20; calls++) {
+      const path = `/emptied-${calls}`;
+      await mounted.files.writeFile(path, "old");
+      await (await open(at(path), "w")).close();
+      // The new version is stored in the background, and the changes meet each step of that.
+      for (let made = 0; made < calls; made++) await mounted.files.exists("/");
+      await utimes(at(path), 5, 5);
+      await chmod(at(path), 0o600);
+      await (await open(at(path), "r")).sync();
+      const { size, mode, mtimeMs } = await stat(at(path, 1));
+      assert.deepEqual([size, mode & 0o777, mtimeMs], [0, 0o600, 5000]);
+    }
+  });
+});
