@@ -46,7 +46,7 @@ import { lineageOf, lineageXattr } from "./lineage.ts";
 import type { Place } from "./places.ts";
 import type { Instant } from "./request.ts";
 import { MEMORY_BYTES_MAX, Scratch } from "./scratch.ts";
-import { encodeTimes, instantOf, TIMES_ATTRIBUTE, type Times } from "./times.ts";
+import { encodeTimes, instantOf, type ShownTimes, TIMES_ATTRIBUTE, type Times } from "./times.ts";
 import type { Upload } from "./upload.ts";
 
 /** Finds what others have written past the cluster. */
@@ -107,9 +107,9 @@ export class Draft {
   }
 
   /** Null when everything is in the cluster, which then knows the times. */
-  get times(): Times | null {
-    if (!this.hasChanges || this.#modified === null) return null;
-    return this.#times ?? { modified: this.#modified, accessed: this.#modified };
+  get times(): ShownTimes | null {
+    const changed = this.hasChanges ? this.#modified : null;
+    return changed && { modified: changed, accessed: changed, ...this.#times, changed };
   }
 
   /** They become those of the version that is being written. */

@@ -21,6 +21,8 @@ import type { Instant } from "./request.ts";
 export const TIMES_ATTRIBUTE = "rockpool.times";
 
 export type Times = { readonly modified: Instant; readonly accessed: Instant };
+/** With the time of the last write or rename, which no program can set. */
+export type ShownTimes = Times & { readonly changed: Instant };
 
 export function instantOf(ms: number): Instant {
   const seconds = Math.floor(ms / 1000);

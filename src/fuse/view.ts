@@ -21,7 +21,7 @@ import { FILE_TYPE } from "./protocol.ts";
 import type { Caller } from "./request.ts";
 import { StaleReads } from "./stale_reads.ts";
 import { linkTargetOf, typeOf } from "./symbolic_links.ts";
-import { timesOf } from "./times.ts";
+import { instantOf, timesOf } from "./times.ts";
 
 /**
  * Old answers are dropped when there are so many of them, and twice as many as were young before.
@@ -294,7 +294,8 @@ export class View {
     owner: { readonly uid: number; readonly gid: number },
   ): Attributes {
     const { isDirectory, mode } = status;
-    const { modified, accessed } = node.draft?.times ?? timesOf(status);
+    const written = node.draft?.times;
+    const { modified, accessed } = written ?? timesOf(status);
     const target = isDirectory ? null : linkTargetOf(status);
     return {
       uid: owner.uid,
@@ -303,7 +304,7 @@ export class View {
       sizeBytes: isDirectory ? 4096 : (target?.length ?? (node.draft ?? status).lengthBytes),
       accessed,
       modified,
-      changed: modified,
+      changed: written?.changed ?? instantOf(status.modifiedMs),
       mode: target === null ? mode | typeOf(status) : 0o777 | FILE_TYPE.SYMBOLIC_LINK,
       // For a directory: nobody has counted.
       linkCount: node.isGone && node.fate !== "moved" ? 0 : 1,

@@ -26,4 +26,17 @@ describe("attributes on a mount", { skip: reasonNotToMount() }, () => {
       assert.deepEqual([size, mode & 0o777, mtimeMs], [0, 0o600, 5000]);
     }
   });
+
+  test("a file that is written with an old time has the time of change of its writing", async () => {
+    await writeFile(at("/copied"), "old");
+    const file = await open(at("/copied"), "w");
+    await file.write("new");
+    const written = await file.stat();
+    await file.utimes(5, 5);
+    assert.equal((await file.stat()).ctimeMs, written.ctimeMs);
+    await file.close();
+    const { mtimeMs, ctimeMs } = await stat(at("/copied", 1));
+    const { modifiedMs } = await mounted.files.getStatus("/copied");
+    assert.deepEqual([mtimeMs, Math.round(ctimeMs)], [5000, modifiedMs]);
+  });
 });
