@@ -20,6 +20,8 @@ export type Known = {
   readonly status: FileStatus;
   readonly uid: number;
   readonly askedMs: number;
+  /** `View.changeCount` before the masters were asked. */
+  readonly askedAt: number;
 };
 
 /** The number that stat(2) shows for a file. The root's id is 0, which readdir(3) passes over. */

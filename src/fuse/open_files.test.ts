@@ -295,3 +295,20 @@ test("a stop does not empty a file for an open that waits for an earlier commit"
   await Promise.all(pending);
   assert.equal(cluster.files.get("/f")?.lengthBytes, "whole".length);
 });
+
+test("a program that has made a lock file reads what others have written beside it", async () => {
+  const { cluster, clients, files, view, open } = await mountFake();
+  const write = (text: string) => clients.use("root", (client) => client.writeFile("/f", text));
+  await write("old");
+  await files.release(await open("f", OPEN_MODE.READ_ONLY));
+  const { root } = view.nodes;
+  const node = await view.lookup(root, "f", CALLER);
+  cluster.files.delete("/f");
+  await write("new");
+  const flags = OPEN_MODE.WRITE_ONLY | OPEN_MODE.EXCLUSIVE;
+  const lock = await files.create(root, "f.lock", { mode: 0o644, flags }, CALLER);
+  await assert.rejects(files.open(node, OPEN_MODE.READ_ONLY, CALLER), { code: "ESTALE" });
+  const handle = await open("f", OPEN_MODE.READ_ONLY); // the kernel has looked the name up again
+  assert.equal(Buffer.concat(await files.read(handle, 0, 3)).toString(), "new");
+  for (const one of [handle, lock.handle]) await files.release(one);
+});

@@ -154,12 +154,14 @@ export class OpenFiles {
     // For a large file, the question whether it is still there costs nothing beside its bytes.
     // A writer always asks: it would follow a file that others have moved away from the name.
     // An empty file may have grown in its store, and no worker would notice.
+    // After a change of its directory, the program may hold a lock file that another host had.
     const isKnown =
       fresh?.isCompleted === true &&
       !writes &&
       fresh.lengthBytes > 0 &&
       fresh.lengthBytes <= WHOLE_BYTES_MAX &&
-      node.known?.uid === caller.uid;
+      node.known?.uid === caller.uid &&
+      node.known.askedAt >= (node.parent?.changedAt ?? 0);
     if (isKnown && isAllowedByMode(fresh, user, bits)) return fresh;
     if (node.isGone && node.hiddenPath === null) {
       const last = await this.#view.statusOf(node, caller);

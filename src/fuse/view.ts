@@ -134,7 +134,7 @@ export class View {
     askedMs = performance.now(),
   ): void {
     if (node.changedAt > askedAt || (node.known?.askedMs ?? 0) > askedMs) return;
-    node.known = { status, uid, askedMs };
+    node.known = { status, uid, askedMs, askedAt };
     this.#told.push(node);
     if (this.#told.length < this.#dropAt) return;
     const isOld = ({ known }: Node) => known === null || askedMs - known.askedMs > this.validMs;
