@@ -113,7 +113,7 @@ export async function removeFrom(
   }
 }
 
-/** Removes a directory that is empty, but for the temporary files of writers that did not finish. */
+/** Removes a directory that is empty, but for temporary files that writers have left. */
 async function removeEmpty(
   store: UnderFileSystem,
   path: string,
