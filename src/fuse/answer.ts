@@ -42,9 +42,8 @@ export type Attributes = {
 
 /** A name that leads to a node. */
 export type Entry = {
-  /** 0: there is nothing with this name, and the kernel may remember that. */
   readonly node: number;
-  readonly attributes: Attributes | null;
+  readonly attributes: Attributes;
   /** For how long the kernel may use name and attributes without asking. */
   readonly validMs: number;
 };
@@ -130,7 +129,7 @@ function writeEntry(into: Buffer, at: number, { node, attributes, validMs }: Ent
   writeU64(into, seconds, at + 24);
   into.writeUInt32LE(nanoseconds, at + 32);
   into.writeUInt32LE(nanoseconds, at + 36);
-  if (attributes !== null) writeAttributes(into, at + 40, attributes);
+  writeAttributes(into, at + 40, attributes);
 }
 
 /** To LOOKUP, MKDIR and MKNOD. */

@@ -16,6 +16,7 @@ import {
 } from "./answer.ts";
 import { Directories } from "./directories.ts";
 import { FuseError, fuseErrorOf } from "./errno.ts";
+import { MissingNames } from "./missing_names.ts";
 import type { Node } from "./nodes.ts";
 import { type MountEvent, OpenFiles, type UnfinishedNotes } from "./open_files.ts";
 import { usesMount } from "./processes.ts";
@@ -42,6 +43,7 @@ export class MountedFiles {
   readonly #tree: Tree;
   readonly #directories: Directories;
   readonly #xattrs: Xattrs;
+  readonly #missing: MissingNames;
   readonly #onEvent: (event: MountEvent) => void;
   #isClosed = false;
 
@@ -55,6 +57,7 @@ export class MountedFiles {
     this.#tree = new Tree(view, this.#files);
     this.#directories = new Directories(view);
     this.#xattrs = new Xattrs(view);
+    this.#missing = new MissingNames(view.validMs);
     this.#onEvent = onEvent;
   }
 
@@ -72,6 +75,8 @@ export class MountedFiles {
         this.#onEvent({ kind: "requestFailed", operation: kind, error: cause ?? error });
       }
       return { header: statusAnswer(request.unique, errno) };
+    } finally {
+      this.#missing.after(request);
     }
   }
 
@@ -202,14 +207,12 @@ export class MountedFiles {
   }
 
   async #lookup(parent: Node, name: string, request: FuseRequest): Promise<Answer> {
-    try {
-      const look = async () => this.#entry(request, await this.#view.lookup(parent, name, request));
-      return await this.#files.moves.finding(parent, look);
-    } catch (error) {
-      if (!(error instanceof FuseError) || error.code !== "ENOENT") throw error;
-      const { validMs } = this.#view;
-      return { header: entryAnswer(request.unique, { node: 0, attributes: null, validMs }) };
-    }
+    const look = async () => this.#entry(request, await this.#view.lookup(parent, name, request));
+    const found = await this.#missing.find(request, name, () =>
+      this.#files.moves.finding(parent, look),
+    );
+    if (found === null) throw new FuseError("ENOENT");
+    return found;
   }
 
   async #entry(request: FuseRequest, node: Node): Promise<Answer> {

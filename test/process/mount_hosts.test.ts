@@ -3,7 +3,7 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { appendFile, writeFile } from "node:fs/promises";
+import { appendFile, mkdir, readdir, readFile, stat, writeFile } from "node:fs/promises";
 import { constants } from "node:os";
 import { describe, test } from "node:test";
 import { useMount } from "./mounted_cluster.ts";
@@ -42,4 +42,26 @@ describe("two hosts that write one file", { skip: reasonNotToMount() }, () => {
     await assert.rejects(appendFile(appended, "mine"), STALE);
     await assert.rejects(writeFile(replaced, "mine"), STALE);
   });
+});
+
+describe("a name that was missing", { skip: reasonNotToMount() }, () => {
+  const mounted = useMount(["-o", "attr_timeout=3600"]);
+  const { at } = mounted;
+  const miss = (path: string) => assert.rejects(stat(at(path)), { code: "ENOENT" });
+  const calls: Readonly<Record<string, (path: string) => Promise<unknown>>> = {
+    "a lock file is made": (path) => writeFile(`${path}.lock`, "", { flag: "wx" }),
+    "a lock directory is made": (path) => mkdir(`${path}.lock`),
+    "it is found taken": (path) => assert.rejects(mkdir(path), { code: "EEXIST" }),
+    "its directory is listed": () => readdir(at("/")),
+  };
+
+  for (const [when, call] of Object.entries(calls))
+    test(`is found after ${when}`, async () => {
+      const path = `/${when}`;
+      await miss(path);
+      await mounted.files.writeFile(path, "theirs");
+      await miss(path);
+      await call(at(path));
+      assert.equal(await readFile(at(path), "utf8"), "theirs");
+    });
 });
