@@ -67,6 +67,17 @@ test("an unpersisted file keeps one copy, and an incomplete one has no target", 
   assert.deepEqual([copiesMin, copiesMax, ufs], [0, 1, null]);
 });
 
+test("a file keeps all its copies while it is on its way to the under store", async () => {
+  const fixture = createMaster();
+  const { fileSystem, blockNamespace } = fixture;
+  const targets = new NamespaceReplicationTargets(fixture.state);
+  const options = { ...CREATE_FILE, writeType: "ASYNC_THROUGH", replicationMax: 1 } as const;
+  const { id } = await fileSystem.createFile(root, at("/f"), options);
+  await blockNamespace.commitBlock(await fileSystem.newBlockId(root, at("/f")), 5);
+  await fileSystem.completeFile(root, at("/f"), { ...COMPLETE, isAsyncPersist: true });
+  assert.equal(targets.targetsOf(id)?.copiesMax, Infinity);
+});
+
 test("a minimum pins a file, a pin asks for one copy, and unpinning ends both", async () => {
   const fixture = createMaster();
   const { fileSystem } = fixture;

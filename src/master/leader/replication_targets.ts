@@ -42,11 +42,13 @@ export class NamespaceReplicationTargets implements ReplicationTargets {
     const [least, most] = [copiesMin(file), copiesMax(file)];
     if (least === 0 && most === Infinity) return null;
     const isPersisted = file.persistence === "PERSISTED";
+    // Files that only workers have always keep one copy. Those on their way to the under store keep
+    // all, since their writer may have made more for that time (`replication.durable`).
+    const kept = file.persistence === "TO_BE_PERSISTED" ? Infinity : 1;
     const { mount, ufsPath } = view.mounts().resolve(path);
     return {
       copiesMin: least,
-      // Files that only workers have always keep one copy.
-      copiesMax: isPersisted ? most : Math.max(1, most),
+      copiesMax: isPersisted ? most : Math.max(kept, most),
       media: file.media,
       blocks: blockIdsOf(file).map((blockId, index) => ({
         blockId,
