@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isRockpoolError } from "../common/errors.ts";
-import { Master, masters, nameOf, WINDOW } from "./log_fixture.ts";
-import { placeEntry } from "./log_object.ts";
+import { Master, masters, nameOf, WINDOW, wordsOf } from "./log_fixture.ts";
+import { endOf, placeEntry } from "./log_object.ts";
 import { SharedObjects } from "./memory_log_store.ts";
 import { numberName } from "./windows.ts";
 
@@ -222,4 +222,34 @@ test("an object of another history is not read on by", async () => {
   shared.objects.set(draft.name, draft.bytes);
   const found = a.log.after(a.end, true);
   await assert.rejects(found, (error) => isRockpoolError(error, "DATA_LOSS"));
+});
+
+test("a master that is far behind lists the log once, and again for what came later", async () => {
+  const { a, b } = masters();
+  await a.lead();
+  const words = Array.from({ length: 400 }, (_, at) => `word ${at}`);
+  let listings = 0;
+  b.fate = ({ kind, name }) => {
+    if (kind === "list" && name.endsWith("/log")) listings++;
+    return {};
+  };
+  for (const part of [words.slice(0, 200), words.slice(200)]) {
+    for (const word of part) await a.append(word);
+    listings = 0;
+    assert.deepEqual((await b.catchUp()).slice(-200), part);
+    assert.equal(listings, 2, "one to read ahead, and one that shows nothing behind the end");
+  }
+});
+
+test("objects that are merged after a master has listed them are read all the same", async () => {
+  const { a, b } = masters();
+  await a.lead();
+  const words = Array.from({ length: 100 }, (_, at) => `word ${at}`);
+  for (const word of words) await a.append(word);
+  const found = await b.log.after(b.end, true);
+  const last = found.kind === "objects" ? found.objects.at(-1) : undefined;
+  assert.ok(last !== undefined);
+  b.end = endOf(last);
+  await a.merge();
+  assert.deepEqual([...wordsOf(found), ...(await b.catchUp())], ["fence 1", ...words]);
 });

@@ -48,11 +48,10 @@ import {
   placeOf,
   sealOf,
 } from "./log_object.ts";
-import { numberName, Windows } from "./windows.ts";
+import { ReadAhead } from "./read_ahead.ts";
+import { NUMBER, numberName, Windows } from "./windows.ts";
 
-/** Objects that a master far behind reads at once. */
-const READ_AHEAD = 16;
-const NUMBER = /^[0-9a-f]{16}$/;
+const REMOVED_AT_ONCE = 16;
 const RANGE = /^([0-9a-f]{16})-([0-9a-f]{16})$/;
 const DAMAGE_REMEDY =
   "While a master leads, keep it running, make any change, and run `bin/rockpool journal checkpoint`. Else bring the object back from a copy of the store, or restore the newest backup into a freshly formatted journal";
@@ -109,6 +108,7 @@ export class UfsLog {
   readonly #options: UfsLogOptions;
   readonly #root: string;
   readonly #windows: Windows;
+  readonly #readAhead: ReadAhead;
   /** First indexes of known fences. They never change, so they need not be read again. */
   readonly #fences = new Set<LogIndex>();
 
@@ -117,6 +117,7 @@ export class UfsLog {
     this.#root = hex64(options.groupId);
     const { store, windowEntries } = options;
     this.#windows = new Windows(store, this.#root, windowEntries);
+    this.#readAhead = new ReadAhead(store, `${this.#root}/log`);
   }
 
   logName(firstIndex: LogIndex): string {
@@ -309,8 +310,7 @@ export class UfsLog {
     const first = this.#decode(this.logName(end.index + 1), single);
     if (!follows(first, end)) return this.#forked(end, first);
     const objects = [first];
-    const names = await this.#options.store.list(`${this.#root}/log`, numberName(end.index + 1));
-    const wanted = names.filter((name) => NUMBER.test(name)).slice(0, READ_AHEAD);
+    const wanted = await this.#readAhead.behind(end.index + 1, endOf(first).index);
     const read = await Promise.all(wanted.map((name) => this.#read(`${this.#root}/log/${name}`)));
     for (const [at, bytes] of read.entries()) {
       const name = wanted[at] ?? "";
@@ -556,9 +556,9 @@ export class UfsLog {
   }
 
   async #removeAll(names: readonly string[]): Promise<void> {
-    for (let at = 0; at < names.length; at += READ_AHEAD)
+    for (let at = 0; at < names.length; at += REMOVED_AT_ONCE)
       await Promise.all(
-        names.slice(at, at + READ_AHEAD).map((name) => this.#options.store.remove(name)),
+        names.slice(at, at + REMOVED_AT_ONCE).map((name) => this.#options.store.remove(name)),
       );
   }
 }

@@ -20,6 +20,9 @@ const WINDOWS_IN_NEXT = 1024;
 const NAME = /^([01])-([0-9a-f]{16})$/;
 const CONTENT = new TextEncoder().encode("Entries of this window may be missing in log/\n");
 
+/** Matches the results of `numberName`. */
+export const NUMBER = /^[0-9a-f]{16}$/;
+
 /** Formats a number for a name, so that names sort by number. */
 export function numberName(value: number): string {
   return hex64(BigInt(value));
