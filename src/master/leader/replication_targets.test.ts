@@ -67,16 +67,21 @@ test("an unpersisted file keeps one copy, and an incomplete one has no target", 
   assert.deepEqual([copiesMin, copiesMax, ufs], [0, 1, null]);
 });
 
-test("a file keeps all its copies while it is on its way to the under store", async () => {
-  const fixture = createMaster();
-  const { fileSystem, blockNamespace } = fixture;
-  const targets = new NamespaceReplicationTargets(fixture.state);
-  const options = { ...CREATE_FILE, writeType: "ASYNC_THROUGH", replicationMax: 1 } as const;
-  const { id } = await fileSystem.createFile(root, at("/f"), options);
-  await blockNamespace.commitBlock(await fileSystem.newBlockId(root, at("/f")), 5);
-  await fileSystem.completeFile(root, at("/f"), { ...COMPLETE, isAsyncPersist: true });
-  assert.equal(targets.targetsOf(id)?.copiesMax, Infinity);
-});
+for (const persistWaitMs of [0, 60_000])
+  test(`a file keeps all its copies on its way to the under store, with a delay of ${persistWaitMs} ms`, async () => {
+    const fixture = createMaster();
+    const { fileSystem, blockNamespace } = fixture;
+    const targets = new NamespaceReplicationTargets(fixture.state);
+    const options = { ...CREATE_FILE, writeType: "ASYNC_THROUGH", replicationMax: 1 } as const;
+    const { id } = await fileSystem.createFile(root, at("/f"), options);
+    await blockNamespace.commitBlock(await fileSystem.newBlockId(root, at("/f")), 5);
+    await fileSystem.completeFile(root, at("/f"), {
+      ...COMPLETE,
+      isAsyncPersist: true,
+      persistWaitMs,
+    });
+    assert.equal(targets.targetsOf(id)?.copiesMax, Infinity);
+  });
 
 test("a minimum pins a file, a pin asks for one copy, and unpinning ends both", async () => {
   const fixture = createMaster();

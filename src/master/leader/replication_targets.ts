@@ -5,6 +5,7 @@
 import type { InodeId } from "../../common/ids.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { blockIdsOf, lengthAt } from "../model/file_blocks.ts";
+import { hasPersistWaits } from "../model/persist_wait_index.ts";
 import { copiesMax, copiesMin } from "../model/replication_index.ts";
 import type { ReplicationTarget, ReplicationTargets } from "./replication_keeper.ts";
 
@@ -44,11 +45,13 @@ export class NamespaceReplicationTargets implements ReplicationTargets {
     const isPersisted = file.persistence === "PERSISTED";
     // Files that only workers have always keep one copy. Those on their way to the under store keep
     // all, since their writer may have made more for that time (`replication.durable`).
-    const kept = file.persistence === "TO_BE_PERSISTED" ? Infinity : 1;
+    // Delays are kept by time, so while there is one, any such file may have it.
+    const mayArrive =
+      !isPersisted && (file.persistence === "TO_BE_PERSISTED" || hasPersistWaits(view.rows));
     const { mount, ufsPath } = view.mounts().resolve(path);
     return {
       copiesMin: least,
-      copiesMax: isPersisted ? most : Math.max(kept, most),
+      copiesMax: isPersisted ? most : Math.max(mayArrive ? Infinity : 1, most),
       media: file.media,
       blocks: blockIdsOf(file).map((blockId, index) => ({
         blockId,
