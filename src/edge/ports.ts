@@ -96,6 +96,8 @@ export interface EdgeLeadership {
 export type EdgeChange = EdgeEvent & {
   /** True when the change may also have created parent directories. */
   readonly mayMakeParents: boolean;
+  /** True when it concerns all paths below, too, as removals and renames always do. */
+  readonly reachesBelow?: boolean;
 };
 
 /** An open WebSocket. */

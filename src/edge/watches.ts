@@ -16,6 +16,9 @@ export type Watch = {
   readonly tell: (event: EdgeEvent) => void;
 };
 
+/** Whether a change concerns all watches above its path, and all below it. */
+type Reach = { readonly isAbove: boolean; readonly isBelow: boolean };
+
 function parentOf(path: string): string | null {
   if (path === "/") return null;
   const at = path.lastIndexOf("/");
@@ -52,10 +55,14 @@ export class Watches {
       this.#publishMissed(change.path);
       return;
     }
-    const { mayMakeParents, ...event } = change;
+    const { mayMakeParents, reachesBelow = false, ...event } = change;
+    const reach = {
+      isAbove: mayMakeParents,
+      isBelow: reachesBelow || event.kind === "deleted" || event.kind === "renamed",
+    };
     const told = new Set<Watch>();
     for (const path of event.to === undefined ? [event.path] : [event.path, event.to])
-      this.#tellOf(path, event, mayMakeParents, told);
+      this.#tellOf(path, event, reach, told);
   }
 
   /** Tells the watches that unnamed changes below a directory may concern. */
@@ -66,7 +73,7 @@ export class Watches {
           watch.tell({ kind: "missed", path });
   }
 
-  #tellOf(changed: string, event: EdgeEvent, mayMakeParents: boolean, told: Set<Watch>): void {
+  #tellOf(changed: string, event: EdgeEvent, reach: Reach, told: Set<Watch>): void {
     const tell = (watch: Watch) => {
       if (told.has(watch)) return;
       told.add(watch);
@@ -75,8 +82,8 @@ export class Watches {
     let distance = 0;
     for (let at: string | null = changed; at !== null; at = parentOf(at), distance++)
       for (const watch of this.#byPath.get(at) ?? [])
-        if (distance <= 1 || watch.isRecursive || mayMakeParents) tell(watch);
-    if (event.kind !== "deleted" && event.kind !== "renamed") return;
+        if (distance <= 1 || watch.isRecursive || reach.isAbove) tell(watch);
+    if (!reach.isBelow) return;
     // All paths below are affected, too. This is rare, so all watches are searched.
     const below = changed === "/" ? "/" : `${changed}/`;
     for (const [path, those] of this.#byPath)

@@ -5,7 +5,8 @@
  */
 import type { IncomingMessage } from "node:http";
 import { UPLOAD_PREFIX } from "../../client/replacing_stream.ts";
-import { childOf, type Path } from "../../common/path.ts";
+import { isFileId } from "../../common/ids.ts";
+import { childOf, type Path, parentOf } from "../../common/path.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import { EdgeKeys } from "../../conf/edge_keys.ts";
 import { blockUrlPath } from "../../edge/block_url.ts";
@@ -13,7 +14,7 @@ import { EdgeGateway } from "../../edge/gateway.ts";
 import { EDGE_LIMITS, type EdgeChange, type EdgeGatewayEvent } from "../../edge/ports.ts";
 import { openKernels } from "../../kernels/load.ts";
 import type { Command } from "../../master/model/command.ts";
-import type { NamespaceView } from "../../master/model/inode_tree.ts";
+import { type NamespaceView, targetOf } from "../../master/model/inode_tree.ts";
 import type { Reading } from "../../telemetry/metrics.ts";
 import { hostOf, originHost } from "../../web/guard.ts";
 import { refuseUpgrade } from "../../web/server.ts";
@@ -54,6 +55,11 @@ const ROOT = "/" as Path; // a valid one
 
 /** The changes that watchers are notified of after a command. */
 export function edgeChanges(command: Command, view: NamespaceView): readonly EdgeChange[] {
+  return allChanges(command, view).filter(({ path }) => !isUpload(path));
+}
+
+/** @param view may show later commands, too, which were applied together with this one */
+function allChanges(command: Command, view: NamespaceView): readonly EdgeChange[] {
   const change = (kind: EdgeChange["kind"], path: Path, mayMakeParents = false): EdgeChange => ({
     ...{ kind, path, mayMakeParents },
   });
@@ -61,14 +67,20 @@ export function edgeChanges(command: Command, view: NamespaceView): readonly Edg
     case "createDirectory":
     case "createFile":
     case "replaceFile":
+      if (isUpload(command.path))
+        return parentsMadeWith(command.path, view).map((path) => change("created", path));
       return [change("created", command.path, command.isRecursive)];
     case "createWithParents":
-      return edgeChanges(command.creation, view);
+      return allChanges(command.creation, view);
     case "byWriter":
     case "ifUnchanged":
-      return edgeChanges(command.change, view);
-    case "finishFile":
-      return [change("completed", command.place?.path ?? command.completion.path)];
+      return allChanges(command.change, view);
+    case "finishFile": {
+      const { path } = command.completion;
+      const named = command.place?.path ?? path;
+      const completed = change("completed", named);
+      return named === path ? [completed] : [change("deleted", path), completed];
+    }
     case "completeFile":
       return [change("completed", command.path)];
     case "remove":
@@ -83,10 +95,13 @@ export function edgeChanges(command: Command, view: NamespaceView): readonly Edg
     case "setAcl":
     case "setMedia":
     case "setXattr":
-      return command.ids
-        .map((id) => view.pathOf(id))
-        .filter((path) => path !== null)
-        .map((path) => change("changed", path));
+      return command.ids.flatMap((id) => {
+        const path = view.pathOf(id);
+        if (path === null) return [];
+        const changed = change("changed", path);
+        // The rights of a directory decide what those who watch below it are told.
+        return [isFileId(id) ? changed : { ...changed, reachesBelow: true }];
+      });
     case "loadedFromUfs":
     case "syncedWithUfs": {
       const path = view.pathOf(command.directoryId);
@@ -114,10 +129,24 @@ export function edgeChanges(command: Command, view: NamespaceView): readonly Edg
       // Paths that still exist were changed or moved meanwhile, and kept.
       return command.ended
         .filter(({ id }) => view.pathOf(id) === null)
-        .map(({ path }) => change("deleted", path));
+        .map(({ path }) =>
+          // What has the name now may have taken it before this command, or after it.
+          targetOf(view.walk(path)) === null
+            ? change("deleted", path)
+            : change("missed", parentOf(path)),
+        );
     default:
       return [];
   }
+}
+
+/** The directories that one entry made with a file, from the top. No two entries have one time. */
+function parentsMadeWith(path: Path, view: NamespaceView): readonly Path[] {
+  const walk = view.walk(path);
+  const createdMs = targetOf(walk)?.createdMs;
+  return walk.inodes
+    .filter((inode) => inode.kind === "directory" && inode.createdMs === createdMs)
+    .flatMap(({ id }) => view.pathOf(id) ?? []);
 }
 
 function isUpload(path: string): boolean {
@@ -181,8 +210,7 @@ export function createMasterEdge(
   parts.state.onCommands((commands) => {
     if (gateway.watches.count === 0) return;
     for (const command of commands)
-      for (const change of edgeChanges(command, parts.state.view))
-        if (!isUpload(change.path)) gateway.watches.publish(change);
+      for (const change of edgeChanges(command, parts.state.view)) gateway.watches.publish(change);
   });
   parts.journal.onLeadership(({ kind }) => {
     if (kind === "lost") gateway.leadershipLost();

@@ -2,8 +2,25 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { createMaster, list, newFolder, root } from "../../master/leader/ufs_fixture.ts";
-import { at, CREATE_FILE, STATUS } from "../../master/namespace/master_fixture.ts";
+import { uploadPathFor } from "../../client/replacing_stream.ts";
+import { Watches } from "../../edge/watches.ts";
+import type { EdgeEvent } from "../../edge/words.ts";
+import {
+  COMPLETE,
+  createMaster,
+  list,
+  newFolder,
+  REMOVE,
+  root,
+} from "../../master/leader/ufs_fixture.ts";
+import type { Command } from "../../master/model/command.ts";
+import type { NamespaceView } from "../../master/model/inode_tree.ts";
+import {
+  at,
+  CREATE_DIRECTORY,
+  CREATE_FILE,
+  STATUS,
+} from "../../master/namespace/master_fixture.ts";
 import { edgeChanges, edgeRefusal } from "./edge_gateway.ts";
 
 const HOSTS = ["m1.example.com"];
@@ -62,4 +79,56 @@ test("edgeChanges() reports what others replace and remove in the under store, a
     "missed /m",
   ]);
   assert.deepEqual(await heardOf(fileSystem.unmount(root, at("/m"))), ["deleted /m"]);
+});
+
+function said(command: Command, view: NamespaceView): readonly string[] {
+  return edgeChanges(command, view).map(({ kind, path }) => `${kind} ${path}`);
+}
+
+test("edgeChanges() does not call a file deleted that took the name of an expired one", async () => {
+  const { fileSystem, state } = createMaster();
+  const path = at("/d/f");
+  const { id } = await fileSystem.createFile(root, path, { ...CREATE_FILE, isRecursive: true });
+  const ended = [{ id, path }];
+  const expire = { kind: "expire", ended, action: "DELETE", throughMs: 1 } as const;
+  await fileSystem.remove(root, path, REMOVE);
+  assert.deepEqual(said(expire, state.view), ["deleted /d/f"]);
+  await fileSystem.createFile(root, path, CREATE_FILE);
+  assert.deepEqual(said(expire, state.view), ["missed /d"]);
+  assert.deepEqual(said({ kind: "removeAbandoned", ended }, state.view), ["missed /d"]);
+});
+
+test("edgeChanges() reports the directories that an upload makes, and not the upload", async () => {
+  const { fileSystem, state } = createMaster();
+  await fileSystem.createDirectory(root, at("/d"), CREATE_DIRECTORY);
+  const heard: string[] = [];
+  state.onCommands((commands) => heard.push(...commands.flatMap((one) => said(one, state.view))));
+  for (const path of ["/d/x/y/first", "/d/x/y/second"])
+    await fileSystem.createFile(root, at(uploadPathFor(path)), {
+      ...CREATE_FILE,
+      isRecursive: true,
+    });
+  assert.deepEqual(heard, ["created /d/x", "created /d/x/y"]);
+});
+
+test("edgeChanges() reports the end of the name that a file gives up as it is completed", async () => {
+  const { fileSystem, state } = createMaster();
+  const { id: fileId } = await fileSystem.createFile(root, at("/draft"), CREATE_FILE);
+  const completion = { ...COMPLETE, path: at("/draft") };
+  const command = { kind: "finishFile", fileId, completion, lastBlock: null, place: null } as const;
+  assert.deepEqual(said(command, state.view), ["completed /draft"]);
+  const place = { path: at("/f"), isOverwrite: true };
+  assert.deepEqual(said({ ...command, place }, state.view), ["deleted /draft", "completed /f"]);
+});
+
+test("a watch hears when the rights of a directory above it change", async () => {
+  const { fileSystem, state } = createMaster();
+  await fileSystem.createFile(root, at("/d/w/f"), { ...CREATE_FILE, isRecursive: true });
+  const { id } = await fileSystem.getStatus(root, at("/d"), STATUS);
+  const watches = new Watches();
+  const heard: EdgeEvent[] = [];
+  watches.add({ path: "/d/w", isRecursive: false, tell: (event) => heard.push(event) });
+  const command = { kind: "setAcl", ids: [id], action: "REMOVE_ALL", entries: [] } as const;
+  for (const change of edgeChanges(command, state.view)) watches.publish(change);
+  assert.deepEqual(heard, [{ kind: "changed", path: "/d" }]);
 });
