@@ -15,6 +15,7 @@ export const BUILT_IN = {
   umask: UMASK,
   replicationMin: 0,
   replicationMax: -1,
+  replicationDurable: 1,
   ttlMs: -1,
   ttlAction: "FREE",
   persistsOnRename: false,

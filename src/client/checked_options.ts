@@ -36,7 +36,8 @@ function remedyFor(name: string, value: unknown): string | null {
     return `Give one of ${WRITE_TYPES.join(", ")}`;
   if (name === "ttlMs" && !Number.isInteger(value))
     return "Give whole milliseconds, or -1 for no time to live";
-  if (name === "pageEntries" && !(Number.isInteger(value) && Number(value) > 0))
+  const isCount = name === "pageEntries" || name === "replicationDurable";
+  if (isCount && !(Number.isInteger(value) && Number(value) > 0))
     return "Give a whole number above 0";
   if (name === "ttlAction" && !TTL_ACTION.test(String(value)))
     return "Give one of FREE, DELETE, DELETE_ALLUXIO";

@@ -23,6 +23,11 @@ export class Chunk {
     this.#users = users;
   }
 
+  /** To be called by a user that passes it on to more streams than one. */
+  addUsers(count: number): void {
+    this.#users += count;
+  }
+
   /** To be called by each of its users that will never send it again. */
   release(memory: ReplayMemory): void {
     this.#users -= 1;

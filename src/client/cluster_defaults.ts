@@ -49,6 +49,8 @@ export type DefaultsAtPath = {
   readonly umask?: number;
   readonly replicationMin?: number;
   readonly replicationMax?: number;
+  /** Copies that are written of an ASYNC_THROUGH file. */
+  readonly replicationDurable?: number;
   readonly ttlMs?: number;
   readonly ttlAction?: TtlAction;
   /** A rename persists files that are only in the cache. */
@@ -89,6 +91,7 @@ export function typedDefaults(properties: Properties): DefaultsAtPath {
     umask: read("alluxio.security.authorization.permission.umask", umaskOf),
     replicationMin: read("alluxio.user.file.replication.min", integerOf),
     replicationMax: read("alluxio.user.file.replication.max", integerOf),
+    replicationDurable: read("alluxio.user.file.replication.durable", integerOf),
     persistsOnRename: read("alluxio.user.file.persist.on.rename", booleanOf),
     persistWaitMs: read("alluxio.user.file.persistence.initial.wait.time", parseDurationMs),
     mayOverflow: read("alluxio.user.file.ufs.tier.enabled", booleanOf),

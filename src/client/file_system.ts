@@ -290,7 +290,8 @@ export class FileSystem {
     const defaults = await this.#defaultsAt(path, signal);
     const { persistWaitMs = defaults.persistWaitMs, mayOverflow = defaults.mayOverflow } = options;
     const writeType = options.writeType ?? defaults.writeType;
-    const writing = { writeType, persistWaitMs, mayOverflow, signal };
+    const replicationDurable = options.replicationDurable ?? defaults.replicationDurable;
+    const writing = { writeType, persistWaitMs, mayOverflow, replicationDurable, signal };
     const { master, patience } = this.#context;
     const target = parsePath(path);
     const wanted = {

@@ -16,6 +16,7 @@ import { notTheWrittenFile } from "../common/written_file_error.ts";
 import type { WriteRequestCommandInit } from "../proto/gen/block_worker.ts";
 import { type Chunk, GrowingChunk } from "./chunk_memory.ts";
 import type { ClientContext } from "./context.ts";
+import { CopiedWrite } from "./copied_write.ts";
 import { type FileStatus, storesInUfs, storesOnWorkers, type WriteType } from "./file_status.ts";
 import type { Signal } from "./master_client.ts";
 import type { CreatedFile, NewPlace, WrittenBlock } from "./master_options.ts";
@@ -32,6 +33,8 @@ export type WriteOptions = {
   readonly persistWaitMs: number;
   /** Whether blocks of an ASYNC_THROUGH file go to the under store when the cache has no room. */
   readonly mayOverflow?: boolean;
+  /** Copies of each block of an ASYNC_THROUGH file, if that is more than its minimum. */
+  readonly replicationDurable?: number;
 };
 
 /** One call at a time. */
@@ -41,18 +44,20 @@ export class FileWriter {
   readonly #writeType: WriteType;
   readonly #persistWaitMs: number;
   readonly #mayOverflow: boolean;
+  /** Workers that get each block. */
+  readonly #copyCount: number;
   readonly #createdMs = performance.now();
   readonly #cancelled = new AbortController();
   readonly #ufs: PlacedWrite | null;
   readonly #written: WrittenBlocks;
   /** The current block, if it has a stream of its own. */
-  #block: PlacedWrite | null = null;
+  #block: CopiedWrite | null = null;
   /**
    * Whether the worker that writes to the under store caches the current block from those bytes.
    */
   #isAlong = false;
   /** The commit of the previous block; at most one runs. */
-  #commit: { readonly block: PlacedWrite; readonly done: Promise<void> } | null = null;
+  #commit: { readonly block: CopiedWrite; readonly done: Promise<void> } | null = null;
   /** False for THROUGH, and after caching has failed for a CACHE_THROUGH file. */
   #isCaching: boolean;
   #lengthBytes = 0;
@@ -85,6 +90,9 @@ export class FileWriter {
     this.#writeType = writeType;
     this.#persistWaitMs = options.persistWaitMs;
     this.#mayOverflow = options.mayOverflow === true && writeType === "ASYNC_THROUGH";
+    const durable = writeType === "ASYNC_THROUGH" ? (options.replicationDurable ?? 1) : 1;
+    // Bytes that the under store has are safe, so the leader may take its time with their copies.
+    this.#copyCount = storesInUfs(writeType) ? 1 : Math.max(1, file.replicationMin, durable);
     this.#isCaching = storesOnWorkers(writeType);
     this.#ufs = storesInUfs(writeType)
       ? new PlacedWrite(context, {
@@ -350,17 +358,18 @@ export class FileWriter {
     });
   }
 
-  async #nextBlock(): Promise<PlacedWrite> {
+  async #nextBlock(): Promise<CopiedWrite> {
     const command = await this.#nextCommand();
     const { path, blockSizeBytes } = this.#file;
-    return new PlacedWrite(this.#context, {
+    const placement = {
       what: `block ${this.#blockId} of ${path}`,
       command,
       spaceBytes: blockSizeBytes,
       isSpaceOptional: this.#mayOverflow,
       isExtra: this.#ufs !== null,
       signal: this.#cancelled.signal,
-    });
+    };
+    return new CopiedWrite(this.#context, placement, this.#copyCount);
   }
 
   async #commitBlock(isWithFile = false): Promise<void> {

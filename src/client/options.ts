@@ -123,6 +123,11 @@ export type CreateFileOptions = CallOptions & {
   readonly writeType?: WriteType;
   readonly replicationMin?: number;
   readonly replicationMax?: number;
+  /**
+   * With ASYNC_THROUGH: so many workers get each block before the file is complete, if there are
+   * that many. Default: `alluxio.user.file.replication.durable`, 1.
+   */
+  readonly replicationDurable?: number;
   readonly ttlMs?: number;
   readonly ttlAction?: TtlAction;
   /**

@@ -4,39 +4,9 @@ import { RockpoolError } from "../common/errors.ts";
 import { markFullStore } from "../common/full_store.ts";
 import { RequestType } from "../proto/gen/block_worker.ts";
 import { GrowingChunk } from "./chunk_memory.ts";
-import type { ClientContext } from "./context.ts";
-import { CHUNK_BYTES, ReplayMemory } from "./replay_memory.ts";
+import { CHUNK_BYTES } from "./replay_memory.ts";
 import { blockCommand, PlacedWrite } from "./worker_write.ts";
-
-/** A stream to a worker that takes everything, or is lost when it gets its first bytes. */
-function streamTo(isLost: boolean) {
-  let end = () => {};
-  const ended = new Promise<void>((resolve) => {
-    end = resolve;
-  });
-  const drained = async () => {
-    if (isLost) throw new RockpoolError("UNAVAILABLE", "The worker is lost");
-  };
-  async function* responses() {
-    await ended;
-    yield {};
-  }
-  return { send: () => false, drained, end, cancel: end, responses: responses() };
-}
-
-/** A client with two workers, whose streams are opened by `bidi`. */
-function contextWith(bidi: () => Promise<ReturnType<typeof streamTo>>): ClientContext {
-  const workers = [1, 2].map((dataPort) => ({
-    ...{ isLive: true, capacityBytes: CHUNK_BYTES },
-    address: { host: "worker", containerHost: "", dataPort, tiers: [] },
-  }));
-  return {
-    ...{ replayMemory: new ReplayMemory(), here: new Set(), random: { uint32: () => 0 } },
-    patience: { streamStallMs: 5000, commitMs: 5000, workerSearchMs: 5000, workerAbsenceMs: 5000 },
-    workers: { list: async () => workers, invalidate: () => {} },
-    workerPort: { bidi },
-  } as unknown as ClientContext;
-}
+import { contextWith, streamTo } from "./write_fixture.ts";
 
 /** Writes a chunk. @returns whether its memory is used again */
 async function isRecycled(lostCount: number): Promise<boolean> {

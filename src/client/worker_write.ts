@@ -21,7 +21,7 @@ import {
 } from "../proto/gen/block_worker.ts";
 import type { BidiCall } from "../rpc/channel.ts";
 import { type WriteMessageInit, writeBlockShape } from "../rpc/write_messages.ts";
-import { addressKey, workerForWrite } from "./block_policy.ts";
+import { addressKey, type WorkerView, workerForWrite } from "./block_policy.ts";
 import type { Chunk } from "./chunk_memory.ts";
 import { type ClientContext, pause, throwIfAborted, within } from "./context.ts";
 import type { Signal } from "./master_client.ts";
@@ -153,6 +153,9 @@ function isFinal(error: unknown, { type }: WriteRequestCommandInit): boolean {
   );
 }
 
+/** The best of some workers; null when none of them will do. */
+export type WorkerChoice = (workers: readonly WorkerView[]) => WorkerView | null;
+
 export type Placement = {
   /** The subject for error messages: "block 123 of /a". */
   readonly what: string;
@@ -163,6 +166,8 @@ export type Placement = {
   readonly isSpaceOptional?: boolean;
   /** Whether the bytes also go elsewhere, so that full workers are not tried again. */
   readonly isExtra: boolean;
+  /** Makes the choice among some of the workers only. Its error ends the write. */
+  readonly narrow?: (workers: readonly WorkerView[], choose: WorkerChoice) => WorkerView | null;
   readonly signal: Signal;
 };
 
@@ -369,9 +374,11 @@ export class PlacedWrite {
 
   async #choose(spaceBytes: number): Promise<WorkerNetAddress | null> {
     const { workers, here, random } = this.#context;
-    const known = await workers.list(this.#placement.signal);
+    const { narrow, signal } = this.#placement;
+    const known = await workers.list(signal);
     const wish = { blockSizeBytes: spaceBytes, failed: this.#failed, random };
-    return workerForWrite(known, here, wish)?.address ?? null;
+    const choose: WorkerChoice = (some) => workerForWrite(some, here, wish);
+    return (narrow === undefined ? choose(known) : narrow(known, choose))?.address ?? null;
   }
 
   /** A worker that has not failed. Waits for one when there is none. */

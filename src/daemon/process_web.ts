@@ -67,6 +67,7 @@ export class LazyClient {
     const own = <T>(spec: KeySpec<T>) =>
       configuration.setNames().includes(spec.key) ? configuration.get(spec) : undefined;
     const [blockSizeBytes, mayOverflow] = [own(UserKeys.blockSize), own(UserKeys.ufsTierEnabled)];
+    const replicationDurable = own(UserKeys.replicationDurable);
     return client.FileSystem.connect({
       masters:
         masterInquiry(configuration, nodeWorld()) ??
@@ -78,6 +79,7 @@ export class LazyClient {
       defaults: {
         ...(blockSizeBytes !== undefined && { blockSizeBytes }),
         ...(mayOverflow !== undefined && { mayOverflow }),
+        ...(replicationDurable !== undefined && { replicationDurable }),
       },
       ...this.#options,
     });

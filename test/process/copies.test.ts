@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { finished } from "node:stream/promises";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { LocalCluster } from "./local_cluster.ts";
@@ -110,6 +111,23 @@ describe("copies of blocks", () => {
     assert.equal(await fs("load", "/data/a.bin"), "/data/a.bin already in Alluxio fully\n");
     assert.equal(await fs("load", "--local", "/data/sub/*"), "/data/sub/b.bin loaded\n");
     assert.ok(content.equals(await files.readFile("/data/sub/b.bin")));
+  });
+
+  test("a file has its durable copies when it is complete, also if a worker was killed meanwhile", async () => {
+    const local = join(cluster.dir, "local.bin");
+    writeFileSync(local, content);
+    const properties = ["replication.durable=3", "persistence.initial.wait.time=-1"];
+    const definitions = properties.map((one) => `-Dalluxio.user.file.${one}`);
+    await fs(...definitions, "copyFromLocal", local, "/thrice");
+    assert.deepEqual(await holders("/thrice"), [[1, 2, 3]]);
+    const out = await files.createFile("/durable", { replicationDurable: 2, persistWaitMs: -1 });
+    await new Promise((resolve) => out.write(content.subarray(0, MB), resolve));
+    cluster.kill("worker", 1, "SIGKILL");
+    await finished(out.end(content.subarray(MB)));
+    assert.deepEqual((await holders("/durable")).map(String), ["2,3", "2,3", "2,3"]);
+    cluster.kill("worker", 2, "SIGKILL");
+    assert.ok(content.equals(await files.readFile("/durable")));
+    for (const number of [1, 2]) await cluster.startProcess("worker", number);
   });
 
   test("a new leader goes on with what is wanted", async () => {
