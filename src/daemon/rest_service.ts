@@ -82,7 +82,7 @@ export async function startRest(context: DaemonContext): Promise<RestService | n
     pythonPort: own.port,
     async close() {
       await Promise.all([own.close(), ranges.close()]);
-      streams.closeAll();
+      await streams.closeAll();
       await client.close();
     },
   };

@@ -3,6 +3,7 @@
  * @module
  */
 import { finished } from "node:stream/promises";
+import { closed } from "../client/closed.ts";
 import { within } from "../client/context.ts";
 import type { FileOutStream } from "../client/file_out_stream.ts";
 import type { OpenedFile } from "../client/opened_file.ts";
@@ -162,9 +163,10 @@ export class OpenStreams {
     });
   }
 
-  /** Gives up all files that are being written. */
-  closeAll(): void {
-    for (const open of this.#open.values()) if ("out" in open) open.out.destroy();
+  /** Gives up all files that are being written. Their client is needed until this resolves. */
+  async closeAll(): Promise<void> {
+    const outs = [...this.#open.values()].flatMap((open) => ("out" in open ? [open.out] : []));
     this.#open.clear();
+    await Promise.all(outs.map((out) => closed(out.destroy())));
   }
 }

@@ -174,4 +174,12 @@ describe("the REST API", () => {
     assert.equal((await ask("paths//x/create-directory", { headers })).status, 403);
     assert.equal(await post("paths//x/exists"), "false");
   });
+
+  test("a proxy that is stopped leaves no half-written file", async () => {
+    await post("paths//stopped/create-directory");
+    await post(`streams/${await post("paths//stopped/new/create-file")}/write`, "half");
+    await proxy.stop();
+    const { exit, stdout } = await cluster.cli("fs", "ls", "/stopped");
+    assert.deepEqual([exit, stdout], [0, ""]);
+  });
 });
