@@ -124,6 +124,9 @@ test("a directory that is listed while its store is away hides nothing of a refu
   renameSync(master.root, `${master.root}.away`);
   assert.deepEqual(await ended(world, list(master, "/d")), ["/d/e"]);
   renameSync(`${master.root}.away`, master.root);
+  // The first question may share one that was asked while the store was away.
+  world.pass(ASK_AGAIN_MS);
+  await list(master, "/d");
   world.pass(ASK_AGAIN_MS);
   assert.deepEqual(await list(master, "/d"), ["/d/e", "/d/old"]);
 });
