@@ -12,6 +12,7 @@ export class Chunk {
   readonly lengthBytes: number;
   readonly #memory: Buffer;
   #users: number;
+  #keeperCount = 0;
 
   constructor(memory: Buffer, lengthBytes: number, users: number) {
     this.encoded = memory.subarray(
@@ -26,6 +27,22 @@ export class Chunk {
   /** To be called by a user that passes it on to more streams than one. */
   addUsers(count: number): void {
     this.#users += count;
+  }
+
+  /**
+   * Takes a share of the memory to be sent again: once, however many streams keep it.
+   * @returns false when there is not enough left
+   */
+  keep(memory: ReplayMemory): boolean {
+    if (this.#keeperCount === 0 && !memory.take(this.lengthBytes)) return false;
+    this.#keeperCount += 1;
+    return true;
+  }
+
+  /** Undoes one `keep`. */
+  forget(memory: ReplayMemory): void {
+    this.#keeperCount -= 1;
+    if (this.#keeperCount === 0) memory.giveBack(this.lengthBytes);
   }
 
   /** To be called by each of its users that will never send it again. */

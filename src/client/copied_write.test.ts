@@ -67,3 +67,52 @@ test("memory is used again once, and only when every copy has its bytes", async 
   assert.equal((await write(2, ["a", "b"])).spareCount, 1);
   assert.equal((await write(2, ["a", "b"], (worker) => worker === 1)).spareCount, 0);
 });
+
+/** A block with two copies at three workers, and the workers that have committed it. */
+function begin(options: { spaceBytes: number; mayOverflow: boolean; isLost?: () => boolean }) {
+  const { spaceBytes, mayOverflow, isLost = () => false } = options;
+  const committed: number[] = [];
+  const bidi: Parameters<typeof contextWith>[0] = async ({ dataPort }) => {
+    const stream = streamTo(false);
+    const end = () => {
+      committed.push(dataPort);
+      stream.end();
+    };
+    return { ...stream, end, drained: () => streamTo(dataPort === 0 && isLost()).drained() };
+  };
+  const context = contextWith(bidi, ["a", "b", "c"]);
+  const command = blockCommand(1n, { spaceBytes, isPinned: true, mayOverflow });
+  const placement = { what: "a block", command, spaceBytes, isExtra: false, signal: null };
+  const block = new CopiedWrite(context, { ...placement, isSpaceOptional: mayOverflow }, 2);
+  const writeChunk = () => {
+    const growing = new GrowingChunk(context.replayMemory, CHUNK_BYTES, CHUNK_BYTES);
+    growing.add(Buffer.alloc(CHUNK_BYTES));
+    return block.write(growing.finish(1));
+  };
+  return { block, writeChunk, committed, memory: context.replayMemory };
+}
+
+test("bytes that several copies keep count once", async () => {
+  let isLost = false;
+  const options = { spaceBytes: CHUNK_BYTES, mayOverflow: false, isLost: () => isLost };
+  const { block, writeChunk, committed, memory } = begin(options);
+  // Four chunks are kept in any case, and there is memory for two more.
+  while (memory.take(CHUNK_BYTES));
+  memory.giveBack(2 * CHUNK_BYTES);
+  for (let count = 0; count < 5; count++) await writeChunk();
+  isLost = true;
+  await writeChunk();
+  await block.close(false);
+  assert.deepEqual(committed.sort(), [1, 2]);
+  assert.deepEqual([memory.take(2 * CHUNK_BYTES), memory.take(1)], [true, false]);
+});
+
+test("a block that may overflow has its copies when it is larger than all workers", async () => {
+  const { block, writeChunk, committed } = begin({
+    spaceBytes: 2 * CHUNK_BYTES,
+    mayOverflow: true,
+  });
+  await writeChunk();
+  await block.close(false);
+  assert.deepEqual(committed.sort(), [0, 1]);
+});

@@ -37,7 +37,7 @@ const ROOM_HOPE_MS = 10_000;
 const SEARCH_PAUSE_MS = 200;
 
 /** Bytes of a file, or a command between them. */
-type Sent = Pick<Chunk, "encoded" | "lengthBytes" | "release">;
+type Sent = Pick<Chunk, "encoded" | "lengthBytes" | "keep" | "forget" | "release">;
 
 /**
  * One stream to one worker. Every method except `cancel` throws the error that ended the stream
@@ -179,8 +179,8 @@ export class PlacedWrite {
   #address: WorkerNetAddress | null = null;
   /** All bytes so far; null once they are too many to keep. */
   #replay: Sent[] | null = [];
-  /** Bytes taken from the client's shared memory. */
-  #takenBytes = 0;
+  /** Those of them that count for the client's shared memory. */
+  readonly #counted: Sent[] = [];
   #lengthBytes = 0;
   #isCancelled = false;
   /**
@@ -250,7 +250,7 @@ export class PlacedWrite {
   /** Has the worker also store what follows as a block; null: only in the under store. */
   async beginBlock(command: WriteRequestCommandInit | null): Promise<void> {
     const encoded = WriteRequest.encode({ command: command ?? NO_BLOCK });
-    await this.write({ encoded: Buffer.from(encoded), lengthBytes: 0, release: () => {} });
+    await this.write({ ...NO_BYTES, encoded: Buffer.from(encoded) });
   }
 
   /** @param isWithFile as in {@link WorkerWrite.close} */
@@ -281,20 +281,18 @@ export class PlacedWrite {
     if (this.#replay === null) return;
     const isFree = this.#lengthBytes <= REPLAY_FREE_BYTES;
     const { replayMemory } = this.#context;
-    const { lengthBytes } = chunk;
-    if (!isFree && (this.#lengthBytes > REPLAY_BYTES_MAX || !replayMemory.take(lengthBytes))) {
+    if (!isFree && (this.#lengthBytes > REPLAY_BYTES_MAX || !chunk.keep(replayMemory))) {
       this.#forget();
       return;
     }
-    if (!isFree) this.#takenBytes += lengthBytes;
+    if (!isFree) this.#counted.push(chunk);
     this.#replay.push(chunk);
   }
 
   /** Drops the kept bytes. From now on the write fails if its worker is lost. */
   #forget(): void {
     this.#replay = null;
-    this.#context.replayMemory.giveBack(this.#takenBytes);
-    this.#takenBytes = 0;
+    for (const chunk of this.#counted.splice(0)) chunk.forget(this.#context.replayMemory);
   }
 
   /** Sends all bytes so far to workers that have not failed yet, until one accepts them. */
@@ -372,12 +370,14 @@ export class PlacedWrite {
     return new RockpoolError("CANCELLED", `Writing ${this.#placement.what} was cancelled`);
   }
 
-  async #choose(spaceBytes: number): Promise<WorkerNetAddress | null> {
+  async #choose(spaceBytes: number, isSpaceOptional = false): Promise<WorkerNetAddress | null> {
     const { workers, here, random } = this.#context;
     const { narrow, signal } = this.#placement;
     const known = await workers.list(signal);
     const wish = { blockSizeBytes: spaceBytes, failed: this.#failed, random };
-    const choose: WorkerChoice = (some) => workerForWrite(some, here, wish);
+    const choose: WorkerChoice = (some) =>
+      workerForWrite(some, here, wish) ??
+      (isSpaceOptional ? workerForWrite(some, here, { ...wish, blockSizeBytes: 0 }) : null);
     return (narrow === undefined ? choose(known) : narrow(known, choose))?.address ?? null;
   }
 
@@ -388,8 +388,7 @@ export class PlacedWrite {
     for (;;) {
       throwIfAborted(signal);
       if (this.#isCancelled) throw this.#cancelled();
-      const address =
-        (await this.#choose(spaceBytes)) ?? (isSpaceOptional ? await this.#choose(0) : null);
+      const address = await this.#choose(spaceBytes, isSpaceOptional);
       if (address !== null) return address;
       const limitMs = this.#failed.size === 0 ? absentUntilMs : deadlineMs;
       if (performance.now() >= limitMs) throw this.#noWorker(last);
@@ -414,6 +413,7 @@ export class PlacedWrite {
   }
 }
 
+const NO_BYTES = { lengthBytes: 0, keep: () => true, forget: () => {}, release: () => {} };
 const NO_BLOCK: WriteRequestCommandInit = { type: RequestType.ALLUXIO_BLOCK, id: -1n };
 
 /** The first message of a block's stream. */
