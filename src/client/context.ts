@@ -78,6 +78,8 @@ export type ClientContext = {
 
 /** Maximum age of the list of workers. A block placed with a stale list costs only a retry. */
 const LIST_AGE_MAX_MS = 30_000;
+/** The same for a list with fewer workers than a block needs, which costs it a copy. */
+const SHORT_LIST_AGE_MAX_MS = 1000;
 
 /** The cluster's workers. The list is fetched again when it is old or was wrong. */
 export class WorkerDirectory {
@@ -114,6 +116,12 @@ export class WorkerDirectory {
     } finally {
       this.#pending = null;
     }
+  }
+
+  /** Drops a list with fewer live workers, unless it is new: one may have started since. */
+  expect(count: number): void {
+    if (performance.now() - this.#readAtMs < SHORT_LIST_AGE_MAX_MS) return;
+    if (this.#list.filter(({ isLive }) => isLive).length < count) this.invalidate();
   }
 
   /** Drops the list, because a worker in it did not answer. */

@@ -28,6 +28,7 @@ export class CopiedWrite {
       const copy: PlacedWrite = new PlacedWrite(context, { ...placement, narrow });
       this.#copies.set(copy, null);
     } while (this.#copies.size < Math.min(count, COPIES_MAX));
+    if (this.#copies.size > 1) context.workers.expect(this.#copies.size);
   }
 
   get lengthBytes(): number {

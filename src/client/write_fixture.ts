@@ -38,7 +38,7 @@ export function contextWith(
   return {
     ...{ replayMemory: new ReplayMemory(), here: new Set(), random: { uint32: () => 0 } },
     patience: { streamStallMs: 5000, commitMs: 5000, workerSearchMs: 5000, workerAbsenceMs: 5000 },
-    workers: { list: async () => workers, invalidate: () => {} },
+    workers: { list: async () => workers, expect: () => {}, invalidate: () => {} },
     workerPort: { bidi },
   } as unknown as ClientContext;
 }
