@@ -30,6 +30,7 @@ async function write(count: number, hosts: string[], isLost = (_worker: number) 
   await block.write(growing.finish(1));
   await block.close(false);
   assert.ok(committed.includes(block.address?.dataPort ?? -1));
+  assert.equal(block.count, committed.length);
   let spareCount = 0;
   while (context.replayMemory.spare() !== undefined) spareCount += 1;
   return { workers: committed.sort(), spareCount };
@@ -41,7 +42,7 @@ test("copies go to different hosts, and to different workers of one when there i
 });
 
 test("a block has fewer copies when there are too few workers", async () => {
-  assert.deepEqual((await write(1000, ["a", "b"])).workers, [0, 1]);
+  assert.deepEqual((await write(5, ["a", "b"])).workers, [0, 1]);
 });
 
 for (const lost of [0, 1])

@@ -13,7 +13,7 @@ import type { ClientContext } from "./context.ts";
 import { PlacedWrite, type Placement, type WorkerChoice } from "./worker_write.ts";
 
 /** Copies that a writer sends. The leader makes the rest of a greater minimum. */
-const COPIES_MAX = 8;
+export const COPIES_MAX = 8;
 
 export class CopiedWrite {
   /** The copies that are not given up, each with the worker that it has chosen last. */
@@ -21,18 +21,24 @@ export class CopiedWrite {
   readonly #what: string;
   #lengthBytes = 0;
 
+  /** @param count from 1 to COPIES_MAX */
   constructor(context: ClientContext, placement: Placement, count: number) {
     this.#what = placement.what;
     do {
       const narrow: Placement["narrow"] = (workers, choose) => this.#choose(copy, workers, choose);
       const copy: PlacedWrite = new PlacedWrite(context, { ...placement, narrow });
       this.#copies.set(copy, null);
-    } while (this.#copies.size < Math.min(count, COPIES_MAX));
+    } while (this.#copies.size < count);
     if (this.#copies.size > 1) context.workers.expect(this.#copies.size);
   }
 
   get lengthBytes(): number {
     return this.#lengthBytes;
+  }
+
+  /** The copies that are not given up. */
+  get count(): number {
+    return this.#copies.size;
   }
 
   /** A worker that has the block once it is closed; null before the first bytes. */

@@ -16,7 +16,8 @@ import { notTheWrittenFile } from "../common/written_file_error.ts";
 import type { WriteRequestCommandInit } from "../proto/gen/block_worker.ts";
 import { type Chunk, GrowingChunk } from "./chunk_memory.ts";
 import type { ClientContext } from "./context.ts";
-import { CopiedWrite } from "./copied_write.ts";
+import { COPIES_MAX, CopiedWrite } from "./copied_write.ts";
+import { warnOfFewerCopies } from "./fewer_copies.ts";
 import { type FileStatus, storesInUfs, storesOnWorkers, type WriteType } from "./file_status.ts";
 import type { Signal } from "./master_client.ts";
 import type { CreatedFile, NewPlace, WrittenBlock } from "./master_options.ts";
@@ -46,6 +47,8 @@ export class FileWriter {
   readonly #mayOverflow: boolean;
   /** Workers that get each block. */
   readonly #copyCount: number;
+  /** The fewest that have committed one. */
+  #fewestCount = Infinity;
   readonly #createdMs = performance.now();
   readonly #cancelled = new AbortController();
   readonly #ufs: PlacedWrite | null;
@@ -91,8 +94,9 @@ export class FileWriter {
     this.#persistWaitMs = options.persistWaitMs;
     this.#mayOverflow = options.mayOverflow === true && writeType === "ASYNC_THROUGH";
     const durable = writeType === "ASYNC_THROUGH" ? (options.replicationDurable ?? 1) : 1;
+    const wantedCount = Math.min(COPIES_MAX, Math.max(1, file.replicationMin, durable));
     // Bytes that the under store has are safe, so the leader may take its time with their copies.
-    this.#copyCount = storesInUfs(writeType) ? 1 : Math.max(1, file.replicationMin, durable);
+    this.#copyCount = storesInUfs(writeType) ? 1 : wantedCount;
     this.#isCaching = storesOnWorkers(writeType);
     this.#ufs = storesInUfs(writeType)
       ? new PlacedWrite(context, {
@@ -221,6 +225,8 @@ export class FileWriter {
     const { master } = this.#context;
     const { signal } = this.#cancelled;
     await this.#following(() => master.completeFile(this.#file, options, signal));
+    if (this.#fewestCount < this.#copyCount)
+      warnOfFewerCopies((this.#place ?? this.#file).path, this.#fewestCount, this.#copyCount);
   }
 
   async requireBlocks(): Promise<void> {
@@ -379,6 +385,7 @@ export class FileWriter {
     if (block === null) return;
     const done = block.close(isWithFile).then(() => {
       if (block.address !== null) this.#written.add(id, block.address);
+      this.#fewestCount = Math.min(this.#fewestCount, block.count);
     });
     // The next `await` reports the error. Until then it must not count as an unhandled rejection.
     done.catch(() => undefined);

@@ -118,13 +118,18 @@ describe("copies of blocks", () => {
     writeFileSync(local, content);
     const properties = ["replication.durable=3", "persistence.initial.wait.time=-1"];
     const definitions = properties.map((one) => `-Dalluxio.user.file.${one}`);
-    await fs(...definitions, "copyFromLocal", local, "/thrice");
+    const copy = (path: string) =>
+      cluster.cliProcess("fs", ...definitions, "copyFromLocal", local, path);
+    assert.equal((await copy("/thrice")).stderr, "");
     assert.deepEqual(await holders("/thrice"), [[1, 2, 3]]);
     const out = await files.createFile("/durable", { replicationDurable: 2, persistWaitMs: -1 });
     await new Promise((resolve) => out.write(content.subarray(0, MB), resolve));
     cluster.kill("worker", 1, "SIGKILL");
     await finished(out.end(content.subarray(MB)));
     assert.deepEqual((await holders("/durable")).map(String), ["2,3", "2,3", "2,3"]);
+    const { exit, stderr } = await copy("/twice");
+    assert.equal(exit, 0);
+    assert.match(stderr, / \/twice was written with 2 of 3 copies/);
     cluster.kill("worker", 2, "SIGKILL");
     assert.ok(content.equals(await files.readFile("/durable")));
     for (const number of [1, 2]) await cluster.startProcess("worker", number);
