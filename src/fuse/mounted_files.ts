@@ -4,6 +4,7 @@
  */
 import type { MountEntry } from "../world/mount_table.ts";
 import {
+  type Attributes,
   attributesAnswer,
   countAnswer,
   createdAnswer,
@@ -138,12 +139,12 @@ export class MountedFiles {
         return this.#lookup(node, operation.name, request);
       case "getAttributes": {
         const attributes = await finding(() => this.#tree.attributes(node, request));
-        return { header: attributesAnswer(unique, attributes, this.#view.validMsOf(node)) };
+        return this.#attributes(request, node, attributes);
       }
       case "setAttributes": {
         const { change, handle } = operation;
         const attributes = await this.#tree.setAttributes(node, change, handle, request);
-        return { header: attributesAnswer(unique, attributes, this.#view.validMsOf(node)) };
+        return this.#attributes(request, node, attributes);
       }
       case "makeDirectory": {
         const { name, mode } = operation;
@@ -213,6 +214,12 @@ export class MountedFiles {
     );
     if (found === null) throw new FuseError("ENOENT");
     return found;
+  }
+
+  /** The kernel must not keep the times of a draft: its commit brings those of the masters. */
+  #attributes({ unique }: FuseRequest, node: Node, attributes: Attributes): Answer {
+    const validMs = node.isBeingWritten ? 0 : this.#view.validMsOf(node);
+    return { header: attributesAnswer(unique, attributes, validMs) };
   }
 
   async #entry(request: FuseRequest, node: Node): Promise<Answer> {

@@ -40,3 +40,19 @@ describe("attributes on a mount", { skip: reasonNotToMount() }, () => {
     assert.deepEqual([mtimeMs, Math.round(ctimeMs)], [5000, modifiedMs]);
   });
 });
+
+describe("attributes that the kernel keeps for long", { skip: reasonNotToMount() }, () => {
+  const mounted = useMount(["-o", "attr_timeout=3600"]);
+  const { at, open } = mounted;
+
+  for (const call of ["utimes", "stat"] as const)
+    test(`a closed file shows the masters' time of change, also after ${call}`, async () => {
+      const path = `/${call}`;
+      const file = await open(at(path), "w");
+      await file.write("new");
+      await (call === "utimes" ? file.utimes(5, 5) : file.stat());
+      await file.close();
+      const { modifiedMs } = await mounted.files.getStatus(path);
+      assert.equal(Math.round((await stat(at(path))).ctimeMs), modifiedMs);
+    });
+});
