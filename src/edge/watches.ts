@@ -29,8 +29,19 @@ function isAtOrBelow(path: string, directory: string): boolean {
   return path === directory || path.startsWith(directory === "/" ? "/" : `${directory}/`);
 }
 
+/** @returns a function that takes the watch out again */
+function enter(index: Map<string, Set<Watch>>, path: string, watch: Watch): () => void {
+  const those = index.get(path) ?? new Set();
+  index.set(path, those.add(watch));
+  return () => {
+    if (those.delete(watch) && those.size === 0) index.delete(path);
+  };
+}
+
 export class Watches {
   readonly #byPath = new Map<string, Set<Watch>>();
+  /** Each watch is here under every directory above its path. */
+  readonly #below = new Map<string, Set<Watch>>();
   #count = 0;
 
   get count(): number {
@@ -39,13 +50,13 @@ export class Watches {
 
   /** @returns a function that ends the watch */
   add(watch: Watch): () => void {
-    const those = this.#byPath.get(watch.path) ?? new Set();
-    this.#byPath.set(watch.path, those.add(watch));
+    const leaves = [enter(this.#byPath, watch.path, watch)];
+    for (let at = parentOf(watch.path); at !== null; at = parentOf(at))
+      leaves.push(enter(this.#below, at, watch));
     this.#count++;
     return () => {
-      if (!those.delete(watch)) return;
-      this.#count--;
-      if (those.size === 0) this.#byPath.delete(watch.path);
+      if (leaves.length > 0) this.#count--;
+      for (const leave of leaves.splice(0)) leave();
     };
   }
 
@@ -83,10 +94,6 @@ export class Watches {
     for (let at: string | null = changed; at !== null; at = parentOf(at), distance++)
       for (const watch of this.#byPath.get(at) ?? [])
         if (distance <= 1 || watch.isRecursive || reach.isAbove) tell(watch);
-    if (!reach.isBelow) return;
-    // All paths below are affected, too. This is rare, so all watches are searched.
-    const below = changed === "/" ? "/" : `${changed}/`;
-    for (const [path, those] of this.#byPath)
-      if (path.startsWith(below)) for (const watch of those) tell(watch);
+    if (reach.isBelow) for (const watch of this.#below.get(changed) ?? []) tell(watch);
   }
 }
