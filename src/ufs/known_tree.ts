@@ -10,7 +10,7 @@
  * @module
  */
 import { setImmediate as pause } from "node:timers/promises";
-import { TEMPORARY_PREFIX, type UfsConfirming, type UfsVersion } from "./under_file_system.ts";
+import { isDisposable, type UfsConfirming, type UfsVersion } from "./under_file_system.ts";
 
 /**
  * The content of a store's directory that the namespace knows. `confirm` is called of the topmost
@@ -130,7 +130,7 @@ class Sweep {
 
   #take(folder: Folder, { name, kind }: TreeEntry): void {
     const path = `${folder.path}/${name}`;
-    if (kind === "file" && name.startsWith(TEMPORARY_PREFIX)) {
+    if (kind === "file" && isDisposable(name)) {
       folder.temporaries.push(path);
       return;
     }

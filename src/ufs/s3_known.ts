@@ -10,7 +10,7 @@ import type { ObjectBucket, S3Object } from "./s3_client.ts";
 import { folderOf } from "./s3_keys.ts";
 import type { ListedKey } from "./s3_listing.ts";
 import type { S3Remover } from "./s3_remover.ts";
-import { TEMPORARY_PREFIX, type UfsVersion } from "./under_file_system.ts";
+import { isDisposable, type UfsVersion } from "./under_file_system.ts";
 
 /** The version of an object, as readers tell it. */
 export function versionOf({
@@ -40,7 +40,7 @@ function placeOf(path: string, known: KnownDirectory): [KnownDirectory, string] 
 }
 
 function kindOf(path: string, known: KnownDirectory): Kind {
-  if (path.slice(path.lastIndexOf("/") + 1).startsWith(TEMPORARY_PREFIX)) return "temporary";
+  if (isDisposable(path.slice(path.lastIndexOf("/") + 1))) return "temporary";
   const [directory, name] = placeOf(path, known) ?? [null, ""];
   if (directory === null) return null;
   if (name === "") return "directory";

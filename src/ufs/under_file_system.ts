@@ -32,6 +32,19 @@ export type UfsStatus = {
  */
 export const TEMPORARY_PREFIX = ".rockpool.tmp.";
 
+/** The name of a block that a worker had no room for, in the root of its mount. */
+export function overflowName(key: string, blockId: bigint): string {
+  return `${TEMPORARY_PREFIX}${key}.block-${blockId}`;
+}
+
+/**
+ * Whether a file may go with its directory without being known. An overflowed block may not: it is
+ * the only copy of a cluster that has mounted this directory.
+ */
+export function isDisposable(name: string): boolean {
+  return name.startsWith(TEMPORARY_PREFIX) && !/\.block-\d+$/.test(name);
+}
+
 /** The hosts that have a piece of a file. */
 export type UfsPlace = {
   readonly offsetBytes: number;

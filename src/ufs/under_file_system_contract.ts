@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { isRockpoolError, RockpoolError, type StatusName } from "../common/errors.ts";
 import type { KnownDirectory } from "./known_tree.ts";
 import {
+  overflowName,
   TEMPORARY_PREFIX,
   type UfsReplacing,
   type UfsVersion,
@@ -297,6 +298,12 @@ export function testUnderFileSystem(
     assert.equal(await ufs.findUnknown(`${root}/d`, knowing({})), null);
     assert.equal(await ufs.removeKnown(`${root}/d`, knowing({})), null);
     assert.equal(await ufs.status(`${root}/d`), null);
+  });
+
+  check("a block that has overflowed in another cluster is not removed", async (ufs, root) => {
+    await put(ufs, `${root}/d/${overflowName("0123456789ab", 7n)}`, "the only copy");
+    assert.match((await ufs.findUnknown(`${root}/d`, knowing({}))) ?? "", /block-7$/);
+    assert.match((await ufs.removeKnown(`${root}/d`, knowing({}))) ?? "", /block-7$/);
   });
 
   check("known names with U+FFFD are removed like others", async (ufs, root) => {

@@ -4,7 +4,7 @@
  * @module
  */
 import { RockpoolError } from "../../common/errors.ts";
-import { TEMPORARY_PREFIX } from "../../ufs/under_file_system.ts";
+import { overflowName, TEMPORARY_PREFIX } from "../../ufs/under_file_system.ts";
 import type { LeaderPort, OverflowPlace, OverflowStores } from "../api/worker_api.ts";
 import type { Mounts } from "./mounts.ts";
 import type { StoreFiles } from "./store_files.ts";
@@ -30,7 +30,7 @@ export function overflowStores(parts: {
       if (mountId === undefined)
         throw new RockpoolError("NOT_FOUND", `The masters know no mount of block ${blockId}`);
       const root = (await leader.mountOf(mountId)).ufsUri.replace(/\/$/, "");
-      return { mountId, ufsPath: `${root}/${TEMPORARY_PREFIX}${key}.block-${blockId}` };
+      return { mountId, ufsPath: `${root}/${overflowName(key, blockId)}` };
     },
     async create(place) {
       const { ufs, path } = await locate(place, "persist");
