@@ -1,6 +1,6 @@
 /** A new directory counts as listed, so none may be made over one that the under store has. */
 import assert from "node:assert/strict";
-import { existsSync, renameSync } from "node:fs";
+import { existsSync, renameSync, utimesSync } from "node:fs";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import { lastOf } from "../model/inode_tree.ts";
@@ -88,7 +88,10 @@ test("no directory takes a name while the store that may have it is away", async
 async function coverRefused(change: "remove" | "rename", persists = false) {
   const master = createMaster();
   const { fileSystem, state, ufs } = master;
-  for (const name of ["d/old", "d/e/old"]) master.put(name);
+  for (const name of ["d/old", "d/e/old"]) {
+    master.put(name);
+    utimesSync(`${master.root}/${name}`, 0, 0); // before the start of the master's clock
+  }
   await list(master, "/", { isRecursive: true });
   await fileSystem.createFile(root, at("/stage/e/new"), CREATE_FILE);
   await fileSystem.completeFile(root, at("/stage/e/new"), COMPLETE);
@@ -131,19 +134,21 @@ test("a directory that is listed while its store is away hides nothing of a refu
   assert.deepEqual(await list(master, "/d"), ["/d/e", "/d/old"]);
 });
 
-test("a refused rename is not retried when it would take along the files of a reused name", async () => {
-  const master = await coverRefused("rename");
-  const { storeChanges, ufs } = master;
-  ufs.before = () => {};
-  await writeAsync(master, "/d/newer", [1]);
-  await persistNext(master, "x");
-  await until(() => storeChanges.pendingCount === 0);
-  const ids = storeChanges.list().map(({ id }) => id);
-  assert.equal(ids.length, 1);
-  const left = await storeChanges.settle(ids, true);
-  assert.equal(existsSync(`${master.root}/d/newer`), true);
-  assert.deepEqual(left, ids);
-});
+for (const isShown of [true, false])
+  test(`a refused rename is not retried when it would take along ${isShown ? "shown" : "unlisted"} files of a reused name`, async () => {
+    const master = await coverRefused("rename");
+    const { fileSystem, storeChanges, ufs } = master;
+    ufs.before = () => {};
+    await writeAsync(master, "/d/newer", [1]);
+    await persistNext(master, "x");
+    await until(() => storeChanges.pendingCount === 0);
+    if (!isShown) await fileSystem.remove(root, at("/d"), { ...REMOVE, isAlluxioOnly: true });
+    const ids = storeChanges.list().map(({ id }) => id);
+    assert.equal(ids.length, 1);
+    const left = await storeChanges.settle(ids, true);
+    assert.equal(existsSync(`${master.root}/d/newer`), true);
+    assert.deepEqual(left, ids);
+  });
 
 test("a refused rename is retried while only the cache has what took its old name", async () => {
   const master = await coverRefused("rename");

@@ -3,6 +3,7 @@
  * @module
  */
 import { isRockpoolError } from "../../common/errors.ts";
+import { isFileId } from "../../common/ids.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { isStillWanted, pathOfUfs } from "../commands/take_back.ts";
@@ -117,15 +118,15 @@ export class StoreChanges {
   /** Whether a rename, or a removal of a whole directory, would take what came after it. */
   async #takesNewer({ action, madeMs }: IntentRow): Promise<boolean> {
     const { view } = this.#state;
-    if (isMove(action)) {
-      // What the store has at the old name may belong to another inode by now.
-      const path = pathOfUfs(view.mounts(), action.fromUfsPath);
-      return path !== null && targetOf(view.walk(path))?.isInUfs === true;
-    }
-    if (action.kind !== "remove" || !action.isRecursive) return false;
     if (!isStillWanted(view, view.mounts(), action)) return false;
-    const { ufsPath } = action;
-    return (await findNewer(this.#ufs(ufsPath), pathWithinStore(ufsPath), madeMs, madeMs)) !== null;
+    const hasNewer = async (ufsPath: string, arrivedMs: number | null) =>
+      (await findNewer(this.#ufs(ufsPath), pathWithinStore(ufsPath), madeMs, arrivedMs)) !== null;
+    if (!isMove(action))
+      return action.kind === "remove" && action.isRecursive && hasNewer(action.ufsPath, madeMs);
+    // What the store has at the old name may belong to another inode by now.
+    const path = pathOfUfs(view.mounts(), action.fromUfsPath);
+    if (path !== null && targetOf(view.walk(path))?.isInUfs === true) return true;
+    return !isFileId(action.inodeId) && hasNewer(action.fromUfsPath, null);
   }
 
   /** @returns false when the change is not pending, or succeeded after all */
