@@ -31,6 +31,7 @@ import { S3Remover } from "./s3_remover.ts";
 import { S3Writer } from "./s3_upload.ts";
 import { SequentialReader } from "./sequential_reader.ts";
 import {
+  isDisposable,
   joinPieces,
   othersStay,
   rootStays,
@@ -152,15 +153,20 @@ export class S3UnderFileSystem implements UnderFileSystem {
 
   /** The root is a directory even if it is empty; but the bucket must exist. */
   async #isDirectory(key: string): Promise<boolean> {
-    const hasAny = await this.#hasAny(prefixOf(key), "");
+    const hasAny = await this.#hasAny(prefixOf(key), "", (name) =>
+      name.startsWith(TEMPORARY_PREFIX),
+    );
     return hasAny || key === this.#root;
   }
 
-  /** Whether there are objects after a key, not counting temporary ones. */
-  async #hasAny(prefix: string, after: string): Promise<boolean> {
+  /** Whether there are objects after a key. */
+  async #hasAny(
+    prefix: string,
+    after: string,
+    isIgnored: (name: string) => boolean,
+  ): Promise<boolean> {
     for await (const { objects } of this.#bucket.list(prefix, { after, isFlat: true, atOnce: 2 }))
-      for (const { key } of objects)
-        if (!key.slice(prefix.length).startsWith(TEMPORARY_PREFIX)) return true;
+      for (const { key } of objects) if (!isIgnored(key.slice(prefix.length))) return true;
     return false;
   }
 
@@ -374,7 +380,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     for await (const { objects } of this.#bucket.list(prefix, { isFlat: true }))
       for (const object of objects) {
         const { key } = object;
-        if (isEmpty && key !== prefix && !key.startsWith(prefix + TEMPORARY_PREFIX)) continue;
+        if (isEmpty && key !== prefix && !isDisposable(key.slice(prefix.length))) continue;
         if (key.endsWith("/")) folders.push(key);
         else batch.push(object);
         if (batch.length < REMOVED_AT_ONCE_MAX) continue;
@@ -402,7 +408,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     }
     if (!(await this.#isDirectory(key))) return false;
     const prefix = prefixOf(key);
-    if (!isRecursive && (await this.#hasAny(prefix, prefix)))
+    if (!isRecursive && (await this.#hasAny(prefix, prefix, isDisposable)))
       throw new RockpoolError(
         "FAILED_PRECONDITION",
         `${path} is a directory of the under store ${this.#bucket.uri} that is not empty`,

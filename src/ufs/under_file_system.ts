@@ -37,12 +37,15 @@ export function overflowName(key: string, blockId: bigint): string {
   return `${TEMPORARY_PREFIX}${key}.block-${blockId}`;
 }
 
+/** Unfinished files end with the name that a user has chosen. Ids of blocks begin at 2^24. */
+const OVERFLOWED = /^[^.]+\.block-[1-9]\d{7,}$/;
+
 /**
  * Whether a file may go with its directory without being known. An overflowed block may not: it is
  * the only copy of a cluster that has mounted this directory.
  */
 export function isDisposable(name: string): boolean {
-  return name.startsWith(TEMPORARY_PREFIX) && !/\.block-\d+$/.test(name);
+  return name.startsWith(TEMPORARY_PREFIX) && !OVERFLOWED.test(name.slice(TEMPORARY_PREFIX.length));
 }
 
 /** The hosts that have a piece of a file. */

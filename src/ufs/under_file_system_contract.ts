@@ -301,9 +301,19 @@ export function testUnderFileSystem(
   });
 
   check("a block that has overflowed in another cluster is not removed", async (ufs, root) => {
-    await put(ufs, `${root}/d/${overflowName("0123456789ab", 7n)}`, "the only copy");
-    assert.match((await ufs.findUnknown(`${root}/d`, knowing({}))) ?? "", /block-7$/);
-    assert.match((await ufs.removeKnown(`${root}/d`, knowing({}))) ?? "", /block-7$/);
+    const block = `${root}/d/${overflowName("0123456789ab", 1n << 24n)}`;
+    await ufs.createDirectory(`${root}/d`, { ...OWNER, mode: 0o755 });
+    await put(ufs, block, "the only copy");
+    assert.equal(await ufs.findUnknown(`${root}/d`, knowing({})), block);
+    assert.equal(await ufs.removeKnown(`${root}/d`, knowing({})), block);
+    await assert.rejects(ufs.remove(`${root}/d`, false), { status: "FAILED_PRECONDITION" });
+    assert.equal(await get(ufs, block), "the only copy");
+  });
+
+  check("an unfinished file with a name like a block's is removed", async (ufs, root) => {
+    for (const name of ["block-7", "block-00000007", "data.block-16777216"])
+      await put(ufs, `${root}/d/${TEMPORARY_PREFIX}0123456789ab.${name}`, "half");
+    assert.equal(await ufs.removeKnown(`${root}/d`, knowing({})), null);
   });
 
   check("known names with U+FFFD are removed like others", async (ufs, root) => {
