@@ -79,7 +79,7 @@ async function created({ files, streams, path, options }: Call): Promise<number>
   });
   options.end();
   const how = { isRecursive: false, replacesAtEnd: true, ...wanted };
-  return streams.addWriter(await files.createFile(path, how));
+  return streams.create(() => files.createFile(path, how));
 }
 
 const ACTIONS: Readonly<Record<string, Action>> = {

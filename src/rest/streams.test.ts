@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { PassThrough, Readable } from "node:stream";
+import { PassThrough, Readable, Writable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import type { FileOutStream } from "../client/file_out_stream.ts";
@@ -30,6 +30,25 @@ function stalled() {
   body.write("01");
   return { streams, id, out, body, first: streams.write(id, body) };
 }
+
+test("a stop waits for a file that is being closed, and for one that is being created", async () => {
+  const streams = processWith(7);
+  const closing = new Writable({ final: () => undefined }); // never ends
+  const created = new PassThrough();
+  const id = await streams.create(async () => closing as unknown as FileOutStream);
+  const requests = Promise.allSettled([
+    streams.close(id),
+    streams.create(async () => {
+      for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate);
+      return created as unknown as FileOutStream;
+    }),
+  ]);
+  await new Promise(setImmediate);
+  await streams.closeAll();
+  assert.deepEqual([closing.closed, created.closed], [true, true]);
+  await requests;
+  await assert.rejects(streams.create(assert.fail), { status: "UNAVAILABLE" });
+});
 
 test("requests that overtake a write wait for it", async () => {
   const { streams, id, out, body, first } = stalled();

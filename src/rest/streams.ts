@@ -51,6 +51,10 @@ export class OpenStreams {
   readonly #nowMs: () => number;
   /** By number; the longest unused is first. */
   readonly #open = new Map<number, Open>();
+  /** Files that have not cleaned up yet, also those whose stream has ended. */
+  readonly #outs = new Set<FileOutStream>();
+  readonly #creations = new Set<Promise<number>>();
+  #isClosed = false;
   #last: number;
 
   constructor(nowMs: () => number, random: Random) {
@@ -63,7 +67,16 @@ export class OpenStreams {
     return this.#add({ in: file, state: "new", usedMs: this.#nowMs() });
   }
 
+  /** Adds the writer of a new file. @throws RockpoolError UNAVAILABLE after `closeAll` */
+  async create(createFile: () => Promise<FileOutStream>): Promise<number> {
+    if (this.#isClosed) throw new RockpoolError("UNAVAILABLE", "The proxy is stopping");
+    const creation = createFile().then((out) => this.addWriter(out));
+    this.#creations.add(creation);
+    return creation.finally(() => this.#creations.delete(creation));
+  }
+
   addWriter(out: FileOutStream): number {
+    this.#outs.add(out.once("close", () => this.#outs.delete(out)));
     out.on("error", () => undefined); // the next request on it hears of it
     return this.#add({ out, turn: Promise.resolve(), usedMs: this.#nowMs() });
   }
@@ -165,8 +178,9 @@ export class OpenStreams {
 
   /** Gives up all files that are being written. Their client is needed until this resolves. */
   async closeAll(): Promise<void> {
-    const outs = [...this.#open.values()].flatMap((open) => ("out" in open ? [open.out] : []));
+    this.#isClosed = true;
+    const giveUp = () => Promise.all([...this.#outs].map((out) => closed(out.destroy())));
+    await Promise.all([giveUp(), Promise.allSettled(this.#creations).then(giveUp)]);
     this.#open.clear();
-    await Promise.all(outs.map((out) => closed(out.destroy())));
   }
 }
