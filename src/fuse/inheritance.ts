@@ -3,6 +3,7 @@
  * @module
  */
 import type { FileStatus } from "../client/file_status.ts";
+import type { Attributes } from "../client/file_system.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { keptXattr } from "./object_attributes.ts";
 import type { Upload } from "./upload.ts";
@@ -12,7 +13,7 @@ export function copyRules({ ttlMs, ttlAction, replicationMin, replicationMax }: 
   return { ttlMs, ttlAction, replicationMin, replicationMax };
 }
 
-/** The new version belongs to whom the old one belonged, if this user may give it away. */
+/** The new version gets the group of the old one, and its owner if this user may give it away. */
 export async function inherit(upload: Upload, old: FileStatus): Promise<void> {
   const { files, path } = upload;
   const { acl, isPinned, mode, ttlMs, ttlAction } = old;
@@ -29,9 +30,18 @@ export async function inherit(upload: Upload, old: FileStatus): Promise<void> {
     });
   if (acl.length > 0) await files.setAcl(path, { action: "MODIFY", entries: acl });
   if (old.owner === now.owner && old.group === now.group) return;
+  if (await tryToGive(upload, { owner: old.owner, group: old.group })) return;
+  // Only the superuser may name an owner, even the present one. An owner may change the group.
+  if (old.group !== now.group) await tryToGive(upload, { group: old.group });
+}
+
+/** Changes owner or group. @returns false when this user may not */
+async function tryToGive({ files, path }: Upload, to: Attributes): Promise<boolean> {
   try {
-    await files.setAttribute(path, { owner: old.owner, group: old.group });
+    await files.setAttribute(path, to);
+    return true;
   } catch (error) {
     if (!isRockpoolError(error, "PERMISSION_DENIED")) throw error;
+    return false;
   }
 }

@@ -95,6 +95,16 @@ describe("read-only files of a user in a mount", { skip: reasonNotToMount() }, (
     assert.deepEqual([now.mode, now.owner], [mode, owner]);
   });
 
+  for (const owner of ["nobody", "daemon"])
+    test(`a new version keeps the group of a file of ${owner}`, async () => {
+      const name = `of-${owner}`;
+      await mounted.files.writeFile(`/own/${name}`, "a\n");
+      await mounted.files.setAttribute(`/own/${name}`, { owner, group: "daemon", mode: 0o666 });
+      await shell(`echo b >>${name}; sync ${name}`);
+      const now = await mounted.files.getStatus(`/own/${name}`);
+      assert.deepEqual([now.group, await text(`/own/${name}`)], ["daemon", "a\nb\n"]);
+    });
+
   test("they appear again after others have removed them", async () => {
     await appendAfter("removed", (path) => mounted.files.delete(path));
   });
