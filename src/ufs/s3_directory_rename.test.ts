@@ -47,6 +47,14 @@ test("an object that cannot be copied ends the rename, and nothing stays at the 
   assert.deepEqual(s3.texts, MOVED);
 });
 
+test("a rename that would make a key too long for S3 is refused, also where a store takes it", async () => {
+  s3.put(`from/${"n".repeat(1019)}`, "long");
+  const before = s3.texts;
+  const store = new S3UnderFileSystem("/", s3.options);
+  await assert.rejects(store.rename("/from", "/further"), /up to 1024 bytes, and it has 1027/);
+  assert.deepEqual(s3.texts, before);
+});
+
 test("a rename goes on when some originals are removed and others must stay", async () => {
   for (const removeMany of [null, s3.removeVersions]) {
     begin();

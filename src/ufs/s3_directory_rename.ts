@@ -17,7 +17,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { forEachOf } from "./attempts.ts";
 import type { ObjectBucket, S3Object } from "./s3_client.ts";
-import { exists, folderOf, IN_THE_WAY, nameOf, prefixOf } from "./s3_keys.ts";
+import { exists, folderOf, IN_THE_WAY, nameOf, prefixOf, requireFitting } from "./s3_keys.ts";
 import { isAfter, type ListedKey, OrderedKeys } from "./s3_listing.ts";
 import { MOVES_MAX, type S3Mover } from "./s3_move.ts";
 import type { S3Remover } from "./s3_remover.ts";
@@ -298,6 +298,8 @@ export class S3DirectoryRename {
 
   async #copy({ object, mayHaveCopy }: Source): Promise<void> {
     const to = this.#newKeyOf(object.key);
+    // Some stores take longer keys, which could not be read here afterwards.
+    if (Buffer.byteLength(to) > Buffer.byteLength(object.key)) requireFitting(to, this.#bucket.uri);
     if (await this.#isHidden(object)) return;
     // XML cannot hold most control characters, and not all stores encode them.
     if (object.key.includes("\ufffd") && (await this.#bucket.head(object.key)) === null)

@@ -4,6 +4,9 @@
  */
 import { RockpoolError } from "../common/errors.ts";
 
+/** Limit of S3. */
+const KEY_BYTES_MAX = 1024;
+
 /** Why an object at a new name stops a change. */
 export const IN_THE_WAY = "is not to be replaced";
 
@@ -27,6 +30,17 @@ export function folderOf(key: string): string {
 
 export function isWithin(outer: string, inner: string): boolean {
   return outer === "" || inner === outer || inner.startsWith(`${outer}/`);
+}
+
+/** @throws RockpoolError INVALID_ARGUMENT when a key is too long */
+export function requireFitting(key: string, bucketUri: string): void {
+  const keyBytes = Buffer.byteLength(key);
+  if (keyBytes > KEY_BYTES_MAX)
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      `/${key} in ${bucketUri} is invalid: S3 takes paths of up to ${KEY_BYTES_MAX} bytes, and it has ${keyBytes}`,
+      "Use shorter names",
+    );
 }
 
 export function exists(path: string, what: string): RockpoolError {

@@ -22,7 +22,15 @@ import {
 } from "./s3_client.ts";
 import { S3Copier } from "./s3_copy.ts";
 import { S3DirectoryRename } from "./s3_directory_rename.ts";
-import { exists, IN_THE_WAY, isWithin, keyOf, nameOf, prefixOf } from "./s3_keys.ts";
+import {
+  exists,
+  IN_THE_WAY,
+  isWithin,
+  keyOf,
+  nameOf,
+  prefixOf,
+  requireFitting,
+} from "./s3_keys.ts";
 import { findUnknownBelow, removeKnownBelow, versionOf } from "./s3_known.ts";
 import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
 import { hasSameEtag, S3Mover } from "./s3_move.ts";
@@ -60,8 +68,6 @@ export type OtherStore = { readonly type: string; readonly bucket: ObjectBucket 
 
 /** Default mode, as in Alluxio. */
 const MODE = 0o700;
-/** Limit of S3. */
-const KEY_BYTES_MAX = 1024;
 /** Comes last in the order of keys. */
 const LAST_CHARACTER = "\u{10fffd}";
 
@@ -110,13 +116,8 @@ export class S3UnderFileSystem implements UnderFileSystem {
         "Use a path below the root of the mount",
       );
     // Checked here, since S3 would answer HEAD only with "400", without a reason.
-    const keyBytes = Buffer.byteLength(key);
-    if (keyBytes <= KEY_BYTES_MAX) return key;
-    throw new RockpoolError(
-      "INVALID_ARGUMENT",
-      `${path} in ${this.#bucket.uri} is invalid: S3 takes paths of up to ${KEY_BYTES_MAX} bytes, and it has ${keyBytes}`,
-      "Use shorter names",
-    );
+    requireFitting(key, this.#bucket.uri);
+    return key;
   }
 
   #fileStatus(key: string, object: S3ListedObject): UfsStatus {
