@@ -9,6 +9,7 @@ import { allAclEntries } from "../common/acl.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import { childOf, nameOf, type Path, parentOf, parsePath } from "../common/path.ts";
+import { WRITE } from "./access.ts";
 import type { Attributes, Statistics } from "./answer.ts";
 import { setDespiteMode } from "./despite_mode.ts";
 import { answering, FuseError, fuseErrorOf } from "./errno.ts";
@@ -67,7 +68,7 @@ export class Tree {
 
   async #update(node: Node, change: AttributeChange, caller: Caller): Promise<void> {
     const status = await this.#view.statusOf(node, caller);
-    const update = await this.#updateOf(node, change, status);
+    const update = await this.#updateOf(node, change, status, caller);
     if (Object.keys(update).length === 0) return;
     await this.#change(caller, (files) => {
       const set = (one: AttributeUpdate) => this.#view.places.setAttribute(node, files, one);
@@ -91,11 +92,16 @@ export class Tree {
     node: Node,
     { mode, uid, gid, accessed, modified }: AttributeChange,
     status: FileStatus,
+    caller: Caller,
   ): Promise<AttributeUpdate> {
     const { users, groups } = this.#view.accounts;
     const owner = uid === undefined ? status.owner : await users.nameOf(uid);
     const group = gid === undefined ? status.group : await groups.nameOf(gid);
     const setsTimes = accessed !== undefined || modified !== undefined;
+    // A draft keeps the times, so the masters do not see who sets them.
+    const isUnchecked = setsTimes && node.isBeingWritten && caller.uid !== 0;
+    if (isUnchecked && (await users.nameOf(caller.uid)) !== status.owner)
+      await this.access(node, WRITE, caller);
     const xattr = setsTimes ? this.#setTimes(node, status, accessed, modified) : null;
     return {
       ...(mode === undefined || (mode & 0o777) === status.mode ? {} : { mode: mode & 0o777 }),

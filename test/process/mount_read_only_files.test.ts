@@ -36,6 +36,14 @@ describe("read-only files of a user in a mount", { skip: reasonNotToMount() }, (
     assert.equal((await mounted.files.getStatus("/own/theirs")).mode, 0o444);
   });
 
+  test("others do not set the times of a file that is being written", async () => {
+    const file = await mounted.open(at("/own/open"), "w");
+    await file.write("text");
+    await assert.rejects(shell("touch -c -d @1000 open"), /Permission denied/);
+    await file.close();
+    assert.notEqual((await stat(at("/own/open"))).mtimeMs, 1_000_000);
+  });
+
   /** The user has a file open, which becomes read-only. Others act, and the user appends. */
   async function appendAfter(name: string, deed: (path: string) => Promise<void>) {
     const script = `umask 222; exec 3>>${name}; echo a >&3; echo opened; read go; echo b >&3`;
