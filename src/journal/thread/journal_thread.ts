@@ -427,9 +427,11 @@ export class JournalCore {
     await running?.session.wal.abandon();
   }
 
-  /** Stops at once, as a crash would: nothing more is written or sent. */
+  /** Stops at once, as a crash would: nothing is written or sent after this resolves. */
   async abandon(): Promise<void> {
     await this.#stop();
+    // A dead process removes no checkpoint that its successor has just listed.
+    await this.#settled?.keeper.finish();
   }
 
   async #stop(): Promise<void> {
