@@ -8,7 +8,7 @@ import { visible } from "../common/visible.ts";
 
 const WARN_EVERY_MS = 60_000;
 
-/** Of the whole process, as its warnings are. */
+/** The time of the last warning, which all clients of the process share. */
 let warnedMs = Number.NEGATIVE_INFINITY;
 
 export function warnOfFewerCopies(path: string, count: number, wantedCount: number): void {

@@ -30,23 +30,22 @@ export class MissingNames {
     this.#validMs = validMs;
   }
 
-  /** Looks a name up, unless it was missing a moment ago. @returns null when it is missing */
+  /** Looks a name up, unless it was missing a moment ago. @throws FuseError ENOENT */
   async find<T>(
     { node, uid }: Pick<FuseRequest, "node" | "uid">,
     name: string,
     lookUp: () => Promise<T>,
-  ): Promise<T | null> {
+  ): Promise<T> {
     // An answer that `after` overtakes goes into a map that is no longer used.
     const known = this.#askedMs;
     const key = `${node}/${uid}/${name}`;
     const nowMs = performance.now();
-    if (nowMs - (known.get(key) ?? -Infinity) < this.#validMs) return null;
+    if (nowMs - (known.get(key) ?? -Infinity) < this.#validMs) throw new FuseError("ENOENT");
     try {
       return await lookUp();
     } catch (error) {
-      if (!(error instanceof FuseError) || error.code !== "ENOENT") throw error;
-      known.set(key, nowMs);
-      return null;
+      if (error instanceof FuseError && error.code === "ENOENT") known.set(key, nowMs);
+      throw error;
     }
   }
 

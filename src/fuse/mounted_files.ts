@@ -207,13 +207,9 @@ export class MountedFiles {
     }
   }
 
-  async #lookup(parent: Node, name: string, request: FuseRequest): Promise<Answer> {
+  #lookup(parent: Node, name: string, request: FuseRequest): Promise<Answer> {
     const look = async () => this.#entry(request, await this.#view.lookup(parent, name, request));
-    const found = await this.#missing.find(request, name, () =>
-      this.#files.moves.finding(parent, look),
-    );
-    if (found === null) throw new FuseError("ENOENT");
-    return found;
+    return this.#missing.find(request, name, () => this.#files.moves.finding(parent, look));
   }
 
   /** The kernel must not keep the times of a draft: its commit brings those of the masters. */

@@ -130,7 +130,7 @@ function allChanges(command: Command, view: NamespaceView): readonly EdgeChange[
       return command.ended
         .filter(({ id }) => view.pathOf(id) === null)
         .map(({ path }) =>
-          // What has the name now may have taken it before this command, or after it.
+          // Another inode may have taken the name before this command, or after it.
           targetOf(view.walk(path)) === null
             ? change("deleted", path)
             : change("missed", parentOf(path)),

@@ -151,14 +151,15 @@ export function pathOfUfs(mounts: MountTable, ufsPath: string): Path | null {
   }
 }
 
-function inodeAt(editor: NamespaceEditor, ufsPath: string): Inode | null {
-  const path = pathOfUfs(editor.mounts(), ufsPath);
-  return path === null ? null : targetOf(editor.view.walk(path));
+/** The inode at a location in an under store; null when there is none. */
+export function inodeAt(view: NamespaceView, mounts: MountTable, ufsPath: string): Inode | null {
+  const path = pathOfUfs(mounts, ufsPath);
+  return path === null ? null : targetOf(view.walk(path));
 }
 
 function notMade(context: ChangeContext, ufsPath: string): void {
   const { editor } = context;
-  const directory = inodeAt(editor, ufsPath);
+  const directory = inodeAt(editor.view, editor.mounts(), ufsPath);
   // A directory with children may have some of them in the store.
   if (directory?.kind === "directory" && directory.isInUfs && directory.childCount === 0)
     editor.put({ ...directory, isInUfs: false, persistence: "NOT_PERSISTED" });
@@ -174,7 +175,7 @@ function showAgain(context: ChangeContext, ufsPath: string): void {
 
 /** Lists the directories again that have taken the name of a tree which the store has kept. */
 function showCovered(editor: NamespaceEditor, ufsPath: string): void {
-  const top = inodeAt(editor, ufsPath);
+  const top = inodeAt(editor.view, editor.mounts(), ufsPath);
   if (top?.kind !== "directory") return;
   const directories = [top.id];
   let left = COVERING_MAX;
@@ -331,7 +332,7 @@ export function settleRefusals(
 function askAgain(context: ChangeContext, action: IntentAction, timeMs: number): readonly number[] {
   const { editor } = context;
   if (action.kind === "makeDirectory") {
-    const directory = inodeAt(editor, action.ufsPath);
+    const directory = inodeAt(editor.view, editor.mounts(), action.ufsPath);
     const chain = directory === null ? null : editor.view.chainOf(directory.id);
     // The directory was marked as missing in the store, perhaps with some of its parents; create
     // all of them.

@@ -6,9 +6,8 @@ import { isRockpoolError } from "../../common/errors.ts";
 import { isFileId } from "../../common/ids.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { MasterState } from "../commands/state_machine.ts";
-import { isStillWanted, pathOfUfs } from "../commands/take_back.ts";
+import { inodeAt, isStillWanted } from "../commands/take_back.ts";
 import { type IntentRow, isMove } from "../model/inode.ts";
-import { targetOf } from "../model/inode_tree.ts";
 import { describe } from "./intent_answers.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import { findNewer } from "./store_removals.ts";
@@ -123,9 +122,8 @@ export class StoreChanges {
       (await findNewer(this.#ufs(ufsPath), pathWithinStore(ufsPath), madeMs, arrivedMs)) !== null;
     if (!isMove(action))
       return action.kind === "remove" && action.isRecursive && hasNewer(action.ufsPath, madeMs);
-    // What the store has at the old name may belong to another inode by now.
-    const path = pathOfUfs(view.mounts(), action.fromUfsPath);
-    if (path !== null && targetOf(view.walk(path))?.isInUfs === true) return true;
+    // The store's entry at the old name may belong to another inode by now.
+    if (inodeAt(view, view.mounts(), action.fromUfsPath)?.isInUfs === true) return true;
     return !isFileId(action.inodeId) && hasNewer(action.fromUfsPath, null);
   }
 
