@@ -19,6 +19,8 @@ import { isAskedToEnd } from "./signals.ts";
 const READERS = 4;
 /** The request was interrupted before it could be taken, or the call was. */
 const AGAIN = new Set(["ENOENT", "EINTR", "EAGAIN"]);
+/** The mount has ended: before a read, or while that was taking a request. */
+const ENDED = new Set(["ENODEV", "ECONNABORTED"]);
 /** The program no longer waits for the answer, or the folder is no longer mounted. */
 const NOBODY_WAITS = new Set(["ENOENT", "ENODEV"]);
 
@@ -108,7 +110,7 @@ export class FuseDevice {
 
   #leave(error: Error): void {
     this.#readers -= 1;
-    if (codeOf(error) !== "ENODEV") this.#ended.reject(error);
+    if (!ENDED.has(codeOf(error))) this.#ended.reject(error);
     if (this.#readers === 0) close(this.#descriptor, () => this.#ended.resolve());
   }
 

@@ -72,6 +72,7 @@ describe("a mount that is stopped", { skip: reasonNotToMount() }, () => {
     await cluster.until("the mount gives files up", () => mounted.log().includes("writeLost"));
     for (const writer of writers) await assert.rejects(writer.close());
     await cluster.until("the process has ended", () => !existsSync(`/proc/${pid}`));
+    assert.doesNotMatch(mounted.log(), /FATAL/);
     for (const type of WRITE_TYPES) {
       const left: Record<string, string | number> = {};
       for await (const { name, path } of files.listStatus(`/${type}`)) {
