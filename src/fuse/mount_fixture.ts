@@ -73,5 +73,5 @@ export async function mountFake({
     return handle;
   };
   const tree = new Tree(view, files);
-  return { cluster, clients, files, tree, view, spool, unfinished, lost, open };
+  return { cluster, clients, files, tree, view, spool, notes, unfinished, lost, open };
 }

@@ -46,6 +46,8 @@ export class MountedFiles {
   readonly #xattrs: Xattrs;
   readonly #missing: MissingNames;
   readonly #onEvent: (event: MountEvent) => void;
+  /** Closes that are under way, for which no program waits. */
+  readonly #releases = new Set<Promise<void>>();
   #isClosed = false;
 
   constructor(
@@ -110,7 +112,7 @@ export class MountedFiles {
         await this.#files.sync(operation.handle);
         return done(unique);
       case "release":
-        await this.#files.release(operation.handle);
+        await this.#release(operation.handle);
         return done(unique);
       case "readDirectory":
         return { header: await this.#directories.read(unique, operation, request) };
@@ -128,6 +130,12 @@ export class MountedFiles {
       default:
         return this.#answerAbout(this.#view.nodes.get(request.node), request);
     }
+  }
+
+  #release(handle: number): Promise<void> {
+    const release = this.#files.release(handle).finally(() => this.#releases.delete(release));
+    this.#releases.add(release);
+    return release;
   }
 
   /** Requests about a node by itself. */
@@ -229,9 +237,10 @@ export class MountedFiles {
   }
 
   /** Refuses further requests, and ends all opens; see `OpenFiles.close`. */
-  close(options: { readonly areClosed: boolean }): Promise<void> {
+  async close(options: { readonly areClosed: boolean }): Promise<void> {
     this.#isClosed = true;
-    return this.#files.close(options);
+    await this.#files.close(options);
+    await Promise.allSettled(this.#releases); // `answer` reports their errors
   }
 }
 
