@@ -25,10 +25,6 @@ function parentOf(path: string): string | null {
   return at <= 0 ? "/" : path.slice(0, at);
 }
 
-function isAtOrBelow(path: string, directory: string): boolean {
-  return path === directory || path.startsWith(directory === "/" ? "/" : `${directory}/`);
-}
-
 /** @returns a function that takes the watch out again */
 function enter(index: Map<string, Set<Watch>>, path: string, watch: Watch): () => void {
   const those = index.get(path) ?? new Set();
@@ -78,10 +74,11 @@ export class Watches {
 
   /** Tells the watches that unnamed changes below a directory may concern. */
   #publishMissed(directory: string): void {
-    for (const [path, those] of this.#byPath)
-      for (const watch of those)
-        if (isAtOrBelow(path, directory) || (watch.isRecursive && isAtOrBelow(directory, path)))
-          watch.tell({ kind: "missed", path });
+    const tell = (watch: Watch) => watch.tell({ kind: "missed", path: watch.path });
+    for (let at: string | null = directory; at !== null; at = parentOf(at))
+      for (const watch of this.#byPath.get(at) ?? [])
+        if (at === directory || watch.isRecursive) tell(watch);
+    for (const watch of this.#below.get(directory) ?? []) tell(watch);
   }
 
   #tellOf(changed: string, event: EdgeEvent, reach: Reach, told: Set<Watch>): void {
