@@ -13,6 +13,7 @@ import type { Timer, World } from "../world/ports.ts";
 import type { Elector } from "./elector.ts";
 
 const STATUS_MS = 100;
+const PROGRESS_MS = 10_000;
 
 /** The error for attempts to add or remove a member. */
 export function noMembers(): RockpoolError {
@@ -38,6 +39,8 @@ export class RoleReporter {
   #softState: SoftState = { role: "follower", term: 0, leader: null };
   #timer: Timer | null = null;
   #isEnded = false;
+  /** Where a chosen master that does not lead yet was when it began, or last told so. */
+  #progress: { readonly index: LogIndex; readonly atMs: number } | null = null;
 
   constructor(options: StandingOptions, lastIndex: () => LogIndex) {
     this.#options = options;
@@ -53,8 +56,23 @@ export class RoleReporter {
     this.#timer = this.#options.world.timers.after(STATUS_MS, () => {
       if (this.#isEnded) return;
       this.#tell();
+      this.#tellProgress();
       this.begin();
     });
+  }
+
+  /** No master serves while the chosen one reads the log, which may take minutes. */
+  #tellProgress(): void {
+    const { world, post } = this.#options;
+    const now = { index: this.#lastIndex(), atMs: world.clock.monotonicMs() };
+    const before = this.#progress ?? now;
+    const isDue = now.atMs - before.atMs >= PROGRESS_MS && now.index > before.index;
+    if (this.#softState.role !== "candidate") this.#progress = null;
+    else if (!isDue) this.#progress = before;
+    else {
+      this.#progress = now;
+      post({ kind: "event", event: { kind: "catchingUp", index: now.index } });
+    }
   }
 
   end(): void {

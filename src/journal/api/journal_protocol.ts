@@ -449,6 +449,8 @@ export type JournalEvent =
       readonly epoch: Term;
       readonly tookMs: number;
     }
+  /** This master is chosen, and has read the log as far as `index`. */
+  | { readonly kind: "catchingUp"; readonly index: LogIndex }
   /** This master leads, from `index` on. */
   | {
       readonly kind: "fenced";
