@@ -4,6 +4,7 @@
  */
 import type { FileStatus } from "../client/file_status.ts";
 import type { Attributes } from "../client/file_system.ts";
+import { allAclEntries } from "../common/acl.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { keptXattr } from "./object_attributes.ts";
 import type { Upload } from "./upload.ts";
@@ -28,7 +29,9 @@ export async function inherit(upload: Upload, old: FileStatus): Promise<void> {
       ...(hasOtherTtl ? { ttlMs, ttlAction } : {}),
       ...{ mode, xattr },
     });
-  if (acl.length > 0) await files.setAcl(path, { action: "MODIFY", entries: acl });
+  // The new version has got the default list of its directory, which the old one may lack.
+  if (acl.length > 0 || now.acl.length > 0)
+    await files.setAcl(path, { action: "REPLACE", entries: allAclEntries(old) });
   if (old.owner === now.owner && old.group === now.group) return;
   if (await tryToGive(upload, { owner: old.owner, group: old.group })) return;
   // Only the superuser may name an owner, even the present one. An owner may change the group.

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { stat } from "node:fs/promises";
+import { appendFile, stat } from "node:fs/promises";
 import { before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { useMount } from "./mounted_cluster.ts";
@@ -111,6 +111,24 @@ describe("read-only files of a user in a mount", { skip: reasonNotToMount() }, (
       await shell(`echo b >>${name}; sync ${name}`);
       const now = await mounted.files.getStatus(`/own/${name}`);
       assert.deepEqual([now.group, await text(`/own/${name}`)], ["daemon", "a\nb\n"]);
+    });
+
+  for (const acl of [
+    [],
+    [{ type: "NAMED_USER", subject: "bin", bits: 4, isDefault: false }],
+  ] as const)
+    test(`a new version with ${acl.length} names in its ACL gets none of its directory`, async () => {
+      const directory = `/acl-${acl.length}`;
+      const path = `${directory}/f`;
+      const { files } = mounted;
+      await files.writeFile(path, "a\n", { mode: 0o640 });
+      if (acl.length > 0) await files.setAcl(path, { action: "MODIFY", entries: acl });
+      const entry = { type: "NAMED_USER", subject: "nobody", bits: 7, isDefault: true } as const;
+      await files.setAcl(directory, { action: "MODIFY", entries: [entry] });
+      const before = await files.getStatus(path);
+      await appendFile(at(path), "b\n");
+      const now = await files.getStatus(path);
+      assert.deepEqual([now.mode, now.acl, await text(path)], [0o640, before.acl, "a\nb\n"]);
     });
 
   test("they appear again after others have removed them", async () => {
