@@ -28,7 +28,7 @@ const plain = (hex: string) => hex.replaceAll(" ", "");
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex");
 
 test("answers have the layout of the kernel's protocol", () => {
-  const entry = { node: 9, attributes: FILE, validMs: 1500 };
+  const entry = { node: 9, attributes: FILE, validMs: 1500, attributesValidMs: 1500 };
   const cases = [
     [statusAnswer(3, 2), "10000000 feffffff 0300000000000000"],
     [headerOf(3, 5), "15000000 00000000 0300000000000000"],

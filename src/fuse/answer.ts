@@ -44,8 +44,10 @@ export type Attributes = {
 export type Entry = {
   readonly node: number;
   readonly attributes: Attributes;
-  /** For how long the kernel may use name and attributes without asking. */
+  /** For how long the kernel may use the name without asking. */
   readonly validMs: number;
+  /** The same for the attributes. */
+  readonly attributesValidMs: number;
 };
 
 export type Statistics = {
@@ -121,14 +123,13 @@ function writeAttributes(into: Buffer, at: number, attributes: Attributes): void
 }
 
 /** Node, generation, and two times of validity, each with its nanoseconds; then attributes. */
-function writeEntry(into: Buffer, at: number, { node, attributes, validMs }: Entry): void {
-  const seconds = Math.floor(validMs / 1000);
-  const nanoseconds = Math.floor((validMs % 1000) * 1e6);
+function writeEntry(into: Buffer, at: number, entry: Entry): void {
+  const { node, attributes, validMs, attributesValidMs } = entry;
   writeU64(into, node, at);
-  writeU64(into, seconds, at + 16);
-  writeU64(into, seconds, at + 24);
-  into.writeUInt32LE(nanoseconds, at + 32);
-  into.writeUInt32LE(nanoseconds, at + 36);
+  writeU64(into, Math.floor(validMs / 1000), at + 16);
+  writeU64(into, Math.floor(attributesValidMs / 1000), at + 24);
+  into.writeUInt32LE(Math.floor((validMs % 1000) * 1e6), at + 32);
+  into.writeUInt32LE(Math.floor((attributesValidMs % 1000) * 1e6), at + 36);
   writeAttributes(into, at + 40, attributes);
 }
 

@@ -180,7 +180,7 @@ export class Directories {
     const node = this.#view.nodeAt(directory, name, status, askedAt);
     if (node.draft === null) this.#view.learn(node, status, caller, askedAt, toldMs);
     const attributes = await this.#view.attributesOf(node, status);
-    const entry = { node: node.id, attributes, validMs: this.#view.validMsOf(node) };
+    const entry = { node: node.id, attributes, ...this.#view.validityOf(node) };
     const isAdded = answer.add({ name, inode: node.inode, type, next }, entry);
     node.namedMs = nowMs;
     // The kernel counts only what it was told.

@@ -220,10 +220,9 @@ export class MountedFiles {
     return this.#missing.find(request, name, () => this.#files.moves.finding(parent, look));
   }
 
-  /** The kernel must not keep the times of a draft: its commit brings those of the masters. */
   #attributes({ unique }: FuseRequest, node: Node, attributes: Attributes): Answer {
-    const validMs = node.isBeingWritten ? 0 : this.#view.validMsOf(node);
-    return { header: attributesAnswer(unique, attributes, validMs) };
+    const { attributesValidMs } = this.#view.validityOf(node);
+    return { header: attributesAnswer(unique, attributes, attributesValidMs) };
   }
 
   async #entry(request: FuseRequest, node: Node): Promise<Answer> {

@@ -173,6 +173,12 @@ export class View {
     return Math.max(0, this.validMs - ageMs);
   }
 
+  /** The same for name and attributes. The commit of a draft brings the times of the masters. */
+  validityOf(node: Node): Pick<Entry, "validMs" | "attributesValidMs"> {
+    const validMs = this.validMsOf(node);
+    return { validMs, attributesValidMs: node.isBeingWritten ? 0 : validMs };
+  }
+
   /** The node that a name leads to now. @throws FuseError ENOENT */
   async lookup(parent: Node, name: string, caller: Caller): Promise<Node> {
     const path = this.childPath(parent, name);
@@ -316,6 +322,6 @@ export class View {
     const attributes = await this.attributesOf(node, status);
     node.lookups += 1;
     node.namedMs = performance.now();
-    return { node: node.id, attributes, validMs: this.validMsOf(node) };
+    return { node: node.id, attributes, ...this.validityOf(node) };
   }
 }

@@ -3,7 +3,7 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { chmod, stat, utimes, writeFile } from "node:fs/promises";
+import { chmod, readdir, stat, utimes, writeFile } from "node:fs/promises";
 import { describe, test } from "node:test";
 import { useMount } from "./mounted_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
@@ -51,6 +51,18 @@ describe("attributes that the kernel keeps for long", { skip: reasonNotToMount()
       const file = await open(at(path), "w");
       await file.write("new");
       await (call === "utimes" ? file.utimes(5, 5) : file.stat());
+      await file.close();
+      const { modifiedMs } = await mounted.files.getStatus(path);
+      assert.equal(Math.round((await stat(at(path))).ctimeMs), modifiedMs);
+    });
+
+  for (const call of ["sync", "readdir"] as const)
+    test(`a new file shows the masters' time of change, also after ${call}`, async () => {
+      const path = `/${call}/f`;
+      await mounted.files.createDirectory(`/${call}`);
+      const file = await open(at(path), "w");
+      if (call === "readdir") await file.write("new");
+      await (call === "sync" ? file.sync() : readdir(at(`/${call}`)));
       await file.close();
       const { modifiedMs } = await mounted.files.getStatus(path);
       assert.equal(Math.round((await stat(at(path))).ctimeMs), modifiedMs);
