@@ -6,6 +6,7 @@ import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem, SeenPath } from "../client/file_system.ts";
 import type { Attributes as AttributeUpdate } from "../client/master_client.ts";
 import { allAclEntries } from "../common/acl.ts";
+import { isCrossMount } from "../common/cross_mount_error.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import { childOf, nameOf, type Path, parentOf, parsePath } from "../common/path.ts";
@@ -344,19 +345,19 @@ export class Tree {
     const move = async () => {
       const from = this.#view.childPath(parent, name);
       const to = this.#view.childPath(toParent, toName);
-      // Between two under stores nothing can be renamed. Programs copy then.
-      await answering(
-        this.#view.clients.use(user, (files) =>
+      try {
+        await this.#view.clients.use(user, (files) =>
           this.#view.staleReads.guard(replaced, to, (ifUnchanged) =>
             files.rename(from, to, { isOverwrite, ifUnchanged }),
           ),
-        ),
-        { INVALID_ARGUMENT: "EXDEV" },
-      ).catch((error: unknown) => {
-        if (node.isDirectory && error instanceof FuseError && error.code === "EXDEV")
-          this.#view.copiedTrees.note(node, caller);
-        throw error;
-      });
+        );
+      } catch (error) {
+        // After EXDEV programs copy, and remove the original. A copy under a name that the store
+        // refuses would only be in the cache.
+        if (!isCrossMount(error)) throw fuseErrorOf(error);
+        if (node.isDirectory) this.#view.copiedTrees.note(node, caller);
+        throw new FuseError("EXDEV", error);
+      }
       if (node.isDirectory) nodes.moveHidden(from, to);
     };
     const target = { into: nodes.pathOf(toParent), replaced };

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { chown, mkdir, rename, rmdir, stat, unlink } from "node:fs/promises";
+import { chown, mkdir, readdir, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { allAclEntries } from "../../src/common/acl.ts";
@@ -54,6 +54,19 @@ describe("names of a mount that others have taken", { skip: reasonNotToMount() }
       await assert.rejects(rename(at("/mine"), at(path)), path);
       assert.equal(await text(path), "theirs");
     }
+  });
+
+  test("programs are not told to copy a file to a name that its store refuses", async () => {
+    // The cluster takes the new path, but the store's own folder makes it too long.
+    const store = join(mounted.cluster.dir, ...Array(15).fill("s".repeat(250)));
+    await mkdir(store, { recursive: true });
+    await mounted.files.mount("/deep", store);
+    const directory = `/deep/${"d".repeat(3900 - store.length)}`;
+    await mounted.files.writeFile(`${directory}/f`, "stored", { writeType: "CACHE_THROUGH" });
+    const refused = at(`${directory}/${"n".repeat(250)}`);
+    // After EXDEV, mv would copy the file, and remove the stored one.
+    await assert.rejects(rename(at(`${directory}/f`), refused), { code: "EINVAL" });
+    assert.deepEqual(await readdir(at(directory)), ["f"]);
   });
 
   test("an empty directory stays when no other can take its place", async () => {

@@ -3,6 +3,7 @@
  * commands/context.ts for what a check and a change may do.
  * @module
  */
+import { crossMount } from "../../common/cross_mount_error.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { isWithin, type Path } from "../../common/path.ts";
@@ -68,10 +69,7 @@ export function checkRename(
   context.mounts.checkNoneWithin(path, "rename");
   const { mount } = context.mounts.checkWritable(path);
   if (context.mounts.checkWritable(dstPath).mount.mountId !== mount.mountId)
-    throw invalid(
-      `Renaming ${path} to ${dstPath} is a cross mount operation`,
-      "Copy it, then remove the original",
-    );
+    throw crossMount(path, dstPath);
   checkMayChangeEntries(context, from);
   const replaced = targetOf(to);
   if (replaced !== null && !(isOverwrite && replaced.kind === "file" && source.kind === "file"))
