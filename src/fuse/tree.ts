@@ -102,7 +102,7 @@ export class Tree {
     // A draft keeps the times, so the masters do not see who sets them.
     const isUnchecked = setsTimes && node.isBeingWritten && caller.uid !== 0;
     if (isUnchecked && (await users.nameOf(caller.uid)) !== status.owner)
-      await this.access(node, WRITE, caller);
+      await this.#checkMayWrite(node, caller);
     const xattr = setsTimes ? this.#setTimes(node, status, accessed, modified) : null;
     return {
       ...(mode === undefined || (mode & 0o777) === status.mode ? {} : { mode: mode & 0o777 }),
@@ -110,6 +110,15 @@ export class Tree {
       ...(group === status.group ? {} : { group }),
       ...(xattr === null ? {} : { xattr }),
     };
+  }
+
+  /** Asks for an open file, which others may have moved. @throws FuseError EACCES */
+  #checkMayWrite(node: Node, caller: Caller): Promise<void> {
+    const { places } = this.#view;
+    return this.#view.as(caller, async (files) => {
+      const now = (await places.locate(node, files)) ?? (await places.named(node, files));
+      if (now !== null) await files.getStatus(now.path, { accessBits: WRITE });
+    });
   }
 
   /** Null when the draft keeps the times until its version is stored. */

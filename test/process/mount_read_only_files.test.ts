@@ -44,6 +44,21 @@ describe("read-only files of a user in a mount", { skip: reasonNotToMount() }, (
     assert.notEqual((await stat(at("/own/open"))).mtimeMs, 1_000_000);
   });
 
+  for (const mode of [0o666, 0o644])
+    test(`the mode ${mode.toString(8)} says who sets the times of a moved open file`, async () => {
+      const path = `/own/moved-${mode}`;
+      await mounted.files.writeFile(path, "a", { mode });
+      const file = await mounted.open(at(path), "a");
+      await file.write("b");
+      await mounted.files.rename(path, `${path}-away`);
+      // With "-", touch uses its standard output.
+      const touch = spawn("touch", ["-d", "@1000", "-"], { ...nobody, stdio: ["ignore", file.fd] });
+      const [code] = await once(touch, "exit");
+      await file.close();
+      const { mtimeMs } = await stat(at(`${path}-away`));
+      assert.deepEqual([code, mtimeMs === 1_000_000], mode === 0o666 ? [0, true] : [1, false]);
+    });
+
   /** The user has a file open, which becomes read-only. Others act, and the user appends. */
   async function appendAfter(name: string, deed: (path: string) => Promise<void>) {
     const script = `umask 222; exec 3>>${name}; echo a >&3; echo opened; read go; echo b >&3`;
