@@ -5,8 +5,10 @@
  * to send a body (`Expect: 100-continue`) gets it only when the body is wanted.
  * @module
  */
+
 import { randomBytes } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import { within } from "../client/context.ts";
 import type { UserClients } from "../client/user_clients.ts";
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import { Semaphore } from "../common/semaphore.ts";
@@ -30,6 +32,8 @@ import { XML_HEAD, xmlError } from "./xml.ts";
 const CONNECTIONS_MAX = 1024;
 const HEADERS_TIMEOUT_MS = 10_000;
 const KEEP_ALIVE_MS = 60_000;
+/** How long a stop waits for the requests that it has cut off. */
+const CLEAN_UP_MS = 3000;
 /** How long the rest of a refused body is read, so that its sender sees the reason. */
 const REFUSED_MS = 10_000;
 const DEFAULT_REGION = "us-east-1";
@@ -112,6 +116,7 @@ export class S3Gateway {
   readonly #server: Server;
   readonly #connections: Connections;
   readonly #door: Door | null;
+  readonly #serving = new Set<Promise<void>>();
   readonly #smallObjects = new SmallObjects();
   readonly #knownLocks = new KnownLocks();
   readonly #turns = new Map<string, { readonly lock: Semaphore; users: number }>();
@@ -167,6 +172,8 @@ export class S3Gateway {
       this.#door?.close();
       this.#server.closeAllConnections();
     });
+    // Their clients remove what is half written.
+    await within(Promise.all(this.#serving), CLEAN_UP_MS, "Ending requests").catch(() => undefined);
     await this.#options.clients.close();
   }
 
@@ -185,7 +192,9 @@ export class S3Gateway {
     response.once("close", () => {
       if (!response.writableFinished) aborter.abort(new Error("the client is gone"));
     });
-    void this.#serve(incoming, response, { isAwaited, signal: aborter.signal });
+    const served = this.#serve(incoming, response, { isAwaited, signal: aborter.signal });
+    this.#serving.add(served);
+    void served.finally(() => this.#serving.delete(served));
   }
 
   async #serve(
