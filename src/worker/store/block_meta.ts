@@ -31,6 +31,7 @@ import {
   sideFileBytes,
   unknownChecksums,
 } from "./page_checksums.ts";
+import { PromisedRoom } from "./promised_room.ts";
 
 /** Spare files kept for reuse: about as many as there are writers at a time. */
 const SPARES_MAX = 16;
@@ -95,6 +96,7 @@ async function recoverEach(
 
 export class BlockDirectory {
   readonly root: string;
+  readonly promised: PromisedRoom;
   readonly #disk: Disk;
   readonly #kernels: Kernels;
   readonly #isSynced: boolean;
@@ -115,6 +117,7 @@ export class BlockDirectory {
     readonly isSynced: boolean;
   }) {
     this.root = options.path;
+    this.promised = new PromisedRoom(options.disk);
     this.#disk = options.disk;
     this.#kernels = options.kernels;
     this.#isSynced = options.isSynced;
@@ -360,11 +363,12 @@ export class BlockDirectory {
   }
 
   /**
-   * @throws RockpoolError RESOURCE_EXHAUSTED when the disk has less than that free, even if the
-   * quota allows it
+   * @param path the temp file that needs the room
+   * @throws RockpoolError RESOURCE_EXHAUSTED when the disk has less than that free beside the room
+   * promised to others, even if the quota allows it
    */
-  async requireFree(lengthBytes: number): Promise<void> {
-    const freeBytes = await this.#disk.freeBytes(this.root);
+  async requireFree(lengthBytes: number, path: string): Promise<void> {
+    const freeBytes = await this.promised.leftFor(path, lengthBytes, this.root);
     if (freeBytes >= lengthBytes) return;
     throw new RockpoolError(
       "RESOURCE_EXHAUSTED",

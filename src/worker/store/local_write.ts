@@ -16,7 +16,7 @@ import { copyBegun, type OverflowWriter } from "./overflow_file.ts";
 import type { PageChecksums } from "./page_checksums.ts";
 
 export interface LocalWriterHost extends WriterHost {
-  reservedBytes(): number;
+  readonly reservedBytes: () => number;
 }
 
 export type LocalBlockParts = {
@@ -39,6 +39,7 @@ export class LocalBlock {
 
   constructor(parts: LocalBlockParts) {
     this.#parts = parts;
+    parts.directory.promised.add(parts.path, parts.host.reservedBytes);
   }
 
   get path(): string {
@@ -52,8 +53,8 @@ export class LocalBlock {
   }
 
   /**
-   * Evicts blocks until the disk has the reserved room. Once the client writes, the worker cannot
-   * make room for it, and a client that writes by a memory mapping may crash on a full disk. If no
+   * Evicts blocks until the disk has the reserved room, beside that of other such clients. Once the
+   * client writes, the worker cannot make room for it, and its write fails on a full disk. If no
    * room can be made, the client may go on all the same: it may need less than it reserved.
    * @throws RockpoolError RESOURCE_EXHAUSTED instead, if the block may overflow
    */
@@ -62,7 +63,7 @@ export class LocalBlock {
     // The checksums need room, too, and at the commit the client cannot go on elsewhere.
     const bytes = lengthBytes + (mayOverflow ? SLOT_BYTES : 0);
     try {
-      await host.fit(bytes, () => directory.requireFree(bytes));
+      await host.fit(bytes, () => directory.requireFree(bytes, this.path));
     } catch (error) {
       if (mayOverflow || !isRockpoolError(error, "RESOURCE_EXHAUSTED")) throw error;
     }
@@ -101,6 +102,7 @@ export class LocalBlock {
 
   /** Reads the file once to compute its checksums, and completes the block. @returns its length */
   async commit(): Promise<number> {
+    this.#parts.directory.promised.remove(this.path);
     await this.#closeRest();
     await this.#parts.directory.sealTemp(this.path);
     const checksums = await this.#checksums();
@@ -125,6 +127,7 @@ export class LocalBlock {
 
   async abort(): Promise<void> {
     if (this.#isOver) return;
+    this.#parts.directory.promised.remove(this.path);
     this.#isOver = true;
     try {
       await this.#closeRest();

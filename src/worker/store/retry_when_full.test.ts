@@ -113,6 +113,22 @@ test("createLocal() makes room on the disk before the client gets the path", () 
     await store.close();
   }));
 
+test("createLocal() leaves the room on the disk that other clients have reserved and not written", () =>
+  inFolder(async (folder) => {
+    const disk = diskOf(folder, 6.5 * SLOT_BYTES);
+    const store = await open(folder, disk);
+    await writeMany(store, 5, SLOT_BYTES);
+    const begin = (n: number) =>
+      store.createLocal(id(n), { reserveBytes: SLOT_BYTES, isPinned: false });
+    const written = await begin(6);
+    writeFileSync(written.path, pattern(SLOT_BYTES, 6));
+    const locals = [written, await begin(7), await begin(8)];
+    assert.ok((await disk.freeBytes(folder.path)) >= 2 * SLOT_BYTES);
+    assert.equal(store.blockIds().length, 3, "no more gives way than must");
+    for (const local of locals) await local.abort();
+    await store.close();
+  }));
+
 test("untilItFits() gives up when others always take the freed room", async () => {
   let cleared = 0;
   const full = new RockpoolError("RESOURCE_EXHAUSTED", "full", "");
