@@ -299,12 +299,16 @@ export function newBlock({ editor }: ChangeContext, file: FileInode): Outcome {
 
 export type FileCompletion = { readonly file: FileInode; readonly completion: Completion };
 
-/** @param lastBlock is committed with the file, and ends it */
+/**
+ * @param finish set for `finishFile`, which only Rockpool's clients cause. Its `lastBlock` is
+ * committed with the file, and ends it
+ */
 export function checkCompleteFile(
   context: CheckContext,
   command: CommandOf<"completeFile">,
-  lastBlock: { readonly blockId: BlockId; readonly lengthBytes: number } | null = null,
+  finish: Pick<CommandOf<"finishFile">, "lastBlock"> | null = null,
 ): FileCompletion {
+  const lastBlock = finish?.lastBlock ?? null;
   const { path, ufsLengthBytes } = command;
   const file = checkBeingWritten(context, path);
   const container = containerIdOf(file.id);
@@ -313,7 +317,8 @@ export function checkCompleteFile(
     return blockId === lastBlock?.blockId ? lastBlock.lengthBytes : context.view.blockRow(blockId);
   };
   if (ufsLengthBytes !== null) {
-    const completion = completionInUfs(file, ufsLengthBytes, committed, context.view.rules());
+    const how = { rules: context.view.rules(), isFromStart: finish !== null };
+    const completion = completionInUfs(file, ufsLengthBytes, committed, how);
     if (completion.blockCount > FILE_BLOCKS_MAX)
       throw invalid(
         `File ${path} would have ${completion.blockCount} blocks, more than ${FILE_BLOCKS_MAX}`,

@@ -39,7 +39,7 @@ export function checkFinishFile(
       throw invalid(`Block ${lastBlock.blockId} is not one of ${path}`, "Write the file again");
     checkCommitBlock(context, lastBlock);
   }
-  const done = checkCompleteFile(context, { kind: "completeFile", ...completion }, lastBlock);
+  const done = checkCompleteFile(context, { kind: "completeFile", ...completion }, { lastBlock });
   if (place === null) return { done, move: null };
   const { path: dstPath, isOverwrite } = place;
   return { done, move: checkRename(context, { kind: "rename", path, dstPath, isOverwrite }) };

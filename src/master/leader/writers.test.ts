@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -192,6 +192,20 @@ for (const isRemoved of [false, true])
     // The same connection may write another file there.
     await fileSystem.createFile(first, path, { ...CREATE_FILE, isOverwrite: true });
     await fileSystem.newBlockId(first, path);
+  });
+
+for (const namesId of [true, false])
+  test(`only a writer that names its file keeps a part of it cached: ${namesId}`, async () => {
+    const { fileSystem, blockNamespace } = createMaster(`partly-${namesId}`);
+    const connection = { ...callBy(ROOT_USER), client: { leftMs: null } };
+    const path = at("/f");
+    const { id } = await fileSystem.createFile(connection, path, CREATE_FILE);
+    const call = namesId ? { ...connection, writtenFileId: id } : connection;
+    await blockNamespace.commitBlock(await fileSystem.newBlockId(call, path), 100);
+    await fileSystem.newBlockId(call, path);
+    writeFileSync(join(folder, `partly-${namesId}`, "f"), Buffer.alloc(330));
+    await fileSystem.completeFile(call, path, { ...COMPLETE, ufsLengthBytes: 330 });
+    assert.equal((await fileSystem.getStatus(connection, path, STATUS)).id === id, namesId);
   });
 
 for (const ask of ["newBlockId", "completeFile"] as const)

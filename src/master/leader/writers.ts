@@ -344,6 +344,9 @@ export function byWriter(
 }
 
 type Finish = CommandOf<"finishFile">;
+type Finishing = Pick<Finish, "lastBlock" | "place"> & {
+  readonly isFromStart: boolean | undefined;
+};
 
 /**
  * The command that completes a file, if wanted together with its last block and its name.
@@ -353,9 +356,11 @@ export function completionBy(
   state: Pick<MasterState, "view">,
   call: Call,
   completion: Finish["completion"],
-  { lastBlock = null, place = null }: Partial<Pick<Finish, "lastBlock" | "place">>,
+  { lastBlock, place, isFromStart = false }: Finishing,
 ): Command {
-  if (lastBlock === null && place === null)
+  // A partly cached file keeps its id only by `finishFile`.
+  const keepsPart = isFromStart && completion.ufsLengthBytes !== null && state.view.rules() >= 9;
+  if (lastBlock === null && place === null && !keepsPart)
     return byWriter(state, call, { kind: "completeFile", ...completion });
   const { writtenFileId: fileId } = call;
   if (fileId !== undefined) return { kind: "finishFile", fileId, completion, lastBlock, place };
@@ -421,7 +426,8 @@ export function noticeWriters(
     const moved = options.ufsLengthBytes === null ? writers.movedByWriter(call, path) : null;
     const now = moved?.path ?? path;
     const how = moved?.persists ? { ...options, isAsyncPersist: true, persistWaitMs: 0 } : options;
-    await writers.write(given, now, () => completeFile(call, now, how));
+    const isFromStart = given.writtenFileId !== undefined; // only Rockpool's clients name the id
+    await writers.write(given, now, () => completeFile(call, now, { ...how, isFromStart }));
     writers.noteCompleted(call, path, id);
   };
 }

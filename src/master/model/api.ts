@@ -169,6 +169,8 @@ export type CompleteFileOptions = {
   readonly lastBlock?: { readonly blockId: BlockId; readonly lengthBytes: number };
   /** The path that the file takes in the same step. Needs the call's `writtenFileId`. */
   readonly place?: { readonly path: Path; readonly isOverwrite: boolean };
+  /** The client caches from the first byte on, or not at all. Needs the call's `writtenFileId`. */
+  readonly isFromStart?: boolean;
 };
 
 export type RemoveOptions = {

@@ -248,6 +248,19 @@ test("a CACHE_THROUGH file whose client has left out the first bytes keeps no co
   writer.assertReplays();
 });
 
+for (const rules of [8, 9])
+  test(`rules ${rules}: the first blocks of a file whose caching has ended may be shifted`, () => {
+    const writer = new Writer();
+    writer.replica.run({ kind: "adoptRules", rules });
+    const { id } = writer.file();
+    // Under rules 8 the fixture would refuse a shifted copy that stays.
+    assert.equal(writer.commit(writer.newBlock(), rules === 9 ? 1 : 0, 100), "ok");
+    writer.newBlock();
+    assert.equal(writer.complete({ ufsLengthBytes: 330 }), "ok");
+    assert.deepEqual([writer.copies.size, writer.file().id === id], [9 - rules, rules === 8]);
+    writer.assertReplays();
+  });
+
 test("a late block whose number follows a lost one is refused", () => {
   const writer = new Writer();
   writer.lose();

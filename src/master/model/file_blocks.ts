@@ -102,12 +102,16 @@ export function completionOfCommitted(
  * Completes a file that its client also wrote to the under store. Sequence numbers are valid up to
  * the first block that was not committed with its expected length. After a lost number they are
  * ahead of the content, even when the lengths match.
+ *
+ * Alluxio's client leaves out the bytes for which it got no first number, and begins that block
+ * with later ones. Only blocks that add up to the whole file show that it has not.
+ * @param isFromStart the client is known to cache from the first byte on, or not at all
  */
 export function completionInUfs(
   file: FileInode,
   lengthBytes: number,
   committed: Committed,
-  rules: number,
+  { rules, isFromStart }: { readonly rules: number; readonly isFromStart: boolean },
 ): Completion {
   const blockCount = Math.ceil(lengthBytes / file.blockSizeBytes);
   const known = { lengthBytes, blockCount, lostSequences: [] };
@@ -115,10 +119,8 @@ export function completionInUfs(
   const handedOut = Math.min(file.blockCount, blockCount);
   let sound = 0;
   while (sound < handedOut && committed(sound) === lengthAt(complete, sound)) sound++;
-  // Too few blocks, all whole: Alluxio's client leaves out the bytes for which it got no first
-  // number, and begins that block with later ones.
-  if (rules >= 6 && sound > 0 && sound === handedOut && handedOut < blockCount)
-    return { ...known, keepsId: false };
+  const mayBeShifted = rules >= 9 ? !isFromStart : rules >= 6 && sound === handedOut;
+  if (mayBeShifted && sound > 0 && sound < blockCount) return { ...known, keepsId: false };
   // The first missing number is either lost, or its block arrives late with the right content. For
   // numbers after it, this cannot be known.
   const isFirstMissing = sound < handedOut && committed(sound) === null;

@@ -400,7 +400,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
   async completeFile(
     call: Call,
     path: Path,
-    { persistWaitMs = 0, lastBlock, place, ...options }: CompleteFileOptions,
+    { persistWaitMs = 0, lastBlock, place, isFromStart, ...options }: CompleteFileOptions,
   ): Promise<void> {
     // Only this many characters are compared with the store's fingerprint.
     const contentHash = options.contentHash.slice(0, LINE_MAX);
@@ -408,7 +408,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const waits = options.isAsyncPersist && persistWaitMs > 0 && view.rules() >= 1;
     const isAsyncPersist = options.isAsyncPersist && persistWaitMs >= 0 && !waits;
     const completion = { path, ...options, isAsyncPersist, contentHash };
-    const others = { lastBlock: lastBlock ?? null, place: place ?? null };
+    const others = { lastBlock: lastBlock ?? null, place: place ?? null, isFromStart };
     const commandFor = (seen: string) =>
       completionBy(this.#state, call, { ...completion, contentHash: seen }, others);
     let command = commandFor(contentHash);
