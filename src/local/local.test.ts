@@ -275,8 +275,23 @@ test("a start fails at once when the other masters refuse the process", () => {
     (error: unknown) =>
       error instanceof RockpoolError &&
       /keep master 2 out[\s\S]*refusedByPeer address=a:1/.test(error.message) &&
-      /^Format it and start it again/.test(error.remedy),
+      /restored from a backup, format only that one\. Otherwise format master 2/.test(error.remedy),
   );
+});
+
+test("a start goes on when one master refuses the process, and another one leads it", () => {
+  const log = join(folder, "let-in.log");
+  const start = (role: string) => {
+    writeFileSync(log, `x WARN  journal refusedByPeer address=a:1 reason=wiped\n${role}\n`);
+    requireNotKeptOut(log, 0, "master 2");
+  };
+  start("x INFO  journal roleChanged role=follower term=2 leaderAddress=b:1");
+  start('{"message":"roleChanged","role":"follower","leaderAddress":"b:1"}');
+  for (const alone of [
+    "x INFO  journal roleChanged role=preCandidate term=2 leaderAddress=null",
+    '{"message":"roleChanged","role":"preCandidate","leaderAddress":null}',
+  ])
+    assert.throws(() => start(alone), /keep master 2 out/);
 });
 
 test("reports a folder that cannot be created", async () => {

@@ -36,20 +36,22 @@ export const REFUSAL_AFTER_MS = 2000;
 
 /** Matches the event in the log, in text or JSON format. */
 const REFUSAL = /\brefusedByPeer\b.*\breason"?[=:]"?wiped\b/;
+const KNOWS_LEADER = /\broleChanged\b.*\bleaderAddress"?[=:](?!null\b)/;
 
 /**
  * Detects that a start cannot succeed, because the other masters refuse this one.
  * @throws RockpoolError FAILED_PRECONDITION with the procedure that lets it in
  */
 export function requireNotKeptOut(path: string, fromByte: number, who: string): void {
-  const line = textAfter(path, fromByte)
-    .split("\n")
-    .find((one) => REFUSAL.test(one));
-  if (line === undefined) return;
+  const text = textAfter(path, fromByte);
+  const line = text.split("\n").find((one) => REFUSAL.test(one));
+  // A master that was left out of a restore refuses those that have the right journal.
+  if (line === undefined || KNOWS_LEADER.test(text)) return;
   throw new RockpoolError(
     "FAILED_PRECONDITION",
     `The other masters keep ${who} out: they have known it with another journal, which may have voted.\n  ${line}`,
-    "Format it and start it again, while a majority of the others runs: it then joins them as a new member and fetches everything from them. " +
+    "If a master was left out when the others were formatted or restored from a backup, format only that one. " +
+      `Otherwise format ${who} and start it again, while a majority of the others runs: it then joins them as a new member and fetches everything from them. ` +
       "If it was the only one with the newest data, put its old journal folder back instead",
   );
 }
