@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -12,7 +12,13 @@ import { groupIdOf, joinerIdOf, memberIdOf } from "../api/member_ids.ts";
 import { until } from "../journal_fixture.ts";
 import { nodeFileSystem } from "../log/file_system.ts";
 import { formatJournal, isFormatted } from "../tools/journal_format.ts";
-import { lockFolder, PeerPins, readIdentityFile, settleIdentity } from "./journal_folder.ts";
+import {
+  isFormatUnfinished,
+  lockFolder,
+  PeerPins,
+  readIdentityFile,
+  settleIdentity,
+} from "./journal_folder.ts";
 
 const kernels = openFallbackKernels({ arenaBytes: 64 * 1024 });
 const crc32c = (bytes: Uint8Array, seed?: number) => kernels.crc32c(bytes, seed);
@@ -77,6 +83,17 @@ test("formatJournal() leaves alone what is no journal, and what is open", async 
   unlock();
   await formatJournal(folder, options);
   await assert.rejects(formatJournal(folder, { ...options, address: "c:1" }), refused);
+});
+
+test("formatJournal() takes the top folder of a disk, and leaves its lost+found", async () => {
+  const folder = folderOf("disk");
+  mkdirSync(join(folder, "lost+found"), { recursive: true });
+  writeFileSync(join(folder, "lost+found", "#12"), "found");
+  assert.equal(isFormatUnfinished(readdirSync(folder)), true);
+  await formatJournal(folder, options);
+  await formatJournal(folder, options);
+  assert.equal(isFormatUnfinished(readdirSync(folder)), false);
+  assert.deepEqual(readdirSync(join(folder, "lost+found")), ["#12"]);
 });
 
 test("readIdentityFile() refuses a file with any character changed", async () => {

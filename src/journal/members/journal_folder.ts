@@ -34,6 +34,8 @@ export const IDENTITY_FILE = "journal.json";
 const UNFINISHED_FILE = `${IDENTITY_FILE}.new`;
 const PEERS_FILE = "peers.json";
 const LOCK_FILE = "lock";
+/** A file system has this folder at its top, where a journal on a disk of its own lies. */
+const OF_THE_DISK = "lost+found";
 const MAGIC = "rockpool-journal";
 const FORMAT_VERSION = 2;
 const PEERS_VERSION = 3;
@@ -138,7 +140,7 @@ async function formatLocked(
   fileSystem: JournalFileSystem,
   random: Random,
 ): Promise<void> {
-  const names = fileSystem.listSync(folder);
+  const names = fileSystem.listSync(folder).filter((name) => name !== OF_THE_DISK);
   const strange = names.find((name) => !OURS.test(name));
   if (strange !== undefined)
     throw new RockpoolError(
@@ -170,7 +172,7 @@ async function formatLocked(
 
 /** Whether a format of this folder was interrupted, so that nothing in it counts. */
 export function isFormatUnfinished(names: readonly string[]): boolean {
-  const isEmpty = names.every((name) => name === LOCK_FILE);
+  const isEmpty = names.every((name) => name === LOCK_FILE || name === OF_THE_DISK);
   return isEmpty || (!names.includes(IDENTITY_FILE) && names.includes(UNFINISHED_FILE));
 }
 
