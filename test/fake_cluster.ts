@@ -229,6 +229,7 @@ async function serve(
 
 export class FakeCluster {
   readonly ufs = new Map<string, Buffer>();
+  ufsRoot = "/ufs";
   readonly files = new Map<string, FakeFile>();
   readonly workers: FakeWorker[] = [];
   readonly masterPorts: number[] = [];
@@ -345,7 +346,7 @@ export class FakeCluster {
       fileId: file.id,
       name: path.slice(path.lastIndexOf("/") + 1),
       path,
-      ufsPath: `/ufs${path}`,
+      ufsPath: `${this.ufsRoot}${path}`,
       mountId: this.mountIdOf(path),
       length: file.lengthBytes,
       blockSizeBytes: file.blockSizeBytes,

@@ -13,6 +13,8 @@ const MiB = 1024 * KiB;
 export const NAME_BYTES_MAX = 255;
 export const PATH_BYTES_MAX = 4096;
 export const PATH_DEPTH_MAX = 200;
+/** Limit of S3 for keys. */
+export const OBJECT_KEY_BYTES_MAX = 1024;
 /** Maximum length of a path with properties of its own, because it is the key of a row. */
 export const CONFIGURED_PATH_BYTES_MAX = 1900;
 

@@ -24,6 +24,7 @@ import { usesMount } from "./processes.ts";
 import { OPEN_MODE, TRANSFER_BYTES_MAX } from "./protocol.ts";
 import type { FuseRequest } from "./request.ts";
 import type { Spool } from "./scratch.ts";
+import { checkStorable } from "./storable_names.ts";
 import { Tree } from "./tree.ts";
 import type { View } from "./view.ts";
 import { Xattrs } from "./xattrs.ts";
@@ -142,6 +143,7 @@ export class MountedFiles {
   async #answerAbout(node: Node, request: FuseRequest): Promise<Answer> {
     const { unique, operation } = request;
     const finding = <T>(call: () => Promise<T>) => this.#files.moves.finding(node, call);
+    const checkName = (name: string, into = node) => checkStorable(this.#view, into, name, request);
     switch (operation.kind) {
       case "lookup":
         return this.#lookup(node, operation.name, request);
@@ -156,14 +158,17 @@ export class MountedFiles {
       }
       case "makeDirectory": {
         const { name, mode } = operation;
+        await checkName(name);
         return this.#entry(request, await this.#tree.makeDirectory(node, name, mode, request));
       }
       case "makeFile": {
         const { name, mode } = operation;
+        await checkName(name);
         return this.#entry(request, await this.#tree.makeFile(node, name, mode, request));
       }
       case "makeSymbolicLink": {
         const { name, target } = operation;
+        await checkName(name);
         return this.#entry(request, await this.#tree.makeSymbolicLink(node, name, target, request));
       }
       case "readSymbolicLink": {
@@ -177,6 +182,7 @@ export class MountedFiles {
         await this.#tree.removeDirectory(node, operation.name, request);
         return done(unique);
       case "rename":
+        await checkName(operation.toName, this.#view.nodes.get(operation.toNode));
         await this.#tree.rename(node, operation, request);
         return done(unique);
       case "open": {
@@ -186,6 +192,7 @@ export class MountedFiles {
         return { header: openedAnswer(unique, handle, flags) };
       }
       case "create": {
+        await checkName(operation.name);
         const create = () => this.#files.create(node, operation.name, operation, request);
         const made = await this.#files.moves.opening(node, create);
         const entry = await this.#view.entryOf(made.node, made.status);

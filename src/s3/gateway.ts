@@ -5,7 +5,6 @@
  * to send a body (`Expect: 100-continue`) gets it only when the body is wanted.
  * @module
  */
-
 import { randomBytes } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { within } from "../client/context.ts";

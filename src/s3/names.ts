@@ -5,12 +5,11 @@
  * As in Alluxio, colons in the name of a bucket lead to a directory further down: `a:b` is `/a/b`.
  * @module
  */
-import { NAME_BYTES_MAX, PATH_BYTES_MAX } from "../common/limits.ts";
+import { NAME_BYTES_MAX, OBJECT_KEY_BYTES_MAX, PATH_BYTES_MAX } from "../common/limits.ts";
 import { S3Error } from "./errors.ts";
 
 /** Names of unfinished uploads begin so. S3 does not show them, nor accept them in keys. */
 export const HIDDEN = ".rockpool-s3-";
-const KEY_BYTES_MAX = 1024;
 
 /** Whether S3 accepts the name for a new bucket. */
 export function isBucketName(name: string): boolean {
@@ -34,10 +33,10 @@ export function namesOfKey(key: string): readonly string[] {
   const sizeBytes = Buffer.byteLength(key);
   const names = key.replace(/\/$/, "").split("/");
   const tooLong = names.some((name) => Buffer.byteLength(name) > NAME_BYTES_MAX);
-  if (sizeBytes > KEY_BYTES_MAX || tooLong)
+  if (sizeBytes > OBJECT_KEY_BYTES_MAX || tooLong)
     throw new S3Error("KeyTooLongError", null, {
       Size: sizeBytes,
-      MaxSizeAllowed: tooLong ? NAME_BYTES_MAX : KEY_BYTES_MAX,
+      MaxSizeAllowed: tooLong ? NAME_BYTES_MAX : OBJECT_KEY_BYTES_MAX,
     });
   const refused = (why: string) =>
     new S3Error("InvalidArgument", `The key cannot be a path in a file system: ${why}`, {

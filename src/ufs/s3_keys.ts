@@ -3,9 +3,7 @@
  * @module
  */
 import { RockpoolError } from "../common/errors.ts";
-
-/** Limit of S3. */
-const KEY_BYTES_MAX = 1024;
+import { OBJECT_KEY_BYTES_MAX } from "../common/limits.ts";
 
 /** Why an object at a new name stops a change. */
 export const IN_THE_WAY = "is not to be replaced";
@@ -35,10 +33,10 @@ export function isWithin(outer: string, inner: string): boolean {
 /** @throws RockpoolError INVALID_ARGUMENT when a key is too long */
 export function requireFitting(key: string, bucketUri: string): void {
   const keyBytes = Buffer.byteLength(key);
-  if (keyBytes > KEY_BYTES_MAX)
+  if (keyBytes > OBJECT_KEY_BYTES_MAX)
     throw new RockpoolError(
       "INVALID_ARGUMENT",
-      `/${key} in ${bucketUri} is invalid: S3 takes paths of up to ${KEY_BYTES_MAX} bytes, and it has ${keyBytes}`,
+      `/${key} in ${bucketUri} is invalid: S3 takes paths of up to ${OBJECT_KEY_BYTES_MAX} bytes, and it has ${keyBytes}`,
       "Use shorter names",
     );
 }
