@@ -42,6 +42,24 @@ export async function answerLate({ view, store }: MasterState, id: number): Prom
     throw new RockpoolError("PERMISSION_DENIED", refusal, "Check the under store");
 }
 
+/**
+ * Waits for the intents of one change. After a refusal it waits for the later ones, too: the
+ * namespace shows a rename until the store has refused that itself, not only its new directory.
+ * @throws RockpoolError the first refusal; UNAVAILABLE while an intent is open
+ */
+export async function allAnswered(
+  ids: readonly number[],
+  wait: (id: number) => Promise<void>,
+): Promise<void> {
+  const refusals: unknown[] = [];
+  for (const id of ids)
+    await wait(id).catch((error: unknown) => {
+      if (isRockpoolError(error, "UNAVAILABLE")) throw error;
+      refusals.push(error);
+    });
+  if (refusals.length > 0) throw refusals[0];
+}
+
 export function describe(action: IntentAction): string {
   const { kind } = action;
   const isFile = kind === "removeFile" || kind === "removeVersions";

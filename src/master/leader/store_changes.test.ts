@@ -31,6 +31,22 @@ test("an administrator can retry a refused change that the namespace has kept", 
   assert.deepEqual(storeChanges.list(), []);
 });
 
+test("a rename whose new directory the store refuses fails only once it is taken back", async () => {
+  const { ufs, put, ...fixture } = createMaster();
+  const { fileSystem, state } = fixture;
+  put("f");
+  await list(fixture, "/");
+  await fileSystem.createDirectory(root, at("/d"), CREATE_DIRECTORY);
+  ufs.before = async (call) => {
+    if (call.startsWith("rename")) await new Promise(setImmediate);
+    if (/^(mkdir|rename)/.test(call)) throw new RockpoolError("RESOURCE_EXHAUSTED", call);
+  };
+  const renamed = fileSystem.rename(root, at("/f"), at("/d/f"), { isOverwrite: false });
+  await rejects(renamed, "RESOURCE_EXHAUSTED", /mkdir/);
+  assert.deepEqual(state.view.walk(at("/d/f")).missing, ["f"]);
+  assert.deepEqual(state.view.walk(at("/f")).missing, []);
+});
+
 test("a removal is not retried when others have put files there since", async () => {
   const { ufs, put, root: folder, ...fixture } = createMaster();
   const { fileSystem, storeChanges, world } = fixture;

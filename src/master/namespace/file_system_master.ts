@@ -20,6 +20,7 @@ import { ifUnchanged } from "../commands/if_unchanged.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { blockOfFirstTry, FirstBlocks } from "../leader/first_blocks.ts";
 import { ForgottenIds } from "../leader/forgotten_ids.ts";
+import { allAnswered } from "../leader/intent_answers.ts";
 import { LeaderDuties } from "../leader/leader_duties.ts";
 import type { NamespaceEvent } from "../leader/master_event.ts";
 import { Mounter } from "../leader/mount_checks.ts";
@@ -243,7 +244,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const begunMs = this.#clock.monotonicMs();
     // Only its writer knows the name that such a file had before.
     const when = command.kind === "finishFile" ? "visible" : "journaled";
-    await this.#intents.wait(result.intentIds, when, true, call.held);
+    await allAnswered(result.intentIds, (id) => this.#intents.wait([id], when, true, call.held));
     if (call.times !== undefined) call.times.underStoreMs += this.#clock.monotonicMs() - begunMs;
     return result;
   }
