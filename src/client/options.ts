@@ -147,7 +147,8 @@ export type ListOptions = CallOptions & {
   readonly isRecursive?: boolean;
   /**
    * Begin with the name after this one. The directory is fetched in pages as it is read, also with
-   * "", which begins with the first name.
+   * "", which begins with the first name. After a name, the listing counts as continued: the
+   * sync interval does not compare the directory with its under store again.
    */
   readonly startAfter?: string;
   readonly loadMetadata?: LoadMetadata;

@@ -200,11 +200,17 @@ export const deleteBucketTagging: Handler = async (call) => {
 
 type Page = { readonly entries: readonly Listed[]; readonly isTruncated: boolean };
 
-async function pageOf(call: S3Call, after: string, limit: number): Promise<Page> {
+/** @param isContinued whether it follows another page */
+async function pageOf(
+  call: S3Call,
+  after: string,
+  limit: number,
+  isContinued: boolean,
+): Promise<Page> {
   const { request, objects, bucket } = call;
   const root = bucketPath(bucket);
   const entries: Listed[] = [];
-  const keys = listKeys(objects.tree(root), {
+  const keys = listKeys(objects.tree(root, isContinued), {
     root,
     prefix: parameter(request, "prefix") ?? "",
     delimiter: parameter(request, "delimiter") ?? "",
@@ -278,7 +284,7 @@ export const listObjects: Handler = async (call) => {
   const limit = limitOf("max-keys", parameter(request, "max-keys"), KEYS_MAX);
   const marker = parameter(request, "marker") ?? "";
   const shown = keyText(call);
-  const page = await pageOf(call, marker, limit);
+  const page = await pageOf(call, marker, limit, marker !== "");
   return xmlReply("ListBucketResult", {
     Marker: marker === "" ? null : shown(marker),
     NextMarker: page.isTruncated ? shown(page.entries.at(-1)?.key ?? "") : null,
@@ -294,7 +300,7 @@ export const listObjectsV2: Handler = async (call) => {
   const token = parameter(request, "continuation-token") ?? "";
   const last = keyOfToken(token);
   const after = compareKeys(last, startAfter) > 0 ? last : startAfter;
-  const page = await pageOf(call, after, limit);
+  const page = await pageOf(call, after, limit, token !== "");
   return xmlReply("ListBucketResult", {
     StartAfter: startAfter === "" ? null : shown(startAfter),
     ContinuationToken: token === "" ? null : token,
@@ -313,7 +319,7 @@ export const listVersions: Handler = async (call) => {
   const limit = limitOf("max-keys", parameter(request, "max-keys"), KEYS_MAX);
   const marker = parameter(request, "key-marker") ?? "";
   const shown = keyText(call);
-  const page = await pageOf(call, marker, limit);
+  const page = await pageOf(call, marker, limit, marker !== "");
   return xmlReply("ListVersionsResult", {
     KeyMarker: shown(marker),
     VersionIdMarker: "",

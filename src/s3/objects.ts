@@ -448,10 +448,16 @@ export class Objects {
     }
   }
 
-  /** The tree that listings read. */
-  tree(root: string): Tree {
+  /**
+   * The tree that listings read.
+   * @param isContinued whether an earlier request has begun the listing
+   */
+  tree(root: string, isContinued = false): Tree {
     return {
-      children: (path, startAfter) => this.#children(root, path, { startAfter }),
+      children: (path, startAfter) =>
+        isContinued || startAfter === ""
+          ? this.#children(root, path, { startAfter })
+          : this.#childrenFromWithin(root, path, startAfter),
       knownChildren: (path) => this.#children(root, path, KNOWN),
       child: async (path, name) => {
         try {
@@ -463,6 +469,19 @@ export class Objects {
       },
       isObject: (directory) => !decodeAttributes(directory.xattr).isImplied,
     };
+  }
+
+  /**
+   * The masters apply the sync interval only to a page that begins with the first name, so such a
+   * page is asked for first.
+   */
+  async *#childrenFromWithin(
+    root: string,
+    path: string,
+    startAfter: string,
+  ): AsyncGenerator<readonly FileStatus[]> {
+    for await (const _ of this.#children(root, path, { pageEntries: 1 })) break;
+    yield* this.#children(root, path, { startAfter });
   }
 
   async *#children(
