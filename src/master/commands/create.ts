@@ -317,7 +317,8 @@ export function checkCompleteFile(
     return blockId === lastBlock?.blockId ? lastBlock.lengthBytes : context.view.blockRow(blockId);
   };
   if (ufsLengthBytes !== null) {
-    const how = { rules: context.view.rules(), isFromStart: finish !== null };
+    const lastSequence = lastBlock === null ? null : sequenceOf(lastBlock.blockId);
+    const how = { rules: context.view.rules(), isFromStart: finish !== null, lastSequence };
     const completion = completionInUfs(file, ufsLengthBytes, committed, how);
     if (completion.blockCount > FILE_BLOCKS_MAX)
       throw invalid(

@@ -261,6 +261,32 @@ for (const rules of [8, 9])
     writer.assertReplays();
   });
 
+for (const [rules, isLost, secondBytes, keepsId] of [
+  [9, false, null, true],
+  [9, false, 100, true],
+  [9, false, 40, false],
+  [9, true, null, false],
+  [8, false, null, false],
+] as const)
+  test(`the number of the last block shows that none was lost: ${[rules, isLost, secondBytes]}`, () => {
+    const writer = new Writer();
+    writer.replica.run({ kind: "adoptRules", rules });
+    const { id: fileId } = writer.file();
+    writer.newBlock(); // no worker has room for it
+    if (isLost) writer.lose();
+    const second = writer.newBlock();
+    if (secondBytes !== null) assert.equal(writer.commit(second, 1, secondBytes), "ok");
+    writer.newBlock();
+    const lastBlock = { blockId: writer.newBlock(), lengthBytes: 30 };
+    const completion = { path: F, ufsLengthBytes: 330, isAsyncPersist: false, contentHash: "" };
+    const command = { kind: "finishFile", fileId, completion, lastBlock, place: null } as const;
+    assert.equal(statusOf(writer.replica.run(command)), "ok");
+    writer.settle();
+    assert.equal(writer.file().id === fileId, keepsId);
+    assert.equal(writer.copies.size, secondBytes === 100 ? 1 : 0);
+    writer.assertReplays();
+  });
+
 test("a late block whose number follows a lost one is refused", () => {
   const writer = new Writer();
   writer.lose();

@@ -98,6 +98,15 @@ export function completionOfCommitted(
   return { lengthBytes, blockCount, lostSequences, keepsId: true };
 }
 
+/** What is known about the completion of a file in the under store. */
+type Circumstances = {
+  readonly rules: number;
+  /** The client is known to cache from the first byte on, or not at all. */
+  readonly isFromStart: boolean;
+  /** The number that the client has got for the file's last block, if it says so. */
+  readonly lastSequence: number | null;
+};
+
 /**
  * Completes a file that its client also wrote to the under store. Sequence numbers are valid up to
  * the first block that was not committed with its expected length. After a lost number they are
@@ -105,20 +114,25 @@ export function completionOfCommitted(
  *
  * Alluxio's client leaves out the bytes for which it got no first number, and begins that block
  * with later ones. Only blocks that add up to the whole file show that it has not.
- * @param isFromStart the client is known to cache from the first byte on, or not at all
  */
 export function completionInUfs(
   file: FileInode,
   lengthBytes: number,
   committed: Committed,
-  { rules, isFromStart }: { readonly rules: number; readonly isFromStart: boolean },
+  { rules, isFromStart, lastSequence }: Circumstances,
 ): Completion {
   const blockCount = Math.ceil(lengthBytes / file.blockSizeBytes);
   const known = { lengthBytes, blockCount, lostSequences: [] };
   const complete: FileInode = { ...file, ...known };
   const handedOut = Math.min(file.blockCount, blockCount);
+  // No number was lost if the last one is right, so missing blocks just were not cached.
+  const mayMiss = rules >= 9 && lastSequence === blockCount - 1;
+  const isSound = (sequence: number) => {
+    const blockBytes = committed(sequence);
+    return blockBytes === null ? mayMiss : blockBytes === lengthAt(complete, sequence);
+  };
   let sound = 0;
-  while (sound < handedOut && committed(sound) === lengthAt(complete, sound)) sound++;
+  while (sound < handedOut && isSound(sound)) sound++;
   const mayBeShifted = rules >= 9 ? !isFromStart : rules >= 6 && sound === handedOut;
   if (mayBeShifted && sound > 0 && sound < blockCount) return { ...known, keepsId: false };
   // The first missing number is either lost, or its block arrives late with the right content. For

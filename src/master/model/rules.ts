@@ -16,7 +16,7 @@
  * | 6 | the intent of a rename over a persisted file holds the versions that it may replace; `updateMount` may change the root; a time to live that has ended with FREE leaves that action; a file that is just getting its name in the under store is kept until a rename over it is made; a cached file gets its name back after a refused rename over it, also when the renamed file has moved on; a file in the under store keeps no copies when its client has asked for too few blocks |
  * | 7 | a directory loses the mark that it was listed when a stored child is removed from the cluster alone |
  * | 8 | after a refused rename over a cached file, that file is back also when the renamed one is persisted and cannot move back, or has moved on in the namespace alone; it waits for a later rename to its name; a directory that has taken the name of one whose removal or rename is refused is listed again |
- * | 9 | a file in the under store keeps no copies when only its first blocks were committed, unless `finishFile` completes it |
+ * | 9 | a file in the under store keeps no copies when only its first blocks were committed, unless `finishFile` completes it; it keeps its id and its copies when blocks are missing, but `finishFile` names a last block of the right number |
  *
  * The leader raises the number by an entry of its own, `adoptRules`, once all masters know the new
  * rules (rules_adoption.ts); a new cluster starts with the newest. To change a rule of a release:
