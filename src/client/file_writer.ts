@@ -63,6 +63,8 @@ export class FileWriter {
   #commit: { readonly block: CopiedWrite; readonly done: Promise<void> } | null = null;
   /** False for THROUGH, and after caching has failed for a CACHE_THROUGH file. */
   #isCaching: boolean;
+  /** False once the masters have failed to give the id of a block. */
+  #getsIds = true;
   #lengthBytes = 0;
   /** Bytes that wait for more. */
   #chunk: GrowingChunk | null = null;
@@ -153,6 +155,24 @@ export class FileWriter {
     const chunk = growing.finish((this.#ufs === null ? 0 : 1) + (hasOwnStream ? 1 : 0));
     this.#sentBytes += chunk.lengthBytes;
     await Promise.all([this.#ufs?.write(chunk), this.#cache(() => this.#writeToBlock(chunk))]);
+    if (!this.#isCaching) await this.#numberBlocks();
+  }
+
+  /**
+   * Takes ids also for blocks that go to the under store alone, and notes the last block. Its
+   * number shows the masters that the others are in their places, so that the file keeps its id.
+   */
+  async #numberBlocks(): Promise<void> {
+    if (!this.#finishesAtOnce || this.#sentBytes === 0) return;
+    const { blockSizeBytes } = this.#file;
+    try {
+      while (this.#getsIds && this.#blockCount * blockSizeBytes < this.#sentBytes)
+        await this.#nextCommand();
+    } catch (error) {
+      if (!this.#goesOnAfter(error)) throw error;
+    }
+    const lengthBytes = this.#sentBytes % blockSizeBytes || blockSizeBytes;
+    this.#lastBlock = this.#getsIds ? { id: this.#blockId, lengthBytes } : null;
   }
 
   /**
@@ -208,6 +228,7 @@ export class FileWriter {
 
   async complete(): Promise<void> {
     await Promise.all([this.#closeInUfs(), this.#cache(() => this.#finishBlocks()), this.#change]);
+    if (this.#ufs !== null) await this.#numberBlocks();
     // A file that fills no block has been committed just now.
     if (this.#lengthBytes >= this.#file.blockSizeBytes) await this.requireBlocks();
     // A file that gets its final name now is persisted as if it were renamed.
@@ -317,11 +338,15 @@ export class FileWriter {
     try {
       await act();
     } catch (error) {
-      const canGoWithout = this.#ufs !== null && isRockpoolError(error) && !isQuotaExceeded(error);
-      if (!canGoWithout || this.#cancelled.signal.aborted) throw error;
+      if (!this.#goesOnAfter(error)) throw error;
       this.#isCaching = false;
       this.#cancelBlocks();
     }
+  }
+
+  #goesOnAfter(error: unknown): boolean {
+    const canGoWithout = this.#ufs !== null && isRockpoolError(error) && !isQuotaExceeded(error);
+    return canGoWithout && !this.#cancelled.signal.aborted;
   }
 
   /** Has the next block cached from the bytes for the under store, if it belongs to that worker. */
@@ -353,7 +378,10 @@ export class FileWriter {
       this.#firstBlockId ??
       (await this.#following(() =>
         this.#context.master.newBlockId(this.#file, this.#cancelled.signal),
-      ));
+      ).catch((error: unknown) => {
+        this.#getsIds = false;
+        throw error;
+      }));
     this.#firstBlockId = null;
     this.#blockId = id;
     this.#blockCount += 1;
@@ -394,11 +422,6 @@ export class FileWriter {
 
   /** The masters get the length of the last block with the completion, which saves a commit. */
   async #finishBlocks(): Promise<void> {
-    if (this.#isAlong) {
-      const { blockSizeBytes } = this.#file;
-      const lengthBytes = this.#lengthBytes % blockSizeBytes || blockSizeBytes;
-      this.#lastBlock = { id: this.#blockId, lengthBytes };
-    }
     const block = this.#block;
     await this.#commitBlock(this.#finishesAtOnce);
     await this.#commit?.done;
