@@ -45,19 +45,25 @@ export async function answerLate({ view, store }: MasterState, id: number): Prom
 /**
  * Waits for the intents of one change. After a refusal it waits for the later ones, too: the
  * namespace shows a rename until the store has refused that itself, not only its new directory.
+ * A refused directory does not count if the store has then put something into it.
  * @throws RockpoolError the first refusal; UNAVAILABLE while an intent is open
  */
 export async function allAnswered(
+  { view }: MasterState,
   ids: readonly number[],
   wait: (id: number) => Promise<void>,
 ): Promise<void> {
-  const refusals: unknown[] = [];
+  let refusals: { readonly error: unknown; readonly isOfDirectory: boolean }[] = [];
   for (const id of ids)
-    await wait(id).catch((error: unknown) => {
+    try {
+      await wait(id);
+      refusals = refusals.filter(({ isOfDirectory }) => !isOfDirectory);
+    } catch (error) {
       if (isRockpoolError(error, "UNAVAILABLE")) throw error;
-      refusals.push(error);
-    });
-  if (refusals.length > 0) throw refusals[0];
+      refusals.push({ error, isOfDirectory: view.intent(id)?.action.kind === "makeDirectory" });
+    }
+  const [first] = refusals;
+  if (first !== undefined) throw first.error;
 }
 
 export function describe(action: IntentAction): string {

@@ -174,3 +174,19 @@ for (const isSettledByNext of [false, true])
     await assert.rejects(rename(leader), reason);
     await assert.rejects(rename(leader.takeOver()), reason);
   });
+
+test("a rename succeeds if the store makes it after refusing its new directory", async () => {
+  const { ufs, put, root: folder, ...fixture } = createMaster();
+  const { fileSystem, state } = fixture;
+  put("f");
+  await list(fixture, "/");
+  await fileSystem.createDirectory(root, at("/d"), CREATE_DIRECTORY);
+  ufs.before = (call) => {
+    if (call.startsWith("mkdir")) throw new RockpoolError("RESOURCE_EXHAUSTED", call);
+  };
+  const renamed = fileSystem.rename(root, at("/f"), at("/d/f"), { isOverwrite: false });
+  const failure = await renamed.catch((error: unknown) => error);
+  assert.deepEqual(state.view.walk(at("/d/f")).missing, []);
+  assert.equal(existsSync(join(folder, "d/f")), true);
+  assert.equal(failure, undefined);
+});
