@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
@@ -9,6 +9,7 @@ import type { Call, ListOffset } from "../model/api.ts";
 import {
   ALICE,
   at,
+  CREATE_DIRECTORY,
   CREATE_FILE,
   createMasterFixture,
   NO_CHANGE,
@@ -548,4 +549,13 @@ test("a file that was listed while it was empty is compared when it is opened", 
   master.ufs.calls.length = 0;
   await open();
   assert.deepEqual(master.ufs.calls, []);
+});
+
+test("a directory that others have removed is made again, although it may exist", async () => {
+  const master = createMaster();
+  const options = { ...CREATE_DIRECTORY, allowExists: true, isPersisted: true };
+  await master.fileSystem.createDirectory(now, at("/d"), options);
+  rmSync(join(master.root, "d"), { recursive: true });
+  await master.fileSystem.createDirectory(now, at("/d"), options);
+  assert.equal(existsSync(join(master.root, "d")), true);
 });

@@ -330,6 +330,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       return target?.kind === "directory" && (target.isInUfs || !isPersisted);
     };
     if (!holds()) return false;
+    await this.#loader.ensureLoaded(path, freshnessFor(call));
     await this.#journal.readBarrier();
     checkTraversal(call.principal, this.#state.view.walk(path));
     return holds();
