@@ -76,12 +76,13 @@ export class LazyClient {
       authentication: configuration.get(CommonKeys.authenticationType),
       tls: dialTls(configuration),
       callTimeoutMs: CALL_TIMEOUT_MS,
+      ...this.#options,
       defaults: {
         ...(blockSizeBytes !== undefined && { blockSizeBytes }),
         ...(mayOverflow !== undefined && { mayOverflow }),
         ...(replicationDurable !== undefined && { replicationDurable }),
+        ...this.#options.defaults,
       },
-      ...this.#options,
     });
   }
 }

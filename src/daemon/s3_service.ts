@@ -11,6 +11,7 @@ import type { Configuration } from "../conf/configuration.ts";
 import { requireSafe } from "../conf/property_support.ts";
 import { S3Keys } from "../conf/s3_keys.ts";
 import { serverTls } from "../conf/security_keys.ts";
+import { UserKeys } from "../conf/user_keys.ts";
 import type { OtherPages, S3GatewayEvent } from "../s3/gateway.ts";
 import { type KeyTable, parseKeys } from "../s3/keys.ts";
 import type { DaemonContext } from "./daemon.ts";
@@ -48,8 +49,11 @@ export function clientOf(
   user: string,
   options: Pick<ConnectOptions, "via" | "localBlocks" | "hostName">,
 ): LazyClient {
+  // A longer interval may come from a site file for all hosts, and would beat a path's shorter one.
+  const isAlwaysCompared = configuration.get(UserKeys.metadataSyncInterval) === 0;
   return new LazyClient(configuration, user, {
     ...options,
+    defaults: isAlwaysCompared ? { syncIntervalMs: 0 } : {},
     callTimeoutMs: CALL_TIMEOUT_MS,
     comparesWithStore: false, // the gateway compares when it looks at an object
     writeType: configuration.get(S3Keys.s3WriteType),

@@ -49,7 +49,7 @@ function placeOf(mounts: readonly MountPoint[], location: CanonicalLocation): Pl
 async function isShown(files: Cluster, { mount, path }: Place): Promise<boolean> {
   const top = withoutSlash(mount.path);
   for (let at = path; ; at = dirname(at)) {
-    const status = await orNull(files.getStatus(at, { loadMetadata: "NEVER" }));
+    const status = await orNull(files.getStatus(at, { loadMetadata: "NEVER", syncIntervalMs: -1 }));
     const below = withoutSlash(at).slice(top.length);
     if (status !== null) return withoutSlash(status.ufsPath) === withoutSlash(mount.ufsUri) + below;
     if (below === "") return false;

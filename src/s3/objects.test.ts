@@ -100,7 +100,8 @@ test("a listing fails where the store refuses it, and leaves out what the user m
         throw error;
       },
       getStatus: async (asked: string, options: StatusOptions) => {
-        assert.deepEqual([asked, options], [path, { loadMetadata: "NEVER", accessBits: 4 }]);
+        const unasked = { loadMetadata: "NEVER", syncIntervalMs: -1, accessBits: 4 };
+        assert.deepEqual([asked, options], [path, unasked]);
         if (typeof known !== "boolean") throw known;
         return { isDirectory: known };
       },

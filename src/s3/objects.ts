@@ -512,7 +512,11 @@ export class Objects {
     if (isRockpoolError(error, "NOT_FOUND")) return true;
     try {
       // The masters answer from what they know, without the store.
-      const known = await this.files.getStatus(path, { loadMetadata: "NEVER", accessBits: READ });
+      const known = await this.files.getStatus(path, {
+        loadMetadata: "NEVER",
+        syncIntervalMs: -1,
+        accessBits: READ,
+      });
       return !known.isDirectory;
     } catch (reason) {
       if (isRockpoolError(reason, "PERMISSION_DENIED")) return path !== root;

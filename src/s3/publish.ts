@@ -333,7 +333,7 @@ export async function removeUnseen(files: FileSystem, directory: string): Promis
 export async function removeImplied(files: FileSystem, root: string, path: string): Promise<void> {
   for (let at = parentOf(path); at.length > root.length; at = parentOf(at)) {
     try {
-      const status = await files.getStatus(at, { loadMetadata: "NEVER" });
+      const status = await files.getStatus(at, { loadMetadata: "NEVER", syncIntervalMs: -1 });
       const { id, xattr, lengthBytes } = status;
       if (lengthBytes > 0 || !decodeAttributes(xattr).isImplied) return;
       await files.delete(at, { ifUnchanged: { path: at, id, xattr } });

@@ -22,14 +22,30 @@ const Bucket = "lake";
 
 type Query = Omit<ListObjectsV2CommandInput, "Bucket">;
 
+const keysOf = ({ Contents = [] }: { Contents?: { Key?: string | undefined }[] | undefined }) =>
+  Contents.map(({ Key }) => Key);
+
+const clientOf = (cluster: LocalCluster, proxy: S3Proxy) =>
+  new S3Client({
+    endpoint: proxy.endpoint,
+    region: "us-east-1",
+    forcePathStyle: true,
+    credentials: { accessKeyId: cluster.user, secretAccessKey: proxy.secret },
+  });
+
+/** The folder of the bucket in the under store. */
+async function storeOf({ masters }: LocalCluster): Promise<string> {
+  const files = await FileSystem.connect({ masters });
+  const { ufsPath } = await files.getStatus(`/${Bucket}`).finally(() => files.close());
+  return ufsPath.replace("file://", "");
+}
+
 describe("S3 listings with the sync interval 0", () => {
   let cluster: LocalCluster;
   let proxy: S3Proxy;
   let client: S3Client;
   let store = "";
 
-  const keysOf = ({ Contents = [] }: { Contents?: { Key?: string | undefined }[] | undefined }) =>
-    Contents.map(({ Key }) => Key);
   const page = (query: Query) => client.send(new ListObjectsV2Command({ Bucket, ...query }));
   const putInStore = (directory: string, ...names: string[]) => {
     mkdirSync(join(store, directory), { recursive: true });
@@ -39,16 +55,9 @@ describe("S3 listings with the sync interval 0", () => {
   before(async () => {
     cluster = await LocalCluster.start({ masters: 1, workers: 1 });
     proxy = await S3Proxy.start(cluster);
-    client = new S3Client({
-      endpoint: proxy.endpoint,
-      region: "us-east-1",
-      forcePathStyle: true,
-      credentials: { accessKeyId: cluster.user, secretAccessKey: proxy.secret },
-    });
+    client = clientOf(cluster, proxy);
     await client.send(new CreateBucketCommand({ Bucket }));
-    const files = await FileSystem.connect({ masters: cluster.masters });
-    store = (await files.getStatus(`/${Bucket}`)).ufsPath.replace("file://", "");
-    await files.close();
+    store = await storeOf(cluster);
     const property = "alluxio.user.file.metadata.sync.interval=0";
     const added = await cluster.cli("fsadmin", "pathConf", "add", "--property", property, "/");
     assert.equal(added.exit, 0);
@@ -83,4 +92,21 @@ describe("S3 listings with the sync interval 0", () => {
     const byMarker = new ListObjectsCommand({ Bucket, Prefix: "paged/", Marker: "paged/part-1" });
     assert.deepEqual(keysOf(await client.send(byMarker)), ["paged/part-2"]);
   });
+});
+
+test("the interval 0 of the proxy alone shows what others have written", async (context) => {
+  const cluster = await LocalCluster.start({ masters: 1, workers: 1 });
+  context.after(() => cluster.stop());
+  const proxy = await S3Proxy.start(cluster, "alluxio.user.file.metadata.sync.interval=0");
+  const client = clientOf(cluster, proxy);
+  try {
+    await client.send(new CreateBucketCommand({ Bucket }));
+    const list = async () => keysOf(await client.send(new ListObjectsV2Command({ Bucket })));
+    assert.deepEqual(await list(), []);
+    writeFileSync(join(await storeOf(cluster), "theirs"), "bytes");
+    assert.deepEqual(await list(), ["theirs"]);
+  } finally {
+    client.destroy();
+    await proxy.stop();
+  }
 });
