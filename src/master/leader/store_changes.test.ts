@@ -184,9 +184,12 @@ test("a rename succeeds if the store makes it after refusing its new directory",
   ufs.before = (call) => {
     if (call.startsWith("mkdir")) throw new RockpoolError("RESOURCE_EXHAUSTED", call);
   };
-  const renamed = fileSystem.rename(root, at("/f"), at("/d/f"), { isOverwrite: false });
-  const failure = await renamed.catch((error: unknown) => error);
+  const call = { ...root, operationId: { high: 1n, low: 2n } };
+  const rename = (master: MasterFixture) =>
+    master.fileSystem.rename(call, at("/f"), at("/d/f"), { isOverwrite: false });
+  const failure = await rename(fixture).catch((error: unknown) => error);
   assert.deepEqual(state.view.walk(at("/d/f")).missing, []);
   assert.equal(existsSync(join(folder, "d/f")), true);
   assert.equal(failure, undefined);
+  await rename(fixture.takeOver());
 });
