@@ -5,7 +5,7 @@
  */
 import { dateOf } from "../../common/dated_version.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
+import { type InodeId, isFileId } from "../../common/ids.ts";
 import { unreachable } from "../../common/invariant.ts";
 import { LIST_BATCH } from "../../common/limits.ts";
 import { isFinal } from "../../ufs/store_error.ts";
@@ -120,6 +120,7 @@ export class StoreCalls {
       await this.#moveReplaced(move, inode, attempt);
       return "";
     }
+    if (await this.#hasFileInstead(move)) return "";
     const replacing = await this.#replacing(move, inode, attempt);
     const isDone =
       attempt.mayBeDone && inode?.kind === "file" && (await this.#isMoved(move, inode));
@@ -148,6 +149,16 @@ export class StoreCalls {
     // Others may have written the file since it was loaded: then it must count as changed.
     const isOurs = isKnown || (await this.#isVersion(inode, toUfsPath, moved));
     return isOurs ? moved.fingerprint.slice(0, LINE_MAX) : "";
+  }
+
+  /**
+   * Whether a file of others has the old name of a directory, which the store therefore lacks. A
+   * bucket can have both.
+   */
+  async #hasFileInstead({ inodeId, fromUfsPath }: MoveAction): Promise<boolean> {
+    const store = this.#ufs(fromUfsPath);
+    if (isFileId(inodeId) || OF_OBJECTS.test(store.type)) return false;
+    return (await store.status(pathWithinStore(fromUfsPath)))?.isDirectory === false;
   }
 
   /**

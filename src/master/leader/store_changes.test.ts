@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, utimesSync } from "node:fs";
+import { existsSync, readdirSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
@@ -193,3 +193,24 @@ test("a rename succeeds if the store makes it after refusing its new directory",
   assert.equal(failure, undefined);
   await rename(fixture.takeOver());
 });
+
+for (const change of ["rename", "mkdir"] as const)
+  test(`directories that the store has refused for a ${change} do not move a file of others`, async () => {
+    const { ufs, put, root: folder, ...fixture } = createMaster();
+    const { fileSystem } = fixture;
+    put("f");
+    await list(fixture, "/");
+    await fileSystem.createDirectory(root, at("/d/e/c"), {
+      ...CREATE_DIRECTORY,
+      isRecursive: true,
+    });
+    put("d");
+    const persisted = { ...CREATE_DIRECTORY, isPersisted: true };
+    await assert.rejects(
+      change === "rename"
+        ? fileSystem.rename(root, at("/f"), at("/d/e/f"), { isOverwrite: false })
+        : fileSystem.createDirectory(root, at("/d/e/f"), persisted),
+    );
+    await fileSystem.rename(root, at("/d"), at("/z"), { isOverwrite: false });
+    assert.deepEqual(readdirSync(folder).sort(), ["d", "f"]);
+  });
