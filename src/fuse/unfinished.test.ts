@@ -17,7 +17,7 @@ const ann = (
 async function found(cluster = "c"): Promise<readonly UnfinishedFile[]> {
   const files: UnfinishedFile[] = [];
   await finishOthers(folder, cluster, async (file) => void files.push(file));
-  return files;
+  return files.toSorted((a, b) => Number(a.id - b.id));
 }
 
 test("what a process has not finished is found when it has ended, by its own cluster, once", async () => {
@@ -65,4 +65,18 @@ test("notes of every version are understood", async () => {
     ann(14n, ".i", "/x"),
     { ...ann(15n, ".j", "/d/x"), directoryId: 7n },
   ]);
+});
+
+test("files that may have to return come first, the latest of each mount before its others", async () => {
+  for (const first of [10n, 20n]) {
+    const notes = await UnfinishedFiles.open(folder, "c");
+    notes.begin(ann(first));
+    notes.begin(ann(first + 1n));
+    notes.begin(ann(first + 2n, ".appended", "/log"));
+    notes.begin(ann(first + 1n, ".aside", "/x"));
+    notes.close();
+  }
+  const kinds: bigint[] = [];
+  await finishOthers(folder, "c", async ({ id }) => void kinds.push(id % 10n));
+  assert.deepEqual(kinds, [1n, 2n, 1n, 2n, 0n, 0n]);
 });

@@ -202,7 +202,7 @@ function parseLine(line: string): UnfinishedFile | null {
   }
 }
 
-/** The notes in a file; null when they are not for this process. */
+/** The last note of each file, in their order; null when they are not for this process. */
 function parse(text: string, cluster: string): readonly UnfinishedFile[] | null {
   const [first = "", ...lines] = text.split("\n");
   if (first === "") return []; // the machine stopped before it reached the disk
@@ -212,11 +212,13 @@ function parse(text: string, cluster: string): readonly UnfinishedFile[] | null 
   const isHere = header.boot === own.boot || header.host === own.host;
   if (header.version !== VERSION || header.cluster !== cluster || !isHere) return null;
   const files = lines.map(parseLine).filter((file) => file !== null);
-  return [...new Map(files.map((file) => [file.id, file])).values()];
+  const last = new Map(files.map((file) => [file.id, file]));
+  return files.filter((file) => last.get(file.id) === file);
 }
 
 /**
- * Passes on what mounts of this host that have ended did not finish in a cluster.
+ * Passes on what mounts of this host that have ended did not finish in a cluster. Files that may
+ * have to return come first, from the latest: a program that finds their name free would take it.
  * @param finish what it rejects is passed on again at the next call
  * @throws the first of its errors, after all notes
  */
@@ -226,16 +228,27 @@ export async function finishOthers(
   finish: (file: UnfinishedFile) => Promise<void>,
 ): Promise<void> {
   const names = existsSync(folder) ? readdirSync(folder) : [];
-  const failures: unknown[] = [];
-  for (const name of names.filter((one) => one.endsWith(NOTES))) {
-    const path = join(folder, name.slice(0, -NOTES.length));
-    if (!hasEnded(`${path}${ALIVE}`)) continue;
+  const ended = names
+    .filter((name) => name.endsWith(NOTES))
+    .map((name) => join(folder, name.slice(0, -NOTES.length)))
+    .filter((path) => hasEnded(`${path}${ALIVE}`));
+  const mounts = ended.flatMap((path) => {
     const files = parse(readFileSync(`${path}${NOTES}`, "utf8"), cluster);
-    if (files === null) continue;
-    const before = failures.length;
+    return files === null ? [] : [{ path, files }];
+  });
+  const failures = new Map<string, unknown>();
+  const pass = async (path: string, files: readonly UnfinishedFile[]) => {
     for (const file of files)
-      await finish(file).catch((error: unknown) => void failures.push(error));
-    if (failures.length === before) remove(path);
+      await finish(file).catch((error: unknown) => failures.set(path, failures.get(path) ?? error));
+  };
+  for (const { path, files } of mounts) {
+    const returning = files.filter(({ back }) => back !== null);
+    await pass(path, returning.toReversed());
   }
-  if (failures.length > 0) throw failures[0];
+  for (const { path, files } of mounts) {
+    const others = files.filter(({ back }) => back === null);
+    await pass(path, others);
+    if (!failures.has(path)) remove(path);
+  }
+  if (failures.size > 0) throw [...failures.values()][0];
 }
