@@ -4,6 +4,7 @@
  * the whole file.
  * @module
  */
+import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import type { UserClients } from "../client/user_clients.ts";
 import { isRockpoolError } from "../common/errors.ts";
@@ -32,10 +33,21 @@ async function removeFromStore(files: FileSystem, hiddenPath: string): Promise<v
     await orNull(files.delete(hiddenPath));
 }
 
-async function finish(files: FileSystem, file: UnfinishedFile): Promise<void> {
-  const { id, hidden, back } = file;
+/** Null: it is gone, or this user cannot find it. */
+async function find(files: FileSystem, { id, hidden, back }: UnfinishedFile) {
   const status = await statusById(files, id);
-  if (status === null) return;
+  if (status !== null || hidden === null || back === null) return status;
+  // Only those who may list its directory find a file by its id.
+  const beside = childOf(parentOf(parsePath(back)), hidden);
+  const named = await orNull(files.getStatus(beside)).catch((error: unknown) => {
+    if (isRockpoolError(error, "INVALID_ARGUMENT")) return null; // the path leads through a file
+    throw error;
+  });
+  return named?.id === id ? named : null;
+}
+
+async function finish(files: FileSystem, file: UnfinishedFile, status: FileStatus): Promise<void> {
+  const { id, hidden, back } = file;
   const { path, name, isCompleted } = status;
   // A file that was finished has its own name, or another mount has hidden it since.
   if (isCompleted && name !== hidden) return;
@@ -61,10 +73,18 @@ export async function finishFile(
   ownUser: string,
   file: UnfinishedFile,
 ): Promise<void> {
+  const findAs = (user: string) => clients.use(user, (files) => find(files, file));
+  const finishAs = (user: string, status: FileStatus) =>
+    clients.use(user, (files) => finish(files, file, status));
   try {
-    await clients.use(file.user, (files) => finish(files, file));
+    let status = await findAs(file.user);
+    if (file.user !== ownUser) status ??= await findAs(ownUser);
+    if (status !== null) await finishAs(file.user, status);
   } catch (error) {
-    if (!isRockpoolError(error, "PERMISSION_DENIED")) throw error;
-    await clients.use(ownUser, (files) => finish(files, file));
+    const isUnknown = isRockpoolError(error, "UNAUTHENTICATED");
+    if (!(isUnknown || isRockpoolError(error, "PERMISSION_DENIED"))) throw error;
+    const status = await findAs(ownUser);
+    if (status !== null) await finishAs(ownUser, status);
+    else if (isUnknown) throw error; // a mount with another login may act for the user
   }
 }
