@@ -98,7 +98,6 @@ export function completionOfCommitted(
   return { lengthBytes, blockCount, lostSequences, keepsId: true };
 }
 
-/** What is known about the completion of a file in the under store. */
 type Circumstances = {
   readonly rules: number;
   /** The client is known to cache from the first byte on, or not at all. */
