@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BlockId } from "../../common/ids.ts";
 import { FakeTime } from "../../world/time_fixture.ts";
+import { nodeDisk } from "../store/disk.ts";
 import { LocalBlock, type LocalBlockParts } from "../store/local_write.ts";
+import { PromisedRoom } from "../store/promised_room.ts";
 import { LocalWrites } from "./local_writes.ts";
 
 test("a block with which no stream goes on is given up, also when its disk fails", async () => {
@@ -11,7 +13,8 @@ test("a block with which no stream goes on is given up, also when its disk fails
     discardCount += 1;
     throw new Error("EIO");
   };
-  const block = new LocalBlock({ host: { discard } } as unknown as LocalBlockParts);
+  const directory = { promised: new PromisedRoom(nodeDisk()) };
+  const block = new LocalBlock({ host: { discard }, directory } as unknown as LocalBlockParts);
   const time = new FakeTime();
   const writes = new LocalWrites(time);
   const blockId = 1n as BlockId;
