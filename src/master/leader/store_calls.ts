@@ -152,13 +152,14 @@ export class StoreCalls {
   }
 
   /**
-   * Whether a file of others has the old name of a directory, which the store therefore lacks. A
-   * bucket can have both.
+   * Whether a file of others has the old name of a directory, which the store therefore lacks, and
+   * the new name is free. A bucket can have a file and a directory of one name.
    */
-  async #hasFileInstead({ inodeId, fromUfsPath }: MoveAction): Promise<boolean> {
+  async #hasFileInstead({ inodeId, fromUfsPath, toUfsPath }: MoveAction): Promise<boolean> {
     const store = this.#ufs(fromUfsPath);
     if (isFileId(inodeId) || OF_OBJECTS.test(store.type)) return false;
-    return (await store.status(pathWithinStore(fromUfsPath)))?.isDirectory === false;
+    const isFile = (await store.status(pathWithinStore(fromUfsPath)))?.isDirectory === false;
+    return isFile && (await store.status(pathWithinStore(toUfsPath))) === null;
   }
 
   /**

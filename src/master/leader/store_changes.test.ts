@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, utimesSync } from "node:fs";
+import { existsSync, readdirSync, rmdirSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
@@ -214,3 +214,14 @@ for (const change of ["rename", "mkdir"] as const)
     await fileSystem.rename(root, at("/d"), at("/z"), { isOverwrite: false });
     assert.deepEqual(readdirSync(folder).sort(), ["d", "f"]);
   });
+
+test("a directory that the store lacks does not take the name of one of others", async () => {
+  const { ufs, put, root: folder, ...fixture } = createMaster();
+  const { fileSystem } = fixture;
+  await list(fixture, "/");
+  await fileSystem.createDirectory(root, at("/d"), { ...CREATE_DIRECTORY, isPersisted: true });
+  rmdirSync(join(folder, "d"));
+  for (const name of ["d", "z/theirs"]) put(name);
+  await assert.rejects(fileSystem.rename(root, at("/d"), at("/z"), { isOverwrite: false }));
+  assert.deepEqual(readdirSync(folder).sort(), ["d", "z"]);
+});
