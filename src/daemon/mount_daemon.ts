@@ -168,8 +168,11 @@ class MountDaemon implements Daemon {
       return null;
     };
     const { clusterId } = await this.#clients.use(user, (files) => files.clusterInfo());
-    const finished = finishOthers(folder, clusterId, (file) =>
-      finishFile(this.#clients, user, file),
+    const finished = finishOthers(
+      folder,
+      clusterId,
+      (file) => finishFile(this.#clients, user, file),
+      (file) => finishFile(this.#clients, user, file, { onlyPutsBack: true }),
     ).catch(failed("removing half-written files"));
     await Promise.race([finished, sleep(FINISH_WITHIN_MS, undefined, { ref: false })]);
     if (!isMountReadOnly(configuration))

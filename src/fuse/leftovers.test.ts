@@ -16,3 +16,19 @@ test("a file that a killed mount had set aside returns to its directory, which h
   await finishFile(clients, "root", { ...ids, user: "root", hidden: ".hidden", back: "/d/x" });
   assert.deepEqual([...cluster.files.keys()].sort(), ["/", "/d", "/e", "/e/x"]);
 });
+
+test("a file whose name has a half-written one is not removed early, and returns after it", async () => {
+  const { cluster, clients } = await mountFake();
+  const [half, old] = await clients.use("root", async (files) => {
+    await files.writeFile("/.hidden", "old");
+    const out = await files.createFile("/x");
+    out.on("error", () => undefined);
+    return [out.status, await files.getStatus("/.hidden")];
+  });
+  const setAside = { id: old.id, user: "root", hidden: ".hidden", back: "/x" };
+  await finishFile(clients, "root", setAside, { onlyPutsBack: true });
+  await finishFile(clients, "root", { id: half.id, user: "root", hidden: null, back: null });
+  await finishFile(clients, "root", setAside);
+  assert.deepEqual([...cluster.files.keys()], ["/", "/x"]);
+  assert.equal(cluster.files.get("/x")?.lengthBytes, 3);
+});

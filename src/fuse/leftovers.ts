@@ -46,11 +46,16 @@ async function find(files: FileSystem, { id, hidden, back }: UnfinishedFile) {
   return named?.id === id ? named : null;
 }
 
-async function finish(files: FileSystem, file: UnfinishedFile, status: FileStatus): Promise<void> {
+async function finish(
+  files: FileSystem,
+  file: UnfinishedFile,
+  status: FileStatus,
+  onlyPutsBack: boolean,
+): Promise<void> {
   const { id, hidden, back } = file;
   const { path, name, isCompleted } = status;
   // A file that was finished has its own name, or another mount has hidden it since.
-  if (isCompleted && name !== hidden) return;
+  if (isCompleted ? name !== hidden : onlyPutsBack) return;
   const ifUnchanged = { path, id };
   if (!isCompleted) {
     const known = name === hidden ? back : path;
@@ -64,18 +69,22 @@ async function finish(files: FileSystem, file: UnfinishedFile, status: FileStatu
   const home = await homeOf(files, file);
   if (home !== null && !(await files.exists(home)))
     await files.rename(path, home, { persists: false, ifUnchanged });
-  else await files.delete(path, { ifUnchanged });
+  else if (!onlyPutsBack) await files.delete(path, { ifUnchanged });
 }
 
-/** @param ownUser runs the mount, and may do what a user can no longer do */
+/**
+ * @param ownUser runs the mount, and may do what a user can no longer do
+ * @param onlyPutsBack removes nothing: a half-written file may still have the name
+ */
 export async function finishFile(
   clients: UserClients,
   ownUser: string,
   file: UnfinishedFile,
+  { onlyPutsBack = false } = {},
 ): Promise<void> {
   const findAs = (user: string) => clients.use(user, (files) => find(files, file));
   const finishAs = (user: string, status: FileStatus) =>
-    clients.use(user, (files) => finish(files, file, status));
+    clients.use(user, (files) => finish(files, file, status, onlyPutsBack));
   try {
     let status = await findAs(file.user);
     if (file.user !== ownUser) status ??= await findAs(ownUser);

@@ -76,7 +76,11 @@ test("files that may have to return come first, the latest of each mount before 
     notes.begin(ann(first + 1n, ".aside", "/x"));
     notes.close();
   }
-  const kinds: bigint[] = [];
-  await finishOthers(folder, "c", async ({ id }) => void kinds.push(id % 10n));
-  assert.deepEqual(kinds, [1n, 2n, 1n, 2n, 0n, 0n]);
+  const steps: string[] = [];
+  const note =
+    (step: string) =>
+    async ({ id }: UnfinishedFile) =>
+      void steps.push(step + (id % 10n));
+  await finishOthers(folder, "c", note("end"), note("back"));
+  assert.equal(steps.join(" "), "back1 back2 back1 back2 end0 end2 end1 end0 end2 end1");
 });

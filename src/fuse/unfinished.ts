@@ -217,15 +217,17 @@ function parse(text: string, cluster: string): readonly UnfinishedFile[] | null 
 }
 
 /**
- * Passes on what mounts of this host that have ended did not finish in a cluster. Files that may
- * have to return come first, from the latest: a program that finds their name free would take it.
+ * Passes on what mounts of this host that have ended did not finish in a cluster.
  * @param finish what it rejects is passed on again at the next call
+ * @param putBack first gets the files that may have to return, from the latest: a program that
+ * finds their name free would take it
  * @throws the first of its errors, after all notes
  */
 export async function finishOthers(
   folder: string,
   cluster: string,
   finish: (file: UnfinishedFile) => Promise<void>,
+  putBack: (file: UnfinishedFile) => Promise<void> = async () => {},
 ): Promise<void> {
   const names = existsSync(folder) ? readdirSync(folder) : [];
   const ended = names
@@ -236,19 +238,15 @@ export async function finishOthers(
     const files = parse(readFileSync(`${path}${NOTES}`, "utf8"), cluster);
     return files === null ? [] : [{ path, files }];
   });
-  const failures = new Map<string, unknown>();
-  const pass = async (path: string, files: readonly UnfinishedFile[]) => {
+  const returning = mounts.flatMap(({ files }) => files.filter(({ back }) => back !== null));
+  // `finish` gets the file, too, and reports what fails.
+  for (const file of returning.toReversed()) await putBack(file).catch(() => undefined);
+  const failures: unknown[] = [];
+  for (const { path, files } of mounts) {
+    const before = failures.length;
     for (const file of files)
-      await finish(file).catch((error: unknown) => failures.set(path, failures.get(path) ?? error));
-  };
-  for (const { path, files } of mounts) {
-    const returning = files.filter(({ back }) => back !== null);
-    await pass(path, returning.toReversed());
+      await finish(file).catch((error: unknown) => void failures.push(error));
+    if (failures.length === before) remove(path);
   }
-  for (const { path, files } of mounts) {
-    const others = files.filter(({ back }) => back === null);
-    await pass(path, others);
-    if (!failures.has(path)) remove(path);
-  }
-  if (failures.size > 0) throw [...failures.values()][0];
+  if (failures.length > 0) throw failures[0];
 }
