@@ -1,5 +1,5 @@
 /**
- * What the next mount does with the files of a killed one, in the under store and for other users.
+ * The next mount cleans up after a killed one, in the under store and for other users.
  * @module
  */
 import assert from "node:assert/strict";

@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
-import { PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
+import { PutObjectCommand } from "@aws-sdk/client-s3";
 import { FileSystem } from "../../src/library.ts";
 import { mountTmpfs, NO_TMPFS } from "../../src/world/tmpfs_fixture.ts";
 import { LocalCluster } from "./local_cluster.ts";
@@ -74,13 +74,7 @@ test("the S3 API writes such files, in blocks of the masters' size", async (t) =
     "alluxio.user.file.writetype.default=ASYNC_THROUGH",
   );
   const proxy = await S3Proxy.start(cluster);
-  const credentials = { accessKeyId: cluster.user, secretAccessKey: proxy.secret };
-  const s3 = new S3Client({
-    endpoint: proxy.endpoint,
-    region: "us-east-1",
-    forcePathStyle: true,
-    credentials,
-  });
+  const s3 = proxy.connect();
   try {
     await files.createDirectory("/bucket");
     await s3.send(new PutObjectCommand({ Bucket: "bucket", Key: "large", Body: bytes }));

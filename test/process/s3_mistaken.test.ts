@@ -14,7 +14,7 @@ import {
   GetObjectCommand,
   PutObjectAnnotationCommand,
   PutObjectCommand,
-  S3Client,
+  type S3Client,
   UploadPartCommand,
   UploadPartCopyCommand,
 } from "@aws-sdk/client-s3";
@@ -47,12 +47,7 @@ describe("requests of S3 that are easily mistaken", () => {
   before(async () => {
     cluster = await LocalCluster.start({ masters: 1, workers: 1 });
     proxy = await S3Proxy.start(cluster);
-    client = new S3Client({
-      endpoint: proxy.endpoint,
-      region: "us-east-1",
-      forcePathStyle: true,
-      credentials: { accessKeyId: cluster.user, secretAccessKey: proxy.secret },
-    });
+    client = proxy.connect();
     client.middlewareStack.add(
       (next) => (call) => {
         const { headers = {}, query = {} } = call.request as Additions; // an HTTP request

@@ -8,15 +8,18 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { S3Client, type S3ClientConfig } from "@aws-sdk/client-s3";
 import type { LocalCluster } from "./local_cluster.ts";
 
 export class S3Proxy {
   readonly secret: string;
+  readonly #user: string;
   readonly #child: ChildProcess;
   #log = "";
   #port = 0;
 
-  private constructor(child: ChildProcess, secret: string) {
+  private constructor(child: ChildProcess, user: string, secret: string) {
+    this.#user = user;
     this.#child = child;
     this.secret = secret;
   }
@@ -39,7 +42,7 @@ export class S3Proxy {
       env: { ...process.env, ALLUXIO_HOME: home },
       stdio: ["ignore", "pipe", "inherit"],
     });
-    const proxy = new S3Proxy(child, secret);
+    const proxy = new S3Proxy(child, cluster.user, secret);
     await proxy.#started();
     return proxy;
   }
@@ -60,6 +63,19 @@ export class S3Proxy {
 
   get endpoint(): string {
     return `http://localhost:${this.#port}`;
+  }
+
+  /** A client with the superuser's key, which the caller destroys. */
+  connect(options: S3ClientConfig = {}): S3Client {
+    const credentials = { accessKeyId: this.#user, secretAccessKey: this.secret };
+    const { endpoint } = this;
+    return new S3Client({
+      endpoint,
+      region: "us-east-1",
+      forcePathStyle: true,
+      credentials,
+      ...options,
+    });
   }
 
   /** What it has logged so far. */

@@ -9,12 +9,7 @@ import { connect } from "node:net";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { after, before, describe, test } from "node:test";
-import {
-  CreateBucketCommand,
-  PutObjectCommand,
-  S3Client,
-  type S3ClientConfig,
-} from "@aws-sdk/client-s3";
+import { CreateBucketCommand, PutObjectCommand } from "@aws-sdk/client-s3";
 import { LocalCluster } from "./local_cluster.ts";
 import { S3Proxy } from "./s3_proxy.ts";
 
@@ -29,12 +24,6 @@ describe("an upload to the S3 API that waits to be asked for its body", () => {
   let cluster: LocalCluster;
   let proxy: S3Proxy;
 
-  const clientWith = (more: S3ClientConfig = {}) =>
-    new S3Client({
-      ...{ endpoint: proxy.endpoint, region: "us-east-1", forcePathStyle: true, ...more },
-      credentials: { accessKeyId: cluster.user, secretAccessKey: proxy.secret },
-    });
-
   /** Sends the head of an upload in chunks, as the SDK signs it. */
   async function announce(unsigned = {}) {
     const { hostname, port } = new URL(proxy.endpoint);
@@ -46,14 +35,14 @@ describe("an upload to the S3 API that waits to be asked for its body", () => {
       return { response: { statusCode: 200, headers: {} } };
     };
     const upload = { Bucket: "photos", Key: "a", Body: Readable.from([]), ContentLength: 1000 };
-    await clientWith({ requestHandler: { handle } }).send(new PutObjectCommand(upload));
+    await proxy.connect({ requestHandler: { handle } }).send(new PutObjectCommand(upload));
     return socket;
   }
 
   before(async () => {
     cluster = await LocalCluster.start({ masters: 1, workers: 1 });
     proxy = await S3Proxy.start(cluster);
-    const client = clientWith();
+    const client = proxy.connect();
     await client.send(new CreateBucketCommand({ Bucket: "photos" }));
     client.destroy();
   });

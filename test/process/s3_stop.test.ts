@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
-import { CreateBucketCommand, PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
+import { CreateBucketCommand, PutObjectCommand } from "@aws-sdk/client-s3";
 import { LocalCluster } from "./local_cluster.ts";
 import { S3Proxy } from "./s3_proxy.ts";
 
@@ -16,10 +16,7 @@ test("a proxy that is stopped leaves no half-written object", async (t) => {
   t.after(() => cluster.stop());
   const proxy = await S3Proxy.start(cluster);
   t.after(() => proxy.stop());
-  const client = new S3Client({
-    ...{ endpoint: proxy.endpoint, region: "us-east-1", forcePathStyle: true, maxAttempts: 1 },
-    credentials: { accessKeyId: cluster.user, secretAccessKey: proxy.secret },
-  });
+  const client = proxy.connect({ maxAttempts: 1 });
   t.after(() => client.destroy());
   await client.send(new CreateBucketCommand({ Bucket: "photos" }));
   const body = new PassThrough();

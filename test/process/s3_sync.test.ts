@@ -12,7 +12,7 @@ import {
   ListObjectsCommand,
   ListObjectsV2Command,
   type ListObjectsV2CommandInput,
-  S3Client,
+  type S3Client,
 } from "@aws-sdk/client-s3";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { LocalCluster } from "./local_cluster.ts";
@@ -24,14 +24,6 @@ type Query = Omit<ListObjectsV2CommandInput, "Bucket">;
 
 const keysOf = ({ Contents = [] }: { Contents?: { Key?: string | undefined }[] | undefined }) =>
   Contents.map(({ Key }) => Key);
-
-const clientOf = (cluster: LocalCluster, proxy: S3Proxy) =>
-  new S3Client({
-    endpoint: proxy.endpoint,
-    region: "us-east-1",
-    forcePathStyle: true,
-    credentials: { accessKeyId: cluster.user, secretAccessKey: proxy.secret },
-  });
 
 /** The folder of the bucket in the under store. */
 async function storeOf({ masters }: LocalCluster): Promise<string> {
@@ -55,7 +47,7 @@ describe("S3 listings with the sync interval 0", () => {
   before(async () => {
     cluster = await LocalCluster.start({ masters: 1, workers: 1 });
     proxy = await S3Proxy.start(cluster);
-    client = clientOf(cluster, proxy);
+    client = proxy.connect();
     await client.send(new CreateBucketCommand({ Bucket }));
     store = await storeOf(cluster);
     const property = "alluxio.user.file.metadata.sync.interval=0";
@@ -98,7 +90,7 @@ test("the interval 0 of the proxy alone shows what others have written", async (
   const cluster = await LocalCluster.start({ masters: 1, workers: 1 });
   context.after(() => cluster.stop());
   const proxy = await S3Proxy.start(cluster, "alluxio.user.file.metadata.sync.interval=0");
-  const client = clientOf(cluster, proxy);
+  const client = proxy.connect();
   try {
     await client.send(new CreateBucketCommand({ Bucket }));
     const list = async () => keysOf(await client.send(new ListObjectsV2Command({ Bucket })));
