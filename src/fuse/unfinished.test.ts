@@ -17,7 +17,7 @@ const ann = (
 async function found(cluster = "c"): Promise<readonly UnfinishedFile[]> {
   const files: UnfinishedFile[] = [];
   await finishOthers(folder, cluster, async (file) => void files.push(file));
-  return files.toSorted((a, b) => Number(a.id - b.id));
+  return files;
 }
 
 test("what a process has not finished is found when it has ended, by its own cluster, once", async () => {
@@ -32,7 +32,7 @@ test("what a process has not finished is found when it has ended, by its own clu
   assert.deepEqual(await found("other"), []);
   const failed = finishOthers(folder, "c", () => Promise.reject(new Error("no leader")));
   await assert.rejects(failed, /no leader/);
-  assert.deepEqual(await found(), [ann(1n, ".i"), ann(2n ** 62n, ".h", "/a \n b")]);
+  assert.deepEqual(await found(), [ann(2n ** 62n, ".h", "/a \n b"), ann(1n, ".i")]);
   assert.deepEqual(readdirSync(folder), []);
 });
 
