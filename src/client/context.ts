@@ -171,6 +171,12 @@ export async function within<T>(work: Promise<T>, limitMs: number, what: string)
   }
 }
 
+/** Waits until `work` has settled, or until the time is over. */
+export async function quiet(work: Promise<unknown>, limitMs: number): Promise<void> {
+  const over = work.catch(() => undefined);
+  await within(over, limitMs, "Waiting").catch(() => undefined);
+}
+
 /** Waits a moment for requests that only fill caches. */
 export async function settledSoon(background: ReadonlySet<Promise<unknown>>): Promise<void> {
   try {

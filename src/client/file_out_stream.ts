@@ -10,7 +10,7 @@
 import { addAbortSignal, Writable } from "node:stream";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { parsePath } from "../common/path.ts";
-import { type ClientContext, within } from "./context.ts";
+import { type ClientContext, quiet, within } from "./context.ts";
 import type { FileStatus, WriteType } from "./file_status.ts";
 import { FileWriter, type WriteOptions } from "./file_writer.ts";
 import type { Signal } from "./master_client.ts";
@@ -193,10 +193,4 @@ export class FileOutStream extends Writable {
     }
     return isInUfs || writer.hasNewPlace ? "unknown" : "removed";
   }
-}
-
-/** Waits until `work` has settled, or until the time is over. */
-async function quiet(work: Promise<void>, limitMs: number): Promise<void> {
-  const over = work.catch(() => undefined);
-  await within(over, limitMs, "Waiting").catch(() => undefined);
 }

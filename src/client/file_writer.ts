@@ -21,6 +21,7 @@ import { warnOfFewerCopies } from "./fewer_copies.ts";
 import { type FileStatus, storesInUfs, storesOnWorkers, type WriteType } from "./file_status.ts";
 import type { Signal } from "./master_client.ts";
 import type { CreatedFile, NewPlace, WrittenBlock } from "./master_options.ts";
+import { AS_KNOWN } from "./options.ts";
 import { CHUNK_BYTES } from "./replay_memory.ts";
 import { blockCommand, PlacedWrite, ufsFileCommand } from "./worker_write.ts";
 import { WrittenBlocks } from "./written_blocks.ts";
@@ -313,8 +314,7 @@ export class FileWriter {
 
   /** The file's status; null when it is not at that path. */
   async findAt(path: string, signal: Signal): Promise<FileStatus | null> {
-    const asked = { loadMetadata: "NEVER", syncIntervalMs: -1 } as const;
-    const found = await orNull(this.#context.master.getStatus(path, asked, signal));
+    const found = await orNull(this.#context.master.getStatus(path, AS_KNOWN, signal));
     return found?.id === this.#file.id ? found : null;
   }
 

@@ -92,6 +92,9 @@ export type StatusOptions = CallOptions & {
   readonly syncIntervalMs?: number;
 };
 
+/** The masters answer from what they know, without the under store. */
+export const AS_KNOWN = { loadMetadata: "NEVER", syncIntervalMs: -1 } as const;
+
 export type OpenOptions = Pick<StatusOptions, "signal" | "syncIntervalMs" | "loadMetadata"> & {
   readonly readType?: ReadType;
 };

@@ -5,7 +5,6 @@
  * Programs such as `mv` remove their original when the copy is closed.
  * @module
  */
-
 import { OBJECT_KEY_BYTES_MAX } from "../common/limits.ts";
 import { canonicalLocation } from "../common/store_location.ts";
 import { type ErrnoName, FuseError } from "./errno.ts";

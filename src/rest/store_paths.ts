@@ -6,6 +6,7 @@
 import { dirname } from "node:path/posix";
 import type { MountPoint } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
+import { AS_KNOWN } from "../client/options.ts";
 import { RockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import {
@@ -49,7 +50,7 @@ function placeOf(mounts: readonly MountPoint[], location: CanonicalLocation): Pl
 async function isShown(files: Cluster, { mount, path }: Place): Promise<boolean> {
   const top = withoutSlash(mount.path);
   for (let at = path; ; at = dirname(at)) {
-    const status = await orNull(files.getStatus(at, { loadMetadata: "NEVER", syncIntervalMs: -1 }));
+    const status = await orNull(files.getStatus(at, AS_KNOWN));
     const below = withoutSlash(at).slice(top.length);
     if (status !== null) return withoutSlash(status.ufsPath) === withoutSlash(mount.ufsUri) + below;
     if (below === "") return false;

@@ -7,7 +7,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { within } from "../client/context.ts";
+import { quiet } from "../client/context.ts";
 import type { UserClients } from "../client/user_clients.ts";
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import { Semaphore } from "../common/semaphore.ts";
@@ -172,7 +172,7 @@ export class S3Gateway {
       this.#server.closeAllConnections();
     });
     // Their clients remove what is half written.
-    await within(Promise.all(this.#serving), CLEAN_UP_MS, "Ending requests").catch(() => undefined);
+    await quiet(Promise.all(this.#serving), CLEAN_UP_MS);
     await this.#options.clients.close();
   }
 

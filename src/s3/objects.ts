@@ -9,7 +9,7 @@
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem, SeenPath } from "../client/file_system.ts";
 import type { OpenedFile } from "../client/opened_file.ts";
-import type { ListPagesOptions, StatusOptions } from "../client/options.ts";
+import { AS_KNOWN, type ListPagesOptions, type StatusOptions } from "../client/options.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import {
   ATTRIBUTE,
@@ -55,7 +55,7 @@ type Freshness = Pick<StatusOptions, "loadMetadata">;
  */
 export const COMPARED: Freshness = { loadMetadata: "ALWAYS" };
 /** A listing that does not ask the under store, and is seldom read beyond its first entry. */
-const KNOWN: ListPagesOptions = { loadMetadata: "NEVER", syncIntervalMs: -1, pageEntries: 4 };
+const KNOWN: ListPagesOptions = { ...AS_KNOWN, pageEntries: 4 };
 
 export type StoredObject = Version & {
   readonly key: string;
@@ -511,12 +511,7 @@ export class Objects {
     if (!isMissing(error) && (!isRefused || path === root)) return false;
     if (isRockpoolError(error, "NOT_FOUND")) return true;
     try {
-      // The masters answer from what they know, without the store.
-      const known = await this.files.getStatus(path, {
-        loadMetadata: "NEVER",
-        syncIntervalMs: -1,
-        accessBits: READ,
-      });
+      const known = await this.files.getStatus(path, { ...AS_KNOWN, accessBits: READ });
       return !known.isDirectory;
     } catch (reason) {
       if (isRockpoolError(reason, "PERMISSION_DENIED")) return path !== root;

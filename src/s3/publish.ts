@@ -15,6 +15,7 @@ import { closed } from "../client/closed.ts";
 import type { FileOutStream } from "../client/file_out_stream.ts";
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem, SeenPath } from "../client/file_system.ts";
+import { AS_KNOWN } from "../client/options.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { ATTRIBUTE, decodeAttributes, encodeAttributes, type Xattr } from "./attributes.ts";
 import { preconditionFailed } from "./conditions.ts";
@@ -333,7 +334,7 @@ export async function removeUnseen(files: FileSystem, directory: string): Promis
 export async function removeImplied(files: FileSystem, root: string, path: string): Promise<void> {
   for (let at = parentOf(path); at.length > root.length; at = parentOf(at)) {
     try {
-      const status = await files.getStatus(at, { loadMetadata: "NEVER", syncIntervalMs: -1 });
+      const status = await files.getStatus(at, AS_KNOWN);
       const { id, xattr, lengthBytes } = status;
       if (lengthBytes > 0 || !decodeAttributes(xattr).isImplied) return;
       await files.delete(at, { ifUnchanged: { path: at, id, xattr } });

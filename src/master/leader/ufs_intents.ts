@@ -188,8 +188,13 @@ export class UfsIntents {
     this.#changed();
   }
 
+  /** Waits for intents in turn, until the first one that fails; see `waitFor`. */
+  async wait(ids: readonly number[]): Promise<void> {
+    for (const id of ids) await this.waitFor(id, "journaled");
+  }
+
   /**
-   * Waits until these intents are done.
+   * Waits until an intent is done.
    * @param isPatient whether to wait on while an intent does not keep failing and its store
    * answers: a large directory of objects takes many minutes to rename, and Alluxio's clients
    * repeat a call for two
@@ -197,16 +202,7 @@ export class UfsIntents {
    * @throws RockpoolError the refusal of the under store; UNAVAILABLE when it takes too long; the
    * call may be retried
    */
-  async wait(
-    ids: readonly number[],
-    when: AnsweredWhen = "journaled",
-    isPatient = false,
-    held?: Call["held"],
-  ): Promise<void> {
-    for (const id of ids) await this.#waitFor(id, when, isPatient, held);
-  }
-
-  #waitFor(id: number, when: AnsweredWhen, isPatient: boolean, held: Call["held"]): Promise<void> {
+  waitFor(id: number, when: AnsweredWhen, isPatient = false, held?: Call["held"]): Promise<void> {
     const pending = this.#pending.get(id);
     if (pending?.isVisible === true && when === "visible") return Promise.resolve();
     if (pending === undefined) return answerLate(this.#state, id);

@@ -244,7 +244,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const begunMs = this.#clock.monotonicMs();
     // Only its writer knows the name that such a file had before.
     const when = command.kind === "finishFile" ? "visible" : "journaled";
-    const wait = (id: number) => this.#intents.wait([id], when, true, call.held);
+    const wait = (id: number) => this.#intents.waitFor(id, when, true, call.held);
     await allAnswered(this.#state, result.intentIds, wait);
     if (call.times !== undefined) call.times.underStoreMs += this.#clock.monotonicMs() - begunMs;
     return result;
