@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { blockIdOf, containerIdOf } from "../../common/ids.ts";
 import { MemoryKeyValueStore } from "../../kv/memory_kv.ts";
+import { idsRow } from "../model/cluster_rows.ts";
+import { IDS_KEY } from "../model/row_keys.ts";
 import { at, CREATE_FILE, createMasterFixture, until } from "../namespace/master_fixture.ts";
 import { createMaster, root } from "./ufs_fixture.ts";
 
@@ -50,3 +52,42 @@ test("the first file after an older journal was put back has an id that no file 
   await create(after, "/newer");
   assert.ok(after.state.view.ids().nextContainerId < nextContainerId + 10, "skipped once");
 });
+
+const HOUR_MS = 3_600_000;
+
+/** A master that has stopped, and a way to start others from copies of its rows. */
+async function copiedMaster(isRestored: boolean) {
+  const { fileSystem, state, journal, ufs, world, root: rootUfsUri } = createMaster();
+  await fileSystem.createFile(root, at("/known"), CREATE_FILE);
+  journal.lose();
+  const start = () => {
+    const store = new MemoryKeyValueStore();
+    store.transact((rows) => {
+      const all = { start: Uint8Array.of(0), end: Uint8Array.of(255) };
+      for (const { key, value } of state.store.range(all)) rows.put(key, value);
+      const { nextContainerId } = state.view.ids();
+      const frozen = { nextContainerId, frozenBelow: nextContainerId };
+      if (isRestored) rows.put(IDS_KEY, idsRow.encode(frozen));
+    });
+    return createMasterFixture({ ufs, rootUfsUri, store, world });
+  };
+  return { world, start };
+}
+
+for (const [copy, isRestored, idleMs] of [
+  ["of a cluster that was idle for an hour", false, HOUR_MS],
+  ["of a cluster that was idle for a year", false, 365 * 24 * HOUR_MS],
+  ["made right after a restore", true, 1000],
+] as const)
+  test(`two starts from one copy ${copy} give out different ids`, async () => {
+    const { world, start } = await copiedMaster(isRestored);
+    const ids = new Set<bigint>();
+    for (const waitMs of [idleMs, 1000]) {
+      world.pass(waitMs);
+      const { fileSystem, journal } = start();
+      for (let n = 0; n < 10; n++)
+        ids.add((await fileSystem.createFile(root, at(`/${n}`), CREATE_FILE)).id);
+      journal.lose();
+    }
+    assert.equal(ids.size, 20);
+  });

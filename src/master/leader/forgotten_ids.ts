@@ -3,9 +3,10 @@
  * back, or entries were given up by a repair.
  *
  * Workers still have the blocks of such files. A new file with the same id would get their bytes.
- * So a master that leads for the first time since its start skips as many ids as could have been
- * given out since the last entry of the journal. Later it compares the newest block that workers
- * report with the next id: a higher one was given out before.
+ * So a master that leads for the first time since its start skips ids for the time since the last
+ * entry of the journal. The forgotten entries may begin with such a start, so the number differs
+ * for each time. Later it compares the newest block that workers report with the next id: a higher
+ * one was given out before.
  * @module
  */
 import { messageOf } from "../../common/errors.ts";
@@ -17,13 +18,21 @@ import type { MasterState } from "../commands/state_machine.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 
-/**
- * Skipped beyond the newest block, since workers that are away may have newer ones; and at most at
- * the start, so that ids last for 30,000 starts.
- */
+/** Skipped beyond the newest block, since workers that are away may have newer ones. */
 const GAP = 2 ** 24;
 /** Files and directories that a cluster makes in a millisecond at most. */
 const IDS_PER_MS = 10;
+/** Three days. It bounds what a start takes with a wrong clock. */
+const CIRCLE_MS = 2 ** 28;
+
+/**
+ * The ids that a start skips. Beyond GAP it is one for each millisecond, so that ids last for
+ * 30,000 starts, or for 17 years of silence before them.
+ */
+function skippedAfter(silentMs: number): number {
+  const beyondMs = Math.max(0, silentMs - GAP / IDS_PER_MS);
+  return Math.ceil(Math.min(GAP, silentMs * IDS_PER_MS) + (beyondMs % CIRCLE_MS));
+}
 
 export class ForgottenIds {
   readonly #state: Pick<MasterState, "view">;
@@ -57,12 +66,10 @@ export class ForgottenIds {
     const { view } = this.#state;
     if (view.restoring() !== null || !view.isInitialized() || view.rules() < 1) return;
     const { lastTimeMs } = view.state();
-    const { nextContainerId: next, frozenBelow } = view.ids();
-    // A journal in which others have written since this start is the current one. A restore has
-    // skipped ids itself.
-    if (lastTimeMs >= this.#startedMs || next === frozenBelow) return;
+    // A journal in which others have written since this start is the current one.
+    if (lastTimeMs >= this.#startedMs) return;
     const silentMs = this.#clock.wallMs() - lastTimeMs;
-    const nextContainerId = next + Math.min(GAP, Math.ceil(silentMs * IDS_PER_MS));
+    const nextContainerId = view.ids().nextContainerId + skippedAfter(silentMs);
     if (nextContainerId <= CONTAINER_ID_MAX) void this.#skipTo(nextContainerId);
   }
 
