@@ -43,7 +43,10 @@ export type Leftovers = {
   readonly failures: readonly string[];
 };
 
-/** In each folder of cached blocks, for its lock. The first one has the worker's notes, too. */
+/**
+ * In each folder of cached blocks, for its lock. The first one has the worker's notes, too. Those
+ * of a master are in its metadata folder.
+ */
 export const TEMPORARIES_FOLDER = "unfinished";
 export const NOTES_LOCK = "lock";
 

@@ -100,6 +100,19 @@ describe("backup and restore of a cluster", () => {
     await files.close();
   });
 
+  test("a master that was killed during a backup removes the hidden file when it starts", async () => {
+    const number = await cluster.leader();
+    await stopMasters(cluster);
+    // The note of the last backup still names its hidden file.
+    const notes = join(cluster.journalOf(number), "../metastore/unfinished/paths");
+    const [hidden = ""] = readFileSync(notes, "utf8").split("\0");
+    assert.match(hidden, /\/\.rockpool\.tmp\.\w+\.alluxio-backup-/);
+    writeFileSync(hidden, "half");
+    await cluster.startAll();
+    await cluster.until("it is removed", () => !existsSync(hidden));
+    assert.ok(existsSync(file));
+  });
+
   test("a damaged backup refuses the start, and leaves the fresh journal as it was", async () => {
     await stopMasters(cluster);
     for (const number of [1, 2, 3]) await cluster.wipe(number);

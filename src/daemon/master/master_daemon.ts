@@ -29,6 +29,7 @@ import { UnderStores } from "../stores/under_stores.ts";
 import { groupMapping } from "../users.ts";
 import { ExpiredObjects } from "./expired_objects.ts";
 import { FirstBackup } from "./first_backup.ts";
+import { MasterLeftovers } from "./master_leftovers.ts";
 import { masterReadings } from "./metrics.ts";
 import { isFolderInUse, MountDisks, storeNotes } from "./mount_disks.ts";
 import { MasterObservers } from "./observers.ts";
@@ -105,6 +106,7 @@ class MasterDaemon implements Daemon {
   #checks: Timer | null = null;
   #proof: Timer | null = null;
   #disks: MountDisks | null = null;
+  #leftovers: MasterLeftovers | null = null;
 
   constructor(context: DaemonContext) {
     this.#context = context;
@@ -114,7 +116,12 @@ class MasterDaemon implements Daemon {
     const { configuration, telemetry, world } = this.#context;
     rootUnderStore(configuration);
     const disks = new KnownDisks(join(configuration.get(MasterKeys.metastoreDir), DISKS_FILE));
-    const stores = UnderStores.of(configuration, null, "master", disks);
+    const leftovers = new MasterLeftovers(
+      configuration.get(MasterKeys.metastoreDir),
+      telemetry.logger,
+    );
+    this.#leftovers = leftovers;
+    const stores = UnderStores.of(configuration, leftovers.notes, "master", disks);
     const { place, isFresh, owner } = await journalPlace(this.#context);
     const backup = new FirstBackup(this.#context, stores);
     if (isFresh) await requireSoundBackup(this.#context, backup);
@@ -141,6 +148,7 @@ class MasterDaemon implements Daemon {
       telemetry.logger.log("warn", "main", "metadata is rebuilt from the journal", {
         reason: discardReason,
       });
+    await leftovers.start();
     const user = processUser(configuration);
     const groups = groupMapping(this.#context);
     // If the system does not answer, the root gets a group with the user's name, so that the master
@@ -235,6 +243,7 @@ class MasterDaemon implements Daemon {
     await this.#web?.close();
     this.#parts?.control.close();
     await this.#watch?.close();
+    await this.#leftovers?.notes.close();
     await this.#parts?.store.close();
   }
 }
