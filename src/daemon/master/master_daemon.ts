@@ -6,7 +6,7 @@
  * @module
  */
 import { join } from "node:path";
-import { EXIT } from "../../common/errors.ts";
+import { codeOf, EXIT, isRockpoolError, messageOf } from "../../common/errors.ts";
 import { rootUnderStore, zookeeperServers } from "../../conf/cluster.ts";
 import type { Configuration } from "../../conf/configuration.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
@@ -16,6 +16,7 @@ import { STORE_SCHEMA_VERSION } from "../../master/model/inode.ts";
 import type { RpcServer } from "../../rpc/service.ts";
 import type { Reading } from "../../telemetry/metrics.ts";
 import { KnownDisks } from "../../ufs/known_disks.ts";
+import { TEMPORARIES_FOLDER, TemporaryFiles } from "../../ufs/temporary_files.ts";
 import type { WebServer } from "../../web/server.ts";
 import { makeFolder } from "../../world/folders.ts";
 import type { Timer } from "../../world/ports.ts";
@@ -24,12 +25,12 @@ import { DISKS_FILE } from "../journal/metastore_files.ts";
 import { bindMetastore } from "../journal/metastore_owner.ts";
 import { journalPlace, startJournal } from "../journal/open_journal.ts";
 import { requireOwnPorts } from "../own_ports.ts";
+import { removeLeftovers } from "../stores/leftovers.ts";
 import { StoreSpaces } from "../stores/store_spaces.ts";
 import { UnderStores } from "../stores/under_stores.ts";
 import { groupMapping } from "../users.ts";
 import { ExpiredObjects } from "./expired_objects.ts";
 import { FirstBackup } from "./first_backup.ts";
-import { MasterLeftovers } from "./master_leftovers.ts";
 import { masterReadings } from "./metrics.ts";
 import { isFolderInUse, MountDisks, storeNotes } from "./mount_disks.ts";
 import { MasterObservers } from "./observers.ts";
@@ -106,7 +107,7 @@ class MasterDaemon implements Daemon {
   #checks: Timer | null = null;
   #proof: Timer | null = null;
   #disks: MountDisks | null = null;
-  #leftovers: MasterLeftovers | null = null;
+  #temporaries: TemporaryFiles | null = null;
 
   constructor(context: DaemonContext) {
     this.#context = context;
@@ -115,13 +116,11 @@ class MasterDaemon implements Daemon {
   async start() {
     const { configuration, telemetry, world } = this.#context;
     rootUnderStore(configuration);
-    const disks = new KnownDisks(join(configuration.get(MasterKeys.metastoreDir), DISKS_FILE));
-    const leftovers = new MasterLeftovers(
-      configuration.get(MasterKeys.metastoreDir),
-      telemetry.logger,
-    );
-    this.#leftovers = leftovers;
-    const stores = UnderStores.of(configuration, leftovers.notes, "master", disks);
+    const notesFolder = configuration.get(MasterKeys.metastoreDir);
+    const disks = new KnownDisks(join(notesFolder, DISKS_FILE));
+    const temporaries = new TemporaryFiles(join(notesFolder, TEMPORARIES_FOLDER));
+    this.#temporaries = temporaries;
+    const stores = UnderStores.of(configuration, temporaries, "master", disks);
     const { place, isFresh, owner } = await journalPlace(this.#context);
     const backup = new FirstBackup(this.#context, stores);
     if (isFresh) await requireSoundBackup(this.#context, backup);
@@ -148,7 +147,7 @@ class MasterDaemon implements Daemon {
       telemetry.logger.log("warn", "main", "metadata is rebuilt from the journal", {
         reason: discardReason,
       });
-    await leftovers.start();
+    await this.#openNotes(temporaries);
     const user = processUser(configuration);
     const groups = groupMapping(this.#context);
     // If the system does not answer, the root gets a group with the user's name, so that the master
@@ -229,6 +228,17 @@ class MasterDaemon implements Daemon {
     });
   }
 
+  /** A master also starts where it cannot note its unfinished files, such as a backup. */
+  async #openNotes(temporaries: TemporaryFiles): Promise<void> {
+    try {
+      if (await temporaries.open()) void removeLeftovers(this.#context, "main", temporaries);
+    } catch (error) {
+      if (!isRockpoolError(error) && codeOf(error) === undefined) throw error;
+      const { logger } = this.#context.telemetry;
+      logger.log("warn", "main", "cannot note unfinished files", { error: messageOf(error) });
+    }
+  }
+
   async stop(): Promise<void> {
     this.#checks?.cancel();
     this.#proof?.cancel();
@@ -243,7 +253,7 @@ class MasterDaemon implements Daemon {
     await this.#web?.close();
     this.#parts?.control.close();
     await this.#watch?.close();
-    await this.#leftovers?.notes.close();
+    await this.#temporaries?.close();
     await this.#parts?.store.close();
   }
 }

@@ -48,6 +48,7 @@ import {
 import { DISKS_FILE } from "../journal/metastore_files.ts";
 import { requireOwnPorts } from "../own_ports.ts";
 import { type S3Service, startWorkerS3, workerS3Ports } from "../s3_service.ts";
+import { removeLeftovers } from "../stores/leftovers.ts";
 import { UnderStores } from "../stores/under_stores.ts";
 import { groupMapping } from "../users.ts";
 import { type HolderOf, passwordCheck } from "../web_login.ts";
@@ -228,7 +229,7 @@ class WorkerDaemon implements Daemon {
         `Another worker uses the same folders: ${this.#folders().join(", ")}`,
         `Stop it, or give each worker folders of its own (${TIER_KEYS[0]?.path.key})`,
       );
-    void this.#removeLeftovers(temporaries); // not awaited, since a store may hang
+    void removeLeftovers(this.#context, "worker", temporaries);
     const { rpcPort } = await this.#worker.start();
     await this.#disks.note(this.#folders());
     const { metrics } = telemetry;
@@ -287,16 +288,6 @@ class WorkerDaemon implements Daemon {
     for (const { message, remedy } of failures)
       telemetry.logger.log("warn", "worker", "goes on without a folder", { message, remedy });
     return made;
-  }
-
-  /** Removes temporary files from under stores that an earlier worker left when it was killed. */
-  async #removeLeftovers(temporaries: TemporaryFiles): Promise<void> {
-    const { logger } = this.#context.telemetry;
-    const { removed, failures } = await temporaries.removeLeftovers();
-    if (removed.length > 0)
-      logger.log("info", "worker", "removed unfinished files of the under store", { removed });
-    if (failures.length > 0)
-      logger.log("warn", "worker", "cannot remove unfinished files", { failures });
   }
 
   async stop(): Promise<void> {
