@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
 import { finishFile } from "./leftovers.ts";
 import { mountFake } from "./mount_fixture.ts";
+import { finishOthers, UnfinishedFiles } from "./unfinished.ts";
 
 test("a file that a killed mount had set aside returns to its directory, which has moved", async () => {
   const { cluster, clients } = await mountFake();
@@ -31,4 +35,33 @@ test("a file whose name has a half-written one is not removed early, and returns
   await finishFile(clients, "root", setAside);
   assert.deepEqual([...cluster.files.keys()], ["/", "/x"]);
   assert.equal(cluster.files.get("/x")?.lengthBytes, 3);
+});
+
+test("set-aside files return when another killed mount has half written their names", async (t) => {
+  const { cluster, clients } = await mountFake();
+  const folder = mkdtempSync(join(tmpdir(), "rockpool-leftovers-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  // Each mount is in the way of the other, so their order does not matter.
+  const a = await UnfinishedFiles.open(folder, "c");
+  const b = await UnfinishedFiles.open(folder, "c");
+  for (const [name, setsAside, writes] of [
+    ["x", a, b],
+    ["y", b, a],
+  ] as const)
+    await clients.use("root", async (files) => {
+      await files.writeFile(`/.${name}`, "old");
+      const { id } = await files.getStatus(`/.${name}`);
+      setsAside.begin({ id, user: "root", hidden: `.${name}`, back: `/${name}` });
+      const out = await files.createFile(`/${name}`);
+      out.on("error", () => undefined);
+      writes.begin({ id: out.status.id, user: "root", hidden: null, back: null });
+    });
+  for (const notes of [a, b]) notes.close();
+  await finishOthers(
+    folder,
+    "c",
+    (file) => finishFile(clients, "root", file),
+    (file) => finishFile(clients, "root", file, { onlyPutsBack: true }),
+  );
+  assert.deepEqual([...cluster.files.keys()].sort(), ["/", "/x", "/y"]);
 });

@@ -32,7 +32,7 @@ test("what a process has not finished is found when it has ended, by its own clu
   assert.deepEqual(await found("other"), []);
   const failed = finishOthers(folder, "c", () => Promise.reject(new Error("no leader")));
   await assert.rejects(failed, /no leader/);
-  assert.deepEqual(await found(), [ann(2n ** 62n, ".h", "/a \n b"), ann(1n, ".i")]);
+  assert.deepEqual(await found(), [ann(1n, ".i"), ann(2n ** 62n, ".h", "/a \n b")]);
   assert.deepEqual(readdirSync(folder), []);
 });
 
@@ -62,12 +62,12 @@ test("notes of every version are understood", async () => {
   assert.deepEqual(await found(), [
     ann(12n),
     ann(13n, ".h"),
-    ann(14n, ".i", "/x"),
     { ...ann(15n, ".j", "/d/x"), directoryId: 7n },
+    ann(14n, ".i", "/x"),
   ]);
 });
 
-test("files that may have to return come first, the latest of each mount before its others", async () => {
+test("files that may have to return get a first chance, and are finished after those of all mounts", async () => {
   for (const first of [10n, 20n]) {
     const notes = await UnfinishedFiles.open(folder, "c");
     notes.begin(ann(first));
@@ -82,5 +82,5 @@ test("files that may have to return come first, the latest of each mount before 
     async ({ id }: UnfinishedFile) =>
       void steps.push(step + (id % 10n));
   await finishOthers(folder, "c", note("end"), note("back"));
-  assert.equal(steps.join(" "), "back1 back2 back1 back2 end0 end2 end1 end0 end2 end1");
+  assert.equal(steps.join(" "), "back1 back2 back1 back2 end0 end0 end1 end2 end1 end2");
 });

@@ -238,15 +238,14 @@ export async function finishOthers(
     const files = parse(readFileSync(`${path}${NOTES}`, "utf8"), cluster);
     return files === null ? [] : [{ path, files }];
   });
-  const returning = mounts.flatMap(({ files }) => files.filter(({ back }) => back !== null));
+  const notes = mounts.flatMap(({ path, files }) => files.map((file) => ({ path, file })));
+  const returning = notes.filter(({ file }) => file.back !== null).reverse();
   // `finish` gets the file, too, and reports what fails.
-  for (const file of returning.toReversed()) await putBack(file).catch(() => undefined);
-  const failures: unknown[] = [];
-  for (const { path, files } of mounts) {
-    const before = failures.length;
-    for (const file of files)
-      await finish(file).catch((error: unknown) => void failures.push(error));
-    if (failures.length === before) remove(path);
-  }
-  if (failures.length > 0) throw failures[0];
+  for (const { file } of returning) await putBack(file).catch(() => undefined);
+  const failures = new Map<string, unknown>();
+  // A half-written file of any of the mounts may have the name to which another one returns.
+  for (const { path, file } of [...notes.filter(({ file }) => file.back === null), ...returning])
+    await finish(file).catch((error: unknown) => failures.set(path, failures.get(path) ?? error));
+  for (const { path } of mounts) if (!failures.has(path)) remove(path);
+  if (failures.size > 0) throw [...failures.values()][0];
 }
