@@ -3,6 +3,7 @@
  * already, so each of them can be repeated.
  * @module
  */
+import { dirname } from "node:path/posix";
 import { dateOf } from "../../common/dated_version.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type InodeId, isFileId } from "../../common/ids.ts";
@@ -120,7 +121,10 @@ export class StoreCalls {
       await this.#moveReplaced(move, inode, attempt);
       return "";
     }
-    if (await this.#hasFileInstead(move)) return "";
+    if (await this.#hasFileInstead(move)) {
+      if (!attempt.mayBeDone) await this.#requireWayTo(toUfsPath);
+      return "";
+    }
     const replacing = await this.#replacing(move, inode, attempt);
     const isDone =
       attempt.mayBeDone && inode?.kind === "file" && (await this.#isMoved(move, inode));
@@ -138,7 +142,10 @@ export class StoreCalls {
       const mayBeMoved = mayBeDone && isRockpoolError(error, "ALREADY_EXISTS");
       if (!mayBeMoved || inode === null || !(await this.#isMoved(move, inode))) throw error;
     }
-    if (done === null && !mayBeDone) await this.#requireReplaced(move, inode);
+    if (done === null && !mayBeDone) {
+      await this.#requireReplaced(move, inode);
+      await this.#requireWayTo(toUfsPath);
+    }
     if (!isCopied) return "";
     const copy = done?.copy;
     // The etag may be another one, as in S3 for an object of several parts.
@@ -160,6 +167,25 @@ export class StoreCalls {
     if (isFileId(inodeId) || OF_OBJECTS.test(store.type)) return false;
     const isFile = (await store.status(pathWithinStore(fromUfsPath)))?.isDirectory === false;
     return isFile && (await store.status(pathWithinStore(toUfsPath))) === null;
+  }
+
+  /**
+   * Checks the new name of a rename for which the store has nothing to move.
+   * @throws RockpoolError ALREADY_EXISTS when a file stands where a directory above it has to be
+   */
+  async #requireWayTo(ufsPath: string): Promise<void> {
+    const store = this.#ufs(ufsPath);
+    if (OF_OBJECTS.test(store.type)) return;
+    for (let at = dirname(pathWithinStore(ufsPath)); at !== dirname(at); at = dirname(at)) {
+      const found = await store.status(at);
+      if (found?.isDirectory === true) return;
+      if (found !== null)
+        throw new RockpoolError(
+          "ALREADY_EXISTS",
+          `${at} is a file in the under store, so there can be no ${ufsPath}`,
+          "Move that file away, or choose another directory",
+        );
+    }
   }
 
   /**

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, rmdirSync, utimesSync } from "node:fs";
+import { existsSync, readdirSync, rmdirSync, rmSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
@@ -225,3 +225,19 @@ test("a directory that the store lacks does not take the name of one of others",
   await assert.rejects(fileSystem.rename(root, at("/d"), at("/z"), { isOverwrite: false }));
   assert.deepEqual(readdirSync(folder).sort(), ["d", "z"]);
 });
+
+for (const directory of ["/d", "/d/e"])
+  test(`a file that the store has lost is not renamed to ${directory}, below a file of others`, async () => {
+    const { ufs, put, root: folder, ...fixture } = createMaster();
+    const { fileSystem, state } = fixture;
+    put("f");
+    await list(fixture, "/");
+    const options = { ...CREATE_DIRECTORY, isRecursive: true };
+    await fileSystem.createDirectory(root, at(directory), options);
+    rmSync(join(folder, "f"));
+    put("d");
+    const to = at(`${directory}/f`);
+    await assert.rejects(fileSystem.rename(root, at("/f"), to, { isOverwrite: false }));
+    assert.notDeepEqual(state.view.walk(to).missing, []);
+    assert.deepEqual(readdirSync(folder), ["d"]);
+  });
