@@ -267,9 +267,9 @@ test("local: a folder that cannot be made fails soon, with the reason", async ()
   );
   const { ufs, root } = createStore();
   await (await ufs.create(`${root}/file`, options)).commit();
-  await assert.rejects(ufs.create(`${root}/file/below/it`, options), (error) =>
-    isRockpoolError(error, "FAILED_PRECONDITION"),
-  );
+  // Clients try no other worker after this status.
+  for (const path of ["file/it", "file/below/it"])
+    await assert.rejects(ufs.create(`${root}/${path}`, options), { status: "ALREADY_EXISTS" });
   await assert.rejects(ufs.createDirectory(`${root}/file`, options), (error) =>
     isRockpoolError(error, "ALREADY_EXISTS"),
   );

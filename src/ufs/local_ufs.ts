@@ -423,6 +423,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       return await holdFolder(folder);
     } catch (error) {
       await there?.close();
+      if (codeOf(error) === "ENOTDIR") throw nameTaken(path, "is below a file in the under store");
       throw error;
     }
   }
