@@ -31,6 +31,7 @@ test("a file whose name has a half-written one is not removed early, and returns
   });
   const setAside = { id: old.id, user: "root", hidden: ".hidden", back: "/x" };
   await finishFile(clients, "root", setAside, { onlyPutsBack: true });
+  await assert.rejects(finishFile(clients, "root", setAside), /kept as the old version of \/x/);
   await finishFile(clients, "root", { id: half.id, user: "root", hidden: null, back: null });
   await finishFile(clients, "root", setAside);
   assert.deepEqual([...cluster.files.keys()], ["/", "/x"]);

@@ -7,7 +7,7 @@
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import type { UserClients } from "../client/user_clients.ts";
-import { isRockpoolError } from "../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import { childOf, nameOf, parentOf, parsePath } from "../common/path.ts";
 import { statusById } from "./by_id.ts";
@@ -67,9 +67,17 @@ async function finish(
     return;
   }
   const home = await homeOf(files, file);
-  if (home !== null && !(await files.exists(home)))
-    await files.rename(path, home, { persists: false, ifUnchanged });
-  else if (!onlyPutsBack) await files.delete(path, { ifUnchanged });
+  const successor = home === null ? null : await orNull(files.getStatus(home));
+  if (home !== null && successor === null)
+    return files.rename(path, home, { persists: false, ifUnchanged });
+  if (onlyPutsBack) return;
+  if (successor?.isCompleted === false)
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      `${path} is kept as the old version of ${home}, which is incomplete`,
+      "If nobody is writing that file, remove it and start the mount again",
+    );
+  await files.delete(path, { ifUnchanged });
 }
 
 /**
