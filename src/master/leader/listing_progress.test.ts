@@ -12,7 +12,7 @@ import {
   STATUS,
   until,
 } from "../namespace/master_fixture.ts";
-import { COMPLETE, createMaster, list, REMOVE, rejects, root } from "./ufs_fixture.ts";
+import { COMPLETE, createMaster, list, REMOVE, rejects, root, whileBusy } from "./ufs_fixture.ts";
 
 const NAMES = ["a", "b", "c", "d", "e", "f"];
 const pathsOf = (names: readonly string[]) => names.map((name) => `/d/${name}`);
@@ -194,22 +194,9 @@ test("a load outlasts readers that keep changing the directory", async () => {
   const master = createSlowStore();
   const reader = readerOf(master);
   await reader.next();
-  const propose = master.journal.propose.bind(master.journal);
-  let left = 28;
-  let isChanging = false;
-  master.journal.propose = async (payload) => {
-    if (left > 0 && !isChanging) {
-      isChanging = true;
-      await master.fileSystem.createFile(root, at(`/d/a${left--}`), CREATE_FILE);
-      isChanging = false;
-    }
-    return propose(payload);
-  };
-  master.allowAll();
-  const rest = reader.rest();
-  await until(() => {
-    if (master.ufs.workingCount === 0) master.world.pass(100);
-    return master.isListed();
+  const rest = whileBusy(master, () => {
+    master.allowAll();
+    return reader.rest();
   });
   assert.deepEqual(await rest, pathsOf(NAMES.slice(2)));
 });

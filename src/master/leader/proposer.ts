@@ -16,8 +16,9 @@ import { mayBeForgotten } from "../commands/first_results.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { TreeMoves } from "../commands/tree_moves.ts";
 import type { Call, Principal } from "../model/api.ts";
-import { type Command, encodeEntry } from "../model/command.ts";
+import { type Command, type CommandOf, encodeEntry } from "../model/command.ts";
 import type { DedupeRow } from "../model/inode.ts";
+import { JournalTurns } from "./journal_turns.ts";
 import { LeadershipProof } from "./leadership_proof.ts";
 import { QuotaChecks } from "./quota_checks.ts";
 
@@ -82,6 +83,7 @@ export class Proposer {
   readonly #clock: Clock;
   readonly #moves: TreeMoves;
   readonly #quotas: QuotaChecks;
+  readonly #turns = new JournalTurns();
   /** Proof that this master still leads. */
   readonly proof: LeadershipProof;
   #lastTimeMs = 0;
@@ -173,8 +175,19 @@ export class Proposer {
       firstResult(this.#state.store, { operationId, principal, command }) !== null;
     return this.#moves.run(command, () =>
       this.#quotas.run(principal, command, isDone, () =>
-        this.#journalize(principal, command, operationId, times),
+        this.#turns.run(false, () => this.#journalize(principal, command, operationId, times)),
       ),
+    );
+  }
+
+  /**
+   * Proposes facts of an under store so that no other entry is applied between their making and
+   * theirs. All changes wait for one commit meanwhile.
+   * @param make is called again when all earlier entries are applied
+   */
+  proposeFirst(make: () => CommandOf<"loadedFromUfs" | "syncedWithUfs">): Promise<DedupeRow> {
+    return this.#moves.run(make(), () =>
+      this.#turns.run(true, () => this.#journalize(SYSTEM, make(), null, undefined)),
     );
   }
 

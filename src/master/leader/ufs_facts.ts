@@ -8,7 +8,7 @@ import { FILE_BLOCKS_MAX, NAME_BYTES_MAX } from "../../common/limits.ts";
 import { childOf, type Path } from "../../common/path.ts";
 import { TEMPORARY_PREFIX, type UfsStatus } from "../../ufs/under_file_system.ts";
 import type { UfsFact } from "../model/command.ts";
-import type { Inode, MountRow } from "../model/inode.ts";
+import type { DedupeRow, Inode, MountRow } from "../model/inode.ts";
 import { modeUnder } from "../model/mount_table.ts";
 import type { AskedStore } from "./store_patience.ts";
 
@@ -105,6 +105,11 @@ export function versionOf(inode: Inode, fact: UfsFact, { type }: AskedStore): Uf
   if (!OF_OBJECTS.test(type) || inode.kind === "directory" || fact.isDirectory) return fact;
   const { owner, group, mode } = inode;
   return { ...fact, owner, group, mode };
+}
+
+/** Whether an entry with facts counted: it is ignored when its directory has changed. */
+export function isApplied({ value }: DedupeRow): boolean {
+  return value.kind === "loaded" && value.isApplied;
 }
 
 export function changesTooFast(path: string): RockpoolError {

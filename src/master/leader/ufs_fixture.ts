@@ -219,3 +219,29 @@ export async function persistNext(
   const report = { lengthBytes: text.length, ufsFingerprint, tempUfsPath };
   await fixture.persistQueue.persisted(fileId, report);
 }
+
+/** Runs a call while clients create files /d/a…, some of which are always on their way. */
+export async function whileBusy<T>(
+  { journal, fileSystem }: Pick<MasterFixture, "journal" | "fileSystem">,
+  call: () => Promise<T>,
+): Promise<T> {
+  const commit = journal.propose.bind(journal);
+  let last: Promise<unknown> = Promise.resolve();
+  journal.propose = (payload) => {
+    const result = last.then(() => new Promise(setImmediate)).then(() => commit(payload));
+    last = result;
+    return result;
+  };
+  let isOver = false;
+  let count = 0;
+  const write = async () => {
+    while (!isOver) await fileSystem.createFile(root, at(`/d/a${count++}`), CREATE_FILE);
+  };
+  const writers = [write(), write(), write()];
+  try {
+    return await call();
+  } finally {
+    isOver = true;
+    await Promise.all(writers);
+  }
+}

@@ -3,9 +3,9 @@
  * known metadata is first synchronized with the store; see ufs_sync.ts.
  *
  * The answer of a store is journaled with the version of the directory at the time of the query. If
- * its children changed meanwhile, the answer is ignored and the store is asked again. Paths with a
- * pending change are queried only after it is done; otherwise a file that was just removed would
- * reappear.
+ * its children changed meanwhile, the entry is ignored. It is proposed again if only other names
+ * changed; else the store is asked again. Paths with a pending change are queried only after it is
+ * done; otherwise a file that was just removed would reappear.
  * @module
  */
 import { isRockpoolError, type RockpoolError } from "../../common/errors.ts";
@@ -16,15 +16,15 @@ import { UserKeys } from "../../conf/user_keys.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import { TEMPORARY_PREFIX } from "../../ufs/under_file_system.ts";
 import type { Call, LoadMetadata } from "../model/api.ts";
-import type { UfsFact } from "../model/command.ts";
 import type { DirectoryInode, Inode } from "../model/inode.ts";
 import { lastOf, targetOf, type Walk } from "../model/inode_tree.ts";
 import { wasListedBefore, wasOnlyCached } from "../model/listed_before.ts";
 import type { Listed, Prepared } from "../model/listing.ts";
 import { storeIfUsable } from "./mounted_stores.ts";
+import type { PlaceChanges } from "./place_changes.ts";
 import { SYSTEM } from "./proposer.ts";
 import { RestoredDirectories } from "./restored_directories.ts";
-import { ATTEMPTS_MAX, changesTooFast, factOf } from "./ufs_facts.ts";
+import { ATTEMPTS_MAX, changesTooFast, factOf, isApplied } from "./ufs_facts.ts";
 import { UfsSync, type UfsSyncParts } from "./ufs_sync.ts";
 
 /**
@@ -60,6 +60,11 @@ function isUnknown(directory: DirectoryInode): boolean {
 
 /** The kind of inode to create at a loaded path; null when the path is only read. */
 type Made = Inode["kind"] | null;
+
+/** A name that only the store may have. */
+type Unasked = { readonly directory: DirectoryInode; readonly child: Path };
+/** The result of one question to the store. */
+type Outcome = "loaded" | "missing" | "unusable" | "outdated";
 
 /** For internal work of the masters. */
 const ONCE = freshnessFor({ syncIntervalMs: -1 });
@@ -251,10 +256,7 @@ export class UfsLoader {
   }
 
   /** The deepest existing directory of a path, if its under store may have the next name. */
-  #askable(
-    walk: Walk,
-    trustsListing: boolean,
-  ): { readonly directory: DirectoryInode; readonly child: Path } | null {
+  #askable(walk: Walk, trustsListing: boolean): Unasked | null {
     const [name] = walk.missing;
     const directory = lastOf(walk);
     if (name === undefined || directory.kind !== "directory" || !directory.isInUfs) return null;
@@ -266,57 +268,62 @@ export class UfsLoader {
   }
 
   async #loadPath(path: Path, made: Made): Promise<void> {
-    const { state, intents, ufs, patience, blockSizeBytes, world } = this.#parts;
+    const { state, intents } = this.#parts;
     const { view } = state;
     let attempts = 0;
     while (attempts < ATTEMPTS_MAX) {
       await intents.whenClear([view.mounts().resolve(path).ufsPath]);
       const next = this.#askable(view.walk(path), made !== null);
       if (next === null) return;
-      const { mount, ufsPath } = view.mounts().resolve(next.child);
-      const store = patience.askable(ufs(mount.ufsUri), mount.ufsUri);
-      const watch = intents.watch(ufsPath);
-      const status = await store
-        .status(pathWithinStore(ufsPath))
-        .finally(() => intents.unwatch(watch));
-      // A directory above was moved meanwhile: the store may have answered for another one.
-      // One that has left the cluster alone is loaded again.
-      if (watch.isMoved || view.pathOf(next.directory.id) === null) {
-        attempts += 1;
-        continue;
-      }
-      if (status === null) {
-        // A store whose folder or disk is away answers the same for every name.
-        const canBeAway = ufs(mount.ufsUri).knownDisk !== undefined;
-        // A new directory counts as listed, and would hide the files that the store has in it.
-        const makesDirectory = made === "directory" || next.child !== path;
-        const mustKnow = made === null ? isUnknown(next.directory) : makesDirectory;
-        if (canBeAway && mustKnow) await this.#sync.requireStore(next.directory.id);
-        return;
-      }
-      // Uses the requested name, since a store that ignores case may return another one.
-      const fact = factOf({ ...status, name: nameOf(next.child) }, mount, {
-        blockSizeBytes,
-        nowMs: world.clock.wallMs(),
-      });
-      if (fact === null) return;
-      const holds = view.pathOf(next.directory.id) === parentOf(next.child);
+      const watch = intents.watch(view.mounts().resolve(next.child).ufsPath);
+      const outcome = await this.#loadName(next, watch).finally(() => intents.unwatch(watch));
+      if (outcome === "unusable") return;
+      if (outcome === "missing") return this.#checkMissing(path, made, next);
       // Names are loaded one after the other, so only failed attempts count.
-      if (!holds || !(await this.#propose(next.directory, fact))) attempts += 1;
+      if (outcome === "outdated") attempts += 1;
     }
     throw changesTooFast(path);
   }
 
-  async #propose({ id, childVersion }: DirectoryInode, fact: UfsFact): Promise<boolean> {
-    const { proposer, blockSizeBytes } = this.#parts;
-    const { value } = await proposer.propose(SYSTEM, {
-      kind: "loadedFromUfs",
-      directoryId: id,
-      childVersion,
-      facts: [fact],
+  /** A store whose folder or disk is away answers the same for every name. */
+  async #checkMissing(path: Path, made: Made, { directory, child }: Unasked): Promise<void> {
+    const { state, ufs } = this.#parts;
+    const canBeAway = ufs(state.view.mounts().resolve(child).mount.ufsUri).knownDisk !== undefined;
+    // A new directory counts as listed, and would hide the files that the store has in it.
+    const makesDirectory = made === "directory" || child !== path;
+    const mustKnow = made === null ? isUnknown(directory) : makesDirectory;
+    if (canBeAway && mustKnow) await this.#sync.requireStore(directory.id);
+  }
+
+  async #loadName({ directory, child }: Unasked, watch: PlaceChanges): Promise<Outcome> {
+    const { state, proposer, ufs, patience, blockSizeBytes, world } = this.#parts;
+    const { view } = state;
+    const { mount, ufsPath } = view.mounts().resolve(child);
+    const store = patience.askable(ufs(mount.ufsUri), mount.ufsUri);
+    const status = await store.status(pathWithinStore(ufsPath));
+    // A directory above was moved meanwhile: the store may have answered for another one.
+    // One that has left the cluster alone is loaded again.
+    if (watch.isMoved || view.pathOf(directory.id) === null) return "outdated";
+    if (status === null) return "missing";
+    // Uses the requested name, since a store that ignores case may return another one.
+    const fact = factOf({ ...status, name: nameOf(child) }, mount, {
       blockSizeBytes,
-      isListed: false,
+      nowMs: world.clock.wallMs(),
     });
-    return value.kind === "loaded" && value.isApplied;
+    if (fact === null) return "unusable";
+    const holds = () => !watch.isMoved && view.pathOf(directory.id) === parentOf(child);
+    if (!holds()) return "outdated";
+    const commandFor = ({ id: directoryId, childVersion }: DirectoryInode) => {
+      const rest = { directoryId, childVersion, facts: [fact], blockSizeBytes, isListed: false };
+      return { kind: "loadedFromUfs", ...rest } as const;
+    };
+    if (isApplied(await proposer.propose(SYSTEM, commandFor(directory)))) return "loaded";
+    if (!holds()) return "outdated";
+    // In a busy directory, some other name always changes. With the old version, it is ignored.
+    const result = await proposer.proposeFirst(() => {
+      const now = view.inode(directory.id);
+      return commandFor(now?.kind === "directory" && holds() ? now : directory);
+    });
+    return isApplied(result) ? "loaded" : "outdated";
   }
 }

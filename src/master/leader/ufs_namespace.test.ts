@@ -311,7 +311,7 @@ test("a file that is being removed is not loaded again, and created only after t
   assert.equal(await existence.then(() => fixture.fileSystem.exists(root, at("/f"), STATUS)), true);
 });
 
-test("an answer of the store from before a change is ignored, and the store is asked again", async () => {
+test("an answer of the store counts although another name has changed meanwhile", async () => {
   const { put, ufs, root: path, ...fixture } = createMaster();
   put("known");
   put("f");
@@ -327,7 +327,7 @@ test("an answer of the store from before a change is ignored, and the store is a
   };
   assert.equal((await fixture.fileSystem.getStatus(root, at("/f"), STATUS)).lengthBytes, 1);
   await removal;
-  assert.equal(asked, 2);
+  assert.equal(asked, 1);
   assert.equal(await fixture.fileSystem.exists(root, at("/known"), STATUS), false);
 });
 

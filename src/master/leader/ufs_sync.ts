@@ -14,7 +14,6 @@
  * costs another query.
  * @module
  */
-import { backoffMs } from "../../common/backoff.ts";
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
@@ -41,6 +40,7 @@ import {
   changesTooFast,
   FACTS_MAX,
   factOf,
+  isApplied,
   isSame,
   isUsableName,
   LINE_MAX,
@@ -51,11 +51,6 @@ import type { UfsIntents } from "./ufs_intents.ts";
 
 /** Same as the default of Alluxio's `alluxio.master.ufs.path.cache.capacity`. */
 const TIMES_MAX = 100_000;
-/**
- * Attempts for an entry once readers have names of the directory, over some 20 s. They may change
- * the directory for each name, until they have none left.
- */
-const FOLLOWED = { attemptsMax: 30, minMs: 10, maxMs: 1000 };
 /** Ends a listing whose further pieces would be ignored. */
 const OUTDATED = new RockpoolError("CANCELLED", "The directory has changed during its listing");
 
@@ -76,8 +71,6 @@ type Target = {
   readonly isTouched: (name: string) => boolean;
   /** Whether the directory is complete after the last difference. */
   readonly isWhole: () => boolean;
-  /** Whether readers have names of the directory already. */
-  readonly isFollowed?: () => boolean;
 };
 
 /** Differences that are being journaled. */
@@ -295,7 +288,6 @@ export class UfsSync {
           !watch.isMoved &&
           !progress.hasGap &&
           [...watch.names].every((name) => view.childId(directoryId, name) !== null),
-        isFollowed: () => progress.hasBegun,
       };
       const settling = settlingOf(target);
       let hasPieces = false;
@@ -320,8 +312,8 @@ export class UfsSync {
         const limit = [limitOf(before), limitOf(unseen)].sort()[0] ?? "";
         promised = limit;
         if (!(await this.#send(settling))) throw OUTDATED;
-        const reach = (isApplied: boolean) => {
-          if (isApplied && !watch.isMoved) progress.reach(limit);
+        const reach = (isSent: boolean) => {
+          if (isSent && !watch.isMoved) progress.reach(limit);
         };
         settling.sent.then(reach, () => {}); // reported at the next await
       };
@@ -529,38 +521,34 @@ export class UfsSync {
   }
 
   async #propose(
-    { directoryId, isTouched, isWhole, isFollowed }: Target,
+    { directoryId, isTouched, isWhole }: Target,
     found: readonly Difference[],
     isLast: boolean,
   ): Promise<boolean> {
-    const { state, proposer, blockSizeBytes, world } = this.#parts;
-    const attemptsMax = isFollowed?.() === true ? FOLLOWED.attemptsMax : ATTEMPTS_MAX;
-    for (let attempts = 0; attempts < attemptsMax; attempts++) {
-      if (attempts >= ATTEMPTS_MAX) {
-        const pauseMs = backoffMs(attempts - ATTEMPTS_MAX + 1, FOLLOWED);
-        await new Promise<void>((resolve) => world.timers.after(pauseMs, resolve));
-      }
-      const directory = state.view.inode(directoryId);
-      if (directory?.kind !== "directory") return true;
+    const { state, proposer, blockSizeBytes } = this.#parts;
+    const directory = state.view.inode(directoryId);
+    if (directory?.kind !== "directory") return true;
+    const make = () => {
+      const now = state.view.inode(directoryId);
+      const { childVersion, isListed: wasListed } = now?.kind === "directory" ? now : directory;
       const differences = found.filter(({ name }) => !isTouched(name));
-      const isListed = isLast && !directory.isListed && isWhole();
-      if (differences.length === 0 && !isListed) return true;
+      const isListed = isLast && !wasListed && isWhole();
       const gone = differences.flatMap(({ gone: inode }) =>
         inode === null ? [] : { id: inode.id, fingerprint: inode.ufsFingerprint },
       );
       const facts = differences.flatMap(({ fact }) => fact ?? []);
-      const { childVersion } = directory;
       const rest = { directoryId, childVersion, facts, blockSizeBytes, isListed };
-      const { value } = await proposer.propose(
-        SYSTEM,
-        // Additions alone use the older command, which older builds know too.
-        gone.length === 0
-          ? { kind: "loadedFromUfs", ...rest }
-          : { kind: "syncedWithUfs", gone, ...rest },
-      );
-      if (value.kind === "loaded" && value.isApplied) return true;
-    }
-    return false;
+      // Additions alone use the older command, which older builds know too.
+      return gone.length === 0
+        ? ({ kind: "loadedFromUfs", ...rest } as const)
+        : ({ kind: "syncedWithUfs", gone, ...rest } as const);
+    };
+    const command = make();
+    const isEmpty = command.kind === "loadedFromUfs" && command.facts.length === 0;
+    if (isEmpty && !command.isListed) return true;
+    if (isApplied(await proposer.propose(SYSTEM, command))) return true;
+    // In a busy directory, some change is always on its way.
+    return isApplied(await proposer.proposeFirst(make)) || state.view.inode(directoryId) === null;
   }
 
   /**
