@@ -34,6 +34,7 @@ import {
 import {
   type Confirm,
   joinPieces,
+  nameTaken,
   othersStay,
   rootStays,
   type TakePiece,
@@ -220,6 +221,7 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
       try {
         return await this.#begin(clean, { ...options, makesParents });
       } catch (error) {
+        if (isNotADirectory(error)) throw nameTaken(path, "is below a file in the under store");
         // The name node may have named a data node that is gone. The next attempt excludes it.
         const isPassing =
           isRockpoolError(error, "UNAVAILABLE") || (mayMake && isRockpoolError(error, "NOT_FOUND"));

@@ -7,14 +7,14 @@
  * @module
  */
 import { RockpoolError } from "../common/errors.ts";
-import { nameTaken } from "./local_places.ts";
 import type { StepCheck } from "./lost_calls.ts";
-import type {
-  UfsConfirming,
-  UfsReader,
-  UfsStatus,
-  UfsVersion,
-  UnderFileSystem,
+import {
+  nameTaken,
+  type UfsConfirming,
+  type UfsReader,
+  type UfsStatus,
+  type UfsVersion,
+  type UnderFileSystem,
 } from "./under_file_system.ts";
 
 const PIECE_BYTES = 1024 * 1024;

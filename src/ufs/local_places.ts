@@ -26,7 +26,7 @@ import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
 import { dropOldName, exactStats, isSameFile } from "./local_old_name.ts";
 import { versionOf } from "./local_reader.ts";
 import type { StepCheck, Steps } from "./lost_calls.ts";
-import { type Confirm, TEMPORARY_PREFIX } from "./under_file_system.ts";
+import { type Confirm, nameTaken, TEMPORARY_PREFIX } from "./under_file_system.ts";
 
 /** Errors of file systems that have no hard links, or allow only the owner to make them. */
 const NO_LINKS = /^(EPERM|EOPNOTSUPP|ENOTSUP|ENOSYS|EMLINK)$/;
@@ -281,14 +281,6 @@ export async function claim(from: string, to: string): Promise<void> {
 function claimTimeMs(from: string): number {
   const number = createHash("sha256").update(from).digest().readUInt32BE() % 2 ** 28;
   return Date.UTC(1980, 0, 2) + number * 2000;
-}
-
-export function nameTaken(path: string, what = "exists in the under store"): RockpoolError {
-  return new RockpoolError(
-    "ALREADY_EXISTS",
-    `${path} ${what}`,
-    "Choose another name, or remove it first",
-  );
 }
 
 function kindOf(entry: Dirent<Buffer>): TreeEntry["kind"] {

@@ -47,7 +47,6 @@ import {
   moveFolder,
   moveOver,
   moveToFree,
-  nameTaken,
   shownTarget,
   syncFolder,
 } from "./local_places.ts";
@@ -60,6 +59,7 @@ import { StoreLanes } from "./store_lanes.ts";
 import type { TemporaryNotes } from "./temporary_files.ts";
 import {
   joinPieces,
+  nameTaken,
   othersStay,
   rootStays,
   type TakePiece,

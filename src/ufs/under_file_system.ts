@@ -165,6 +165,14 @@ export function rootStays(path: string): RockpoolError {
   return new RockpoolError("INVALID_ARGUMENT", `${path} is the root of the under store`, "");
 }
 
+export function nameTaken(path: string, what = "exists in the under store"): RockpoolError {
+  return new RockpoolError(
+    "ALREADY_EXISTS",
+    `${path} ${what}`,
+    "Choose another name, or remove it first",
+  );
+}
+
 /** Reads one version of a file. Once the file has changed, reads fail with FAILED_PRECONDITION. */
 export interface UfsReader {
   readonly version: UfsVersion;

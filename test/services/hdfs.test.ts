@@ -201,6 +201,9 @@ describe("HDFS with one name node", { skip }, () => {
     await put(ufs, "/plain", pattern(10));
     assert.equal(await ufs.status("/plain/below"), null);
     assert.equal(await ufs.list("/plain/below"), null);
+    // Clients try no other worker after this status.
+    for (const path of ["/plain/below", "/plain/deep/below"])
+      await assert.rejects(put(ufs, path, pattern(10)), { status: "ALREADY_EXISTS" });
     const names = Array.from({ length: 1203 }, (_, i) => `d${String(i).padStart(5, "0")}`);
     for (let at = 0; at < names.length; at += 100)
       await Promise.all(
