@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { blockIdOf, containerIdOf } from "../../common/ids.ts";
 import { MemoryKeyValueStore } from "../../kv/memory_kv.ts";
 import { idsRow } from "../model/cluster_rows.ts";
-import { IDS_KEY } from "../model/row_keys.ts";
+import { stateRow } from "../model/inode.ts";
+import { IDS_KEY, STATE_KEY } from "../model/row_keys.ts";
 import { at, CREATE_FILE, createMasterFixture, until } from "../namespace/master_fixture.ts";
 import { createMaster, root } from "./ufs_fixture.ts";
 
@@ -56,7 +57,7 @@ test("the first file after an older journal was put back has an id that no file 
 const HOUR_MS = 3_600_000;
 
 /** A master that has stopped, and a way to start others from copies of its rows. */
-async function copiedMaster(isRestored: boolean) {
+async function copiedMaster(isRestored: boolean, aheadMs = 0) {
   const { fileSystem, state, journal, ufs, world, root: rootUfsUri } = createMaster();
   await fileSystem.createFile(root, at("/known"), CREATE_FILE);
   journal.lose();
@@ -68,6 +69,8 @@ async function copiedMaster(isRestored: boolean) {
       const { nextContainerId } = state.view.ids();
       const frozen = { nextContainerId, frozenBelow: nextContainerId };
       if (isRestored) rows.put(IDS_KEY, idsRow.encode(frozen));
+      const row = state.view.state();
+      rows.put(STATE_KEY, stateRow.encode({ ...row, lastTimeMs: row.lastTimeMs + aheadMs }));
     });
     return createMasterFixture({ ufs, rootUfsUri, store, world });
   };
@@ -91,3 +94,17 @@ for (const [copy, isRestored, idleMs] of [
     }
     assert.equal(ids.size, 20);
   });
+
+test("two starts from one copy whose time is ahead of the clock give out different ids", async () => {
+  const { world, start } = await copiedMaster(false, 24 * HOUR_MS);
+  const ids = new Set<bigint>();
+  for (const drawn of [0, 0xffff_ffff]) {
+    world.random.uint32 = () => drawn;
+    world.pass(1000);
+    const { fileSystem, journal } = start();
+    for (let n = 0; n < 10; n++)
+      ids.add((await fileSystem.createFile(root, at(`/${n}`), CREATE_FILE)).id);
+    journal.lose();
+  }
+  assert.equal(ids.size, 20);
+});

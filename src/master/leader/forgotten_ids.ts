@@ -5,14 +5,15 @@
  * Workers still have the blocks of such files. A new file with the same id would get their bytes.
  * So a master that leads for the first time since its start skips ids for the time since the last
  * entry of the journal. The forgotten entries may begin with such a start, so the number differs
- * for each time. Later it compares the newest block that workers report with the next id: a higher
- * one was given out before.
+ * for each time. Where the journal's time is ahead of the clock, it is a random one. Later it
+ * compares the newest block that workers report with the next id: a higher one was given out
+ * before.
  * @module
  */
 import { messageOf } from "../../common/errors.ts";
 import { type BlockId, CONTAINER_ID_MAX, containerIdOf } from "../../common/ids.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
-import type { Clock } from "../../world/ports.ts";
+import type { Clock, Random } from "../../world/ports.ts";
 import type { ApplyResult } from "../commands/apply.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import type { NamespaceEvent } from "./master_event.ts";
@@ -24,6 +25,10 @@ const GAP = 2 ** 24;
 const IDS_PER_MS = 10;
 /** Three days. It bounds what a start takes with a wrong clock. */
 const CIRCLE_MS = 2 ** 28;
+/** By so much the clock of the last leader may be ahead. */
+const SKEW_MS = 1000;
+/** No random skips from here on: a master that starts again and again must not use up the ids. */
+const RANDOM_BELOW = CONTAINER_ID_MAX - 2 ** 36;
 
 /**
  * The ids that a start skips. Beyond GAP it is one for each millisecond, so that ids last for
@@ -38,6 +43,7 @@ export class ForgottenIds {
   readonly #state: Pick<MasterState, "view">;
   readonly #proposer: Pick<Proposer, "propose">;
   readonly #clock: Clock;
+  readonly #random: Random;
   readonly #startedMs: number;
   readonly #onEvent: (event: NamespaceEvent) => void;
   #isSkipping = false;
@@ -47,12 +53,13 @@ export class ForgottenIds {
     readonly journal: Pick<JournalSystem<ApplyResult>, "onLeadership">;
     readonly state: Pick<MasterState, "view">;
     readonly proposer: Pick<Proposer, "propose">;
-    readonly world: { readonly clock: Clock };
+    readonly world: { readonly clock: Clock; readonly random: Random };
     readonly onEvent: (event: NamespaceEvent) => void;
   }) {
     this.#state = parts.state;
     this.#proposer = parts.proposer;
     this.#clock = parts.world.clock;
+    this.#random = parts.world.random;
     this.#startedMs = this.#clock.wallMs();
     this.#onEvent = parts.onEvent;
     parts.journal.onLeadership(({ kind }) => {
@@ -65,12 +72,18 @@ export class ForgottenIds {
     this.#hasLed = true;
     const { view } = this.#state;
     if (view.restoring() !== null || !view.isInitialized() || view.rules() < 1) return;
-    const { lastTimeMs } = view.state();
-    // A journal in which others have written since this start is the current one.
-    if (lastTimeMs >= this.#startedMs) return;
+    const next = view.ids().nextContainerId;
+    const count = this.#countAfter(view.state().lastTimeMs, next);
+    if (count > 0 && next + count <= CONTAINER_ID_MAX) void this.#skipTo(next + count);
+  }
+
+  /** How many ids the start skips. */
+  #countAfter(lastTimeMs: number, next: number): number {
     const silentMs = this.#clock.wallMs() - lastTimeMs;
-    const nextContainerId = view.ids().nextContainerId + skippedAfter(silentMs);
-    if (nextContainerId <= CONTAINER_ID_MAX) void this.#skipTo(nextContainerId);
+    // The journal's time never goes back, and each entry adds a millisecond at least.
+    if (silentMs < -SKEW_MS) return next < RANDOM_BELOW ? GAP + (this.#random.uint32() % GAP) : 0;
+    // A journal in which others have written since this start is the current one.
+    return lastTimeMs >= this.#startedMs ? 0 : skippedAfter(silentMs);
   }
 
   /** @returns whether it is journaled */
