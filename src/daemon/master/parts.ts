@@ -30,6 +30,7 @@ import {
   type NamespaceServices,
 } from "../../master/namespace/file_system_master.ts";
 import { type OsGroupMapping, Principals } from "../../master/namespace/groups.ts";
+import { FIRST_ID_CHOICES } from "../../master/namespace/namespace_options.ts";
 import {
   type BlockMasterEvent,
   createBlockMaster,
@@ -170,6 +171,7 @@ function createNamespace(
       isRootUfsShared: configuration.get(MasterKeys.rootShared),
       rootOwner: processUser(configuration),
       rootGroup,
+      firstIdChoices: FIRST_ID_CHOICES,
       loadedBlockSizeBytes: configuration.get(UserKeys.blockSize),
       syncIntervalMs: () => live.get(UserKeys.metadataSyncInterval),
       localHost: configuration.get(WorkerKeys.hostname) ?? machineName(configuration),

@@ -397,8 +397,8 @@ export function newTemporary({ editor, timeMs }: ChangeContext, fileId: InodeId)
   const path = editor.view.pathOf(fileId);
   if (path === null) return null;
   const { mount } = editor.mounts().resolve(path);
-  // Every cluster numbers its files from 1, and two that were restored from one backup have the
-  // same id.
+  // Files of two clusters may have the same id, and so have two clusters that were restored from
+  // one backup.
   const cluster = editor.state.clusterId.replace(/[^\w-]/g, "");
   const name = editor.view.rules() >= 1 ? `${cluster}.${timeMs}.${fileId}` : `${fileId}`;
   return editor.mounts().temporaryFor(mount, name);

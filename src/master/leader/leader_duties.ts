@@ -35,6 +35,8 @@ export type InitialNamespaceOptions = {
   readonly rootOwner: string;
   readonly rootGroup: string;
   readonly rootMode: number;
+  /** The first id is a random one of so many. 0: files are numbered from 1. */
+  readonly firstIdChoices: number;
   /** Do not initialize the namespace: a `Restorer` fills it, and calls are refused until then. */
   readonly awaitsRestore: boolean;
 };
@@ -186,6 +188,10 @@ export class LeaderDuties {
     });
     // All masters of a new cluster run the same build, so the newest rules apply at once.
     await proposer.propose(SYSTEM, { kind: "adoptRules", rules: RULES });
+    if (options.firstIdChoices > 0) {
+      const nextContainerId = 1 + (world.random.uint32() % options.firstIdChoices);
+      await proposer.propose(SYSTEM, { kind: "skipIds", nextContainerId });
+    }
     await proposer.propose(SYSTEM, {
       kind: "initializeNamespace",
       rootOwner,

@@ -15,10 +15,17 @@ export type FileSystemMasterOptions = InitialNamespaceOptions & {
   readonly localHost: string | null;
 };
 
+/**
+ * Clients and mounts that outlive a format still have ids of the former cluster. They would read
+ * its bytes for new files, and make workers cache them. With this many, ids begin below 2^52.
+ */
+export const FIRST_ID_CHOICES = 2 ** 28;
+
 export const FILE_SYSTEM_MASTER_DEFAULTS = {
   isRootUfsReadOnly: null,
   isRootUfsShared: true,
   rootMode: 0o755,
+  firstIdChoices: 0,
   loadedBlockSizeBytes: 64 * 1024 * 1024,
   syncIntervalMs: () => -1,
   umask: () => 0o022,

@@ -1,7 +1,7 @@
 /**
  * Knows to which cluster this worker's blocks belong, and keeps them from the masters of others.
  *
- * Every cluster numbers its files from 1. So the masters of another cluster would take these blocks
+ * Two clusters may use the same ids. So the masters of another cluster would take these blocks
  * for those of their own files: readers would get wrong bytes, and blocks of other files would be
  * removed. This happens when a worker is started with the address of another cluster, or when only
  * the masters were formatted.
