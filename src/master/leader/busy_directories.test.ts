@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Call } from "../model/api.ts";
-import { at, LIST, STATUS } from "../namespace/master_fixture.ts";
+import { at, CREATE_FILE, LIST, STATUS, until } from "../namespace/master_fixture.ts";
 import { createMaster, list, root, whileBusy } from "./ufs_fixture.ts";
 
 const now: Call = { ...root, syncIntervalMs: 0 };
@@ -39,4 +39,35 @@ test("a new file of the store is found while clients keep changing its directory
   const master = await listedMaster();
   master.put("d/g");
   assert.ok(await whileBusy(master, () => master.fileSystem.exists(root, at("/d/g"), STATUS)));
+});
+
+test("a change waits for one commit, however many lookups have met a busy directory", async () => {
+  const master = await listedMaster();
+  const { journal, fileSystem } = master;
+  const names = ["g", "h", "i", "j"];
+  for (const name of names) master.put(`d/${name}`);
+  const commit = journal.propose.bind(journal);
+  const onTheirWay: (() => void)[] = [];
+  journal.propose = (payload) =>
+    new Promise((resolve) => onTheirWay.push(() => resolve(commit(payload))));
+  const commitSome = async (count: number) => {
+    for (const apply of onTheirWay.splice(0, count)) apply();
+    await new Promise(setImmediate);
+  };
+  const create = (path: string) => fileSystem.createFile(root, at(path), CREATE_FILE);
+  const changes = [create("/d/a")];
+  await until(() => onTheirWay.length === 1);
+  const lookups = names.map((name) => fileSystem.exists(root, at(`/d/${name}`), STATUS));
+  await until(() => onTheirWay.length === 1 + names.length);
+  // All lookups are ignored and proposed again. The change comes after the second one.
+  await commitSome(3);
+  changes.push(create("/d/b"));
+  await new Promise(setImmediate);
+  await commitSome(2);
+  await commitSome(Infinity);
+  assert.deepEqual(master.state.view.walk(at("/d/b")).missing, []);
+  journal.propose = commit;
+  await commitSome(Infinity);
+  await Promise.all(changes);
+  assert.deepEqual(await Promise.all(lookups), [true, true, true, true]);
 });

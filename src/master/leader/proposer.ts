@@ -181,9 +181,9 @@ export class Proposer {
   }
 
   /**
-   * Proposes facts of an under store so that no other entry is applied between their making and
-   * theirs. All changes wait for one commit meanwhile.
-   * @param make is called again when all earlier entries are applied
+   * Proposes facts of an under store so that only other facts, which leave `childVersion` as it is,
+   * are applied between their making and theirs. All changes wait for one commit meanwhile.
+   * @param make is called again when the entries that are on their way are applied
    */
   proposeFirst(make: () => CommandOf<"loadedFromUfs" | "syncedWithUfs">): Promise<DedupeRow> {
     return this.#moves.run(make(), () =>
