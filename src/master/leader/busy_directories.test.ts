@@ -71,3 +71,24 @@ test("a change waits for one commit, however many lookups have met a busy direct
   await Promise.all(changes);
   assert.deepEqual(await Promise.all(lookups), [true, true, true, true]);
 });
+
+for (const before of [null, "one"])
+  test(`a lookup with the interval 0 does not take the answer (${before}) to an earlier one`, async () => {
+    const { ufs, put, fileSystem } = await listedMaster();
+    if (before !== null) put("d/g", before);
+    const status = ufs.status.bind(ufs);
+    const answers: (() => void)[] = [];
+    ufs.status = async (path) => {
+      const found = await status(path);
+      if (answers.length === 0) await new Promise<void>((resolve) => answers.push(resolve));
+      return found;
+    };
+    const earlier = fileSystem.exists(root, at("/d/g"), STATUS);
+    await until(() => answers.length === 1);
+    put("d/g", "other");
+    const later = fileSystem.getStatus(now, at("/d/g"), STATUS);
+    await new Promise(setImmediate);
+    answers[0]?.();
+    assert.equal((await later).lengthBytes, 5);
+    await earlier;
+  });

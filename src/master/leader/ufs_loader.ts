@@ -61,6 +61,10 @@ function isUnknown(directory: DirectoryInode): boolean {
 /** The kind of inode to create at a loaded path; null when the path is only read. */
 type Made = Inode["kind"] | null;
 
+function keyOf(path: Path, made: Made): string {
+  return `${made} ${path}`;
+}
+
 /** A name that only the store may have. */
 type Unasked = { readonly directory: DirectoryInode; readonly child: Path };
 /** The result of one question to the store. */
@@ -95,6 +99,15 @@ export class UfsLoader {
    */
   ensureLoaded(path: Path, freshness: Freshness = ONCE): Promise<void> | void {
     if (isBarred(freshness)) return;
+    const earlier = this.#running.get(keyOf(path, null));
+    const load = () => this.#compareAndLoad(path, freshness);
+    if (earlier === undefined) return load();
+    // Its answer may be older than this call. Its failure is reported to its own caller.
+    const mustBeNew = freshness.load === "always" || this.#intervalAt(path, freshness) === 0;
+    return mustBeNew ? earlier.then(load, load) : load();
+  }
+
+  #compareAndLoad(path: Path, freshness: Freshness): Promise<void> | void {
     const load = () => this.#load(path, null);
     const compared = this.#synced(path, freshness, (intervalMs) =>
       this.#sync.ensureCompared(path, intervalMs),
@@ -136,7 +149,7 @@ export class UfsLoader {
     const { view } = this.#parts.state;
     const load = (walk: Walk) => {
       if (this.#askable(walk, made !== null) === null) return;
-      return this.#joined(`${made} ${path}`, () => this.#loadPath(path, made));
+      return this.#joined(keyOf(path, made), () => this.#loadPath(path, made));
     };
     const walk = view.walk(path);
     const found = this.#restored.ensureFoundOn(walk);
