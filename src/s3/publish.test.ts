@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Writable } from "node:stream";
+import { Readable, Writable } from "node:stream";
 import { test } from "node:test";
 import type { FileSystem, SeenPath } from "../client/file_system.ts";
 import { RockpoolError } from "../common/errors.ts";
@@ -73,4 +73,23 @@ test("a file whose name was refused is described again before it takes the name"
   const file = { path: "/b/k", root: "/b", source: source(), isNew: false, signal };
   await publish(fake as unknown as FileSystem, { ...file, xattr: () => xattr });
   assert.deepEqual(changes, ["/b/hidden", xattr, "/b/hidden", "/b/k"]);
+});
+
+test("a small file that the store refuses fails with that reason", async () => {
+  const refusal = new RockpoolError("ALREADY_EXISTS", "It is below a file in the under store");
+  const fake: Partial<Record<keyof FileSystem, unknown>> = {
+    createFile: async (path: string) => {
+      const out = new Writable({
+        write: (_bytes, _encoding, callback) => callback(),
+        final: (callback) => callback(refusal),
+      });
+      return Object.assign(out, { status: { path }, fate: "removed", completeAt: () => true });
+    },
+    getStatus: async () => ({ isDirectory: false }),
+    setAttribute: () => Promise.reject(new RockpoolError("NOT_FOUND", "It is gone")),
+  };
+  const source = Readable.from([Buffer.from("x")]);
+  const { signal } = new AbortController();
+  const file = { path: "/b/k", root: "/b", source, isNew: false, signal, xattr: () => new Map() };
+  await assert.rejects(publish(fake as unknown as FileSystem, file), refusal);
 });

@@ -256,7 +256,7 @@ async function take(
       if (await isDirectory(files, path))
         throw new S3Error("ExistingObjectIsDirectory", null, {}, error);
       if (isNew) throw preconditionFailed("If-None-Match");
-      if (tries >= CHANGED_TRIES) throw error;
+      if (tries >= CHANGED_TRIES || out.fate === "removed") throw error;
       // A removal under its new name may have left its bytes in the store, and nothing else.
       await files.setAttribute(out.status.path, { xattr });
     }
