@@ -1,5 +1,13 @@
 import assert from "node:assert/strict";
-import { appendFileSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -83,4 +91,20 @@ test("files that may have to return get a first chance, and are finished after t
       void steps.push(step + (id % 10n));
   await finishOthers(folder, "c", note("end"), note("back"));
   assert.equal(steps.join(" "), "back1 back2 back1 back2 end0 end0 end1 end2 end1 end2");
+});
+
+test("files of the mount that has noted last get the first chance to return", async () => {
+  const ids = [1n, 2n, 3n, 4n, 5n, 6n];
+  for (const id of ids) {
+    const before = readdirSync(folder);
+    const notes = await UnfinishedFiles.open(folder, "c");
+    notes.begin(ann(id, `.h${id}`, "/x"));
+    notes.close();
+    for (const name of readdirSync(folder).filter((name) => !before.includes(name)))
+      utimesSync(join(folder, name), Number(id), Number(id));
+  }
+  assert.deepEqual(
+    (await found()).map(({ id }) => id),
+    ids.toReversed(),
+  );
 });

@@ -32,6 +32,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from "node:fs";
 import { hostname } from "node:os";
@@ -236,8 +237,10 @@ export async function finishOthers(
     .filter((path) => hasEnded(`${path}${ALIVE}`));
   const mounts = ended.flatMap((path) => {
     const files = parse(readFileSync(`${path}${NOTES}`, "utf8"), cluster);
-    return files === null ? [] : [{ path, files }];
+    return files === null ? [] : [{ path, files, notedMs: statSync(`${path}${NOTES}`).mtimeMs }];
   });
+  // Several mounts may have set aside a version of one name: the latest returns.
+  mounts.sort((one, other) => one.notedMs - other.notedMs);
   const notes = mounts.flatMap(({ path, files }) => files.map((file) => ({ path, file })));
   const returning = notes.filter(({ file }) => file.back !== null).reverse();
   // `finish` gets the file, too, and reports what fails.
