@@ -175,8 +175,10 @@ export class StoreCalls {
    */
   async #requireWayTo(ufsPath: string): Promise<void> {
     const store = this.#ufs(ufsPath);
-    if (OF_OBJECTS.test(store.type)) return;
-    for (let at = dirname(pathWithinStore(ufsPath)); at !== dirname(at); at = dirname(at)) {
+    const mount = this.#view.mounts().holding(ufsPath);
+    if (mount === null || OF_OBJECTS.test(store.type)) return;
+    const top = pathWithinStore(mount.ufsUri);
+    for (let at = dirname(pathWithinStore(ufsPath)); at.length > top.length; at = dirname(at)) {
       const found = await store.status(at);
       if (found?.isDirectory === true) return;
       if (found !== null)

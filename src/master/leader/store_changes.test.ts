@@ -241,3 +241,12 @@ for (const directory of ["/d", "/d/e"])
     assert.notDeepEqual(state.view.walk(to).missing, []);
     assert.deepEqual(readdirSync(folder), ["d"]);
   });
+
+test("a rename without its source looks no further up than the folder of the store", async () => {
+  const { ufs, put, root: folder, ...fixture } = createMaster();
+  for (const name of ["f", "d/g"]) put(name);
+  await list(fixture, "/", { isRecursive: true });
+  rmSync(folder, { recursive: true });
+  await fixture.fileSystem.rename(root, at("/f"), at("/d/f"), { isOverwrite: false });
+  assert.equal(existsSync(folder), false);
+});
