@@ -24,6 +24,7 @@ import { storeIfUsable } from "./mounted_stores.ts";
 import type { PlaceChanges } from "./place_changes.ts";
 import { SYSTEM } from "./proposer.ts";
 import { RestoredDirectories } from "./restored_directories.ts";
+import type { Question } from "./running_questions.ts";
 import { ATTEMPTS_MAX, changesTooFast, factOf, isApplied } from "./ufs_facts.ts";
 import { UfsSync, type UfsSyncParts } from "./ufs_sync.ts";
 
@@ -61,10 +62,6 @@ function isUnknown(directory: DirectoryInode): boolean {
 /** The kind of inode to create at a loaded path; null when the path is only read. */
 type Made = Inode["kind"] | null;
 
-function keyOf(path: Path, made: Made): string {
-  return `${made} ${path}`;
-}
-
 /** A name that only the store may have. */
 type Unasked = { readonly directory: DirectoryInode; readonly child: Path };
 /** The result of one question to the store. */
@@ -99,12 +96,43 @@ export class UfsLoader {
    */
   ensureLoaded(path: Path, freshness: Freshness = ONCE): Promise<void> | void {
     if (isBarred(freshness)) return;
-    const earlier = this.#running.get(keyOf(path, null));
-    const load = () => this.#compareAndLoad(path, freshness);
-    if (earlier === undefined) return load();
-    // Its answer may be older than this call. Its failure is reported to its own caller.
-    const mustBeNew = freshness.load === "always" || this.#intervalAt(path, freshness) === 0;
-    return mustBeNew ? earlier.then(load, load) : load();
+    if (path === ROOT_PATH || !this.#mustBeNew(path, freshness))
+      return this.#compareAndLoad(path, freshness);
+    const parent = targetOf(this.#parts.state.view.walk(parentOf(path)));
+    const running = parent === null ? [] : this.#sync.questions.in(parent.id);
+    const earlier = running.filter(({ name }) => name === null || name === nameOf(path));
+    if (earlier.length === 0) return this.#compareAndLoad(path, freshness);
+    return this.#loadDespite(earlier, path, freshness);
+  }
+
+  #mustBeNew(path: Path, freshness: Freshness): boolean {
+    return freshness.load === "always" || this.#intervalAt(path, freshness) === 0;
+  }
+
+  #idAt(path: Path): InodeId | undefined {
+    return targetOf(this.#parts.state.view.walk(path))?.id;
+  }
+
+  /** Asks again while the inode at the path may have come from one of the earlier questions. */
+  async #loadDespite(earlier: readonly Question[], path: Path, freshness: Freshness) {
+    for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
+      const isAlone = !earlier.some((question) => this.#sync.questions.has(question));
+      const id = this.#idAt(path);
+      await this.#compareAndLoad(path, freshness);
+      if (isAlone || this.#idAt(path) === id) return;
+    }
+  }
+
+  /** Lists a directory, and then looks up the names that earlier lookups may have changed. */
+  #listAnew(directoryId: InodeId, path: Path, freshness: Freshness): Promise<void> | void {
+    const asked = this.#sync.questions
+      .in(directoryId)
+      .flatMap(({ name }) => (name === null ? [] : childOf(path, name)))
+      .map((child) => ({ child, id: this.#idAt(child) }));
+    return this.#sync.ensureListed(directoryId, 0)?.then(async () => {
+      const changed = asked.filter(({ child, id }) => this.#idAt(child) !== id);
+      await Promise.all(changed.map(({ child }) => this.ensureLoaded(child, freshness)));
+    });
   }
 
   #compareAndLoad(path: Path, freshness: Freshness): Promise<void> | void {
@@ -149,7 +177,7 @@ export class UfsLoader {
     const { view } = this.#parts.state;
     const load = (walk: Walk) => {
       if (this.#askable(walk, made !== null) === null) return;
-      return this.#joined(keyOf(path, made), () => this.#loadPath(path, made));
+      return this.#shared(`${made} ${path}`, () => this.#loadPath(path, made));
     };
     const walk = view.walk(path);
     const found = this.#restored.ensureFoundOn(walk);
@@ -196,10 +224,14 @@ export class UfsLoader {
     const { view } = this.#parts.state;
     const directory = view.inode(directoryId);
     if (directory?.kind !== "directory") return;
-    if (isUnknown(directory)) return this.#sync.ensureListed(directoryId, -1);
+    if (this.#mayShareFirst(directory, freshness)) return this.#sync.ensureListed(directoryId, -1);
     const path = view.pathOf(directoryId);
     if (path === null) return;
-    const list = (intervalMs: number) => this.#sync.ensureListed(directoryId, intervalMs);
+    const list = (intervalMs: number) =>
+      intervalMs === 0
+        ? this.#listAnew(directoryId, path, freshness)
+        : this.#sync.ensureListed(directoryId, intervalMs);
+    if (isUnknown(directory)) return list(0);
     if (directory.isListed) return this.#synced(path, freshness, list);
     if (freshness.load === "always") return this.#restored.find(path).then(() => list(0));
     return this.#restored.ensureListed(path, () => list(-1));
@@ -208,9 +240,17 @@ export class UfsLoader {
   /** Like `ensureListed`, but a first listing answers as soon as the first children are loaded. */
   follow(directoryId: InodeId, freshness: Freshness): Prepared {
     const directory = this.#parts.state.view.inode(directoryId);
-    const isFirst = directory?.kind === "directory" && isUnknown(directory);
+    const isFirst = directory?.kind === "directory" && this.#mayShareFirst(directory, freshness);
     if (isFirst && !isBarred(freshness)) return this.#sync.follow(directoryId);
     return this.ensureListed(directoryId, freshness);
+  }
+
+  /** Whether a directory needs its first listing, and the call may take any answer of it. */
+  #mayShareFirst(directory: DirectoryInode, freshness: Freshness): boolean {
+    if (!isUnknown(directory)) return false;
+    if (this.#sync.questions.in(directory.id).length === 0) return true;
+    const path = this.#parts.state.view.pathOf(directory.id);
+    return path === null || !this.#mustBeNew(path, freshness);
   }
 
   /** Called before a tree is compared with its store: a directory may be listed, and not loaded. */
@@ -260,6 +300,12 @@ export class UfsLoader {
     this.#parts.onEvent({ kind: "syncFailed", path, message });
   }
 
+  /** Shares only work that begins after the call: an earlier answer may lack a new file. */
+  #shared(key: string, work: () => Promise<void>): Promise<void> {
+    const join = () => this.#joined(key, work);
+    return this.#running.get(key)?.then(join) ?? join();
+  }
+
   #joined(key: string, work: () => Promise<void>): Promise<void> {
     const running = this.#running.get(key);
     if (running !== undefined) return running;
@@ -289,7 +335,10 @@ export class UfsLoader {
       const next = this.#askable(view.walk(path), made !== null);
       if (next === null) return;
       const watch = intents.watch(view.mounts().resolve(next.child).ufsPath);
-      const outcome = await this.#loadName(next, watch).finally(() => intents.unwatch(watch));
+      const question = { directoryId: next.directory.id, name: nameOf(next.child) };
+      const outcome = await this.#sync.questions
+        .during(question, () => this.#loadName(next, watch))
+        .finally(() => intents.unwatch(watch));
       if (outcome === "unusable") return;
       if (outcome === "missing") return this.#checkMissing(path, made, next);
       // Names are loaded one after the other, so only failed attempts count.

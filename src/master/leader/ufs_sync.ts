@@ -34,6 +34,7 @@ import type { NamespaceEvent } from "./master_event.ts";
 import { MovedObjects } from "./moved_objects.ts";
 import type { PlaceChanges } from "./place_changes.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
+import { RunningQuestions } from "./running_questions.ts";
 import type { AskedStore, StorePatience } from "./store_patience.ts";
 import {
   ATTEMPTS_MAX,
@@ -127,6 +128,7 @@ function isSettled(inode: Inode): boolean {
 }
 
 export class UfsSync {
+  readonly questions = new RunningQuestions();
   readonly #parts: UfsSyncParts;
   /** When each inode was last compared. */
   readonly #comparedMs = new Moments();
@@ -151,13 +153,15 @@ export class UfsSync {
     if (intervalMs < 0) return;
     const walk = this.#parts.state.view.walk(path);
     const inode = lastOf(walk);
-    const { id, parentId, kind } = inode;
+    const { id, parentId, name, kind } = inode;
     // Missing children of a directory are loaded by the UfsLoader.
     if (!isSettled(inode) || (walk.missing.length > 0 && kind === "directory")) return;
     const sinceMs = this.#nowMs() - intervalMs;
     const isDone = () =>
       this.#comparedMs.get(id) > sinceMs || this.#listedMs.get(parentId) > sinceMs;
-    return this.#round(`path ${id}`, isDone, () => this.#compare(id));
+    const work = () =>
+      this.questions.during({ directoryId: parentId, name }, () => this.#compare(id));
+    return this.#round(`path ${id}`, isDone, work);
   }
 
   /** Compares the children of a directory in the same way; always if they were never listed. */
@@ -204,7 +208,9 @@ export class UfsSync {
 
   #list(directoryId: InodeId, progress: ListingProgress): Promise<void> {
     this.#listings.set(directoryId, progress);
-    const work = this.#compareChildren(directoryId, progress);
+    const work = this.questions.during({ directoryId, name: null }, () =>
+      this.#compareChildren(directoryId, progress),
+    );
     return progress.during(work.finally(() => this.#listings.delete(directoryId)));
   }
 
