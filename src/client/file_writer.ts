@@ -12,7 +12,7 @@ import { TRUSTED_MS } from "../common/limits.ts";
 import { orNull } from "../common/or_null.ts";
 import { isQuotaExceeded, quotaExceeded } from "../common/quota_error.ts";
 import { formatSize } from "../common/units.ts";
-import { notTheWrittenFile } from "../common/written_file_error.ts";
+import { blocksForgotten, notTheWrittenFile } from "../common/written_file_error.ts";
 import type { WriteRequestCommandInit } from "../proto/gen/block_worker.ts";
 import { type Chunk, GrowingChunk } from "./chunk_memory.ts";
 import type { ClientContext } from "./context.ts";
@@ -242,6 +242,7 @@ export class FileWriter {
       contentHash: this.#ufs?.contentHash ?? "",
       lastBlock: this.#lastBlock,
       lastBlockWorkerId: this.#ufs?.lastBlockWorkerId ?? null,
+      writtenBytes: this.#lengthBytes,
       place: this.#place,
     };
     const { master } = this.#context;
@@ -376,9 +377,7 @@ export class FileWriter {
   async #nextCommand(): Promise<WriteRequestCommandInit> {
     const id =
       this.#firstBlockId ??
-      (await this.#following(() =>
-        this.#context.master.newBlockId(this.#file, this.#cancelled.signal),
-      ).catch((error: unknown) => {
+      (await this.#following(() => this.#newBlockId()).catch((error: unknown) => {
         this.#getsIds = false;
         throw error;
       }));
@@ -390,6 +389,13 @@ export class FileWriter {
       isPinned: this.#writeType === "ASYNC_THROUGH",
       mayOverflow: this.#mayOverflow,
     });
+  }
+
+  /** A journal that was put back gives out ids again, under which workers have other bytes. */
+  async #newBlockId(): Promise<bigint> {
+    const id = await this.#context.master.newBlockId(this.#file, this.#cancelled.signal);
+    if (this.#blockCount > 0 && id <= this.#blockId) throw blocksForgotten(this.#file.path);
+    return id;
   }
 
   async #nextBlock(): Promise<CopiedWrite> {

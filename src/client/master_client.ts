@@ -302,6 +302,7 @@ export class MasterClient {
           lastBlockId: options.lastBlock?.id,
           lastBlockLength: options.lastBlock?.lengthBytes,
           lastBlockWorkerId: options.lastBlockWorkerId ?? undefined,
+          writtenLength: options.writtenBytes,
           newPath: options.place?.path,
           isOverwrite: options.place?.isOverwrite,
           commonOptions: { ...this.#commonOptions(), writtenFileId },

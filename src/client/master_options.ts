@@ -58,6 +58,8 @@ export type CompleteFileOptions = {
   readonly lastBlock?: WrittenBlock | null;
   /** The worker that has a copy of the last block and has not told the masters of it. */
   readonly lastBlockWorkerId?: bigint | null;
+  /** The masters refuse a file whose blocks do not add up to it. */
+  readonly writtenBytes?: number;
   readonly place?: NewPlace | null;
 };
 

@@ -33,3 +33,12 @@ export function writtenByOthers(path: string): RockpoolError {
     "End that program, and write the file again",
   );
 }
+
+/** The journal was put back or repaired while the file was written. */
+export function blocksForgotten(path: string): RockpoolError {
+  return new RockpoolError(
+    "DATA_LOSS",
+    `${path} is not written: the masters have forgotten parts of it`,
+    "Write the file again",
+  );
+}

@@ -25,7 +25,7 @@ import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { World } from "../../world/ports.ts";
 import type { ApplyResult } from "../commands/apply.ts";
 import type { MasterState } from "../commands/state_machine.ts";
-import type { Call, FileSystemMaster } from "../model/api.ts";
+import type { Call, CompleteFileOptions, FileSystemMaster } from "../model/api.ts";
 import type { Command, CommandOf } from "../model/command.ts";
 import { blockIdsOf } from "../model/file_blocks.ts";
 import { type FileInode, versionsInStore } from "../model/inode.ts";
@@ -369,6 +369,23 @@ export function completionBy(
     `The completion of ${completion.path} does not say which file is written`,
     "Send the id of the file, too",
   );
+}
+
+/**
+ * Whether the blocks of an incomplete file have fewer bytes than its client has written. A block
+ * whose commit the journal has forgotten would count as a lost number, and be left out.
+ */
+export function lacksBytes(
+  view: MasterState["view"],
+  { writtenFileId }: Call,
+  { writtenBytes, lastBlock }: CompleteFileOptions,
+): boolean {
+  if (writtenFileId === undefined || writtenBytes === undefined) return false;
+  const file = view.inode(writtenFileId);
+  if (file?.kind !== "file" || file.isCompleted) return false;
+  const lengthOf = (id: BlockId) =>
+    id === lastBlock?.blockId ? lastBlock.lengthBytes : (view.blockRow(id) ?? 0);
+  return blockIdsOf(file).reduce((sum, id) => sum + lengthOf(id), 0) < writtenBytes;
 }
 
 /** Makes a master track clients that write, and let others replace abandoned files. */

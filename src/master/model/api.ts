@@ -171,6 +171,8 @@ export type CompleteFileOptions = {
   readonly place?: { readonly path: Path; readonly isOverwrite: boolean };
   /** The client caches from the first byte on, or not at all. Needs the call's `writtenFileId`. */
   readonly isFromStart?: boolean;
+  /** What the client has written. Needs the call's `writtenFileId`. */
+  readonly writtenBytes?: number;
 };
 
 export type RemoveOptions = {

@@ -10,7 +10,7 @@
 import { RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
 import { nameOf, type Path } from "../../common/path.ts";
-import { removedOnceCreated } from "../../common/written_file_error.ts";
+import { blocksForgotten, removedOnceCreated } from "../../common/written_file_error.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { MountedUfs, UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { World } from "../../world/ports.ts";
@@ -41,7 +41,7 @@ import { UfsIntents } from "../leader/ufs_intents.ts";
 import { freshnessFor, UfsLoader } from "../leader/ufs_loader.ts";
 import { UnseenFiles } from "../leader/unseen_files.ts";
 import type { StoreFile } from "../leader/worker_views.ts";
-import { byWriter, completionBy, noticeWriters, Writers } from "../leader/writers.ts";
+import { byWriter, completionBy, lacksBytes, noticeWriters, Writers } from "../leader/writers.ts";
 import { WrittenFiles } from "../leader/written_files.ts";
 import type {
   BlockLocations,
@@ -400,11 +400,8 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     return value.blockId as bigint as BlockId;
   }
 
-  async completeFile(
-    call: Call,
-    path: Path,
-    { persistWaitMs = 0, lastBlock, place, isFromStart, ...options }: CompleteFileOptions,
-  ): Promise<void> {
+  async completeFile(call: Call, path: Path, given: CompleteFileOptions): Promise<void> {
+    const { persistWaitMs = 0, lastBlock, place, isFromStart, writtenBytes, ...options } = given;
     // Only this many characters are compared with the store's fingerprint.
     const contentHash = options.contentHash.slice(0, LINE_MAX);
     const { view } = this.#state;
@@ -418,6 +415,10 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     await this.#change(call, command, async () => {
       const isInUfs = options.ufsLengthBytes !== null;
       if (isInUfs) command = commandFor(await this.#written.prepare(call, command, completion));
+      else if (lacksBytes(view, call, given)) {
+        await this.#journal.readBarrier(); // another leader may have committed the rest
+        if (lacksBytes(view, call, given)) throw blocksForgotten(path);
+      }
       if (place !== undefined) {
         await this.#loader.ensureLoadedForMove(place.path, freshnessFor(call), isInUfs);
         await this.#unseen.whenSettled(place.path);

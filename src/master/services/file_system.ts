@@ -256,7 +256,7 @@ function isCached(type: WritePType | undefined): boolean {
 
 function finishOf(
   options: CompleteFilePOptions | undefined,
-): Pick<CompleteFileOptions, "lastBlock" | "place"> {
+): Pick<CompleteFileOptions, "lastBlock" | "place" | "writtenBytes"> {
   const { lastBlockId, lastBlockLength = 0, newPath, isOverwrite = false } = options ?? {};
   const blockId = lastBlockId === undefined ? null : blockIdFromWire(lastBlockId);
   return {
@@ -264,6 +264,7 @@ function finishOf(
       ? {}
       : { lastBlock: { blockId, lengthBytes: blockLengthFromWire(blockId, lastBlockLength) } }),
     ...(newPath === undefined ? {} : { place: { path: parsePath(newPath), isOverwrite } }),
+    ...(options?.writtenLength === undefined ? {} : { writtenBytes: options.writtenLength }),
   };
 }
 
