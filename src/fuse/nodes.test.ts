@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { FileStatus } from "../client/file_status.ts";
+import { CONTAINER_ID_MAX, fileIdOf } from "../common/ids.ts";
 import { parsePath, ROOT_PATH } from "../common/path.ts";
-import { Nodes } from "./nodes.ts";
+import { inodeOf, Nodes } from "./nodes.ts";
 
 const status = (id: bigint, isDirectory = false) => ({ id, isDirectory }) as FileStatus;
 
@@ -30,4 +31,13 @@ test("a removed file that is kept in a directory moves with it", () => {
   nodes.moveHidden(parsePath("/d"), parsePath("/e"));
   assert.equal(inside?.hiddenPath, "/e/.hidden");
   assert.equal(beside?.hiddenPath, "/d-hidden");
+});
+
+test("files and directories have different inode numbers, however far apart their ids are", () => {
+  const containers = [5n, 2n ** 29n + 5n, 2n ** 30n + 5n, 2n ** 38n + 5n, BigInt(CONTAINER_ID_MAX)];
+  const ids = [0n, ...containers, ...containers.map(fileIdOf), fileIdOf(2n ** 29n - 2n)];
+  const inodes = ids.map((id) => inodeOf(status(id)));
+  assert.equal(new Set(inodes).size, ids.length);
+  assert.ok(inodes.every((inode) => inode > 0 && Number.isSafeInteger(inode)));
+  assert.equal(inodeOf(status(fileIdOf(5n))), Number(fileIdOf(5n)));
 });

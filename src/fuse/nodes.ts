@@ -9,6 +9,7 @@
  * @module
  */
 import type { FileStatus } from "../client/file_status.ts";
+import { containerIdOf, type InodeId, isFileId } from "../common/ids.ts";
 import { childOf, type Path, parsePath } from "../common/path.ts";
 import type { Draft } from "./draft.ts";
 import { FuseError } from "./errno.ts";
@@ -25,7 +26,10 @@ export type Known = {
 };
 
 /** The number that stat(2) shows for a file. The root's id is 0, which readdir(3) passes over. */
-export function inodeOf({ id }: FileStatus): number {
+export function inodeOf(status: FileStatus): number {
+  const id = status.id as InodeId;
+  // The low bits of long ids repeat. Even numbers are free, since the id of a file is odd.
+  if (id > Number.MAX_SAFE_INTEGER && isFileId(id)) return 2 ** 52 + 2 * Number(containerIdOf(id));
   return Number(BigInt.asUintN(53, id)) || Number.MAX_SAFE_INTEGER;
 }
 
