@@ -99,7 +99,8 @@ export function blockShape({ id, lengthBytes, places }: BlockEntry) {
     lastAccessTimeMs: -1,
     locations: [...new Set(places.map(({ host }) => host))],
     isInHighestTier: places.some(({ tier }) => tier === "MEM"),
-    // Not in Alluxio.
+    // Not in Alluxio. Browsers round numbers above 2^53.
+    idText: id,
     places,
   };
 }

@@ -133,6 +133,7 @@ test("S0-34 the JSON of a master has Alluxio's paths and field names", async () 
   assert.equal((normalNodeInfos as { capacity: string }[])[0]?.capacity, "1024.00MB");
   const browse = await read(`${base}/webui_browse?path=/d/a&offset=2`);
   assert.equal(browse["fileData"], "345678");
+  assert.match(JSON.stringify(browse["fileBlocks"]), /"idText":"9007199254740993"/);
   assert.equal((await read(`${base}/webui_browse?path=/d/a&offset=3&end=1`))["fileData"], "678");
   const missing = await read(`${base}/webui_browse?path=/x`);
   assert.match(String(missing["invalidPathError"]), /^Error: Invalid Path.*\/x/);
@@ -156,6 +157,8 @@ test("the JSON of a worker has Alluxio's paths and field names", async () => {
     const answer = await read(`${base}/${path}`);
     for (const name of names) assert.ok(name in answer, `${path} has ${name}`);
   }
+  const cached = JSON.stringify(await read(`${base}/webui_blockinfo`));
+  assert.match(cached, /"idText":"16777215","blockIdTexts":\["9007199254740993"\]/);
   const { operationCount } = await read(`${base}/operations`);
   assert.equal(operationCount, 7, "reads, writes and files that are being persisted");
 });

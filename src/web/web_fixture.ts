@@ -256,7 +256,9 @@ export function workerSource(change: Partial<WorkerSource> = {}): WorkerSource {
     status: () => WORKER,
     leader: async () => null,
     cached: async () => ({
-      entries: [{ id: "16777215", path: "/d/a", blocks: [{ id: "3", lengthBytes: 8 }] }],
+      entries: [
+        { id: "16777215", path: "/d/a", blocks: [{ id: "9007199254740993", lengthBytes: 8 }] },
+      ],
       total: 1,
     }),
     ...change,

@@ -119,6 +119,9 @@ function cachedShape(file: CachedFile, alias: string) {
     size: formatSize(sizeBytes),
     blocksOnTier: { [alias]: file.blocks.map((block) => blockShape(block, alias)) },
     blockIds: file.blocks.map(({ id }) => BigInt(id)),
+    // Not in Alluxio. Browsers round numbers above 2^53.
+    idText: file.id,
+    blockIdTexts: file.blocks.map(({ id }) => id),
     // Not in Alluxio: size of the file's blocks on this worker.
     lengthBytes: sizeBytes,
   };

@@ -33,7 +33,7 @@ type Place = {
   readonly tier: string;
 };
 type Block = {
-  readonly id: number;
+  readonly idText: string;
   readonly blockLength: number;
   readonly places: readonly Place[];
 };
@@ -236,10 +236,10 @@ function FileView(props: {
         <Table
           label="Blocks"
           rows={answer.fileBlocks ?? []}
-          keyOf={({ id }) => String(id)}
+          keyOf={({ idText }) => idText}
           empty="The file has no blocks."
           columns={[
-            { head: "Block", cell: ({ id }) => <code>{id}</code> },
+            { head: "Block", cell: ({ idText }) => <code>{idText}</code> },
             { head: "Size", isNumber: true, cell: ({ blockLength }) => size(blockLength) },
             {
               head: "Share",

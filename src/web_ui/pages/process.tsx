@@ -293,10 +293,10 @@ export function LogsPage(props: {
 type BlockInfo = {
   readonly ntotalFile?: number;
   readonly fileInfos?: readonly {
-    readonly id: number;
+    readonly idText: string;
     readonly absolutePath: string;
     readonly lengthBytes: number;
-    readonly blockIds: readonly number[];
+    readonly blockIdTexts: readonly string[];
   }[];
 };
 const LIMIT = 50;
@@ -314,23 +314,28 @@ export function BlocksPage(props: { readonly query: URLSearchParams }) {
         <Table
           label="Files with blocks on this worker"
           rows={value?.fileInfos ?? []}
-          keyOf={({ id }) => String(id)}
+          keyOf={({ idText }) => idText}
           empty="No blocks are cached on this worker."
           columns={[
             {
               head: "File",
               isLong: true,
-              cell: ({ absolutePath, id }) => absolutePath || <span class="quiet">file {id}</span>,
+              cell: ({ absolutePath, idText }) =>
+                absolutePath || <span class="quiet">file {idText}</span>,
             },
             { head: "Bytes here", isNumber: true, cell: ({ lengthBytes }) => size(lengthBytes) },
-            { head: "Blocks", isNumber: true, cell: ({ blockIds }) => count(blockIds.length) },
+            {
+              head: "Blocks",
+              isNumber: true,
+              cell: ({ blockIdTexts }) => count(blockIdTexts.length),
+            },
             {
               head: "Block ids",
               isLong: true,
-              cell: ({ blockIds }) => (
+              cell: ({ blockIdTexts }) => (
                 <code>
-                  {blockIds.slice(0, 8).join(", ")}
-                  {blockIds.length > 8 ? "…" : ""}
+                  {blockIdTexts.slice(0, 8).join(", ")}
+                  {blockIdTexts.length > 8 ? "…" : ""}
                 </code>
               ),
             },
