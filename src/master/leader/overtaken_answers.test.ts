@@ -90,6 +90,21 @@ for (const first of ["lookup", "listing"] as const)
     await earlier;
   });
 
+for (const first of ["lookup", "listing"] as const)
+  test(`after a failed write, a listing with the interval 0 does not show what an earlier ${first} found`, async () => {
+    const { fileSystem, set, reads, answers, answerInOrder } = await listedMaster(null);
+    await fileSystem.createFile(root, at("/d/failed"), { ...CREATE_FILE, isThrough: true });
+    await fileSystem.remove(root, at("/d/failed"), { ...DROP, isAlluxioOnly: false });
+    set(1);
+    const earlier = reads[first](root);
+    await until(() => answers.length === 1);
+    set(2);
+    const later = reads.listing(now);
+    await answerInOrder();
+    assert.equal(await later, 2);
+    await earlier;
+  });
+
 test("a file that was written and has left the cluster is found, though an earlier lookup missed it", async () => {
   const { fileSystem, set, reads, answers, answerInOrder } = await listedMaster(null);
   const earlier = reads.lookup(root);

@@ -234,7 +234,7 @@ export class UfsLoader {
     if (isUnknown(directory)) return list(0);
     if (directory.isListed) return this.#synced(path, freshness, list);
     if (freshness.load === "always") return this.#restored.find(path).then(() => list(0));
-    return this.#restored.ensureListed(path, () => list(-1));
+    return this.#restored.ensureListed(path, () => list(this.#mustBeNew(path, freshness) ? 0 : -1));
   }
 
   /** Like `ensureListed`, but a first listing answers as soon as the first children are loaded. */
