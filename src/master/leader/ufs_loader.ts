@@ -99,8 +99,7 @@ export class UfsLoader {
     if (path === ROOT_PATH || !this.#mustBeNew(path, freshness))
       return this.#compareAndLoad(path, freshness);
     const parent = targetOf(this.#parts.state.view.walk(parentOf(path)));
-    const running = parent === null ? [] : this.#sync.questions.in(parent.id);
-    const earlier = running.filter(({ name }) => name === null || name === nameOf(path));
+    const earlier = parent === null ? [] : this.#sync.questions.about(parent.id, nameOf(path));
     if (earlier.length === 0) return this.#compareAndLoad(path, freshness);
     return this.#loadDespite(earlier, path, freshness);
   }
@@ -126,8 +125,8 @@ export class UfsLoader {
   /** Lists a directory, and then looks up the names that earlier lookups may have changed. */
   #listAnew(directoryId: InodeId, path: Path, freshness: Freshness): Promise<void> | void {
     const asked = this.#sync.questions
-      .in(directoryId)
-      .flatMap(({ name }) => (name === null ? [] : childOf(path, name)))
+      .namesIn(directoryId)
+      .flatMap((name) => (name === null ? [] : childOf(path, name)))
       .map((child) => ({ child, id: this.#idAt(child) }));
     return this.#sync.ensureListed(directoryId, 0)?.then(async () => {
       const changed = asked.filter(({ child, id }) => this.#idAt(child) !== id);
@@ -248,7 +247,7 @@ export class UfsLoader {
   /** Whether a directory needs its first listing, and the call may take any answer of it. */
   #mayShareFirst(directory: DirectoryInode, freshness: Freshness): boolean {
     if (!isUnknown(directory)) return false;
-    if (this.#sync.questions.in(directory.id).length === 0) return true;
+    if (this.#sync.questions.namesIn(directory.id).length === 0) return true;
     const path = this.#parts.state.view.pathOf(directory.id);
     return path === null || !this.#mustBeNew(path, freshness);
   }
