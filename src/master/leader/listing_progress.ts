@@ -125,3 +125,14 @@ export function followLoads({ isDone, running, start }: Loads): Prepared {
   const earlier = running();
   return follow(earlier ?? start(), earlier !== undefined, "");
 }
+
+/** The same load, but its readers go on only after some more work. */
+export async function afterEachStep(
+  prepared: Prepared,
+  work: () => Promise<void>,
+): Promise<Loading | undefined> {
+  const loading = (await prepared) ?? null;
+  await work();
+  if (loading === null) return undefined;
+  return { before: loading.before, next: () => afterEachStep(loading.next(), work) };
+}

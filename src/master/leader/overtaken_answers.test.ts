@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { TakePiece } from "../../ufs/under_file_system.ts";
 import type { Call } from "../model/api.ts";
 import {
   at,
@@ -49,7 +50,7 @@ async function listedMaster(lengthBytes: number | null) {
     for (await turn(); answers.length > 0; await turn(), count++) answers.shift()?.();
     return count;
   };
-  return { fileSystem, set, reads, answers, answerInOrder };
+  return { fileSystem, store, set, reads, answers, answerInOrder };
 }
 
 /** What the masters know, what an earlier call finds, and what the store has at the later call. */
@@ -104,6 +105,29 @@ for (const first of ["lookup", "listing"] as const)
     assert.equal(await later, 2);
     await earlier;
   });
+
+test("a first listing with the interval 0 answers early beside a lookup, with its own version", async () => {
+  const { fileSystem, store, set, reads, answers, answerInOrder } = await listedMaster(1);
+  await Promise.all([fileSystem.remove(root, FILE, DROP), answerInOrder()]);
+  let end = () => {};
+  const listInPieces = async (path: string, take: TakePiece) => {
+    await take((await store.list(path)) ?? [], "g");
+    await new Promise<void>((resolve) => {
+      end = resolve;
+    });
+    return true;
+  };
+  Object.assign(store, { listInPieces });
+  const earlier = reads.lookup(root);
+  await until(() => answers.length === 1);
+  set(2);
+  const shown: (number | null)[] = [];
+  const later = reads.listing(now).then((length) => shown.push(length));
+  await answerInOrder();
+  assert.deepEqual(shown, [2]);
+  end();
+  await Promise.all([earlier, later]);
+});
 
 test("a file that was written and has left the cluster is found, though an earlier lookup missed it", async () => {
   const { fileSystem, set, reads, answers, answerInOrder } = await listedMaster(null);

@@ -20,6 +20,7 @@ import type { DirectoryInode, Inode } from "../model/inode.ts";
 import { lastOf, targetOf, type Walk } from "../model/inode_tree.ts";
 import { wasListedBefore, wasOnlyCached } from "../model/listed_before.ts";
 import type { Listed, Prepared } from "../model/listing.ts";
+import { afterEachStep } from "./listing_progress.ts";
 import { storeIfUsable } from "./mounted_stores.ts";
 import type { PlaceChanges } from "./place_changes.ts";
 import { SYSTEM } from "./proposer.ts";
@@ -122,16 +123,19 @@ export class UfsLoader {
     }
   }
 
-  /** Lists a directory, and then looks up the names that earlier lookups may have changed. */
-  #listAnew(directoryId: InodeId, path: Path, freshness: Freshness): Promise<void> | void {
+  /** @returns asks again for the names that the lookups which run now may have changed */
+  #correctionIn(directoryId: InodeId, path: Path, freshness: Freshness): () => Promise<void> {
     const asked = this.#sync.questions
       .namesIn(directoryId)
       .flatMap((name) => (name === null ? [] : childOf(path, name)))
       .map((child) => ({ child, id: this.#idAt(child) }));
-    return this.#sync.ensureListed(directoryId, 0)?.then(async () => {
-      const changed = asked.filter(({ child, id }) => this.#idAt(child) !== id);
-      await Promise.all(changed.map(({ child }) => this.ensureLoaded(child, freshness)));
-    });
+    const correct = async (one: (typeof asked)[number]) => {
+      await this.ensureLoaded(one.child, freshness);
+      one.id = this.#idAt(one.child);
+    };
+    return async () => {
+      await Promise.all(asked.filter(({ child, id }) => this.#idAt(child) !== id).map(correct));
+    };
   }
 
   #compareAndLoad(path: Path, freshness: Freshness): Promise<void> | void {
@@ -222,34 +226,33 @@ export class UfsLoader {
     if (isBarred(freshness)) return;
     const { view } = this.#parts.state;
     const directory = view.inode(directoryId);
-    if (directory?.kind !== "directory") return;
-    if (this.#mayShareFirst(directory, freshness)) return this.#sync.ensureListed(directoryId, -1);
     const path = view.pathOf(directoryId);
-    if (path === null) return;
-    const list = (intervalMs: number) =>
-      intervalMs === 0
-        ? this.#listAnew(directoryId, path, freshness)
-        : this.#sync.ensureListed(directoryId, intervalMs);
-    if (isUnknown(directory)) return list(0);
+    if (directory?.kind !== "directory" || path === null) return;
+    const list = (intervalMs: number) => {
+      if (intervalMs !== 0) return this.#sync.ensureListed(directoryId, intervalMs);
+      const correct = this.#correctionIn(directoryId, path, freshness);
+      return this.#sync.ensureListed(directoryId, 0)?.then(correct);
+    };
     if (directory.isListed) return this.#synced(path, freshness, list);
-    if (freshness.load === "always") return this.#restored.find(path).then(() => list(0));
-    return this.#restored.ensureListed(path, () => list(this.#mustBeNew(path, freshness) ? 0 : -1));
+    const load = () => list(this.#mustBeNew(path, freshness) ? 0 : -1);
+    if (isUnknown(directory)) return load();
+    if (freshness.load === "always") return this.#restored.find(path).then(load);
+    return this.#restored.ensureListed(path, load);
   }
 
   /** Like `ensureListed`, but a first listing answers as soon as the first children are loaded. */
   follow(directoryId: InodeId, freshness: Freshness): Prepared {
-    const directory = this.#parts.state.view.inode(directoryId);
-    const isFirst = directory?.kind === "directory" && this.#mayShareFirst(directory, freshness);
-    if (isFirst && !isBarred(freshness)) return this.#sync.follow(directoryId);
-    return this.ensureListed(directoryId, freshness);
-  }
-
-  /** Whether a directory needs its first listing, and the call may take any answer of it. */
-  #mayShareFirst(directory: DirectoryInode, freshness: Freshness): boolean {
-    if (!isUnknown(directory)) return false;
-    if (this.#sync.questions.namesIn(directory.id).length === 0) return true;
-    const path = this.#parts.state.view.pathOf(directory.id);
-    return path === null || !this.#mustBeNew(path, freshness);
+    const { view } = this.#parts.state;
+    const directory = view.inode(directoryId);
+    const isFirst = directory?.kind === "directory" && isUnknown(directory) && !isBarred(freshness);
+    const path = isFirst ? view.pathOf(directoryId) : null;
+    if (path === null) return this.ensureListed(directoryId, freshness);
+    if (!this.#mustBeNew(path, freshness)) return this.#sync.follow(directoryId);
+    // A listing that runs already may lack the files that came before this call.
+    if (this.#sync.questions.namesIn(directoryId).includes(null))
+      return this.ensureListed(directoryId, freshness);
+    const correct = this.#correctionIn(directoryId, path, freshness);
+    return afterEachStep(this.#sync.follow(directoryId), correct);
   }
 
   /** Called before a tree is compared with its store: a directory may be listed, and not loaded. */
