@@ -142,12 +142,17 @@ describe("backup and restore of a cluster", () => {
     const restored = /Restored \d+ entries from backup file=\S+ digest=([0-9a-f]{64})/g;
     await cluster.until("it is restored", () => digestOf(restored) !== "");
     assert.equal(digestOf(restored), backedUp);
-    const digests = new Set<string | undefined>();
-    for (const number of [1, 2, 3]) {
+    const elect = async (number: number) => {
       await run(cluster, "quorum", "elect", "--address", cluster.journalAddress(number)).catch(
         () => "", // it leads already
       );
       assert.equal(await cluster.leader(), number);
+    };
+    // A master that leads for the first time may skip ids, which changes the digest.
+    for (const number of [1, 2, 3]) await elect(number);
+    const digests = new Set<string | undefined>();
+    for (const number of [1, 2, 3]) {
+      await elect(number);
       await run(cluster, "journal", "backup", "--local", "--path", join(folder, "again"));
       const made = /backupMade path=\S+\/again\/\S+ .*digest=([0-9a-f]{64})/g;
       digests.add([...cluster.log("master", number).matchAll(made)].at(-1)?.[1]);
