@@ -23,7 +23,7 @@ type Change = (typeof CHANGES)[number];
 const now: Call = { ...root, syncIntervalMs: 0 };
 const WRITE = { ...CREATE_FILE, blockSizeBytes: 1e6, isOverwrite: true };
 
-/** What is true of a path. It is replaced as a whole, so a reader can tell that it has lasted. */
+/** The true state of a path. It is replaced as a whole, so a reader can tell that it has lasted. */
 type Truth = {
   /** Each version has another length; null: there is no file. */
   readonly lengthBytes: number | null;

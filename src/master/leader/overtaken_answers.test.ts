@@ -53,7 +53,7 @@ async function listedMaster(lengthBytes: number | null) {
   return { fileSystem, store, set, reads, answers, answerInOrder };
 }
 
-/** What the masters know, what an earlier call finds, and what the store has at the later call. */
+/** Lengths: known to the masters, found by an earlier call, and in the store at the later call. */
 const VERSIONS = [
   [null, 1, 2],
   [null, 1, null],
@@ -78,33 +78,34 @@ for (const first of ["lookup", "listing"] as const)
       }
     });
 
-for (const first of ["lookup", "listing"] as const)
-  test(`a first listing with the interval 0 does not show what an earlier ${first} found`, async () => {
-    const { fileSystem, set, reads, answers, answerInOrder } = await listedMaster(1);
-    await Promise.all([fileSystem.remove(root, FILE, DROP), answerInOrder()]);
-    const earlier = reads[first](root);
-    await until(() => answers.length === 1);
-    set(2);
-    const later = reads.listing(now);
-    await answerInOrder();
-    assert.equal(await later, 2);
-    await earlier;
-  });
+/** Ways to a directory that is not listed, and whose file has the length 1 in the store. */
+const UNLISTED = {
+  "a removal from the cache": async () => {
+    const master = await listedMaster(1);
+    await Promise.all([master.fileSystem.remove(root, FILE, DROP), master.answerInOrder()]);
+    return master;
+  },
+  "a failed write": async () => {
+    const master = await listedMaster(null);
+    await master.fileSystem.createFile(root, at("/d/failed"), { ...CREATE_FILE, isThrough: true });
+    await master.fileSystem.remove(root, at("/d/failed"), { ...DROP, isAlluxioOnly: false });
+    master.set(1);
+    return master;
+  },
+};
 
-for (const first of ["lookup", "listing"] as const)
-  test(`after a failed write, a listing with the interval 0 does not show what an earlier ${first} found`, async () => {
-    const { fileSystem, set, reads, answers, answerInOrder } = await listedMaster(null);
-    await fileSystem.createFile(root, at("/d/failed"), { ...CREATE_FILE, isThrough: true });
-    await fileSystem.remove(root, at("/d/failed"), { ...DROP, isAlluxioOnly: false });
-    set(1);
-    const earlier = reads[first](root);
-    await until(() => answers.length === 1);
-    set(2);
-    const later = reads.listing(now);
-    await answerInOrder();
-    assert.equal(await later, 2);
-    await earlier;
-  });
+for (const [way, unlisted] of Object.entries(UNLISTED))
+  for (const first of ["lookup", "listing"] as const)
+    test(`after ${way}, a listing with the interval 0 does not show what an earlier ${first} found`, async () => {
+      const { set, reads, answers, answerInOrder } = await unlisted();
+      const earlier = reads[first](root);
+      await until(() => answers.length === 1);
+      set(2);
+      const later = reads.listing(now);
+      await answerInOrder();
+      assert.equal(await later, 2);
+      await earlier;
+    });
 
 test("a first listing with the interval 0 answers early beside a lookup, with its own version", async () => {
   const { fileSystem, store, set, reads, answers, answerInOrder } = await listedMaster(1);

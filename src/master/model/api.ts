@@ -171,7 +171,7 @@ export type CompleteFileOptions = {
   readonly place?: { readonly path: Path; readonly isOverwrite: boolean };
   /** The client caches from the first byte on, or not at all. Needs the call's `writtenFileId`. */
   readonly isFromStart?: boolean;
-  /** What the client has written. Needs the call's `writtenFileId`. */
+  /** The length of the file by its client's count. Needs the call's `writtenFileId`. */
   readonly writtenBytes?: number;
 };
 
