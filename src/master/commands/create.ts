@@ -26,6 +26,7 @@ import {
   completionInUfs,
   completionOfCommitted,
   LOST_SEQUENCES_MAX,
+  writtenLengthOf,
 } from "../model/file_blocks.ts";
 import {
   type DirectoryInode,
@@ -312,10 +313,8 @@ export function checkCompleteFile(
   const { path, ufsLengthBytes } = command;
   const file = checkBeingWritten(context, path);
   const container = containerIdOf(file.id);
-  const committed = (sequence: number) => {
-    const blockId = blockIdOf(container, sequence);
-    return blockId === lastBlock?.blockId ? lastBlock.lengthBytes : context.view.blockRow(blockId);
-  };
+  const committed = (sequence: number) =>
+    writtenLengthOf(context.view, blockIdOf(container, sequence), lastBlock);
   if (ufsLengthBytes !== null) {
     const lastSequence = lastBlock === null ? null : sequenceOf(lastBlock.blockId);
     const how = { rules: context.view.rules(), isFromStart: finish !== null, lastSequence };

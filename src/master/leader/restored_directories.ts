@@ -15,7 +15,7 @@ import { targetOf, type Walk } from "../model/inode_tree.ts";
 import { wasOnlyCached } from "../model/listed_before.ts";
 import { LostStores } from "./lost_stores.ts";
 import { SYSTEM } from "./proposer.ts";
-import { ATTEMPTS_MAX, changesTooFast, factOf } from "./ufs_facts.ts";
+import { ATTEMPTS_MAX, changesTooFast, factOf, isApplied } from "./ufs_facts.ts";
 import type { UfsSync, UfsSyncParts } from "./ufs_sync.ts";
 
 /** A directory that the store may have by now, in one that it had already. */
@@ -112,11 +112,11 @@ export class RestoredDirectories {
       status?.isDirectory === true ? factOf({ ...status, name: child.name }, mount, times) : null;
     // Without one, the directory is as new ones are: its children are those that users make.
     const { id: directoryId, childVersion } = fact === null ? child : parent;
-    const { value } = await proposer.propose(SYSTEM, {
+    const result = await proposer.propose(SYSTEM, {
       ...{ kind: "loadedFromUfs", directoryId, childVersion, blockSizeBytes },
       ...{ facts: fact === null ? [] : [fact], isListed: fact === null },
     });
-    return value.kind === "loaded" && value.isApplied;
+    return isApplied(result);
   }
 
   /** Does without the store while it is away. */

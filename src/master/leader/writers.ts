@@ -27,7 +27,7 @@ import type { ApplyResult } from "../commands/apply.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import type { Call, CompleteFileOptions, FileSystemMaster } from "../model/api.ts";
 import type { Command, CommandOf } from "../model/command.ts";
-import { blockIdsOf } from "../model/file_blocks.ts";
+import { blockIdsOf, writtenLengthOf } from "../model/file_blocks.ts";
 import { type FileInode, versionsInStore } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import type { NamespaceEvent } from "./master_event.ts";
@@ -383,8 +383,7 @@ export function lacksBytes(
   if (writtenFileId === undefined || writtenBytes === undefined) return false;
   const file = view.inode(writtenFileId);
   if (file?.kind !== "file" || file.isCompleted) return false;
-  const lengthOf = (id: BlockId) =>
-    id === lastBlock?.blockId ? lastBlock.lengthBytes : (view.blockRow(id) ?? 0);
+  const lengthOf = (id: BlockId) => writtenLengthOf(view, id, lastBlock) ?? 0;
   return blockIdsOf(file).reduce((sum, id) => sum + lengthOf(id), 0) < writtenBytes;
 }
 

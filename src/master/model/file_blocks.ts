@@ -55,6 +55,15 @@ export function blockLengthIn(file: FileInode, blockId: BlockId): number | null 
   return index === null ? null : lengthAt(file, index);
 }
 
+/** The length of a block of an incomplete file; null when neither committed nor named as last. */
+export function writtenLengthOf(
+  view: { blockRow(id: BlockId): number | null },
+  blockId: BlockId,
+  lastBlock?: { readonly blockId: BlockId; readonly lengthBytes: number } | null,
+): number | null {
+  return blockId === lastBlock?.blockId ? lastBlock.lengthBytes : view.blockRow(blockId);
+}
+
 /** Length and blocks of a file that its client completes. */
 export type Completion = {
   readonly lengthBytes: number;
