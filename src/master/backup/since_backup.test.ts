@@ -23,6 +23,7 @@ import {
   FakeWorld,
   LIST,
   NO_CHANGE,
+  STATUS,
   until,
 } from "../namespace/master_fixture.ts";
 import { backupOf, MemoryFile } from "./backup_fixture.ts";
@@ -125,6 +126,23 @@ for (const isPersistedFirst of [false, true])
     assert.deepEqual(await list(cluster, "/in"), ["/in/deep", "/in/later", ...more]);
     assert.deepEqual(await list(cluster, "/in/deep"), ["/in/deep/later"]);
   });
+
+test("files of the store are found in a directory that was only cached while its parent is busy", async () => {
+  const before = createMaster();
+  before.put("d/f");
+  await list(before, "/d");
+  await before.fileSystem.createDirectory(root, at("/d/in"), CREATE_DIRECTORY);
+  const restore = await backUp(before);
+  before.put("d/in/later");
+
+  const cluster = await restore(0);
+  let count = 0;
+  before.ufs.before = async (call) => {
+    if (call.endsWith("/d/in"))
+      await cluster.fileSystem.createFile(root, at(`/d/a${count++}`), CREATE_FILE);
+  };
+  assert.ok(await cluster.fileSystem.exists(root, at("/d/in/later"), STATUS));
+});
 
 test("files that were being written when a backup was made do not hide whole ones in the store", async () => {
   const before = createMaster();

@@ -65,6 +65,13 @@ function requireReadable(command: Command, { view }: MasterState): void {
   );
 }
 
+type FactsCommand = CommandOf<"loadedFromUfs" | "syncedWithUfs">;
+
+/** Whether an entry with facts counted: it is ignored when its directory has changed. */
+function isApplied({ value }: DedupeRow): boolean {
+  return value.kind === "loaded" && value.isApplied;
+}
+
 /** The path of a command that may make directories; null for others. */
 function createdBy(command: Command): Path | null {
   if (command.kind === "createWithParents") return command.creation.path;
@@ -181,14 +188,25 @@ export class Proposer {
   }
 
   /**
-   * Proposes facts of an under store so that only other facts, which leave `childVersion` as it is,
-   * are applied between their making and theirs. All changes wait for one commit meanwhile.
-   * @param make is called again when the entries that are on their way are applied
+   * Proposes facts of an under store about the children of a directory. They are ignored if a change
+   * of it was on its way, as one always is in a busy directory. Then they are proposed again, ahead
+   * of all changes, which wait for one commit. Other facts leave `childVersion` as it is.
+   * @param make is called right before each proposal; null when the facts no longer hold
+   * @returns whether they were applied
    */
-  proposeFirst(make: () => CommandOf<"loadedFromUfs" | "syncedWithUfs">): Promise<DedupeRow> {
-    return this.#moves.run(make(), () =>
-      this.#turns.run(true, () => this.#journalize(SYSTEM, make(), null, undefined)),
-    );
+  async proposeFacts(make: () => FactsCommand | null): Promise<boolean> {
+    const first = make();
+    if (first === null) return false;
+    if (isApplied(await this.propose(SYSTEM, first))) return true;
+    const again = make();
+    if (again === null) return false;
+    const journalize = async () => {
+      const command = make();
+      return (
+        command !== null && isApplied(await this.#journalize(SYSTEM, command, null, undefined))
+      );
+    };
+    return this.#moves.run(again, () => this.#turns.run(true, journalize));
   }
 
   async #journalize(

@@ -14,8 +14,8 @@ import type { DirectoryInode } from "../model/inode.ts";
 import { targetOf, type Walk } from "../model/inode_tree.ts";
 import { wasOnlyCached } from "../model/listed_before.ts";
 import { LostStores } from "./lost_stores.ts";
-import { SYSTEM } from "./proposer.ts";
-import { ATTEMPTS_MAX, changesTooFast, factOf, isApplied } from "./ufs_facts.ts";
+import type { PlaceChanges } from "./place_changes.ts";
+import { ATTEMPTS_MAX, changesTooFast, factOf, loadedInto } from "./ufs_facts.ts";
 import type { UfsSync, UfsSyncParts } from "./ufs_sync.ts";
 
 /** A directory that the store may have by now, in one that it had already. */
@@ -89,17 +89,24 @@ export class RestoredDirectories {
       await intents.whenClear([state.view.mounts().resolve(path).ufsPath], "above");
       const next = unaskedOn(state.view.walk(path));
       if (next === null) return;
-      const { id } = next.child;
-      const running =
-        this.#running.get(id) ?? this.#ask(next).finally(() => this.#running.delete(id));
-      this.#running.set(id, running);
-      if (!(await running)) attempts += 1;
+      if (!(await (this.#running.get(next.child.id) ?? this.#start(next)))) attempts += 1;
     }
     throw changesTooFast(path);
   }
 
-  /** @returns false when a directory changed meanwhile */
-  async #ask({ parent, child, path }: Unasked): Promise<boolean> {
+  #start(next: Unasked): Promise<boolean> {
+    const { state, intents } = this.#parts;
+    const watch = intents.watch(state.view.mounts().resolve(next.path).ufsPath);
+    const running = this.#ask(next, watch).finally(() => {
+      intents.unwatch(watch);
+      this.#running.delete(next.child.id);
+    });
+    this.#running.set(next.child.id, running);
+    return running;
+  }
+
+  /** @returns false when the directory was moved or persisted meanwhile */
+  async #ask({ parent, child, path }: Unasked, watch: PlaceChanges): Promise<boolean> {
     const { state, ufs, patience, proposer, world, blockSizeBytes } = this.#parts;
     const { mount, ufsPath } = state.view.mounts().resolve(path);
     const store = patience.askable(ufs(mount.ufsUri), mount.ufsUri);
@@ -110,13 +117,14 @@ export class RestoredDirectories {
     const times = { blockSizeBytes, nowMs: world.clock.wallMs() };
     const fact =
       status?.isDirectory === true ? factOf({ ...status, name: child.name }, mount, times) : null;
-    // Without one, the directory is as new ones are: its children are those that users make.
-    const { id: directoryId, childVersion } = fact === null ? child : parent;
-    const result = await proposer.propose(SYSTEM, {
-      ...{ kind: "loadedFromUfs", directoryId, childVersion, blockSizeBytes },
-      ...{ facts: fact === null ? [] : [fact], isListed: fact === null },
+    return proposer.proposeFacts(() => {
+      const now = unaskedOn(state.view.walk(path));
+      if (watch.isMoved || now?.child.id !== child.id) return null;
+      // Without a fact, the directory is as new ones are: its children are those that users make.
+      return fact === null
+        ? loadedInto(now.child, { facts: [], blockSizeBytes, isListed: true })
+        : loadedInto(now.parent, { facts: [fact], blockSizeBytes, isListed: false });
     });
-    return isApplied(result);
   }
 
   /** Does without the store while it is away. */

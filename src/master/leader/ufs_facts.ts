@@ -7,8 +7,8 @@ import { RockpoolError } from "../../common/errors.ts";
 import { FILE_BLOCKS_MAX, NAME_BYTES_MAX } from "../../common/limits.ts";
 import { childOf, type Path } from "../../common/path.ts";
 import { TEMPORARY_PREFIX, type UfsStatus } from "../../ufs/under_file_system.ts";
-import type { UfsFact } from "../model/command.ts";
-import type { DedupeRow, Inode, MountRow } from "../model/inode.ts";
+import type { CommandOf, UfsFact } from "../model/command.ts";
+import type { DirectoryInode, Inode, MountRow } from "../model/inode.ts";
 import { modeUnder } from "../model/mount_table.ts";
 import type { AskedStore } from "./store_patience.ts";
 
@@ -107,9 +107,14 @@ export function versionOf(inode: Inode, fact: UfsFact, { type }: AskedStore): Uf
   return { ...fact, owner, group, mode };
 }
 
-/** Whether an entry with facts counted: it is ignored when its directory has changed. */
-export function isApplied({ value }: DedupeRow): boolean {
-  return value.kind === "loaded" && value.isApplied;
+type Loaded = CommandOf<"loadedFromUfs">;
+
+/** An entry that counts while the children of a directory are as they are now. */
+export function loadedInto(
+  { id, childVersion }: DirectoryInode,
+  found: Pick<Loaded, "facts" | "blockSizeBytes" | "isListed">,
+): Loaded {
+  return { kind: "loadedFromUfs", directoryId: id, childVersion, ...found };
 }
 
 export function changesTooFast(path: string): RockpoolError {

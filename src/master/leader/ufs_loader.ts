@@ -23,10 +23,9 @@ import type { Listed, Prepared } from "../model/listing.ts";
 import { afterEachStep } from "./listing_progress.ts";
 import { storeIfUsable } from "./mounted_stores.ts";
 import type { PlaceChanges } from "./place_changes.ts";
-import { SYSTEM } from "./proposer.ts";
 import { RestoredDirectories } from "./restored_directories.ts";
 import type { Question } from "./running_questions.ts";
-import { ATTEMPTS_MAX, changesTooFast, factOf, isApplied } from "./ufs_facts.ts";
+import { ATTEMPTS_MAX, changesTooFast, factOf, loadedInto } from "./ufs_facts.ts";
 import { UfsSync, type UfsSyncParts } from "./ufs_sync.ts";
 
 /**
@@ -375,19 +374,12 @@ export class UfsLoader {
       nowMs: world.clock.wallMs(),
     });
     if (fact === null) return "unusable";
-    const holds = () => !watch.isMoved && view.pathOf(directory.id) === parentOf(child);
-    if (!holds()) return "outdated";
-    const commandFor = ({ id: directoryId, childVersion }: DirectoryInode) => {
-      const rest = { directoryId, childVersion, facts: [fact], blockSizeBytes, isListed: false };
-      return { kind: "loadedFromUfs", ...rest } as const;
-    };
-    if (isApplied(await proposer.propose(SYSTEM, commandFor(directory)))) return "loaded";
-    if (!holds()) return "outdated";
-    // In a busy directory, some other name always changes. With the old version, it is ignored.
-    const result = await proposer.proposeFirst(() => {
+    const isLoaded = await proposer.proposeFacts(() => {
       const now = view.inode(directory.id);
-      return commandFor(now?.kind === "directory" && holds() ? now : directory);
+      if (watch.isMoved || now?.kind !== "directory") return null;
+      if (view.pathOf(now.id) !== parentOf(child)) return null;
+      return loadedInto(now, { facts: [fact], blockSizeBytes, isListed: false });
     });
-    return isApplied(result) ? "loaded" : "outdated";
+    return isLoaded ? "loaded" : "outdated";
   }
 }

@@ -33,7 +33,7 @@ import { followLoads, ListingProgress, limitOf } from "./listing_progress.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { MovedObjects } from "./moved_objects.ts";
 import type { PlaceChanges } from "./place_changes.ts";
-import { type Proposer, SYSTEM } from "./proposer.ts";
+import type { Proposer } from "./proposer.ts";
 import { RunningQuestions } from "./running_questions.ts";
 import type { AskedStore, StorePatience } from "./store_patience.ts";
 import {
@@ -41,7 +41,6 @@ import {
   changesTooFast,
   FACTS_MAX,
   factOf,
-  isApplied,
   isSame,
   isUsableName,
   LINE_MAX,
@@ -552,9 +551,7 @@ export class UfsSync {
     const command = make();
     const isEmpty = command.kind === "loadedFromUfs" && command.facts.length === 0;
     if (isEmpty && !command.isListed) return true;
-    if (isApplied(await proposer.propose(SYSTEM, command))) return true;
-    // In a busy directory, some change is always on its way.
-    return isApplied(await proposer.proposeFirst(make)) || state.view.inode(directoryId) === null;
+    return (await proposer.proposeFacts(make)) || state.view.inode(directoryId) === null;
   }
 
   /**
