@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { RockpoolError } from "../../common/errors.ts";
 import type { TakePiece } from "../../ufs/under_file_system.ts";
 import type { Call } from "../model/api.ts";
 import {
@@ -21,7 +22,7 @@ const turn = () => new Promise(setImmediate);
 /** A master that has listed /d, with a file of that length or none. */
 async function listedMaster(lengthBytes: number | null) {
   const store = new SlowStore(["/d"]);
-  const { fileSystem } = createMasterFixture({ ufs: store, rootUfsUri: "/" });
+  const { fileSystem, journal } = createMasterFixture({ ufs: store, rootUfsUri: "/" });
   const set = (length: number | null) =>
     length === null ? store.files.delete(FILE) : store.files.set(FILE, length);
   const reads = {
@@ -50,7 +51,7 @@ async function listedMaster(lengthBytes: number | null) {
     for (await turn(); answers.length > 0; await turn(), count++) answers.shift()?.();
     return count;
   };
-  return { fileSystem, store, set, reads, answers, answerInOrder };
+  return { fileSystem, journal, store, set, reads, answers, answerInOrder };
 }
 
 /** Lengths: known to the masters, found by an earlier call, and in the store at the later call. */
@@ -166,3 +167,19 @@ for (const [known, found] of [
     assert.ok((await answerInOrder()) <= 3);
     assert.deepEqual(new Set(await Promise.all(lookups)), new Set([found]));
   });
+
+for (const read of ["lookup", "listing"] as const)
+  for (const [how, status] of [
+    ["loses its lead", "UNAVAILABLE"],
+    ["hands over its lead", "UNAVAILABLE"],
+    ["is overloaded", "RESOURCE_EXHAUSTED"],
+  ] as const)
+    test(`a master that ${how} during a ${read} with the interval 0 shows no former version`, async () => {
+      const { journal, set, reads, answers, answerInOrder } = await listedMaster(1);
+      set(2);
+      const refused = assert.rejects(reads[read](now), { status });
+      await until(() => answers.length === 1);
+      if (how === "loses its lead") journal.lose();
+      else journal.propose = () => Promise.reject(new RockpoolError(status, `It ${how}`));
+      await Promise.all([refused, answerInOrder()]);
+    });

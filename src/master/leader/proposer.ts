@@ -19,6 +19,7 @@ import type { Call, Principal } from "../model/api.ts";
 import { type Command, type CommandOf, encodeEntry } from "../model/command.ts";
 import type { DedupeRow } from "../model/inode.ts";
 import { JournalTurns } from "./journal_turns.ts";
+import { failAsLeader } from "./leader_error.ts";
 import { LeadershipProof } from "./leadership_proof.ts";
 import { QuotaChecks } from "./quota_checks.ts";
 
@@ -188,9 +189,9 @@ export class Proposer {
   }
 
   /**
-   * Proposes facts of an under store about the children of a directory. They are ignored if a change
-   * of it was on its way, as one always is in a busy directory. Then they are proposed again, ahead
-   * of all changes, which wait for one commit. Other facts leave `childVersion` as it is.
+   * Proposes facts of an under store about the children of a directory. They are ignored if a
+   * change of it was on its way, as one always is in a busy directory. Then they are proposed again
+   * ahead of all changes, which wait for one commit. Other facts leave `childVersion` as it is.
    * @param make is called right before each proposal; null when the facts no longer hold
    * @returns whether they were applied
    */
@@ -230,7 +231,9 @@ export class Proposer {
         `A ${command.kind} of ${payload.length} bytes is more than the journal takes (${ENTRY_BYTES_MAX})`,
         "Use fewer or smaller extended attributes",
       );
-    const result = await this.proof.during(() => this.#journal.propose(payload, times));
+    const result = await this.proof
+      .during(() => this.#journal.propose(payload, times))
+      .catch(failAsLeader);
     if (!result.isOk) throw new RockpoolError(result.status, result.message, result.remedy);
     return { value: result.value, intentIds: result.intentIds };
   }

@@ -13,6 +13,7 @@ import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type { DirectoryInode } from "../model/inode.ts";
 import { targetOf, type Walk } from "../model/inode_tree.ts";
 import { wasOnlyCached } from "../model/listed_before.ts";
+import { isStoreFailure } from "./leader_error.ts";
 import { LostStores } from "./lost_stores.ts";
 import type { PlaceChanges } from "./place_changes.ts";
 import { ATTEMPTS_MAX, changesTooFast, factOf, loadedInto } from "./ufs_facts.ts";
@@ -62,9 +63,8 @@ export class RestoredDirectories {
   ensureFoundOn(walk: Walk): Promise<void> | void {
     if (targetOf(walk)?.kind === "file" || unaskedOn(walk) === null) return;
     const found = this.#unlessAway(walk.path, () => this.find(walk.path));
-    return found.catch(async (error: unknown) => {
-      if (!isRockpoolError(error)) throw error;
-      await this.#parts.intents.whenClear([]); // throws when this master leads no more
+    return found.catch((error: unknown) => {
+      if (!isStoreFailure(error)) throw error;
       this.#onAway(walk.path, error);
     });
   }
@@ -137,7 +137,7 @@ export class RestoredDirectories {
       try {
         return await work();
       } catch (error) {
-        if (!isRockpoolError(error) || isRockpoolError(error, "PERMISSION_DENIED")) throw error;
+        if (!isStoreFailure(error) || isRockpoolError(error, "PERMISSION_DENIED")) throw error;
         if (await this.#lost.isLost(place, error)) {
           await intents.whenClear([]); // throws when this master leads no more
           this.#onAway(path, error);

@@ -26,6 +26,7 @@ import type { IntentOutcome } from "../model/command.ts";
 import { type IntentAction, type IntentRow, isMove, ufsPathsOf } from "../model/inode.ts";
 import { isUfsWithin } from "../model/mount_table.ts";
 import { type AnsweredWhen, answerLate, describe, GIVEN_UP, isRefusal } from "./intent_answers.ts";
+import { leadsNoMore } from "./leader_error.ts";
 import { LeadershipSignal } from "./leadership_signal.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { storeIfUsable } from "./mounted_stores.ts";
@@ -183,7 +184,7 @@ export class UfsIntents {
     this.#ended.clear();
     // Changes by the next leader are not recorded here.
     for (const watch of this.#watches) watch.isMoved = true;
-    const error = new RockpoolError("UNAVAILABLE", "This master leads no more", "Try again");
+    const error = leadsNoMore();
     for (const waiter of waiters) waiter.failed(error);
     this.#changed();
   }
@@ -301,7 +302,7 @@ export class UfsIntents {
     for (;;) {
       if (signal.aborted) {
         timer?.cancel();
-        throw new RockpoolError("UNAVAILABLE", "This master leads no more", "Try again");
+        throw leadsNoMore();
       }
       const blocking = this.#besides(ufsPaths).find(isBlocking);
       if (blocking === undefined) break;

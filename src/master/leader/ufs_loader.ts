@@ -8,7 +8,7 @@
  * done; otherwise a file that was just removed would reappear.
  * @module
  */
-import { isRockpoolError, type RockpoolError } from "../../common/errors.ts";
+import type { RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { childOf, nameOf, type Path, parentOf, ROOT_PATH } from "../../common/path.ts";
 import { parseDurationMs } from "../../common/units.ts";
@@ -20,6 +20,7 @@ import type { DirectoryInode, Inode } from "../model/inode.ts";
 import { lastOf, targetOf, type Walk } from "../model/inode_tree.ts";
 import { wasListedBefore, wasOnlyCached } from "../model/listed_before.ts";
 import type { Listed, Prepared } from "../model/listing.ts";
+import { isStoreFailure } from "./leader_error.ts";
 import { afterEachStep } from "./listing_progress.ts";
 import { storeIfUsable } from "./mounted_stores.ts";
 import type { PlaceChanges } from "./place_changes.ts";
@@ -284,7 +285,7 @@ export class UfsLoader {
     const intervalMs = this.#intervalAt(path, freshness);
     if (intervalMs >= 0 && this.#isSilent(path)) return;
     return sync(intervalMs)?.catch((error: unknown) => {
-      if (!isRockpoolError(error)) throw error;
+      if (!isStoreFailure(error)) throw error;
       this.#tell(path, error);
     });
   }

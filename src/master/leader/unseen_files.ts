@@ -3,6 +3,7 @@
  * them: others may have created them.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { type Path, parentOf } from "../../common/path.ts";
@@ -16,6 +17,7 @@ import type { Call } from "../model/api.ts";
 import { type DirectoryInode, type FileInode, versionsInStore } from "../model/inode.ts";
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import { isVersionOf } from "./known_version.ts";
+import { isStoreFailure } from "./leader_error.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { StorePatience } from "./store_patience.ts";
 import { isVersionAt } from "./stored_version.ts";
@@ -177,7 +179,7 @@ export class UnseenFiles {
       return true;
     } catch (error) {
       // Files that are only cached can be removed while their store is away.
-      if (isRockpoolError(error)) return false;
+      if (isStoreFailure(error)) return false;
       throw error;
     }
   }
