@@ -106,6 +106,7 @@ export class S3Copier {
           if (replaces === "anything" || !isUnknownCall(error)) throw error;
           return this.#bucket.complete(to, upload, confirm);
         });
+      await this.#requireShown(from, to, { etag: made, maker });
     } catch (error) {
       const undo = this.#bucket.abandon(to, uploadId).then(() => this.#bucket.remove(note));
       await undo.catch(() => {}); // the first error is the one to report; the note stays for the next attempt
@@ -113,6 +114,24 @@ export class S3Copier {
     }
     await this.#bucket.remove(note);
     return made;
+  }
+
+  /**
+   * With versions suspended, SeaweedFS joins the parts and goes on showing an older version of the
+   * key. The original must stay then.
+   */
+  async #requireShown(
+    from: string,
+    to: string,
+    { etag, maker }: Pick<S3Object, "etag" | "maker">,
+  ): Promise<void> {
+    const there = await this.#bucket.head(to);
+    if (there?.maker === maker || (etag !== "" && there?.etag === etag)) return;
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      `Cannot move ${this.#bucket.uri}/${from}: the store does not show the copy at /${to}`,
+      "Others may have changed that name. If the bucket's versions are suspended, enable them",
+    );
   }
 
   async #existing(key: string): Promise<S3Object> {

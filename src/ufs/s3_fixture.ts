@@ -63,6 +63,8 @@ export class FakeS3 {
    */
   keysAtOnce: number | null = null;
   copiesParts = true;
+  /** False: an upload in parts succeeds, and its key shows what it showed before. */
+  showsUploads = true;
   /** Keys that a policy keeps from being removed. */
   readonly kept = new Set<string>();
   /** Keys whose objects are archived: they are listed, and cannot be read. */
@@ -118,6 +120,7 @@ export class FakeS3 {
     this.hasEtagsByKey = false;
     this.keysAtOnce = null;
     this.copiesParts = true;
+    this.showsUploads = true;
     this.kept.clear();
     this.archived.clear();
     this.keepsRanges = true;
@@ -244,7 +247,7 @@ export class FakeS3 {
       this.#uploads.delete(uploadId);
       const { headers, parts } = upload;
       const whole = [...parts].sort(([left], [right]) => left - right).map(([, bytes]) => bytes);
-      if (request.method === "POST")
+      if (request.method === "POST" && this.showsUploads)
         this.objects.set(key, {
           bytes: Buffer.concat(whole),
           maker: headers[MAKER]?.toString(),

@@ -47,6 +47,18 @@ test("a folder that the store shows as an empty object is a directory", async ()
   assert.equal((await store().status("/both"))?.isDirectory, false);
 });
 
+test("an original stays when the store does not show its copy in parts", async () => {
+  const ufs = new S3UnderFileSystem("/", { ...s3.options, attemptsMax: 1, copyPartBytes: 4 });
+  s3.showsUploads = false;
+  s3.put("d/f", "new bytes");
+  s3.put("taken", "old bytes");
+  const refusal = { status: "FAILED_PRECONDITION", message: /does not show the copy/ };
+  await assert.rejects(ufs.rename("/d/f", "/taken", { replaces: true }), refusal);
+  await assert.rejects(ufs.rename("/d/f", "/free"), refusal);
+  await assert.rejects(ufs.rename("/d", "/e"), refusal);
+  assert.deepEqual(s3.texts, { "d/f": "new bytes", taken: "old bytes" });
+});
+
 test("a store that ignores the condition of a read mixes no versions", async () => {
   s3.put("f", "a".repeat(600_000));
   const reader = await store().open("/f");
