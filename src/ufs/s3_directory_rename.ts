@@ -314,8 +314,9 @@ export class S3DirectoryRename {
     if (there !== null && !(await this.#isOlderCopy(there, object.key)))
       throw exists(`/${to}`, IN_THE_WAY);
     try {
-      const replaces = there === null ? "nothing" : { etag: there.etag };
-      await this.#mover.copy(object.key, to, object, replaces, this.#confirm);
+      await (there === null
+        ? this.#mover.copyToFree(object.key, to, object, this.#confirm)
+        : this.#mover.copy(object.key, to, object, { etag: there.etag }, this.#confirm));
     } catch (error) {
       // If somebody has removed it since it was listed, the others are still moved.
       const isGone =

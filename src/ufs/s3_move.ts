@@ -132,15 +132,38 @@ export class S3Mover {
       if (!(error instanceof S3Error) || !error.isConflict) throw error;
       const [source, there] = [await this.#bucket.head(from), await this.#bucket.head(to)];
       if (there === null) throw this.busy(to);
-      // Another leader may be moving the same: it has made the copy, and removed the original.
-      if (source === null) throw new RockpoolError("NOT_FOUND", `/${from} is gone`, "");
       // A store that refuses a condition that holds takes it for one on the original.
-      if (typeof replaces === "object" && replaces.etag === there.etag && error.http === 412)
+      const holds = typeof replaces === "object" && replaces.etag === there.etag;
+      if (source !== null && holds && error.http === 412)
         return this.#copier.copy(from, to, object, "anything", confirm);
-      // `to` may be this copy, made by a call whose answer was lost.
-      if (await this.isCopyOf({ ...there, key: to }, { ...source, key: from })) return there.etag;
-      throw exists(`/${to}`, IN_THE_WAY);
+      return this.#requireCopy(from, source, { ...there, key: to });
     }
+  }
+
+  /**
+   * Like `copy`, to a name that must be free. It is looked at first, since some stores ignore that
+   * condition of a copy.
+   */
+  async copyToFree(
+    from: string,
+    to: string,
+    object: S3ListedObject,
+    confirm?: Confirm,
+  ): Promise<string> {
+    const there = await this.#bucket.head(to);
+    if (there === null) return this.copy(from, to, object, "nothing", confirm);
+    return this.#requireCopy(from, await this.#bucket.head(from), { ...there, key: to });
+  }
+
+  /**
+   * Accepts an object at the new name if it is the copy, made by a call whose answer was lost.
+   * @returns its etag
+   */
+  async #requireCopy(from: string, source: S3Object | null, there: ListedKey): Promise<string> {
+    // Another leader may be moving the same: it has made the copy, and removed the original.
+    if (source === null) throw new RockpoolError("NOT_FOUND", `/${from} is gone`, "");
+    if (await this.isCopyOf(there, { ...source, key: from })) return there.etag;
+    throw exists(`/${there.key}`, IN_THE_WAY);
   }
 
   busy(key: string): RockpoolError {

@@ -38,6 +38,17 @@ test("a refused rename is undone where keys are listed folder by folder", async 
   assertTreeIn("from");
 });
 
+test("a rename replaces no file that others put below its new name, where conditions are ignored", async () => {
+  s3.keepsConditions = false;
+  s3.pageKeysMax = 1;
+  for (const name of ["a", "b", "z"]) s3.put(`d/${name}`, name);
+  s3.onAsk = (asked) => {
+    if (asked === "PUT e/a") s3.put("e/z", "theirs");
+  };
+  await assert.rejects(store().rename("/d", "/e"), { status: "ALREADY_EXISTS" });
+  assert.deepEqual(s3.texts, { "d/a": "a", "d/b": "b", "d/z": "z", "e/z": "theirs" });
+});
+
 test("a folder that the store shows as an empty object is a directory", async () => {
   s3.hasFolders = true;
   for (const key of ["d/f", "empty", "both", "both/f"]) s3.put(key, "");
