@@ -4,6 +4,7 @@
  * before its body is read.
  * @module
  */
+import { BoundedMap } from "../common/bounded_map.ts";
 import { RockpoolError } from "../common/errors.ts";
 import { apiJson } from "./common_api.ts";
 import { refusalOf } from "./guard.ts";
@@ -12,6 +13,7 @@ import type { MasterSource } from "./sources.ts";
 
 /** Room for two paths of maximum length. */
 const BODY_BYTES_MAX = 16 * 1024;
+const OUTCOMES_MAX = 1000;
 
 type Fields = Readonly<Record<string, unknown>>;
 /** @returns the fields of the answer */
@@ -67,20 +69,37 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
 };
 
-/** @returns null for an unknown action */
-export function actionOf(
-  name: string,
-  request: WebRequest,
-  source: MasterSource,
-): (() => Promise<WebReply>) | null {
-  const act = Object.hasOwn(ACTIONS, name) ? ACTIONS[name] : undefined;
-  if (act === undefined) return null;
-  return async () => {
-    const refusal = refusalOf(request, source.guard);
-    if (refusal !== null) return refusal;
-    const fields = await fieldsOf(request);
-    const done = await act(fields, source);
-    source.onAction(name, request.peer, done);
-    return apiJson(done);
-  };
+export class MasterActions {
+  readonly #source: MasterSource;
+  /**
+   * Outcomes of the last requests that named an `operation`. Browsers repeat a request by
+   * themselves when a reused connection breaks before the answer.
+   */
+  readonly #outcomes = new BoundedMap<string, Promise<Fields>>(OUTCOMES_MAX);
+
+  constructor(source: MasterSource) {
+    this.#source = source;
+  }
+
+  /** @returns null for an unknown action */
+  of(name: string, request: WebRequest): (() => Promise<WebReply>) | null {
+    const source = this.#source;
+    const act = Object.hasOwn(ACTIONS, name) ? ACTIONS[name] : undefined;
+    if (act === undefined) return null;
+    return async () => {
+      const refusal = refusalOf(request, source.guard);
+      if (refusal !== null) return refusal;
+      const fields = await fieldsOf(request);
+      const run = async () => {
+        const done = await act(fields, source);
+        source.onAction(name, request.peer, done);
+        return done;
+      };
+      if (typeof fields["operation"] !== "string") return apiJson(await run());
+      const key = JSON.stringify([name, fields]);
+      const outcome = this.#outcomes.get(key) ?? run();
+      this.#outcomes.set(key, outcome);
+      return apiJson(await outcome);
+    };
+  }
 }

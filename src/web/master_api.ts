@@ -30,7 +30,7 @@ import {
   rawConfiguration,
 } from "./common_api.ts";
 import { nameRefusal, refusalOf } from "./guard.ts";
-import { actionOf } from "./master_actions.ts";
+import { MasterActions } from "./master_actions.ts";
 import { masterMetrics } from "./metrics_shape.ts";
 import {
   json,
@@ -415,10 +415,12 @@ function statusDocument(source: MasterSource): WebReply {
 
 class MasterApi {
   readonly #source: MasterSource;
+  readonly #actions: MasterActions;
   #streamCount = 0;
 
   constructor(source: MasterSource) {
     this.#source = source;
+    this.#actions = new MasterActions(source);
   }
 
   async reply(request: WebRequest): Promise<WebReply | null> {
@@ -480,7 +482,7 @@ class MasterApi {
         return () => this.#upload(request);
       default:
         return request.path.startsWith(API)
-          ? actionOf(request.path.slice(API.length), request, source)
+          ? this.#actions.of(request.path.slice(API.length), request)
           : null;
     }
   }

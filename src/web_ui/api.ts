@@ -59,9 +59,12 @@ export async function ask<T>(path: string, signal?: AbortSignal): Promise<T> {
   return (await response.json()) as T; // sent by our own server of the same version
 }
 
-export async function sendJson(path: string, value: unknown): Promise<void> {
+/** Names the operation, so that it is carried out once even if the browser sends it again. */
+export async function sendJson(path: string, fields: object): Promise<void> {
+  const operation = crypto.getRandomValues(new Uint32Array(4)).join("-");
+  const body = JSON.stringify({ ...fields, operation });
   const headers = { "content-type": "application/json" };
-  const response = await fetch(path, { method: "POST", headers, body: JSON.stringify(value) });
+  const response = await fetch(path, { method: "POST", headers, body });
   if (!response.ok) throw await failureOf(response);
 }
 
