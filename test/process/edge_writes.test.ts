@@ -4,7 +4,7 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { once } from "node:events";
+import { on, once } from "node:events";
 import { after, before, describe, test } from "node:test";
 import { WebSocket } from "ws";
 import { FileSystem } from "../../src/client/file_system.ts";
@@ -34,13 +34,8 @@ describe("edge clients that replace files", () => {
     await cluster?.stop();
   });
 
-  /** Replaces a file on a connection of its own. */
-  async function write(
-    user: (typeof USERS)[number],
-    path: string,
-    text: string,
-    operation?: string,
-  ) {
+  /** Sends a request on a connection of its own. @throws the document of a refusal */
+  async function ask(user: (typeof USERS)[number], request: object, text?: string) {
     const { webPort } = cluster.node("master", 1);
     const socket = new WebSocket(`ws://localhost:${webPort}/edge`, SUBPROTOCOL);
     const send = (type: number, id: number, text: string, isLast = false) =>
@@ -48,12 +43,11 @@ describe("edge clients that replace files", () => {
     try {
       await once(socket, "open");
       send(FRAME.hello, 0, JSON.stringify({ version: 1, token: tokens.get(user) }));
-      const { length } = text;
-      const request = { op: "write", path, length, overwrite: true, operation };
       send(FRAME.request, 1, JSON.stringify(request));
-      send(FRAME.data, 1, text, true);
+      if (text !== undefined) send(FRAME.data, 1, text, true);
+      const messages = on(socket, "message");
       for (;;) {
-        const [message] = (await once(socket, "message")) as [Buffer]; // every message is binary
+        const [message] = (await messages.next()).value as [Buffer]; // every message is binary
         const frame = decodeFrame(message, crc32c);
         assert.ok(typeof frame !== "string", String(frame));
         const said = Buffer.from(frame.payload).toString("utf8");
@@ -64,6 +58,9 @@ describe("edge clients that replace files", () => {
       socket.terminate();
     }
   }
+
+  const write = (user: (typeof USERS)[number], path: string, text: string, operation?: string) =>
+    ask(user, { op: "write", path, length: text.length, overwrite: true, operation }, text);
 
   const read = async (path: string) => Buffer.from(await files.readFile(path)).toString();
 
@@ -90,5 +87,19 @@ describe("edge clients that replace files", () => {
     // Another user's operation is another one.
     await write("bob", "/f", "bob's", OPERATION);
     assert.equal(await read("/f"), "bob's");
+  });
+
+  test("a try that arrives after its repeat was refused leaves the file written since", async () => {
+    for (const [op, digit] of [
+      ["delete", "a"],
+      ["rename", "b"],
+    ] as const) {
+      const path = `/late-${op}`;
+      const request = { op, path, to: "/moved", operation: digit.repeat(32) };
+      await assert.rejects(ask("ann", request), /NOT_FOUND/);
+      await write("ann", path, "newer");
+      await assert.rejects(ask("ann", request), /NOT_FOUND/);
+      assert.equal(await read(path), "newer");
+    }
   });
 });

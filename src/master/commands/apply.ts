@@ -290,7 +290,8 @@ const DEDUPE_TAGS: Partial<Record<Command["kind"], number>> = {
   updateMount: 28,
 };
 
-function innerOf(command: Command): Command {
+/** The change itself, without its conditions. */
+export function innerOf(command: Command): Command {
   if (command.kind === "createWithParents") return command.creation;
   const isInner = command.kind === "byWriter" || command.kind === "ifUnchanged";
   return isInner ? command.change : command;

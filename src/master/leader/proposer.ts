@@ -22,6 +22,7 @@ import { JournalTurns } from "./journal_turns.ts";
 import { failAsLeader } from "./leader_error.ts";
 import { LeadershipProof } from "./leadership_proof.ts";
 import { QuotaChecks } from "./quota_checks.ts";
+import { RefusedOperations } from "./refused_operations.ts";
 
 /** The principal of commands that the masters themselves propose. */
 export const SYSTEM: Principal = { user: "", groups: [], isSuperuser: true };
@@ -91,6 +92,7 @@ export class Proposer {
   readonly #clock: Clock;
   readonly #moves: TreeMoves;
   readonly #quotas: QuotaChecks;
+  readonly #refused = new RefusedOperations();
   readonly #turns = new JournalTurns();
   /** Proof that this master still leads. */
   readonly proof: LeadershipProof;
@@ -118,6 +120,20 @@ export class Proposer {
     prepare: Prepare,
     onProposed?: () => void,
   ): Promise<DedupeRow> {
+    try {
+      return await this.#try(call, wanted, prepare, onProposed);
+    } catch (error) {
+      this.#refused.note(call, wanted, error);
+      throw error;
+    }
+  }
+
+  async #try(
+    call: Call,
+    wanted: Command,
+    prepare: Prepare,
+    onProposed: (() => void) | undefined,
+  ): Promise<DedupeRow> {
     const { principal, operationId } = call;
     const known = () => firstResult(this.#state.store, { operationId, principal, command: wanted });
     const first = known();
@@ -141,6 +157,7 @@ export class Proposer {
       if (meanwhile !== null) return meanwhile;
       this.check(principal, command);
     }
+    this.#refused.requireNone(call, wanted);
     const proposed = this.propose(principal, command, operationId, call.times);
     onProposed?.();
     return proposed;

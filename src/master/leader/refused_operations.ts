@@ -1,0 +1,63 @@
+/**
+ * Keeps refused removals and renames refused. The first try of such an operation may arrive after
+ * its repeat, from a stalled connection, and would take what the client has written since.
+ *
+ * Refusals are not journaled: a try that was sent to a former leader is refused for that reason.
+ * @module
+ */
+import { BoundedMap } from "../../common/bounded_map.ts";
+import { isRockpoolError, RockpoolError, type StatusName } from "../../common/errors.ts";
+import { innerOf } from "../commands/apply.ts";
+import type { Call } from "../model/api.ts";
+import type { Command } from "../model/command.ts";
+
+const REFUSALS_MAX = 10_000;
+/** Clients do not repeat a call after these errors. */
+const FINAL: readonly StatusName[] = [
+  "ALREADY_EXISTS",
+  "FAILED_PRECONDITION",
+  "INVALID_ARGUMENT",
+  "NOT_FOUND",
+  "PERMISSION_DENIED",
+];
+
+type Refusal = Pick<RockpoolError, "status" | "message" | "remedy">;
+
+/** Null for commands that take nothing away. */
+function pathsOf(command: Command): readonly string[] | null {
+  switch (command.kind) {
+    case "remove":
+    case "removeUnchecked":
+      return [command.path];
+    case "rename":
+    case "renameToPersist":
+      return [command.path, command.dstPath];
+    default:
+      return null;
+  }
+}
+
+function keyOf({ operationId, principal }: Call, command: Command): string | null {
+  const paths = pathsOf(innerOf(command));
+  if (operationId === null || paths === null) return null;
+  return [operationId.high, operationId.low, principal.user, ...paths].join("\0");
+}
+
+export class RefusedOperations {
+  readonly #refusals = new BoundedMap<string, Refusal>(REFUSALS_MAX);
+
+  note(call: Call, command: Command, error: unknown): void {
+    const key = keyOf(call, command);
+    if (key === null || !isRockpoolError(error) || !FINAL.includes(error.status)) return;
+    const { status, message, remedy } = error;
+    this.#refusals.set(key, { status, message, remedy });
+  }
+
+  /** @throws RockpoolError the refusal of another try */
+  requireNone(call: Call, command: Command): void {
+    const key = keyOf(call, command);
+    const refusal = key === null ? undefined : this.#refusals.get(key);
+    if (refusal !== undefined)
+      throw new RockpoolError(refusal.status, refusal.message, refusal.remedy);
+  }
+}
