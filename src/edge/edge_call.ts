@@ -178,6 +178,13 @@ export class EdgeCall {
     this.#isUpload = true;
   }
 
+  /** Tells a client that has more of its upload to send that the connection works. */
+  showProgress(): void {
+    const isAwaited = this.#isUpload && !this.#hasArrivedAll;
+    if (isAwaited && this.#arrivedBytes < UPLOAD_WINDOW_BYTES)
+      this.#send(FRAME.credit, false, 0, new Uint8Array(0));
+  }
+
   /** The bytes of the upload. The client gets new credit as they are read. Iterate once. */
   async *upload(): AsyncGenerator<Uint8Array, void, undefined> {
     for (;;) {

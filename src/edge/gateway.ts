@@ -194,13 +194,11 @@ export class EdgeGateway {
     }
     request.socket.setTimeout(0);
     request.socket.setNoDelay(true);
-    this.#server.handleUpgrade(request, socket, head, (webSocket) =>
-      this.#begin(
-        new SocketWire(webSocket, socket, peer, this.#options.timers),
-        webSocket,
-        tokenOf(request),
-      ),
-    );
+    this.#server.handleUpgrade(request, socket, head, (webSocket) => {
+      const wire = new SocketWire(webSocket, socket, peer, this.#options.timers);
+      const session = this.#begin(wire, webSocket, tokenOf(request));
+      socket.on("data", () => session.noteBytes());
+    });
   }
 
   #end(session: EdgeSession | undefined): void {
@@ -221,7 +219,7 @@ export class EdgeGateway {
     this.leadershipLost();
   }
 
-  #begin(wire: SocketWire, socket: WebSocket, token: string | null): void {
+  #begin(wire: SocketWire, socket: WebSocket, token: string | null): EdgeSession {
     const { files, leadership, limits, kernels, clock, onEvent } = this.#options;
     const session = new EdgeSession(wire, token, {
       ...{ files, leadership, limits, onEvent, watches: this.watches, counters: this.counters },
@@ -265,6 +263,7 @@ export class EdgeGateway {
       this.#sessions.delete(session);
     });
     this.#checks ??= this.#check();
+    return session;
   }
 
   /**

@@ -86,6 +86,8 @@ export class EdgeSession {
   #open: Open | null = null;
   #isOver = false;
   #heardMs: number;
+  /** Whether bytes have come since the last check. */
+  #isArriving = false;
   #stuck: { readonly bytes: number; readonly sinceMs: number } | null = null;
   #watchCount = 0;
 
@@ -104,6 +106,11 @@ export class EdgeSession {
   /** True once the client has sent a valid HELLO. */
   get isOpen(): boolean {
     return this.#open !== null;
+  }
+
+  /** Called when bytes come, which may be only a part of a message. */
+  noteBytes(): void {
+    this.#isArriving = true;
   }
 
   receive(bytes: Uint8Array): void {
@@ -155,9 +162,16 @@ export class EdgeSession {
           "Connect with a valid one",
         ),
       );
-    else
-      for (const [id, call] of this.#calls)
-        if (call.endIfForgotten(now, limits.creditWaitMs)) this.#calls.delete(id);
+    else this.#checkCalls(now);
+  }
+
+  #checkCalls(nowMs: number): void {
+    for (const [id, call] of this.#calls) {
+      if (call.endIfForgotten(nowMs, this.#deps.limits.creditWaitMs)) this.#calls.delete(id);
+      // On a slow link, the client's PING waits behind its upload.
+      else if (this.#isArriving) call.showProgress();
+    }
+    this.#isArriving = false;
   }
 
   /** Sends an error, and closes the connection. */

@@ -31,6 +31,8 @@ class FakeSocket {
   onmessage: Socket["onmessage"] = null;
   session: EdgeSession | null = null;
   isClosed = false;
+  /** Messages that a slow link has yet to deliver; null: it is fast. */
+  queue: Uint8Array[] | null = null;
   /** Called with the type of each received frame. */
   readonly received: (type: number) => void;
 
@@ -41,7 +43,8 @@ class FakeSocket {
   send(bytes: Uint8Array): void {
     const copy = bytes.slice();
     this.received(copy[0] ?? 0);
-    queueMicrotask(() => this.session?.receive(copy));
+    if (this.queue !== null) this.queue.push(copy);
+    else queueMicrotask(() => this.session?.receive(copy));
   }
 
   deliver(bytes: Uint8Array): void {
@@ -150,6 +153,27 @@ export class FakeMaster {
 
   publish(change: EdgeChange): void {
     this.watches.publish(change);
+  }
+
+  /** Makes the links from its clients slow. @returns passes on the bytes of a second */
+  throttle(): (byteCount: number) => void {
+    const links = [...this.#sockets].map((socket) => {
+      socket.queue = [];
+      return { session: socket.session, queue: socket.queue, passed: 0 };
+    });
+    return (byteCount) => {
+      for (const link of links) {
+        const { session, queue } = link;
+        if (queue.length > 0 && byteCount > 0) session?.noteBytes();
+        link.passed = queue.length > 0 ? link.passed + byteCount : 0;
+        for (let [next] = queue; next !== undefined && next.length <= link.passed; [next] = queue) {
+          link.passed -= next.length;
+          queue.shift();
+          session?.receive(next);
+        }
+        session?.check();
+      }
+    };
   }
 
   /** Breaks all connections, as if the process was killed. */

@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { type TestContext, test } from "node:test";
 import { EdgeError } from "./edge_error.ts";
+import { clusterOf } from "./fake_masters.ts";
 import { patienceOf } from "./patience.ts";
+import { writeFile } from "./write.ts";
 
 /** Time that passes as the test says. */
 const mockTimers = ({ mock }: TestContext) => {
@@ -86,3 +88,29 @@ test("the caller's signal ends it, a pause, too, and is left alone afterwards", 
   patienceOf(60_000, other.signal).end();
   assert.equal(getEventListeners(other.signal, "abort").length, 0);
 });
+
+for (const [stopsAt, expected] of [
+  [Infinity, "written"],
+  [20, "UNKNOWN"],
+] as const)
+  test(`an upload of 20 kB a second that stops after ${stopsAt} s ends as ${expected}`, async (context) => {
+    const timers = mockTimers(context);
+    const cluster = clusterOf({ "/known": new Uint8Array(1) });
+    const client = cluster.client({ budgetMs: 10_000 });
+    context.after(() => client.close());
+    await client.status("/known");
+    const pass = cluster.at(0).throttle();
+    let outcome = "";
+    void writeFile(client, "/f", new Uint8Array(900_000))
+      .then(
+        () => "written",
+        (error: EdgeError) => error.status,
+      )
+      .then((ended) => (outcome = ended));
+    for (let second = 0; second < 60 && outcome === ""; second++) {
+      pass(second < stopsAt ? 20_000 : 0);
+      for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate);
+      timers.tick(1000);
+    }
+    assert.equal(outcome, expected);
+  });

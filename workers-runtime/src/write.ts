@@ -51,6 +51,8 @@ export async function writeFile(
     let at = 0;
     let isSent = false;
     let id = 0;
+    /** A master also sends CREDIT, of 0, while it gets bytes over a slow link. */
+    let creditCount = 0;
     const pump = () => {
       while (!isSent && (credit > 0 || length === at)) {
         const end = Math.min(at + Math.min(frameBytes, credit), length);
@@ -70,8 +72,9 @@ export async function writeFile(
         if (frame.type === FRAME.reply) return documentOf<EdgeStatus>(frame);
         credit += frame.argument;
         pump();
-        if (at > furthest) patience.wait();
-        furthest = Math.max(furthest, at);
+        const progress = at + ++creditCount;
+        if (progress > furthest) patience.wait();
+        furthest = Math.max(furthest, progress);
       }
     } catch (error) {
       const isTooLate = error === patience.signal.reason && !signal?.aborted;
