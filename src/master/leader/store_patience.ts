@@ -20,6 +20,7 @@ import type {
 } from "../../ufs/under_file_system.ts";
 import type { World } from "../../world/ports.ts";
 import { trimUfsUri } from "../model/mount_table.ts";
+import { isStoreFailure } from "./leader_error.ts";
 
 /** Time without an answer after which the root is queried, and timeout of that query. */
 export const SILENCE_MAX_MS = 4000;
@@ -155,7 +156,8 @@ export class StorePatience {
       this.#silences.delete(place.ufsUri);
       return answer;
     } catch (error) {
-      if (!isRockpoolError(error, "UNAVAILABLE")) throw error;
+      // A listing also fails with the errors of the journal, which takes its pieces.
+      if (!isStoreFailure(error) || error.status !== "UNAVAILABLE") throw error;
       if (this.#nowMs() - begunMs >= LONG_MS) this.#noteSilence(place);
       throw this.#failed(place.ufsUri, begunMs, error);
     }
