@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import type { Call } from "../model/api.ts";
-import { at, createMasterFixture, LIST, STATUS } from "../namespace/master_fixture.ts";
+import { at, createMasterFixture, LIST, STATUS, until } from "../namespace/master_fixture.ts";
 import { SlowStore } from "./slow_store_fixture.ts";
 import { AWAY_MAX_MS } from "./store_patience.ts";
 import { FACTS_MAX } from "./ufs_facts.ts";
@@ -45,4 +45,25 @@ test("a store does not count as away when hand-overs interrupt its listings", as
   // The store is asked for nothing else, since any answer ends its absence.
   store.after = (call) => (call === "list /d" ? world.pass(AWAY_MAX_MS) : undefined);
   await assert.rejects(list(now), { status: "UNAVAILABLE", message: "It hands over" });
+});
+
+test("an overloaded journal does not count as a store that refuses a rename", async () => {
+  const { fileSystem, journal, world, store, events } = await outdatedMaster();
+  const { readBarrier, propose } = journal;
+  journal.propose = async (payload) => {
+    journal.propose = propose;
+    world.pass(1000); // a slow commit is no proof of the lead
+    journal.readBarrier = () => Promise.reject(new RockpoolError("RESOURCE_EXHAUSTED", "Busy"));
+    return journal.propose(payload);
+  };
+  const renamed = fileSystem.rename(root, FILE, at("/d/new"), { isOverwrite: false });
+  const kinds = () => events.map(({ kind }) => kind).filter((kind) => kind.startsWith("intent"));
+  await until(() => kinds().length > 0);
+  assert.deepEqual(kinds(), ["intentDelayed"]);
+  journal.readBarrier = readBarrier;
+  // The second attempt looks whether the file has its new name.
+  Object.assign(store, { open: () => Promise.reject(new RockpoolError("NOT_FOUND", "None")) });
+  world.pass(1000);
+  await renamed;
+  assert.ok(store.files.has("/d/new"));
 });
