@@ -32,6 +32,7 @@ const FORGOTTEN_MS = 30_000;
 const LONG_MS = 1000;
 /** Time until a store that is away gets another call that waits for it. */
 export const ASK_AGAIN_MS = 30_000;
+const PROBE_EVERY_MS = 1000;
 
 export type AskedStore = Pick<UnderFileSystem, "type" | "status"> &
   Required<Pick<UnderFileSystem, "isBeingWritten" | "isLink" | "listInPieces" | "missingDisk">> & {
@@ -97,7 +98,19 @@ export class StorePatience {
   }
 
   #noteSilence(place: Place): void {
-    this.#silences.set(place.ufsUri, { place, askAtMs: this.#nowMs() + ASK_AGAIN_MS });
+    const silence = { place, askAtMs: this.#nowMs() + ASK_AGAIN_MS };
+    this.#silences.set(place.ufsUri, silence);
+    this.#probeDuring(silence);
+  }
+
+  /** Ends a silence soon after the store is back, so that the next call does not do without it. */
+  #probeDuring(silence: Silence): void {
+    const { place, askAtMs } = silence;
+    this.#world.timers.after(PROBE_EVERY_MS, () => {
+      if (this.#silences.get(place.ufsUri) !== silence || this.#nowMs() >= askAtMs) return;
+      void this.#rootAnswer(place); // never rejects
+      this.#probeDuring(silence);
+    });
   }
 
   /**

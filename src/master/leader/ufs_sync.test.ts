@@ -261,6 +261,25 @@ for (const isRootBack of [true, false])
     assert.equal(await lengthOf(), 5);
   });
 
+test("the first call after a store is back asks it, also if no call came in between", async () => {
+  const master = createMaster();
+  const { ufs, world } = master;
+  master.put("f");
+  await names(master, "/");
+  master.put("f", "other");
+  ufs.before = async () => {
+    await new Promise(setImmediate);
+    world.pass(SILENCE_MAX_MS / 2);
+    ufs.before = () => {};
+    throw new RockpoolError("UNAVAILABLE", "The connection broke");
+  };
+  assert.equal((await statusOf(master, "/f")).lengthBytes, 1);
+  world.pass(SILENCE_MAX_MS);
+  await new Promise(setImmediate);
+  await until(() => ufs.workingCount === 0);
+  assert.equal((await statusOf(master, "/f")).lengthBytes, 5);
+});
+
 test("mount points stay when the parent's store lacks them, or their own root is missing", async () => {
   const master = createMaster();
   const { fileSystem } = master;
