@@ -192,3 +192,32 @@ test("a rename knows its copies of files that have no etag, as those behind a ga
     }
   }
 });
+
+test("a rename that was cut off while it copied goes on over a copy that lacks its note", async () => {
+  s3.hasEtagsByKey = true;
+  let copyCount = 0;
+  s3.onAsk = (asked) => {
+    s3.fates = [asked === "PUT to/a" && ++copyCount > 1 ? "busy" : "done"];
+  };
+  await assert.rejects(rename(), { status: "UNAVAILABLE" });
+  s3.onAsk = () => {};
+  await rename();
+  assert.deepEqual(s3.texts, MOVED);
+});
+
+test("a rename that goes on replaces its older copy that the listing did not show", async () => {
+  for (const keepsConditions of [true, false]) {
+    begin();
+    s3.keepsConditions = keepsConditions;
+    meet("to/d", "busy");
+    await assert.rejects(rename(), { status: "UNAVAILABLE" });
+    s3.put("from/d", "newer");
+    // The first attempt's copy arrives after the listings, when the second one writes its note.
+    s3.onAsk = (asked) => {
+      const isNote = asked.startsWith("PUT .rockpool.tmp.");
+      if (isNote && !s3.objects.has("to/d")) s3.put("to/d", "from/d");
+    };
+    await rename();
+    assert.deepEqual(s3.texts, { ...MOVED, "to/d": "newer" });
+  }
+});

@@ -57,8 +57,6 @@ export class S3DirectoryRename {
   #isBegun = false;
   /** The note that tells of the rename, as it is without a mark. */
   #firstNote = "";
-  /** Whether an earlier attempt had begun to remove originals. */
-  #wasRemoving = false;
   /** Whether objects that no note lists stay in the old directory. */
   #sparesNew = false;
   /** Whether the note says that originals are being removed. */
@@ -96,9 +94,8 @@ export class S3DirectoryRename {
   async isBegun(): Promise<boolean> {
     this.#isBegun = (await this.#bucket.head(this.#note)) !== null;
     const note = this.#isBegun ? ((await this.#bucket.readSmall(this.#note)) ?? "") : "";
-    this.#wasRemoving = tellsOfRemoval(note);
-    this.#isMarked = this.#wasRemoving;
-    this.#firstNote = this.#wasRemoving ? note.slice(0, -REMOVING.length) : note;
+    this.#isMarked = tellsOfRemoval(note);
+    this.#firstNote = this.#isMarked ? note.slice(0, -REMOVING.length) : note;
     return this.#isBegun;
   }
 
@@ -268,7 +265,8 @@ export class S3DirectoryRename {
         former = object.key;
         const copy = this.#isBegun ? await copies.find(this.#newKeyOf(object.key)) : null;
         if (copy !== null && (await this.#isCopy(copy, object))) this.#add(object);
-        else if (!(await this.#isNew(object))) missing.push({ object, mayHaveCopy: copy !== null });
+        // The listing lacks copies that arrive late, and may hide those in another order.
+        else if (!(await this.#isNew(object))) missing.push({ object, mayHaveCopy: this.#isBegun });
       }
       await this.#copyAll(missing);
     }
@@ -343,7 +341,7 @@ export class S3DirectoryRename {
     const noted = await this.#noted;
     if (versions.some((one) => noted.has(one))) return true;
     // A slow copy looks like one that others have rewritten. A first one may lack its note.
-    const mayLackNote = copy.notedEtags.length > 0 || this.#wasRemoving;
+    const mayLackNote = copy.notedEtags.length > 0 || this.#isBegun;
     // A file that was put into the folder behind a gateway has no etag, but its copy has one.
     const untagged = { key, etag: "", lengthBytes };
     const mayBeCopy = mayLackNote || this.#copied.has(untagged) || noted.has(untagged);
