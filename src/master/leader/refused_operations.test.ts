@@ -36,3 +36,18 @@ for (const [name, change] of Object.entries(CHANGES)) {
     assert.ok(!(await has(master, "/f")));
   });
 }
+
+test("a refusal does not hold for a call with the same id and other options", async () => {
+  const master = createMaster();
+  const { fileSystem } = master;
+  for (const path of ["/d/f", "/d/g"]) await writeAsync(master, path, [1]);
+  const rename = (isOverwrite: boolean) =>
+    fileSystem.rename(call, at("/d/f"), at("/d/g"), { isOverwrite });
+  await rejects(rename(false), "ALREADY_EXISTS");
+  await rename(true);
+  const remove = (isRecursive: boolean) =>
+    fileSystem.remove(call, at("/d"), { ...REMOVE, isRecursive });
+  await rejects(remove(false), "FAILED_PRECONDITION");
+  await remove(true);
+  assert.ok(!(await has(master, "/d")));
+});

@@ -23,24 +23,25 @@ const FINAL: readonly StatusName[] = [
 
 type Refusal = Pick<RockpoolError, "status" | "message" | "remedy">;
 
-/** Null for commands that take nothing away. */
-function pathsOf(command: Command): readonly string[] | null {
+/** The fields that all tries of a call share. Null for commands that take nothing away. */
+function fieldsOf(command: Command): readonly (string | boolean)[] | null {
   switch (command.kind) {
     case "remove":
+      return [command.path, command.isRecursive, command.isAlluxioOnly];
     case "removeUnchecked":
       return [command.path];
     case "rename":
     case "renameToPersist":
-      return [command.path, command.dstPath];
+      return [command.path, command.dstPath, command.isOverwrite];
     default:
       return null;
   }
 }
 
 function keyOf({ operationId, principal }: Call, command: Command): string | null {
-  const paths = pathsOf(innerOf(command));
-  if (operationId === null || paths === null) return null;
-  return [operationId.high, operationId.low, principal.user, ...paths].join("\0");
+  const fields = fieldsOf(innerOf(command));
+  if (operationId === null || fields === null) return null;
+  return [operationId.high, operationId.low, principal.user, ...fields].join("\0");
 }
 
 export class RefusedOperations {
