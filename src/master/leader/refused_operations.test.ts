@@ -51,3 +51,13 @@ test("a refusal does not hold for a call with the same id and other options", as
   await remove(true);
   assert.ok(!(await has(master, "/d")));
 });
+
+test("a refusal holds for other connections than its own", async () => {
+  const master = createMaster();
+  const remove = (peer: string) => master.fileSystem.remove({ ...call, peer }, at("/f"), REMOVE);
+  await rejects(remove("host:2"), "NOT_FOUND");
+  await writeAsync(master, "/f", [1]);
+  await rejects(remove("host:1"), "NOT_FOUND");
+  await remove("host:2");
+  assert.ok(!(await has(master, "/f")));
+});

@@ -2,6 +2,9 @@
  * Keeps refused removals and renames refused. The first try of such an operation may arrive after
  * its repeat, from a stalled connection, and would take what the client has written since.
  *
+ * A call on the refused try's own connection was sent after it, and is a new attempt: Java programs
+ * that keep their options repeat its id.
+ *
  * Refusals are not journaled: a try that was sent to a former leader is refused for that reason.
  * @module
  */
@@ -21,7 +24,9 @@ const FINAL: readonly StatusName[] = [
   "PERMISSION_DENIED",
 ];
 
-type Refusal = Pick<RockpoolError, "status" | "message" | "remedy">;
+type Refusal = Pick<RockpoolError, "status" | "message" | "remedy"> & {
+  readonly peer: string | null;
+};
 
 /** The fields that all tries of a call share. Null for commands that take nothing away. */
 function fieldsOf(command: Command): readonly (string | boolean)[] | null {
@@ -50,15 +55,16 @@ export class RefusedOperations {
   note(call: Call, command: Command, error: unknown): void {
     const key = keyOf(call, command);
     if (key === null || !isRockpoolError(error) || !FINAL.includes(error.status)) return;
+    if (this.#refusals.get(key) !== undefined) return;
     const { status, message, remedy } = error;
-    this.#refusals.set(key, { status, message, remedy });
+    this.#refusals.set(key, { status, message, remedy, peer: call.peer ?? null });
   }
 
-  /** @throws RockpoolError the refusal of another try */
+  /** @throws RockpoolError the refusal of a try on another connection */
   requireNone(call: Call, command: Command): void {
     const key = keyOf(call, command);
     const refusal = key === null ? undefined : this.#refusals.get(key);
-    if (refusal !== undefined)
+    if (refusal !== undefined && refusal.peer !== call.peer)
       throw new RockpoolError(refusal.status, refusal.message, refusal.remedy);
   }
 }

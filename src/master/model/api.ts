@@ -36,6 +36,8 @@ export type SeenPath = {
 export type Call = {
   readonly principal: Principal;
   readonly operationId: OperationId | null;
+  /** "host:port" of the connection on which an operation came. */
+  readonly peer?: string;
   /** Time since the first try of a repeated operation, if its client tells it. */
   readonly ageMs?: number;
   /**

@@ -132,6 +132,7 @@ export async function callOf(
     principal,
     operationId: operationIdFromWire(common.operationId),
   };
+  if (call.operationId !== null) call.peer = context.peer;
   if (ageMs !== undefined) call.ageMs = ageMs;
   if (syncIntervalMs !== undefined) call.syncIntervalMs = syncIntervalMs;
   if (presence !== undefined) call.client = presence;

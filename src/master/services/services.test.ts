@@ -285,7 +285,9 @@ test("CreateFile, CompleteFile and Remove carry options and the operation id of 
     options: { ufsLength: 0, asyncPersistOptions: { commonOptions: other } },
   });
   await channel.unary(fs.Remove, { path: "/a", options: { recursive: true, alluxioOnly: true } });
-  const call = { ...CALL, operationId: { high: -5n, low: 2n ** 62n } };
+  const peer = String((calls[0]?.[1] as { peer?: string } | undefined)?.peer);
+  assert.match(peer, /^127\.0\.0\.1:\d+$/);
+  const call = { ...CALL, operationId: { high: -5n, low: 2n ** 62n }, peer };
   const completed = { isAsyncPersist: true, persistWaitMs: 0, contentHash: "" };
   assert.deepEqual(calls, [
     [
