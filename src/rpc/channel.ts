@@ -124,6 +124,8 @@ class Http2Channel implements RpcChannel {
   #connection: Promise<Way> | null = null;
   /** Resolves after the login; null when a new login is needed. */
   #login: Promise<Login> | null = null;
+  /** The last login under which calls were made. Some may still be on their way. */
+  #lastChannelId: string | undefined;
   #isClosed = false;
   /** What late senders get when the server has ended a call without an error. */
   #ended: RockpoolError | null = null;
@@ -347,9 +349,9 @@ class Http2Channel implements RpcChannel {
             clearTimeout(timer);
             const answer = stream.read();
             if (answer === null) return;
-            if (shape.response.decode(answer).messageType === SaslMessageType.SUCCESS)
-              resolve(login);
-            else end();
+            if (shape.response.decode(answer).messageType !== SaslMessageType.SUCCESS) return end();
+            this.#lastChannelId = channelId;
+            resolve(login);
           },
           onEnd: (failure) => {
             clearTimeout(timer);
@@ -366,6 +368,7 @@ class Http2Channel implements RpcChannel {
             authenticationScheme: ChannelAuthenticationScheme.SIMPLE,
             message: Buffer.from(`${actingFor}\0${user}\0${password}`, "utf8"),
             clientId: channelId,
+            formerClientId: this.#lastChannelId,
             channelRef: via === undefined ? channelId : `${VIA}${via}`,
           }),
         ),

@@ -179,7 +179,10 @@ export class H2Server implements RpcServer {
     const work = async (context: CallContext): Promise<void> => {
       if (method.kind === "unary") {
         const handle = method.handle as unknown as UnaryHandler<unknown, unknown>;
-        const answer = handle(await requests.only(), context);
+        const request = await requests.only();
+        // The login may have ended between the call's headers and its message.
+        if (isAuthenticated) this.#options.authenticator.callerOf(call.channelId);
+        const answer = handle(request, context);
         out.send(answer instanceof Promise ? await answer : answer);
       } else if (method.kind === "serverStream") {
         const handle = method.handle as unknown as ServerStreamHandler<unknown, unknown>;

@@ -7,6 +7,9 @@
  * `channel-id` act for authzid (or for authcid, when authzid is empty). Many logins share one
  * connection. When the stream ends, for any reason, the login ends.
  *
+ * Rockpool's clients name their former login, which is then refused: a try that a stalled
+ * connection delivers after its repeat would undo the changes made since.
+ *
  * NOSASL: there is no service and no check. Every caller is treated as one configured user.
  * @module
  */
@@ -194,6 +197,8 @@ export class SaslAuthentication implements Authenticator {
         login = { caller, usedMs: this.#options.nowMs(), end, proof };
         clearTimeout(patience);
         channelId = id;
+        // Its stream stays, so that the end of its connection is noticed.
+        this.#logins.delete(message.formerClientId ?? "");
         // Stored before the client gets the answer, because its next call may follow at once.
         this.#logins.get(id)?.end.abort();
         this.#logins.set(id, login);

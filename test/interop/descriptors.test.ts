@@ -118,6 +118,7 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.file.GetFileInfoPOptions 1000 is_compared optional bool -",
   "field alluxio.grpc.file.UfsInfo 1000 disk optional string -",
   "field alluxio.grpc.file.MountPointInfo 1000 ufs_free_bytes optional int64 -",
+  "field alluxio.grpc.sasl.SaslMessage 1000 formerClientId optional string -",
 ]);
 
 describe("our .proto files", { skip: java.kind === "missing" }, () => {
