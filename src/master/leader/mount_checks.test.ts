@@ -168,6 +168,17 @@ test("a mount point, or a directory above one, cannot be removed or renamed", as
   assert.deepEqual(readdirSync(other), ["d", "f"]);
 });
 
+test("a repeated removal leaves a store that was mounted below its path since", async () => {
+  const { fileSystem, mount } = createWithOther();
+  const call = callBy(ROOT_USER, { high: 1n, low: 2n });
+  for (let round = 0; round < 2; round++) {
+    await fileSystem.createDirectory(root, at("/a"), CREATE_DIRECTORY);
+    await mount("/a/m");
+    await fileSystem.remove(call, at("/a"), { ...REMOVE, unmounts: true });
+  }
+  assert.ok(await fileSystem.exists(root, at("/a/m/f"), STATUS));
+});
+
 test("writes below a read-only mount are refused, changes of the cache alone are not", async () => {
   const { fileSystem, mount } = createWithOther();
   await mount("/m", { isReadOnly: true });

@@ -470,11 +470,14 @@ class JournaledFileSystemMaster implements FileSystemMaster {
   async #unmountWithin(call: Call, path: Path, removal: RemoveOptions): Promise<boolean> {
     await this.#begin();
     const { principal, operationId } = call;
-    const command = { kind: "unmount", path } as const;
-    if (firstResult(this.#state.store, { principal, operationId, command }) !== null) {
+    const isDone = (command: Command) =>
+      firstResult(this.#state.store, { principal, operationId, command }) !== null;
+    if (isDone({ kind: "unmount", path })) {
       await this.#journal.readBarrier();
       return true;
     }
+    // Mounts that are there now came after the removal.
+    if (isDone({ kind: "removeUnchecked", path })) return false;
     this.#proposer.requireRemembered(call);
     for (const { path: inner } of this.#state.view.mounts().within(path)) {
       if (path === "/") break; // cannot be removed; the check refuses it later
