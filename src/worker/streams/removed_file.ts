@@ -41,16 +41,17 @@ async function requireInNamespace(
 
 /**
  * A check to run right before the file gets its name. An answer is trusted for `TRUSTED_MS`.
- * @param isSelfChecking whether the client looks for its file: a short stream needs no call then
+ * @param isFresh whether the client looks for its file, and the stream cannot have come late: a
+ * short stream needs no call then
  */
 export function namespaceCheck(
   deps: { readonly leaderCalls: Pick<LeaderCalls, "unary">; readonly clock: Clock },
   context: Pick<CallContext, "caller">,
   ufsPath: string,
-  isSelfChecking: boolean,
+  isFresh: boolean,
 ): () => Promise<void> {
   const { leaderCalls, clock } = deps;
-  let trustedUntilMs = isSelfChecking ? clock.monotonicMs() + TRUSTED_MS : -Infinity;
+  let trustedUntilMs = isFresh ? clock.monotonicMs() + TRUSTED_MS : -Infinity;
   return async () => {
     if (clock.monotonicMs() <= trustedUntilMs) return;
     await requireInNamespace(leaderCalls, context, ufsPath);

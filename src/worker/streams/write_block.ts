@@ -36,6 +36,7 @@ import type { LocalWrites } from "./local_writes.ts";
 import type { Mounts } from "./mounts.ts";
 import { OverflowingWrite } from "./overflow_write.ts";
 import { namespaceCheck } from "./removed_file.ts";
+import { SteadyPeers } from "./steady_peers.ts";
 import { openUfsSink, type Sink } from "./write_ufs_file.ts";
 
 export type WriteDeps = {
@@ -73,6 +74,7 @@ function forCopies({ committer, ...deps }: WriteDeps): WriteDeps {
 
 export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, WriteResponseInit> {
   const copyDeps = forCopies(deps);
+  const steady = new SteadyPeers();
   return async (requests, out, context) => {
     let sink: Sink | null = null;
     let blocks: BlocksAlong | null = null;
@@ -98,7 +100,8 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
           }
           checkOffset(command, 0);
           const ufsPath = command.createUfsFileOptions?.ufsPath ?? "";
-          const confirm = namespaceCheck(deps, context, ufsPath, !mayCommit);
+          const isFresh = !mayCommit && steady.note(context.peer, deps.clock.monotonicMs());
+          const confirm = namespaceCheck(deps, context, ufsPath, isFresh);
           sink = await openUfsSink(command, deps, isRepeat, confirm);
           const open = async (block: WriteRequestCommand) => {
             await checkWriter(block, context, deps.access);
