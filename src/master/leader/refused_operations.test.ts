@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import type { Call } from "../model/api.ts";
-import { at, STATUS } from "../namespace/master_fixture.ts";
+import { at, CREATE_FILE, STATUS } from "../namespace/master_fixture.ts";
 import { createMaster, REMOVE, rejects, root, writeAsync } from "./ufs_fixture.ts";
 
 type Master = ReturnType<typeof createMaster>;
@@ -59,5 +59,15 @@ test("a refusal holds for other connections than its own", async () => {
   await writeAsync(master, "/f", [1]);
   await rejects(remove("host:1"), "NOT_FOUND");
   await remove("host:2");
+  assert.ok(!(await has(master, "/f")));
+});
+
+test("a creation that arrives after its repeat was refused leaves a name that was freed", async () => {
+  const master = createMaster();
+  const { fileSystem } = master;
+  await writeAsync(master, "/f", [1]);
+  await rejects(fileSystem.createFile(call, at("/f"), CREATE_FILE), "ALREADY_EXISTS");
+  await fileSystem.remove(root, at("/f"), REMOVE);
+  await rejects(fileSystem.createFile(call, at("/f"), CREATE_FILE), "ALREADY_EXISTS");
   assert.ok(!(await has(master, "/f")));
 });

@@ -1,6 +1,7 @@
 /**
- * Keeps refused removals and renames refused. The first try of such an operation may arrive after
- * its repeat, from a stalled connection, and would take what the client has written since.
+ * Keeps refused removals, renames and creations of files refused. The first try of such an
+ * operation may arrive after its repeat, from a stalled connection, and would take what the client
+ * has written since, or a name that it has freed.
  *
  * A call on the refused try's own connection was sent after it, and is a new attempt: Java programs
  * that keep their options repeat its id.
@@ -28,9 +29,12 @@ type Refusal = Pick<RockpoolError, "status" | "message" | "remedy"> & {
   readonly peer: string | null;
 };
 
-/** The fields that all tries of a call share. Null for commands that take nothing away. */
+/** The fields that all tries of a call share. Null for other kinds of commands. */
 function fieldsOf(command: Command): readonly (string | boolean)[] | null {
   switch (command.kind) {
+    case "createFile":
+    case "replaceFile":
+      return ["create", command.path, command.isOverwrite];
     case "remove":
       return [command.path, command.isRecursive, command.isAlluxioOnly];
     case "removeUnchecked":
