@@ -21,7 +21,8 @@ import { logEnd, requireNotKeptOut } from "../processes/daemon_log.ts";
 import { isPortFree, withoutSecrets } from "../processes/ports.ts";
 import { isRunning, portOwner, readProcess, signalProcess } from "../processes/process_table.ts";
 import { findLocalCluster, type LocalContext, runLocal } from "./commands.ts";
-import { planNodes, portsOf } from "./plan.ts";
+import { DEFAULT_SHAPE, planNodes, portsOf } from "./plan.ts";
+import { freeOffset } from "./ports_fixture.ts";
 
 /**
  * Replaces a daemon: serves /healthz on the web port of its site file. The first one to write its
@@ -54,17 +55,7 @@ let formatted: string[] = [];
 before(async () => {
   folder = realpathSync(mkdtempSync(join(tmpdir(), "local-")));
   writeFileSync(join(folder, "daemon.mjs"), FAKE_DAEMON);
-  // Finds an offset at which all ports are free.
-  for (offset = -18_000 + (process.pid % 1000); ; offset += 7) {
-    const nodes = planNodes({
-      masterCount: 3,
-      workerCount: 2,
-      portOffset: offset,
-      workerQuota: "1GB",
-    });
-    const isFree = await Promise.all(nodes.flatMap(portsOf).map(({ port }) => isPortFree(port)));
-    if (isFree.every(Boolean)) return;
-  }
+  offset = await freeOffset({ ...DEFAULT_SHAPE, masterCount: 3, workerCount: 2 }, -18_000);
 });
 after(() => rmSync(folder, { recursive: true }));
 beforeEach(() => {

@@ -19,6 +19,7 @@ import { prepareFolders, writeShape } from "./cluster_files.ts";
 import { runLocal } from "./commands.ts";
 import { requireOwnPlace } from "./place.ts";
 import { DEFAULT_SHAPE } from "./plan.ts";
+import { freeOffset } from "./ports_fixture.ts";
 
 let folder = "";
 let made = "";
@@ -107,6 +108,8 @@ test("a new local cluster formats no journal or cache that is in use outside of 
   const used = join(folder, "used");
   mkdirSync(join(used, "alluxioworker"), { recursive: true });
   writeFileSync(join(used, "alluxioworker", "16777216"), "the only copy");
+  const portOffset = await freeOffset({ ...DEFAULT_SHAPE, workerCount: 3 }, -16_500);
+  writeShape(made, { ...DEFAULT_SHAPE, portOffset });
   for (const [dir, ...words] of [
     [other, `-Dalluxio.worker.tieredstore.level0.dirs.path=${used}`],
     [other, `-Dalluxio.master.journal.folder=${used}`],
@@ -114,7 +117,7 @@ test("a new local cluster formats no journal or cache that is in use outside of 
     [made, `-Dalluxio.worker.tieredstore.level0.dirs.path=${used}`, "--workers", "3"],
   ]) {
     const lines: string[] = [];
-    const exitCode = await runLocal(["start", ...words], {
+    const exitCode = await runLocal(["start", "--port-offset", String(portOffset), ...words], {
       ...{ mainScript: "none", cliScript: "none", defaultDir: dir ?? "" },
       format: () => Promise.reject(new Error("nothing is formatted")),
       say: () => assert.fail("an error belongs on standard error"),
