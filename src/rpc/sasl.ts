@@ -129,6 +129,14 @@ export class SaslAuthentication implements Authenticator {
     return this.#logins.size;
   }
 
+  /** @returns ends the logins that exist now; their clients log in again */
+  markLogins(): () => void {
+    const logins = [...this.#logins.values()];
+    return () => {
+      for (const { end } of logins) end.abort();
+    };
+  }
+
   /** The authentication service, to be added to the server whose calls it authenticates. */
   table(): ServiceTable {
     return {

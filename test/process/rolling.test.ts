@@ -6,6 +6,11 @@
  */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
+import {
+  ChannelAuthenticationScheme,
+  SaslAuthenticationService,
+} from "../../src/proto/gen/sasl_server.ts";
+import { openChannel } from "../../src/rpc/channel.ts";
 import { DirectoryWriter } from "./directory_writer.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { OwnWriter } from "./own_writer.ts";
@@ -66,6 +71,22 @@ describe("planned changes under load", () => {
     console.log(
       `hand-overs: transferred in ${took.join(", ")} ms, longest gaps ${gaps.join(", ")} ms`,
     );
+    assert.deepEqual([directories.failures, files.failures], [[], []]);
+  });
+
+  test("a master that leads again ends the logins of its former leadership", async (t) => {
+    const first = await cluster.leader();
+    const { rpcPort: port } = cluster.node("master", first);
+    const channel = openChannel({ host: "localhost", port, auth: { kind: "none" } });
+    t.after(() => channel.close());
+    const login = await channel.bidi(SaslAuthenticationService.methods.authenticate);
+    const authenticationScheme = ChannelAuthenticationScheme.SIMPLE;
+    login.send({ authenticationScheme, clientId: "stalled", message: Buffer.from("\0ann\0x") });
+    assert.equal((await login.responses.next()).done, false);
+    const [heir = 0] = await standbys();
+    await elect(heir);
+    await elect(first);
+    assert.equal((await login.responses.next()).done, true);
     assert.deepEqual([directories.failures, files.failures], [[], []]);
   });
 
