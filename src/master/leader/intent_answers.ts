@@ -9,7 +9,7 @@ import { isFinal } from "../../ufs/store_error.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { type IntentAction, isMove, ufsPathsOf } from "../model/inode.ts";
 import { pastRefusal } from "../model/past_refusals.ts";
-import { leadsNoMore } from "./leader_error.ts";
+import { LEADS_NO_MORE } from "./leader_error.ts";
 
 /**
  * When a client gets its answer: "journaled", after the result of the intent; "visible", as soon as
@@ -37,7 +37,7 @@ export const GIVEN_UP = new RockpoolError(
 /** Answers a repeated call whose intent is not pending. */
 export async function answerLate({ view, store }: MasterState, id: number): Promise<void> {
   const row = view.intent(id);
-  if (row?.refusal === null) throw leadsNoMore();
+  if (row?.refusal === null) throw LEADS_NO_MORE;
   const refusal = row?.refusal ?? pastRefusal(store, id);
   if (refusal !== null)
     throw new RockpoolError("PERMISSION_DENIED", refusal, "Check the under store");

@@ -3,19 +3,24 @@
  * fails. They must not do without an answer that the store gave and the journal did not take.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError, type StatusName } from "../../common/errors.ts";
 
 /** The lead is lost or being handed over, or the journal takes no entry. */
-export class LeaderError extends RockpoolError {}
+class LeaderError extends RockpoolError {}
 
-export function leadsNoMore(): LeaderError {
-  return new LeaderError("UNAVAILABLE", "This master leads no more", "Try again");
-}
+export const LEADS_NO_MORE = new LeaderError(
+  "UNAVAILABLE",
+  "This master leads no more",
+  "Try again",
+);
 
-/** @throws LeaderError for an expected failure of the journal; any other error as it is */
-export function failAsLeader(error: unknown): never {
+/**
+ * @param status left out: that of the error
+ * @throws LeaderError for an expected failure of the journal; any other error as it is
+ */
+export function failAsLeader(error: unknown, status?: StatusName): never {
   if (!isRockpoolError(error)) throw error;
-  throw new LeaderError(error.status, error.message, error.remedy, { cause: error });
+  throw new LeaderError(status ?? error.status, error.message, error.remedy, { cause: error });
 }
 
 export function isStoreFailure(error: unknown): error is RockpoolError {

@@ -8,9 +8,8 @@
  * remains is a suspension between the last proof and the call to the store.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
 import type { Clock } from "../../world/ports.ts";
-import { LeaderError } from "./leader_error.ts";
+import { failAsLeader } from "./leader_error.ts";
 
 /** Far less than other masters wait for a silent leader before they elect another one. */
 const VALID_MS = 100;
@@ -19,12 +18,6 @@ const ANSWER_MS = 1000;
 
 /** A time on both clocks. */
 type Moment = { readonly monotonicMs: number; readonly wallMs: number };
-
-/** The calls of a store would take the status of an overloaded journal for a full store. */
-function failAsUnproven(error: unknown): never {
-  if (!isRockpoolError(error)) throw error;
-  throw new LeaderError("UNAVAILABLE", error.message, error.remedy, { cause: error });
-}
 
 export class LeadershipProof {
   readonly #clock: Clock;
@@ -72,10 +65,11 @@ export class LeadershipProof {
     if (oldest !== undefined) this.#proven(oldest.begunAt);
   }
 
-  /** @throws LeaderError UNAVAILABLE when this master does not lead, or cannot tell */
+  /** @throws RockpoolError UNAVAILABLE when this master does not lead, or cannot tell */
   async ask(): Promise<void> {
     const begunAt = this.#now();
-    await this.#ask().catch(failAsUnproven);
+    // The calls of a store would take the status of an overloaded journal for a full store.
+    await this.#ask().catch((error: unknown) => failAsLeader(error, "UNAVAILABLE"));
     this.#proven(begunAt);
   }
 

@@ -5,9 +5,7 @@
  * that work, or this master in a later term, and late results must be ignored.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
-
-export const LEADS_NO_MORE = new RockpoolError("UNAVAILABLE", "This master does not lead any more");
+import { LEADS_NO_MORE } from "./leader_error.ts";
 
 export class LeadershipSignal {
   #current = new AbortController();

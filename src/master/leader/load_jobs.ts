@@ -26,7 +26,8 @@ import {
   type ReportOptions,
   reportOf,
 } from "../model/load_job.ts";
-import { LEADS_NO_MORE, LeadershipSignal } from "./leadership_signal.ts";
+import { LEADS_NO_MORE } from "./leader_error.ts";
+import { LeadershipSignal } from "./leadership_signal.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import { type CopyControl, type CopyTask, capacityOf, freeOf } from "./replication_keeper.ts";
 import { StoreStandstill } from "./store_standstill.ts";

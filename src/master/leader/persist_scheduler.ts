@@ -23,7 +23,8 @@ import type { BlockId, InodeId, WorkerId } from "../../common/ids.ts";
 import { InvariantError, invariant } from "../../common/invariant.ts";
 import type { Timer, World } from "../../world/ports.ts";
 import type { BlockMaster } from "../model/api.ts";
-import { LEADS_NO_MORE, LeadershipSignal } from "./leadership_signal.ts";
+import { LEADS_NO_MORE } from "./leader_error.ts";
+import { LeadershipSignal } from "./leadership_signal.ts";
 
 /** Instructions for the worker that writes a file to the under store. */
 export type PersistTask = {

@@ -24,7 +24,8 @@ import type { BlockId, InodeId, WorkerId } from "../../common/ids.ts";
 import { InvariantError, invariant } from "../../common/invariant.ts";
 import type { Timer, World } from "../../world/ports.ts";
 import type { BlockLocation, BlockMaster, WorkerInfo } from "../model/api.ts";
-import { LEADS_NO_MORE, LeadershipSignal } from "./leadership_signal.ts";
+import { LEADS_NO_MORE } from "./leader_error.ts";
+import { LeadershipSignal } from "./leadership_signal.ts";
 import { LEFT_BY_REPLICATION, type WorkerSlots } from "./worker_slots.ts";
 
 type Block = {

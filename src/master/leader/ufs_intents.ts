@@ -26,7 +26,7 @@ import type { IntentOutcome } from "../model/command.ts";
 import { type IntentAction, type IntentRow, isMove, ufsPathsOf } from "../model/inode.ts";
 import { isUfsWithin } from "../model/mount_table.ts";
 import { type AnsweredWhen, answerLate, describe, GIVEN_UP, isRefusal } from "./intent_answers.ts";
-import { leadsNoMore } from "./leader_error.ts";
+import { LEADS_NO_MORE } from "./leader_error.ts";
 import { LeadershipSignal } from "./leadership_signal.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { storeIfUsable } from "./mounted_stores.ts";
@@ -184,8 +184,7 @@ export class UfsIntents {
     this.#ended.clear();
     // Changes by the next leader are not recorded here.
     for (const watch of this.#watches) watch.isMoved = true;
-    const error = leadsNoMore();
-    for (const waiter of waiters) waiter.failed(error);
+    for (const waiter of waiters) waiter.failed(LEADS_NO_MORE);
     this.#changed();
   }
 
@@ -302,7 +301,7 @@ export class UfsIntents {
     for (;;) {
       if (signal.aborted) {
         timer?.cancel();
-        throw leadsNoMore();
+        throw LEADS_NO_MORE;
       }
       const blocking = this.#besides(ufsPaths).find(isBlocking);
       if (blocking === undefined) break;
