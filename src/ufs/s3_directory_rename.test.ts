@@ -221,3 +221,14 @@ test("a rename that goes on replaces its older copy that the listing did not sho
     assert.deepEqual(s3.texts, { ...MOVED, "to/d": "newer" });
   }
 });
+
+test("a rename that goes on looks once at the new name of an object without a copy", async () => {
+  meet("to/d", "busy");
+  await assert.rejects(rename(), { status: "UNAVAILABLE" });
+  s3.onAsk = () => {};
+  s3.asked = [];
+  await rename();
+  assert.deepEqual(s3.texts, MOVED);
+  const asked = s3.asked.filter((request) => request.endsWith(" to/d"));
+  assert.deepEqual(asked, ["HEAD to/d", "PUT to/d"]);
+});

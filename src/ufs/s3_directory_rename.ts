@@ -312,9 +312,10 @@ export class S3DirectoryRename {
     if (there !== null && !(await this.#isOlderCopy(there, object.key)))
       throw exists(`/${to}`, IN_THE_WAY);
     try {
-      await (there === null
-        ? this.#mover.copyToFree(object.key, to, object, this.#confirm)
-        : this.#mover.copy(object.key, to, object, { etag: there.etag }, this.#confirm));
+      const replaces = there === null ? "nothing" : { etag: there.etag };
+      await (mayHaveCopy
+        ? this.#mover.copy(object.key, to, object, replaces, this.#confirm)
+        : this.#mover.copyToFree(object.key, to, object, this.#confirm));
     } catch (error) {
       // If somebody has removed it since it was listed, the others are still moved.
       const isGone =

@@ -3,7 +3,6 @@
  * refusals.
  * @module
  */
-
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { isFinal } from "../../ufs/store_error.ts";
 import type { MasterState } from "../commands/state_machine.ts";

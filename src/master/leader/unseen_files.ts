@@ -3,7 +3,6 @@
  * them: others may have created them.
  * @module
  */
-
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { type Path, parentOf } from "../../common/path.ts";
