@@ -16,7 +16,7 @@
 import { DecodeError } from "../common/bytes.ts";
 import { invariant } from "../common/invariant.ts";
 import { faultOf, fieldOf, isInformational } from "./fields.ts";
-import { ConnectionError, ErrorCode, Flag, FrameType, PREFACE } from "./frame.ts";
+import { ConnectionError, ErrorCode, Flag, FrameType, goAwayPayload, PREFACE } from "./frame.ts";
 import { FrameReader, type FrameReceiver } from "./frame_reader.ts";
 import { blockOf, HeaderBlock } from "./header_block.ts";
 import { type DecodedBlock, HpackDecoder } from "./hpack.ts";
@@ -50,6 +50,7 @@ export interface ConnectionHandler {
   outputReady(): void;
   /** The peer takes no new streams. */
   goingAway(): void;
+  pingAnswered(): void;
 }
 
 /** Allowed frames without progress: this many at once, and as many more each second. */
@@ -227,12 +228,7 @@ export class Http2Connection implements FrameReceiver, StreamHost {
   }
 
   #sendGoAway(code: number, reason: string): void {
-    const text = Buffer.from(reason, "latin1");
-    const payload = Buffer.alloc(8 + text.length);
-    payload.writeUInt32BE(this.#lastId, 0);
-    payload.writeUInt32BE(code, 4);
-    payload.set(text, 8);
-    this.#outbox.frame(FrameType.goAway, 0, 0, payload);
+    this.#outbox.frame(FrameType.goAway, 0, 0, goAwayPayload(this.#lastId, code, reason));
   }
 
   #newStream(id: number): Http2Stream {
@@ -550,7 +546,10 @@ export class Http2Connection implements FrameReceiver, StreamHost {
   #onPing(flags: number, payload: Buffer): void {
     if (payload.length !== 8)
       throw new ConnectionError(ErrorCode.frameSizeError, "A PING has not 8 bytes");
-    if ((flags & Flag.ack) !== 0) return;
+    if ((flags & Flag.ack) !== 0) {
+      this.#handler.pingAnswered();
+      return;
+    }
     this.#countIdleFrame();
     this.#outbox.acknowledge(FrameType.ping, payload);
   }

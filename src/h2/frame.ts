@@ -86,6 +86,15 @@ export function putU32(into: Uint8Array, at: number, value: number): void {
   into[at + 3] = value;
 }
 
+export function goAwayPayload(lastId: number, code: number, reason: string): Buffer {
+  const text = Buffer.from(reason, "latin1");
+  const payload = Buffer.alloc(8 + text.length);
+  payload.writeUInt32BE(lastId, 0);
+  payload.writeUInt32BE(code, 4);
+  payload.set(text, 8);
+  return payload;
+}
+
 /** Makes a whole frame. */
 export function frameOf(
   type: number,

@@ -13,6 +13,7 @@ import { TLSSocket } from "node:tls";
 import { type Standing, standingOf } from "../tls/door.ts";
 import { type ConnectionHandler, type ConnectionOptions, Http2Connection } from "./connection.ts";
 import { Output } from "./output.ts";
+import { RoundTrips } from "./round_trips.ts";
 import type { Field } from "./static_table.ts";
 import type { Http2Stream, StreamHandler } from "./stream.ts";
 
@@ -51,6 +52,9 @@ export type Patience = {
   readonly idleMs: number;
 };
 
+/** The connection of a request, as its handler knows it. */
+export type Origin = Pick<Http2Socket, "peer" | "standing" | "roundTrips">;
+
 export type SocketOptions = {
   readonly connection: ConnectionOptions;
   readonly patience: Patience;
@@ -58,8 +62,7 @@ export type SocketOptions = {
   readonly onRequest: (
     stream: Http2Stream,
     fields: readonly Field[],
-    peer: string,
-    standing: Standing,
+    origin: Origin,
   ) => StreamHandler | null;
   readonly onClose: () => void;
   /** The peer's first SETTINGS have come. */
@@ -116,7 +119,8 @@ export class Http2Socket implements ConnectionHandler {
   readonly connection: Http2Connection;
   /** The peer's address, as "host:port". */
   readonly peer: string;
-  readonly #standing: Standing;
+  readonly standing: Standing;
+  readonly roundTrips = new RoundTrips(() => this.#ping());
   readonly #options: SocketOptions;
   readonly #socket: Socket;
   /** While bytes are being written, or the socket is being read, further output waits. */
@@ -128,6 +132,7 @@ export class Http2Socket implements ConnectionHandler {
   #heardMs: number;
   #hasHeard = false;
   #isPinged = false;
+  #onPingAnswer: (() => void) | null = null;
   #busyMs: number;
   #progress = -1;
   #progressMs: number;
@@ -136,7 +141,7 @@ export class Http2Socket implements ConnectionHandler {
     this.#options = options;
     const { remoteAddress = "", remotePort } = accepted;
     this.peer = `${remoteAddress.includes(":") ? `[${remoteAddress}]` : remoteAddress}:${remotePort}`;
-    this.#standing = standingOf(accepted);
+    this.standing = standingOf(accepted);
     this.#openedMs = nowMs;
     this.#heardMs = nowMs;
     this.#busyMs = nowMs;
@@ -155,6 +160,7 @@ export class Http2Socket implements ConnectionHandler {
       this.#isEnding = true;
       this.connection.close();
       this.#written();
+      this.pingAnswered();
       options.onClose();
     });
     this.#socket.resume();
@@ -162,11 +168,23 @@ export class Http2Socket implements ConnectionHandler {
   }
 
   request(stream: Http2Stream, fields: readonly Field[]): StreamHandler | null {
-    return this.#options.onRequest(stream, fields, this.peer, this.#standing);
+    return this.#options.onRequest(stream, fields, this);
   }
 
   goingAway(): void {
     this.#options.onLeaving?.();
+  }
+
+  #ping(): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#isEnding) return resolve();
+      this.#onPingAnswer = resolve;
+      this.connection.ping();
+    });
+  }
+
+  pingAnswered(): void {
+    this.#onPingAnswer?.();
   }
 
   outputReady(): void {
@@ -274,7 +292,7 @@ export class Http2Socket implements ConnectionHandler {
     if (isStuck || isSilent || isGone) this.destroy();
     else if (keepalive !== null && !this.#isPinged && silenceMs > keepalive.timeMs) {
       this.#isPinged = true;
-      connection.ping();
+      void this.roundTrips.make();
     } else if (nowMs - this.#busyMs > idleMs) this.drain();
   }
 }

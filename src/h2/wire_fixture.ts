@@ -42,6 +42,8 @@ export class Recorder implements ConnectionHandler {
 
   outputReady(): void {}
 
+  pingAnswered(): void {}
+
   goingAway(): void {
     this.events.push("going away");
   }

@@ -58,6 +58,8 @@ export interface TransportCall {
   readonly standing: Standing;
   /** Calls `tell` when the client cancels, at any time, even after the end. */
   onCancelled(tell: () => void): void;
+  /** Whether the call's stream is still open after a round trip to the client. */
+  isAwaited(): Promise<boolean>;
 }
 
 export type Status = { readonly code: number; readonly details: string };
@@ -95,6 +97,10 @@ class ServerContext implements CallContext {
       if (this.#isCancelled) this.#controller.abort(cancelledBy(this.peer));
     }
     return this.#controller.signal;
+  }
+
+  async requireAwaited(): Promise<void> {
+    if (!(await this.#call.isAwaited()) || this.#isCancelled) throw cancelledBy(this.peer);
   }
 
   get isCancelled(): boolean {

@@ -5,11 +5,12 @@
  * causes an event and an INVALID_ARGUMENT.
  * @module
  */
-import type { Http2Server, ServerHttp2Stream, Settings } from "node:http2";
+import type { Http2Server, Http2Session, ServerHttp2Stream, Settings } from "node:http2";
 import type { Duplex } from "node:stream";
 import * as grpc from "@grpc/grpc-js";
 import { RockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
+import { RoundTrips } from "../h2/round_trips.ts";
 import { guard, standingOf } from "../tls/door.ts";
 import {
   type CallRules,
@@ -36,6 +37,25 @@ const GOODBYE_MS = 500;
 
 const identity = (bytes: Buffer) => bytes;
 
+const roundTripsOf = new WeakMap<Http2Session, RoundTrips>();
+
+function ping(session: Http2Session): Promise<void> {
+  return new Promise((resolve) => {
+    // Node calls back with an error when the session ends.
+    if (session.destroyed) resolve();
+    else session.ping(() => resolve());
+  });
+}
+
+async function isAwaited(call: RawCall): Promise<boolean> {
+  const { session } = streamOf(call);
+  if (session === undefined) return false;
+  const roundTrips = roundTripsOf.get(session) ?? new RoundTrips(() => ping(session));
+  roundTripsOf.set(session, roundTrips);
+  await roundTrips.make();
+  return !session.destroyed && !isReset(call);
+}
+
 function transportCall(call: RawCall): TransportCall {
   const [channelId] = call.metadata.get("channel-id");
   return {
@@ -43,6 +63,7 @@ function transportCall(call: RawCall): TransportCall {
     channelId: typeof channelId === "string" ? channelId : undefined,
     standing: standingOf(socketOf(call)),
     onCancelled: (tell) => call.on("cancelled", tell),
+    isAwaited: () => isAwaited(call),
   };
 }
 
@@ -244,7 +265,7 @@ function socketOf(call: RawCall): Duplex {
  * True when the client has reset the stream or its connection is gone. After a mere half-close both
  * are false, since our side is still open.
  */
-function isReset(call: grpc.ServerDuplexStream<Buffer, Buffer>): boolean {
+function isReset(call: RawCall): boolean {
   const { closed, destroyed } = streamOf(call);
   return closed || destroyed;
 }

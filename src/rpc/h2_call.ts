@@ -7,6 +7,7 @@ import { RockpoolError, STATUS_CODES } from "../common/errors.ts";
 import { TIMER_MS_MAX } from "../common/limits.ts";
 import { fieldOf } from "../h2/fields.ts";
 import { encodeFields } from "../h2/hpack.ts";
+import type { Origin } from "../h2/socket.ts";
 import type { Field } from "../h2/static_table.ts";
 import type { Http2Stream, StreamHandler } from "../h2/stream.ts";
 import type { Standing } from "../tls/door.ts";
@@ -54,8 +55,7 @@ export function percentEncode(text: string): string {
 }
 
 export type H2CallOptions = {
-  readonly peer: string;
-  readonly standing: Standing;
+  readonly origin: Origin;
   readonly messageBytesMax: number;
   /**
    * Memory for large requests, which is reused when the handler asks for the next one. Null: it may
@@ -72,7 +72,7 @@ export class H2Call implements StreamHandler, TransportCall, MessageSink {
   readonly channelId: string | undefined;
   readonly standing: Standing;
   readonly #stream: Http2Stream;
-  readonly #peer: string;
+  readonly #origin: Origin;
   readonly #inbox: Inbox;
   #tell: (() => void) | null = null;
   #hasAnswered = false;
@@ -81,8 +81,8 @@ export class H2Call implements StreamHandler, TransportCall, MessageSink {
 
   constructor(stream: Http2Stream, fields: readonly Field[], options: H2CallOptions) {
     this.#stream = stream;
-    this.#peer = options.peer;
-    this.standing = options.standing;
+    this.#origin = options.origin;
+    this.standing = options.origin.standing;
     this.channelId = fieldOf(fields, "channel-id");
     this.#inbox = new Inbox({
       messageBytesMax: options.messageBytesMax,
@@ -109,7 +109,12 @@ export class H2Call implements StreamHandler, TransportCall, MessageSink {
   }
 
   getPeer(): string {
-    return this.#peer;
+    return this.#origin.peer;
+  }
+
+  async isAwaited(): Promise<boolean> {
+    await this.#origin.roundTrips.make();
+    return this.#stream.isOpen;
   }
 
   onCancelled(tell: () => void): void {
@@ -142,7 +147,7 @@ export class H2Call implements StreamHandler, TransportCall, MessageSink {
   }
 
   #cancel(): void {
-    const failure = cancelledBy(this.#peer);
+    const failure = cancelledBy(this.getPeer());
     this.#tell?.();
     this.requests.cut(failure);
     this.out.fail(failure);

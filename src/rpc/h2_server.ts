@@ -7,9 +7,9 @@ import { fieldOf } from "../h2/fields.ts";
 import { encodeFields } from "../h2/hpack.ts";
 import { Http2Listener } from "../h2/listener.ts";
 import { WINDOW_BYTES_DEFAULT } from "../h2/settings.ts";
+import type { Origin } from "../h2/socket.ts";
 import type { Field } from "../h2/static_table.ts";
 import type { Http2Stream, StreamHandler } from "../h2/stream.ts";
-import type { Standing } from "../tls/door.ts";
 import {
   type CallRules,
   CallRunner,
@@ -140,12 +140,7 @@ export class H2Server implements RpcServer {
     await within(GOODBYE_MS, closed);
   }
 
-  #onRequest(
-    stream: Http2Stream,
-    fields: readonly Field[],
-    peer: string,
-    standing: Standing,
-  ): StreamHandler {
+  #onRequest(stream: Http2Stream, fields: readonly Field[], origin: Origin): StreamHandler {
     const contentType = fieldOf(fields, "content-type");
     if (contentType?.startsWith("application/grpc") !== true) return plainAnswer(stream, fields);
     const path = fieldOf(fields, ":path") ?? "";
@@ -153,8 +148,7 @@ export class H2Server implements RpcServer {
     const { messageBytesMax } = this.#options;
     const { decode, encode } = served ?? NO_CODEC;
     const call = new H2Call(stream, fields, {
-      peer,
-      standing,
+      origin,
       messageBytesMax,
       memory: served?.method.kind === "bidi" ? this.#memory : null,
       decode,

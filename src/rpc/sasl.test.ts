@@ -61,7 +61,8 @@ function login(sasl: SaslAuthentication, peer = "test", isMember = false) {
     drained: async () => {},
   };
   const { signal } = new AbortController();
-  const done = handle(requests, out, { caller: null, isMember, peer, signal });
+  const requireAwaited = async () => {};
+  const done = handle(requests, out, { caller: null, isMember, peer, signal, requireAwaited });
   done.catch(() => {}); // asserted on by the tests that expect it
   const flush = () => new Promise((resolve) => setImmediate(resolve));
   return {

@@ -65,6 +65,12 @@ export type CallContext = {
   readonly isMember: boolean;
   /** Fires when the client cancels or disconnects, but never after the handler has finished. */
   readonly signal: AbortSignal;
+  /**
+   * Makes sure, by a round trip, that the client still waits for this call. A stalled connection
+   * may deliver a call long after its client has repeated it on another one.
+   * @throws RockpoolError CANCELLED
+   */
+  requireAwaited(): Promise<void>;
 };
 
 /** The sending side of a stream. */

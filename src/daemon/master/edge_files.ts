@@ -37,8 +37,6 @@ import type { MasterParts } from "./parts.ts";
 const WRITERS_MAX = 64;
 const READ_BIT = 4;
 const VIA = "edge";
-/** These calls are not cancelled. */
-const NEVER = new AbortController().signal;
 
 type Writer = { readonly client: LazyClient; uses: number };
 
@@ -285,7 +283,7 @@ export class EdgeFiles implements EdgeFilesPort {
     run: () => Promise<T>,
   ): Promise<T> {
     const caller = { user, connectionUser: user, via: VIA };
-    const context = { caller, peer: "null", isMember: false, signal: NEVER };
+    const context = { caller, peer: "null" };
     return recorded(this.#deps.watch, { path, request, context }, run);
   }
 

@@ -16,6 +16,7 @@ const CONTEXT: CallContext = {
   caller: { user: "ada", connectionUser: "ada" },
   peer: "10.0.0.7:1",
   isMember: false,
+  requireAwaited: async () => {},
   signal: new AbortController().signal,
 };
 

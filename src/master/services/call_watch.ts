@@ -52,6 +52,8 @@ export type CallWatchOptions = {
   readonly onCall: (call: WatchedCall) => void;
 };
 
+type Source = Pick<CallContext, "caller" | "peer">;
+
 /** Command names that differ from the method's name. */
 const COMMANDS: Readonly<Record<string, string>> = {
   GetStatus: "getFileInfo",
@@ -61,7 +63,7 @@ const COMMANDS: Readonly<Record<string, string>> = {
 };
 
 /** Times by the call's context, which the handlers have: see `operationTimes`. */
-const timesOf = new WeakMap<CallContext, OperationTimes>();
+const timesOf = new WeakMap<Source, OperationTimes>();
 
 /** Object in which handlers sum the times of a recorded call; undefined for other calls. */
 export function operationTimes(context: CallContext): OperationTimes | undefined {
@@ -87,7 +89,7 @@ export type WatchedRequest = {
   /** Ends with the name of the method in Alluxio's service. */
   readonly path: string;
   readonly request: { readonly path: string; readonly dstPath?: string };
-  readonly context: CallContext;
+  readonly context: Source;
 };
 
 class CallWatch {
@@ -99,7 +101,7 @@ class CallWatch {
 
   /** Runs a call and reports its end. */
   async watch<T>(
-    { path, request, context }: { path: string; request: unknown; context: CallContext },
+    { path, request, context }: { path: string; request: unknown; context: Source },
     run: () => Promise<T>,
   ): Promise<T> {
     const end = this.#begin(path, request, context);
@@ -113,7 +115,7 @@ class CallWatch {
     }
   }
 
-  #begin(path: string, request: unknown, context: CallContext): (error: unknown) => void {
+  #begin(path: string, request: unknown, context: Source): (error: unknown) => void {
     const { nowMs, isServing, permissionOf, onCall } = this.#options;
     if (!isServing()) return () => {};
     const startedMs = nowMs();

@@ -25,6 +25,7 @@ import { type CallContext, type ServiceTable, unary } from "../../rpc/service.ts
 import type { Principal } from "../model/api.ts";
 import {
   callOf,
+  leaderChange,
   leaderUnary,
   type MasterServicePorts,
   requireServing,
@@ -112,13 +113,13 @@ export function metaConfigurationService(ports: MasterServicePorts): ServiceTabl
         const { clusterConfigHash } = clusterPart(ports);
         return { clusterConfigHash, pathConfigHash: pathPart(ports).pathConfigHash };
       }),
-      leaderUnary(ports, methods.SetPathConfiguration, async ({ path, properties }, context) => {
+      leaderChange(ports, methods.SetPathConfiguration, async ({ path, properties }, context) => {
         const who = await requireAdministrator(ports, context);
         const wanted = [...properties].map(([key, value]) => ({ name: key, value }));
         await configuration.setPathDefaults(who, parsePath(path ?? ""), wanted);
         return {};
       }),
-      leaderUnary(ports, methods.RemovePathConfiguration, async ({ path, keys }, context) => {
+      leaderChange(ports, methods.RemovePathConfiguration, async ({ path, keys }, context) => {
         const who = await requireAdministrator(ports, context);
         await configuration.removePathDefaults(who, parsePath(path ?? ""), keys);
         return {};

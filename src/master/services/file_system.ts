@@ -32,6 +32,7 @@ import { encodeInfos, encodePage, withEncodedAnswers } from "./file_info_codec.t
 import { jobMethods } from "./jobs.ts";
 import {
   callOf,
+  leaderChange,
   leaderStream,
   leaderUnary,
   type MasterServicePorts,
@@ -362,14 +363,14 @@ function changes(ports: MasterServicePorts) {
       });
       return {};
     }),
-    leaderUnary(ports, methods.SetAttribute, async ({ path, options }, context) => {
+    leaderChange(ports, methods.SetAttribute, async ({ path, options }, context) => {
       const call = await callOf(ports, context, options?.commonOptions);
       const attributes = attributesOf(options);
       requireKnownMedia(attributes.media ?? [], ports.blocks.workers());
       await fileSystem.setAttribute(call, pathOf(path), attributes);
       return {};
     }),
-    leaderUnary(ports, methods.SetAcl, async ({ path, action, entries, options }, context) => {
+    leaderChange(ports, methods.SetAcl, async ({ path, action, entries, options }, context) => {
       await fileSystem.setAcl(await callOf(ports, context), pathOf(path), {
         isRecursive: options?.recursive ?? false,
         action: aclActionFromWire(action),
@@ -377,13 +378,13 @@ function changes(ports: MasterServicePorts) {
       });
       return {};
     }),
-    leaderUnary(ports, methods.ScheduleAsyncPersistence, async ({ path, options }, context) => {
+    leaderChange(ports, methods.ScheduleAsyncPersistence, async ({ path, options }, context) => {
       const call = await callOf(ports, context);
       const waitMs = options?.persistenceWaitTime;
       await fileSystem.scheduleAsyncPersistence(call, pathOf(path), waitMs);
       return {};
     }),
-    leaderUnary(ports, methods.Free, async ({ path, options }, context) => {
+    leaderChange(ports, methods.Free, async ({ path, options }, context) => {
       await fileSystem.free(await callOf(ports, context), pathOf(path), {
         isRecursive: options?.recursive ?? false,
         isForced: options?.forced ?? false,
@@ -402,7 +403,7 @@ function changes(ports: MasterServicePorts) {
 function mounting(ports: MasterServicePorts) {
   const { fileSystem } = ports;
   return [
-    leaderUnary(ports, methods.Mount, async ({ alluxioPath, ufsPath, options }, context) => {
+    leaderChange(ports, methods.Mount, async ({ alluxioPath, ufsPath, options }, context) => {
       if (ufsPath === undefined || ufsPath === "")
         throw new RockpoolError("INVALID_ARGUMENT", "The request names no under store to mount");
       const call = await callOf(ports, context, options?.commonOptions);
@@ -413,12 +414,12 @@ function mounting(ports: MasterServicePorts) {
       });
       return {};
     }),
-    leaderUnary(ports, methods.Unmount, async ({ alluxioPath, options }, context) => {
+    leaderChange(ports, methods.Unmount, async ({ alluxioPath, options }, context) => {
       const call = await callOf(ports, context, options?.commonOptions);
       await fileSystem.unmount(call, pathOf(alluxioPath));
       return {};
     }),
-    leaderUnary(ports, methods.UpdateMount, async ({ alluxioPath, options }, context) => {
+    leaderChange(ports, methods.UpdateMount, async ({ alluxioPath, options }, context) => {
       const call = await callOf(ports, context, options?.commonOptions);
       await fileSystem.updateMount(
         call,

@@ -173,6 +173,22 @@ export function leaderUnary<Q, S, QInit, SInit>(
   });
 }
 
+/**
+ * A change whose result is not stored. It is made only while its client waits for it: a try that
+ * arrives after its repeat would undo later changes, or act on a newer file.
+ */
+export function leaderChange<Q, S, QInit, SInit>(
+  ports: MasterServicePorts,
+  shape: MethodShape<Q, S, QInit, SInit>,
+  handle: UnaryHandler<Q, SInit>,
+): Method {
+  return leaderUnary(ports, shape, async (request, context) => {
+    await context.requireAwaited();
+    requireServing(ports);
+    return handle(request, context);
+  });
+}
+
 export function leaderStream<Q, S, QInit, SInit>(
   ports: MasterServicePorts,
   shape: MethodShape<Q, S, QInit, SInit>,

@@ -7,7 +7,13 @@ import { parsePath } from "../../common/path.ts";
 import { type QuotaLimit, Quotas } from "../../proto/gen/rockpool_internal.ts";
 import type { ServiceTable } from "../../rpc/service.ts";
 import type { QuotaList, QuotaOwner } from "../leader/quotas.ts";
-import { callOf, leaderUnary, type MasterServicePorts, requireSuperuser } from "./ports.ts";
+import {
+  callOf,
+  leaderChange,
+  leaderUnary,
+  type MasterServicePorts,
+  requireSuperuser,
+} from "./ports.ts";
 
 function limitOf(given: QuotaLimit | undefined): { readonly max: number | null } | null {
   if (given === undefined) return null;
@@ -50,7 +56,7 @@ export function quotasService(ports: MasterServicePorts): ServiceTable {
     name,
     isAuthenticated: true,
     methods: [
-      leaderUnary(ports, methods.SetQuota, async (request, context) => {
+      leaderChange(ports, methods.SetQuota, async (request, context) => {
         await requireSuperuser(ports, context, "set quotas");
         const call = await callOf(ports, context);
         const owner = ownerOf(request);

@@ -8,6 +8,7 @@ import {
   stopMasters,
   withStatus,
 } from "../../../test/fakes/masters.ts";
+import { stallingProxy } from "../../../test/fakes/stalling_proxy.ts";
 import {
   BlockMasterClientService,
   BlockMasterWorkerService,
@@ -28,6 +29,7 @@ import {
   MetaMasterConfigurationService,
 } from "../../proto/gen/meta_master.ts";
 import { ServiceType, ServiceVersionClientService } from "../../proto/gen/version.ts";
+import { openChannel, type RpcChannel } from "../../rpc/channel.ts";
 import type { FileInfo, ListPageOptions } from "../model/api.ts";
 
 const fs = FileSystemMasterClientService.methods;
@@ -98,6 +100,35 @@ test("a standby refuses with UNAVAILABLE all but workers' reports and the config
   );
   await channel.unary(blockWorker.BlockHeartbeat, { workerId: 7n });
   assert.equal(calls.length, 1);
+});
+
+test("changes without a stored result are not made for a client that is gone", async (t) => {
+  const path = "/late";
+  const changes: Record<string, (channel: RpcChannel) => Promise<unknown>> = {
+    setAttribute: (channel) => channel.unary(fs.SetAttribute, { path }),
+    setAcl: (channel) => channel.unary(fs.SetAcl, { path, action: SetAclAction.REMOVE_ALL }),
+    free: (channel) => channel.unary(fs.Free, { path }),
+    scheduleAsyncPersistence: (channel) => channel.unary(fs.ScheduleAsyncPersistence, { path }),
+    mount: (channel) => channel.unary(fs.Mount, { alluxioPath: path, ufsPath: "/store" }),
+    updateMount: (channel) => channel.unary(fs.UpdateMount, { alluxioPath: path }),
+    unmount: (channel) => channel.unary(fs.Unmount, { alluxioPath: path }),
+  };
+  const master = await startMaster();
+  const proxy = await stallingProxy(master.port);
+  t.after(proxy.close);
+  const auth = { kind: "simple", user: "alice" } as const;
+  for (const change of Object.values(changes)) {
+    const stalled = openChannel({ host: "127.0.0.1", port: proxy.port, auth });
+    const held = proxy.hold(false);
+    await assert.rejects(change(stalled), withStatus("UNAVAILABLE"));
+    stalled.close();
+    await (await held)();
+    await change(master.channel);
+  }
+  assert.deepEqual(
+    master.calls.map(([name]) => name),
+    Object.keys(changes),
+  );
 });
 
 test("GetStatus carries every field, and addresses equal to those in the list of workers", async () => {
