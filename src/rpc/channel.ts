@@ -178,6 +178,26 @@ class Http2Channel implements RpcChannel {
   ): AsyncGenerator<S> {
     const bytes = asBuffer(shape.request.encode(request));
     const way = await this.#ready(options);
+    let hasBegun = false;
+    try {
+      for await (const message of this.#streamOnce(shape, bytes, way, options)) {
+        hasBegun = true;
+        yield message;
+      }
+    } catch (error) {
+      const isLoginRefused = isRockpoolError(error, "UNAUTHENTICATED") && way.channelId !== null;
+      if (hasBegun || !isLoginRefused) throw error;
+      await this.#forgetLogin(way);
+      yield* this.#streamOnce(shape, bytes, await this.#ready(options), options);
+    }
+  }
+
+  #streamOnce<Q, S, QInit, SInit>(
+    shape: MethodShape<Q, S, QInit, SInit>,
+    bytes: Buffer,
+    way: Way,
+    options: CallOptions,
+  ): AsyncIterable<S> {
     const call = this.#begin(shape.path, way, options, {
       onMessages: () => messages.ready(),
       onEnd: (failure) => messages.finish(failure),
@@ -189,7 +209,7 @@ class Http2Channel implements RpcChannel {
     );
     call.write(bytes);
     call.finishRequest();
-    yield* messages;
+    return messages;
   }
 
   async bidi<Q, S, QInit, SInit>(

@@ -3,12 +3,13 @@ import { test } from "node:test";
 import { stallingProxy } from "../../test/fakes/stalling_proxy.ts";
 import { STATUS_CODES } from "../common/errors.ts";
 import { FileSystemMasterClientService } from "../proto/gen/file_system_master.ts";
+import { openChannel } from "./channel.ts";
 import { MasterChannel } from "./master_channel.ts";
 import { openRpcServer, RPC_TRANSPORTS } from "./open_server.ts";
 import { SaslAuthentication, trustingAuthenticator } from "./sasl.ts";
-import { unary } from "./service.ts";
+import { serverStream, unary } from "./service.ts";
 
-const { SetAttribute } = FileSystemMasterClientService.methods;
+const { ListStatus, SetAttribute } = FileSystemMasterClientService.methods;
 
 for (const transport of RPC_TRANSPORTS)
   for (const part of ["request", "message"])
@@ -92,4 +93,32 @@ for (const transport of RPC_TRANSPORTS)
     proxy.close();
     assert.equal(await ended, STATUS_CODES.CANCELLED);
     assert.deepEqual(changed, ["/late", ...newer]);
+  });
+
+for (const transport of RPC_TRANSPORTS)
+  test(`a listing whose login has ended on its way is repeated with a new one (${transport})`, async (t) => {
+    const sasl = new SaslAuthentication({
+      ...{ impersonation: new Map(), groupsOf: async () => [] },
+      ...{ staleMs: 1000, nowMs: () => 0 },
+    });
+    let first: string | undefined;
+    const callerOf = (id: string | undefined) => {
+      first ??= id;
+      return sasl.callerOf(id === first ? "ended" : id);
+    };
+    const options = { authenticator: { callerOf }, messageBytesMax: 1000 };
+    const server = await openRpcServer(transport, options);
+    const list = serverStream(ListStatus, async (_, out) => void out.send({}));
+    const { name } = FileSystemMasterClientService;
+    server.addService(sasl.table());
+    server.addService({ name, isAuthenticated: true, methods: [list] });
+    const port = await server.listen("127.0.0.1", 0);
+    const channel = openChannel({ host: "127.0.0.1", port, auth: { kind: "simple", user: "ann" } });
+    t.after(() => {
+      channel.close();
+      return server.close(0);
+    });
+    const pages: unknown[] = [];
+    for await (const page of channel.serverStream(ListStatus, {})) pages.push(page);
+    assert.equal(pages.length, 1);
   });
