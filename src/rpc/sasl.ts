@@ -129,12 +129,9 @@ export class SaslAuthentication implements Authenticator {
     return this.#logins.size;
   }
 
-  /** @returns ends the logins that exist now; their clients log in again */
-  markLogins(): () => void {
-    const logins = [...this.#logins.values()];
-    return () => {
-      for (const { end } of logins) end.abort();
-    };
+  /** Ends all logins. Their clients log in again. */
+  endLogins(): void {
+    for (const { end } of this.#logins.values()) end.abort();
   }
 
   /** The authentication service, to be added to the server whose calls it authenticates. */

@@ -5,7 +5,7 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { after, before, describe, test } from "node:test";
+import { after, before, describe, type TestContext, test } from "node:test";
 import {
   ChannelAuthenticationScheme,
   SaslAuthenticationService,
@@ -58,6 +58,17 @@ describe("planned changes under load", () => {
     return match[1] ?? "";
   }
 
+  async function logIn(t: TestContext, number: number) {
+    const { rpcPort: port } = cluster.node("master", number);
+    const channel = openChannel({ host: "localhost", port, auth: { kind: "none" } });
+    t.after(() => channel.close());
+    const login = await channel.bidi(SaslAuthenticationService.methods.authenticate);
+    const authenticationScheme = ChannelAuthenticationScheme.SIMPLE;
+    login.send({ authenticationScheme, clientId: "stalled", message: Buffer.from("\0ann\0x") });
+    assert.equal((await login.responses.next()).done, false);
+    return login;
+  }
+
   test("S0-66.3 leadership is handed over again and again", async () => {
     const gaps: number[] = [];
     const took: string[] = [];
@@ -76,17 +87,19 @@ describe("planned changes under load", () => {
 
   test("a master that leads again ends the logins of its former leadership", async (t) => {
     const first = await cluster.leader();
-    const { rpcPort: port } = cluster.node("master", first);
-    const channel = openChannel({ host: "localhost", port, auth: { kind: "none" } });
-    t.after(() => channel.close());
-    const login = await channel.bidi(SaslAuthenticationService.methods.authenticate);
-    const authenticationScheme = ChannelAuthenticationScheme.SIMPLE;
-    login.send({ authenticationScheme, clientId: "stalled", message: Buffer.from("\0ann\0x") });
-    assert.equal((await login.responses.next()).done, false);
+    const login = await logIn(t, first);
     const [heir = 0] = await standbys();
     await elect(heir);
     await elect(first);
     assert.equal((await login.responses.next()).done, true);
+    assert.deepEqual([directories.failures, files.failures], [[], []]);
+  });
+
+  test("a master that begins to lead ends the logins that it took as a standby", async (t) => {
+    const [heir = 0] = await standbys();
+    const { responses } = await logIn(t, heir);
+    await elect(heir);
+    assert.equal((await responses.next()).done, true);
     assert.deepEqual([directories.failures, files.failures], [[], []]);
   });
 

@@ -123,18 +123,6 @@ function servicePorts(
   };
 }
 
-/**
- * Ends the logins of an earlier leadership when this master leads again. Their clients have gone on
- * with another leader, and a try that a stalled connection delivers now would undo that.
- */
-function endFormerLogins(journal: MasterParts["journal"], sasl: SaslAuthentication): void {
-  let endMarked = () => {};
-  journal.onLeadership(({ kind }) => {
-    if (kind === "lost") endMarked = sasl.markLogins();
-    else endMarked();
-  });
-}
-
 /** The server, not listening yet. */
 export async function masterRpcServer(
   context: DaemonContext,
@@ -168,7 +156,11 @@ export async function masterRpcServer(
     handshakeMs: configuration.get(CommonKeys.authenticationTimeout),
     nowMs: () => world.clock.monotonicMs(),
   });
-  endFormerLogins(parts.journal, sasl);
+  // Clients of earlier logins may have gone on with another leader. A try that a stalled connection
+  // delivers now would undo that.
+  parts.journal.onLeadership(({ kind }) => {
+    if (kind === "gained") sasl.endLogins();
+  });
   const authenticator = hasLogins ? sasl : trustingAuthenticator(processUser(configuration));
   const transport = configuration.get(CommonKeys.rpcServer);
   const server = await openRpcServer(transport, { ...options, authenticator });
