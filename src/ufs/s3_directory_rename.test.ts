@@ -232,3 +232,19 @@ test("a rename that goes on looks once at the new name of an object without a co
   const asked = s3.asked.filter((request) => request.endsWith(" to/d"));
   assert.deepEqual(asked, ["HEAD to/d", "PUT to/d"]);
 });
+
+test("an undone rename leaves a file of others with the bytes of an original that it never copied", async () => {
+  for (const hasEtagsByKey of [false, true]) {
+    begin();
+    s3.hasEtagsByKey = hasEtagsByKey;
+    s3.pageKeysMax = 2;
+    const before = s3.texts;
+    meet("to/a", "busy");
+    await assert.rejects(rename(), { status: "UNAVAILABLE" });
+    s3.onAsk = () => {};
+    const others = { "to/a": "theirs", "to/d": "from/d" };
+    for (const [key, text] of Object.entries(others)) s3.put(key, text);
+    await assert.rejects(rename(), { status: "ALREADY_EXISTS" });
+    assert.deepEqual(s3.texts, { ...before, ...others });
+  }
+});

@@ -341,12 +341,16 @@ export class S3DirectoryRename {
     this.#noted ??= this.#readNotes();
     const noted = await this.#noted;
     if (versions.some((one) => noted.has(one))) return true;
-    // A slow copy looks like one that others have rewritten. A first one may lack its note.
-    const mayLackNote = copy.notedEtags.length > 0 || this.#isBegun;
+    // A slow copy looks like one that others have rewritten.
+    const mayLackNote = copy.notedEtags.length > 0 || this.#sparesNew;
     // A file that was put into the folder behind a gateway has no etag, but its copy has one.
     const untagged = { key, etag: "", lengthBytes };
     const mayBeCopy = mayLackNote || this.#copied.has(untagged) || noted.has(untagged);
-    return mayBeCopy && this.#isAsOriginal(copy, key);
+    if (mayBeCopy) return this.#isAsOriginal(copy, key);
+    // A first copy may lack its metadata, but its original is noted before it is made.
+    const original = this.#isBegun ? await this.#bucket.head(key) : null;
+    if (original === null || !noted.has({ ...original, key })) return false;
+    return this.#hasSameBytes(copy, original, key);
   }
 
   async #isAsOriginal(copy: S3Object, key: string): Promise<boolean> {
