@@ -65,6 +65,8 @@ export class FakeHdfs {
   readonly located: string[] = [];
   /** Called before a question for blocks is answered; it may return a refusal. */
   onLocate: () => Refusal | undefined = () => undefined;
+  /** Called before a question for a status is answered; it may return a refusal. */
+  onStatus: () => Refusal | undefined = () => undefined;
   #hidden: string | null = null;
   #late: string | null = null;
   readonly #server: Server;
@@ -155,12 +157,15 @@ export class FakeHdfs {
       return;
     }
     switch (url.searchParams.get("op")) {
-      case "GETFILESTATUS":
-        if (path === this.#hidden)
+      case "GETFILESTATUS": {
+        const { status = 200, exception } = this.onStatus() ?? {};
+        if (status !== 200) answer({ RemoteException: { exception } }, status);
+        else if (path === this.#hidden)
           answer({ RemoteException: { exception: "AccessControlException", message: path } }, 403);
         else if (file === undefined) missing();
         else answer({ FileStatus: { ...file, type: "FILE", permission: "644" } });
         break;
+      }
       case "LISTSTATUS_BATCH":
         if (this.#hasFolderOf(`${path}/`))
           answer({ DirectoryListing: this.#list(path, this.#startAfter(url.searchParams)) });

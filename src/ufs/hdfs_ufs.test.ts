@@ -53,6 +53,17 @@ test("rename() does not try for ever", async () => {
   assert.ok(hdfs.asked < 10);
 });
 
+test("a file is written once it has its name, also if the name node goes away then", async () => {
+  const { hdfs, ufs } = await start();
+  hdfs.put("/a/other");
+  const writer = await ufs.create("/a/f", OPTIONS);
+  await writer.write(Buffer.from("one"));
+  const away = { status: 403, exception: "ConnectException" };
+  hdfs.onStatus = () => (hdfs.files.has("/a/f") ? away : undefined);
+  const { name, fingerprint } = await writer.commit();
+  assert.deepEqual([name, fingerprint], ["f", `${hdfs.files.get("/a/f")?.fileId}-0-3`]);
+});
+
 test("a writer may pause for longer than a server may be silent", async () => {
   const silenceMaxMs = 200;
   const { hdfs, ufs } = await start(silenceMaxMs);

@@ -301,7 +301,10 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     if (written.mode !== mode) await this.setMode(temporary, mode);
     await this.#give(temporary, owner, group);
     await this.#rename(written, { source: temporary, target: path, replaces, confirm });
-    const status = await this.#find(path);
+    const status = await this.#find(path).catch((error: unknown) => {
+      if (!isRockpoolError(error, "UNAVAILABLE")) throw error;
+      return written; // it has its name, and a failed write would leave it unknown to the masters
+    });
     if (status === null)
       throw new RockpoolError("NOT_FOUND", `${path} was removed while it was written`, "");
     // Others may have replaced it already: theirs is not the version that was written.
