@@ -434,8 +434,9 @@ export function blockCommand(
   };
 }
 
-/** The first message of an under store file's stream. */
+/** The first message of an under store file's stream. Alluxio's clients send -1 as the id. */
 export function ufsFileCommand(file: {
+  readonly id: bigint;
   readonly ufsPath: string;
   readonly owner: string;
   readonly group: string;
@@ -444,7 +445,7 @@ export function ufsFileCommand(file: {
 }): WriteRequestCommandInit {
   return {
     type: RequestType.UFS_FILE,
-    id: -1n,
+    id: file.id,
     tier: 0,
     createUfsFileOptions: {
       ufsPath: file.ufsPath,

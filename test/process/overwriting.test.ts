@@ -249,26 +249,36 @@ describe("clients that overwrite one path", () => {
     }
   });
 
-  test("a whole write that reaches a worker late brings no removed file back", async () => {
-    const [client] = clients;
-    assert.ok(client !== undefined);
-    const { rpcPort: port } = cluster.node("worker", 1);
-    const auth = { kind: "simple", user: cluster.user } as const;
-    const channel = openChannel({ host: "localhost", port, auth });
-    try {
-      await client.writeFile("/stalled", "", { writeType: "THROUGH" });
-      const status = await client.getStatus("/stalled");
-      await client.delete("/stalled");
-      const call = await channel.bidi(writeBlockShape);
-      call.send({ command: ufsFileCommand(status), isCommitExplicit: true });
-      call.send({ commitLength: 0 });
-      call.end();
-      await assert.rejects(call.responses.next(), { status: "NOT_FOUND" });
-      assert.ok(!existsSync(join(cluster.dir, "underFSStorage/stalled")));
-    } finally {
-      channel.close();
-    }
-  });
+  for (const [what, isWrittenAnew] of [
+    ["", false],
+    [", while a new one is written", true],
+  ] as const)
+    test(`a whole write that reaches a worker late brings no removed file back${what}`, async () => {
+      const [client] = clients;
+      assert.ok(client !== undefined);
+      const { rpcPort: port } = cluster.node("worker", 1);
+      const auth = { kind: "simple", user: cluster.user } as const;
+      const channel = openChannel({ host: "localhost", port, auth });
+      try {
+        await client.writeFile("/stalled", "", { writeType: "THROUGH" });
+        const status = await client.getStatus("/stalled");
+        await client.delete("/stalled");
+        const anew = isWrittenAnew
+          ? await client.createFile("/stalled", { writeType: "THROUGH" })
+          : null;
+        const call = await channel.bidi(writeBlockShape);
+        call.send({ command: ufsFileCommand(status), isCommitExplicit: true });
+        call.send({ commitLength: 0 });
+        call.end();
+        await assert.rejects(call.responses.next(), { status: "NOT_FOUND" });
+        assert.ok(!existsSync(join(cluster.dir, "underFSStorage/stalled")));
+        if (anew === null) return;
+        await finished(anew.end("new"));
+        assert.equal(readFileSync(join(cluster.dir, "underFSStorage/stalled"), "utf8"), "new");
+      } finally {
+        channel.close();
+      }
+    });
 });
 
 test("a file whose new version is lost with its worker can be brought back as it was", async () => {

@@ -26,7 +26,7 @@ export function userRightsService(ports: MasterServicePorts): ServiceTable {
 
 /** @throws RockpoolError PERMISSION_DENIED, or NOT_FOUND when the file is gone */
 async function check(ports: Ports, request: CheckUserRequest) {
-  const { user, fileId, ufsPath, isWrite, isCommit } = request;
+  const { user, fileId, ufsPath, isWrite, isCommit, writtenFileId } = request;
   const principal = await ports.principalOf({ user, connectionUser: user });
   if (fileId === undefined && ufsPath === undefined) {
     if (principal.isSuperuser) return {};
@@ -39,7 +39,8 @@ async function check(ports: Ports, request: CheckUserRequest) {
   const file = await (fileId === undefined
     ? fileAt(ports, ufsPath ?? "")
     : infoOfId(ports, fileId));
-  if (isCommit === true && file.isCompleted) throw notTheWrittenFile(file.path);
+  const isOther = file.isCompleted || file.id !== (writtenFileId ?? file.id);
+  if (isCommit === true && isOther) throw notTheWrittenFile(file.path);
   if (isWrite === true && file.isCompleted)
     throw new RockpoolError(
       "PERMISSION_DENIED",

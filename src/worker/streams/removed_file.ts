@@ -16,15 +16,18 @@ import type { CallContext } from "../../rpc/service.ts";
 import type { Clock } from "../../world/ports.ts";
 import type { LeaderCalls } from "../api/worker_api.ts";
 
+/** The file of a stream. Only Rockpool's clients name its id. */
+type Written = { readonly ufsPath: string; readonly fileId: bigint | undefined };
+
 /**
  * Asks the leader for the file at a path of the under store. Other errors are left to the file's
  * completion.
- * @throws RockpoolError NOT_FOUND when the namespace has none that is being written
+ * @throws RockpoolError NOT_FOUND when the namespace has another one there, a complete one, or none
  */
 async function requireInNamespace(
   calls: Pick<LeaderCalls, "unary">,
   { caller }: Pick<CallContext, "caller">,
-  ufsPath: string,
+  { ufsPath, fileId }: Written,
 ): Promise<void> {
   try {
     await calls.unary(UserRights.methods.Check, {
@@ -32,6 +35,7 @@ async function requireInNamespace(
       ufsPath,
       isWrite: true,
       isCommit: true,
+      writtenFileId: fileId,
     });
   } catch (error) {
     if (!isRockpoolError(error)) throw error;
@@ -41,20 +45,24 @@ async function requireInNamespace(
 
 /**
  * A check to run right before the file gets its name. An answer is trusted for `TRUSTED_MS`.
- * @param isFresh whether the client looks for its file, and the stream cannot have come late: a
- * short stream needs no call then
+ * @param isFresh whether the client looks for its file, and its connection has not stalled: a short
+ * stream needs no call then, only a client that still waits for it
  */
 export function namespaceCheck(
   deps: { readonly leaderCalls: Pick<LeaderCalls, "unary">; readonly clock: Clock },
-  context: Pick<CallContext, "caller">,
-  ufsPath: string,
+  context: Pick<CallContext, "caller" | "requireAwaited">,
+  file: Written,
   isFresh: boolean,
 ): () => Promise<void> {
   const { leaderCalls, clock } = deps;
   let trustedUntilMs = isFresh ? clock.monotonicMs() + TRUSTED_MS : -Infinity;
+  // The round trip runs while the bytes are written.
+  const awaited = isFresh ? context.requireAwaited() : null;
+  awaited?.catch(() => undefined); // the check reports it
   return async () => {
+    await awaited;
     if (clock.monotonicMs() <= trustedUntilMs) return;
-    await requireInNamespace(leaderCalls, context, ufsPath);
+    await requireInNamespace(leaderCalls, context, file);
     trustedUntilMs = clock.monotonicMs() + TRUSTED_MS;
   };
 }

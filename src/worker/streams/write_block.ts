@@ -100,8 +100,9 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
           }
           checkOffset(command, 0);
           const ufsPath = command.createUfsFileOptions?.ufsPath ?? "";
+          const fileId = mayCommit || command.id === -1n ? undefined : command.id;
           const isFresh = !mayCommit && steady.note(context.peer, deps.clock.monotonicMs());
-          const confirm = namespaceCheck(deps, context, ufsPath, isFresh);
+          const confirm = namespaceCheck(deps, context, { ufsPath, fileId }, isFresh);
           sink = await openUfsSink(command, deps, isRepeat, confirm);
           const open = async (block: WriteRequestCommand) => {
             await checkWriter(block, context, deps.access);

@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { cancelledBy } from "../../rpc/message_stream.ts";
+import { namespaceCheck } from "./removed_file.ts";
+
+test("a short stream of a steady client needs no leader, but a client that still waits", async () => {
+  const deps = {
+    leaderCalls: { unary: () => assert.fail("the leader is asked") },
+    clock: { wallMs: () => 0, monotonicMs: () => 0 },
+  };
+  const check = (requireAwaited: () => Promise<void>) =>
+    namespaceCheck(deps, { caller: null, requireAwaited }, { ufsPath: "/f", fileId: 1n }, true)();
+  await check(async () => {});
+  await assert.rejects(
+    check(() => Promise.reject(cancelledBy("client"))),
+    { status: "CANCELLED" },
+  );
+});
