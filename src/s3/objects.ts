@@ -66,6 +66,12 @@ export type StoredObject = Version & {
   readonly file: OpenedFile | null;
 };
 
+/**
+ * The answer to a write. It is not read from the key, where others may have written since: with
+ * their ETag, the client's next `If-Match` would replace an object that it has never seen.
+ */
+export type Written = { readonly etag: string; readonly checksum: ObjectAttributes["checksum"] };
+
 /** The object that a status describes. */
 export function objectOf(
   key: string,

@@ -22,7 +22,7 @@ import { ALGORITHMS, type Checksum, DEFAULT_ALGORITHM, type Digest } from "./dig
 import { invalidArgument, S3Error } from "./errors.ts";
 import { compareKeys } from "./key_order.ts";
 import { isDirectoryKey } from "./names.ts";
-import type { StoredObject } from "./objects.ts";
+import type { Written } from "./objects.ts";
 import { patiently } from "./patient_reply.ts";
 import { partNumberOf } from "./read_object.ts";
 import { parameter } from "./request.ts";
@@ -125,12 +125,12 @@ export const copyPart: Handler = async (call) => {
   });
 };
 
-const completed = ({ bucket, key, request }: S3Call, { etag, attributes }: StoredObject) => ({
+const completed = ({ bucket, key, request }: S3Call, { etag, checksum }: Written) => ({
   Location: `http://${request.headers.get("host") ?? ""}${request.signedPath}`,
   Bucket: bucket,
   Key: key,
   ETag: quoted(etag),
-  ...checksumElements(attributes.checksum),
+  ...checksumElements(checksum),
 });
 
 export const completeUpload: Handler = async (call) => {

@@ -40,7 +40,7 @@ import {
 } from "./digests.ts";
 import { S3Error } from "./errors.ts";
 import { bucketPath, HIDDEN, keyPath } from "./names.ts";
-import { COMPARED, type Objects, objectOf, type StoredObject } from "./objects.ts";
+import { COMPARED, type Objects, objectOf, type StoredObject, type Written } from "./objects.ts";
 import { publish } from "./publish.ts";
 
 const ATTRIBUTE = "rockpool.s3.upload";
@@ -96,6 +96,11 @@ const noteOf = (place: FileStatus | null) => String(place?.id ?? 0);
 
 const isFrom = (place: FileStatus | null, id: string) =>
   place?.isCompleted === true && decodeAttributes(place.xattr).uploadId === id;
+
+function writtenOf(key: string, place: FileStatus): Written {
+  const { etag, attributes } = objectOf(key, place);
+  return { etag, checksum: attributes.checksum };
+}
 
 const noSuchUpload = (UploadId: string, cause?: unknown) =>
   new S3Error("NoSuchUpload", null, { UploadId }, cause);
@@ -280,9 +285,9 @@ export class Uploads {
     key: string,
     id: string,
     signal: AbortSignal,
-  ): Promise<StoredObject | null> {
+  ): Promise<Written | null> {
     const place = isUploadId(id) ? await this.#placeOf(bucket, key, id, signal) : null;
-    return place !== null && isFrom(place, id) ? objectOf(key, place) : null;
+    return place !== null && isFrom(place, id) ? writtenOf(key, place) : null;
   }
 
   /**
@@ -293,7 +298,7 @@ export class Uploads {
     bucket: string,
     upload: Upload,
     completion: Completion,
-  ): Promise<() => Promise<StoredObject>> {
+  ): Promise<() => Promise<Written>> {
     const there = await this.#placeOf(bucket, upload.key, upload.id, completion.signal);
     // A gateway may have died while it wrote the object.
     const place = there?.isCompleted === true ? there : null;
@@ -302,8 +307,8 @@ export class Uploads {
     if (isNamed || (noted !== undefined && Buffer.from(noted).toString() !== noteOf(place)))
       return async () => {
         await this.abort(upload);
-        if (!isNamed) throw noSuchUpload(upload.id);
-        return this.#objects.get(bucket, upload.key);
+        if (place === null || !isNamed) throw noSuchUpload(upload.id);
+        return writtenOf(upload.key, place);
       };
     const chosen = await this.#chosen(upload, completion);
     completion.check(upload, chosen);
@@ -318,8 +323,9 @@ export class Uploads {
     if (condition.kind !== "none")
       checkWrite(condition, await this.#objects.find(bucket, upload.key));
     return async () => {
+      let written: Written;
       try {
-        await this.#join(bucket, upload, chosen, { ...completion, place });
+        written = await this.#join(bucket, upload, chosen, { ...completion, place });
       } catch (error) {
         if (REFUSALS.some((status) => isRockpoolError(error, status)))
           await this.#objects.files
@@ -328,7 +334,7 @@ export class Uploads {
         throw error;
       }
       await this.abort(upload);
-      return this.#objects.get(bucket, upload.key);
+      return written;
     };
   }
 
@@ -337,7 +343,7 @@ export class Uploads {
     upload: Upload,
     parts: readonly Part[],
     { wantedChecksum, condition, signal, place }: Completion & { place: FileStatus | null },
-  ): Promise<void> {
+  ): Promise<Written> {
     const { algorithm, type } = upload.checksum ?? {
       algorithm: DEFAULT_ALGORITHM,
       type: "FULL_OBJECT",
@@ -351,10 +357,12 @@ export class Uploads {
             parts.map(({ object }) => object.attributes.checksum?.value ?? ""),
           )
         : { algorithm, type, value: digest.digest().toString("base64") };
+    const etag = multipartEtag(parts.map(({ object }) => object.etag));
+    let whole: Checksum | null = null;
     await this.#objects.put(bucket, upload.key, {
       source: this.#bytesOf(parts, digest),
       attributes: async () => {
-        const whole = checksum();
+        whole = checksum();
         if (wantedChecksum !== null && wantedChecksum !== whole.value)
           throw wrongChecksum(algorithm);
         // A condition protects newer objects by itself, and may be refused.
@@ -364,7 +372,7 @@ export class Uploads {
         }
         return {
           ...upload.attributes,
-          etag: multipartEtag(parts.map(({ object }) => object.etag)),
+          etag,
           checksum: whole,
           parts: runs.length > PART_RUNS_MAX ? [] : runs,
         };
@@ -372,6 +380,7 @@ export class Uploads {
       condition,
       signal,
     });
+    return { etag, checksum: whole };
   }
 
   async *#bytesOf(parts: readonly Part[], digest: Digest | null): AsyncGenerator<Uint8Array> {

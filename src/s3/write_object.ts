@@ -24,11 +24,11 @@ import {
   readRefusal,
   writeCondition,
 } from "./conditions.ts";
-import { ALGORITHMS, type Checksum, DEFAULT_ALGORITHM, type Digest } from "./digests.ts";
+import { ALGORITHMS, DEFAULT_ALGORITHM, type Digest } from "./digests.ts";
 import { invalidArgument, S3Error, s3ErrorOf } from "./errors.ts";
 import { lockOfHeaders, type ObjectLock } from "./locks.ts";
 import { isDirectoryKey, namesOfKey } from "./names.ts";
-import { COMPARED, Overtaken, type StoredObject } from "./objects.ts";
+import { COMPARED, Overtaken, type StoredObject, type Written } from "./objects.ts";
 import { patiently } from "./patient_reply.ts";
 import { CHANGED_TRIES } from "./publish.ts";
 import type { S3Request } from "./request.ts";
@@ -188,7 +188,7 @@ async function* digested(
 }
 
 /** Checks a copy and opens its source. @returns what writes the copy */
-async function prepareCopy(call: S3Call): Promise<() => Promise<void>> {
+async function prepareCopy(call: S3Call): Promise<() => Promise<Written>> {
   const { request, bucket, key, objects, signal } = call;
   const { headers } = request;
   namesOfKey(key);
@@ -214,22 +214,22 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<void>> {
   const algorithm = wanted ?? stored?.algorithm ?? DEFAULT_ALGORITHM;
   const md5: Digest = ALGORITHMS.MD5.open();
   const sum: Digest = ALGORITHMS[algorithm].open();
-  let made: Pick<ObjectAttributes, "etag" | "checksum"> | null = null;
+  let made: Written | null = null;
   const digests = () => {
-    const checksum: Checksum = {
-      algorithm,
-      value: sum.digest().toString("base64"),
-      type: "FULL_OBJECT",
+    made ??= {
+      etag: md5.digest().toString("hex"),
+      checksum: { algorithm, value: sum.digest().toString("base64"), type: "FULL_OBJECT" },
     };
-    made ??= { etag: md5.digest().toString("hex"), checksum };
     return { ...described, ...made };
   };
   if (isDirectoryKey(key) && source.lengthBytes > 0)
     throw new S3Error("DirectoryObjectContainsData");
   const original = isSame(source) ? source.status : undefined;
   return async () => {
-    if (isDirectoryKey(key))
-      return objects.putDirectory(bucket, key, digests(), condition, original);
+    if (isDirectoryKey(key)) {
+      await objects.putDirectory(bucket, key, digests(), condition, original);
+      return digests();
+    }
     await objects.put(bucket, key, {
       source: digested(
         source.file?.chunks({ lengthBytes: source.lengthBytes, reusesMemory: true, signal }) ??
@@ -241,6 +241,7 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<void>> {
       original,
       signal,
     });
+    return digests();
   };
 }
 
@@ -250,19 +251,18 @@ export const copyObject: Handler = async (call) => {
   return patiently("CopyObjectResult", async () => {
     for (let tries = 1; ; tries++)
       try {
-        await write();
-        break;
+        const { etag, checksum } = await write();
+        const now = await objects.find(bucket, key);
+        return {
+          ETag: quoted(etag),
+          LastModified: isoTime(now?.etag === etag ? now.modifiedMs : call.nowMs),
+          ...checksumElements(checksum),
+        };
       } catch (error) {
         if (!(error instanceof Overtaken) || tries === CHANGED_TRIES) throw error;
         // A copy onto itself begins anew with the object that others have left.
         write = await prepareCopy(call);
       }
-    const copy = await objects.get(bucket, key);
-    return {
-      ETag: quoted(copy.etag),
-      LastModified: isoTime(copy.modifiedMs),
-      ...checksumElements(copy.attributes.checksum),
-    };
   });
 };
 

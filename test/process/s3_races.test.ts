@@ -4,6 +4,7 @@
  * @module
  */
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
@@ -11,6 +12,7 @@ import { MasterClient } from "../../src/client/master_client.ts";
 import { RockpoolError } from "../../src/common/errors.ts";
 import type { S3Call } from "../../src/s3/call.ts";
 import type { WriteCondition } from "../../src/s3/conditions.ts";
+import { multipartEtag } from "../../src/s3/digests.ts";
 import { Objects } from "../../src/s3/objects.ts";
 import { type Completion, Uploads } from "../../src/s3/uploads.ts";
 import { copyObject, deleteObject } from "../../src/s3/write_object.ts";
@@ -145,6 +147,47 @@ describe("requests of the S3 API that others overtake", () => {
       await (isRefused ? complete() : assert.rejects(complete(), { code: "NoSuchUpload" }));
       assert.equal(await textOf(key), isRefused ? "new" : "other");
     });
+
+  /** Begins an upload with the one part "new". @returns completes it at a gateway */
+  async function uploaded(key: string, condition: WriteCondition) {
+    const uploads = new Uploads(others, Date.now);
+    const upload = await uploads.get(bucket, key, await uploads.create(bucket, key, {}, null));
+    const checksum = { algorithm: "CRC32", type: "FULL_OBJECT", value: "" } as const;
+    const source = Readable.from([Buffer.from("new")]);
+    await uploads.putPart(upload, 1, source, () => ({ md5: "ab", checksum }), signal);
+    const completion: Completion = {
+      ...{ parts: [{ number: 1, etag: "ab" }], condition, check: () => {}, signal },
+      ...{ wantedChecksum: null, wantedLengthBytes: null },
+    };
+    const complete = async (objects: Objects) =>
+      (await new Uploads(objects, Date.now).prepare(bucket, upload, completion))();
+    return { complete, abort: () => uploads.abort(upload) };
+  }
+
+  /** A gateway whose object others replace as soon as it is written. */
+  function replacedAtOnce(): Objects {
+    const objects = gateway();
+    objects.put = async (_bucket, key, object) => {
+      await others.put(bucket, key, object);
+      await put(key, "theirs");
+    };
+    return objects;
+  }
+
+  test("a copy answers with its own ETag when others have replaced it", async () => {
+    await put("original", "new");
+    const headers = {
+      "x-amz-copy-source": `${bucket}/original`,
+      "x-amz-checksum-algorithm": "SHA256",
+    };
+    const { body } = await copyObject(callOf(replacedAtOnce(), "copied", headers));
+    assert.match(String(body), new RegExp(createHash("md5").update("new").digest("hex")));
+  });
+
+  test("a completion answers with its own ETag when others have replaced its object", async () => {
+    const { complete } = await uploaded("answered", NONE);
+    assert.equal((await complete(replacedAtOnce())).etag, multipartEtag(["ab"]));
+  });
 
   test("a change with If-Match asks for the object once, and that compares it", async (t) => {
     await put("matched", "old");
