@@ -222,23 +222,31 @@ export class Objects {
       readonly condition: WriteCondition;
       /** The object of this key that the new one is made from. No other one is replaced. */
       readonly original?: FileStatus | undefined;
+      /** Looks for the upload that the object is made from, and fails when that has ended. */
+      readonly upload?: () => Promise<SeenPath>;
     },
   ): Promise<void> {
     const path = keyPath(bucket, key);
-    const { source, signal, attributes, condition, original } = object;
+    const { source, signal, attributes, condition, original, upload } = object;
     const ask = () => this.locksOf(bucket);
     const { knownLocks, user } = this.#options;
     const locks = knownLocks?.of(user, bucket, ask) ?? ask(); // while the bytes arrive
     locks.catch(() => undefined); // `xattr` reports it
+    const lookAtKey = async () => {
+      if (condition.kind === "matches" || original !== undefined)
+        return seen(await this.#matching(bucket, key, condition, original));
+      return (await locks) === null ? undefined : this.#unlocked(bucket, key);
+    };
     try {
       await publish(this.files, {
         ...{ source, signal, path, root: bucketPath(bucket) },
         xattr: async () => this.#encodeNew(await locks, await attributes()),
         isNew: condition.kind === "absent",
         look: async () => {
-          if (condition.kind === "matches" || original !== undefined)
-            return seen(await this.#matching(bucket, key, condition, original));
-          return (await locks) === null ? undefined : this.#unlocked(bucket, key);
+          // The masters check one path. Another completion changes both the key and the upload.
+          const atKey = await lookAtKey();
+          const atUpload = await upload?.();
+          return atKey === undefined ? atUpload : atKey;
         },
       });
     } catch (error) {

@@ -56,7 +56,8 @@ export type Publication = {
   readonly isNew: boolean;
   /**
    * Called before the file gets its name, and again when others change what is there: looks whether
-   * it may be replaced. @returns what it saw; null: nothing; undefined: whatever is there may go
+   * it may be replaced.
+   * @returns a path that must stay as seen; null: nothing is there; undefined: whatever is may go
    */
   readonly look?: () => Promise<SeenPath | null | undefined>;
   readonly signal: AbortSignal;

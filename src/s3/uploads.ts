@@ -377,6 +377,10 @@ export class Uploads {
           parts: runs.length > PART_RUNS_MAX ? [] : runs,
         };
       },
+      upload: async () => {
+        const { path, id } = (await this.get(bucket, upload.key, upload.id)).status;
+        return { path, id };
+      },
       condition,
       signal,
     });

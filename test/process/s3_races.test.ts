@@ -189,6 +189,32 @@ describe("requests of the S3 API that others overtake", () => {
     assert.equal((await complete(replacedAtOnce())).etag, multipartEtag(["ab"]));
   });
 
+  for (const condition of [NONE, { kind: "absent" } as const])
+    for (const end of ["completed", "aborted"])
+      test(`a late completion (${condition.kind}) of an upload that was ${end} writes nothing`, async (t) => {
+        const key = `late-${condition.kind}-${end}`;
+        if (condition === NONE) await put(key, "old");
+        const { complete, abort } = await uploaded(key, condition);
+        // The gateway is held after its last look, at the call that names the object.
+        const { rename, createFile } = FileSystem.prototype;
+        const overtake = async () => {
+          t.mock.restoreAll();
+          await (end === "aborted" ? abort() : complete(others));
+          await others.remove(bucket, key, () => {});
+        };
+        t.mock.method(files, "createFile", async (...given: Parameters<typeof createFile>) => {
+          const out = await createFile.apply(files, given);
+          out.completeAt = () => false;
+          return out;
+        });
+        t.mock.method(files, "rename", async (...given: Parameters<typeof rename>) => {
+          await overtake();
+          return rename.apply(files, given);
+        });
+        await assert.rejects(complete(gateway()), { code: "NoSuchUpload" });
+        assert.equal(await others.find(bucket, key), null);
+      });
+
   test("a change with If-Match asks for the object once, and that compares it", async (t) => {
     await put("matched", "old");
     const { mock } = t.mock.method(MasterClient.prototype, "getStatus");
