@@ -163,3 +163,28 @@ test("the caller's signal ends it, and is not taken for a worker that fails", as
   });
   await assert.rejects(readAll(masters, { signal: aborter.signal }), /enough/);
 });
+
+test("a file that is moved is followed when its read at the master begins anew", async () => {
+  const masters = cluster([]);
+  const { files } = masters;
+  const open = files.open.bind(files);
+  const { id } = await files.status("ann", "/big");
+  let isMoved = false;
+  files.open = async (user, path, wanted) => {
+    if (!isMoved) return open(user, path);
+    const file = await open(user, wanted === id ? "/moved" : path);
+    const status = { ...file.status, id };
+    return { ...file, places: () => ({ ...file.places(), status }) };
+  };
+  const client = masters.client({ windowBytes: 4 * STRETCH_BYTES });
+  const pieces: Uint8Array[] = [];
+  for await (const piece of readDirect(client, "/big")) {
+    if (pieces.push(piece) > 1) continue;
+    files.files.set("/moved", BIG);
+    files.files.delete("/big");
+    isMoved = true;
+    masters.at(0).cut();
+  }
+  client.close();
+  assert.ok(BIG.equals(Buffer.concat(pieces)));
+});

@@ -169,39 +169,34 @@ class DirectRead {
     }
   }
 
-  /** Opens a range at the master. A file that was moved has another path and another etag. */
-  async #stream(
-    offset: number,
-    length: number,
-    known: EdgeStatus,
-  ): Promise<ReadableStream<Uint8Array>> {
-    const { signal } = this.#options;
-    const { path, etag } = known;
-    try {
-      return await this.#client.stream(path, { offset, length, etag, ...(signal && { signal }) });
-    } catch (error) {
-      if (!(error instanceof EdgeError && /^(NOT_FOUND|ABORTED)$/.test(error.status))) throw error;
-      const { status } = await this.locate(known);
-      if (status.path === path && status.etag === etag) throw error;
-      return this.#stream(offset, length, status);
-    }
-  }
-
+  /** Reads a range at the master. A file that was moved has another path and another etag. */
   async *#relayed(
     offset: number,
     length: number,
-    status: EdgeStatus,
+    known: EdgeStatus,
   ): AsyncGenerator<Uint8Array, void, undefined> {
-    const reader = (await this.#stream(offset, length, status)).getReader();
+    const { signal } = this.#options;
+    const { path, etag } = known;
+    let done = 0;
+    let reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
     try {
+      const range = { offset, length, etag, ...(signal && { signal }) };
+      reader = (await this.#client.stream(path, range)).getReader();
       for (;;) {
-        const { done, value } = await reader.read();
-        if (done) return;
+        const { value } = await reader.read();
+        if (value === undefined) return;
+        done += value.length;
         this.#counts.relayed += value.length;
         yield value;
       }
+    } catch (error) {
+      // Also in the middle: after a broken connection, the stream asks for its path again.
+      if (!(error instanceof EdgeError && /^(NOT_FOUND|ABORTED)$/.test(error.status))) throw error;
+      const { status } = await this.locate(known);
+      if (status.path === path && status.etag === etag) throw error;
+      yield* this.#relayed(offset + done, length - done, status);
     } finally {
-      reader.cancel().catch(() => {}); // it may have failed before
+      reader?.cancel().catch(() => {}); // it may have failed before
     }
   }
 }
