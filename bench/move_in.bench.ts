@@ -27,6 +27,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { blockIdOf, fileIdOf } from "../src/common/ids.ts";
+import { freePortOffset } from "../src/local/free_ports.ts";
 import { planNodes } from "../src/local/plan.ts";
 import { ENTRY } from "../src/master/backup/alluxio/entry_reader.ts";
 import { EntryWriter } from "../src/master/backup/alluxio/entry_writer.ts";
@@ -36,7 +37,6 @@ import {
   InodeFileEntry,
 } from "../src/proto/gen/alluxio_journal.ts";
 import { Installation } from "../test/alluxio/installation.ts";
-import { freePortOffset } from "../test/process/local_cluster.ts";
 import { cpuMs, machineFacts, numberFlag, textFlag } from "./harness.ts";
 
 const FILES_EACH = 1000;

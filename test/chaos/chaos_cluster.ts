@@ -32,6 +32,7 @@ import { formatProperty } from "../../src/conf/properties_file.ts";
 import { formatMaster, formatWorker } from "../../src/daemon/journal/format.ts";
 import { openCluster } from "../../src/local/cluster.ts";
 import { logFile, nodeConfDir, nodeDir } from "../../src/local/cluster_files.ts";
+import { freePortOffset } from "../../src/local/free_ports.ts";
 import { type LocalNode, type NodeKind, nodeSiteFile, planNodes } from "../../src/local/plan.ts";
 import {
   type LocalCluster as Processes,
@@ -45,7 +46,6 @@ import {
   type ProcessIdentity,
   signalProcess,
 } from "../../src/processes/process_table.ts";
-import { freePortOffset } from "../process/local_cluster.ts";
 import type { ZooKeeperServers } from "../services/zookeeper_servers.ts";
 import { FaultProxy } from "./fault_proxy.ts";
 import type { Chance } from "./random.ts";

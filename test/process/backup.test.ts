@@ -21,8 +21,9 @@ import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { EXIT } from "../../src/common/errors.ts";
+import { freePortOffset } from "../../src/local/free_ports.ts";
 import { DirectoryWriter } from "./directory_writer.ts";
-import { freePortOffset, LocalCluster } from "./local_cluster.ts";
+import { LocalCluster } from "./local_cluster.ts";
 
 const KEY = "alluxio.master.journal.init.from.backup";
 const LINES =

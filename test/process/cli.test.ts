@@ -18,8 +18,9 @@ import { mkdir, open, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { freePortOffset } from "../../src/local/free_ports.ts";
 import type { CommandResult } from "./commands.ts";
-import { freePortOffset, LocalCluster } from "./local_cluster.ts";
+import { LocalCluster } from "./local_cluster.ts";
 
 const TIME = String.raw`\d\d-\d\d-\d{4} \d\d:\d\d:\d\d:\d{3}`;
 const CLI = resolve("dist/cli.cjs");

@@ -26,9 +26,9 @@ import {
   writeRunFile,
   writeShape,
 } from "../../src/local/cluster_files.ts";
+import { freePortOffset } from "../../src/local/free_ports.ts";
 import { planNodes } from "../../src/local/plan.ts";
 import { readProcess } from "../../src/processes/process_table.ts";
-import { freePortOffset } from "./local_cluster.ts";
 
 const CLI = resolve("bin/rockpool");
 const MAIN = resolve("dist/main.js");

@@ -4,7 +4,6 @@
  * @module
  */
 import { execFile } from "node:child_process";
-import { randomInt } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
@@ -16,13 +15,13 @@ import { formatMaster, formatWorker } from "../../src/daemon/journal/format.ts";
 import { prepareMaster } from "../../src/local/add_master.ts";
 import { existingCluster, type LocalParts, waitUntilServing } from "../../src/local/cluster.ts";
 import { logFile, nodeConfDir, nodeDir } from "../../src/local/cluster_files.ts";
-import { type LocalNode, type NodeKind, planNodes, portsOf } from "../../src/local/plan.ts";
+import { freePortOffset } from "../../src/local/free_ports.ts";
+import type { LocalNode, NodeKind } from "../../src/local/plan.ts";
 import {
   type LocalCluster as Processes,
   runningIdentity,
   stopNodes,
 } from "../../src/local/processes.ts";
-import { takenPorts } from "../../src/processes/ports.ts";
 import { askHealth, findLeader } from "../../src/processes/probe.ts";
 import { signalProcess } from "../../src/processes/process_table.ts";
 import { CLI, type CommandResult, runAsProcess, runCommand } from "./commands.ts";
@@ -67,20 +66,6 @@ export type ClusterOptions = {
   /** The folder in which that of the cluster is made. */
   readonly parent?: string;
 };
-
-/**
- * A port offset with which all ports of such a cluster are free. The default ports are left for the
- * user's own cluster.
- */
-export async function freePortOffset(masterCount: number, workerCount: number): Promise<number> {
-  for (let attempt = 0; attempt < 50; attempt++) {
-    const portOffset = randomInt(-9000, -1000);
-    const nodes = planNodes({ masterCount, workerCount, portOffset, workerQuota: "1GB" });
-    const ports = nodes.flatMap(portsOf);
-    if ((await takenPorts(ports)).length === 0) return portOffset;
-  }
-  throw new Error("No free range of ports was found");
-}
 
 export class LocalCluster {
   readonly dir: string;

@@ -17,9 +17,9 @@ import { RockpoolError } from "../../common/errors.ts";
 import { loadConfiguration } from "../../conf/load.ts";
 import { type LocalParts, openCluster, startDown, waitUntilServing } from "../../local/cluster.ts";
 import { nodeConfDir, nodeDir } from "../../local/cluster_files.ts";
-import { HOST, type LocalNode, planNodes, portsOf } from "../../local/plan.ts";
+import { freePortOffset } from "../../local/free_ports.ts";
+import { HOST, type LocalNode } from "../../local/plan.ts";
 import { type LocalCluster, runningIdentity, stopNodes } from "../../local/processes.ts";
-import { takenPorts } from "../../processes/ports.ts";
 import { findLeader } from "../../processes/probe.ts";
 import { isRunning, signalProcess } from "../../processes/process_table.ts";
 import type { ParsedArguments } from "../core/arguments.ts";
@@ -43,7 +43,6 @@ const FOLDERS: Readonly<Record<Kind, string>> = {
 const ASK_MS = 500;
 /** Timeout for calls; even a single master is restarted well before. */
 const CALL_TIMEOUT_MS = 60_000;
-const PORT_TRIES = 50;
 /** Interval for checking whether a process has ended after SIGKILL. */
 const GONE_POLL_MS = 2;
 const THREADS_MAX = 64;
@@ -81,15 +80,6 @@ function planOf(given: ParsedArguments): Plan {
     `-totalTime ${plan.totalMs / 1000} is shorter than -maxAlive ${plan.maxAliveMs / 1000}`,
     "Give a longer -totalTime",
   );
-}
-
-async function freePortOffset(masterCount: number): Promise<number> {
-  for (let tries = 0; tries < PORT_TRIES; tries++) {
-    const portOffset = randomInt(-9000, -1000);
-    const nodes = planNodes({ masterCount, workerCount: 1, portOffset, workerQuota: "64MB" });
-    if ((await takenPorts(nodes.flatMap(portsOf))).length === 0) return portOffset;
-  }
-  throw new RockpoolError("UNAVAILABLE", "No free ports were found", "Try again");
 }
 
 /** A client with its own folder, which makes one change after the other until it is stopped. */
@@ -231,7 +221,7 @@ async function run(session: Session, plan: Plan, parts: CrashTestParts): Promise
   let isKept = false;
   try {
     await say(console, "Start Journal Crash Test...");
-    const portOffset = await freePortOffset(plan.masters);
+    const portOffset = await freePortOffset(plan.masters, 1);
     const shape = { masterCount: plan.masters, workerCount: 1, portOffset, workerQuota: "64MB" };
     const opened = await openCluster(parts.local, { dir, shape, definitions: [], mayRun: false });
     cluster = opened.cluster;
