@@ -2,6 +2,7 @@
  * Requests about uploads in parts.
  * @module
  */
+import { isRockpoolError } from "../common/errors.ts";
 import { keyText } from "./buckets.ts";
 import {
   checkOwner,
@@ -144,6 +145,16 @@ export const completeUpload: Handler = async (call) => {
     if (object === null) throw error;
     return object;
   };
+  // An upload that others have ended meanwhile is the reason for whatever has failed.
+  const failed = async (error: unknown) => {
+    try {
+      await uploadOf(call);
+    } catch (reason) {
+      if (!(reason instanceof S3Error)) throw reason;
+      return earlier(reason);
+    }
+    return earlier(error);
+  };
   const complete = async () => {
     let upload: Upload;
     try {
@@ -152,8 +163,15 @@ export const completeUpload: Handler = async (call) => {
       return earlier(error);
     }
     const completion = parseCompletion(request.headers, document, upload, signal);
-    const join = await uploads.prepare(bucket, upload, completion);
-    return join().catch(earlier);
+    let join: () => Promise<Written>;
+    try {
+      join = await uploads.prepare(bucket, upload, completion);
+    } catch (error) {
+      // The under store is not waited for twice.
+      if (isRockpoolError(error) && error.status !== "NOT_FOUND") throw error;
+      return failed(error);
+    }
+    return join().catch(failed);
   };
   return patiently("CompleteMultipartUploadResult", async () =>
     completed(call, await call.inTurn(`upload ${id}`, complete)),

@@ -14,6 +14,7 @@ import type { S3Call } from "../../src/s3/call.ts";
 import type { WriteCondition } from "../../src/s3/conditions.ts";
 import { multipartEtag } from "../../src/s3/digests.ts";
 import { Objects } from "../../src/s3/objects.ts";
+import { completeUpload } from "../../src/s3/upload_handlers.ts";
 import { type Completion, Uploads } from "../../src/s3/uploads.ts";
 import { copyObject, deleteObject } from "../../src/s3/write_object.ts";
 import { LocalCluster } from "./local_cluster.ts";
@@ -161,7 +162,7 @@ describe("requests of the S3 API that others overtake", () => {
     };
     const complete = async (objects: Objects) =>
       (await new Uploads(objects, Date.now).prepare(bucket, upload, completion))();
-    return { complete, abort: () => uploads.abort(upload) };
+    return { id: upload.id, complete, abort: () => uploads.abort(upload) };
   }
 
   /** A gateway whose object others replace as soon as it is written. */
@@ -213,6 +214,39 @@ describe("requests of the S3 API that others overtake", () => {
         });
         await assert.rejects(complete(gateway()), { code: "NoSuchUpload" });
         assert.equal(await others.find(bucket, key), null);
+      });
+
+  for (const step of ["listStatus", "openFile", "setAttribute"] as const)
+    for (const end of ["completed", "aborted"])
+      test(`a completion says that its upload was ${end} before its ${step}`, async (t) => {
+        const key = `ended-${step}-${end}`;
+        const { id, complete, abort } = await uploaded(key, NONE);
+        const overtake = async () => {
+          t.mock.restoreAll();
+          await (end === "aborted" ? abort() : complete(others));
+        };
+        if (step === "listStatus")
+          t.mock.method(files, step, async function* (path: string) {
+            await overtake();
+            yield* files.listStatus(path);
+          });
+        else
+          t.mock.method(files, step, async (...given: unknown[]) => {
+            await overtake();
+            return Reflect.apply(files[step], files, given);
+          });
+        const objects = gateway();
+        const headers = new Map(step === "openFile" ? [["if-none-match", "*"]] : []);
+        const part = "<Part><PartNumber>1</PartNumber><ETag>ab</ETag></Part>";
+        const answer = completeUpload({
+          ...callOf(objects, key, {}),
+          uploads: new Uploads(objects, Date.now),
+          request: { headers, query: [["uploadId", id]], signedPath: "/" },
+          body: { text: async () => `<CompleteMultipartUpload>${part}</CompleteMultipartUpload>` },
+          inTurn: (_name: string, work: () => Promise<unknown>) => work(),
+        } as unknown as S3Call);
+        if (end === "aborted") await assert.rejects(answer, { code: "NoSuchUpload" });
+        else assert.equal((await answer).status, 200);
       });
 
   test("a change with If-Match asks for the object once, and that compares it", async (t) => {
