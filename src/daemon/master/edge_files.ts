@@ -30,7 +30,8 @@ import {
   type WatchedRequest,
 } from "../../master/services/call_watch.ts";
 import { LazyClient } from "../process_web.ts";
-import { persistsOnRename, replaceFile, upload } from "./edge_upload.ts";
+import { edgeStatus } from "./edge_status.ts";
+import { createFile, persistsOnRename, replaceFile } from "./edge_upload.ts";
 import type { MasterParts } from "./parts.ts";
 
 /** Maximum number of users that edge clients write for at the same time. */
@@ -39,31 +40,6 @@ const READ_BIT = 4;
 const VIA = "edge";
 
 type Writer = { readonly client: LazyClient; uses: number };
-
-/** The ETag: blocks never change under an id, and a file that is written again has another id. */
-function etagOf({ id, lengthBytes, modifiedMs }: FileInfo): string {
-  return `"${id.toString(36)}-${lengthBytes.toString(36)}-${modifiedMs.toString(36)}"`;
-}
-
-export function edgeStatus(info: FileInfo): EdgeStatus {
-  return {
-    id: info.id.toString(),
-    path: info.path,
-    name: info.name,
-    isDirectory: info.isDirectory,
-    isCompleted: info.isCompleted,
-    lengthBytes: info.lengthBytes,
-    blockSizeBytes: info.blockSizeBytes,
-    createdMs: info.createdMs,
-    modifiedMs: info.modifiedMs,
-    owner: info.owner,
-    group: info.group,
-    mode: info.mode,
-    persistence: info.persistence,
-    cachedPercent: info.inAlluxioPercentage,
-    etag: etagOf(info),
-  };
-}
 
 /** The status of a file in the form that the client library gets from masters. */
 function statusForClient(info: FileInfo): FileStatus {
@@ -213,23 +189,20 @@ export class EdgeFiles implements EdgeFilesPort {
     writer.uses++;
     try {
       const client = await writer.client.get();
-      if (isOverwrite)
-        return await replaceFile(path, body, signal, {
-          client,
-          // Here and not through the client, which would ask the next leader if this one lost its
-          // leadership meanwhile.
-          rename: (uploaded) => {
-            const persists = persistsOnRename(configuration, path);
-            return this.rename(user, uploaded, path, { isOverwrite, operation, persists });
-          },
-          status: (of) => this.status(user, of),
-          isThere: (uploaded) => targetOf(state.view.walk(parsePath(uploaded))) !== null,
-        });
-      await upload(client, path, body, signal);
+      return await (isOverwrite ? replaceFile : createFile)(path, body, signal, {
+        client,
+        // Here and not through the client, which would ask the next leader if this one lost its
+        // leadership meanwhile.
+        rename: (uploaded) => {
+          const persists = persistsOnRename(configuration, path);
+          return this.rename(user, uploaded, path, { isOverwrite, operation, persists });
+        },
+        status: (of) => this.status(user, of),
+        isThere: (uploaded) => targetOf(state.view.walk(parsePath(uploaded))) !== null,
+      });
     } finally {
       writer.uses--;
     }
-    return this.status(user, path);
   }
 
   async remove(

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { FileOutStream } from "../../client/file_out_stream.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { statusOf } from "../../edge/edge_fixture.ts";
-import { persistsOnRename, type ReplacingPorts, replaceFile } from "./edge_upload.ts";
+import { createFile, persistsOnRename, type ReplacingPorts, replaceFile } from "./edge_upload.ts";
 
 const BODY = {
   lengthBytes: 1,
@@ -72,6 +72,36 @@ test("an upload that is not renamed does not stay, whether that failed or was do
   assert.deepEqual({ path, name }, { path: "/d/f", name: "f" });
   assert.equal(files.size, 0);
 });
+
+for (const change of ["removed", "replaced"])
+  test(`a write answers with its own file when others have ${change} it`, async () => {
+    const { signal } = new AbortController();
+    const { ports } = memory();
+    const overtaken: ReplacingPorts = {
+      ...ports,
+      client: {
+        ...ports.client,
+        createFile: async (path) =>
+          Object.assign(await ports.client.createFile(path), {
+            status: { id: 77n, modifiedMs: 1 },
+            lengthBytes: 1,
+          }),
+      },
+      async status(path) {
+        if (change === "removed") throw new RockpoolError("NOT_FOUND", `${path} does not exist`);
+        return statusOf(path, 5);
+      },
+    };
+    for (const write of [replaceFile, createFile]) {
+      const { id, path, name, lengthBytes, isCompleted } = await write(
+        "/d/f",
+        BODY,
+        signal,
+        overtaken,
+      );
+      assert.deepEqual([id, path, name, lengthBytes, isCompleted], ["77", "/d/f", "f", 1, true]);
+    }
+  });
 
 test("persistsOnRename() is what clients are told, for the path or for the cluster", () => {
   const name = "alluxio.user.file.persist.on.rename";

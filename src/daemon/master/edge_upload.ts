@@ -7,12 +7,14 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { closed } from "../../client/closed.ts";
 import { propertiesAt, typedDefaults } from "../../client/cluster_defaults.ts";
+import type { FileOutStream } from "../../client/file_out_stream.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import { uploadPathFor } from "../../client/replacing_stream.ts";
 import { isRockpoolError } from "../../common/errors.ts";
 import type { EdgeBody } from "../../edge/ports.ts";
 import type { EdgeStatus } from "../../edge/words.ts";
 import type { MasterConfiguration } from "./configuration.ts";
+import { edgeStatus } from "./edge_status.ts";
 
 type Writer = Pick<FileSystem, "createFile" | "delete">;
 
@@ -26,12 +28,12 @@ export type ReplacingPorts = {
 };
 
 /** Writes a new file. If the body fails, or the signal fires before its end, no file remains. */
-export async function upload(
+async function upload(
   client: Pick<Writer, "createFile">,
   path: string,
   body: EdgeBody,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<FileOutStream> {
   const out = await client.createFile(path, { isRecursive: true, signal });
   try {
     await pipeline(Readable.from(body.chunks, { objectMode: false }), out, { signal });
@@ -39,9 +41,41 @@ export async function upload(
     await closed(out); // until then, it may still complete the file
     throw error;
   }
+  return out;
 }
 
-/** @returns the status of the file that has the name now */
+const nameOf = (path: string) => path.slice(path.lastIndexOf("/") + 1);
+
+/**
+ * The answer to a write that has succeeded. Others may have moved, removed or replaced the file at
+ * once; it is then described as its writer knows it.
+ */
+async function ownStatus(
+  out: FileOutStream,
+  path: string,
+  status: ReplacingPorts["status"],
+): Promise<EdgeStatus> {
+  try {
+    const now = await status(path);
+    if (now.id === out.status.id.toString()) return now;
+  } catch (error) {
+    if (!isRockpoolError(error)) throw error;
+  }
+  const { lengthBytes } = out;
+  return edgeStatus({ ...out.status, path, name: nameOf(path), isCompleted: true, lengthBytes });
+}
+
+/** Writes a file whose name is free. */
+export async function createFile(
+  path: string,
+  body: EdgeBody,
+  signal: AbortSignal,
+  { client, status }: Pick<ReplacingPorts, "client" | "status">,
+): Promise<EdgeStatus> {
+  return ownStatus(await upload(client, path, body, signal), path, status);
+}
+
+/** @returns the status of the upload; for a repeat, that of the file that has the name now */
 export async function replaceFile(
   path: string,
   body: EdgeBody,
@@ -51,13 +85,14 @@ export async function replaceFile(
   const uploaded = uploadPathFor(path);
   let isNamed = false;
   try {
-    await upload(client, uploaded, body, signal);
+    const out = await upload(client, uploaded, body, signal);
     await rename(uploaded);
     isNamed = true;
+    if (!isThere(uploaded)) return await ownStatus(out, path, status);
     return await status(path).catch(async (error: unknown) => {
-      if (!isRockpoolError(error, "NOT_FOUND") || !isThere(uploaded)) throw error;
+      if (!isRockpoolError(error, "NOT_FOUND")) throw error;
       // An earlier try wrote the file, and others have removed it since.
-      return { ...(await status(uploaded)), path, name: path.slice(path.lastIndexOf("/") + 1) };
+      return { ...(await status(uploaded)), path, name: nameOf(path) };
     });
   } finally {
     // The caller gets the outcome of the write, whether this works or not.
