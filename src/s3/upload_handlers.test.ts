@@ -38,6 +38,7 @@ function pendingRename(answers: Answer[], { hasUpload = true, lengthBytes = 1 } 
   };
   const fake: Partial<Record<keyof FileSystem, unknown>> = {
     getStatus,
+    setAttribute: async () => {},
     openFile: async (path: string) => ({ status: await getStatus(path) }),
     delete: async () => {
       hasUpload = false;

@@ -12,11 +12,15 @@
  * Therefore it first notes in `rockpool.s3.over` the id of the file that the object takes the place
  * of (0: of none). If a client repeats the end of the upload, and another object is there by then,
  * that one is newer and stays. A refusal takes the note back: the old object then has another id.
+ *
+ * Each completion begins by writing random bytes to `rockpool.s3.turn`, and names its object only
+ * while they are there. So an earlier one that was held up cannot name it a second time.
  * @module
  */
 import { randomBytes } from "node:crypto";
 import { pause } from "../client/context.ts";
 import type { FileStatus } from "../client/file_status.ts";
+import type { SeenPath } from "../client/master_options.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import {
   decodeAttributes,
@@ -45,6 +49,7 @@ import { publish } from "./publish.ts";
 
 const ATTRIBUTE = "rockpool.s3.upload";
 const OVER = "rockpool.s3.over";
+const TURN = "rockpool.s3.turn";
 const PREFIX = `${HIDDEN}upload-`;
 const ID = /^[0-9a-f]{12}-[0-9a-f]{24}$/;
 const LIFE_MS = 7 * 24 * 3_600_000;
@@ -91,6 +96,9 @@ export type Completion = {
   readonly check: (upload: Upload, parts: readonly Part[]) => void;
   readonly signal: AbortSignal;
 };
+
+/** A completion that has begun, with what was in the place of its object then. */
+type Attempt = Completion & { readonly turn: Buffer; readonly place: FileStatus | null };
 
 const noteOf = (place: FileStatus | null) => String(place?.id ?? 0);
 
@@ -296,9 +304,12 @@ export class Uploads {
    */
   async prepare(
     bucket: string,
-    upload: Upload,
+    { path, key, id }: Upload,
     completion: Completion,
   ): Promise<() => Promise<Written>> {
+    const turn = randomBytes(12);
+    await this.#objects.files.setAttribute(path, { xattr: new Map([[TURN, turn]]) });
+    const upload = await this.get(bucket, key, id);
     const there = await this.#placeOf(bucket, upload.key, upload.id, completion.signal);
     // A gateway may have died while it wrote the object.
     const place = there?.isCompleted === true ? there : null;
@@ -325,7 +336,7 @@ export class Uploads {
     return async () => {
       let written: Written;
       try {
-        written = await this.#join(bucket, upload, chosen, { ...completion, place });
+        written = await this.#join(bucket, upload, chosen, { ...completion, turn, place });
       } catch (error) {
         if (REFUSALS.some((status) => isRockpoolError(error, status)))
           await this.#objects.files
@@ -338,11 +349,19 @@ export class Uploads {
     };
   }
 
+  /** The upload as it must stay. @throws S3Error NoSuchUpload, ServiceUnavailable */
+  async #inTurn(bucket: string, { key, id }: Upload, turn: Buffer): Promise<SeenPath> {
+    const { status } = await this.get(bucket, key, id);
+    if (!turn.equals(status.xattr.get(TURN) ?? Buffer.alloc(0)))
+      throw new S3Error("ServiceUnavailable", "A later request is completing this upload");
+    return { path: status.path, id: status.id, xattr: new Map([[TURN, turn]]) };
+  }
+
   async #join(
     bucket: string,
     upload: Upload,
     parts: readonly Part[],
-    { wantedChecksum, condition, signal, place }: Completion & { place: FileStatus | null },
+    { wantedChecksum, condition, signal, turn, place }: Attempt,
   ): Promise<Written> {
     const { algorithm, type } = upload.checksum ?? {
       algorithm: DEFAULT_ALGORITHM,
@@ -358,6 +377,7 @@ export class Uploads {
           )
         : { algorithm, type, value: digest.digest().toString("base64") };
     const etag = multipartEtag(parts.map(({ object }) => object.etag));
+    const look = () => this.#inTurn(bucket, upload, turn);
     let whole: Checksum | null = null;
     await this.#objects.put(bucket, upload.key, {
       source: this.#bytesOf(parts, digest),
@@ -368,7 +388,11 @@ export class Uploads {
         // A condition protects newer objects by itself, and may be refused.
         if (condition.kind === "none") {
           const xattr = new Map([[OVER, Buffer.from(noteOf(place))]]);
-          await this.#objects.files.setAttribute(upload.path, { xattr });
+          await this.#objects.files.setAttribute(
+            upload.path,
+            { xattr },
+            { ifUnchanged: await look() },
+          );
         }
         return {
           ...upload.attributes,
@@ -377,10 +401,7 @@ export class Uploads {
           parts: runs.length > PART_RUNS_MAX ? [] : runs,
         };
       },
-      upload: async () => {
-        const { path, id } = (await this.get(bucket, upload.key, upload.id)).status;
-        return { path, id };
-      },
+      upload: look,
       condition,
       signal,
     });

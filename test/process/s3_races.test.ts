@@ -216,6 +216,23 @@ describe("requests of the S3 API that others overtake", () => {
         assert.equal(await others.find(bucket, key), null);
       });
 
+  for (const condition of [NONE, { kind: "absent" } as const])
+    for (const step of ["setAttribute", "rename"] as const)
+      test(`a completion (${condition.kind}) that is held at its ${step} yields to one that died after naming`, async (t) => {
+        const key = `twice-${condition.kind}-${step}`;
+        const { complete } = await uploaded(key, condition);
+        t.mock.method(files, step, async (...given: unknown[]) => {
+          t.mock.restoreAll();
+          t.mock.method(Uploads.prototype, "abort", () => Promise.reject(new Error("killed")));
+          await assert.rejects(complete(others), /killed/);
+          t.mock.restoreAll();
+          await put(key, "newer");
+          return Reflect.apply(files[step], files, given);
+        });
+        await assert.rejects(complete(gateway()));
+        assert.equal(await textOf(key), "newer");
+      });
+
   for (const step of ["listStatus", "openFile", "setAttribute"] as const)
     for (const end of ["completed", "aborted"])
       test(`a completion says that its upload was ${end} before its ${step}`, async (t) => {
