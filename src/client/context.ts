@@ -22,6 +22,8 @@ const BACKGROUND_MS = 1000;
 export type Patience = {
   /** A stream to a worker without progress for this long is given up. */
   readonly streamStallMs: number;
+  /** A worker that does not even answer pings for this long is left; default: `streamStallMs`. */
+  readonly workerSilenceMs?: number;
   /** Time for a worker to make a block or an under store file durable. */
   readonly commitMs: number;
   /**

@@ -167,7 +167,8 @@ export class FileSystem {
       });
       const { clusterDefaults = true } = options;
       const given = { ...options, user: options.impersonate ?? user, clusterDefaults };
-      const { streamStallMs: silenceMs = DEFAULT_PATIENCE.streamStallMs } = options.patience ?? {};
+      const { streamStallMs = DEFAULT_PATIENCE.streamStallMs } = options.patience ?? {};
+      const silenceMs = options.patience?.workerSilenceMs ?? streamStallMs;
       return FileSystem.over(given, masterPort, connectWorkers({ auth, silenceMs }));
     });
   }

@@ -13,8 +13,8 @@ import { formatHostPort } from "../conf/key_spec.ts";
 import { dial } from "../tls/dial.ts";
 import { ChecksummedChunkReader, type Memory, type Stretch } from "./stretches.ts";
 
-/** The worker has the block ready, so silence for this long means trouble. */
-const SILENCE_MAX_MS = 5000;
+/** A worker that is silent for this long is left. Edge clients wait twice as long by default. */
+export const SILENCE_MAX_MS = 5000;
 /** Room for the head of an answer, and for the first bytes of its body. */
 const WINDOW_BYTES = 16 * 1024;
 /** Complete stretches that may wait to be read, while the next one arrives. */
@@ -47,6 +47,7 @@ export class BlockConnection {
   #missingBytes = 0;
   #ahead: Stretch[] = [];
   #failure: Error | null = null;
+  #isSilent = false;
   #wake: (() => void) | null = null;
 
   /**
@@ -68,8 +69,15 @@ export class BlockConnection {
     });
     // A time-out without a waiting reader is our own fault: we did not read.
     this.#socket.on("timeout", () => {
-      if (this.#wake !== null) this.#fail("it is silent");
+      if (this.#wake === null) return;
+      this.#isSilent = true;
+      this.#fail("it is silent");
     });
+  }
+
+  /** True when the connection has ended because the worker sent nothing. */
+  get isSilent(): boolean {
+    return this.#isSilent;
   }
 
   /** True when the connection is ready for another request. */

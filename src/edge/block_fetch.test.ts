@@ -160,6 +160,24 @@ test("read() takes the second answer on a connection for what it is", async () =
   });
 });
 
+test("read() waits for a silent worker once, and asks it again later", async (t) => {
+  let nowMs = 0;
+  t.mock.method(performance, "now", () => nowMs);
+  let askedCount = 0;
+  const server = createServer((request, response) => {
+    if (++askedCount !== 2) worker(request, response);
+  });
+  await withServer(server, async (place, fetcher) => {
+    const read = () => all(fetcher.read(place, 0, 5, never));
+    await read();
+    for (let turn = 0; turn < 2; turn++)
+      await assert.rejects(read(), { status: "UNAVAILABLE", message: /it is silent/ });
+    assert.equal(askedCount, 2);
+    nowMs += 60_000;
+    assert.equal((await read()).length, 5);
+  });
+});
+
 const good = bodyOf(BLOCK, 0, 1000);
 const head = (length: number, status = "206 Partial Content") =>
   `HTTP/1.1 ${status}\r\nContent-Length: ${length}\r\n\r\n`;

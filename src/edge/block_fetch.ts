@@ -9,6 +9,8 @@ import type { EdgeChunk } from "./ports.ts";
 
 /** Idle connections that are kept per worker. The worker closes them after a while. */
 const FREE_MAX = 16;
+/** A worker that was silent is not asked for this long, or each block would wait for it. */
+const SHUNNED_MS = 30_000;
 
 export type BlockPlace = HostPort & {
   /** Signed path, without `sums`. */
@@ -17,6 +19,8 @@ export type BlockPlace = HostPort & {
 
 export class BlockFetcher {
   readonly #free = new Map<string, Set<BlockConnection>>();
+  /** The time until which a worker is not asked, by its address. */
+  readonly #shunnedUntilMs = new Map<string, number>();
   readonly #tls: string | undefined;
 
   /** @param tls folder of the certificates; undefined: connections are not encrypted */
@@ -41,13 +45,20 @@ export class BlockFetcher {
     signal: AbortSignal,
   ): AsyncGenerator<EdgeChunk, void, undefined> {
     const path = `${place.path}&sums=1`;
+    const name = formatHostPort(place);
+    const failure = (why: string) =>
+      new RockpoolError("UNAVAILABLE", `Reading from worker ${name}: ${why}`);
+    if (performance.now() < (this.#shunnedUntilMs.get(name) ?? 0)) throw failure("it is silent");
     let connection = this.#take(place);
     const abort = () => connection?.close();
     signal.addEventListener("abort", abort);
     let received = 0;
     try {
       // The worker may have closed the idle connection just now. Then a new one is opened.
-      let status = await connection?.ask(path, startBytes, lengthBytes).catch(() => undefined);
+      let status = await connection?.ask(path, startBytes, lengthBytes).catch((error: unknown) => {
+        if (connection?.isSilent) throw error;
+        return undefined;
+      });
       signal.throwIfAborted();
       if (connection === undefined || status === undefined) {
         connection = this.#connect(place);
@@ -63,10 +74,8 @@ export class BlockFetcher {
       }
       if (received < lengthBytes) throw new Error(`it ends after ${received} bytes`);
     } catch (error) {
-      throw new RockpoolError(
-        "UNAVAILABLE",
-        `Reading from worker ${formatHostPort(place)}: ${messageOf(error)}`,
-      );
+      if (connection?.isSilent) this.#shunnedUntilMs.set(name, performance.now() + SHUNNED_MS);
+      throw failure(messageOf(error));
     } finally {
       signal.removeEventListener("abort", abort);
       if (connection !== undefined) this.#give(place, connection);

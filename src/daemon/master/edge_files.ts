@@ -12,6 +12,7 @@ import { isWithin, parsePath } from "../../common/path.ts";
 import type { Configuration } from "../../conf/configuration.ts";
 import { formatHostPort } from "../../conf/key_spec.ts";
 import { dialTls } from "../../conf/security_keys.ts";
+import { SILENCE_MAX_MS } from "../../edge/block_connection.ts";
 import { BlockFetcher } from "../../edge/block_fetch.ts";
 import type {
   EdgeBody,
@@ -38,6 +39,8 @@ import type { MasterParts } from "./parts.ts";
 const WRITERS_MAX = 64;
 const READ_BIT = 4;
 const VIA = "edge";
+/** Another worker must take over before the edge client gives up. */
+const patience = { workerSilenceMs: SILENCE_MAX_MS };
 
 type Writer = { readonly client: LazyClient; uses: number };
 
@@ -103,7 +106,7 @@ export class EdgeFiles implements EdgeFilesPort {
 
   constructor(deps: EdgeFilesDeps) {
     this.#deps = deps;
-    this.#reader = new LazyClient(deps.configuration);
+    this.#reader = new LazyClient(deps.configuration, undefined, { patience });
     const tls = dialTls(deps.configuration);
     this.#fetcher = new BlockFetcher(tls);
     this.#scheme = tls === undefined ? "http" : "https";
@@ -263,7 +266,7 @@ export class EdgeFiles implements EdgeFilesPort {
   /** The client for a user; the least recently used idle one is closed if there are too many. */
   #writer(user: string): Writer {
     const writer = this.#writers.get(user) ?? {
-      client: new LazyClient(this.#deps.configuration, user, { via: VIA }),
+      client: new LazyClient(this.#deps.configuration, user, { via: VIA, patience }),
       uses: 0,
     };
     if (!this.#writers.delete(user) && this.#writers.size >= WRITERS_MAX) this.#dropIdleWriter();
