@@ -83,6 +83,19 @@ describe("reads of edge clients", () => {
     assert.ok(BYTES.equals(await readWhile("/c", change)));
   });
 
+  for (const [what, take] of [
+    ["a file that is being written", (path: string) => files.createFile(path)],
+    ["a private file", (path: string) => files.writeFile(path, BYTES, { mode: 0o600 })],
+  ] as const)
+    test(`readDirect() gives all of a file whose name ${what} has taken`, async () => {
+      const path = `/${what}`;
+      const change = async () => {
+        await files.rename(path, `${path}.1`);
+        await take(path);
+      };
+      assert.ok(BYTES.equals(await readWhile(path, change)));
+    });
+
   test("readDirect() does not follow a file to where the user may not look", async () => {
     await files.createDirectory("/closed", { mode: 0o700 });
     const read = readWhile("/e", () => files.rename("/e", "/closed/e"));

@@ -14,6 +14,8 @@ import { EdgeError } from "./edge_error.ts";
 import { type Patience, patienceOf } from "./patience.ts";
 
 const STALL_MS = 3000;
+/** Answers for the old path of a moved file: nothing is there, or something else. */
+const MAY_BE_MOVED = /^(NOT_FOUND|ABORTED|FAILED_PRECONDITION|PERMISSION_DENIED)$/;
 
 export type DirectCounts = { direct: number; relayed: number };
 
@@ -191,7 +193,7 @@ class DirectRead {
       }
     } catch (error) {
       // Also in the middle: after a broken connection, the stream asks for its path again.
-      if (!(error instanceof EdgeError && /^(NOT_FOUND|ABORTED)$/.test(error.status))) throw error;
+      if (!(error instanceof EdgeError && MAY_BE_MOVED.test(error.status))) throw error;
       const { status } = await this.locate(known);
       if (status.path === path && status.etag === etag) throw error;
       yield* this.#relayed(offset + done, length - done, status);
