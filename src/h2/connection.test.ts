@@ -259,6 +259,18 @@ for (const [name, frame] of Object.entries(FLOODS))
     assert.equal(goAwayCode(host.output()), ErrorCode.enhanceYourCalm);
   });
 
+test("a client answers any number of PINGs, since servers send one for a change", () => {
+  const client = new Recorder({ role: "client" });
+  converse(client, new Recorder());
+  const ping = frameOf(FrameType.ping, 0, 0, Buffer.alloc(8));
+  for (let count = 0; count < 10_000; count++) {
+    client.connection.receive(ping);
+    assert.deepEqual(client.output(), frameOf(FrameType.ping, Flag.ack, 0, Buffer.alloc(8)));
+  }
+  for (let count = 0; count < 20_000; count++) client.connection.receive(ping);
+  assert.ok(client.connection.isFailed, "its answers are not read");
+});
+
 test("a peer that never reads its answers is cut off", () => {
   const host = server();
   const ping = frameOf(FrameType.ping, 0, 0, Buffer.alloc(8));

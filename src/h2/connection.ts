@@ -315,8 +315,9 @@ export class Http2Connection implements FrameReceiver, StreamHost {
     return count;
   }
 
-  #countIdleFrame(): void {
-    if (++this.#idleFrames > IDLE_FRAMES_MAX || this.#outbox.backlogBytes > BACKLOG_BYTES_MAX)
+  #countIdleFrame(weight = 1): void {
+    this.#idleFrames += weight;
+    if (this.#idleFrames > IDLE_FRAMES_MAX || this.#outbox.backlogBytes > BACKLOG_BYTES_MAX)
       throw new ConnectionError(ErrorCode.enhanceYourCalm, "Too many frames that move nothing");
   }
 
@@ -550,7 +551,7 @@ export class Http2Connection implements FrameReceiver, StreamHost {
       this.#handler.pingAnswered();
       return;
     }
-    this.#countIdleFrame();
+    this.#countIdleFrame(this.#options.role === "client" ? 0 : 1); // calls make servers send them
     this.#outbox.acknowledge(FrameType.ping, payload);
   }
 
