@@ -113,6 +113,7 @@ export type Fake = {
   /** A backup ends when this resolves. */
   backup: Promise<void>;
   clusterId: string;
+  workers: readonly WorkerInfo[];
 };
 
 /** A journal with two voters, of which this master leads, and a learner. */
@@ -274,7 +275,7 @@ function fakeMasters(
     getBlockInfo: note("getBlockInfo", Promise.resolve(FILE.blocks[0] as (typeof FILE.blocks)[0])),
     setStanding: () => {},
     leave: note("leave", undefined),
-    workers: () => [WORKER, { ...WORKER, id: 8n as WorkerId, isLive: false }],
+    workers: () => fake.workers,
     locationsOf: () => [],
     checkFoundBlocks: () => ({ hasBackup: false, lengths: [] }),
     blocksRemoved: () => {},
@@ -295,6 +296,7 @@ export async function startMaster(
     listed: { batches: [], hasReturned: false },
     backup: Promise.resolve(),
     clusterId: "c",
+    workers: [WORKER, { ...WORKER, id: 8n as WorkerId, isLive: false }],
   };
   const sasl = new SaslAuthentication({
     impersonation: new Map(),
@@ -362,7 +364,7 @@ export async function startMaster(
       ]),
     clearMetrics: () => {},
     secrets: { seal: (options) => options, open: (options) => options },
-    setWorkerStanding: async () => {},
+    setWorkerStanding: async (...given) => void fake.calls.push(["setWorkerStanding", ...given]),
     onlyCopiesAt: async () => {
       const none = { count: 0, examples: [] };
       return { waiting: none, unpersisted: none, unfinished: none };

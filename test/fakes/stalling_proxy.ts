@@ -7,7 +7,8 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 
 const FRAME_HEAD_BYTES = 9;
 
-export async function stallingProxy(port: number) {
+/** @param mark text by which a request to hold is known */
+export async function stallingProxy(port: number, mark = "/late") {
   const sockets: Socket[] = [];
   let stall: ((bytes: Buffer, server: Socket) => void) | null = null;
   const proxy = createServer((client) => {
@@ -16,7 +17,7 @@ export async function stallingProxy(port: number) {
     for (const socket of [client, server]) socket.on("error", () => {});
     server.on("data", (bytes) => client.write(bytes));
     client.on("data", (bytes: Buffer) => {
-      if (stall === null || !bytes.includes("/late")) return void server.write(bytes);
+      if (stall === null || !bytes.includes(mark)) return void server.write(bytes);
       stall(bytes, server);
       stall = null;
       client.destroy();
@@ -26,7 +27,7 @@ export async function stallingProxy(port: number) {
   return {
     port: (proxy.address() as AddressInfo).port, // it listens on TCP
     /**
-     * Holds the next request that names "/late", or all but its first frame.
+     * Holds the next request that has the mark, or all but its first frame.
      * @returns a function that delivers it, and resolves when the server reacts
      */
     hold: (passesHeaders: boolean) =>

@@ -16,7 +16,7 @@ import {
 } from "../../proto/gen/block_master.ts";
 import type { ServiceTable } from "../../rpc/service.ts";
 import type { TierUsage, WorkerInfo } from "../model/api.ts";
-import { leaderUnary, type MasterServicePorts, requireSuperuser } from "./ports.ts";
+import { leaderChange, leaderUnary, type MasterServicePorts, requireSuperuser } from "./ports.ts";
 import {
   addressToWire,
   blockIdFromWire,
@@ -67,14 +67,14 @@ export function blockClientService(ports: MasterServicePorts): ServiceTable {
             lostStorage: new Map([...lost].map(([tier, storage]) => [tier, { storage }])),
           })),
       })),
-      leaderUnary(ports, methods.DecommissionWorker, async (request, context) => {
+      leaderChange(ports, methods.DecommissionWorker, async (request, context) => {
         await requireSuperuser(ports, context, "decommission workers");
         const { address } = liveWorkerAt(blocks.workers(), request);
         const isKept = request.canRegisterAgain === false;
         await ports.setWorkerStanding(address, { isDecommissioned: true, isKept });
         return {};
       }),
-      leaderUnary(ports, methods.RemoveDisabledWorker, async (request, context) => {
+      leaderChange(ports, methods.RemoveDisabledWorker, async (request, context) => {
         await requireSuperuser(ports, context, "enable workers");
         const { address } = liveWorkerAt(blocks.workers(), request);
         await ports.setWorkerStanding(address, { isDecommissioned: false, isKept: false });

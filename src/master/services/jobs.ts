@@ -17,7 +17,7 @@ import {
 } from "../../proto/gen/file_system_master.ts";
 import { type JavaObject, readJavaObject } from "../../rpc/java_object.ts";
 import type { LoadRequest } from "../leader/load_jobs.ts";
-import { callOf, leaderUnary, type MasterServicePorts } from "./ports.ts";
+import { callOf, leaderChange, leaderUnary, type MasterServicePorts } from "./ports.ts";
 
 const { methods } = FileSystemMasterClientService;
 const JAVA_FIRST_BYTE = 0xac;
@@ -77,12 +77,12 @@ function pathOf({ type, path = "" }: Partial<JobDescription> = {}): Path {
 export function jobMethods(ports: MasterServicePorts) {
   const { loadJobs } = ports;
   return [
-    leaderUnary(ports, methods.submitJob, async ({ requestBody }, context) => {
+    leaderChange(ports, methods.submitJob, async ({ requestBody }, context) => {
       const request = loadRequestOf(requestBody ?? new Uint8Array(0));
       const jobId = await loadJobs.submit(await callOf(ports, context), request);
       return jobId === null ? {} : { jobId };
     }),
-    leaderUnary(ports, methods.StopJob, async ({ jobDescription }, context) => ({
+    leaderChange(ports, methods.StopJob, async ({ jobDescription }, context) => ({
       jobStopped: await loadJobs.stopJob(await callOf(ports, context), pathOf(jobDescription)),
     })),
     leaderUnary(ports, methods.GetJobProgress, async ({ jobDescription, options }, context) => {

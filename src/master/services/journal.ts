@@ -21,7 +21,7 @@ import {
 } from "../../proto/gen/journal_master.ts";
 import { JournalAdmin, type RaftReportInit } from "../../proto/gen/rockpool_internal.ts";
 import { type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
-import { leaderUnary, type MasterServicePorts, requireSuperuser } from "./ports.ts";
+import { leaderChange, leaderUnary, type MasterServicePorts, requireSuperuser } from "./ports.ts";
 
 export type QuorumMember = {
   /** host:port of the member's journal. */
@@ -142,7 +142,7 @@ export function journalClientService(ports: MasterServicePorts): ServiceTable {
       unary(methods.GetNodeState, () => ({
         nodeState: ports.isServing() ? NodeState.PRIMARY : NodeState.STANDBY,
       })),
-      leaderUnary(ports, methods.TransferLeadership, async ({ serverAddress }, context) => {
+      leaderChange(ports, methods.TransferLeadership, async ({ serverAddress }, context) => {
         await superuser(context, "hand leadership over");
         return { transferId: transfers.begin(addressOf(serverAddress)) };
       }),
@@ -151,7 +151,7 @@ export function journalClientService(ports: MasterServicePorts): ServiceTable {
       })),
       // Elections have no priorities here, so there is nothing to reset.
       leaderUnary(ports, methods.ResetPriorities, () => ({})),
-      leaderUnary(ports, methods.RemoveQuorumServer, async ({ serverAddress }, context) => {
+      leaderChange(ports, methods.RemoveQuorumServer, async ({ serverAddress }, context) => {
         await superuser(context, "remove a master");
         await journal.removeMember(memberAt(journal.members(), addressOf(serverAddress)).address);
         return {};
@@ -167,7 +167,7 @@ export function journalAdminService(ports: MasterServicePorts): ServiceTable {
     isAuthenticated: true,
     methods: [
       unary(methods.GetRaftReport, () => ports.journal.report()),
-      leaderUnary(ports, methods.AddQuorumServer, async ({ address, timeoutMs }, context) => {
+      leaderChange(ports, methods.AddQuorumServer, async ({ address, timeoutMs }, context) => {
         await requireSuperuser(ports, context, "add a master");
         await ports.journal.addMember(address, timeoutMs ?? ADD_TIMEOUT_MS);
         return {};

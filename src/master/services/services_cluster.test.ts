@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { FILE, startMaster, stopMasters, withStatus } from "../../../test/fakes/masters.ts";
+import { stallingProxy } from "../../../test/fakes/stalling_proxy.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
 import { parsePath } from "../../common/path.ts";
@@ -9,7 +10,10 @@ import {
   BlockMasterWorkerService,
 } from "../../proto/gen/block_master.ts";
 import { CommandType } from "../../proto/gen/common.ts";
-import { FileSystemMasterWorkerService } from "../../proto/gen/file_system_master.ts";
+import {
+  FileSystemMasterClientService,
+  FileSystemMasterWorkerService,
+} from "../../proto/gen/file_system_master.ts";
 import {
   JournalDomain,
   JournalMasterClientService,
@@ -27,6 +31,7 @@ import {
 } from "../../proto/gen/meta_master.ts";
 import { MetricsMasterClientService } from "../../proto/gen/metric_master.ts";
 import { ConfigurationAdmin, JournalAdmin } from "../../proto/gen/rockpool_internal.ts";
+import { openChannel, type RpcChannel } from "../../rpc/channel.ts";
 import { SetAsideError } from "../model/set_aside_error.ts";
 
 const journal = JournalMasterClientService.methods;
@@ -440,3 +445,34 @@ test("the status of a failed backup contains the error", async () => {
     withStatus("RESOURCE_EXHAUSTED", /No room/),
   );
 });
+
+const { DecommissionWorker, RemoveDisabledWorker } = BlockMasterClientService.methods;
+const { RemoveQuorumServer, TransferLeadership } = JournalMasterClientService.methods;
+const { StopJob } = FileSystemMasterClientService.methods;
+const SECOND = { serverAddress: { host: "m2", rpcPort: 19200 } };
+const COMMANDS: Record<string, (channel: RpcChannel) => Promise<unknown>> = {
+  DecommissionWorker: (channel) => channel.unary(DecommissionWorker, { workerHostname: "worker1" }),
+  RemoveDisabledWorker: (channel) =>
+    channel.unary(RemoveDisabledWorker, { workerHostname: "worker1" }),
+  RemoveQuorumServer: (channel) => channel.unary(RemoveQuorumServer, SECOND),
+  TransferLeadership: (channel) => channel.unary(TransferLeadership, SECOND),
+  AddQuorumServer: (channel) =>
+    channel.unary(JournalAdmin.methods.AddQuorumServer, { address: "m4:19200" }),
+  StopJob: (channel) => channel.unary(StopJob, { jobDescription: { type: "load", path: "/d" } }),
+};
+
+for (const [name, command] of Object.entries(COMMANDS))
+  test(`${name} is not carried out for a client that is gone`, async (t) => {
+    const master = await startMaster(true, {}, "root");
+    master.workers = master.workers.filter(({ isLive }) => isLive);
+    const proxy = await stallingProxy(master.port, name);
+    t.after(proxy.close);
+    const auth = { kind: "simple", user: "root" } as const;
+    const stalled = openChannel({ host: "127.0.0.1", port: proxy.port, auth });
+    const held = proxy.hold(false);
+    await assert.rejects(command(stalled), withStatus("UNAVAILABLE"));
+    stalled.close();
+    await (await held)();
+    await command(master.channel);
+    assert.equal(master.calls.length, 1);
+  });
