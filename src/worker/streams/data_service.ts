@@ -127,6 +127,7 @@ export function blockWorkerTable(deps: DataServiceDeps): ServiceTable {
       }),
       unary(methods.RemoveBlock, async ({ blockId }, context) => {
         await access.administer(context);
+        await context.requireAwaited(); // by now, this may be the only copy
         await store.remove(required(blockId));
         return {};
       }),
@@ -144,6 +145,7 @@ export function blockWorkerTable(deps: DataServiceDeps): ServiceTable {
       }),
       unary(methods.FreeWorker, async (_request, context) => {
         await access.administer(context);
+        await context.requireAwaited();
         await store.removeAll();
         return {};
       }),
