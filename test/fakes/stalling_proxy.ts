@@ -2,8 +2,10 @@
  * A proxy that can break a connection for its client, and deliver the request later.
  * @module
  */
+import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { openChannel, type RpcChannel } from "../../src/rpc/channel.ts";
 
 const FRAME_HEAD_BYTES = 9;
 
@@ -46,4 +48,27 @@ export async function stallingProxy(port: number, mark = "/late") {
       proxy.close();
     },
   };
+}
+
+/**
+ * Makes a call that reaches its server only when its client is gone.
+ * @param check runs when the server has reacted, while the connection is still open
+ */
+export async function deliverLate(
+  { port, user, mark }: { readonly port: number; readonly user: string; readonly mark?: string },
+  call: (channel: RpcChannel) => Promise<unknown>,
+  check: () => Promise<unknown>,
+): Promise<void> {
+  const proxy = await stallingProxy(port, mark);
+  const auth = { kind: "simple", user } as const;
+  const stalled = openChannel({ host: "127.0.0.1", port: proxy.port, auth });
+  try {
+    const held = proxy.hold(false);
+    await assert.rejects(call(stalled), { status: "UNAVAILABLE" });
+    await (await held)();
+    await check();
+  } finally {
+    stalled.close();
+    proxy.close();
+  }
 }

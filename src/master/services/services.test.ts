@@ -8,7 +8,7 @@ import {
   stopMasters,
   withStatus,
 } from "../../../test/fakes/masters.ts";
-import { stallingProxy } from "../../../test/fakes/stalling_proxy.ts";
+import { deliverLate } from "../../../test/fakes/stalling_proxy.ts";
 import {
   BlockMasterClientService,
   BlockMasterWorkerService,
@@ -29,7 +29,7 @@ import {
   MetaMasterConfigurationService,
 } from "../../proto/gen/meta_master.ts";
 import { ServiceType, ServiceVersionClientService } from "../../proto/gen/version.ts";
-import { openChannel, type RpcChannel } from "../../rpc/channel.ts";
+import type { RpcChannel } from "../../rpc/channel.ts";
 import type { FileInfo, ListPageOptions } from "../model/api.ts";
 
 const fs = FileSystemMasterClientService.methods;
@@ -102,7 +102,7 @@ test("a standby refuses with UNAVAILABLE all but workers' reports and the config
   assert.equal(calls.length, 1);
 });
 
-test("changes without a stored result are not made for a client that is gone", async (t) => {
+test("changes without a stored result are not made for a client that is gone", async () => {
   const path = "/late";
   const changes: Record<string, (channel: RpcChannel) => Promise<unknown>> = {
     setAttribute: (channel) => channel.unary(fs.SetAttribute, { path }),
@@ -114,17 +114,8 @@ test("changes without a stored result are not made for a client that is gone", a
     unmount: (channel) => channel.unary(fs.Unmount, { alluxioPath: path }),
   };
   const master = await startMaster();
-  const proxy = await stallingProxy(master.port);
-  t.after(proxy.close);
-  const auth = { kind: "simple", user: "alice" } as const;
-  for (const change of Object.values(changes)) {
-    const stalled = openChannel({ host: "127.0.0.1", port: proxy.port, auth });
-    const held = proxy.hold(false);
-    await assert.rejects(change(stalled), withStatus("UNAVAILABLE"));
-    stalled.close();
-    await (await held)();
-    await change(master.channel);
-  }
+  for (const change of Object.values(changes))
+    await deliverLate({ port: master.port, user: "alice" }, change, () => change(master.channel));
   assert.deepEqual(
     master.calls.map(([name]) => name),
     Object.keys(changes),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { FILE, startMaster, stopMasters, withStatus } from "../../../test/fakes/masters.ts";
-import { stallingProxy } from "../../../test/fakes/stalling_proxy.ts";
+import { deliverLate } from "../../../test/fakes/stalling_proxy.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
 import { parsePath } from "../../common/path.ts";
@@ -31,7 +31,7 @@ import {
 } from "../../proto/gen/meta_master.ts";
 import { MetricsMasterClientService } from "../../proto/gen/metric_master.ts";
 import { ConfigurationAdmin, JournalAdmin } from "../../proto/gen/rockpool_internal.ts";
-import { openChannel, type RpcChannel } from "../../rpc/channel.ts";
+import type { RpcChannel } from "../../rpc/channel.ts";
 import { SetAsideError } from "../model/set_aside_error.ts";
 
 const journal = JournalMasterClientService.methods;
@@ -462,17 +462,10 @@ const COMMANDS: Record<string, (channel: RpcChannel) => Promise<unknown>> = {
 };
 
 for (const [name, command] of Object.entries(COMMANDS))
-  test(`${name} is not carried out for a client that is gone`, async (t) => {
+  test(`${name} is not carried out for a client that is gone`, async () => {
     const master = await startMaster(true, {}, "root");
     master.workers = master.workers.filter(({ isLive }) => isLive);
-    const proxy = await stallingProxy(master.port, name);
-    t.after(proxy.close);
-    const auth = { kind: "simple", user: "root" } as const;
-    const stalled = openChannel({ host: "127.0.0.1", port: proxy.port, auth });
-    const held = proxy.hold(false);
-    await assert.rejects(command(stalled), withStatus("UNAVAILABLE"));
-    stalled.close();
-    await (await held)();
-    await command(master.channel);
+    const server = { port: master.port, user: "root", mark: name };
+    await deliverLate(server, command, () => command(master.channel));
     assert.equal(master.calls.length, 1);
   });
