@@ -13,8 +13,9 @@
  * of (0: of none). If a client repeats the end of the upload, and another object is there by then,
  * that one is newer and stays. A refusal takes the note back: the old object then has another id.
  *
- * Each completion begins by writing random bytes to `rockpool.s3.turn`, and names its object only
- * while they are there. So an earlier one that was held up cannot name it a second time.
+ * A completion names its object only while its random bytes are in `rockpool.s3.turn`, so one that
+ * was held up cannot name it a second time. The first one to have joined the parts writes them. One
+ * that finds a turn when it begins takes it at once, since the holder may have died.
  * @module
  */
 import { randomBytes } from "node:crypto";
@@ -50,6 +51,7 @@ import { publish } from "./publish.ts";
 const ATTRIBUTE = "rockpool.s3.upload";
 const OVER = "rockpool.s3.over";
 const TURN = "rockpool.s3.turn";
+const NO_TURN = Buffer.alloc(0);
 const PREFIX = `${HIDDEN}upload-`;
 const ID = /^[0-9a-f]{12}-[0-9a-f]{24}$/;
 const LIFE_MS = 7 * 24 * 3_600_000;
@@ -112,6 +114,16 @@ function writtenOf(key: string, place: FileStatus): Written {
 
 const noSuchUpload = (UploadId: string, cause?: unknown) =>
   new S3Error("NoSuchUpload", null, { UploadId }, cause);
+
+/** Clients repeat a request after this error. */
+const outOfTurn = (cause?: unknown) =>
+  new S3Error("ServiceUnavailable", "Another request is completing this upload", {}, cause);
+
+const seenWith = ({ status: { path, id } }: Upload, turn: Buffer): SeenPath => ({
+  path,
+  id,
+  xattr: new Map([[TURN, turn]]),
+});
 
 function uploadOf(status: FileStatus): Upload | null {
   const id = status.name.slice(PREFIX.length);
@@ -308,8 +320,11 @@ export class Uploads {
     completion: Completion,
   ): Promise<() => Promise<Written>> {
     const turn = randomBytes(12);
-    await this.#objects.files.setAttribute(path, { xattr: new Map([[TURN, turn]]) });
-    const upload = await this.get(bucket, key, id);
+    let upload = await this.get(bucket, key, id);
+    if (upload.status.xattr.has(TURN)) {
+      await this.#objects.files.setAttribute(path, { xattr: new Map([[TURN, turn]]) });
+      upload = await this.get(bucket, key, id);
+    }
     const there = await this.#placeOf(bucket, upload.key, upload.id, completion.signal);
     // A gateway may have died while it wrote the object.
     const place = there?.isCompleted === true ? there : null;
@@ -351,10 +366,9 @@ export class Uploads {
 
   /** The upload as it must stay. @throws S3Error NoSuchUpload, ServiceUnavailable */
   async #inTurn(bucket: string, { key, id }: Upload, turn: Buffer): Promise<SeenPath> {
-    const { status } = await this.get(bucket, key, id);
-    if (!turn.equals(status.xattr.get(TURN) ?? Buffer.alloc(0)))
-      throw new S3Error("ServiceUnavailable", "A later request is completing this upload");
-    return { path: status.path, id: status.id, xattr: new Map([[TURN, turn]]) };
+    const upload = await this.get(bucket, key, id);
+    if (!turn.equals(upload.status.xattr.get(TURN) ?? NO_TURN)) throw outOfTurn();
+    return seenWith(upload, turn);
   }
 
   async #join(
@@ -377,7 +391,6 @@ export class Uploads {
           )
         : { algorithm, type, value: digest.digest().toString("base64") };
     const etag = multipartEtag(parts.map(({ object }) => object.etag));
-    const look = () => this.#inTurn(bucket, upload, turn);
     let whole: Checksum | null = null;
     await this.#objects.put(bucket, upload.key, {
       source: this.#bytesOf(parts, digest),
@@ -385,15 +398,15 @@ export class Uploads {
         whole = checksum();
         if (wantedChecksum !== null && wantedChecksum !== whole.value)
           throw wrongChecksum(algorithm);
+        const xattr = new Map([[TURN, turn]]);
         // A condition protects newer objects by itself, and may be refused.
-        if (condition.kind === "none") {
-          const xattr = new Map([[OVER, Buffer.from(noteOf(place))]]);
-          await this.#objects.files.setAttribute(
-            upload.path,
-            { xattr },
-            { ifUnchanged: await look() },
-          );
-        }
+        if (condition.kind === "none") xattr.set(OVER, Buffer.from(noteOf(place)));
+        const former = upload.status.xattr.has(TURN) ? turn : NO_TURN;
+        await this.#objects.files
+          .setAttribute(upload.path, { xattr }, { ifUnchanged: seenWith(upload, former) })
+          .catch((error: unknown) => {
+            throw isRockpoolError(error, "ABORTED") ? outOfTurn(error) : error;
+          });
         return {
           ...upload.attributes,
           etag,
@@ -401,7 +414,7 @@ export class Uploads {
           parts: runs.length > PART_RUNS_MAX ? [] : runs,
         };
       },
-      upload: look,
+      upload: () => this.#inTurn(bucket, upload, turn),
       condition,
       signal,
     });

@@ -160,9 +160,10 @@ describe("requests of the S3 API that others overtake", () => {
       ...{ parts: [{ number: 1, etag: "ab" }], condition, check: () => {}, signal },
       ...{ wantedChecksum: null, wantedLengthBytes: null },
     };
-    const complete = async (objects: Objects) =>
-      (await new Uploads(objects, Date.now).prepare(bucket, upload, completion))();
-    return { id: upload.id, complete, abort: () => uploads.abort(upload) };
+    const begin = (objects: Objects) =>
+      new Uploads(objects, Date.now).prepare(bucket, upload, completion);
+    const complete = async (objects: Objects) => (await begin(objects))();
+    return { id: upload.id, begin, complete, abort: () => uploads.abort(upload) };
   }
 
   /** A gateway whose object others replace as soon as it is written. */
@@ -232,6 +233,30 @@ describe("requests of the S3 API that others overtake", () => {
         await assert.rejects(complete(gateway()));
         assert.equal(await textOf(key), "newer");
       });
+
+  for (const condition of [NONE, { kind: "absent" } as const])
+    test(`a completion (${condition.kind}) goes on when another one only begins`, async () => {
+      const key = `begun-${condition.kind}`;
+      const { begin } = await uploaded(key, condition);
+      const [first, second] = [await begin(gateway()), await begin(others)];
+      await first();
+      await put(key, "newer");
+      await assert.rejects(second());
+      assert.equal(await textOf(key), "newer");
+    });
+
+  test("a completion that loses its turn gets an error that clients repeat", async (t) => {
+    const { complete } = await uploaded("lost-turn", NONE);
+    t.mock.method(files, "setAttribute", async (...given: unknown[]) => {
+      t.mock.restoreAll();
+      t.mock.method(files, "rename", () => Promise.reject(new Error("killed")));
+      await assert.rejects(complete(gateway()), /killed/);
+      t.mock.restoreAll();
+      return Reflect.apply(files.setAttribute, files, given);
+    });
+    await assert.rejects(complete(gateway()), { code: "ServiceUnavailable" });
+    await complete(gateway());
+  });
 
   for (const step of ["listStatus", "openFile", "setAttribute"] as const)
     for (const end of ["completed", "aborted"])
