@@ -312,18 +312,19 @@ export class Uploads {
 
   /**
    * Checks what can be checked before the parts are joined.
+   * @param found the upload as `get` has just given it
    * @returns joins them into the object, which takes as long as reading and writing them
    */
   async prepare(
     bucket: string,
-    { path, key, id }: Upload,
+    found: Upload,
     completion: Completion,
   ): Promise<() => Promise<Written>> {
     const turn = randomBytes(12);
-    let upload = await this.get(bucket, key, id);
-    if (upload.status.xattr.has(TURN)) {
-      await this.#objects.files.setAttribute(path, { xattr: new Map([[TURN, turn]]) });
-      upload = await this.get(bucket, key, id);
+    let upload = found;
+    if (found.status.xattr.has(TURN)) {
+      await this.#objects.files.setAttribute(found.path, { xattr: new Map([[TURN, turn]]) });
+      upload = await this.get(bucket, found.key, found.id);
     }
     const there = await this.#placeOf(bucket, upload.key, upload.id, completion.signal);
     // A gateway may have died while it wrote the object.

@@ -160,8 +160,12 @@ describe("requests of the S3 API that others overtake", () => {
       ...{ parts: [{ number: 1, etag: "ab" }], condition, check: () => {}, signal },
       ...{ wantedChecksum: null, wantedLengthBytes: null },
     };
-    const begin = (objects: Objects) =>
-      new Uploads(objects, Date.now).prepare(bucket, upload, completion);
+    const begin = async (objects: Objects) =>
+      new Uploads(objects, Date.now).prepare(
+        bucket,
+        await uploads.get(bucket, key, upload.id),
+        completion,
+      );
     const complete = async (objects: Objects) => (await begin(objects))();
     return { id: upload.id, begin, complete, abort: () => uploads.abort(upload) };
   }
