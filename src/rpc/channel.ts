@@ -149,11 +149,17 @@ class Http2Channel implements RpcChannel {
     try {
       answer = await this.#unaryOnce(shape.path, bytes, way, options);
     } catch (error) {
-      if (!isRockpoolError(error, "UNAUTHENTICATED") || way.channelId === null) throw error;
-      await this.#forgetLogin(way);
-      answer = await this.#unaryOnce(shape.path, bytes, await this.#ready(options), options);
+      const anew = await this.#logInAfter(error, way, options);
+      answer = await this.#unaryOnce(shape.path, bytes, anew, options);
     }
     return shape.response.decode(answer);
+  }
+
+  /** Logs in again after a call whose login was refused. @throws any other error of that call */
+  async #logInAfter(error: unknown, way: Way, options: CallOptions): Promise<Way> {
+    if (!isRockpoolError(error, "UNAUTHENTICATED") || way.channelId === null) throw error;
+    await this.#forgetLogin(way);
+    return this.#ready(options);
   }
 
   #unaryOnce(path: string, bytes: Buffer, way: Way, options: CallOptions): Promise<Buffer> {
@@ -185,10 +191,8 @@ class Http2Channel implements RpcChannel {
         yield message;
       }
     } catch (error) {
-      const isLoginRefused = isRockpoolError(error, "UNAUTHENTICATED") && way.channelId !== null;
-      if (hasBegun || !isLoginRefused) throw error;
-      await this.#forgetLogin(way);
-      yield* this.#streamOnce(shape, bytes, await this.#ready(options), options);
+      if (hasBegun) throw error;
+      yield* this.#streamOnce(shape, bytes, await this.#logInAfter(error, way, options), options);
     }
   }
 

@@ -11,6 +11,7 @@ import type { FileOutStream } from "../../client/file_out_stream.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import { uploadPathFor } from "../../client/replacing_stream.ts";
 import { isRockpoolError } from "../../common/errors.ts";
+import { nameOf, parsePath } from "../../common/path.ts";
 import type { EdgeBody } from "../../edge/ports.ts";
 import type { EdgeStatus } from "../../edge/words.ts";
 import type { MasterConfiguration } from "./configuration.ts";
@@ -44,8 +45,6 @@ async function upload(
   return out;
 }
 
-const nameOf = (path: string) => path.slice(path.lastIndexOf("/") + 1);
-
 /**
  * The answer to a write that has succeeded. Others may have moved, removed or replaced the file at
  * once; it is then described as its writer knows it.
@@ -62,7 +61,8 @@ async function ownStatus(
     if (!isRockpoolError(error)) throw error;
   }
   const { lengthBytes } = out;
-  return edgeStatus({ ...out.status, path, name: nameOf(path), isCompleted: true, lengthBytes });
+  const name = nameOf(parsePath(path));
+  return edgeStatus({ ...out.status, path, name, isCompleted: true, lengthBytes });
 }
 
 /** Writes a file whose name is free. */
@@ -92,7 +92,7 @@ export async function replaceFile(
     return await status(path).catch(async (error: unknown) => {
       if (!isRockpoolError(error, "NOT_FOUND")) throw error;
       // An earlier try wrote the file, and others have removed it since.
-      return { ...(await status(uploaded)), path, name: nameOf(path) };
+      return { ...(await status(uploaded)), path, name: nameOf(parsePath(path)) };
     });
   } finally {
     // The caller gets the outcome of the write, whether this works or not.
