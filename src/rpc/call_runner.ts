@@ -69,17 +69,24 @@ export type Status = { readonly code: number; readonly details: string };
  * can take 12 bytes.
  */
 const STATUS_CHARS_MAX = 3500;
+/** The answer of a longer round trip may have stalled, too, so another one follows. */
+export const PROMPT_TRIP_MS = 50;
+/** A distant client has no prompt round trips. */
+const TRIPS_MAX = 3;
 
 class ServerContext implements CallContext {
   readonly caller: Caller | null;
   readonly #call: TransportCall;
+  readonly #logins: Authenticator | null;
   #controller: AbortController | null = null;
   #isCancelled = false;
   #isOver = false;
 
-  constructor(call: TransportCall, caller: Caller | null) {
+  /** @param logins null for a method that needs no login */
+  constructor(call: TransportCall, logins: Authenticator | null) {
     this.#call = call;
-    this.caller = caller;
+    this.#logins = logins;
+    this.caller = logins?.callerOf(call.channelId) ?? null;
   }
 
   get peer(): string {
@@ -100,7 +107,12 @@ class ServerContext implements CallContext {
   }
 
   async requireAwaited(): Promise<void> {
-    if (!(await this.#call.isAwaited()) || this.#isCancelled) throw cancelledBy(this.peer);
+    for (let trips = 0; trips < TRIPS_MAX; trips++) {
+      const begunMs = performance.now();
+      if (!(await this.#call.isAwaited()) || this.#isCancelled) throw cancelledBy(this.peer);
+      this.#logins?.callerOf(this.#call.channelId); // the client may have replaced this login
+      if (performance.now() - begunMs <= PROMPT_TRIP_MS) return;
+    }
   }
 
   get isCancelled(): boolean {
@@ -171,10 +183,7 @@ export class CallRunner {
     let status: Status | null = null;
     try {
       checkStanding(call.standing, isForMembers);
-      const opened = new ServerContext(
-        call,
-        isAuthenticated ? this.#options.authenticator.callerOf(call.channelId) : null,
-      );
+      const opened = new ServerContext(call, isAuthenticated ? this.#options.authenticator : null);
       context = opened;
       call.onCancelled(() => opened.cancel());
       await handle(opened);

@@ -68,7 +68,7 @@ export type CallContext = {
   /**
    * Makes sure, by a round trip, that the client still waits for this call. A stalled connection
    * may deliver a call long after its client has repeated it on another one.
-   * @throws RockpoolError CANCELLED
+   * @throws RockpoolError CANCELLED; UNAUTHENTICATED when its login has ended meanwhile
    */
   requireAwaited(): Promise<void>;
 };

@@ -128,6 +128,7 @@ export function metaConfigurationService(ports: MasterServicePorts): ServiceTabl
       // leader.
       unary(methods.UpdateConfiguration, async ({ properties }, context) => {
         const { user } = await requireAdministrator(ports, context);
+        await context.requireAwaited();
         const outcome = configuration.update(properties, user);
         return { status: new Map([...outcome].map(([key, refusal]) => [key, refusal === null])) };
       }),
