@@ -171,7 +171,11 @@ export const completeUpload: Handler = async (call) => {
       if (isRockpoolError(error) && error.status !== "NOT_FOUND") throw error;
       return failed(error);
     }
-    return join().catch(failed);
+    return join().catch(async (error: unknown) => {
+      const isOutOfTurn = error instanceof S3Error && error.code === "ServiceUnavailable";
+      if (isOutOfTurn) await uploads.waitForEnd(upload, signal);
+      return failed(error);
+    });
   };
   return patiently("CompleteMultipartUploadResult", async () =>
     completed(call, await call.inTurn(`upload ${id}`, complete)),

@@ -59,6 +59,8 @@ const PART_BYTES_MIN = 5 * 1024 * 1024;
 /** A bucket renames by copying, and is given time for that at this speed. */
 const COPIED_BYTES_PER_MS = 10_000;
 const COPY_PAUSE_MS = 250;
+/** Looks at an upload that another completion is ending: 5 s of such pauses. */
+const END_LOOKS_MAX = 20;
 /** After these errors, an object is sure not to have its name. */
 const REFUSALS = [
   "PERMISSION_DENIED",
@@ -116,9 +118,6 @@ const noSuchUpload = (UploadId: string, cause?: unknown) =>
   new S3Error("NoSuchUpload", null, { UploadId }, cause);
 
 /** Clients repeat a request after this error. */
-const outOfTurn = (cause?: unknown) =>
-  new S3Error("ServiceUnavailable", "Another request is completing this upload", {}, cause);
-
 const seenWith = ({ status: { path, id } }: Upload, turn: Buffer): SeenPath => ({
   path,
   id,
@@ -365,10 +364,17 @@ export class Uploads {
     };
   }
 
+  /** Gives the completion that has the turn time to end. A repeated request would take it away. */
+  async waitForEnd({ path }: Upload, signal: AbortSignal): Promise<void> {
+    for (let looks = 0; looks < END_LOOKS_MAX && (await this.#objects.files.exists(path)); looks++)
+      await pause(COPY_PAUSE_MS, signal);
+  }
+
   /** The upload as it must stay. @throws S3Error NoSuchUpload, ServiceUnavailable */
   async #inTurn(bucket: string, { key, id }: Upload, turn: Buffer): Promise<SeenPath> {
     const upload = await this.get(bucket, key, id);
-    if (!turn.equals(upload.status.xattr.get(TURN) ?? NO_TURN)) throw outOfTurn();
+    if (!turn.equals(upload.status.xattr.get(TURN) ?? NO_TURN))
+      throw new S3Error("ServiceUnavailable", "Another request is completing this upload");
     return seenWith(upload, turn);
   }
 
@@ -406,7 +412,8 @@ export class Uploads {
         await this.#objects.files
           .setAttribute(upload.path, { xattr }, { ifUnchanged: seenWith(upload, former) })
           .catch((error: unknown) => {
-            throw isRockpoolError(error, "ABORTED") ? outOfTurn(error) : error;
+            if (!isRockpoolError(error, "ABORTED")) throw error;
+            return this.#inTurn(bucket, upload, turn); // a repeated call meets its own note
           });
         return {
           ...upload.attributes,

@@ -262,6 +262,46 @@ describe("requests of the S3 API that others overtake", () => {
     await complete(gateway());
   });
 
+  function requestCompletion(key: string, id: string, headers = new Map<string, string>()) {
+    const objects = gateway();
+    const part = "<Part><PartNumber>1</PartNumber><ETag>ab</ETag></Part>";
+    return completeUpload({
+      ...callOf(objects, key, {}),
+      uploads: new Uploads(objects, Date.now),
+      request: { headers, query: [["uploadId", id]], signedPath: "/" },
+      body: { text: async () => `<CompleteMultipartUpload>${part}</CompleteMultipartUpload>` },
+      inTurn: (_name: string, work: () => Promise<unknown>) => work(),
+    } as unknown as S3Call);
+  }
+
+  test("a completion keeps its turn when the call that takes it is repeated", async (t) => {
+    const { complete } = await uploaded("own-turn", NONE);
+    t.mock.method(files, "setAttribute", async (...given: unknown[]) => {
+      t.mock.restoreAll();
+      await Reflect.apply(files.setAttribute, files, given);
+      return Reflect.apply(files.setAttribute, files, given);
+    });
+    const { etag } = await complete(gateway());
+    assert.equal((await others.get(bucket, "own-turn")).etag, etag);
+  });
+
+  test("a completion without the turn waits for the object of the other one", async (t) => {
+    const { id, complete } = await uploaded("awaited-turn", NONE);
+    t.mock.method(files, "setAttribute", async (...given: unknown[]) => {
+      t.mock.restoreAll();
+      t.mock.method(files, "rename", () => Promise.reject(new Error("held")));
+      await assert.rejects(complete(gateway()), /held/);
+      t.mock.restoreAll();
+      t.mock.method(files, "exists", async () => {
+        t.mock.restoreAll();
+        await complete(others);
+        return true;
+      });
+      return Reflect.apply(files.setAttribute, files, given);
+    });
+    assert.equal((await requestCompletion("awaited-turn", id)).status, 200);
+  });
+
   for (const step of ["listStatus", "openFile", "setAttribute"] as const)
     for (const end of ["completed", "aborted"])
       test(`a completion says that its upload was ${end} before its ${step}`, async (t) => {
@@ -281,16 +321,11 @@ describe("requests of the S3 API that others overtake", () => {
             await overtake();
             return Reflect.apply(files[step], files, given);
           });
-        const objects = gateway();
-        const headers = new Map(step === "openFile" ? [["if-none-match", "*"]] : []);
-        const part = "<Part><PartNumber>1</PartNumber><ETag>ab</ETag></Part>";
-        const answer = completeUpload({
-          ...callOf(objects, key, {}),
-          uploads: new Uploads(objects, Date.now),
-          request: { headers, query: [["uploadId", id]], signedPath: "/" },
-          body: { text: async () => `<CompleteMultipartUpload>${part}</CompleteMultipartUpload>` },
-          inTurn: (_name: string, work: () => Promise<unknown>) => work(),
-        } as unknown as S3Call);
+        const answer = requestCompletion(
+          key,
+          id,
+          new Map(step === "openFile" ? [["if-none-match", "*"]] : []),
+        );
         if (end === "aborted") await assert.rejects(answer, { code: "NoSuchUpload" });
         else assert.equal((await answer).status, 200);
       });
