@@ -120,6 +120,12 @@ describe("a move of a real Alluxio", { skip: why }, () => {
     await rm(`${journal}-rockpool`, { recursive: true }); // of the first installation
     const rockpool = await install("again");
     await rockpool.done("migrate", "run", "-y", String(journal));
-    assert.deepEqual(withoutStrays(await tree("list")), withoutStrays(files));
+    // A file that was being written is left out, which changes its directory.
+    const finished = files
+      .filter((line) => !line.startsWith("/new/unfinished "))
+      .map((line) => line.replace("/new | length=4", "/new | length=3"));
+    const compared = (lines: readonly string[]) =>
+      withoutStrays(lines).map((line) => line.replace(/^(\/new \|.* changed=)\d+/, "$1"));
+    assert.deepEqual(compared(await tree("list")), compared(finished));
   });
 });
