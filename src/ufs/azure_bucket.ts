@@ -270,10 +270,10 @@ export class AzureBucket implements ObjectBucket {
     }
   }
 
-  async putNew(key: string, bytes: Uint8Array, maker: string): Promise<void> {
+  async putNew(key: string, bytes: Uint8Array, maker: string): Promise<string> {
     const headers = { "x-ms-blob-type": "BlockBlob", "if-none-match": "*", [MAKER]: maker };
     const call = { method: "PUT", key, headers, body: bytes, isOnce: true } as const;
-    await this.#do(`make ${this.#at(key)}`, call);
+    return bare((await this.#do(`make ${this.#at(key)}`, call)).headers.etag);
   }
 
   /** Copies an object of any size. The copy gets another etag, and notes those of its original. */

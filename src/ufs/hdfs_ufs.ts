@@ -22,6 +22,7 @@ import { isWrittenByOthers } from "./hdfs_open_files.ts";
 import { HdfsPages, limitAfter } from "./hdfs_pages.ts";
 import { hdfsReader } from "./hdfs_reader.ts";
 import { renameOnce } from "./hdfs_rename.ts";
+import { type HdfsStatus, statusOf, versionOf } from "./hdfs_status.ts";
 import { HdfsWriter } from "./hdfs_writer.ts";
 import { KnownDisks } from "./known_disks.ts";
 import {
@@ -33,6 +34,7 @@ import {
 } from "./known_tree.ts";
 import {
   type Confirm,
+  directoryStays,
   joinPieces,
   nameTaken,
   othersStay,
@@ -72,7 +74,6 @@ const LATE_MS = [1000, 20_000];
 const IN_THE_WAY = "is not to be replaced";
 
 type Renaming = UfsConfirming & { readonly source: string; readonly target: string };
-type HdfsStatus = UfsStatus & { readonly fileId: number };
 
 export class HdfsUnderFileSystem implements UnderFileSystem {
   readonly type = "hdfs";
@@ -307,8 +308,11 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     });
     if (status === null)
       throw new RockpoolError("NOT_FOUND", `${path} was removed while it was written`, "");
-    // Others may have replaced it already: theirs is not the version that was written.
-    return { ...(status.fileId === written.fileId ? status : written), name: nameOf(path) };
+    // Others may have changed it already: theirs is not the version that was written.
+    return {
+      ...(status.fingerprint === written.fingerprint ? status : written),
+      name: nameOf(path),
+    };
   }
 
   async #discard(temporary: string): Promise<void> {
@@ -334,13 +338,14 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
   async rename(
     from: string,
     to: string,
-    { replaces = false, confirm, confirmStep }: UfsMoving = {},
+    { replaces = false, kind, confirm, confirmStep }: UfsMoving = {},
   ): Promise<void> {
     const source = this.#check(from);
     const target = this.#check(to);
     const status = await this.#find(source);
     if (status === null)
       throw new RockpoolError("NOT_FOUND", `${from} does not exist in the under store`, "");
+    if (kind === "file" && status.isDirectory) throw directoryStays(from);
     if (await this.#lacksParent(target))
       await this.#directories.make(parentOf(target), 0o755, confirmStep);
     await this.#rename(status, { source, target, replaces, confirm });
@@ -492,14 +497,16 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
         await this.#remove(path, false, null, confirm);
         return true;
       } catch (error) {
-        if (isRockpoolError(error, "FAILED_PRECONDITION")) return false;
-        throw error;
+        if (!isRockpoolError(error, "FAILED_PRECONDITION")) throw error;
+        // An empty one is refused for another reason, such as its snapshots.
+        if ((await this.#tree({}).entries(path))?.length === 0) throw error;
+        return false;
       }
     },
   });
 
   async setMode(path: string, mode: number): Promise<void> {
-    const permission = mode.toString(8);
+    const permission = (mode | ((await this.status(path))?.stickyBit ?? 0)).toString(8);
     await this.#change(this.#check(path), "SETPERMISSION", { permission });
   }
 
@@ -568,29 +575,4 @@ function nameOf(path: string): string {
 
 function parentOf(path: string): string {
   return path.slice(0, path.lastIndexOf("/"));
-}
-
-function statusOf(name: string, value: unknown): HdfsStatus {
-  const fields = objectOf(value);
-  const number = (key: string) => Number(fields[key] ?? 0);
-  const isDirectory = fields["type"] === "DIRECTORY";
-  const lengthBytes = isDirectory ? 0 : number("length");
-  const lastModifiedMs = number("modificationTime");
-  const fileId = number("fileId");
-  return {
-    name,
-    isDirectory,
-    lengthBytes,
-    lastModifiedMs,
-    owner: String(fields["owner"] ?? ""),
-    group: String(fields["group"] ?? ""),
-    mode: Number.parseInt(String(fields["permission"] ?? "0"), 8) & 0o777,
-    fingerprint: isDirectory ? "" : `${fileId}-${lastModifiedMs}-${lengthBytes}`,
-    fileId,
-  };
-}
-
-function versionOf({ fingerprint, lengthBytes, lastModifiedMs }: HdfsStatus): UfsVersion {
-  const version = { fingerprint, formerFingerprints: [], stem: fingerprint };
-  return { ...version, lengthBytes, lastModifiedMs };
 }

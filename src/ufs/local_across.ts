@@ -10,7 +10,8 @@ import { RockpoolError } from "../common/errors.ts";
 import type { StepCheck } from "./lost_calls.ts";
 import {
   nameTaken,
-  type UfsConfirming,
+  type UfsCopy,
+  type UfsMoving,
   type UfsReader,
   type UfsStatus,
   type UfsVersion,
@@ -21,10 +22,11 @@ const PIECE_BYTES = 1024 * 1024;
 /** How often a file may be written while it is moved, before the move fails with UNAVAILABLE. */
 const MOVES_MAX = 5;
 
-/** Fingerprints of a copied version and of its copy. */
-type Moved = { readonly version: string; readonly copy: string };
 /** `confirm` is called before a copy gets its name, and before the original is removed. */
-type Move = UfsConfirming & { readonly replaces: boolean; readonly check: StepCheck };
+type Move = Pick<UfsMoving, "confirm" | "onCopied"> & {
+  readonly replaces: boolean;
+  readonly check: StepCheck;
+};
 type Store = Pick<UnderFileSystem, "status" | "open" | "create" | "remove">;
 
 /** @throws RockpoolError ALREADY_EXISTS when `to` has other bytes and not `replaces` */
@@ -32,7 +34,7 @@ export async function moveAcross(
   store: Store,
   from: string,
   to: string,
-  { replaces, check, confirm }: Move,
+  { replaces, check, confirm, onCopied }: Move,
 ): Promise<void> {
   /** The only version of `to` that may be replaced; null: none. */
   let ours: string | null = null;
@@ -41,8 +43,8 @@ export async function moveAcross(
     if (file === null) return;
     const isTaken = !replaces && there !== null && there.fingerprint !== ours;
     if (isTaken && !(await haveSameBytes(store, [from, file], [to, there]))) throw nameTaken(to);
-    const moved: Moved = isTaken
-      ? { version: file.fingerprint, copy: there.fingerprint }
+    const moved: UfsCopy = isTaken
+      ? { original: { ...file, formerFingerprints: [], stem: "" }, fingerprint: there.fingerprint }
       : await copy(
           store,
           from,
@@ -50,9 +52,11 @@ export async function moveAcross(
           { ...file, confirm, replaces: replaces || there !== null },
           check,
         );
-    ours = moved.copy;
-    if ((await store.status(from))?.fingerprint !== moved.version) continue;
-    if (await removeVersion(store, from, moved.version, { check, confirm })) return;
+    ours = moved.fingerprint;
+    const version = moved.original.fingerprint;
+    if ((await store.status(from))?.fingerprint !== version) continue;
+    if (!(await removeVersion(store, from, version, { check, confirm }))) continue;
+    return onCopied?.(moved);
   }
   throw new RockpoolError("UNAVAILABLE", `${from} is written all the time while it is moved`);
 }
@@ -85,7 +89,7 @@ async function copy(
   to: string,
   options: Parameters<Store["create"]>[1],
   check: StepCheck,
-): Promise<Moved> {
+): Promise<UfsCopy> {
   const reader = await store.open(from);
   try {
     check();
@@ -94,7 +98,7 @@ async function copy(
       for await (const piece of piecesOf(reader)) await writer.write(piece);
       check();
       const made = await writer.commit();
-      return { version: reader.version.fingerprint, copy: made.fingerprint };
+      return { original: reader.version, fingerprint: made.fingerprint };
     } finally {
       await writer.abort();
     }

@@ -1,5 +1,5 @@
 /**
- * Makes the file that a local one is until it is complete, and gives new files and folders their
+ * Makes the file that a local one is until it is complete, and gives files and folders their
  * owners and modes.
  * @module
  */
@@ -18,6 +18,7 @@ import { TEMPORARY_PREFIX, type UfsCreateOptions } from "./under_file_system.ts"
 
 const NAME_BYTES_MAX = 255;
 const FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
+const SET_GROUP_AND_STICKY = 0o3000;
 const OTHERS_READ = 0o004;
 /** For a file that not all may read, until it has its owner and group. */
 const OWN_MODE = 0o600;
@@ -53,17 +54,26 @@ export async function describeFile(
   file: FileHandle,
   { mode, owner, group }: UfsCreateOptions,
   accounts: Accounts,
-): Promise<Stats> {
+): Promise<void> {
   const made = await file.stat();
-  let isMeant = (made.mode & 0o777) === mode;
-  if (!isMeant) await file.chmod(mode);
+  if ((made.mode & 0o777) !== mode) await file.chmod(mode);
   const give = async (uid: number, gid: number) => {
     if ((uid === -1 || uid === made.uid) && (gid === -1 || gid === made.gid)) return;
-    isMeant = false;
     await file.chown(uid, gid);
   };
   await accounts.give(give, owner, group);
-  return isMeant ? made : file.stat();
+}
+
+/** Changes a mode. A folder keeps the bits that the namespace neither shows nor can set again. */
+export function setRights(
+  root: string,
+  path: string,
+  mode: number,
+  check: StepCheck,
+): Promise<void> {
+  const change = (itself: string, before: Stats) =>
+    chmod(itself, mode | (before.isDirectory() ? before.mode & SET_GROUP_AND_STICKY : 0));
+  return changeInside(root, path, change, check);
 }
 
 /** Gives a new folder its owner, and then its mode, which ends the mark of an unfinished one. */

@@ -5,7 +5,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
-import { type BigIntStats, constants, type Dirent } from "node:fs";
+import { type BigIntStats, constants, type Dirent, type Stats } from "node:fs";
 import {
   link,
   lstat,
@@ -56,6 +56,8 @@ export function leadsOut(root: string, path: string): RockpoolError {
   );
 }
 
+type Change = (itself: string, before: Stats) => Promise<void>;
+
 /**
  * Changes the file that a path leads to, if it is inside the root. Other programs may change a link
  * at any moment, so the file is opened first, and then checked and changed through that handle (on
@@ -65,12 +67,12 @@ export function leadsOut(root: string, path: string): RockpoolError {
 export async function changeInside(
   root: string,
   path: string,
-  change: (itself: string) => Promise<void>,
+  change: Change,
   check: StepCheck,
 ): Promise<void> {
-  const checked = (itself: string) => {
+  const checked: Change = (itself, before) => {
     check();
-    return change(itself);
+    return change(itself, before);
   };
   const realRoot = await realpath(root);
   if (process.platform !== "linux") {
@@ -95,13 +97,13 @@ export async function changeInside(
 }
 
 /** Syncs a mode or owner that has changed, unless the file may not be read before or after. */
-async function changeDurably(path: string, change: (path: string) => Promise<void>): Promise<void> {
+async function changeDurably(path: string, change: Change): Promise<void> {
   const before = await stat(path);
-  if (!before.isFile() && !before.isDirectory()) return change(path);
+  if (!before.isFile() && !before.isDirectory()) return change(path, before);
   const tryOpen = () => open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch(() => null);
   let file = await tryOpen();
   try {
-    await change(path);
+    await change(path, before);
     file ??= await tryOpen();
     if (file === null) return;
     const { mode, uid, gid } = await file.stat();

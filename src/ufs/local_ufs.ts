@@ -16,7 +16,7 @@
  * @module
  */
 import type { Stats } from "node:fs";
-import { chmod, chown, lstat, realpath, rename, rmdir, stat, unlink } from "node:fs/promises";
+import { chown, lstat, realpath, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import { codeOf, RockpoolError } from "../common/errors.ts";
 import { Accounts } from "./accounts.ts";
@@ -26,7 +26,7 @@ import type { KnownDisks } from "./known_disks.ts";
 import { findUnknownIn, type KnownDirectory, removeKnownIn, type TreeStore } from "./known_tree.ts";
 import { moveAcross } from "./local_across.ts";
 import { findArrived } from "./local_arrivals.ts";
-import { describeFile, describeFolder, makeTemporary } from "./local_creation.ts";
+import { describeFile, describeFolder, makeTemporary, setRights } from "./local_creation.ts";
 import { leadsNowhere, nullIfNowhere, told, translated } from "./local_errors.ts";
 import {
   isUnfinished,
@@ -58,6 +58,7 @@ import { LostCalls, type MountLook, type StepCheck } from "./lost_calls.ts";
 import { StoreLanes } from "./store_lanes.ts";
 import type { TemporaryNotes } from "./temporary_files.ts";
 import {
+  directoryStays,
   joinPieces,
   nameTaken,
   othersStay,
@@ -379,21 +380,20 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       const file = await makeTemporary(parent, clean, options.mode, this.#notes, check);
       const { handle, temporary } = file;
       return new LocalWriter(file, async (checkCommit) => {
-        const written = await describeFile(handle, options, this.#accounts);
+        await describeFile(handle, options, this.#accounts);
         // Before it has its name: a repeated write trusts what it finds there.
         await handle.sync();
         await handle.close();
+        // A network file system may date it when it is closed. Once it is named, others may write.
+        const written = await lstat(temporary);
         await options.confirm?.();
         checkCommit();
         if (options.replaces === true) await rename(temporary, clean);
         else await moveToFree(temporary, clean, { check: checkCommit });
         file.forget();
         await parent.sync();
-        // Others may have taken or replaced it already: theirs is not the version that was written.
-        const there = (await lstat(clean).catch(nullIfNowhere)) ?? written;
-        await this.#noteDisk(clean, there);
-        const isSame = there.ino === written.ino || there.mtimeMs === written.mtimeMs;
-        return this.#statusOf(clean, isSame && there.size === written.size ? there : written);
+        await this.#noteDisk(clean, written);
+        return this.#statusOf(clean, written);
       });
     };
     const writer = await this.#inTurn("create", path, begin, (late) => late.abort());
@@ -448,7 +448,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   async rename(
     from: string,
     to: string,
-    { replaces = false, confirm, confirmStep, onVisible }: UfsMoving = {},
+    { replaces = false, kind, confirm, confirmStep, onVisible, onCopied }: UfsMoving = {},
   ): Promise<void> {
     await this.#atOnce("rename", [from, to], async (check) => {
       const source = await this.#locate(from);
@@ -460,12 +460,13 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         const target = isBeside ? wanted : await this.#locateToChange(to);
         if (isBeside) await this.#disks?.require(this.#root, target);
         const stats = await lstat(source); // fails before parents of the target are made
+        if (kind === "file" && stats.isDirectory()) throw directoryStays(from);
         const there = await this.#stats(target);
         if (there?.isDirectory())
           throw nameTaken(to, "exists in the under store and is a directory");
         await confirm?.();
         if (!isBeside) await this.#makeFolders(dirname(target), check, { confirm: confirmStep });
-        const move = { replaces, check, confirm: confirmStep };
+        const move = { replaces, check, confirm: confirmStep, onCopied };
         const isElsewhere = there?.isFile() === true && there.dev !== stats.dev;
         if (isElsewhere && stats.isFile() && !replaces)
           return moveAcross(this, source, target, move);
@@ -562,9 +563,8 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   }
 
   async setMode(path: string, mode: number): Promise<void> {
-    const change = (itself: string) => chmod(itself, mode);
     await this.#inTurn("change the mode of", path, async (check) =>
-      changeInside(this.#root, await this.#locateToChange(path), change, check),
+      setRights(this.#root, await this.#locateToChange(path), mode, check),
     );
   }
 

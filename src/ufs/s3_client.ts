@@ -197,11 +197,12 @@ export class S3Bucket {
 
   /**
    * Makes an object unless the key exists. The call is made only once.
+   * @returns its etag; "" when the store tells none
    * @throws S3Error 412 when the key exists; 409 when somebody is making it now; UNAVAILABLE when
    * the object may have been made
    */
-  async putNew(key: string, bytes: Uint8Array, maker: string): Promise<void> {
-    await this.#call(`make ${this.#at(key)}`, ({ sdk, once }) =>
+  async putNew(key: string, bytes: Uint8Array, maker: string): Promise<string> {
+    const { ETag } = await this.#call(`make ${this.#at(key)}`, ({ sdk, once }) =>
       once.send(
         new sdk.PutObjectCommand({
           ...this.#key(key),
@@ -212,6 +213,7 @@ export class S3Bucket {
         }),
       ),
     );
+    return bare(ETag);
   }
 
   /**

@@ -32,7 +32,7 @@ export type Made = "created" | "exists";
 export async function makeOnce(
   bucket: ObjectBucket,
   key: string,
-  make: (maker: string) => Promise<void>,
+  make: (maker: string) => Promise<unknown>,
   maker = newMaker(),
 ): Promise<Made> {
   const deadlineMs = performance.now() + SETTLE_MAX_MS;

@@ -27,7 +27,7 @@ type Move = UfsConfirming & {
 };
 
 /** Files that others put into the folder behind a gateway have no etag, or an outdated one. */
-export function hasSameEtag(one: S3ListedObject, other: S3ListedObject): boolean {
+function hasSameEtag(one: S3ListedObject, other: S3ListedObject): boolean {
   return one.etag !== "" && one.etag === other.etag && one.lengthBytes === other.lengthBytes;
 }
 

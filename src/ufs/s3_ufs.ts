@@ -33,12 +33,14 @@ import {
 } from "./s3_keys.ts";
 import { findUnknownBelow, removeKnownBelow, versionOf } from "./s3_known.ts";
 import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
-import { hasSameEtag, S3Mover } from "./s3_move.ts";
+import { S3Mover } from "./s3_move.ts";
 import { NameOrder } from "./s3_name_order.ts";
+import { S3Parents } from "./s3_parents.ts";
 import { S3Remover } from "./s3_remover.ts";
 import { S3Writer } from "./s3_upload.ts";
 import { SequentialReader } from "./sequential_reader.ts";
 import {
+  directoryStays,
   isDisposable,
   joinPieces,
   othersStay,
@@ -76,6 +78,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
   readonly #bucket: ObjectBucket;
   readonly #mover: S3Mover;
   readonly #remover: S3Remover;
+  readonly #parents: S3Parents;
   readonly #root: string;
   readonly #options: S3UfsOptions;
   /** See S3DirectoryRename. */
@@ -101,6 +104,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     this.type = store?.type ?? options.dialect?.type ?? "s3";
     this.#remover = new S3Remover(this.#bucket, options.removesInBulk);
     this.#root = keyOf(root);
+    this.#parents = new S3Parents(this.#bucket, this.#root);
   }
 
   /** Checks a path and returns its key; "" is the whole bucket. */
@@ -220,6 +224,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     if (key === "") return;
     if ((await this.#bucket.head(key)) !== null) throw exists(path, "is a file");
     if ((await this.#bucket.head(`${key}/`)) !== null) return;
+    await this.#parents.requireNoFileAbove(key);
     await confirm?.();
     await this.#bucket.put(`${key}/`, new Uint8Array());
   }
@@ -235,19 +240,20 @@ export class S3UnderFileSystem implements UnderFileSystem {
     // Checked now as well as at `commit`, to save a useless write, and since some stores ignore
     // conditions.
     const requireNoFile = replaces ? null : this.#requireNoFile(path, key);
-    await Promise.all([this.#requireNoDirectory(path, key), requireNoFile]);
+    await Promise.all([this.#requirePlace(path, key), requireNoFile]);
     return new S3Writer(this.#bucket, key, {
       replaces,
       replacedEtag: seen?.etag ?? "",
       confirm,
       refusal: () => exists(path, IN_THE_WAY),
-      status: async (maker) => {
+      status: async (maker, etag) => {
         const object = await this.#bucket.head(key);
         if (object === null)
           throw new RockpoolError("NOT_FOUND", `${path} was removed while it was written`, "");
+        const hasOtherEtag = etag !== "" && object.etag !== etag;
         if (object.maker === maker) this.#keepsWords = true;
         // Others may have replaced it: theirs must not count as the version that was written.
-        else if (!replaces && (object.maker !== null || this.#keepsWords))
+        else if (!replaces && (object.maker !== null || this.#keepsWords || hasOtherEtag))
           throw exists(path, "was replaced as soon as it was written");
         return this.#fileStatus(key, object);
       },
@@ -258,8 +264,13 @@ export class S3UnderFileSystem implements UnderFileSystem {
     if ((await this.#bucket.head(key)) !== null) throw exists(path, IN_THE_WAY);
   }
 
-  async #requireNoDirectory(path: string, key: string): Promise<void> {
-    if (await this.#isDirectory(key)) throw exists(path, "is a directory");
+  /** Refuses a new name that is a directory, or lies below a file. */
+  async #requirePlace(path: string, key: string): Promise<void> {
+    const [isDirectory] = await Promise.all([
+      this.#isDirectory(key),
+      this.#parents.requireNoFileAbove(key),
+    ]);
+    if (isDirectory) throw exists(path, "is a directory");
   }
 
   async open(path: string): Promise<UfsReader> {
@@ -307,8 +318,10 @@ export class S3UnderFileSystem implements UnderFileSystem {
     options: UfsMoving,
     directory: S3DirectoryRename,
   ): Promise<void> {
-    const file = source === "" ? null : await this.#bucket.head(source);
+    const { kind } = options;
+    const file = source === "" || kind === "directory" ? null : await this.#bucket.head(source);
     if (file !== null) return this.#renameFile(source, target, file, options);
+    if (kind === "file" && (await this.#isDirectory(source))) throw directoryStays(`/${source}`);
     await options.confirm?.();
     if (isWithin(source, target))
       throw new RockpoolError(
@@ -328,14 +341,12 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const replacesAny = replaces && !isExact;
     const [there] = await Promise.all([
       replacesAny ? null : this.#bucket.head(target),
-      this.#requireNoDirectory(`/${target}`, target),
+      this.#requirePlace(`/${target}`, target),
     ]);
     // An earlier attempt may have been cut off after the copy, before the removal.
     const copy = replaces ? null : there;
     const isOwn = async (one: S3Object) =>
-      isFirst
-        ? hasSameEtag(one, file)
-        : this.#mover.isCopyOf({ ...one, key: target }, { ...file, key: source });
+      !isFirst && this.#mover.isCopyOf({ ...one, key: target }, { ...file, key: source });
     if (copy !== null && !(await isOwn(copy))) throw exists(`/${target}`, IN_THE_WAY);
     await calls.confirm?.();
     const seen = there === null ? "nothing" : { etag: there.etag };
@@ -351,11 +362,13 @@ export class S3UnderFileSystem implements UnderFileSystem {
     from: string,
     to: string,
     rename: S3DirectoryRename,
-    { isFirst = false }: UfsMoving,
+    { isFirst = false, kind }: UfsMoving,
   ): Promise<void> {
     const isBegun = await rename.isBegun();
     if (!(await this.#isDirectory(from))) {
       if (isBegun) return rename.forget();
+      // Only a file of others has the name, so there is nothing to move.
+      if (kind === "directory" && (await this.#bucket.head(from)) !== null) return;
       throw new RockpoolError(
         "NOT_FOUND",
         `/${from} does not exist in the under store ${this.#bucket.uri}`,
@@ -363,7 +376,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
       );
     }
     await this.#requireNoFile(`/${to}`, to);
-    if (!isBegun) await this.#requireNoDirectory(`/${to}`, to);
+    if (!isBegun) await this.#requirePlace(`/${to}`, to);
     // A rename that removes its originals has made the new directory.
     await rename.run(isFirst || (isBegun && !(await this.#isDirectory(to))));
   }

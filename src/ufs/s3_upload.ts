@@ -46,8 +46,12 @@ export type Finish = UfsConfirming & {
   /** The only version that a file of one call replaces; "" for any. */
   readonly replacedEtag: string;
   readonly refusal: () => RockpoolError;
-  /** Status of the file, once it is written. @param maker the word that is stored with it */
-  readonly status: (maker: string) => Promise<UfsStatus>;
+  /**
+   * Status of the file, once it is written.
+   * @param maker the word that is stored with it
+   * @param etag that of a new object; "" when no answer has told it
+   */
+  readonly status: (maker: string, etag: string) => Promise<UfsStatus>;
 };
 
 type Running = {
@@ -70,6 +74,7 @@ export class S3Writer implements UfsWriter {
   #partCount = 0;
   #failure: { readonly error: unknown } | null = null;
   #isOpen = true;
+  #etag = "";
 
   constructor(bucket: ObjectBucket, key: string, finish: Finish) {
     this.#bucket = bucket;
@@ -154,14 +159,16 @@ export class S3Writer implements UfsWriter {
       await this.#abandon().catch(() => {}); // the first error is the one to report
       throw error;
     }
-    return this.#finish.status(this.#maker);
+    return this.#finish.status(this.#maker, this.#etag);
   }
 
   async #put(bytes: Uint8Array): Promise<void> {
     const { replaces, confirm } = this.#finish;
     if (replaces) return this.#putOver(bytes);
     await confirm?.();
-    await this.#makeNew(() => this.#bucket.putNew(this.#key, bytes, this.#maker));
+    await this.#makeNew(async () => {
+      this.#etag = await this.#bucket.putNew(this.#key, bytes, this.#maker);
+    });
   }
 
   async #putOver(bytes: Uint8Array): Promise<void> {
@@ -195,7 +202,7 @@ export class S3Writer implements UfsWriter {
     if (this.#finish.replaces) return void (await this.#bucket.complete(this.#key, upload));
     if (key !== this.#key) return this.#completeByCopy(key, upload);
     await this.#makeNew(async () => {
-      await this.#bucket.complete(this.#key, { ...upload, replaces: "nothing" });
+      this.#etag = await this.#bucket.complete(this.#key, { ...upload, replaces: "nothing" });
     });
   }
 
@@ -216,7 +223,7 @@ export class S3Writer implements UfsWriter {
   /** The store's client repeats a copy whose answer was lost, and then finds the first one's. */
   async #copyNew(from: string, original: Original): Promise<void> {
     try {
-      await this.#bucket.copyWhole(from, this.#key, original, "nothing");
+      this.#etag = await this.#bucket.copyWhole(from, this.#key, original, "nothing");
     } catch (error) {
       if ((await this.#bucket.head(this.#key))?.maker !== this.#maker) throw error;
     }

@@ -101,6 +101,11 @@ export type UfsMoving = UfsReplacing &
     readonly onVisible?: (() => void) | undefined;
     /** Called when a file was moved by a copy, if the store has named the copy's version. */
     readonly onCopied?: ((copy: UfsCopy) => void) | undefined;
+    /**
+     * The kind that is meant. A directory in the place of a file is refused, and in a bucket an
+     * object of a directory's name stays. Left out: whatever has the old name is moved.
+     */
+    readonly kind?: "file" | "directory";
     /** True: no earlier attempt has left anything at the new name. Default: false. */
     readonly isFirst?: boolean | undefined;
     /**
@@ -158,6 +163,15 @@ export function othersStay(path: string, rest = "nothing else was removed"): Roc
     "FAILED_PRECONDITION",
     `${path} stays in the under store, which others put there; ${rest}`,
     "It is listed again. Remove it by itself, or all that is there with `fs rm -R -U`",
+  );
+}
+
+/** The error for the rename of a file in whose place others have put a directory. */
+export function directoryStays(path: string): RockpoolError {
+  return new RockpoolError(
+    "FAILED_PRECONDITION",
+    `${path} is not renamed: others have put a directory in its place in the under store`,
+    "Look at it with `fs ls -f`",
   );
 }
 

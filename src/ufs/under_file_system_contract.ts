@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isRockpoolError, RockpoolError, type StatusName } from "../common/errors.ts";
 import type { KnownDirectory } from "./known_tree.ts";
+import { isFinal } from "./store_error.ts";
 import {
   overflowName,
   TEMPORARY_PREFIX,
@@ -84,6 +85,31 @@ export function testUnderFileSystem(
     assert.equal(status.isDirectory, false);
     assert.equal(await get(ufs, `${root}/a/b/file`), "hello world");
     assert.equal((await ufs.status(`${root}/a/b`))?.isDirectory, true);
+  });
+
+  check("nothing is made or moved below a file", async (ufs, root) => {
+    for (const path of ["theirs", "ours", "tree/file"]) await put(ufs, `${root}/${path}`, path);
+    const below = `${root}/theirs/deeper/new`;
+    await assert.rejects(put(ufs, below, "new"), hasStatus("ALREADY_EXISTS"));
+    await assert.rejects(ufs.createDirectory(below, OWNER), isFinal);
+    await assert.rejects(ufs.rename(`${root}/ours`, below), isFinal);
+    await assert.rejects(ufs.rename(`${root}/tree`, below), isFinal);
+    for (const path of ["theirs", "ours", "tree/file"])
+      assert.equal(await get(ufs, `${root}/${path}`), path);
+  });
+
+  check("a directory is not moved in the place of a file", async (ufs, root) => {
+    await put(ufs, `${root}/name/theirs`, "theirs");
+    const renamed = ufs.rename(`${root}/name`, `${root}/new`, { kind: "file" });
+    await assert.rejects(renamed, hasStatus("FAILED_PRECONDITION"));
+    assert.deepEqual(await names(ufs, root), ["name"]);
+  });
+
+  check("a first attempt takes no file with the same bytes for its copy", async (ufs, root) => {
+    for (const path of ["claim", "lock"]) await put(ufs, `${root}/${path}`, "");
+    const renamed = ufs.rename(`${root}/claim`, `${root}/lock`, { isFirst: true });
+    await assert.rejects(renamed, hasStatus("ALREADY_EXISTS"));
+    assert.deepEqual(await names(ufs, root), ["claim", "lock"]);
   });
 
   check("abort leaves no trace", async (ufs, root) => {

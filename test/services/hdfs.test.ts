@@ -163,8 +163,17 @@ describe("HDFS with one name node", { skip }, () => {
     );
     await assert.rejects(ufs.create("/kept/.snapshot/s/g", OWNER), isRefused);
     await assert.rejects(ufs.create("/unkept/.snapshot/g", OWNER), { status: "INVALID_ARGUMENT" });
+    await assert.rejects(ufs.removeKnown("/kept", { child: () => "file" }), isRefused);
     await client.call("DELETE", "/kept", "DELETESNAPSHOT", { snapshotname: "s" });
     assert.equal(await ufs.remove("/kept", true), true);
+  });
+
+  test("a directory keeps its sticky bit when its mode changes", async () => {
+    const ufs = ufsOf(servers);
+    await clientOf(servers).call("PUT", "/sticky", "MKDIRS", { permission: "1775" });
+    await ufs.setMode("/sticky", 0o777);
+    const answer = await clientOf(servers).call("GET", "/sticky", "GETFILESTATUS");
+    assert.match(JSON.stringify(answer), /"permission":"1777"/);
   });
 
   test("a file that exceeds a quota of space is refused with that reason", async () => {

@@ -1,5 +1,13 @@
 import assert from "node:assert/strict";
-import { existsSync, fstatSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  fstatSync,
+  mkdtempSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -27,4 +35,12 @@ test("a repeated removal takes a file that cannot be synced", async (t) => {
   const file = { ufsPath, ufsFingerprint, lengthBytes: 4, isExact: true };
   await calls.carryOut({ kind: "removeFile", ...file }, attempt);
   assert.equal(existsSync(ufsPath), false);
+});
+
+test("a folder keeps its sticky and set-group-id bits when its mode changes", async (t) => {
+  const root = mkdtempSync(join(tmpdir(), "rockpool-calls-"));
+  t.after(() => rmSync(root, { recursive: true }));
+  chmodSync(root, 0o3775);
+  await new LocalUnderFileSystem(root).setMode(root, 0o777);
+  assert.equal(statSync(root).mode & 0o7777, 0o3777);
 });

@@ -129,7 +129,8 @@ export class StoreCalls {
     const isDone =
       attempt.mayBeDone && inode?.kind === "file" && (await this.#isMoved(move, inode));
     const { onVisible, mayBeDone } = attempt;
-    const options = { isFirst: !mayBeDone, ...replacing, onVisible };
+    const kind = isFileId(inodeId) ? "file" : "directory";
+    const options: UfsMoving = { kind, isFirst: !mayBeDone, ...replacing, onVisible };
     const isCopied = inode?.kind === "file" && OF_OBJECTS.test(store.type);
     // A copy has another time, by which such a version cannot be recognized any more.
     const isDated = isCopied && dateOf(inode.ufsFingerprint) !== null;
@@ -146,11 +147,11 @@ export class StoreCalls {
       await this.#requireReplaced(move, inode);
       await this.#requireWayTo(toUfsPath);
     }
-    if (!isCopied) return "";
     const copy = done?.copy;
     // The etag may be another one, as in S3 for an object of several parts.
-    if (copy !== undefined)
+    if (copy !== undefined && inode?.kind === "file")
       return isVersionOf(inode, copy.original) ? copy.fingerprint.slice(0, LINE_MAX) : "";
+    if (!isCopied) return "";
     const moved = await store.status(pathWithinStore(toUfsPath));
     if (moved?.lengthBytes !== inode.lengthBytes) return "";
     // Others may have written the file since it was loaded: then it must count as changed.
@@ -389,19 +390,17 @@ export class StoreCalls {
     if (tempUfsPath === null) return this.#makeEmpty(action, guards, attempt);
     const known = { ufsFingerprint: file?.ufsFingerprint ?? "", lengthBytes };
     const moved = await this.#nameFile(tempUfsPath, ufsPath, known, guards);
-    // Stores that copy keep no owners or modes. What they have by now may be of others.
-    if (moved?.copy !== undefined) return moved.copy.fingerprint;
-    const isMoved = moved !== null;
+    const ours = { lengthBytes, ufsFingerprint: moved?.copy?.fingerprint ?? known.ufsFingerprint };
+    // Buckets keep no owners or modes.
+    if (moved?.copy !== undefined && OF_OBJECTS.test(store.type)) return ours.ufsFingerprint;
     const status = await store.status(path);
-    // If it was moved before, others may have replaced the file since.
-    const isOurs =
-      status?.lengthBytes === lengthBytes && (isMoved || (await this.#hasVersion(known, ufsPath)));
-    if (isOurs) {
+    // Others may have changed the file since it got its name, be it a moment ago.
+    if (status !== null && (await this.#isVersion(ours, ufsPath, status))) {
       await this.#applyAttributes(ufsPath, { owner, group, mode });
       return status.fingerprint;
     }
     // Others have taken it as soon as it appeared: written again, it would reach them twice.
-    if (isMoved) return known.ufsFingerprint;
+    if (moved !== null) return ours.ufsFingerprint;
     // A store that has just gone away hides the file, which would be in the way of the next copy.
     await this.#requireStore(ufsPath);
     throw new RockpoolError(

@@ -108,7 +108,9 @@ export async function removeFrom(
       const isDirectory = !action.isRecursive && !isTemporary(path) && view.rules() >= 1;
       if (isDirectory) return removeEmpty(store, path, attempt.confirm);
       const confirm = confirmFor(isLate || isTemporary(path));
-      await store.remove(path, action.isRecursive, { confirm });
+      // A file with the name of a tree is of others, too. A bucket may have both.
+      const isMeant = action.isRecursive ? () => false : undefined;
+      await store.remove(path, action.isRecursive, { confirm, isMeant });
     }
   }
 }

@@ -1,0 +1,50 @@
+/**
+ * Keeps new keys from going below an object. A bucket takes `d/f` beside an object `d`, and one of
+ * them then hides the other.
+ * @module
+ */
+import { BoundedMap } from "../common/bounded_map.ts";
+import type { ObjectBucket } from "./s3_client.ts";
+import { prefixOf } from "./s3_keys.ts";
+import { isFinal } from "./store_error.ts";
+import { nameTaken } from "./under_file_system.ts";
+
+/** A busy directory costs one call in this time, instead of one for each file. */
+const KNOWN_MS = 1000;
+const DIRECTORIES_MAX = 1000;
+
+export class S3Parents {
+  readonly #bucket: Pick<ObjectBucket, "head">;
+  readonly #top: string;
+  readonly #freeUntilMs = new BoundedMap<string, number>(DIRECTORIES_MAX);
+
+  /** @param root key of the mount's root */
+  constructor(bucket: Pick<ObjectBucket, "head">, root: string) {
+    this.#bucket = bucket;
+    this.#top = prefixOf(root);
+  }
+
+  /** @throws RockpoolError ALREADY_EXISTS when an object has the name of a directory above a key */
+  async requireNoFileAbove(key: string): Promise<void> {
+    const parents: string[] = [];
+    for (let end = key.indexOf("/", this.#top.length); end >= 0; end = key.indexOf("/", end + 1))
+      parents.push(key.slice(0, end));
+    const areFiles = await Promise.all(parents.map((parent) => this.#isFile(parent)));
+    const file = parents[areFiles.indexOf(true)];
+    if (file !== undefined)
+      throw nameTaken(`/${key}`, `is below a file in the under store, /${file}`);
+  }
+
+  async #isFile(key: string): Promise<boolean> {
+    const askedMs = performance.now();
+    if (askedMs < (this.#freeUntilMs.get(key) ?? 0)) return false;
+    try {
+      if ((await this.#bucket.head(key)) !== null) return true;
+    } catch (error) {
+      // A policy may allow only the keys below it.
+      if (!isFinal(error)) throw error;
+    }
+    this.#freeUntilMs.set(key, askedMs + KNOWN_MS);
+    return false;
+  }
+}
