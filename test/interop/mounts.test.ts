@@ -69,6 +69,7 @@ describe("mounts by Alluxio's client", { skip: java.kind === "missing" }, () => 
     );
     assert.equal(await call("status", "/m"), `${other} is a mount point`);
     assert.equal(await call("status", "/m/found"), `${other}/found is inside`);
+    assert.notEqual(await call("hosts", "/m/found"), "", "an uncached block has the store's host");
     assert.equal(await call("read", "/m/found"), "was there");
     for (const type of ["THROUGH", "CACHE_THROUGH", "ASYNC_THROUGH"]) {
       await call("write", `/m/new/${type}`, type, `by ${type}`);

@@ -203,6 +203,8 @@ export function blocksToWire({
       blockInfo: blockInfoToWire(block),
       offset: index * blockSizeBytes,
       ufsStringLocations: block.ufsHosts ?? [],
+      // Alluxio's client reads the names only if this older list has entries, too.
+      ufsLocations: block.ufsHosts?.map((host) => ({ host })) ?? [],
     })),
     inAlluxioPercentage,
     inMemoryPercentage,

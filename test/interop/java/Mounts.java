@@ -61,6 +61,8 @@ final class Mounts {
       case "status":
         URIStatus status = fileSystem.getStatus(path);
         return status.getUfsPath() + " " + (status.isMountPoint() ? "is a mount point" : "is inside");
+      case "hosts":
+        return String.join(" ", fileSystem.getStatus(path).getFileBlockInfos().get(0).getUfsLocations());
       case "list":
         StringJoiner names = new StringJoiner(" ");
         fileSystem.listStatus(path).stream().map(URIStatus::getName).sorted().forEach(names::add);
