@@ -63,12 +63,19 @@ export function javaOptions(variables: Variables, kind: ProcessKind): Assignment
   );
 }
 
-/** Warnings about definitions in JAVA_OPTS variables that are joined to the option before them. */
-export function joinedOptions(variables: Variables): string[] {
+const MISWRITTEN = [
+  [/(?<=\S)-D((?:alluxio|rockpool)\.[\w.]+)=/g, "it is part of the option before it"],
+  [/^-{0,2}((?:alluxio|rockpool)\.[\w.]+)=/g, "it needs -D right before it"],
+] as const;
+
+/** Warnings about definitions in JAVA_OPTS variables that are not read as such. */
+export function miswrittenOptions(variables: Variables): string[] {
   return [...new Set(Object.values(JAVA_OPTS).flat())].flatMap((name) =>
-    shellWords(variables[name] ?? "")
-      .flatMap((word) => [...word.matchAll(/(?<=\S)-D((?:alluxio|rockpool)\.[\w.]+)=/g)])
-      .map(([, key]) => `${key} has no effect: it is part of the option before it in ${name}`),
+    MISWRITTEN.flatMap(([pattern, why]) =>
+      shellWords(variables[name] ?? "")
+        .flatMap((word) => [...word.matchAll(pattern)])
+        .map(([, key]) => `${key} has no effect: ${why} in ${name}`),
+    ),
   );
 }
 

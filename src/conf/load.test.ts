@@ -160,6 +160,29 @@ test("loadConfiguration() names a definition that is joined to the option before
   );
 });
 
+test("loadConfiguration() names definitions without -D, and those in an array", () => {
+  const variables = { PATH: process.env["PATH"] };
+  for (const value of ['"-D alluxio.debug=true"', "alluxio.debug=true", "(-Dalluxio.debug=true)"]) {
+    write("alluxio-env.sh", `ALLUXIO_JAVA_OPTS=${value}`);
+    assert.match(load({ variables }).warnings.join(), /has no effect: it (needs -D|is an array)/);
+  }
+});
+
+test("loadConfiguration() lets a script with Windows line ends find its neighbours", () => {
+  write("more.sh", "ALLUXIO_DEBUG=true");
+  for (const folder of [
+    `$(dirname "\${BASH_SOURCE[0]}")`,
+    "$(dirname $BASH_SOURCE)",
+    `\${BASH_SOURCE%/*}`,
+  ]) {
+    write("alluxio-env.sh", `. "${folder}/more.sh"\r\n`);
+    assert.equal(
+      load({ variables: { PATH: process.env["PATH"] } }).variables["ALLUXIO_DEBUG"],
+      "true",
+    );
+  }
+});
+
 test("loadConfiguration() needs bash for scripts only", () => {
   const variables = { PATH: home };
   write("alluxio-env.sh", "# a comment\n\nexport ALLUXIO_DEBUG=true # plain");

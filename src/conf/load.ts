@@ -21,7 +21,7 @@ import { EdgeKeys } from "./edge_keys.ts";
 import {
   environmentAssignments,
   javaOptions,
-  joinedOptions,
+  miswrittenOptions,
   type ProcessKind,
   parseDefinition,
   type Variables,
@@ -201,9 +201,11 @@ function withEnvFile(given: Variables, home: string, confDir: string) {
   return {
     variables,
     text,
-    complaints: [...complaints, ...variablesWithoutEffect(set), ...joinedOptions(variables)].map(
-      (one) => `${path}: ${one}`,
-    ),
+    complaints: [
+      ...complaints,
+      ...variablesWithoutEffect(set),
+      ...miswrittenOptions(variables),
+    ].map((one) => `${path}: ${one}`),
   };
 }
 

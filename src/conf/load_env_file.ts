@@ -53,10 +53,16 @@ function readPlain(text: string, variables: Variables): Variables | null {
 const SCRIPT = [
   '{ if [ -z "$1" ]; then . "$0"; else eval "$1"; fi; } >/dev/null 3>&-',
   '[ $? = 0 ] || if [ -z "$1" ]; then "$BASH" -n "$0"; else "$BASH" -nc "$1" "$0"; fi 2>/dev/null || exit 2',
+  `for name in $(compgen -A arrayvar -X '!ALLUXIO_*JAVA_OPTS'); do echo "$0: $name has no effect: it is an array, and must be a text" >&2; done`,
   `export "\${!ALLUXIO_@}" "\${!ROCKPOOL_@}" >/dev/null`,
   'printf "sourced\\0" >&3',
   "exec /usr/bin/env -0 >&3",
 ].join("; ");
+
+/** A text that bash evaluates has no BASH_SOURCE, by which scripts find their neighbours. */
+function withOwnPath(text: string): string {
+  return text.replace(/(?<=\$\{?)BASH_SOURCE\b(\[0\])?(?!\[)/g, "0");
+}
 
 function failure(path: string, why: string): RockpoolError {
   return new RockpoolError(
@@ -100,7 +106,7 @@ export function evaluateEnvFile(options: EnvFileOptions): EnvFile {
   const env = { ...known, ...variables };
   const { error, output, status, signal } = spawnSync(
     "bash",
-    ["-c", SCRIPT, path, isClean ? "" : text],
+    ["-c", SCRIPT, path, isClean ? "" : withOwnPath(text)],
     {
       env,
       stdio: ["ignore", "ignore", "pipe", "pipe"],
