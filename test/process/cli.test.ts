@@ -106,6 +106,7 @@ describe("the command line", () => {
     await run("fs cat /t/small", "hello world\n");
     await run("fs head -c 5 /t/small", "hello");
     await run("fs tail -c 6 /t/small", "world\n");
+    await run("fs tail -c 6B /t/small", "world\n");
     await run("fs checksum /t/small", "md5sum: 6f5902ac237024bdd0c176cb93063dc4\n");
     await run("fs cp /t/small /t/copy", "Copied /t/small to /t/copy\n");
     await run("fs mv /t/copy /t/moved", "Renamed /t/copy to /t/moved\n");

@@ -5,11 +5,16 @@
  * @module
  */
 import { constants, lstatSync, readdirSync, readlinkSync, statSync } from "node:fs";
+import { readlink, realpath } from "node:fs/promises";
+import { basename, dirname, resolve } from "node:path";
 import { RockpoolError } from "../../common/errors.ts";
 
 /** Linux has a link here for each descriptor, whose mode says how it was opened. */
 const LINKS = "/proc/self/fd";
 const STANDARD_NAMES = ["/dev/stdin", "/dev/stdout", "/dev/stderr"];
+const OF_A_PROCESS = /^\/proc\/(\d+)(?:\/task\/\d+)?\/fd$/;
+/** As many as Linux follows. */
+const LINKS_MAX = 40;
 
 /** Null for a path that names no descriptor. */
 export function descriptorOf(path: string): number | null {
@@ -17,6 +22,23 @@ export function descriptorOf(path: string): number | null {
   const named = STANDARD_NAMES.indexOf(path);
   if (number === undefined) return named === -1 ? null : named;
   return Number(number);
+}
+
+/**
+ * As `descriptorOf`, also through links such as `out.log -> /dev/stdout`.
+ * @returns "foreign" for a descriptor of another process
+ */
+export async function descriptorBehind(path: string): Promise<number | "foreign" | null> {
+  let at = path;
+  for (let links = 0; links < LINKS_MAX && descriptorOf(at) === null; links++) {
+    const target = await readlink(at).catch(() => null); // the write reports a bad path
+    if (target === null) return null;
+    const folder = await realpath(dirname(at));
+    const [, pid] = OF_A_PROCESS.exec(folder) ?? [];
+    if (pid !== undefined) return Number(pid) === process.pid ? Number(basename(at)) : "foreign";
+    at = resolve(folder, target);
+  }
+  return descriptorOf(at);
 }
 
 type Opened = { readonly target: string; readonly isWritable: boolean };

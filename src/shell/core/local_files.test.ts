@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import {
   chmodSync,
   chownSync,
@@ -167,4 +167,20 @@ test("writeLocal() keeps the group of a file that another of its members replace
   }
   const { uid, gid } = statSync(path);
   assert.deepEqual([uid, gid], [member, team]);
+});
+
+test("writeLocal() adds to an open file that a link leads to, also of another process", async (t) => {
+  const log = join(folder, "linked.log");
+  const fd = openSync(log, "a");
+  const other = spawn("cat", { stdio: ["pipe", fd, "ignore"] });
+  t.after(() => other.kill());
+  t.after(() => closeSync(fd));
+  writeSync(fd, "before ");
+  const targets = [`/dev/fd/${fd}`, `/proc/${process.pid}/fd/${fd}`, `/proc/${other.pid}/fd/1`];
+  for (const [at, target] of targets.entries()) {
+    symlinkSync(target, `${log}.${at}`);
+    await write(`${log}.${at}`, `${at} `);
+  }
+  writeSync(fd, "after");
+  assert.equal(readFileSync(log, "utf8"), "before 0 1 2 after");
 });

@@ -13,7 +13,7 @@ import { Readable, type Writable } from "node:stream";
 import { closed } from "../../client/closed.ts";
 import { codeOf, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
-import { descriptorOf, refuseUnopened } from "./descriptors.ts";
+import { descriptorBehind, descriptorOf, refuseUnopened } from "./descriptors.ts";
 import { MadeFiles } from "./made_files.ts";
 import { hasWildcard, literal, matcher } from "./paths.ts";
 import { refuseLinkToClosed } from "./standard_input.ts";
@@ -123,7 +123,7 @@ async function* bytesOf(path: string, signal: AbortSignal): AsyncGenerator<Uint8
 /**
  * Writes a local file. `fill` writes to a stream, and the file appears when it has finished, with
  * owner and mode of the file that it replaces. Links are followed. A pipe, a device and an open
- * file of this process get the data directly.
+ * file of a process get the data directly.
  * @param mode mode of a new file; null: according to the umask
  * @param made the files of the same command, which are not replaced
  */
@@ -135,10 +135,10 @@ export async function writeLocal(
 ): Promise<void> {
   refuseUnopened(path, ">");
   const replaced = await found(stat(path));
-  const fd = descriptorOf(path);
-  // Opened by its name, the file would lose what other writers of the descriptor have written.
-  if (fd !== null && replaced?.isFile() === true)
-    return fill(createWriteStream(path, { fd, autoClose: false }));
+  const fd = replaced?.isFile() === true ? await descriptorBehind(path) : null;
+  // Replaced or cut, the file would lose what other writers of the descriptor have written.
+  if (fd === "foreign") return fill(createWriteStream(path, { flags: "a" }));
+  if (fd !== null) return fill(createWriteStream(path, { fd, autoClose: false }));
   if (replaced !== null && !replaced.isFile()) return fill(createWriteStream(path));
   if (replaced === null && (await found(lstat(path))) !== null)
     throw new RockpoolError(

@@ -8,11 +8,12 @@ import { parseUri } from "../../client/authority.ts";
 import type { ReadRange } from "../../client/opened_file.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { parsePath } from "../../common/path.ts";
+import { parseSizeBytes } from "../../common/units.ts";
 import { visible } from "../../common/visible.ts";
 import type { FlagSpec, ParsedArguments } from "../core/arguments.ts";
 import { type Command, type CommandTable, countOf, forEachOf, RECURSIVE } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
-import { descriptorOf, refuseUnopened } from "../core/descriptors.ts";
+import { descriptorBehind, descriptorOf, refuseUnopened } from "../core/descriptors.ts";
 import { expandLocal, resolveLocal } from "../core/local_files.ts";
 import { expand, fileStatusOf, hasWildcard, missing, type Target } from "../core/paths.ts";
 import { Progress } from "../core/progress.ts";
@@ -66,7 +67,14 @@ function piece(isTail: boolean): Command {
     argumentsMin: 1,
     argumentsMax: 1,
     async run(session, given) {
-      const wanted = countOf(given.value("c") ?? String(PIECE_BYTES), "-c");
+      const size = given.value("c") ?? String(PIECE_BYTES);
+      const wanted = parseSizeBytes(size);
+      if (wanted === null || wanted < 0)
+        throw new RockpoolError(
+          "INVALID_ARGUMENT",
+          `Option -c is "${visible(size)}"`,
+          "Give a size, such as 100 or 1KB",
+        );
       const targets = await expand(session, given.positional[0] ?? "");
       const rangeIn = (fileBytes: number) => ({
         startBytes: isTail ? Math.max(0, fileBytes - wanted) : 0,
@@ -155,7 +163,8 @@ function localPath(argument: string): string {
 async function localTarget({ console }: Session, argument: string): Promise<Place> {
   const path = localPath(argument);
   if (isStandard(path)) return STANDARD;
-  return { kind: "local", path: await resolveLocal(console.cwd, path) };
+  const resolved = await resolveLocal(console.cwd, path);
+  return (await descriptorBehind(resolved)) === 1 ? STANDARD : { kind: "local", path: resolved };
 }
 
 /** Only URIs have percent escapes; a plain path is used unchanged. */
