@@ -117,7 +117,6 @@ function writtenOf(key: string, place: FileStatus): Written {
 const noSuchUpload = (UploadId: string, cause?: unknown) =>
   new S3Error("NoSuchUpload", null, { UploadId }, cause);
 
-/** Clients repeat a request after this error. */
 const seenWith = ({ status: { path, id } }: Upload, turn: Buffer): SeenPath => ({
   path,
   id,

@@ -23,7 +23,7 @@ const PIECE_BYTES = 1024 * 1024;
 const MOVES_MAX = 5;
 
 /** `confirm` is called before a copy gets its name, and before the original is removed. */
-type Move = Pick<UfsMoving, "confirm" | "onCopied"> & {
+type Move = Pick<UfsMoving, "confirm" | "onCopied" | "isFirst"> & {
   readonly replaces: boolean;
   readonly check: StepCheck;
 };
@@ -34,7 +34,7 @@ export async function moveAcross(
   store: Store,
   from: string,
   to: string,
-  { replaces, check, confirm, onCopied }: Move,
+  { replaces, check, confirm, onCopied, isFirst = false }: Move,
 ): Promise<void> {
   /** The only version of `to` that may be replaced; null: none. */
   let ours: string | null = null;
@@ -42,7 +42,8 @@ export async function moveAcross(
     const [file, there] = [await store.status(from), await store.status(to)];
     if (file === null) return;
     const isTaken = !replaces && there !== null && there.fingerprint !== ours;
-    if (isTaken && !(await haveSameBytes(store, [from, file], [to, there]))) throw nameTaken(to);
+    if (isTaken && (isFirst || !(await haveSameBytes(store, [from, file], [to, there]))))
+      throw nameTaken(to);
     const moved: UfsCopy = isTaken
       ? { original: { ...file, formerFingerprints: [], stem: "" }, fingerprint: there.fingerprint }
       : await copy(

@@ -448,7 +448,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   async rename(
     from: string,
     to: string,
-    { replaces = false, kind, confirm, confirmStep, onVisible, onCopied }: UfsMoving = {},
+    { replaces = false, kind, confirm, confirmStep, onVisible, onCopied, isFirst }: UfsMoving = {},
   ): Promise<void> {
     await this.#atOnce("rename", [from, to], async (check) => {
       const source = await this.#locate(from);
@@ -466,7 +466,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
           throw nameTaken(to, "exists in the under store and is a directory");
         await confirm?.();
         if (!isBeside) await this.#makeFolders(dirname(target), check, { confirm: confirmStep });
-        const move = { replaces, check, confirm: confirmStep, onCopied };
+        const move = { replaces, check, confirm: confirmStep, onCopied, isFirst };
         const isElsewhere = there?.isFile() === true && there.dev !== stats.dev;
         if (isElsewhere && stats.isFile() && !replaces)
           return moveAcross(this, source, target, move);

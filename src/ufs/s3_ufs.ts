@@ -264,6 +264,10 @@ export class S3UnderFileSystem implements UnderFileSystem {
     if ((await this.#bucket.head(key)) !== null) throw exists(path, IN_THE_WAY);
   }
 
+  async requireNoFileAbove(path: string): Promise<void> {
+    await this.#parents.requireNoFileAbove(this.#check(path));
+  }
+
   /** Refuses a new name that is a directory, or lies below a file. */
   async #requirePlace(path: string, key: string): Promise<void> {
     const [isDirectory] = await Promise.all([
@@ -368,7 +372,10 @@ export class S3UnderFileSystem implements UnderFileSystem {
     if (!(await this.#isDirectory(from))) {
       if (isBegun) return rename.forget();
       // Only a file of others has the name, so there is nothing to move.
-      if (kind === "directory" && (await this.#bucket.head(from)) !== null) return;
+      if (kind === "directory" && (await this.#bucket.head(from)) !== null) {
+        await this.#requireNoFile(`/${to}`, to);
+        return this.#requirePlace(`/${to}`, to);
+      }
       throw new RockpoolError(
         "NOT_FOUND",
         `/${from} does not exist in the under store ${this.#bucket.uri}`,

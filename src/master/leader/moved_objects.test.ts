@@ -11,7 +11,7 @@ import {
   STATUS,
   until,
 } from "../namespace/master_fixture.ts";
-import { COMPLETE, list, root } from "./ufs_fixture.ts";
+import { COMPLETE, list, root, writeAsync } from "./ufs_fixture.ts";
 
 const s3 = new FakeS3();
 before(() => s3.start());
@@ -114,4 +114,16 @@ test("an object that has grown under the same etag counts as changed", async () 
   s3.put("f", "grown");
   await list(master, "/", { loadMetadata: "always" });
   assert.equal((await fileSystem.getStatus(root, at("/f"), STATUS)).lengthBytes, 5);
+});
+
+test("a file is not persisted as an object of others that has its bytes", async () => {
+  const master = createMaster();
+  await writeAsync(master, "/f", [4]);
+  const [{ fileId, tempUfsPath } = assert.fail()] = master.persistQueue.pending(1, null);
+  for (const key of ["f", tempUfsPath.replace("s3://bucket/", "")]) s3.put(key, "same");
+  s3.etag = "same";
+  const report = { lengthBytes: 4, ufsFingerprint: "same", tempUfsPath };
+  await assert.rejects(master.persistQueue.persisted(fileId, report), { status: "ALREADY_EXISTS" });
+  const { persistence } = await master.fileSystem.getStatus(root, at("/f"), STATUS);
+  assert.equal(persistence, "TO_BE_PERSISTED");
 });

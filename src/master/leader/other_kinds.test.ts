@@ -4,7 +4,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { after, before, beforeEach, test } from "node:test";
 import { FakeS3 } from "../../ufs/s3_fixture.ts";
 import { S3UnderFileSystem } from "../../ufs/s3_ufs.ts";
-import { at, createMasterFixture } from "../namespace/master_fixture.ts";
+import { at, CREATE_FILE, createMasterFixture } from "../namespace/master_fixture.ts";
 import { createMaster, list, REMOVE, rejects, root } from "./ufs_fixture.ts";
 
 const s3 = new FakeS3();
@@ -43,6 +43,20 @@ test("an object of a directory's name stops its unchecked removal, and renames i
   await rejects(fileSystem.rename(root, at("/g"), at("/d/g"), TO_FREE), "ALREADY_EXISTS");
   await rejects(fileSystem.remove(root, at("/d"), UNCHECKED), "FAILED_PRECONDITION");
   assert.deepEqual(s3.texts, { d: "theirs", "d/f": "ours", g: "ours" });
+});
+
+test("it stops an overwrite below it before the old file is removed", async () => {
+  const fileSystem = await withObjectOverDirectory();
+  const options = { ...CREATE_FILE, isOverwrite: true, isThrough: true };
+  await rejects(fileSystem.createFile(root, at("/d/f"), options), "ALREADY_EXISTS");
+  assert.equal(s3.texts["d/f"], "ours");
+});
+
+test("a directory that is gone does not take a name of others", async () => {
+  const fileSystem = await withObjectOverDirectory();
+  s3.objects.delete("d/f");
+  s3.put("e/f", "theirs");
+  await rejects(fileSystem.rename(root, at("/d"), at("/e"), TO_FREE), "ALREADY_EXISTS");
 });
 
 test("in a folder, neither kind is taken for the other", async () => {

@@ -389,7 +389,8 @@ export class StoreCalls {
     const guards = await this.#inPlaceOf(replacedBy(file), ufsPath, attempt.confirm);
     if (tempUfsPath === null) return this.#makeEmpty(action, guards, attempt);
     const known = { ufsFingerprint: file?.ufsFingerprint ?? "", lengthBytes };
-    const moved = await this.#nameFile(tempUfsPath, ufsPath, known, guards);
+    const options = { ...guards, isFirst: !attempt.mayBeDone };
+    const moved = await this.#nameFile(tempUfsPath, ufsPath, known, options);
     const ours = { lengthBytes, ufsFingerprint: moved?.copy?.fingerprint ?? known.ufsFingerprint };
     // Buckets keep no owners or modes.
     if (moved?.copy !== undefined && OF_OBJECTS.test(store.type)) return ours.ufsFingerprint;
@@ -455,6 +456,8 @@ export class StoreCalls {
     try {
       return await this.#rename(tempUfsPath, ufsPath, options);
     } catch (error) {
+      // A file of others with the same bytes may have the same etag.
+      if (options.isFirst === true && isRockpoolError(error, "ALREADY_EXISTS")) throw error;
       // A bucket may take the copy and refuse to remove the temporary file, which is hidden.
       const mayBeNamed = isFinal(error) && known.ufsFingerprint !== "";
       if (mayBeNamed && (await this.#hasVersion(known, ufsPath))) return null;

@@ -34,7 +34,7 @@ const LONG_MS = 1000;
 export const ASK_AGAIN_MS = 30_000;
 const PROBE_EVERY_MS = 1000;
 
-export type AskedStore = Pick<UnderFileSystem, "type" | "status"> &
+export type AskedStore = Pick<UnderFileSystem, "type" | "status" | "requireNoFileAbove"> &
   Required<Pick<UnderFileSystem, "isBeingWritten" | "isLink" | "listInPieces" | "missingDisk">> & {
     /** The version of a file; null when there is none. */
     readonly versionOf: (path: string) => Promise<UfsVersion | null>;
@@ -140,6 +140,8 @@ export class StorePatience {
       isLink: async (path) => store.isLink !== undefined && this.#ask(place, store.isLink(path)),
       isBeingWritten: async (path) =>
         store.isBeingWritten !== undefined && this.#ask(place, store.isBeingWritten(path)),
+      requireNoFileAbove: async (path) =>
+        store.requireNoFileAbove && this.#ask(place, store.requireNoFileAbove(path)),
       listInPieces: (path, take) => {
         const taking: Taking = { isBusy: false, isOver: false };
         const takeInTime: TakePiece = async (children, before) => {

@@ -19,6 +19,7 @@ import type { World } from "../../world/ports.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import type { Call, Principal } from "../model/api.ts";
 import type { Command, CommandOf } from "../model/command.ts";
+import { isStored } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import { persistDirectory, privateParentOf } from "./parents_in_store.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
@@ -199,6 +200,24 @@ export class WrittenFiles {
     await persistDirectory(proposer, directory);
     await intents.whenClear([state.view.mounts().resolve(path).ufsPath]);
     return hasParent;
+  }
+
+  /**
+   * Called before an overwrite removes a stored file.
+   * @throws RockpoolError ALREADY_EXISTS when the store would refuse the new one
+   */
+  async checkOverwrite(path: Path): Promise<void> {
+    const { state, ufs, patience } = this.#parts;
+    const old = targetOf(state.view.walk(path));
+    if (old === null || !isStored(old)) return;
+    const { mount, ufsPath } = state.view.mounts().resolve(path);
+    const store = patience.askable(ufs(mount.ufsUri), mount.ufsUri);
+    try {
+      await store.requireNoFileAbove?.(pathWithinStore(ufsPath));
+    } catch (error) {
+      // The removal waits for a store that is away.
+      if (!isRockpoolError(error) || error.status === "ALREADY_EXISTS") throw error;
+    }
   }
 
   /** Has the store make the private directories above a file, which a worker would open to all. */

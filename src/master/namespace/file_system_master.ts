@@ -358,6 +358,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       if (isThrough === true) hasParents = await this.#written.beginEarly(call, command, path);
       if (!options.isOverwrite) return;
       this.#proposer.check(call.principal, command);
+      if (isThrough === true) await this.#written.checkOverwrite(path);
       if (isKeeping) await lookAtReplaced({ state: this.#state, loader: this.#loader }, path);
       await this.#unseen.uncover(path);
     };
