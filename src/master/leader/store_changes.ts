@@ -6,11 +6,14 @@ import { isRockpoolError } from "../../common/errors.ts";
 import { isFileId } from "../../common/ids.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { MasterState } from "../commands/state_machine.ts";
-import { inodeAt, isStillWanted } from "../commands/take_back.ts";
-import { type IntentRow, isMove } from "../model/inode.ts";
+import { inodeAt, isStillWanted, pathOfUfs } from "../commands/take_back.ts";
+import { type IntentRow, isMove, type MoveAction } from "../model/inode.ts";
+import { isTemporary } from "../model/mount_table.ts";
 import { describe } from "./intent_answers.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import { findNewer } from "./store_removals.ts";
+import { isVersionAt } from "./stored_version.ts";
+import { OF_OBJECTS } from "./ufs_facts.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
 
 export type StoreChange = {
@@ -64,7 +67,8 @@ export class StoreChanges {
       const rows = view.intents(after, LISTED_MAX);
       for (const { id, row } of rows) {
         if (row.refusal === null || found.length === LISTED_MAX) continue;
-        const isTakenBack = !isStillWanted(view, view.mounts(), row.action);
+        const isTakenBack =
+          !isStillWanted(view, view.mounts(), row.action) || this.#isOutdated(row);
         const what = describe(row.action);
         found.push({ id, what, reason: row.refusal, isRefused: true, isTakenBack });
       }
@@ -95,7 +99,7 @@ export class StoreChanges {
         continue;
       }
       try {
-        if (isRetried && (await this.#takesNewer(row))) left.push(id);
+        if (isRetried && (this.#isOutdated(row) || (await this.#takesNewer(row)))) left.push(id);
         else refused.push(id);
       } catch (error) {
         if (!isRockpoolError(error)) throw error;
@@ -114,6 +118,33 @@ export class StoreChanges {
     await this.#intents.wait(intentIds);
   }
 
+  /**
+   * Whether the mount of a change has become read-only, or a directory above a removal has changed.
+   * Its path may then name other files, which only seem to be removed since they are not loaded.
+   */
+  #isOutdated({ action, madeMs }: IntentRow): boolean {
+    const { view } = this.#state;
+    const ufsPath = isMove(action) ? action.toUfsPath : action.ufsPath;
+    if (view.mounts().holding(ufsPath)?.isReadOnly === true) return true;
+    if (!action.kind.startsWith("remove") || isTemporary(ufsPath)) return false;
+    const path = pathOfUfs(view.mounts(), ufsPath);
+    return path !== null && view.walk(path).inodes.some(({ modifiedMs }) => modifiedMs > madeMs);
+  }
+
+  /** Whether its user has repeated a rename since, and others have taken the old name. */
+  async #isRepeated({ inodeId, fromUfsPath, toUfsPath }: MoveAction): Promise<boolean> {
+    const store = this.#ufs(toUfsPath);
+    const [from, to] = [pathWithinStore(fromUfsPath), pathWithinStore(toUfsPath)];
+    const [source, target] = [await store.status(from), await store.status(to)];
+    if (source === null || target === null) return false;
+    const inode = this.#state.view.inode(inodeId);
+    // In a bucket, the refused rename itself may have made the new directory.
+    if (inode?.kind !== "file") return !OF_OBJECTS.test(store.type);
+    return (
+      !(await isVersionAt(store, from, inode, source)) && isVersionAt(store, to, inode, target)
+    );
+  }
+
   /** Whether a rename, or a removal of a whole directory, would take what came after it. */
   async #takesNewer({ action, madeMs }: IntentRow): Promise<boolean> {
     const { view } = this.#state;
@@ -124,6 +155,7 @@ export class StoreChanges {
       return action.kind === "remove" && action.isRecursive && hasNewer(action.ufsPath, madeMs);
     // The store's entry at the old name may belong to another inode by now.
     if (inodeAt(view, view.mounts(), action.fromUfsPath)?.isInUfs === true) return true;
+    if (await this.#isRepeated(action)) return true;
     return !isFileId(action.inodeId) && hasNewer(action.fromUfsPath, null);
   }
 
