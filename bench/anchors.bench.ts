@@ -2,7 +2,8 @@
  * Compares Rockpool with real Alluxio 2.9.4 in one run, under the same Java load: metadata
  * operations, block reads and writes (remote and short-circuit), and the interruption that a client
  * sees when the leader is killed. Both run all the time and are measured by turns, since the speed of
- * a shared machine changes. Prints and stores the medians and their ratios. Needs JDK 17 and Maven.
+ * a shared machine changes. Prints and stores the medians, their ratio, and how the ratios of single
+ * rounds spread. Needs JDK 17 and Maven.
  *
  * `node scripts/bench.mjs anchors [--only=metadata,io,failover] [--rounds=3] [--kills=5]`
  * @module
@@ -32,7 +33,8 @@ type Rival = {
   restart(master: number): Promise<void>;
   stop(): Promise<void>;
 };
-type Figures = Record<string, number>;
+/** The values of each figure, one for each round. */
+type Figures = Record<string, readonly number[]>;
 
 const parts = new Set(textFlag("only", "metadata,io,failover").split(","));
 const kills = numberFlag("kills", 5);
@@ -108,7 +110,7 @@ const LOADS: readonly Load[] = [
     : []),
 ];
 
-/** All rivals take turns at each load. @returns each one's medians */
+/** All rivals take turns at each load. */
 async function loaded(rivals: readonly Rival[], classpath: string): Promise<readonly Figures[]> {
   const found = rivals.map(() => new Map<string, number[]>());
   for (const { label, words, settings } of LOADS)
@@ -121,9 +123,7 @@ async function loaded(rivals: readonly Rival[], classpath: string): Promise<read
           found[index]?.set(`${label}.${name}`, [...values, value]);
         }
       }
-  return found.map((figures) =>
-    Object.fromEntries([...figures].map(([name, values]) => [name, percentile(values, 0.5)])),
-  );
+  return found.map((figures) => Object.fromEntries(figures));
 }
 
 /**
@@ -151,9 +151,9 @@ async function failover(rival: Rival, classpath: string): Promise<Figures> {
   }
   await writer.stop();
   return {
-    "killGapMs.p50": percentile(gaps, 0.5),
-    "killGapMs.max": Math.max(...gaps),
-    "killGapMs.failures": writer.failures.length,
+    "killGapMs.p50": [percentile(gaps, 0.5)],
+    "killGapMs.max": [Math.max(...gaps)],
+    "killGapMs.failures": [writer.failures.length],
   };
 }
 
@@ -188,18 +188,24 @@ const starts = [() => startRockpool(), ...(others[beside] ?? [() => startRockpoo
 const [ours = {}, theirs = {}] = await compared(starts, java.classpath);
 rmSync(folder, { recursive: true, force: true });
 
-const rows = Object.keys(ours).map((name) => {
-  const mine = ours[name] ?? Number.NaN;
-  const other = theirs[name] ?? Number.NaN;
-  return { name, rockpool: mine, alluxio: other, ratio: Number((mine / other).toPrecision(3)) };
+const ratioOf = (mine: number, other = Number.NaN) => Number((mine / other).toPrecision(3));
+const rows = Object.entries(ours).map(([name, mine]) => {
+  const other = theirs[name] ?? [];
+  const rockpool = percentile(mine, 0.5);
+  const alluxio = percentile(other, 0.5);
+  const roundRatios = mine.map((value, round) => ratioOf(value, other[round]));
+  return { name, rockpool, alluxio, ratio: ratioOf(rockpool, alluxio), roundRatios };
 });
 const line = (words: readonly (string | number)[]) =>
   words
     .map((word, at) => (at === 0 ? String(word).padEnd(32) : String(word).padStart(12)))
     .join("");
-console.log(`\n${line(["", "Rockpool", beside === "alluxio" ? "Alluxio" : "the other", "ratio"])}`);
-for (const { name, rockpool, alluxio, ratio } of rows)
-  console.log(line([name, rockpool, alluxio, ratio]));
+const rivalName = beside === "alluxio" ? "Alluxio" : "the other";
+console.log(`\n${line(["", "Rockpool", rivalName, "ratio", "lowest", "highest"])}`);
+for (const { name, rockpool, alluxio, ratio, roundRatios } of rows)
+  console.log(
+    line([name, rockpool, alluxio, ratio, Math.min(...roundRatios), Math.max(...roundRatios)]),
+  );
 if (beside === "alluxio") {
   mkdirSync("bench/results", { recursive: true });
   const facts = { name: "anchors", measuredAt: new Date().toISOString(), machine: machineFacts() };
