@@ -21,6 +21,18 @@ const RELEASED = "test/released";
 const PLACE = "/tmp/rel1";
 /** A mount whose store was not kept with the data. */
 const ELSEWHERE = /^\/m2(\/|$)/;
+const DAY_MS = 86_400_000;
+
+/**
+ * Sets the clock of the daemons that start from now on to the day after a listing. Its times to
+ * live end after ten days.
+ */
+function setClocksAfter(listing: readonly string[]): void {
+  const lastMs = Math.max(...listing.map((line) => Number(/\|mtime=(\d+)/.exec(line)?.[1])));
+  const script = `const { now } = Date; Date.now = () => now() + ${lastMs + DAY_MS - Date.now()};`;
+  process.env["NODE_OPTIONS"] = `--import=data:text/javascript,${encodeURIComponent(script)}`;
+}
+
 for (const build of readdirSync(RELEASED))
   describe(`a cluster of build ${build}`, () => {
     let cluster: LocalCluster;
@@ -38,6 +50,7 @@ for (const build of readdirSync(RELEASED))
       cluster = LocalCluster.at(join(PLACE, "data"));
       // This one reads its whole journal again.
       rmSync(join(PLACE, "data/master-2/metastore"), { recursive: true });
+      setClocksAfter(expected);
       await cluster.startAll();
       files = await FileSystem.connect({ masters: cluster.masters });
     });
