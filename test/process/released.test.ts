@@ -60,22 +60,30 @@ for (const build of readdirSync(RELEASED))
       rmSync(PLACE, { recursive: true, force: true });
     });
 
+    /**
+     * The under stores are copies with other inodes and times, so their files count as changed.
+     * They must not be asked, as they would be for blocks that no worker has reported yet.
+     */
+    async function listed(): Promise<string[]> {
+      await cluster.until("the workers have reported all blocks", async () => {
+        for await (const file of files.listStatus("/", { isRecursive: true })) {
+          if (file.isDirectory || file.lengthBytes === 0 || ELSEWHERE.test(file.path)) continue;
+          if (file.inAlluxioPercentage < 100) return false;
+        }
+        return true;
+      });
+      return listOf(files, ELSEWHERE);
+    }
+
     test("its namespace and files are as they were", async () => {
-      assert.deepEqual(await listOf(files, ELSEWHERE), expected);
+      assert.deepEqual(await listed(), expected);
     });
 
     test("a master that reads all entries again comes to the same", async () => {
       const heir = cluster.journalAddress(2);
-      const { length: workerCount } = await files.workers();
       if ((await cluster.leader()) !== 2)
         assert.equal((await cluster.cli("journal", "quorum", "elect", "-address", heir)).exit, 0);
       await cluster.until("master 2 leads", async () => (await cluster.leader()) === 2);
-      // The under stores are copies with other inodes and times, so that their files count as changed.
-      // They must not be asked, as they would be for blocks that no worker has reported yet.
-      await cluster.until(
-        "its workers have reported their blocks",
-        async () => (await files.workers()).length === workerCount,
-      );
-      assert.deepEqual(await listOf(files, ELSEWHERE), expected);
+      assert.deepEqual(await listed(), expected);
     });
   });
