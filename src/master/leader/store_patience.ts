@@ -136,12 +136,14 @@ export class StorePatience {
       type: store.type,
       status: (path) => this.#ask(place, store.status(path)),
       versionOf: (path) => this.#ask(place, versionOf(store, path)),
-      missingDisk: (path) => this.#ask(place, store.missingDisk?.(path) ?? Promise.resolve(null)),
+      missingDisk: async (path) =>
+        store.missingDisk === undefined ? null : this.#ask(place, store.missingDisk(path)),
       isLink: async (path) => store.isLink !== undefined && this.#ask(place, store.isLink(path)),
       isBeingWritten: async (path) =>
         store.isBeingWritten !== undefined && this.#ask(place, store.isBeingWritten(path)),
+      // It may be answered from memory, which does not show that the store is there.
       requireNoFileAbove: async (path) =>
-        store.requireNoFileAbove && this.#ask(place, store.requireNoFileAbove(path)),
+        store.requireNoFileAbove && this.#answerOf(place, store.requireNoFileAbove(path), null),
       listInPieces: (path, take) => {
         const taking: Taking = { isBusy: false, isOver: false };
         const takeInTime: TakePiece = async (children, before) => {
