@@ -13,10 +13,12 @@ import { nameTaken } from "./under_file_system.ts";
 const KNOWN_MS = 1000;
 const DIRECTORIES_MAX = 1000;
 
+type Look = { readonly askedMs: number; readonly isFree: Promise<boolean> };
+
 export class S3Parents {
   readonly #bucket: Pick<ObjectBucket, "head">;
   readonly #top: string;
-  readonly #freeUntilMs = new BoundedMap<string, number>(DIRECTORIES_MAX);
+  readonly #looks = new BoundedMap<string, Look>(DIRECTORIES_MAX);
 
   /** @param root key of the mount's root */
   constructor(bucket: Pick<ObjectBucket, "head">, root: string) {
@@ -35,16 +37,23 @@ export class S3Parents {
       throw nameTaken(`/${key}`, `is below a file in the under store, /${file}`);
   }
 
+  /** Only a free name is taken from an earlier call: an object may have been removed since. */
   async #isFile(key: string): Promise<boolean> {
-    const askedMs = performance.now();
-    if (askedMs < (this.#freeUntilMs.get(key) ?? 0)) return false;
+    const last = this.#looks.get(key);
+    const isRecent = last !== undefined && performance.now() - last.askedMs < KNOWN_MS;
+    if (isRecent && (await last.isFree)) return false;
+    const isFree = this.#isFree(key);
+    this.#looks.set(key, { askedMs: performance.now(), isFree: isFree.catch(() => false) });
+    return !(await isFree);
+  }
+
+  async #isFree(key: string): Promise<boolean> {
     try {
-      if ((await this.#bucket.head(key)) !== null) return true;
+      return (await this.#bucket.head(key)) === null;
     } catch (error) {
       // A policy may allow only the keys below it.
-      if (!isFinal(error)) throw error;
+      if (isFinal(error)) return true;
+      throw error;
     }
-    this.#freeUntilMs.set(key, askedMs + KNOWN_MS);
-    return false;
   }
 }
