@@ -18,6 +18,7 @@ import { TEMPORARY_PREFIX, type UfsCreateOptions } from "./under_file_system.ts"
 
 const NAME_BYTES_MAX = 255;
 const FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
+const SET_GROUP = 0o2000;
 const SET_GROUP_AND_STICKY = 0o3000;
 const OTHERS_READ = 0o004;
 /** For a file that not all may read, until it has its owner and group. */
@@ -84,7 +85,8 @@ export async function describeFolder(
   accounts: Accounts,
   check: StepCheck,
 ): Promise<void> {
-  const setMode = () => changeInside(root, path, (itself) => chmod(itself, mode), check);
+  const change = (itself: string, made: Stats) => chmod(itself, mode | (made.mode & SET_GROUP));
+  const setMode = () => changeInside(root, path, change, check);
   const setOwner = (uid: number, gid: number) =>
     changeInside(root, path, (itself) => chown(itself, uid, gid), check);
   await accounts.give(setOwner, owner, group);

@@ -3,6 +3,7 @@ import {
   chmodSync,
   existsSync,
   fstatSync,
+  mkdirSync,
   mkdtempSync,
   rmSync,
   statSync,
@@ -43,4 +44,14 @@ test("a folder keeps its sticky and set-group-id bits when its mode changes", as
   chmodSync(root, 0o3775);
   await new LocalUnderFileSystem(root).setMode(root, 0o777);
   assert.equal(statSync(root).mode & 0o7777, 0o3777);
+});
+
+test("a new folder keeps the set-group-id bit that it inherits", async (t) => {
+  const root = mkdtempSync(join(tmpdir(), "rockpool-calls-"));
+  t.after(() => rmSync(root, { recursive: true }));
+  chmodSync(root, 0o3775);
+  const [ours, theirs] = [join(root, "ours"), join(root, "theirs")];
+  await new LocalUnderFileSystem(root).createDirectory(ours, { owner: "", group: "", mode: 0o700 });
+  mkdirSync(theirs, 0o700);
+  assert.equal(statSync(ours).mode, statSync(theirs).mode);
 });
