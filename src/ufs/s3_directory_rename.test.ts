@@ -1,6 +1,8 @@
 /** Renames of directories of which the store refuses a part. */
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
+import { S3Bucket } from "./s3_client.ts";
+import { s3Error } from "./s3_errors.ts";
 import { FakeS3 } from "./s3_fixture.ts";
 import { S3UnderFileSystem } from "./s3_ufs.ts";
 
@@ -247,4 +249,27 @@ test("an undone rename leaves a file of others with the bytes of an original tha
     await assert.rejects(rename(), { status: "ALREADY_EXISTS" });
     assert.deepEqual(s3.texts, { ...before, ...others });
   }
+});
+
+test("a new leader that may not look at a half moved directory does not give its rename up", async (t) => {
+  const attempt = (isFirst: boolean) =>
+    new S3UnderFileSystem("/", s3.options).rename("/from", "/to", { kind: "directory", isFirst });
+  const revoke = () =>
+    t.mock.method(S3Bucket.prototype, "head", async () => {
+      throw s3Error("look", { name: "AccessDenied", $metadata: { httpStatusCode: 403 } }, []);
+    }).mock;
+  let revoked = revoke();
+  await assert.rejects(attempt(true), DENIED);
+  revoked.restore();
+  meet("to/d", "denied");
+  await assert.rejects(attempt(false), DENIED);
+  begin();
+  s3.kept.add("from/b/c");
+  await assert.rejects(attempt(true), { message: /is half moved/ });
+  revoked = revoke();
+  await assert.rejects(attempt(false), { status: "UNAVAILABLE", message: /may be half moved/ });
+  revoked.restore();
+  s3.kept.clear();
+  await attempt(false);
+  assert.deepEqual(s3.texts, MOVED);
 });

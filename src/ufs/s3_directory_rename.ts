@@ -63,6 +63,8 @@ export class S3DirectoryRename {
   #isMarked = false;
   /** False where a listing is not in the order of bytes: SeaweedFS gives `a/b` before `a-b`. */
   #isSorted = true;
+  /** Whether an attempt of another process may have removed originals. */
+  #mayBeHalfDone = false;
 
   /** @param from key of the directory, as `to` */
   constructor({ bucket, mover, remover, halfDone, confirm }: Parts, from: string, to: string) {
@@ -80,19 +82,28 @@ export class S3DirectoryRename {
   /**
    * Makes an attempt. While the directory is half moved, a refusal must not end the rename: a store
    * whose keys were revoked refuses every call.
+   * @param isRepeated whether a former leader may have begun it
    */
-  async attempt(work: () => Promise<void>): Promise<void> {
+  async attempt(work: () => Promise<void>, isRepeated: boolean): Promise<void> {
+    this.#mayBeHalfDone = isRepeated;
     try {
       await work();
     } catch (error) {
       if (isRefusal(error) && this.#halfDone.has(this.#note)) throw this.#halfMoved(error);
-      throw error;
+      if (!this.#mayBeHalfDone || !isRefusal(error) || error.status !== "PERMISSION_DENIED")
+        throw error;
+      throw new RockpoolError(
+        "UNAVAILABLE",
+        `/${this.#from} may be half moved to /${this.#to}, so keep both: ${error.message}`,
+        error.remedy,
+      );
     }
   }
 
   /** Whether an earlier attempt was cut off. Must be called before `run`. */
   async isBegun(): Promise<boolean> {
     this.#isBegun = (await this.#bucket.head(this.#note)) !== null;
+    this.#mayBeHalfDone &&= this.#isBegun;
     const note = this.#isBegun ? ((await this.#bucket.readSmall(this.#note)) ?? "") : "";
     this.#isMarked = tellsOfRemoval(note);
     this.#firstNote = this.#isMarked ? note.slice(0, -REMOVING.length) : note;
@@ -130,6 +141,7 @@ export class S3DirectoryRename {
     // Nothing is removed before all is copied.
     const mayHaveMoved = isCopied || this.#isBegun;
     if (mayHaveMoved && (await this.#hasMoved())) throw this.#halfMoved(refusal);
+    this.#mayBeHalfDone = false;
     await this.#unmark();
     try {
       await this.#removeCopies();

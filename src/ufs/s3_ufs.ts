@@ -313,7 +313,8 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const [bucket, mover, remover] = [this.#bucket, this.#mover, this.#remover];
     const parts = { bucket, mover, remover, halfDone: this.#halfDone, confirm };
     const directory = new S3DirectoryRename(parts, source, target);
-    await directory.attempt(() => this.#rename(source, target, options, directory));
+    const isRepeated = options.kind === "directory" && options.isFirst === false;
+    await directory.attempt(() => this.#rename(source, target, options, directory), isRepeated);
   }
 
   async #rename(
