@@ -17,6 +17,7 @@ import { type DirectoryInode, type FileInode, versionsInStore } from "../model/i
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import { isVersionOf } from "./known_version.ts";
 import { isStoreFailure } from "./leader_error.ts";
+import { sparingRenamed } from "./leaving_files.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { StorePatience } from "./store_patience.ts";
 import { isVersionAt } from "./stored_version.ts";
@@ -134,9 +135,13 @@ export class UnseenFiles {
 
   /**
    * @throws RockpoolError FAILED_PRECONDITION when the store has files below a directory that the
-   * namespace does not know
+   * namespace does not know, or did not show there when it was asked
    */
-  async checkNone(path: Path): Promise<void> {
+  checkNone(path: Path): Promise<void> {
+    return sparingRenamed(this.#state.view, this.#intents, path, () => this.#compare(path));
+  }
+
+  async #compare(path: Path): Promise<void> {
     const { view } = this.#state;
     for (let attempt = 1; ; attempt++) {
       const directory = targetOf(view.walk(path));
