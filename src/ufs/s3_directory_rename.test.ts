@@ -270,6 +270,9 @@ test("a new leader that may not look at a half moved directory does not give its
   await assert.rejects(attempt(false), { status: "UNAVAILABLE", message: /may be half moved/ });
   revoked.restore();
   s3.kept.clear();
+  s3.put("to", "theirs");
+  await assert.rejects(attempt(false), { status: "UNAVAILABLE", message: /half moved/ });
+  s3.objects.delete("to");
   await attempt(false);
   assert.deepEqual(s3.texts, MOVED);
 });

@@ -82,7 +82,7 @@ export class S3DirectoryRename {
   /**
    * Makes an attempt. While the directory is half moved, a refusal must not end the rename: a store
    * whose keys were revoked refuses every call.
-   * @param isRepeated whether a former leader may have begun it
+   * @param isRepeated whether it may have been begun, also by a former leader
    */
   async attempt(work: () => Promise<void>, isRepeated: boolean): Promise<void> {
     this.#mayBeHalfDone = isRepeated;
@@ -90,8 +90,8 @@ export class S3DirectoryRename {
       await work();
     } catch (error) {
       if (isRefusal(error) && this.#halfDone.has(this.#note)) throw this.#halfMoved(error);
-      if (!this.#mayBeHalfDone || !isRefusal(error) || error.status !== "PERMISSION_DENIED")
-        throw error;
+      if (!this.#mayBeHalfDone || !isRefusal(error)) throw error;
+      if (!this.#isMarked && error.status !== "PERMISSION_DENIED") throw error;
       throw new RockpoolError(
         "UNAVAILABLE",
         `/${this.#from} may be half moved to /${this.#to}, so keep both: ${error.message}`,

@@ -41,7 +41,8 @@ export async function sparingRenamed(
   try {
     await compare();
   } catch (error) {
-    const [first] = leaving;
+    const pending = new Set(intents.pendingActions());
+    const first = leaving.find((move) => pending.has(move) || isShownWithin(move));
     const isAway = isStoreFailure(error) && error.status === "UNAVAILABLE";
     throw first !== undefined && isAway ? notMovedOut(directory, first) : error;
   }
