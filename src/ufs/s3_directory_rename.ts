@@ -63,7 +63,7 @@ export class S3DirectoryRename {
   #isMarked = false;
   /** False where a listing is not in the order of bytes: SeaweedFS gives `a/b` before `a-b`. */
   #isSorted = true;
-  /** Whether an attempt of another process may have removed originals. */
+  /** Whether an earlier attempt may have removed originals. */
   #mayBeHalfDone = false;
 
   /** @param from key of the directory, as `to` */
