@@ -195,6 +195,22 @@ test("a connection without streams is drained after a while", async () => {
   await until(() => listener.connectionCount === 0);
 });
 
+test("a connection whose presence was asked for outlasts an idle one", async () => {
+  const [listener, port] = await echo({
+    patience: { ...PATIENCE, idleMs: 500 },
+    onRequest(stream, _fields, origin) {
+      origin.presence();
+      const end = () => stream.sendFields(RESPONSE, true);
+      return { fields: () => {}, data: () => {}, end, sent: () => {}, cut: () => {} };
+    },
+  });
+  const kept = open(port);
+  await once(kept.request({ ":path": "/" }).resume(), "close");
+  await once(open(port), "goaway");
+  await until(() => listener.connectionCount <= 1);
+  assert.equal(kept.closed, false);
+});
+
 test("drain() lets a stream finish, and closes its connection then", async () => {
   const [listener, port] = await echo();
   const session = open(port);

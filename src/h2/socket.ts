@@ -9,6 +9,7 @@
  * @module
  */
 import { Socket } from "node:net";
+import { performance } from "node:perf_hooks";
 import { TLSSocket } from "node:tls";
 import { type Standing, standingOf } from "../tls/door.ts";
 import { type ConnectionHandler, type ConnectionOptions, Http2Connection } from "./connection.ts";
@@ -48,12 +49,12 @@ export type Patience = {
   readonly frameMs: number;
   /** Silence before a PING is sent, and then until the peer counts as gone. */
   readonly keepalive: { readonly timeMs: number; readonly timeoutMs: number } | null;
-  /** Without an open stream; the connection is drained then. */
+  /** Without an open stream; the connection is drained then, unless it has a `presence`. */
   readonly idleMs: number;
 };
 
 /** The connection of a request, as its handler knows it. */
-export type Origin = Pick<Http2Socket, "peer" | "standing" | "roundTrips">;
+export type Origin = Pick<Http2Socket, "peer" | "standing" | "roundTrips" | "presence">;
 
 export type SocketOptions = {
   readonly connection: ConnectionOptions;
@@ -136,6 +137,8 @@ export class Http2Socket implements ConnectionHandler {
   #busyMs: number;
   #progress = -1;
   #progressMs: number;
+  readonly #presence: { leftMs: number | null } = { leftMs: null };
+  #isKept = false;
 
   constructor(accepted: Socket, options: SocketOptions, nowMs: number) {
     this.#options = options;
@@ -158,6 +161,7 @@ export class Http2Socket implements ConnectionHandler {
     });
     this.#socket.on("close", () => {
       this.#isEnding = true;
+      this.#presence.leftMs = performance.now();
       this.connection.close();
       this.#written();
       this.pingAnswered();
@@ -169,6 +173,12 @@ export class Http2Socket implements ConnectionHandler {
 
   request(stream: Http2Stream, fields: readonly Field[]): StreamHandler | null {
     return this.#options.onRequest(stream, fields, this);
+  }
+
+  /** Tells when the connection has ended, which from now on it does not for being idle. */
+  presence(): { readonly leftMs: number | null } {
+    this.#isKept = true;
+    return this.#presence;
   }
 
   goingAway(): void {
@@ -279,7 +289,7 @@ export class Http2Socket implements ConnectionHandler {
       this.#isPinged = false;
       this.#heardMs = nowMs;
     }
-    if (connection.streamCount > 0) this.#busyMs = nowMs;
+    if (connection.streamCount > 0 || this.#isKept) this.#busyMs = nowMs;
     if (!connection.isIncomplete || connection.progress !== this.#progress) {
       this.#progress = connection.progress;
       this.#progressMs = nowMs;

@@ -14,7 +14,7 @@ import { visible } from "../common/visible.ts";
 import { PLAIN_REFUSAL, type ServerTls, type Standing } from "../tls/door.ts";
 import type { MessageMemory } from "./message_assembler.ts";
 import { cancelledBy } from "./message_stream.ts";
-import type { CallContext, Caller } from "./service.ts";
+import type { CallContext, Caller, Presence } from "./service.ts";
 
 /** Finds the caller of a call. */
 export interface Authenticator {
@@ -56,6 +56,8 @@ export interface TransportCall {
   /** The `channel-id` in the call's metadata. */
   readonly channelId: string | undefined;
   readonly standing: Standing;
+  /** That of the connection, which is then kept open while its client is there. */
+  presence(): Presence;
   /** Calls `tell` when the client cancels, at any time, even after the end. */
   onCancelled(tell: () => void): void;
   /** Whether the call's stream is still open after a round trip to the client. */
@@ -91,6 +93,10 @@ class ServerContext implements CallContext {
 
   get peer(): string {
     return this.#call.getPeer();
+  }
+
+  get presence(): Presence {
+    return this.caller?.presence ?? this.#call.presence();
   }
 
   get isMember(): boolean {

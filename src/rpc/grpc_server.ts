@@ -6,7 +6,7 @@
  * @module
  */
 import type { Http2Server, Http2Session, ServerHttp2Stream, Settings } from "node:http2";
-import type { Duplex } from "node:stream";
+import { performance } from "node:perf_hooks";
 import * as grpc from "@grpc/grpc-js";
 import { RockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
@@ -25,6 +25,7 @@ import { asBuffer, cancelledBy, isAbort, MessagePull, MessagePush } from "./mess
 import type {
   BidiHandler,
   Method,
+  Presence,
   RpcServer,
   ServerStreamHandler,
   ServiceTable,
@@ -56,12 +57,27 @@ async function isAwaited(call: RawCall): Promise<boolean> {
   return !session.destroyed && !isReset(call);
 }
 
+const presences = new WeakMap<Http2Session, Presence>();
+
+function presenceOf(session: Http2Session): Presence {
+  const known = presences.get(session);
+  if (known !== undefined) return known;
+  const presence = { leftMs: session.destroyed ? performance.now() : null };
+  presences.set(session, presence);
+  session.once("close", () => {
+    presence.leftMs = performance.now();
+  });
+  return presence;
+}
+
 function transportCall(call: RawCall): TransportCall {
   const [channelId] = call.metadata.get("channel-id");
+  const session = sessionOf(call);
   return {
     getPeer: () => call.getPeer(),
     channelId: typeof channelId === "string" ? channelId : undefined,
-    standing: standingOf(socketOf(call)),
+    standing: standingOf(session.socket),
+    presence: () => presenceOf(session),
     onCancelled: (tell) => call.on("cancelled", tell),
     isAwaited: () => isAwaited(call),
   };
@@ -254,11 +270,10 @@ function streamOf(call: RawCall): ServerHttp2Stream {
   return inner.stream;
 }
 
-/** The connection of a call. Node gives a stand-in that reads the properties of the socket. */
-function socketOf(call: RawCall): Duplex {
+function sessionOf(call: RawCall): Http2Session {
   const { session } = streamOf(call);
   invariant(session !== undefined, "a call that begins has a session");
-  return session.socket;
+  return session;
 }
 
 /**

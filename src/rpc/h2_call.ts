@@ -21,6 +21,7 @@ import {
   MessagePush,
   type MessageSink,
 } from "./message_stream.ts";
+import type { Presence } from "./service.ts";
 
 const HEADERS = [
   { name: ":status", value: "200" },
@@ -110,6 +111,10 @@ export class H2Call implements StreamHandler, TransportCall, MessageSink {
 
   getPeer(): string {
     return this.#origin.peer;
+  }
+
+  presence(): Presence {
+    return this.#origin.presence();
   }
 
   async isAwaited(): Promise<boolean> {

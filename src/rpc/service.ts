@@ -52,7 +52,7 @@ export type Caller = {
 
 /** Tells whether a client is still connected. There is one object per connection. */
 export type Presence = {
-  /** Monotonic time at which the connection's last login ended; null before that. */
+  /** Monotonic time at which the connection or its last login ended; null before that. */
   readonly leftMs: number | null;
 };
 
@@ -61,6 +61,8 @@ export type CallContext = {
   readonly caller: Caller | null;
   /** "host:port" of the peer, for logs and audit. */
   readonly peer: string;
+  /** That of the caller's login, or else of the connection; left out for calls without one. */
+  readonly presence?: Presence;
   /** Whether the peer has shown a certificate of the cluster. */
   readonly isMember: boolean;
   /** Fires when the client cancels or disconnects, but never after the handler has finished. */

@@ -30,6 +30,7 @@ import type { Command, CommandOf } from "../model/command.ts";
 import { blockIdsOf, writtenLengthOf } from "../model/file_blocks.ts";
 import { type FileInode, versionsInStore } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
+import { ContestedPaths } from "./contested_paths.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import { NO_FILE } from "./written_files.ts";
@@ -87,6 +88,7 @@ export class Writers {
   readonly #movedByWriter = new BoundedMap<InodeId, Moved>(FILES_MAX);
   /** How the first client that wrote an incomplete file through this master has named it. */
   readonly #namedBy = new BoundedMap<InodeId, "id" | "path">(FILES_MAX);
+  readonly #contested = new ContestedPaths(FILES_MAX);
   #leadsSinceMs: number;
   #lookedMs: number;
 
@@ -101,6 +103,7 @@ export class Writers {
       this.#signs.clear();
       this.#created = new WeakMap();
       this.#unfinished.clear();
+      this.#contested.clear();
       this.#movedBefore.clear();
       this.#movedByWriter.clear();
       this.#leadsSinceMs = world.clock.monotonicMs();
@@ -174,6 +177,13 @@ export class Writers {
     created.delete(path);
     created.set(path, id);
     this.#unfinished.set(id, true);
+    this.#contested.noteCreated(path, id, client);
+  }
+
+  /** Called before a change that may take an open file from its path. */
+  noteDisplacing(path: Path): void {
+    const id = this.idAt(path);
+    if (id !== null && this.#namedBy.get(id) !== "id") this.#contested.noteOpen(path, id);
   }
 
   noteNamedById(id: InodeId): void {
@@ -188,7 +198,10 @@ export class Writers {
     const id = fileIdOfBlock(blockId);
     if (writtenFileId !== undefined) this.noteNamedById(id);
     else if (this.#namedBy.get(id) === "id") throw notTheWrittenFile(path);
-    else this.#namedBy.set(id, "path");
+    else {
+      this.#namedBy.set(id, "path");
+      this.#contested.noteOpen(path, id);
+    }
   }
 
   /** @throws RockpoolError ABORTED when another client has got a block of the caller's file */
@@ -200,6 +213,7 @@ export class Writers {
     if (client !== undefined) this.#created.get(client)?.delete(path);
     if (id === null) return;
     this.#unfinished.delete(id);
+    this.#contested.noteCompleted(path, id);
     this.#cachedFirst.delete(id);
     this.#namedBy.delete(id);
     this.#movedBefore.delete(id);
@@ -262,7 +276,10 @@ export class Writers {
     if (id !== undefined && this.#unfinished.get(id) === true)
       return { ...call, writtenFileId: id };
     const there = this.idAt(path);
-    const isOfOthers = there !== null && this.#namedBy.get(there) === "id";
+    if (there === null) return call;
+    const isOfOthers =
+      this.#namedBy.get(there) === "id" ||
+      (call.client !== undefined && !this.#contested.admits(path, there, call.client));
     return isOfOthers ? { ...call, writtenFileId: NO_FILE } : call;
   }
 
@@ -391,7 +408,7 @@ export function lacksBytes(
 export function noticeWriters(
   master: Pick<
     FileSystemMaster,
-    "createFile" | "newBlockId" | "completeFile" | "getStatus" | "rename"
+    "createFile" | "newBlockId" | "completeFile" | "getStatus" | "rename" | "remove"
   >,
   writers: Writers,
 ): void {
@@ -400,7 +417,13 @@ export function noticeWriters(
   const completeFile = master.completeFile.bind(master);
   const getStatus = master.getStatus.bind(master);
   const rename = master.rename.bind(master);
+  const remove = master.remove.bind(master);
+  master.remove = (call, path, options) => {
+    if (call.writtenFileId === undefined) writers.noteDisplacing(path);
+    return remove(call, path, options);
+  };
   master.rename = async (call, from, to, options) => {
+    writers.noteDisplacing(from);
     await rename(call, from, to, options);
     writers.noteRenamed(call, from, to, options.persists === true);
   };
@@ -422,6 +445,7 @@ export function noticeWriters(
         return createFile(call, path, options); // it was removed, moved or replaced
       }
     };
+    writers.noteDisplacing(path);
     const created = await writers.create(call, path, make, options.tellsOfWriting);
     if (options.isAsyncPersist === true) writers.noteCachedFirst(created.id);
     if (options.tellsOfWriting === true) writers.noteNamedById(created.id);

@@ -125,7 +125,7 @@ export async function callOf(
   if (context.caller === null) throw new RockpoolError("UNAUTHENTICATED", "The call needs a login");
   const { syncIntervalMs, writtenFileId, seen, ageMs } = common;
   const times = operationTimes(context);
-  const { presence } = context.caller;
+  const { presence } = context;
   const principal = await ports.principalOf(context.caller);
   // Assignments take a fraction of the time of spread objects.
   const call: { -readonly [name in keyof Call]: Call[name] } = {

@@ -1,0 +1,54 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fileIdOfBlock } from "../../common/ids.ts";
+import type { Call, FileSystemMaster } from "../model/api.ts";
+import { at, CREATE_FILE } from "../namespace/master_fixture.ts";
+import { COMPLETE, createMaster, REMOVE, rejects, root } from "./ufs_fixture.ts";
+
+const PATH = at("/d/f");
+const OVERWRITE = { ...CREATE_FILE, isOverwrite: true };
+const connection = () => ({ ...root, client: { leftMs: null as number | null } });
+
+async function assertWrites(fileSystem: FileSystemMaster, call: Call, id: bigint): Promise<void> {
+  assert.equal(fileIdOfBlock(await fileSystem.newBlockId(call, PATH)), id);
+}
+
+const DISPLACING: Record<string, (fileSystem: FileSystemMaster) => Promise<void>> = {
+  overwritten: async () => {},
+  removed: (fileSystem) => fileSystem.remove(root, PATH, REMOVE),
+  moved: (fileSystem) => fileSystem.rename(root, PATH, at("/g"), { isOverwrite: false }),
+};
+
+for (const [how, displace] of Object.entries(DISPLACING))
+  for (const news of ["connection", "leader"])
+    test(`a writer with a new ${news} whose file was ${how} is kept from the next one`, async () => {
+      const first = createMaster();
+      await first.fileSystem.createFile(connection(), PATH, CREATE_FILE);
+      const { fileSystem } = news === "leader" ? first.takeOver() : first;
+      await displace(fileSystem);
+      const second = connection();
+      const { id } = await fileSystem.createFile(second, PATH, OVERWRITE);
+      await rejects(fileSystem.newBlockId(connection(), PATH), "NOT_FOUND");
+      await rejects(fileSystem.completeFile(connection(), PATH, COMPLETE), "NOT_FOUND");
+      await assertWrites(fileSystem, second, id);
+    });
+
+test("a writer with several connections fails once at most", async () => {
+  const { fileSystem } = createMaster();
+  const create = () => fileSystem.createFile(connection(), PATH, OVERWRITE);
+  await create();
+  await fileSystem.completeFile(connection(), PATH, COMPLETE);
+  await assertWrites(fileSystem, connection(), (await create()).id);
+  await create();
+  await rejects(fileSystem.newBlockId(connection(), PATH), "NOT_FOUND");
+  await assertWrites(fileSystem, connection(), (await create()).id);
+});
+
+test("the writer of a contested path goes on after its connection has ended", async () => {
+  const { fileSystem } = createMaster();
+  await fileSystem.createFile(connection(), PATH, CREATE_FILE);
+  const second = connection();
+  const { id } = await fileSystem.createFile(second, PATH, OVERWRITE);
+  second.client.leftMs = 0;
+  await assertWrites(fileSystem, connection(), id);
+});
