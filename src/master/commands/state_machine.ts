@@ -8,6 +8,7 @@
  * other part of the rows in memory, so installing an image only needs to empty the caches.
  * @module
  */
+
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { DecodeError } from "../../common/bytes.ts";
 import { RockpoolError } from "../../common/errors.ts";
@@ -18,7 +19,7 @@ import type { CommittedEntry, StateMachine } from "../../journal/api/journal_sys
 import type { KeyValueReader, KeyValueStore, KeyValueTransaction } from "../../kv/kv.ts";
 import type { StatePosition } from "../../raft/messages.ts";
 import { type Command, decodeEntry } from "../model/command.ts";
-import { type Inode, positionRow, STORE_SCHEMA_VERSION } from "../model/inode.ts";
+import { type Inode, positionRow, type RefusedMove, STORE_SCHEMA_VERSION } from "../model/inode.ts";
 import { NamespaceEditor } from "../model/inode_editor.ts";
 import { NamespaceView } from "../model/inode_tree.ts";
 import { asksForCopies } from "../model/replication_index.ts";
@@ -81,6 +82,8 @@ export type MasterState = {
    * or not; one listener.
    */
   onDistrusted(listener: (directoryId: InodeId) => void): void;
+  /** Called after each commit for each rename that an under store has refused; one listener. */
+  onRefusedMove(listener: (move: RefusedMove) => void): void;
 };
 
 /** Evicts the oldest entry first; simple, since a miss costs only a decode. */
@@ -150,6 +153,7 @@ export function createMasterState({
   let tellCommands: ((commands: readonly Command[]) => void) | null = null;
   let tellCopiesWanted: ((fileIds: readonly InodeId[]) => void) | null = null;
   let tellDistrusted: (directoryId: InodeId) => void = () => {};
+  let tellRefusedMove: (move: RefusedMove) => void = () => {};
   let position = positionOf(store);
   let indexes = indexProgress(store, position.index);
   let usage = usageProgress(store, position.index);
@@ -203,6 +207,7 @@ export function createMasterState({
     if (outcome.removedBlocks.length > 0) onBlocksRemoved(outcome.removedBlocks);
     if (outcome.newIntents.length > 0) tellIntents(outcome.newIntents);
     for (const id of outcome.distrusted) tellDistrusted(id);
+    for (const move of outcome.refusedMoves) tellRefusedMove(move);
     if (done.length > 0) tellCommands?.(done);
     const wanting = tellCopiesWanted === null ? [] : filesWanting(outcome.inodes);
     if (wanting.length > 0) tellCopiesWanted?.(wanting);
@@ -261,6 +266,9 @@ export function createMasterState({
     },
     onCopiesWanted(listener) {
       tellCopiesWanted = listener;
+    },
+    onRefusedMove(listener) {
+      tellRefusedMove = listener;
     },
     onDistrusted(listener) {
       tellDistrusted = listener;

@@ -14,6 +14,7 @@ import {
   type FileInode,
   type Inode,
   type IntentAction,
+  type IntentRow,
   isMove,
   isSetAside,
   type MoveAction,
@@ -32,12 +33,16 @@ const COVERING_MAX = 10_000;
 
 type DirectoryMove = { readonly id: number; readonly from: string; readonly to: string };
 
+export function directoryMove({ id, action }: { id: number; action: MoveAction }): DirectoryMove {
+  return { id, from: `${action.fromUfsPath}/`, to: `${action.toUfsPath}/` };
+}
+
 /** The renames of directories that the under stores have yet to make, in order. */
 export function directoryMoves(view: NamespaceView): readonly DirectoryMove[] {
   return view.intents(0, Infinity).flatMap(({ id, row: { action, refusal } }) => {
     if (refusal !== null || !isMove(action)) return [];
     if (view.inode(action.inodeId)?.kind !== "directory") return [];
-    return [{ id, from: `${action.fromUfsPath}/`, to: `${action.toUfsPath}/` }];
+    return [directoryMove({ id, action })];
   });
 }
 
@@ -121,6 +126,7 @@ export function undoRefusedChange(
     case "renameNew":
     case "renameOver":
     case "renameOverVersions": {
+      editor.noteRefusedMove({ action, timeMs: context.timeMs });
       const isTakenBack = moveBack(context, action);
       // The store still has there what was removed or moved on since.
       if (!isTakenBack && editor.view.rules() >= 4) showAgain(context, action.fromUfsPath);
@@ -290,8 +296,9 @@ function handOver(
 export function isStillWanted(
   view: NamespaceView,
   mounts: MountTable,
-  action: IntentAction,
+  { action, isTakenBack }: IntentRow,
 ): boolean {
+  if (isTakenBack === true) return false;
   // The inodes that listed what to remove are already deleted.
   if (action.kind === "removeKnown") return false;
   const at = isMove(action) ? action.toUfsPath : action.ufsPath;
@@ -320,7 +327,7 @@ export function settleRefusals(
     const row = view.intent(id);
     if (row === null || row.refusal === null) continue;
     const { action } = row;
-    if (isRetried && !isStillWanted(view, editor.mounts(), action)) continue;
+    if (isRetried && !isStillWanted(view, editor.mounts(), row)) continue;
     editor.removeIntent(id);
     keepRefusal(editor.transaction, id, { timeMs, refusal: row.refusal });
     editor.setState({ refusedIntentCount: Math.max(0, editor.state.refusedIntentCount - 1) });

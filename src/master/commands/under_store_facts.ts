@@ -43,6 +43,8 @@ import {
 
 /** Maximum number of refused intents that are kept; later ones are only logged as events. */
 const REFUSED_MAX = 10_000;
+/** Refused attempts add no more versions to a file than this: they may go on for ever. */
+const COPIES_MAX = 16;
 
 export function initializeNamespace(
   { editor, timeMs }: ChangeContext,
@@ -342,12 +344,10 @@ export function intentsDone(
     if (row.action.kind === "commitFile") fileSettled(context, row.action, outcome);
     else if (outcome.refusal !== null) {
       undoRefusedChange(context, outcome.id, row.action, moves);
-      if (
-        isMove(found.action) &&
-        view.rules() >= 5 &&
-        !isStillWanted(view, editor.mounts(), row.action)
-      )
-        redirectLater(editor, outcome.id, found.action);
+      if (isMove(found.action) && !isStillWanted(view, editor.mounts(), row)) {
+        if (view.rules() >= 5) redirectLater(editor, outcome.id, found.action);
+        row.isTakenBack = view.rules() >= 10;
+      }
     } else if (isMove(row.action)) {
       fileMoved(editor, row.action.inodeId, outcome);
       const replaced = setAsideBy(view, row.action);
@@ -413,5 +413,13 @@ function fileSettled(
   const next = isCleared ? newTemporary(context, fileId) : null;
   if (task !== null)
     editor.putPersist(fileId, { tempUfsPath: next ?? task.tempUfsPath, state: "waiting" });
-  editor.put({ ...file, isInUfs: false, ufsFingerprint: "" });
+  const replaces = editor.view.rules() >= 10 ? withCopy(file, ufsFingerprint) : file.replaces;
+  editor.put({ ...file, isInUfs: false, ufsFingerprint: "", replaces });
+}
+
+/** What a file replaces, with the copy that a refused attempt may have left at its name. */
+function withCopy({ replaces, lengthBytes }: FileInode, ufsFingerprint: string) {
+  const isKnown = replaces.some((version) => version.ufsFingerprint === ufsFingerprint);
+  if (ufsFingerprint === "" || isKnown || replaces.length >= COPIES_MAX) return replaces;
+  return [...replaces, { ufsFingerprint, lengthBytes }];
 }

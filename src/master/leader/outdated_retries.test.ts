@@ -1,6 +1,6 @@
 /** Refused changes that an administrator retries after their users have gone on. */
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, utimesSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import { at, CREATE_FILE } from "../namespace/master_fixture.ts";
@@ -84,3 +84,16 @@ for (const kind of ["file", "directory"])
     await assertNotRetried(master);
     assert.deepEqual(master.state.view.walk(at("/out")).missing, []);
   });
+
+test("a rename that was taken back and repeated leaves a later file at its old name", async () => {
+  const master = createMaster();
+  const rename = () => master.fileSystem.rename(root, at("/in"), at("/out"), TO_FREE);
+  master.put("in", "first");
+  await refuse(master, rename);
+  await rename();
+  rmSync(`${master.root}/out`);
+  master.put("in", "of others");
+  assert.equal(master.storeChanges.list()[0]?.isTakenBack, true);
+  await assertNotRetried(master);
+  assert.ok(existsSync(`${master.root}/in`));
+});

@@ -1,9 +1,9 @@
 /** Files that get their names in the under store after a worker has written them. */
 import assert from "node:assert/strict";
-import { linkSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, linkSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RockpoolError } from "../../common/errors.ts";
+import { RockpoolError, type StatusName } from "../../common/errors.ts";
 import { at, until } from "../namespace/master_fixture.ts";
 import {
   createMaster,
@@ -138,3 +138,28 @@ test("a file that has its name when the disk is full stays there", async () => {
   assert.equal(stateOf(), "PERSISTED");
   assert.deepEqual(readdirSync(path), ["a"]);
 });
+
+for (const end of ["refused", "dropped"])
+  for (const owner of ["its own copy", "no file of others"])
+    test(`a file whose persisting is ${end} after it got its name replaces ${owner}`, async () => {
+      const master = createMaster();
+      const { ufs, storeChanges } = master;
+      const stored = join(master.root, "a");
+      await writeAsync(master, "/a", [4]);
+      let status: StatusName = "UNAVAILABLE";
+      ufs.before = () => {
+        if (existsSync(stored)) throw new RockpoolError(status, "Not now");
+      };
+      const failed = assert.rejects(persistNext(master, "ours"));
+      await until(() => storeChanges.list().length > 0);
+      if (end === "refused") status = "PERMISSION_DENIED";
+      const ids = storeChanges.list().map(({ id }) => id);
+      await storeChanges.settle(ids, end === "refused");
+      await failed;
+      ufs.before = () => {};
+      const isOwn = owner === "its own copy";
+      if (!isOwn) master.put("a", "theirs");
+      const again = persistNext(master, "anew");
+      await (isOwn ? again : rejects(again, "ALREADY_EXISTS"));
+      assert.equal(readFileSync(stored, "utf8"), isOwn ? "anew" : "theirs");
+    });

@@ -84,7 +84,7 @@ function createdBy(command: Command): Path | null {
  * Work before a command is checked. May return another command of the same kind to propose. That of
  * a creation may be repeated.
  */
-export type Prepare = () => Promise<Command> | Promise<void> | void;
+export type Prepare = () => Promise<Command | undefined> | Promise<void> | void;
 
 export class Proposer {
   readonly #journal: JournalSystem<ApplyResult>;

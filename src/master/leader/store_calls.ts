@@ -21,7 +21,7 @@ import {
 } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 import type { StoreVersion } from "../model/store_version.ts";
-import { keepTrying } from "./intent_answers.ts";
+import { GIVEN_UP, keepTrying } from "./intent_answers.ts";
 import { isOneOf, isVersionOf } from "./known_version.ts";
 import { type Attempt, removeFrom } from "./store_removals.ts";
 import { isVersionAt } from "./stored_version.ts";
@@ -95,6 +95,25 @@ export class StoreCalls {
         return "";
       default:
         return unreachable(action);
+    }
+  }
+
+  /**
+   * The fingerprint of a file that may have got its name before the store refused a later step, or
+   * its persisting was dropped; "" for none.
+   * @param mayBeDone whether there was an attempt before the refused one
+   */
+  async leftBy(action: IntentAction, refusal: RockpoolError, mayBeDone: boolean): Promise<string> {
+    if (action.kind !== "commitFile" || refusal.status === "ALREADY_EXISTS") return "";
+    const file = this.#view.inode(action.fileId);
+    if (file?.kind !== "file") return "";
+    if (refusal === GIVEN_UP) return file.ufsFingerprint;
+    try {
+      // Only buckets name a file in several steps.
+      if (!mayBeDone && !OF_OBJECTS.test(this.#ufs(action.ufsPath).type)) return "";
+      return (await this.#hasVersion(file, action.ufsPath)) ? file.ufsFingerprint : "";
+    } catch {
+      return file.ufsFingerprint; // the store does not tell
     }
   }
 

@@ -67,8 +67,7 @@ export class StoreChanges {
       const rows = view.intents(after, LISTED_MAX);
       for (const { id, row } of rows) {
         if (row.refusal === null || found.length === LISTED_MAX) continue;
-        const isTakenBack =
-          !isStillWanted(view, view.mounts(), row.action) || this.#isOutdated(row);
+        const isTakenBack = !isStillWanted(view, view.mounts(), row) || this.#isOutdated(row);
         const what = describe(row.action);
         found.push({ id, what, reason: row.refusal, isRefused: true, isTakenBack });
       }
@@ -131,7 +130,10 @@ export class StoreChanges {
     return path !== null && view.walk(path).inodes.some(({ modifiedMs }) => modifiedMs > madeMs);
   }
 
-  /** Whether its user has repeated a rename since, and others have taken the old name. */
+  /**
+   * Whether its user has repeated a rename since, and others have taken the old name. Refusals from
+   * before rules 10 do not tell that they were taken back.
+   */
   async #isRepeated({ inodeId, fromUfsPath, toUfsPath }: MoveAction): Promise<boolean> {
     const store = this.#ufs(toUfsPath);
     const [from, to] = [pathWithinStore(fromUfsPath), pathWithinStore(toUfsPath)];
@@ -146,9 +148,10 @@ export class StoreChanges {
   }
 
   /** Whether a rename, or a removal of a whole directory, would take what came after it. */
-  async #takesNewer({ action, madeMs }: IntentRow): Promise<boolean> {
+  async #takesNewer(row: IntentRow): Promise<boolean> {
+    const { action, madeMs } = row;
     const { view } = this.#state;
-    if (!isStillWanted(view, view.mounts(), action)) return false;
+    if (!isStillWanted(view, view.mounts(), row)) return false;
     const hasNewer = async (ufsPath: string, arrivedMs: number | null) =>
       (await findNewer(this.#ufs(ufsPath), pathWithinStore(ufsPath), madeMs, arrivedMs)) !== null;
     if (!isMove(action))

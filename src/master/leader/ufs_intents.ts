@@ -30,6 +30,7 @@ import { LEADS_NO_MORE } from "./leader_error.ts";
 import { LeadershipSignal } from "./leadership_signal.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { storeIfUsable } from "./mounted_stores.ts";
+import type { Pending, PendingMove, Waiter, WaitingIntent } from "./pending_intent.ts";
 import { noteAt, type PlaceChanges } from "./place_changes.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import { StoreCalls } from "./store_calls.ts";
@@ -54,45 +55,6 @@ const SILENCES_MAX = 4;
 const OUTCOMES_MAX = 1000;
 /** Rows read at once when this master becomes leader. */
 const ROWS_PAGE = 1000;
-
-type Waiter = {
-  readonly when: AnsweredWhen;
-  readonly done: () => void;
-  readonly failed: (error: Error) => void;
-};
-
-type Pending = {
-  readonly id: number;
-  action: IntentAction;
-  /** When it was journaled. */
-  readonly madeMs: number;
-  /** When this master learned of it, by its monotonic clock. */
-  readonly takenMs: number;
-  ufsPaths: readonly string[];
-  /** The mount of the store; null when it was unmounted. */
-  readonly mountId: number | null;
-  readonly waiters: Set<Waiter>;
-  isRunning: boolean;
-  /** The result, which is not committed yet. */
-  outcome: { readonly fingerprint: string; readonly refusal: RockpoolError | null } | null;
-  attempts: number;
-  /** Error of the last attempt. */
-  failure: string | null;
-  /** Timer for the next attempt, while it waits for that. */
-  retry: Timer | null;
-  isGivenUp: boolean;
-  /** Whether the file of a rename can be seen under its new name. */
-  isVisible: boolean;
-  /** Whether this master or an earlier leader may have made the change already. */
-  mayBeDone: boolean;
-};
-
-/** A change that its under store has not made yet. */
-export type WaitingIntent = {
-  readonly id: number;
-  readonly action: IntentAction;
-  readonly failure: string;
-};
 
 function overlap(left: readonly string[], right: readonly string[]): boolean {
   return left.some((a) => right.some((b) => isUfsWithin(a, b) || isUfsWithin(b, a)));
@@ -150,6 +112,20 @@ export class UfsIntents {
 
   pendingActions(): readonly IntentAction[] {
     return Array.from(this.#pending.values(), ({ action }) => action);
+  }
+
+  /** The renames that wait for the store of a location, in log order. */
+  pendingMoves(ufsPath: string): readonly PendingMove[] {
+    const moves: PendingMove[] = [];
+    for (const { id, action, outcome } of this.#besides([ufsPath]))
+      if (isMove(action)) moves.push({ id, action, isRefused: outcome?.refusal != null });
+    return moves;
+  }
+
+  /** Whether a refusal is on its way to the journal. */
+  get isRefusing(): boolean {
+    for (const { outcome } of this.#ended) if (outcome?.refusal != null) return true;
+    return false;
   }
 
   /** Number of pending intents for the store of a mount. */
@@ -440,10 +416,10 @@ export class UfsIntents {
     this.#count(pending.mountId, 1);
     let outcome: Pending["outcome"] = null;
     let failure: unknown = null;
+    const { action, madeMs, mayBeDone } = pending;
     try {
       const { proof } = this.#proposer;
       if (!isNew) await proof.ask();
-      const { action, madeMs, mayBeDone } = pending;
       const confirm = async () => {
         await proof.confirm();
         signal.throwIfAborted();
@@ -457,12 +433,13 @@ export class UfsIntents {
     } catch (error) {
       failure = error;
       // Once its client may have heard that all is well, the change is tried until it is made.
-      if (!pending.isVisible && isRefusal(error, pending.action))
-        outcome = { fingerprint: "", refusal: error };
+      const isRefused = !pending.isVisible && isRefusal(error, action);
+      const refusal = isRefused ? error : pending.isGivenUp ? GIVEN_UP : null;
+      if (refusal !== null)
+        outcome = { fingerprint: await this.#changes.leftBy(action, refusal, mayBeDone), refusal };
     }
     if (signal.aborted) return;
     this.#count(pending.mountId, -1);
-    if (outcome === null && pending.isGivenUp) outcome = { fingerprint: "", refusal: GIVEN_UP };
     if (outcome === null) {
       this.#retryLater(pending, failure);
     } else {

@@ -17,7 +17,6 @@ import { type DirectoryInode, type FileInode, versionsInStore } from "../model/i
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import { isVersionOf } from "./known_version.ts";
 import { isStoreFailure } from "./leader_error.ts";
-import { sparingRenamed } from "./leaving_files.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { StorePatience } from "./store_patience.ts";
 import { isVersionAt } from "./stored_version.ts";
@@ -135,13 +134,9 @@ export class UnseenFiles {
 
   /**
    * @throws RockpoolError FAILED_PRECONDITION when the store has files below a directory that the
-   * namespace does not know, or did not show there when it was asked
+   * namespace does not know
    */
-  checkNone(path: Path): Promise<void> {
-    return sparingRenamed(this.#state.view, this.#intents, path, () => this.#compare(path));
-  }
-
-  async #compare(path: Path): Promise<void> {
+  async checkNone(path: Path): Promise<void> {
     const { view } = this.#state;
     for (let attempt = 1; ; attempt++) {
       const directory = targetOf(view.walk(path));

@@ -80,7 +80,7 @@ const intentOutcome = struct({
    * the administrator.
    */
   refusal: nullable(text),
-  /** Fingerprint of the file that the intent created in the under store. */
+  /** Fingerprint of the file that the intent created in the under store, or may have if refused. */
   ufsFingerprint: text,
 });
 export type IntentOutcome = ValueOf<typeof intentOutcome>;

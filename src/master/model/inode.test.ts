@@ -201,6 +201,7 @@ test("fixtures of rows decode to their values, and encode to the same bytes", ()
     ["intents-v1.hex", INTENT_ROWS],
     ["replaced-v4.hex", REPLACED_ROWS],
     ["intents-rename-v1.hex", RENAME_ROWS],
+    ["intents-taken-back-v2.hex", TAKEN_BACK_ROWS],
   ] as const;
   for (const [name, rows] of fixtures) {
     const lines = readFileSync(`test/fixtures/${name}`, "utf8").trim().split("\n");
@@ -260,6 +261,13 @@ const RENAME_ROWS: readonly Row[] = [
       ...{ versions, isExact: true },
     },
     ...{ madeMs: 7, refusal: null },
+  }),
+];
+
+const TAKEN_BACK_ROWS: readonly Row[] = [
+  row(intentRow, {
+    action: { kind: "renameNew", inodeId: file.id, fromUfsPath: "/u/a", toUfsPath: "/u/b" },
+    ...{ madeMs: 7, refusal: "no", isTakenBack: true },
   }),
 ];
 

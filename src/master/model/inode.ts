@@ -46,6 +46,8 @@ const VERSION_WITH_MEDIA = 3;
 const VERSION_WITH_REPLACED = 4;
 /** Version of rows of mounts that have properties. */
 const MOUNT_VERSION = 2;
+/** Version of rows of refused renames that were taken back; it has no other fields. */
+const TAKEN_BACK_VERSION = 2;
 const FILE_KIND = 1;
 const DIRECTORY_KIND = 2;
 const sequences = list(uint);
@@ -400,6 +402,8 @@ const intentAction = union({
 });
 export type IntentAction = ValueOf<typeof intentAction>;
 export type MoveAction = Extract<IntentAction, { toUfsPath: string }>;
+/** A rename with the paths that it had when its store refused it. */
+export type RefusedMove = { readonly action: MoveAction; readonly timeMs: number };
 
 /** The versions of a file that its under store may have at its path. */
 export function versionsInStore(inode: Inode): readonly StoreVersion[] {
@@ -416,9 +420,23 @@ export function isStored(inode: Inode): boolean {
 export function isMove(action: IntentAction): action is MoveAction {
   return "toUfsPath" in action;
 }
-export const intentRow = row(
-  struct({ action: intentAction, madeMs: uint, refusal: nullable(text) }),
-);
+
+const intent = struct({ action: intentAction, madeMs: uint, refusal: nullable(text) });
+const plainIntent = row(intent);
+const takenBackIntent = row(intent, TAKEN_BACK_VERSION);
+export type IntentRow = ValueOf<typeof intent> & {
+  /** A rename that the namespace did not show after its refusal, even if it does again by now. */
+  readonly isTakenBack?: boolean;
+};
+export const intentRow = {
+  encode(value: IntentRow): Uint8Array {
+    return (value.isTakenBack === true ? takenBackIntent : plainIntent).encode(value);
+  },
+  decode(bytes: Uint8Array): IntentRow {
+    if (bytes[0] !== TAKEN_BACK_VERSION) return plainIntent.decode(bytes);
+    return { ...takenBackIntent.decode(bytes), isTakenBack: true };
+  },
+};
 
 /** The paths in under stores that an intent changes. */
 export function ufsPathsOf(action: IntentAction): string[] {
@@ -441,7 +459,6 @@ export function ufsPathsOf(action: IntentAction): string[] {
       return unreachable(action);
   }
 }
-export type IntentRow = ReturnType<typeof intentRow.decode>;
 
 /** Result of an operation, which also answers retries; kept small for that reason. */
 const applyValue = union({

@@ -27,6 +27,7 @@ import {
   mountRow,
   type PersistRow,
   persistRow,
+  type RefusedMove,
   type StateRow,
   stateRow,
 } from "./inode.ts";
@@ -74,6 +75,7 @@ export class NamespaceEditor {
   readonly #removedBlocks: BlockId[] = [];
   readonly #newIntents: number[] = [];
   readonly #distrusted = new Set<InodeId>();
+  readonly #refusedMoves: RefusedMove[] = [];
   #usageProgress: UsageProgress;
   /** Null when no inode was counted yet. */
   #usage: UsageEditor | null = null;
@@ -173,6 +175,11 @@ export class NamespaceEditor {
   /** Notes that the under store may have more in a directory than the namespace. Changes no row. */
   noteDistrusted(directoryId: InodeId): void {
     this.#distrusted.add(directoryId);
+  }
+
+  /** Changes no row. */
+  noteRefusedMove(move: RefusedMove): void {
+    this.#refusedMoves.push(move);
   }
 
   /** Sets the quota with a key of quota.ts. */
@@ -367,6 +374,7 @@ export class NamespaceEditor {
     readonly removedBlocks: readonly BlockId[];
     readonly newIntents: readonly number[];
     readonly distrusted: ReadonlySet<InodeId>;
+    readonly refusedMoves: readonly RefusedMove[];
     readonly usage: UsageProgress;
   } {
     const inodes = new Map<InodeId, Inode | null>();
@@ -390,6 +398,7 @@ export class NamespaceEditor {
       removedBlocks: this.#removedBlocks,
       newIntents: this.#newIntents,
       distrusted: this.#distrusted,
+      refusedMoves: this.#refusedMoves,
       usage,
     };
   }

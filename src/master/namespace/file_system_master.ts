@@ -31,6 +31,7 @@ import { PersistWaits } from "../leader/persist_waits.ts";
 import { type Prepare, Proposer } from "../leader/proposer.ts";
 import { roomFor } from "../leader/quota_claims.ts";
 import { Reclaimer } from "../leader/reclaimer.ts";
+import { RefusedRenames } from "../leader/refused_renames.ts";
 import { lookAtReplaced } from "../leader/replaced_files.ts";
 import { StoreChanges } from "../leader/store_changes.ts";
 import { StorePatience } from "../leader/store_patience.ts";
@@ -142,6 +143,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
   readonly #waits: PersistWaits;
   readonly #attributes: AttributeChanger;
   readonly #renames: Renames;
+  readonly #refusedRenames: RefusedRenames;
   readonly #firstBlocks: FirstBlocks;
   readonly #umask: () => number;
   readonly blockNamespace: BlockNamespace;
@@ -167,6 +169,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       ...{ state, proposer, ufs, patience, world, onEvent, onJournaled },
     });
     this.#intents = intents;
+    this.#refusedRenames = new RefusedRenames(state, intents, world.clock);
     const writers = new Writers({ journal, state, proposer, world, onEvent });
     this.writers = writers;
     this.#unseen = new UnseenFiles({ state, intents, proposer, ufs, patience, timers, writers });
@@ -235,9 +238,10 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     onProposed?: () => void,
     onApplied?: () => Promise<void>,
   ): Promise<DedupeRow> {
+    const sparing = this.#refusedRenames.sparing(call, command, prepare);
     await this.#begin();
     const change = ifUnchanged(this.#state.view, call, command);
-    const checked = withRoom(this.#intents, this.#state.view, command, prepare);
+    const checked = withRoom(this.#intents, this.#state.view, command, sparing);
     const result = await this.#proposer.change(call, change, checked, onProposed);
     await onApplied?.();
     if (result.intentIds.length === 0) return result;
@@ -444,15 +448,16 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const takesTree = isRecursive && !isAlluxioOnly;
     const isChecked = takesTree && !isUnchecked;
     await this.#begin();
-    if (unmounts && isChecked) {
-      await this.#loader.whenLoadedWithin(path);
-      await this.#unseen.checkNone(path);
-    }
-    if (unmounts && (await this.#unmountWithin(call, path, options))) return;
     const takesAll = takesTree && isUnchecked && this.#state.view.rules() >= 1;
     const command: Command = takesAll
       ? { kind: "removeUnchecked", path }
       : { kind: "remove", path, isRecursive, isAlluxioOnly };
+    const compare = async () => {
+      await this.#loader.whenLoadedWithin(path);
+      await this.#unseen.checkNone(path);
+    };
+    if (unmounts && isChecked) await this.#refusedRenames.sparing(call, command, compare)();
+    if (unmounts && (await this.#unmountWithin(call, path, options))) return;
     const parts = {
       ...{ state: this.#state, loader: this.#loader, unseen: this.#unseen, pause: this.#pause },
       ...{ proposer: this.#proposer, mayRemoveTree: this.#checkMayRemoveTree.bind(this) },
