@@ -1,6 +1,6 @@
 /**
  * Keeps removals and overwrites from what a refused rename has left at its old name. While a rename
- * waits, that name is shown as free, so a call that began before the refusal does not mean the file.
+ * waits, that name is shown as free, so a call that began before the refusal does not mean it.
  *
  * Standbys note refusals, too. A repeated call counts from its first try: Rockpool's clients tell
  * its age, and a leader knows the operation ids that it has asked to try again.
