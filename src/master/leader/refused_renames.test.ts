@@ -69,6 +69,13 @@ for (const [what, change] of Object.entries(CHANGES)) {
   });
 }
 
+test("a creation that has waited is not told to overwrite the file that comes back", async () => {
+  const { fileSystem, answer } = await renaming();
+  const create = () => fileSystem.createFile(root, at("/tmp/f"), CREATE_FILE);
+  await Promise.all([rejects(create(), ...SPARED), answer("refuses")]);
+  await rejects(create(), "ALREADY_EXISTS");
+});
+
 test("a removal that is repeated without an age counts from its first try", async (t) => {
   const { fileSystem, answer, read, world, ufs } = await renaming();
   const away = () => Promise.reject(new RockpoolError("UNAVAILABLE", "Away"));

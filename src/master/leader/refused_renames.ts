@@ -36,7 +36,8 @@ function takenBy(command: Command): Path | null {
       return command.path;
     case "createFile":
     case "replaceFile":
-      return command.isOverwrite ? command.path : null;
+      // Clients that overwrite may first try without, and go on at ALREADY_EXISTS.
+      return command.path;
     case "rename":
     case "renameToPersist":
       return command.isOverwrite ? command.dstPath : null;
