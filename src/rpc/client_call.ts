@@ -14,6 +14,7 @@ import type { Http2Stream, StreamHandler } from "../h2/stream.ts";
 import { Inbox } from "./inbox.ts";
 import { prefixOf } from "./message_assembler.ts";
 import type { MessageSink, MessageSource } from "./message_stream.ts";
+import { REMEDY } from "./service.ts";
 
 export type ClientCallOptions = {
   readonly connection: Http2Connection;
@@ -141,8 +142,10 @@ export class ClientCall implements StreamHandler, MessageSource, MessageSink {
       );
     }
     const details = percentDecode(fieldOf(this.#last, "grpc-message") ?? "");
-    if (Number(status) !== STATUS_CODES.OK)
-      return new RockpoolError(statusName(Number(status)), details);
+    if (Number(status) !== STATUS_CODES.OK) {
+      const remedy = percentDecode(fieldOf(this.#last, REMEDY) ?? "");
+      return new RockpoolError(statusName(Number(status)), details, remedy);
+    }
     if (this.#inbox.isBetween) return null;
     return new RockpoolError("INTERNAL", `${address} cut off a message`);
   }

@@ -22,14 +22,15 @@ import {
   within,
 } from "./call_runner.ts";
 import { asBuffer, cancelledBy, isAbort, MessagePull, MessagePush } from "./message_stream.ts";
-import type {
-  BidiHandler,
-  Method,
-  Presence,
-  RpcServer,
-  ServerStreamHandler,
-  ServiceTable,
-  UnaryHandler,
+import {
+  type BidiHandler,
+  type Method,
+  type Presence,
+  REMEDY,
+  type RpcServer,
+  type ServerStreamHandler,
+  type ServiceTable,
+  type UnaryHandler,
 } from "./service.ts";
 
 type RawCall = grpc.ServerUnaryCall<Buffer, Buffer> | grpc.ServerDuplexStream<Buffer, Buffer>;
@@ -180,7 +181,7 @@ export class GrpcServer implements RpcServer {
             callback(null, asBuffer(bytes));
           })
           .then((status) => {
-            if (status !== null) callback(status);
+            if (status !== null) callback(withTrailers(status));
           });
       };
       return handler;
@@ -250,6 +251,12 @@ export class GrpcServer implements RpcServer {
   }
 }
 
+function withTrailers({ code, details, remedy }: Status): grpc.StatusObject {
+  const metadata = new grpc.Metadata();
+  if (remedy !== undefined) metadata.set(REMEDY, encodeURI(remedy));
+  return { code, details, metadata };
+}
+
 function finishStream(
   call: grpc.ServerWritableStream<Buffer, Buffer> | grpc.ServerDuplexStream<Buffer, Buffer>,
   status: Status | null,
@@ -257,7 +264,7 @@ function finishStream(
   if (call.cancelled || call.destroyed) return;
   if (status === null) call.end();
   // grpc-js sends an "error" event as trailers, after all data written before.
-  else call.emit("error", status);
+  else call.emit("error", withTrailers(status));
 }
 
 /**

@@ -21,7 +21,7 @@ import {
   MessagePush,
   type MessageSink,
 } from "./message_stream.ts";
-import type { Presence } from "./service.ts";
+import { type Presence, REMEDY } from "./service.ts";
 
 const HEADERS = [
   { name: ":status", value: "200" },
@@ -177,17 +177,18 @@ export class H2Call implements StreamHandler, TransportCall, MessageSink {
   finish(status: Status | null): void {
     this.#inbox.close();
     if (this.#deadline !== null) clearTimeout(this.#deadline);
-    const told = this.#isLate
+    const told: Status | null = this.#isLate
       ? { code: STATUS_CODES.DEADLINE_EXCEEDED, details: "The deadline is over" }
       : status;
     if (told === null && this.#hasAnswered) {
       this.#stream.sendFields(OK_BLOCK, true);
       return;
     }
-    const { code, details } = told ?? { code: STATUS_CODES.OK, details: "" };
+    const { code, details, remedy } = told ?? { code: STATUS_CODES.OK, details: "" };
     const trailers = [
       { name: "grpc-status", value: `${code}` },
       ...(details === "" ? [] : [{ name: "grpc-message", value: percentEncode(details) }]),
+      ...(remedy === undefined ? [] : [{ name: REMEDY, value: percentEncode(remedy) }]),
     ];
     // If nothing was sent before, the trailers are sent together with the headers.
     const block = this.#hasAnswered ? trailers : [...HEADERS, ...trailers];

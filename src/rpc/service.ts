@@ -34,6 +34,9 @@ export type MethodShape<Q, S, QInit = Q, SInit = S> = {
   readonly response: MessageCodec<S, SInit>;
 };
 
+/** The trailer with the remedy of an error, encoded as `grpc-message` is. */
+export const REMEDY = "rockpool-remedy";
+
 /** Begins the `channelRef` of a login that names the service for which it is made. */
 export const VIA = "via=";
 
