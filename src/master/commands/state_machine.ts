@@ -8,7 +8,6 @@
  * other part of the rows in memory, so installing an image only needs to empty the caches.
  * @module
  */
-
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { DecodeError } from "../../common/bytes.ts";
 import { RockpoolError } from "../../common/errors.ts";

@@ -16,6 +16,11 @@ async function assertWrites(fileSystem: FileSystemMaster, call: Call, id: bigint
 const DISPLACING: Record<string, (fileSystem: FileSystemMaster) => Promise<void>> = {
   overwritten: async () => {},
   removed: (fileSystem) => fileSystem.remove(root, PATH, REMOVE),
+  "renamed over": async (fileSystem) => {
+    await fileSystem.createFile(root, at("/g"), CREATE_FILE);
+    await fileSystem.completeFile(root, at("/g"), COMPLETE);
+    await fileSystem.rename(root, at("/g"), PATH, { isOverwrite: true });
+  },
   moved: (fileSystem) => fileSystem.rename(root, PATH, at("/g"), { isOverwrite: false }),
 };
 
@@ -33,7 +38,7 @@ for (const [how, displace] of Object.entries(DISPLACING))
       await assertWrites(fileSystem, second, id);
     });
 
-test("a writer with several connections fails once at most", async () => {
+test("the file after a refusal takes calls of all connections", async () => {
   const { fileSystem } = createMaster();
   const create = () => fileSystem.createFile(connection(), PATH, OVERWRITE);
   await create();
@@ -51,4 +56,15 @@ test("the writer of a contested path goes on after its connection has ended", as
   const { id } = await fileSystem.createFile(second, PATH, OVERWRITE);
   second.client.leftMs = 0;
   await assertWrites(fileSystem, connection(), id);
+});
+
+test("connections that have written a file together count as one process", async () => {
+  const { fileSystem } = createMaster();
+  const [one, other] = [connection(), connection()];
+  await fileSystem.createFile(one, at("/g"), CREATE_FILE);
+  await fileSystem.completeFile(other, at("/g"), COMPLETE);
+  await fileSystem.createFile(one, PATH, CREATE_FILE);
+  const { id } = await fileSystem.createFile(other, PATH, OVERWRITE);
+  await assertWrites(fileSystem, one, id);
+  await rejects(fileSystem.newBlockId(connection(), PATH), "NOT_FOUND");
 });

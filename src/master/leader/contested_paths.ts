@@ -3,9 +3,10 @@
  *
  * Alluxio's clients name an open file by its path alone, and may come back on a connection that
  * tells nothing about them. So once an open file has left a path, later files there take calls only
- * from the connection that has created them, while that stands. The refused call may also be of a
- * creator with several connections: the file after a refusal takes all calls, so that its next try
- * succeeds.
+ * from the process that has created them, while its connection stands.
+ *
+ * Two connections count as one process once one has completed a file of the other. Until then the
+ * refused call may be of the creator, so the file after a refusal is not contested.
  * @module
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
@@ -18,13 +19,16 @@ type Client = NonNullable<Call["client"]>;
 /** The last file that was written at a path. */
 type Opened = {
   readonly id: InodeId;
-  /** The only connection that may write it; null when the path is not contested. */
-  readonly owner: Client | null;
+  /** Null when it was created under another leader. */
+  readonly creator: Client | null;
+  readonly isContested: boolean;
   hasRefused: boolean;
 };
 
 export class ContestedPaths {
   readonly #opened: BoundedMap<Path, Opened>;
+  /** Leads from each connection to the one that stands for its process. */
+  readonly #kin = new WeakMap<Client, Client>();
 
   constructor(pathsMax: number) {
     this.#opened = new BoundedMap(pathsMax);
@@ -33,26 +37,45 @@ export class ContestedPaths {
   /** Notes an open file that may have been created under another leader. */
   noteOpen(path: Path, id: InodeId): void {
     if (this.#opened.get(path) === undefined)
-      this.#opened.set(path, { id, owner: null, hasRefused: false });
+      this.#opened.set(path, { id, creator: null, isContested: false, hasRefused: false });
   }
 
   noteCreated(path: Path, id: InodeId, client: Client): void {
     const last = this.#opened.get(path);
     const isRepeated = last?.id === id;
-    const isContested = isRepeated ? last.owner !== null : last?.hasRefused === false;
+    const isContested = isRepeated ? last.isContested : last?.hasRefused === false;
     this.#opened.delete(path);
-    this.#opened.set(path, { id, owner: isContested ? client : null, hasRefused: false });
+    this.#opened.set(path, { id, creator: client, isContested, hasRefused: false });
   }
 
-  noteCompleted(path: Path, id: InodeId): void {
+  noteCompleted(path: Path, id: InodeId, client: Client | undefined): void {
     const last = this.#opened.get(path);
-    if (last?.id === id && last.owner === null) this.#opened.delete(path);
+    if (last?.id !== id || last.isContested) return;
+    this.#opened.delete(path);
+    if (client === undefined || last.creator?.leftMs !== null) return;
+    const [one, other] = [this.#processOf(client), this.#processOf(last.creator)];
+    if (one !== other) this.#kin.set(one, other);
   }
 
-  /** Whether a connection may write the file at a path. Notes a refusal. */
-  admits(path: Path, id: InodeId, client: Client): boolean {
+  #processOf(client: Client): Client {
+    let first = client;
+    for (let next = this.#kin.get(first); next !== undefined; next = this.#kin.get(first))
+      first = next;
+    if (first !== client) this.#kin.set(client, first);
+    return first;
+  }
+
+  /** Whether the process of a connection has created the file at a path. */
+  isCreator(path: Path, id: InodeId, client: Client): boolean {
     const last = this.#opened.get(path);
-    if (last?.id !== id || last.owner === client || last.owner?.leftMs !== null) return true;
+    if (last?.id !== id || last.creator === null) return false;
+    return this.#processOf(last.creator) === this.#processOf(client);
+  }
+
+  /** Whether the file at a path takes a call of an unknown connection. Notes a refusal. */
+  admitsOthers(path: Path, id: InodeId): boolean {
+    const last = this.#opened.get(path);
+    if (last?.id !== id || !last.isContested || last.creator?.leftMs !== null) return true;
     last.hasRefused = true;
     return false;
   }

@@ -102,3 +102,25 @@ test("a refused rename within a directory does not keep that", async () => {
   await Promise.all([fileSystem.remove(root, at("/tmp"), UNCHECKED), answer("refuses")]);
   assert.ok(!existsSync(`${folder}/tmp`));
 });
+
+test("an unchecked removal does not outwait a slow rename, after which it would take new files", async () => {
+  const { fileSystem, answer, world, root: folder } = await renaming();
+  await rejects(ended(world, fileSystem.remove(root, at("/tmp"), UNCHECKED)), "UNAVAILABLE");
+  await answer("agrees");
+  assert.ok(existsSync(`${folder}/tmp`));
+});
+
+test("an unchecked removal also waits for a rename that begins meanwhile", async () => {
+  const { fileSystem, answer, read, put, ufs, storeChanges } = await renaming();
+  const removed = rejects(fileSystem.remove(root, at("/tmp"), UNCHECKED), ...SPARED);
+  put("tmp/g", "second");
+  ufs.before = async (call) => {
+    if (!call.startsWith("rename")) return;
+    await until(() => storeChanges.pendingCount === 1);
+    throw new RockpoolError("PERMISSION_DENIED", "No right");
+  };
+  const second = fileSystem.rename({ ...root, syncIntervalMs: 0 }, at("/tmp/g"), at("/g"), TO_FREE);
+  await until(() => storeChanges.pendingCount === 2);
+  await Promise.all([removed, rejects(second, "PERMISSION_DENIED"), answer("agrees")]);
+  assert.equal(read("tmp/g"), "second");
+});

@@ -20,7 +20,7 @@ import type { MoveAction, RefusedMove } from "../model/inode.ts";
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import { isUfsWithin } from "../model/mount_table.ts";
 import type { Prepare } from "./proposer.ts";
-import type { UfsIntents } from "./ufs_intents.ts";
+import { INTENT_WAIT_MS, type UfsIntents } from "./ufs_intents.ts";
 
 /** Refusals that are kept, and operations that are to be tried again. */
 const KEPT_MAX = 20_000;
@@ -92,8 +92,8 @@ export class RefusedRenames {
     const { operationId: id, ageMs } = call;
     const key = id === null ? null : `${id.high} ${id.low} ${path}`;
     const before = (key === null ? null : this.#firstTries.get(key)) ?? this.#countBefore(ageMs);
-    if (key !== null) this.#firstTries.delete(key);
     return async () => {
+      if (key !== null) this.#firstTries.delete(key);
       try {
         const prepared = await prepare();
         await this.#whenAnswered(path, command.kind === "removeUnchecked");
@@ -117,20 +117,33 @@ export class RefusedRenames {
   /**
    * Waits for the renames from a path whose refusals are on their way to the journal.
    * @param takesAll waits for open ones, too: the command takes files that are not shown
+   * @throws RockpoolError UNAVAILABLE after some seconds, so that a call which its user has
+   * interrupted does not take what is written long after that
    */
   async #whenAnswered(path: Path, takesAll: boolean): Promise<void> {
-    if (!takesAll && !this.#intents.isRefusing) return;
-    const { ufsPath } = this.#view.mounts().resolve(path);
-    const pending = this.#intents.pendingMoves(ufsPath);
-    const awaited = pending.filter(({ isRefused }) => isRefused || takesAll);
-    const moves = pending.filter(({ action }) => !isFileId(action.inodeId)).map(directoryMove);
-    for (const { id, action } of awaited)
+    const endMs = this.#clock.monotonicMs() + INTENT_WAIT_MS;
+    for (let id = this.#awaited(path, takesAll); id !== null; id = this.#awaited(path, takesAll)) {
+      if (this.#clock.monotonicMs() > endMs)
+        throw new RockpoolError("UNAVAILABLE", `Files are still being moved out of ${path}`);
       try {
-        if (leaves(ufsPath, atPresent(action, id, moves)))
-          await this.#intents.waitFor(id, "journaled", true);
+        await this.#intents.waitFor(id, "journaled");
       } catch (error) {
         if (!isRockpoolError(error) || error.status === "UNAVAILABLE") throw error;
       }
+    }
+  }
+
+  /** The last of these renames; null for none. */
+  #awaited(path: Path, takesAll: boolean): number | null {
+    if (!takesAll && !this.#intents.isRefusing) return null;
+    const { ufsPath } = this.#view.mounts().resolve(path);
+    const pending = this.#intents.pendingMoves(ufsPath);
+    const moves = pending.filter(({ action }) => !isFileId(action.inodeId)).map(directoryMove);
+    const last = pending.findLast(
+      ({ id, action, isRefused }) =>
+        (isRefused || takesAll) && leaves(ufsPath, atPresent(action, id, moves)),
+    );
+    return last?.id ?? null;
   }
 
   /** @param before the number of refusals that the caller could know */

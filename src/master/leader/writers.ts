@@ -213,7 +213,7 @@ export class Writers {
     if (client !== undefined) this.#created.get(client)?.delete(path);
     if (id === null) return;
     this.#unfinished.delete(id);
-    this.#contested.noteCompleted(path, id);
+    this.#contested.noteCompleted(path, id, client);
     this.#cachedFirst.delete(id);
     this.#namedBy.delete(id);
     this.#movedBefore.delete(id);
@@ -272,14 +272,17 @@ export class Writers {
    */
   meant(call: Call, path: Path): Call {
     if (call.writtenFileId !== undefined) return call;
-    const id = call.client === undefined ? undefined : this.#created.get(call.client)?.get(path);
+    const { client } = call;
+    const there = this.idAt(path);
+    if (there !== null && client !== undefined && this.#contested.isCreator(path, there, client))
+      return { ...call, writtenFileId: there };
+    const id = client === undefined ? undefined : this.#created.get(client)?.get(path);
     if (id !== undefined && this.#unfinished.get(id) === true)
       return { ...call, writtenFileId: id };
-    const there = this.idAt(path);
     if (there === null) return call;
     const isOfOthers =
       this.#namedBy.get(there) === "id" ||
-      (call.client !== undefined && !this.#contested.admits(path, there, call.client));
+      (client !== undefined && !this.#contested.admitsOthers(path, there));
     return isOfOthers ? { ...call, writtenFileId: NO_FILE } : call;
   }
 
@@ -424,6 +427,7 @@ export function noticeWriters(
   };
   master.rename = async (call, from, to, options) => {
     writers.noteDisplacing(from);
+    if (options.isOverwrite) writers.noteDisplacing(to);
     await rename(call, from, to, options);
     writers.noteRenamed(call, from, to, options.persists === true);
   };
@@ -460,6 +464,7 @@ export function noticeWriters(
   };
   master.completeFile = async (given, path, options) => {
     writers.requireUnmixed(given, path);
+    if (options.place !== undefined) writers.noteDisplacing(options.place.path);
     const call = writers.meantToComplete(given, path);
     const id = call.writtenFileId ?? writers.idAt(path);
     // A worker that writes to the under store has put the file there under its first name.
