@@ -55,6 +55,11 @@ export class RockpoolError extends Error {
     this.status = status;
     this.remedy = remedy;
   }
+
+  /** Whether it goes back to the answer of an under store's server. */
+  get isOfStore(): boolean {
+    return this.cause instanceof RockpoolError && this.cause.isOfStore;
+  }
 }
 
 /** True for a RockpoolError; if `status` is given, only with that status. */

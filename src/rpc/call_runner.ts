@@ -1,7 +1,7 @@
 /**
  * Runs calls for any transport: finds the caller, converts errors to a status, and reports the end.
  *
- * A handler's RockpoolError is sent with its status, message and remedy. A malformed message is an
+ * A handler's RockpoolError is sent with its status and message. A malformed message becomes
  * INVALID_ARGUMENT. Any other error is a bug: it is sent as INTERNAL with a general text, and
  * reported through `onEvent` (a broken invariant ends the daemon). After its end a handler never
  * sees a cancellation.
@@ -9,7 +9,7 @@
  */
 import { performance } from "node:perf_hooks";
 import { DecodeError } from "../common/bytes.ts";
-import { RockpoolError, STATUS_CODES, type StatusName } from "../common/errors.ts";
+import { RockpoolError, STATUS_CODES } from "../common/errors.ts";
 import { visible } from "../common/visible.ts";
 import { PLAIN_REFUSAL, type ServerTls, type Standing } from "../tls/door.ts";
 import type { MessageMemory } from "./message_assembler.ts";
@@ -71,14 +71,6 @@ export type Status = { readonly code: number; readonly details: string; readonly
  * can take 12 bytes.
  */
 const STATUS_CHARS_MAX = 3500;
-/** These need no remedy: they are everyday answers, or clients deal with them. */
-const ROUTINE: readonly StatusName[] = [
-  "ALREADY_EXISTS",
-  "CANCELLED",
-  "NOT_FOUND",
-  "UNAUTHENTICATED",
-  "UNAVAILABLE",
-];
 /** The answer of a longer round trip may have stalled, too, so another one follows. */
 export const PROMPT_TRIP_MS = 50;
 /** A distant client has no prompt round trips. */
@@ -236,7 +228,8 @@ export class CallRunner {
 
 function statusFor(error: RockpoolError): Status {
   const status = { code: STATUS_CODES[error.status], details: printable(error.message) };
-  if (error.remedy === "" || ROUTINE.includes(error.status)) return status;
+  // Commands print other errors letter for letter as those of Alluxio do.
+  if (!error.isOfStore || error.message.includes(error.remedy)) return status;
   const remedy = printable(error.remedy);
   const hasRoom = encodeURI(status.details + remedy).length <= 2 * STATUS_CHARS_MAX;
   return hasRoom ? { ...status, remedy } : status;

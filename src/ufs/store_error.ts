@@ -28,6 +28,10 @@ export class StoreError extends RockpoolError {
     this.isPassing = isPassing;
   }
 
+  override get isOfStore(): boolean {
+    return true;
+  }
+
   /** Whether the file's bytes are in an archive, from which somebody has to restore them first. */
   get isArchived(): boolean {
     return false;

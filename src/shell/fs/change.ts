@@ -24,7 +24,7 @@ const LATE_MS = 5000;
 function changed({ console }: Session, path: string, work: Promise<void>): Promise<void> {
   return toldWhenSlow(work, LATE_MS, () =>
     console.err(
-      `${visible(path)} is still being changed. A large directory takes a bucket many minutes. The change goes on after Ctrl-C\n`,
+      `${visible(path)} is still being changed. A large directory takes a bucket many minutes. The change may go on after Ctrl-C\n`,
     ),
   );
 }
