@@ -533,6 +533,12 @@ class MasterApi {
     const refusal = refusalOf(request, guard);
     if (refusal !== null) return refusal;
     const path = pathParameter(request);
+    if (request.headers["content-range"] !== undefined)
+      throw new RockpoolError(
+        "INVALID_ARGUMENT",
+        "An upload cannot be resumed",
+        "Send the whole file, without Content-Range",
+      );
     return this.#streaming(async (ended) => {
       try {
         const made = await files.create(path, request.body, request.signal);

@@ -16,7 +16,7 @@ const BODY = {
 };
 
 /** Complete files in memory; `completing` runs when the last byte of an upload was written. */
-function memory(completing: () => void = () => {}) {
+function memory(completing: () => void = () => {}, moved = (path: string) => path) {
   const files = new Set<string>(["/d/f"]);
   const client = {
     async createFile(path: string) {
@@ -25,14 +25,14 @@ function memory(completing: () => void = () => {}) {
         final(done) {
           completing();
           setImmediate(() => {
-            files.add(path);
+            files.add(moved(path));
             done();
           });
         },
         // Like the client's stream: one that is being completed waits for the outcome.
         destroy: (error, done) => setImmediate(() => setImmediate(() => done(error))),
       });
-      return out as FileOutStream; // only what every stream has is used
+      return Object.assign(out, { status: { path: moved(path) } }) as FileOutStream; // enough of it
     },
     async delete(path: string) {
       files.delete(path);
@@ -54,6 +54,14 @@ test("an upload whose connection breaks while it is completed does not stay", as
   const aborter = new AbortController();
   const { files, ports } = memory(() => aborter.abort());
   await assert.rejects(replaceFile("/d/f", BODY, aborter.signal, ports), { name: "AbortError" });
+  assert.deepEqual([...files], ["/d/f"]);
+});
+
+test("an upload whose directory is renamed does not stay there", async () => {
+  const { files, ports } = memory(undefined, (path) => path.replace("/d/", "/e/"));
+  const rename = async (path: string) => void (await ports.status(path));
+  const replaced = replaceFile("/d/f", BODY, new AbortController().signal, { ...ports, rename });
+  await assert.rejects(replaced, { status: "NOT_FOUND" });
   assert.deepEqual([...files], ["/d/f"]);
 });
 

@@ -3,6 +3,7 @@
  * one step when it is complete, so the former file stays as it is when the upload fails.
  * @module
  */
+import { basename } from "node:path/posix";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { closed } from "../../client/closed.ts";
@@ -82,10 +83,11 @@ export async function replaceFile(
   signal: AbortSignal,
   { client, rename, status, isThere }: ReplacingPorts,
 ): Promise<EdgeStatus> {
-  const uploaded = uploadPathFor(path);
+  const uploaded = uploadPathFor(parsePath(path));
+  let out: FileOutStream | null = null;
   let isNamed = false;
   try {
-    const out = await upload(client, uploaded, body, signal);
+    out = await upload(client, uploaded, body, signal);
     await rename(uploaded);
     isNamed = true;
     if (!isThere(uploaded)) return await ownStatus(out, path, status);
@@ -95,8 +97,11 @@ export async function replaceFile(
       return { ...(await status(uploaded)), path, name: nameOf(parsePath(path)) };
     });
   } finally {
+    // Others may have renamed its directory. If they have renamed the upload, they want it.
+    const now = out?.status.path ?? uploaded;
+    const left = basename(now) === basename(uploaded) ? now : uploaded;
     // The caller gets the outcome of the write, whether this works or not.
-    if (!isNamed || isThere(uploaded)) await client.delete(uploaded).catch(() => {});
+    if (!isNamed || isThere(uploaded)) await client.delete(left).catch(() => {});
   }
 }
 

@@ -151,7 +151,7 @@ export class WebFiles implements FileBrowser {
     const made = fileToMake(path);
     const out = await client.createFile(made, { isRecursive: false, signal });
     await pipeline(body, out, { signal });
-    return client.getStatus(made, { signal }); // this master may lead no more
+    return client.getStatus(out.status.path, { signal }); // this master may lead no more
   }
 
   // Changes are made through a normal client, so that the masters check and audit them.
