@@ -153,6 +153,7 @@ export class TestClient {
   isTokenValid = true;
   /** The number of buffered bytes that the wire reports. */
   bufferedBytes = 0;
+  roundTrip = () => Promise.resolve();
   readonly #waiting: (() => void)[] = [];
   readonly #drains: (() => void)[] = [];
 
@@ -170,6 +171,7 @@ export class TestClient {
         this.closed = { code, reason };
         this.#wake();
       },
+      roundTrip: () => this.roundTrip(),
       drained: () => new Promise((resolve) => this.#drains.push(resolve)),
     };
     const rules = { tokens: new Map(), secret: null, anonymousUser: "nobody" };

@@ -10,6 +10,7 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
+import { RoundTrips } from "../common/round_trips.ts";
 import { CrcJoiner } from "../kernels/crc_combine.ts";
 import type { Kernels } from "../kernels/kernels.ts";
 import type { Clock, Timer, Timers } from "../world/ports.ts";
@@ -90,6 +91,7 @@ class SocketWire implements EdgeWire {
   readonly #stream: Duplex;
   readonly #timers: Timers;
   readonly #waiting: (() => void)[] = [];
+  readonly #roundTrips = new RoundTrips(() => this.#ping());
 
   constructor(socket: WebSocket, stream: Duplex, peer: string, timers: Timers) {
     this.#socket = socket;
@@ -130,6 +132,23 @@ class SocketWire implements EdgeWire {
     if (this.#socket.readyState === this.#socket.CLOSED) return Promise.resolve();
     return new Promise((resolve) => {
       this.#waiting.push(resolve);
+    });
+  }
+
+  roundTrip(): Promise<void> {
+    return this.#roundTrips.make();
+  }
+
+  /** Uses the WebSocket's own ping, which each runtime answers by itself. */
+  #ping(): Promise<void> {
+    const socket = this.#socket;
+    if (socket.readyState === socket.CLOSED) return Promise.resolve();
+    return new Promise((resolve) => {
+      const end = () => {
+        socket.off("pong", end).off("close", end);
+        resolve();
+      };
+      socket.on("pong", end).on("close", end).ping();
     });
   }
 

@@ -8,6 +8,7 @@ import { parsePath } from "../common/path.ts";
 import { badRequest, type EdgeCall, UPLOAD_WINDOW_BYTES } from "./edge_call.ts";
 import { PAYLOAD_BYTES_MAX } from "./frame.ts";
 import type { EdgeFile, EdgeFiles, EdgeLimits } from "./ports.ts";
+import type { StallWatch } from "./stall_watch.ts";
 import type { Watches } from "./watches.ts";
 import type { EdgeEvent, EdgeListing, EdgeRequest, EdgeStatus, Range } from "./words.ts";
 
@@ -22,6 +23,7 @@ export type OperationDeps = {
   readonly files: EdgeFiles;
   readonly watches: Watches;
   readonly limits: EdgeLimits;
+  readonly stalls: Pick<StallWatch, "whenCurrent">;
   readonly user: string;
   readonly canWrite: boolean;
 };
@@ -54,18 +56,26 @@ export async function serveRequest(
     case "delete": {
       requireWriter(deps);
       const { path, recursive: isRecursive = false, operation = null } = request;
+      await requireAwaited(call, deps);
       await files.remove(user, path, { isRecursive, operation });
       return call.reply({});
     }
     case "rename": {
       requireWriter(deps);
       const { path, to, overwrite: isOverwrite = false, operation = null } = request;
+      await requireAwaited(call, deps);
       await files.rename(user, path, to, { isOverwrite, operation });
       return call.reply({});
     }
     default:
       return unreachable(request);
   }
+}
+
+/** @throws RockpoolError CANCELLED when the client has given the request up */
+async function requireAwaited({ signal }: EdgeCall, { stalls }: OperationDeps): Promise<void> {
+  await stalls.whenCurrent();
+  signal.throwIfAborted();
 }
 
 function requireWriter({ canWrite, user }: OperationDeps): void {
@@ -244,7 +254,11 @@ async function write(
       `${path} is to have ${length} bytes, more than the ${deps.limits.writeBytesMax} that the edge takes`,
       "Write large files with a client of the cluster, or raise rockpool.edge.write.max",
     );
-  const body = { lengthBytes: length, chunks: exactly(call.upload(), length, path) };
+  async function* chunks() {
+    yield* exactly(call.upload(), length, path);
+    if (isOverwrite) await requireAwaited(call, deps);
+  }
+  const body = { lengthBytes: length, chunks: chunks() };
   const { signal } = call;
   const options = { isOverwrite, operation, signal };
   await call.reply(await deps.files.create(deps.user, path, body, options));

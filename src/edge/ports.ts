@@ -115,6 +115,8 @@ export interface EdgeWire {
   close(code: number, reason: string): void;
   /** Resolves when buffered data was sent, or the socket is closed. */
   drained(): Promise<void>;
+  /** Resolves when all that the client has sent until now is received, or the socket is closed. */
+  roundTrip(): Promise<void>;
 }
 
 export type EdgeLimits = {

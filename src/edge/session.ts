@@ -19,6 +19,7 @@ import {
 import { expectsUpload, FIRST_UPLOAD_BYTES, serveRequest } from "./operations.ts";
 import { parseHello, parseRequest } from "./parse_request.ts";
 import type { EdgeFiles, EdgeGatewayEvent, EdgeLeadership, EdgeLimits } from "./ports.ts";
+import { StallWatch } from "./stall_watch.ts";
 import type { Watches } from "./watches.ts";
 import type { EdgeRequest, Moved, Welcome } from "./words.ts";
 
@@ -83,6 +84,7 @@ export class EdgeSession {
   /** Number of calls that have not ended. A cancelled call may take a while to end. */
   #runningCount = 0;
   readonly #beganMs: number;
+  readonly #stalls: StallWatch;
   #open: Open | null = null;
   #isOver = false;
   #heardMs: number;
@@ -95,6 +97,7 @@ export class EdgeSession {
     this.#wire = wire;
     this.#token = token;
     this.#deps = deps;
+    this.#stalls = new StallWatch(() => wire.roundTrip(), deps.nowMs);
     this.#beganMs = deps.nowMs();
     this.#heardMs = this.#beganMs;
   }
@@ -111,12 +114,14 @@ export class EdgeSession {
   /** Called when bytes come, which may be only a part of a message. */
   noteBytes(): void {
     this.#isArriving = true;
+    this.#stalls.noteBytes();
   }
 
   receive(bytes: Uint8Array): void {
     if (this.#isOver) return;
     this.#deps.counters.bytesReceived += bytes.length;
     this.#heardMs = this.#deps.nowMs();
+    this.#stalls.noteBytes();
     const frame = decodeFrame(bytes, this.#deps.crc);
     if (typeof frame === "string") this.end(CLOSE.protocol, `a frame is ${frame}`);
     else if (this.#open === null) this.#hello(frame);
@@ -329,7 +334,8 @@ export class EdgeSession {
           `This master passes on ${limits.readsMax} reads at a time, and has as many`,
           "Ask again in a moment",
         );
-      await serveRequest(request, call, { files, watches, limits, ...open.identity });
+      const stalls = this.#stalls;
+      await serveRequest(request, call, { files, watches, limits, stalls, ...open.identity });
     } catch (error) {
       if (this.#isOver || call.signal.aborted) return;
       if (isRockpoolError(error, "UNAVAILABLE") && !leadership.serves()) this.moved();

@@ -11,10 +11,10 @@
 import { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { TLSSocket } from "node:tls";
+import { RoundTrips } from "../common/round_trips.ts";
 import { type Standing, standingOf } from "../tls/door.ts";
 import { type ConnectionHandler, type ConnectionOptions, Http2Connection } from "./connection.ts";
 import { Output } from "./output.ts";
-import { RoundTrips } from "./round_trips.ts";
 import type { Field } from "./static_table.ts";
 import type { Http2Stream, StreamHandler } from "./stream.ts";
 

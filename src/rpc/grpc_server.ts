@@ -10,7 +10,7 @@ import { performance } from "node:perf_hooks";
 import * as grpc from "@grpc/grpc-js";
 import { RockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
-import { RoundTrips } from "../h2/round_trips.ts";
+import { RoundTrips } from "../common/round_trips.ts";
 import { guard, standingOf } from "../tls/door.ts";
 import {
   type CallRules,

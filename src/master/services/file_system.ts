@@ -38,6 +38,7 @@ import {
   type MasterServicePorts,
   unsupported,
 } from "./ports.ts";
+import { requireRecent } from "./recent_calls.ts";
 import {
   blockIdFromWire,
   blockLengthFromWire,
@@ -286,6 +287,7 @@ function creations(ports: MasterServicePorts) {
       return {};
     }),
     leaderUnary(ports, methods.CreateFile, async ({ path, options }, context) => {
+      if (options?.overwrite === true) await requireRecent(context);
       const common = options?.commonOptions;
       const call = await callOf(ports, context, common);
       const blockSizeBytes = lengthFromWire(
@@ -320,9 +322,10 @@ function creations(ports: MasterServicePorts) {
       return { id: await fileSystem.newBlockId(call, pathOf(path)) };
     }),
     leaderUnary(ports, methods.CompleteFile, async ({ path, options }, context) => {
+      const finish = finishOf(options);
+      if (finish.place?.isOverwrite === true) await requireRecent(context);
       // Uses this id, not the one in asyncPersistOptions, which repeats that of createFile.
       const call = await callOf(ports, context, options?.commonOptions);
-      const finish = finishOf(options);
       await fileSystem.completeFile(call, pathOf(path), {
         ufsLengthBytes:
           options?.ufsLength === undefined
@@ -344,6 +347,7 @@ function changes(ports: MasterServicePorts) {
   const { fileSystem } = ports;
   return [
     leaderUnary(ports, methods.Remove, async ({ path, options }, context) => {
+      await requireRecent(context);
       const call = await callOf(ports, context, options?.commonOptions);
       await fileSystem.remove(call, pathOf(path), {
         isRecursive: options?.recursive ?? false,
@@ -354,6 +358,7 @@ function changes(ports: MasterServicePorts) {
       return {};
     }),
     leaderUnary(ports, methods.Rename, async ({ path, dstPath, options }, context) => {
+      await requireRecent(context);
       const asked = await callOf(ports, context, options?.commonOptions);
       // Alluxio's clients send no age. Under Hadoop they take each error for "not renamed".
       const call = asked.ageMs === undefined ? { ...asked, held: context } : asked;

@@ -102,7 +102,7 @@ test("a standby refuses with UNAVAILABLE all but workers' reports and the config
   assert.equal(calls.length, 1);
 });
 
-test("changes without a stored result are not made for a client that is gone", async () => {
+test("changes that could undo later ones are not made for a client that is gone", async () => {
   const path = "/late";
   const changes: Record<string, (channel: RpcChannel) => Promise<unknown>> = {
     setAttribute: (channel) => channel.unary(fs.SetAttribute, { path }),
@@ -112,6 +112,9 @@ test("changes without a stored result are not made for a client that is gone", a
     mount: (channel) => channel.unary(fs.Mount, { alluxioPath: path, ufsPath: "/store" }),
     updateMount: (channel) => channel.unary(fs.UpdateMount, { alluxioPath: path }),
     unmount: (channel) => channel.unary(fs.Unmount, { alluxioPath: path }),
+    remove: (channel) => channel.unary(fs.Remove, { path }),
+    rename: (channel) => channel.unary(fs.Rename, { path, dstPath: "/to" }),
+    createFile: (channel) => channel.unary(fs.CreateFile, { path, options: { overwrite: true } }),
   };
   const master = await startMaster();
   for (const change of Object.values(changes))
