@@ -408,7 +408,7 @@ export class S3DirectoryRename {
         await this.#bucket.removeSeen(key, copy.etag, this.#confirm);
       });
     }
-    await this.#remover.removeKeys(folders.reverse(), this.#confirm);
+    await this.#removeFolders(folders);
   }
 
   /**
@@ -426,7 +426,7 @@ export class S3DirectoryRename {
       const last = listed.at(-1);
       const objects: ListedKey[] = [];
       for (const object of listed) if (!(await this.#isNew(object))) objects.push(object);
-      if (last === undefined) return this.#remover.removeKeys(folders.reverse(), this.#confirm);
+      if (last === undefined) return this.#removeFolders(folders);
       const missing = objects.filter((object) => !this.#copied.has(object));
       const files = objects.filter(({ key }) => !key.endsWith("/"));
       const replaced =
@@ -443,6 +443,15 @@ export class S3DirectoryRename {
       }
       if (++attempts > MOVES_MAX) throw this.#mover.busy(this.#from);
       await this.#copyAll(missing.map((object) => this.#sourceOf(object)));
+    }
+  }
+
+  async #removeFolders(keys: readonly string[]): Promise<void> {
+    try {
+      await this.#remover.removeKeys(keys.toReversed(), this.#confirm);
+    } catch (error) {
+      // MinIO keeps no versions of these objects, so a lock keeps them for its whole time.
+      if (!isRefusal(error) || !error.message.includes("WORM protected")) throw error;
     }
   }
 

@@ -37,6 +37,8 @@ type Upload = {
 
 const MAKER = "x-amz-meta-rockpool-maker";
 const FORMER = "x-amz-meta-rockpool-former-";
+const LOCKED =
+  "<Error><Code>InvalidRequest</Code><Message>Object is WORM protected</Message></Error>";
 const COPY_SOURCE = "x-amz-copy-source";
 
 export class FakeS3 {
@@ -67,12 +69,16 @@ export class FakeS3 {
   showsUploads = true;
   /** Keys that a policy keeps from being removed. */
   readonly kept = new Set<string>();
+  /** As MinIO with a default retention. */
+  locksDirectories = false;
   /** Keys whose objects are archived: they are listed, and cannot be read. */
   readonly archived = new Set<string>();
   /** False: reads give whole objects, even if a range is asked for. */
   keepsRanges = true;
   /** As SeaweedFS: `a/b` is listed before `a-b`, and with versions a folder is an empty object. */
   hasFolders = false;
+  /** As SeaweedFS: so many removed names come first, and listings of fewer keys end among them. */
+  removedCount = 0;
   /** Keys in a page of a listing that goes on by tokens. */
   pageKeysMax = Number.POSITIVE_INFINITY;
   /** False: a listing begins again whatever its token is. */
@@ -122,9 +128,11 @@ export class FakeS3 {
     this.copiesParts = true;
     this.showsUploads = true;
     this.kept.clear();
+    this.locksDirectories = false;
     this.archived.clear();
     this.keepsRanges = true;
     this.hasFolders = false;
+    this.removedCount = 0;
     this.pageKeysMax = Number.POSITIVE_INFINITY;
     this.keepsTokens = true;
     this.#uploads.clear();
@@ -193,6 +201,7 @@ export class FakeS3 {
     } else if (key === "") this.#list(url, response);
     else if (request.method === "DELETE") {
       if (this.kept.has(key)) this.#refuse(response, 403, "AccessDenied");
+      else if (this.locksDirectories && key.endsWith("/")) response.writeHead(400).end(LOCKED);
       else if (this.#remove(key, request.headers["if-match"])) response.writeHead(204).end();
       else this.#refuse(response, 412, "PreconditionFailed");
     } else if (request.method === "GET" && this.archived.has(key))
@@ -348,7 +357,9 @@ export class FakeS3 {
     const token = this.keepsTokens ? url.searchParams.get("continuation-token") : null;
     const after = token ?? url.searchParams.get(isOld ? "marker" : "start-after") ?? "";
     const placeOf = (key: string) => (this.hasFolders ? key.replaceAll("/", "\0") : key);
-    const found = [...this.objects]
+    if (this.hasFolders) response.setHeader("server", "SeaweedFS 30GB 4.18");
+    const isShort = Number(url.searchParams.get("max-keys")) < this.removedCount;
+    const found = [...(isShort ? [] : this.objects)]
       .filter(([key]) => key.startsWith(prefix) && placeOf(key) > placeOf(after))
       .sort(([left], [right]) => (placeOf(left) < placeOf(right) ? -1 : 1));
     const page = found.slice(0, this.keysAtOnce ?? this.pageKeysMax);

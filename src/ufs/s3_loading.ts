@@ -10,6 +10,7 @@ import type { S3Options } from "./s3_client.ts";
 import { speak } from "./s3_dialect.ts";
 import { errorOfAnswer } from "./s3_errors.ts";
 import type { s3 } from "./s3_sdk.ts";
+import { widenListings } from "./s3_short_listings.ts";
 import type { Confirm } from "./under_file_system.ts";
 
 type Sdk = typeof s3;
@@ -61,6 +62,7 @@ export async function load(options: S3Options): Promise<Loaded> {
     noticeErrors(one);
     if (dialect !== null) speak(sdk, one, dialect);
   }
+  widenListings(client);
   return { sdk, client, once };
 }
 

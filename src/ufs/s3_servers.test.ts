@@ -29,6 +29,22 @@ test("a rename leaves nothing behind where keys are listed folder by folder", as
   assertTreeIn("to");
 });
 
+for (const count of [4, 2000])
+  test(`${count} removed names hide no files from listings and renames`, async () => {
+    makeTree();
+    s3.removedCount = count;
+    assert.equal((await store().list("/from/part"))?.length, 2);
+    await store().rename("/from", "/to");
+    assertTreeIn("to");
+  });
+
+test("a rename ends although the object of its old directory is locked", async () => {
+  for (const key of ["d/", "d/sub/", "d/a", "d/b"]) s3.put(key, "");
+  s3.locksDirectories = true;
+  await store().rename("/d", "/e");
+  assert.deepEqual(Object.keys(s3.texts), ["d/", "d/sub/", "e/", "e/a", "e/b", "e/sub/"]);
+});
+
 test("a refused rename is undone where keys are listed folder by folder", async () => {
   makeTree();
   s3.onAsk = (asked) => {

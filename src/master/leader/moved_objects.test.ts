@@ -127,3 +127,13 @@ test("a file is not persisted as an object of others that has its bytes", async 
   const { persistence } = await master.fileSystem.getStatus(root, at("/f"), STATUS);
   assert.equal(persistence, "TO_BE_PERSISTED");
 });
+
+test("a directory whose files the store has and does not list is not renamed", async () => {
+  s3.put("d/f", "bytes");
+  const master = createMaster();
+  await list(master, "/", { isRecursive: true });
+  s3.removedCount = Infinity;
+  const renamed = master.fileSystem.rename(root, at("/d"), at("/e"), { isOverwrite: false });
+  await assert.rejects(renamed, { status: "FAILED_PRECONDITION", message: /does not list it/ });
+  assert.deepEqual(await list(master, "/d"), ["/d/f"]);
+});

@@ -162,6 +162,7 @@ export class StoreCalls {
       const mayBeMoved = mayBeDone && isRockpoolError(error, "ALREADY_EXISTS");
       if (!mayBeMoved || inode === null || !(await this.#isMoved(move, inode))) throw error;
     }
+    if (done === null && inode?.kind === "directory") await this.#requireNoneUnlisted(move);
     if (done === null && !mayBeDone) {
       await this.#requireReplaced(move, inode);
       await this.#requireWayTo(toUfsPath);
@@ -230,6 +231,22 @@ export class StoreCalls {
       "FAILED_PRECONDITION",
       `${fromUfsPath} is gone from the under store, so ${toUfsPath} is not replaced`,
       "Write the file again",
+    );
+  }
+
+  /**
+   * Called when a store has no directory to move. Some buckets keep objects that they do not list.
+   * @throws RockpoolError FAILED_PRECONDITION when its first file is only at the old name
+   */
+  async #requireNoneUnlisted({ inodeId, fromUfsPath, toUfsPath }: MoveAction): Promise<void> {
+    if (!OF_OBJECTS.test(this.#ufs(fromUfsPath).type)) return;
+    const [file, below] = this.#firstFileIn(inodeId);
+    if (file === null || !(await this.#hasVersion(file, fromUfsPath + below))) return;
+    if (await this.#hasVersion(file, toUfsPath + below)) return;
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      `Cannot move ${fromUfsPath}: the store has ${fromUfsPath}${below}, and does not list it`,
+      "Remove the versions of removed files there, or move the files one by one",
     );
   }
 

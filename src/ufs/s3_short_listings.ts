@@ -1,0 +1,33 @@
+/**
+ * Works around listings of SeaweedFS that end too early. It reads about `max-keys` entries of each
+ * folder, also removed versions and emptied folders, which give no key, and then says that there
+ * are no more. So it is asked for larger pages than Amazon's store gives.
+ * @module
+ */
+import type { S3Client } from "@aws-sdk/client-s3";
+
+/** Parsing a longer answer would hold a master up. */
+const WIDE_KEYS = 10_000;
+/** Calls for so few keys only ask whether there are any. */
+const PROBE_KEYS = 2;
+
+export function widenListings(client: S3Client): void {
+  let isSeaweed = false;
+  client.middlewareStack.add(
+    (next, { commandName = "" }) =>
+      async (args) => {
+        const { input } = args;
+        if (!commandName.startsWith("ListObjects") || !("MaxKeys" in input)) return next(args);
+        const isProbe = (input.MaxKeys ?? 0) <= PROBE_KEYS;
+        if (isProbe || !isSeaweed) {
+          const result = await next(args);
+          const { headers } = result.response as { headers: Record<string, string> }; // as in Node
+          isSeaweed ||= headers["server"]?.startsWith("SeaweedFS") === true;
+          const hasMore = "IsTruncated" in result.output && result.output.IsTruncated === true;
+          if (!isSeaweed || (isProbe && hasMore)) return result;
+        }
+        return next({ ...args, input: { ...input, MaxKeys: WIDE_KEYS } });
+      },
+    { step: "initialize", name: "listingWidener" },
+  );
+}
