@@ -153,7 +153,7 @@ export class TestClient {
   isTokenValid = true;
   /** The number of buffered bytes that the wire reports. */
   bufferedBytes = 0;
-  roundTrip = () => Promise.resolve();
+  roundTrip = () => Promise.resolve(true);
   readonly #waiting: (() => void)[] = [];
   readonly #drains: (() => void)[] = [];
 

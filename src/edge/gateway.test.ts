@@ -303,3 +303,20 @@ test("a connection ends soon after its token was removed or may only read", asyn
   bob.send(FRAME.ping, 0, {});
   assert.equal((await bob.next()).type, FRAME.pong);
 });
+
+test("after a silence a client is pinged, and its removal does not wait for ever", async (t) => {
+  let nowMs = 0;
+  const tokens = parseTokens(`ann write ${TOKEN}`, "tokens");
+  const { files, url } = await listening(t, {
+    clock: { monotonicMs: () => nowMs, wallMs: () => nowMs },
+    tokenRules: () => ({ tokens, secret: null, anonymousUser: null }),
+  });
+  const client = await new Client(url, [], authorized).opened();
+  const pong = t.mock.method(client.socket, "pong", () => {});
+  await client.next();
+  nowMs += 5000;
+  client.send(FRAME.request, 1, { op: "delete", path: "/f" });
+  await client.next();
+  assert.equal(pong.mock.callCount(), 1);
+  assert.deepEqual(files.operations, ["ann removes /f"]);
+});

@@ -36,6 +36,8 @@ const CHECK_MS = 1000;
 const UNTAKEN_BYTES_MAX = 4 * 1024 * 1024;
 /** Time for a client to read the last data after the socket was closed. */
 const FAREWELL_MS = 2000;
+/** What has stalled together arrives within this time. */
+const ROUND_TRIP_MS = 1000;
 
 export type GatewayOptions = {
   readonly files: EdgeFiles;
@@ -135,8 +137,14 @@ class SocketWire implements EdgeWire {
     });
   }
 
-  roundTrip(): Promise<void> {
-    return this.#roundTrips.make();
+  roundTrip(): Promise<boolean> {
+    return new Promise((resolve) => {
+      const timer = this.#timers.after(ROUND_TRIP_MS, () => resolve(false));
+      void this.#roundTrips.make().then(() => {
+        timer.cancel();
+        resolve(true);
+      });
+    });
   }
 
   /** Uses the WebSocket's own ping, which each runtime answers by itself. */

@@ -115,8 +115,11 @@ export interface EdgeWire {
   close(code: number, reason: string): void;
   /** Resolves when buffered data was sent, or the socket is closed. */
   drained(): Promise<void>;
-  /** Resolves when all that the client has sent until now is received, or the socket is closed. */
-  roundTrip(): Promise<void>;
+  /**
+   * Resolves when all that the client has sent until now is received, or the socket is closed.
+   * @returns false when that takes too long, as behind a transfer on a slow link
+   */
+  roundTrip(): Promise<boolean>;
 }
 
 export type EdgeLimits = {

@@ -14,7 +14,7 @@ const REQUESTS = [
 function asking(request: (typeof REQUESTS)[number], silenceMs: number) {
   const files = new MemoryFiles();
   const client = new TestClient(files);
-  const pongs: (() => void)[] = [];
+  const pongs: ((isAnswered: boolean) => void)[] = [];
   client.roundTrip = () => new Promise((resolve) => pongs.push(resolve));
   client.hello("writer");
   client.nowMs += silenceMs;
@@ -22,7 +22,7 @@ function asking(request: (typeof REQUESTS)[number], silenceMs: number) {
   if (request.op === "write") client.send(FRAME.data, 1, 0, Uint8Array.of(7), true);
   const pong = async () => {
     await setImmediate();
-    pongs.shift()?.();
+    pongs.shift()?.(true);
     await setImmediate();
   };
   return { client, pong, changeCount: () => files.operations.length + files.files.size };
@@ -38,8 +38,7 @@ for (const request of REQUESTS) {
   for (const fate of ["awaited", "cancelled", "closed"])
     test(`a ${request.op} after a silence is made only if its client waits (${fate})`, async () => {
       const { client, pong, changeCount } = asking(request, SILENCE_MS + 1);
-      client.nowMs += SILENCE_MS + 1; // the first answer stalls, too
-      await pong();
+      await setImmediate();
       if (fate === "cancelled") client.send(FRAME.cancel, 1, 0, new Uint8Array(0));
       if (fate === "closed") client.session.closed(1006, "");
       await pong();

@@ -2,24 +2,22 @@
  * Tells whether what a connection delivers may be old. After an outage, TCP still delivers the
  * requests of a socket that its client has closed, and they would take files written since.
  *
- * A stall begins with silence. So a busy connection needs no round trip, however slow it is.
+ * A stall begins with silence. So a client that keeps sending needs no round trip.
  * @module
  */
 
 /** Well below the time after which clients give a connection up. */
 export const SILENCE_MS = 1000;
-/** On a very slow link, each round trip is a silence. */
-const TRIPS_MAX = 3;
 
 export class StallWatch {
-  readonly #roundTrip: () => Promise<void>;
+  readonly #roundTrip: () => Promise<boolean>;
   readonly #nowMs: () => number;
   #heardMs: number;
   #silences = 0;
   /** Number of silences before the last round trip that was answered. */
   #cleared = 0;
 
-  constructor(roundTrip: () => Promise<void>, nowMs: () => number) {
+  constructor(roundTrip: () => Promise<boolean>, nowMs: () => number) {
     this.#roundTrip = roundTrip;
     this.#nowMs = nowMs;
     this.#heardMs = nowMs();
@@ -31,13 +29,10 @@ export class StallWatch {
     this.#heardMs = nowMs;
   }
 
-  /** Resolves when a CANCEL or a close that stalled behind a request has arrived, too. */
+  /** Gives a CANCEL or a close that has stalled behind a request the time to arrive, too. */
   async whenCurrent(): Promise<void> {
-    for (let trips = 0; trips < TRIPS_MAX && this.#cleared < this.#silences; trips++) {
-      const before = this.#silences;
-      await this.#roundTrip();
-      this.noteBytes();
+    const before = this.#silences;
+    if (this.#cleared < before && (await this.#roundTrip()))
       this.#cleared = Math.max(this.#cleared, before);
-    }
   }
 }

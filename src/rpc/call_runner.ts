@@ -112,12 +112,12 @@ class ServerContext implements CallContext {
     return this.#controller.signal;
   }
 
-  async requireAwaited(): Promise<void> {
+  async requireAwaited(promptMs = PROMPT_TRIP_MS): Promise<void> {
     for (let trips = 0; trips < TRIPS_MAX; trips++) {
       const begunMs = performance.now();
       if (!(await this.#call.isAwaited()) || this.#isCancelled) throw cancelledBy(this.peer);
       this.#logins?.callerOf(this.#call.channelId); // the client may have replaced this login
-      if (performance.now() - begunMs <= PROMPT_TRIP_MS) return;
+      if (performance.now() - begunMs <= promptMs) return;
     }
   }
 

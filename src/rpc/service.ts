@@ -73,9 +73,10 @@ export type CallContext = {
   /**
    * Makes sure, by a round trip, that the client still waits for this call. A stalled connection
    * may deliver a call long after its client has repeated it on another one.
+   * @param promptMs a round trip that takes longer is repeated
    * @throws RockpoolError CANCELLED; UNAUTHENTICATED when its login has ended meanwhile
    */
-  requireAwaited(): Promise<void>;
+  requireAwaited(promptMs?: number): Promise<void>;
 };
 
 /** The sending side of a stream. */

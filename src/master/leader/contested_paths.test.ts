@@ -58,13 +58,16 @@ test("the writer of a contested path goes on after its connection has ended", as
   await assertWrites(fileSystem, connection(), id);
 });
 
-test("connections that have written a file together count as one process", async () => {
+test("connections that have completed each other's files count as one process", async () => {
   const { fileSystem } = createMaster();
   const [one, other] = [connection(), connection()];
   await fileSystem.createFile(one, at("/g"), CREATE_FILE);
   await fileSystem.completeFile(other, at("/g"), COMPLETE);
   await fileSystem.createFile(one, PATH, CREATE_FILE);
   const { id } = await fileSystem.createFile(other, PATH, OVERWRITE);
+  await rejects(fileSystem.newBlockId(one, PATH), "NOT_FOUND");
+  await fileSystem.createFile(other, at("/h"), CREATE_FILE);
+  await fileSystem.completeFile(one, at("/h"), COMPLETE);
   await assertWrites(fileSystem, one, id);
   await rejects(fileSystem.newBlockId(connection(), PATH), "NOT_FOUND");
 });

@@ -5,8 +5,9 @@
  * tells nothing about them. So once an open file has left a path, later files there take calls only
  * from the process that has created them, while its connection stands.
  *
- * Two connections count as one process once one has completed a file of the other. Until then the
- * refused call may be of the creator, so the file after a refusal is not contested.
+ * Two connections count as one process once each has completed a file of the other: one of them
+ * alone may be a displaced writer. Until then the refused call may be of the creator, so the file
+ * after a refusal is not contested.
  * @module
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
@@ -29,6 +30,8 @@ export class ContestedPaths {
   readonly #opened: BoundedMap<Path, Opened>;
   /** Leads from each connection to the one that stands for its process. */
   readonly #kin = new WeakMap<Client, Client>();
+  /** By process: the others whose files it has completed. */
+  readonly #helped = new WeakMap<Client, WeakSet<Client>>();
 
   constructor(pathsMax: number) {
     this.#opened = new BoundedMap(pathsMax);
@@ -54,7 +57,9 @@ export class ContestedPaths {
     this.#opened.delete(path);
     if (client === undefined || last.creator?.leftMs !== null) return;
     const [one, other] = [this.#processOf(client), this.#processOf(last.creator)];
-    if (one !== other) this.#kin.set(one, other);
+    if (one === other) return;
+    if (this.#helped.get(other)?.has(one) === true) this.#kin.set(one, other);
+    else this.#helped.set(one, (this.#helped.get(one) ?? new WeakSet()).add(other));
   }
 
   #processOf(client: Client): Client {

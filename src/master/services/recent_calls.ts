@@ -20,6 +20,6 @@ export async function requireRecent(context: CallContext): Promise<void> {
   const { presence } = context;
   const nowMs = performance.now();
   if (presence === undefined || nowMs - (provedMs.get(presence) ?? -Infinity) < RECENT_MS) return;
-  await context.requireAwaited();
+  await context.requireAwaited(RECENT_MS);
   provedMs.set(presence, nowMs);
 }
