@@ -107,6 +107,21 @@ export class FileOutStream extends Writable {
     this.#keepsMoved = true;
   }
 
+  /**
+   * Gives a file that is to take another name up as soon as the signal fires, without waiting for
+   * the outcome of its completion: a further try could replace what was written since.
+   */
+  dropOn(signal: AbortSignal): void {
+    const drop = () => {
+      if (!this.#writer.hasNewPlace || this.#hasCompleted()) return;
+      this.destroy(new RockpoolError("CANCELLED", `${this.status.path} was given up`));
+      this.#writer.cancel();
+    };
+    if (signal.aborted) drop();
+    signal.addEventListener("abort", drop);
+    this.once("close", () => signal.removeEventListener("abort", drop));
+  }
+
   /** Final once the stream is closed. */
   get fate(): FileFate {
     return this.#fate;

@@ -70,6 +70,7 @@ export class ReplacingStream extends FileOutStream {
   /** Null when the file takes its name with its completion. */
   readonly #rename: (() => Promise<void>) | null;
   #renaming: Promise<void> | null = null;
+  #dropped: Signal = null;
   #hasName = false;
   #isRemoved = false;
 
@@ -84,7 +85,12 @@ export class ReplacingStream extends FileOutStream {
     this.#context = context;
     this.#rename = this.completeAt(path, how)
       ? null
-      : () => context.master.rename(this.status.path, path, how, null);
+      : () => context.master.rename(this.status.path, path, how, this.#dropped);
+  }
+
+  override dropOn(signal: AbortSignal): void {
+    this.#dropped = signal;
+    super.dropOn(signal);
   }
 
   override get fate(): FileFate {

@@ -32,6 +32,8 @@ type Call = {
   readonly path: string;
   readonly options: RestOptions;
   readonly query: URLSearchParams;
+  /** Fires when the client is gone. Its change would then meet what it has written since. */
+  readonly signal: AbortSignal;
 };
 
 /** Value for the answer; undefined for an empty one. */
@@ -66,7 +68,7 @@ async function listed(call: Call): Promise<unknown> {
   return found.map(uriStatus);
 }
 
-async function created({ files, streams, path, options }: Call): Promise<number> {
+async function created({ files, streams, path, options, signal }: Call): Promise<number> {
   const wanted = given({
     isRecursive: options.flag("recursive"),
     blockSizeBytes: options.integer("blockSizeBytes"),
@@ -78,7 +80,7 @@ async function created({ files, streams, path, options }: Call): Promise<number>
     ...timeToLive(options),
   });
   options.end();
-  const how = { isRecursive: false, replacesAtEnd: true, ...wanted };
+  const how = { isRecursive: false, replacesAtEnd: true, ...wanted, signal };
   return streams.create(() => files.createFile(path, how));
 }
 
@@ -95,7 +97,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     await files.createDirectory(path, { isRecursive: false, ...wanted });
   },
   "create-file": created,
-  async delete({ files, path, options }) {
+  async delete({ files, path, options, signal }) {
     const wanted = given({
       isRecursive: options.flag("recursive"),
       isAlluxioOnly: options.flag("alluxioOnly"),
@@ -103,17 +105,17 @@ const ACTIONS: Readonly<Record<string, Action>> = {
       unmounts: options.flag("deleteMountPoint"),
     });
     options.end();
-    await files.delete(path, wanted);
+    await files.delete(path, { ...wanted, signal });
   },
   async exists({ files, path, options }) {
     options.end();
     return files.exists(path);
   },
-  async free({ files, path, options }) {
+  async free({ files, path, options, signal }) {
     options.flag("recursive"); // what is below a directory is always freed
     const wanted = given({ isForced: options.flag("forced") });
     options.end();
-    await files.free(path, wanted);
+    await files.free(path, { ...wanted, signal });
   },
   async "get-status"({ files, path, options }) {
     const wanted = given({ loadMetadata: options.word("loadMetadataType", LOAD_TYPES) });
@@ -121,29 +123,29 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     return uriStatus(await files.getStatus(path, wanted));
   },
   "list-status": listed,
-  async mount({ files, path, options, query }) {
+  async mount({ files, path, options, query, signal }) {
     const wanted = given({
       isReadOnly: options.flag("readOnly"),
       isShared: options.flag("shared"),
       properties: options.texts("properties"),
     });
     options.end();
-    await files.mount(path, required(query, "src"), wanted);
+    await files.mount(path, required(query, "src"), { ...wanted, signal });
   },
-  async unmount({ files, path, options }) {
+  async unmount({ files, path, options, signal }) {
     options.end();
-    await files.unmount(path);
+    await files.unmount(path, { signal });
   },
   async "open-file"({ files, streams, path, options }) {
     const wanted = given({ readType: options.word("readType", READ_TYPES) });
     options.end();
     return streams.addReader(await files.openFile(path, wanted));
   },
-  async rename({ files, path, options, query }) {
+  async rename({ files, path, options, query, signal }) {
     options.end();
-    await files.rename(path, required(query, "dst"));
+    await files.rename(path, required(query, "dst"), { signal });
   },
-  async "set-attribute"({ files, path, options }) {
+  async "set-attribute"({ files, path, options, signal }) {
     const attributes = given({
       owner: options.text("owner"),
       group: options.text("group"),
@@ -155,7 +157,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     });
     const isRecursive = options.flag("recursive") ?? false;
     options.end();
-    await files.setAttribute(path, attributes, { isRecursive });
+    await files.setAttribute(path, attributes, { isRecursive, signal });
   },
 };
 
@@ -245,8 +247,8 @@ export class PathsApi {
     const refusal = mustBe("POST", request);
     if (refusal !== null) return refusal;
     const options = RestOptions.parse(await readBody(request.body, OPTIONS_BYTES_MAX));
-    const { query } = request;
-    return jsonReply(await action({ files, streams: this.#streams, path, options, query }));
+    const { query, signal } = request;
+    return jsonReply(await action({ files, streams: this.#streams, path, options, query, signal }));
   }
 
   async #onStream(id: number, action: string, request: WebRequest): Promise<WebReply | null> {
@@ -259,7 +261,7 @@ export class PathsApi {
       if (read === null) return { status: 200, contentType: BYTES, body: "" };
       return wholeReply(read.file, read.pieces);
     }
-    await this.#streams.close(id);
+    await this.#streams.close(id, request.signal);
     return jsonReply(undefined);
   }
 }

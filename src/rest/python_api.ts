@@ -174,8 +174,8 @@ const CHANGES: Readonly<Record<string, Action>> = {
     await files.createDirectory(await path("ufsFullPath"));
     return DONE;
   },
-  async mv({ files, path }) {
-    await files.rename(await path("srcPath"), await path("dstPath"));
+  async mv({ files, path, request: { signal } }) {
+    await files.rename(await path("srcPath"), await path("dstPath"), { signal });
     return DONE;
   },
   async copy({ files, path, request }) {
@@ -198,6 +198,7 @@ const CHANGES: Readonly<Record<string, Action>> = {
       isAlluxioOnly: flagIn(request, "remove_alluxio_only", "sync_parent_next_time"),
       isUnchecked: flagIn(request, "remove_unchecked_option") && unmounts,
       unmounts,
+      signal: request.signal,
     });
     return DONE;
   },

@@ -165,12 +165,14 @@ export class OpenStreams {
     return lengthBytes;
   }
 
-  async close(id: number): Promise<void> {
+  /** @param signal fires when the client is gone */
+  async close(id: number, signal?: AbortSignal): Promise<void> {
     const open = this.#get(id);
     if ("in" in open) return void this.#open.delete(id);
     await inTurn(open, async () => {
       this.#get(id); // an earlier request may have ended the stream
       this.#open.delete(id);
+      if (signal !== undefined) open.out.dropOn(signal);
       open.out.end();
       await finished(open.out);
     });

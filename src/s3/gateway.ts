@@ -13,6 +13,7 @@ import { messageOf, RockpoolError } from "../common/errors.ts";
 import { Semaphore } from "../common/semaphore.ts";
 import { type Door, guard, PLAIN_REFUSAL, type ServerTls, standingOf } from "../tls/door.ts";
 import { Connections } from "../web/connections.ts";
+import { onHangUp } from "../world/hang_up.ts";
 import { Body } from "./body.ts";
 import type { OpenHashes } from "./body_hashes.ts";
 import { checkHeaderValue, type S3Call, type S3Reply } from "./call.ts";
@@ -188,6 +189,7 @@ export class S3Gateway {
     }
     this.counters.requests += 1;
     const aborter = new AbortController();
+    onHangUp(incoming, response, () => aborter.abort(new Error("the client is gone")));
     response.once("close", () => {
       if (!response.writableFinished) aborter.abort(new Error("the client is gone"));
     });
@@ -222,7 +224,7 @@ export class S3Gateway {
         const bypass = request.headers.get("x-amz-bypass-governance-retention");
         const overridesLocks = bypass?.toLowerCase() === "true";
         const objects = new Objects(files, {
-          ...{ user, overridesLocks, nowMs },
+          ...{ user, overridesLocks, nowMs, signal },
           knownLocks: this.#knownLocks,
         });
         const reply = await handlerOf(request)({

@@ -121,6 +121,8 @@ export type ObjectsOptions = {
   readonly nowMs: () => number;
   /** Those of the gateway; left out: each write asks the masters. */
   readonly knownLocks?: KnownLocks;
+  /** Fires when the client is gone. Its change would then meet what it has written since. */
+  readonly signal?: AbortSignal;
 };
 
 type NewAttributes = () => Promise<Partial<ObjectAttributes>> | Partial<ObjectAttributes>;
@@ -129,11 +131,13 @@ export class Objects {
   readonly files: FileSystem;
   readonly #options: ObjectsOptions;
   readonly #nowMs: () => number;
+  readonly #whileAwaited: { readonly signal?: AbortSignal };
 
   constructor(files: FileSystem, options: ObjectsOptions) {
     this.files = files;
     this.#options = options;
     this.#nowMs = options.nowMs;
+    this.#whileAwaited = options.signal === undefined ? {} : { signal: options.signal };
   }
 
   /** @throws S3Error NoSuchBucket */
@@ -359,7 +363,7 @@ export class Objects {
       const status = await look();
       const xattr = await xattrOf(status);
       try {
-        const target = { fileId: status.id, ifUnchanged: seen(status) };
+        const target = { fileId: status.id, ifUnchanged: seen(status), ...this.#whileAwaited };
         return await this.files.setAttribute(status.path, { xattr }, target);
       } catch (error) {
         if (!isChanged(error) || tries === CHANGED_TRIES) throw error;
@@ -427,14 +431,14 @@ export class Objects {
   /** @throws RockpoolError ABORTED when others have changed or replaced it since */
   async #remove(status: FileStatus): Promise<void> {
     const { path, isDirectory } = status;
-    const ifUnchanged = seen(status);
+    const target = { ifUnchanged: seen(status), ...this.#whileAwaited };
     try {
-      await this.files.delete(path, { ifUnchanged });
+      await this.files.delete(path, target);
     } catch (error) {
       if (!isDirectory || !isRockpoolError(error, "FAILED_PRECONDITION")) throw error;
       // Objects below it remain, so the directory does, too.
       const xattr = encodeAttributes({ isImplied: true });
-      await this.files.setAttribute(path, { xattr }, { ifUnchanged });
+      await this.files.setAttribute(path, { xattr }, target);
     }
   }
 
@@ -451,9 +455,10 @@ export class Objects {
       new S3Error("BucketNotEmpty", null, { BucketName: bucket }, cause);
     for (let tries = 1; ; tries++) {
       if (!(await hasNoObjects(this.files, path))) throw notEmpty();
+      this.#options.signal?.throwIfAborted();
       await removeUnseen(this.files, path);
       try {
-        return await this.files.delete(path);
+        return await this.files.delete(path, this.#whileAwaited);
       } catch (error) {
         if (!isRockpoolError(error, "FAILED_PRECONDITION")) throw error;
         // The store may have had bytes of what was removed, which are listed after that.

@@ -59,7 +59,12 @@ test("a file whose name was refused is described again before it takes the name"
   const fake: Partial<Record<keyof FileSystem, unknown>> = {
     createFile: async (path: string) => {
       if (path === "/b/k") throw taken;
-      return Object.assign(hidden, { status, fate: "unknown", completeAt: () => true });
+      return Object.assign(hidden, {
+        status,
+        fate: "unknown",
+        dropOn() {},
+        completeAt: () => true,
+      });
     },
     getStatus: async () => ({ isDirectory: false }),
     setAttribute: async (path: string, { xattr }: { xattr: unknown }) => changes.push(path, xattr),
@@ -83,7 +88,12 @@ test("a small file that the store refuses fails with that reason", async () => {
         write: (_bytes, _encoding, callback) => callback(),
         final: (callback) => callback(refusal),
       });
-      return Object.assign(out, { status: { path }, fate: "removed", completeAt: () => true });
+      return Object.assign(out, {
+        status: { path },
+        fate: "removed",
+        dropOn() {},
+        completeAt: () => true,
+      });
     },
     getStatus: async () => ({ isDirectory: false }),
     setAttribute: () => Promise.reject(new RockpoolError("NOT_FOUND", "It is gone")),

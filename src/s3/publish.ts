@@ -244,13 +244,14 @@ async function take(
       // A refused completion cannot be repeated, so only an unconditional name comes with it.
       const isNamed =
         seen === undefined && !out.writableEnded && out.completeAt(path, { isOverwrite });
+      if (isNamed) out.dropOn(signal);
       if (!out.writableEnded) {
         out.end();
         await finished(out, { signal });
       }
       if (isNamed) return;
-      const ifUnchanged = seen ?? undefined;
-      return await files.rename(out.status.path, path, { isOverwrite, persists, ifUnchanged });
+      const how = { isOverwrite, persists, ifUnchanged: seen ?? undefined, signal };
+      return await files.rename(out.status.path, path, how);
     } catch (error) {
       if (isRockpoolError(error, "ABORTED") && tries < CHANGED_TRIES) continue;
       if (!isRockpoolError(error, "ALREADY_EXISTS")) throw error;

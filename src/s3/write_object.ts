@@ -2,6 +2,7 @@
  * Changes of objects: PutObject, CopyObject, DeleteObject, DeleteObjects, and tags.
  * @module
  */
+import { setMaxListeners } from "node:events";
 import { describedBy, NO_ATTRIBUTES, type ObjectAttributes } from "./attributes.ts";
 import {
   checkOwner,
@@ -322,6 +323,7 @@ export const deleteObjects: Handler = async (call) => {
   const results = new Map<string, S3Error | null>();
   const remove = async ({ key, versionId, headers }: Deletion) => {
     try {
+      call.signal.throwIfAborted();
       checkVersion(versionId);
       await removeIf(call, key, headers);
       if (!results.has(key)) results.set(key, null);
@@ -329,6 +331,7 @@ export const deleteObjects: Handler = async (call) => {
       results.set(key, s3ErrorOf(error));
     }
   };
+  setMaxListeners(0, call.signal); // each removal adds some
   const waiting = [...deletions];
   const next = async () => {
     for (let one = waiting.shift(); one !== undefined; one = waiting.shift()) await remove(one);

@@ -19,6 +19,7 @@ import { type Duplex, Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import { guard, PLAIN_REFUSAL, type ServerTls, standingOf } from "../tls/door.ts";
+import { onHangUp, pollSockets } from "../world/hang_up.ts";
 import { Connections } from "./connections.ts";
 
 export type WebRequest = {
@@ -336,11 +337,13 @@ export async function answer(
   const gone = () => {
     if (!response.writableFinished) aborter.abort();
   };
+  onHangUp(incoming, response, gone);
   response.on("close", gone);
   // The response to a pipelined request does not notice the end of its connection.
   socket.once("close", gone);
   // HTTP allows a body here, but it is not used.
   if (incoming.method !== "POST") incoming.resume();
+  else await pollSockets();
   const reply = await replyTo(incoming, aborter.signal, options);
   try {
     await send(reply, incoming, response, aborter.signal);
