@@ -115,7 +115,7 @@ export class FileOutStream extends Writable {
     const drop = () => {
       if (!this.#writer.hasNewPlace || this.#hasCompleted()) return;
       this.destroy(new RockpoolError("CANCELLED", `${this.status.path} was given up`));
-      this.#writer.cancel();
+      this.#writer.cancelCalls();
     };
     if (signal.aborted) drop();
     signal.addEventListener("abort", drop);

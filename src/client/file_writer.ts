@@ -319,8 +319,13 @@ export class FileWriter {
     return found?.id === this.#file.id ? found : null;
   }
 
-  cancel(): void {
+  /** Lets a store go on that is taking the file: only then can that be found and removed. */
+  cancelCalls(): void {
     this.#cancelled.abort();
+  }
+
+  cancel(): void {
+    this.cancelCalls();
     this.#ufs?.cancel();
     this.#cancelBlocks();
   }

@@ -431,14 +431,16 @@ export class Objects {
   /** @throws RockpoolError ABORTED when others have changed or replaced it since */
   async #remove(status: FileStatus): Promise<void> {
     const { path, isDirectory } = status;
-    const target = { ifUnchanged: seen(status), ...this.#whileAwaited };
+    // What was seen while the client waited may go at any time, and its directories with it.
+    this.#options.signal?.throwIfAborted();
+    const ifUnchanged = seen(status);
     try {
-      await this.files.delete(path, target);
+      await this.files.delete(path, { ifUnchanged });
     } catch (error) {
       if (!isDirectory || !isRockpoolError(error, "FAILED_PRECONDITION")) throw error;
       // Objects below it remain, so the directory does, too.
       const xattr = encodeAttributes({ isImplied: true });
-      await this.files.setAttribute(path, { xattr }, target);
+      await this.files.setAttribute(path, { xattr }, { ifUnchanged });
     }
   }
 
