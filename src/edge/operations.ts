@@ -57,14 +57,14 @@ export async function serveRequest(
       requireWriter(deps);
       const { path, recursive: isRecursive = false, operation = null } = request;
       await requireAwaited(call, deps);
-      await files.remove(user, path, { isRecursive, operation });
+      await files.remove(user, path, { isRecursive, operation, signal: call.signal });
       return call.reply({});
     }
     case "rename": {
       requireWriter(deps);
       const { path, to, overwrite: isOverwrite = false, operation = null } = request;
       await requireAwaited(call, deps);
-      await files.rename(user, path, to, { isOverwrite, operation });
+      await files.rename(user, path, to, { isOverwrite, operation, signal: call.signal });
       return call.reply({});
     }
     default:

@@ -70,13 +70,13 @@ export interface EdgeFiles {
   remove(
     user: string,
     path: string,
-    options: { readonly isRecursive: boolean; readonly operation: string | null },
+    options: { readonly isRecursive: boolean } & EdgeAttempt,
   ): Promise<void>;
   rename(
     user: string,
     path: string,
     to: string,
-    options: { readonly isOverwrite: boolean; readonly operation: string | null },
+    options: { readonly isOverwrite: boolean } & EdgeAttempt,
   ): Promise<void>;
 }
 
@@ -99,6 +99,9 @@ export type EdgeChange = EdgeEvent & {
   /** True when it concerns all paths below, too, as removals and renames always do. */
   readonly reachesBelow?: boolean;
 };
+
+/** The signal fires when the client gives the change up. */
+export type EdgeAttempt = { readonly operation: string | null; readonly signal?: AbortSignal };
 
 /** An open WebSocket. */
 export interface EdgeWire {

@@ -14,10 +14,19 @@ import type { MasterSource } from "./sources.ts";
 /** Room for two paths of maximum length. */
 const BODY_BYTES_MAX = 16 * 1024;
 const OUTCOMES_MAX = 1000;
+/** Browsers repeat a request within this time. */
+const REPEAT_MS = 1000;
 
 type Fields = Readonly<Record<string, unknown>>;
 /** @returns the fields of the answer */
-type Action = (fields: Fields, source: MasterSource) => Promise<Fields>;
+type Action = (fields: Fields, source: MasterSource, signal: AbortSignal) => Promise<Fields>;
+
+/** An action that is given up when the last of its requests is. */
+type Operation = {
+  readonly outcome: Promise<Fields>;
+  readonly aborter: AbortController;
+  requestCount: number;
+};
 
 /** @throws RockpoolError INVALID_ARGUMENT unless the body is a JSON object */
 async function fieldsOf({ body }: WebRequest): Promise<Fields> {
@@ -51,20 +60,20 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     await files.createDirectory(path);
     return { path };
   },
-  async remove(fields, { files }) {
+  async remove(fields, { files }, signal) {
     const path = textOf(
       fields,
       "path",
       'Send {"path": "/file"}, with "recursive": true for all below',
     );
     const isRecursive = fields["recursive"] === true;
-    await files.remove(path, isRecursive);
+    await files.remove(path, isRecursive, signal);
     return { path, recursive: isRecursive };
   },
-  async rename(fields, { files }) {
+  async rename(fields, { files }, signal) {
     const remedy = 'Send {"from": "/old", "to": "/new"}';
     const [from, to] = [textOf(fields, "from", remedy), textOf(fields, "to", remedy)];
-    await files.rename(from, to);
+    await files.rename(from, to, signal);
     return { from, to };
   },
 };
@@ -75,7 +84,7 @@ export class MasterActions {
    * Outcomes of the last requests that named an `operation`. Browsers repeat a request by
    * themselves when a reused connection breaks before the answer.
    */
-  readonly #outcomes = new BoundedMap<string, Promise<Fields>>(OUTCOMES_MAX);
+  readonly #outcomes = new BoundedMap<string, Operation>(OUTCOMES_MAX);
 
   constructor(source: MasterSource) {
     this.#source = source;
@@ -90,16 +99,31 @@ export class MasterActions {
       const refusal = refusalOf(request, source.guard);
       if (refusal !== null) return refusal;
       const fields = await fieldsOf(request);
-      const run = async () => {
-        const done = await act(fields, source);
+      const run = async (signal: AbortSignal) => {
+        const done = await act(fields, source, signal);
         source.onAction(name, request.peer, done);
         return done;
       };
-      if (typeof fields["operation"] !== "string") return apiJson(await run());
-      const key = JSON.stringify([name, fields]);
-      const outcome = this.#outcomes.get(key) ?? run();
-      this.#outcomes.set(key, outcome);
-      return apiJson(await outcome);
+      if (typeof fields["operation"] !== "string") return apiJson(await run(request.signal));
+      return apiJson(await this.#once(JSON.stringify([name, fields]), request.signal, run));
     };
+  }
+
+  #once(
+    key: string,
+    signal: AbortSignal,
+    run: (signal: AbortSignal) => Promise<Fields>,
+  ): Promise<Fields> {
+    if (signal.aborted) throw new RockpoolError("CANCELLED", "The client is gone");
+    const aborter = new AbortController();
+    const known = this.#outcomes.get(key);
+    const operation = known ?? { outcome: run(aborter.signal), aborter, requestCount: 0 };
+    this.#outcomes.set(key, operation);
+    operation.requestCount++;
+    const leave = () => {
+      if (--operation.requestCount === 0) operation.aborter.abort();
+    };
+    signal.addEventListener("abort", () => setTimeout(leave, REPEAT_MS).unref());
+    return operation.outcome;
   }
 }

@@ -58,9 +58,9 @@ export interface FileBrowser {
    * Deletes a path, also in the under store. @throws RockpoolError FAILED_PRECONDITION for a
    * directory, unless `isRecursive`
    */
-  remove(path: string, isRecursive: boolean): Promise<void>;
+  remove(path: string, isRecursive: boolean, signal: AbortSignal): Promise<void>;
   /** @throws RockpoolError ALREADY_EXISTS */
-  rename(from: string, to: string): Promise<void>;
+  rename(from: string, to: string, signal: AbortSignal): Promise<void>;
 }
 
 export type CommonSource = {

@@ -15,6 +15,7 @@ import { dialTls } from "../../conf/security_keys.ts";
 import { SILENCE_MAX_MS } from "../../edge/block_connection.ts";
 import { BlockFetcher } from "../../edge/block_fetch.ts";
 import type {
+  EdgeAttempt,
   EdgeBody,
   EdgeChunk,
   EdgeFile,
@@ -198,7 +199,7 @@ export class EdgeFiles implements EdgeFilesPort {
         // leadership meanwhile.
         rename: (uploaded) => {
           const persists = persistsOnRename(configuration, path);
-          return this.rename(user, uploaded, path, { isOverwrite, operation, persists });
+          return this.rename(user, uploaded, path, { isOverwrite, operation, persists, signal });
         },
         status: (of) => this.status(user, of),
         isThere: (uploaded) => targetOf(state.view.walk(parsePath(uploaded))) !== null,
@@ -211,11 +212,11 @@ export class EdgeFiles implements EdgeFilesPort {
   async remove(
     user: string,
     path: string,
-    options: { readonly isRecursive: boolean; readonly operation: string | null },
+    options: { readonly isRecursive: boolean } & EdgeAttempt,
   ): Promise<void> {
     const { fileSystem } = this.#deps.parts.namespace;
     const { isRecursive, operation } = options;
-    const call = await this.#call(user, operation);
+    const call = { ...(await this.#call(user, operation)), givenUp: options.signal };
     await this.#watched("Remove", user, { path }, () =>
       fileSystem.remove(call, parsePath(path), { isRecursive, isAlluxioOnly: false }),
     );
@@ -227,13 +228,12 @@ export class EdgeFiles implements EdgeFilesPort {
     to: string,
     options: {
       readonly isOverwrite: boolean;
-      readonly operation: string | null;
       readonly persists?: boolean;
-    },
+    } & EdgeAttempt,
   ): Promise<void> {
     const { fileSystem } = this.#deps.parts.namespace;
     const { isOverwrite, operation, persists = false } = options;
-    const call = await this.#call(user, operation);
+    const call = { ...(await this.#call(user, operation)), givenUp: options.signal };
     await this.#watched("Rename", user, { path, dstPath: to }, () =>
       fileSystem.rename(call, parsePath(path), parsePath(to), { isOverwrite, persists }),
     );

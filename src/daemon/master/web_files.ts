@@ -161,13 +161,13 @@ export class WebFiles implements FileBrowser {
     await client.createDirectory(fileToMake(path), { isRecursive: true });
   }
 
-  async remove(path: string, isRecursive: boolean): Promise<void> {
+  async remove(path: string, isRecursive: boolean, signal: AbortSignal): Promise<void> {
     const client = await this.#client.get();
-    await client.delete(path, { isRecursive });
+    await client.delete(path, { isRecursive, signal });
   }
 
-  async rename(from: string, to: string): Promise<void> {
+  async rename(from: string, to: string, signal: AbortSignal): Promise<void> {
     const client = await this.#client.get();
-    await client.rename(from, fileToMake(to));
+    await client.rename(from, fileToMake(to), { signal });
   }
 }

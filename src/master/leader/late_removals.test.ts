@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { encodeEntry } from "../model/command.ts";
 import { at, ROOT_USER, until } from "../namespace/master_fixture.ts";
-import { createMaster, list } from "./ufs_fixture.ts";
+import { createMaster, list, REMOVE, root } from "./ufs_fixture.ts";
 
 const REMOVAL = { kind: "remove", isAlluxioOnly: false } as const;
 const COMMANDS = {
@@ -68,3 +68,19 @@ for (const [what, command] of Object.entries(COMMANDS))
       assert.equal(await leftBy(command, { isQueued, hangsMs: 60_000, theirs: null }), null);
       assert.equal(await leftBy(command, { isQueued, hangsMs: 2000, theirs }), null, "by name");
     });
+
+test("a removal that is given up during its comparison is not made, and can be repeated", async () => {
+  const master = createMaster();
+  master.put("d/f");
+  await list(master, "/", { isRecursive: true });
+  const aborter = new AbortController();
+  master.ufs.before = (call) => {
+    if (call.startsWith("compare")) aborter.abort();
+  };
+  const call = { ...root, operationId: { high: 1n, low: 2n } };
+  const givenUp = master.fileSystem.remove({ ...call, givenUp: aborter.signal }, at("/d"), REMOVE);
+  await assert.rejects(givenUp, { status: "CANCELLED" });
+  assert.deepEqual(await list(master, "/d"), ["/d/f"]);
+  await master.fileSystem.remove(call, at("/d"), REMOVE);
+  assert.deepEqual(await list(master, "/"), []);
+});

@@ -112,7 +112,7 @@ export class Proposer {
    * @param prepare runs before the first check, unless the operation is a retry
    * @param onProposed called in the turn in which the command is proposed; not for a retry
    * @throws RockpoolError the error of the check; UNAVAILABLE when leadership was lost meanwhile;
-   * UNKNOWN for a retry whose first result may be forgotten
+   * UNKNOWN for a retry whose first result may be forgotten; CANCELLED, see `Call.givenUp`
    */
   async change(
     call: Call,
@@ -157,6 +157,8 @@ export class Proposer {
       if (meanwhile !== null) return meanwhile;
       this.check(principal, command);
     }
+    if (call.givenUp?.aborted === true)
+      throw new RockpoolError("CANCELLED", "The client has given this change up");
     this.#refused.requireNone(call, wanted);
     const proposed = this.propose(principal, command, operationId, call.times);
     onProposed?.();

@@ -67,6 +67,11 @@ export type Call = {
    */
   readonly held?: { readonly signal: AbortSignal };
   /**
+   * Once it has fired, the change is not journaled. Its checks may take minutes, and by then the
+   * path may have newer files.
+   */
+  readonly givenUp?: AbortSignal | undefined;
+  /**
    * Sums of the time spent in the journal and the under store; left out when they are not measured.
    */
   readonly times?: { queueMs: number; journalMs: number; applyMs: number; underStoreMs: number };

@@ -38,7 +38,7 @@ import {
   type MasterServicePorts,
   unsupported,
 } from "./ports.ts";
-import { requireRecent } from "./recent_calls.ts";
+import { whileAwaited } from "./recent_calls.ts";
 import {
   blockIdFromWire,
   blockLengthFromWire,
@@ -287,9 +287,9 @@ function creations(ports: MasterServicePorts) {
       return {};
     }),
     leaderUnary(ports, methods.CreateFile, async ({ path, options }, context) => {
-      if (options?.overwrite === true) await requireRecent(context);
       const common = options?.commonOptions;
-      const call = await callOf(ports, context, common);
+      const asked = await callOf(ports, context, common);
+      const call = options?.overwrite === true ? await whileAwaited(asked, context) : asked;
       const blockSizeBytes = lengthFromWire(
         options?.blockSizeBytes ?? BLOCK_SIZE_BYTES,
         "A block's size",
@@ -323,9 +323,9 @@ function creations(ports: MasterServicePorts) {
     }),
     leaderUnary(ports, methods.CompleteFile, async ({ path, options }, context) => {
       const finish = finishOf(options);
-      if (finish.place?.isOverwrite === true) await requireRecent(context);
       // Uses this id, not the one in asyncPersistOptions, which repeats that of createFile.
-      const call = await callOf(ports, context, options?.commonOptions);
+      const asked = await callOf(ports, context, options?.commonOptions);
+      const call = finish.place?.isOverwrite === true ? await whileAwaited(asked, context) : asked;
       await fileSystem.completeFile(call, pathOf(path), {
         ufsLengthBytes:
           options?.ufsLength === undefined
@@ -347,9 +347,8 @@ function changes(ports: MasterServicePorts) {
   const { fileSystem } = ports;
   return [
     leaderUnary(ports, methods.Remove, async ({ path, options }, context) => {
-      await requireRecent(context);
       const call = await callOf(ports, context, options?.commonOptions);
-      await fileSystem.remove(call, pathOf(path), {
+      await fileSystem.remove(await whileAwaited(call, context), pathOf(path), {
         isRecursive: options?.recursive ?? false,
         isAlluxioOnly: options?.alluxioOnly ?? false,
         isUnchecked: options?.unchecked ?? false,
@@ -358,11 +357,10 @@ function changes(ports: MasterServicePorts) {
       return {};
     }),
     leaderUnary(ports, methods.Rename, async ({ path, dstPath, options }, context) => {
-      await requireRecent(context);
       const asked = await callOf(ports, context, options?.commonOptions);
       // Alluxio's clients send no age. Under Hadoop they take each error for "not renamed".
       const call = asked.ageMs === undefined ? { ...asked, held: context } : asked;
-      await fileSystem.rename(call, pathOf(path), pathOf(dstPath), {
+      await fileSystem.rename(await whileAwaited(call, context), pathOf(path), pathOf(dstPath), {
         isOverwrite: options?.s3SyntaxOptions?.overwrite ?? false,
         persists: options?.persist ?? false,
       });

@@ -336,7 +336,7 @@ test("CreateFile, CompleteFile and Remove carry options and the operation id of 
     ["completeFile", CALL, "/b", { ...completed, ufsLengthBytes: 0 }],
     [
       "remove",
-      CALL,
+      { ...CALL, givenUp: new AbortController().signal },
       "/a",
       { isRecursive: true, isAlluxioOnly: true, isUnchecked: false, unmounts: false },
     ],
