@@ -313,11 +313,12 @@ test("CreateFile, CompleteFile and Remove carry options and the operation id of 
   const peer = String((calls[0]?.[1] as { peer?: string } | undefined)?.peer);
   assert.match(peer, /^127\.0\.0\.1:\d+$/);
   const call = { ...CALL, operationId: { high: -5n, low: 2n ** 62n }, peer };
+  const { signal: givenUp } = new AbortController();
   const completed = { isAsyncPersist: true, persistWaitMs: 0, contentHash: "" };
   assert.deepEqual(calls, [
     [
       "createFile",
-      call,
+      { ...call, givenUp },
       "/a",
       {
         isRecursive: true,
@@ -336,7 +337,7 @@ test("CreateFile, CompleteFile and Remove carry options and the operation id of 
     ["completeFile", CALL, "/b", { ...completed, ufsLengthBytes: 0 }],
     [
       "remove",
-      { ...CALL, givenUp: new AbortController().signal },
+      { ...CALL, givenUp },
       "/a",
       { isRecursive: true, isAlluxioOnly: true, isUnchecked: false, unmounts: false },
     ],
