@@ -36,7 +36,7 @@ const CHECK_MS = 1000;
 const UNTAKEN_BYTES_MAX = 4 * 1024 * 1024;
 /** Time for a client to read the last data after the socket was closed. */
 const FAREWELL_MS = 2000;
-/** What has stalled together arrives within this time. */
+/** Frames that have stalled together arrive within this time. */
 const ROUND_TRIP_MS = 1000;
 
 export type GatewayOptions = {

@@ -431,7 +431,7 @@ export class Objects {
   /** @throws RockpoolError ABORTED when others have changed or replaced it since */
   async #remove(status: FileStatus): Promise<void> {
     const { path, isDirectory } = status;
-    // What was seen while the client waited may go at any time, and its directories with it.
+    // The removal is bound to an object seen while the client waited, so it may outlast that.
     this.#options.signal?.throwIfAborted();
     const ifUnchanged = seen(status);
     try {

@@ -417,7 +417,7 @@ function fileSettled(
   editor.put({ ...file, isInUfs: false, ufsFingerprint: "", replaces });
 }
 
-/** What a file replaces, with the copy that a refused attempt may have left at its name. */
+/** The versions that a file replaces, with the copy that a refused attempt may have left. */
 function withCopy({ replaces, lengthBytes }: FileInode, ufsFingerprint: string) {
   const isKnown = replaces.some((version) => version.ufsFingerprint === ufsFingerprint);
   if (ufsFingerprint === "" || isKnown || replaces.length >= COPIES_MAX) return replaces;

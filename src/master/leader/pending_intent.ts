@@ -1,5 +1,5 @@
 /**
- * What the leader keeps in memory about an intent whose result is not in the journal yet.
+ * The leader's record of an intent whose result is not in the journal yet.
  * @module
  */
 import type { RockpoolError } from "../../common/errors.ts";

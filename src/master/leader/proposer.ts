@@ -67,6 +67,12 @@ function requireReadable(command: Command, { view }: MasterState): void {
   );
 }
 
+/** @throws RockpoolError CANCELLED */
+function requireWanted(givenUp: Call["givenUp"]): void {
+  if (givenUp?.aborted === true)
+    throw new RockpoolError("CANCELLED", "The client has given this change up");
+}
+
 type FactsCommand = CommandOf<"loadedFromUfs" | "syncedWithUfs">;
 
 /** Whether an entry with facts counted: it is ignored when its directory has changed. */
@@ -157,10 +163,9 @@ export class Proposer {
       if (meanwhile !== null) return meanwhile;
       this.check(principal, command);
     }
-    if (call.givenUp?.aborted === true)
-      throw new RockpoolError("CANCELLED", "The client has given this change up");
+    requireWanted(call.givenUp);
     this.#refused.requireNone(call, wanted);
-    const proposed = this.propose(principal, command, operationId, call.times);
+    const proposed = this.propose(principal, command, operationId, call.times, call.givenUp);
     onProposed?.();
     return proposed;
   }
@@ -196,14 +201,17 @@ export class Proposer {
     command: Command,
     operationId: Call["operationId"] = null,
     times?: Call["times"],
+    givenUp?: Call["givenUp"],
   ): Promise<DedupeRow> {
     requireReadable(command, this.#state);
     const isDone = () =>
       firstResult(this.#state.store, { operationId, principal, command }) !== null;
+    const journalize = async () => {
+      requireWanted(givenUp); // it may have waited for the walk of a large tree
+      return await this.#journalize(principal, command, operationId, times);
+    };
     return this.#moves.run(command, () =>
-      this.#quotas.run(principal, command, isDone, () =>
-        this.#turns.run(false, () => this.#journalize(principal, command, operationId, times)),
-      ),
+      this.#quotas.run(principal, command, isDone, () => this.#turns.run(false, journalize)),
     );
   }
 

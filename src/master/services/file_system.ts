@@ -348,7 +348,9 @@ function changes(ports: MasterServicePorts) {
   return [
     leaderUnary(ports, methods.Remove, async ({ path, options }, context) => {
       const call = await callOf(ports, context, options?.commonOptions);
-      await fileSystem.remove(await whileAwaited(call, context), pathOf(path), {
+      // A writer's clean-up is bound to its own file, and outlasts its client.
+      const isOwn = call.writtenFileId !== undefined;
+      await fileSystem.remove(isOwn ? call : await whileAwaited(call, context), pathOf(path), {
         isRecursive: options?.recursive ?? false,
         isAlluxioOnly: options?.alluxioOnly ?? false,
         isUnchecked: options?.unchecked ?? false,
