@@ -330,6 +330,7 @@ export class RaftCore implements Raft {
   /** 4.2.3: a node that hears a leader helps to replace it only if the leader asked for that. */
   #isLoyal(request: VoteRequest): boolean {
     if (request.isTransfer || request.term === this.#term || this.#leader === null) return false;
+    if (request.from === this.#leader) return false; // it campaigns, so it leads no more
     return this.#role.kind === "leader" || this.#electionElapsedTicks < this.#patience.ticks;
   }
 

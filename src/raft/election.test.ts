@@ -247,6 +247,16 @@ test("4.2.3: a node that recently heard a leader refuses to replace it, unless t
   }
 });
 
+test("4.2.3: a node does not hold on to a leader that campaigns itself", () => {
+  const cluster = new Cluster({ voters: 3 });
+  cluster.ask(2, 1, 1, heartbeat());
+  const newer = { index: 9, logTerm: 1 };
+  for (const request of [preVoteRequest(newer), voteRequest(newer)]) {
+    const [answer] = cluster.ask(2, 1, 3, request);
+    assert.ok(answer !== undefined && "isGranted" in answer && answer.isGranted);
+  }
+});
+
 test("4.2.3: a leader refuses too, and keeps its leadership", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
