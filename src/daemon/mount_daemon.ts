@@ -144,10 +144,13 @@ class MountDaemon implements Daemon {
       source: `rockpool:${this.#path}`,
       isReadOnly: isMountReadOnly(configuration),
     });
-    const device = new FuseDevice(descriptor, (request) => {
-      void files.answer(request).then((answer) => {
-        if (answer !== null) device.send(request.unique, answer.header, answer.pieces);
-      });
+    const device = new FuseDevice(descriptor, {
+      take(request) {
+        void files.answer(request).then((answer) => {
+          if (answer !== null) device.send(request.unique, answer.header, answer.pieces);
+        });
+      },
+      givenUp: (request) => files.givenUp(request),
     });
     device.start();
     this.#mounted = { files, device, entry: mountAt(folder) };

@@ -16,7 +16,8 @@ function failingWith(t: TestContext, code: string): FuseDevice {
     t.mock.restoreAll();
     syncBuiltinESMExports();
   });
-  const device = new FuseDevice(fs.openSync("/dev/null", "r"), () => assert.fail("no request"));
+  const never = () => assert.fail("no request");
+  const device = new FuseDevice(fs.openSync("/dev/null", "r"), { take: never, givenUp: never });
   device.start();
   return device;
 }

@@ -44,21 +44,25 @@ const GIVEN_UP_TO_END: ReadonlyMap<string, number> = new Map([
  */
 const GIVE_UP_AFTER_MS = 1000;
 
+export type RequestHandler = {
+  /** Must copy data of a request that it keeps after it has returned. */
+  take(request: FuseRequest): void;
+  /** Called before a signal ends a request that has no answer yet. */
+  givenUp(request: FuseRequest): void;
+};
+
 export class FuseDevice {
   readonly #descriptor: number;
-  readonly #handle: (request: FuseRequest) => void;
+  readonly #handler: RequestHandler;
   readonly #ended: PromiseWithEnd = promiseWithEnd();
   #readers = 0;
-  /** Requests without an answer that may be given up, and the threads that wait. */
-  readonly #pending = new Map<number, { readonly kind: string; readonly pid: number }>();
+  /** Requests without an answer that may be given up. */
+  readonly #pending = new Map<number, FuseRequest>();
 
-  /**
-   * @param descriptor of /dev/fuse, with a mount that belongs to it
-   * @param handle must copy data of a request that it keeps after it has returned
-   */
-  constructor(descriptor: number, handle: (request: FuseRequest) => void) {
+  /** @param descriptor of /dev/fuse, with a mount that belongs to it */
+  constructor(descriptor: number, handler: RequestHandler) {
     this.#descriptor = descriptor;
-    this.#handle = handle;
+    this.#handler = handler;
   }
 
   /** Resolves when the kernel has ended the mount. Rejects when the device cannot be read. */
@@ -88,11 +92,11 @@ export class FuseDevice {
       this.send(unique, statusAnswer(unique, fuseErrorOf(error).errno));
       return;
     }
-    const { operation, unique, pid } = request;
+    const { operation, unique } = request;
     const { kind } = operation;
-    if (GIVEN_UP.has(kind) || GIVEN_UP_TO_END.has(kind)) this.#pending.set(unique, { kind, pid });
+    if (GIVEN_UP.has(kind) || GIVEN_UP_TO_END.has(kind)) this.#pending.set(unique, request);
     if (operation.kind === "interrupt") this.#interrupt(operation.unique);
-    else this.#handle(request);
+    else this.#handler.take(request);
   }
 
   /** Ctrl-C ends a program that waits for a cluster without a leader, or for a store. */
@@ -101,9 +105,10 @@ export class FuseDevice {
     setTimeout(() => {
       const waiting = this.#pending.get(unique);
       if (waiting === undefined) return;
-      const errno = GIVEN_UP_TO_END.get(waiting.kind);
+      const errno = GIVEN_UP_TO_END.get(waiting.operation.kind);
       // The kernel tells only of the first signal.
       if (errno !== undefined && !isAskedToEnd(waiting.pid)) return this.#interrupt(unique);
+      this.#handler.givenUp(waiting);
       this.send(unique, statusAnswer(unique, errno ?? constants.errno.EINTR));
     }, GIVE_UP_AFTER_MS).unref();
   }

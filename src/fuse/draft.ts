@@ -132,9 +132,9 @@ export class Draft {
     return this.#isOurs(status) || (this.#isAnew && lineageOf(status) === this.#lineage);
   }
 
-  /** An emptied file without new bytes no longer replaces what others write. */
-  giveWayIfEmpty(): void {
-    if (this.lengthBytes === 0) this.#isAnew = false;
+  /** An emptied file no longer replaces what others write, also in a commit that is under way. */
+  giveWay(): void {
+    this.#isAnew = false;
   }
 
   #isOurs({ id }: FileStatus): boolean {

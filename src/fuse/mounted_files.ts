@@ -133,6 +133,11 @@ export class MountedFiles {
     }
   }
 
+  /** A program no longer waits for a request. After a close, others may write its file. */
+  givenUp({ node, operation }: FuseRequest): void {
+    if (operation.kind === "flush") this.#view.nodes.get(node).draft?.giveWay();
+  }
+
   #release(handle: number): Promise<void> {
     const release = this.#files.release(handle).finally(() => this.#releases.delete(release));
     this.#releases.add(release);

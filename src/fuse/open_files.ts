@@ -451,8 +451,9 @@ export class OpenFiles {
       found.isWriter &&
       (this.#rewriters.isEmptying(found.node) ||
         [...this.#handles.values()].some((one) => one.node === found.node && isPending(one)));
+    const { draft } = found.node;
     // Its close has returned without a commit, so others may have written the file after that.
-    if (isPending(found) && !isOfOthers) found.node.draft?.giveWayIfEmpty();
+    if (isPending(found) && !isOfOthers && draft?.lengthBytes === 0) draft.giveWay();
     await this.#close(found, { commits: isPending(found) || !isOfOthers });
   }
 

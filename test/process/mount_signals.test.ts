@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { constants } from "node:os";
 import { describe, type TestContext, test } from "node:test";
+import { lineageOf, lineageXattr } from "../../src/fuse/lineage.ts";
 import { useMount } from "./mounted_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
 
@@ -52,6 +53,25 @@ describe("a call that waits", { skip: reasonNotToMount() }, () => {
     await cluster.until("the other has closed", () => patient.said !== "closing ");
     assert.equal(patient.said, "closing done");
     assert.equal(await mounted.text("/patient"), "new");
+  });
+
+  test("a close that Ctrl-C has ended leaves what another mount writes later", async (t) => {
+    const { cluster, files } = mounted;
+    await files.writeFile("/shared", "old");
+    const xattr = lineageXattr(lineageOf(await files.getStatus("/shared")));
+    await files.writeFile("/version", "theirs", { xattr });
+    cluster.kill("worker", 1, "SIGSTOP");
+    t.after(() => cluster.kill("worker", 1, "SIGCONT"));
+    const writer = startWriter(t, "/shared", WRITER.replace("O_CREAT", "O_TRUNC"));
+    await cluster.until("it closes", () => writer.said !== "");
+    await cluster.until("Ctrl-C has ended it", () => {
+      writer.child.kill("SIGINT");
+      return writer.said !== "closing ";
+    });
+    await files.rename("/version", "/shared", { isOverwrite: true });
+    cluster.kill("worker", 1, "SIGCONT");
+    await cluster.until("the mount has given up", () => /writeLost.*shared/.test(mounted.log()));
+    assert.equal(await mounted.text("/shared"), "theirs");
   });
 
   test("a listing goes on after a harmless signal, and ends after Ctrl-C", async (t) => {
