@@ -93,6 +93,13 @@ test("a sound log is sound: single, merged, trimmed, with late fences", async ()
   assert.equal(trimmed.newestCheckpoint, 40);
 });
 
+test("a listing that ends early does not pass for the end of the log", async (t) => {
+  const store = storeOf((await twoReigns()).shared);
+  const list = store.list.bind(store);
+  t.mock.method(store, "list", async (folder: string) => (await list(folder)).slice(0, 5));
+  await assert.rejects(walked(store), { message: new RegExp(`${nameOf(10)}, but does not list`) });
+});
+
 test("a missing object is told of by the entries that it held; one that no checkpoint makes up for is damage", async () => {
   const { a, shared } = await twoReigns();
   shared.objects.delete(nameOf(4));

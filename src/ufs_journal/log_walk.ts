@@ -7,6 +7,7 @@
  * newest entries.
  */
 import { DecodeError, sameBytes } from "../common/bytes.ts";
+import { RockpoolError } from "../common/errors.ts";
 import type { LogIndex } from "../common/ids.ts";
 import type { Crc32c } from "../journal/log/record.ts";
 import type { LogStore } from "../ufs/log_store.ts";
@@ -118,10 +119,23 @@ export class LogWalk {
     return this.#checkpoints;
   }
 
-  /** @throws RockpoolError of the store */
+  /** @throws RockpoolError of the store; FAILED_PRECONDITION when its listing ends early */
   async *steps(): AsyncGenerator<WalkStep> {
     while (yield* this.#pass()) this.#looks++;
+    await this.#requireListed();
     yield* this.#finish();
+  }
+
+  /** Masters read the log by names, so they find objects that a faulty listing leaves out. */
+  async #requireListed(): Promise<void> {
+    if (this.#end === null) return;
+    const name = this.#log.logName(this.#end.index + 1);
+    if ((await this.#options.store.read(name)) === null || (await this.#look()).length > 0) return;
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      `The store has ${this.#uri(name)}, but does not list it`,
+      "Try again. If that stays so, make a backup, and restore it into a store with complete listings",
+    );
   }
 
   #mayLookAgain(): boolean {
