@@ -6,6 +6,7 @@
  * - At first they fail with UNAVAILABLE, after which clients retry, since the store may be
  *   restarting. Once it has been unreachable for longer, they fail with DEADLINE_EXCEEDED, and
  *   clients stop.
+ * - The checks before a change never tell clients to stop: see `beforeChange`.
  * - Calls that can do without the store need not wait for it again: see `isSilent`.
  * @module
  */
@@ -127,6 +128,27 @@ export class StorePatience {
       this.#diskLooks.set(disk, look);
     }
     return look;
+  }
+
+  /**
+   * Asks a store before a change. Clients repeat that for as long as they wait for a leader.
+   * @throws RockpoolError errors of the question; UNAVAILABLE while the store does not answer
+   */
+  async beforeChange<T>(store: UnderFileSystem, ufsUri: string, ask: () => Promise<T>): Promise<T> {
+    const place = placeOf(store, ufsUri);
+    // Each question that hangs occupies a thread or a connection.
+    if (this.isSilent(ufsUri) && !(await this.#isThere(place))) throw silent(ufsUri);
+    let isOpen = true;
+    const question = ask().finally(() => {
+      isOpen = false;
+    });
+    try {
+      const answer = await this.#answerOf(place, question, null);
+      this.#silences.delete(ufsUri);
+      return answer;
+    } finally {
+      if (isOpen) this.#noteSilence(place);
+    }
   }
 
   /** The same store, with these limits. */

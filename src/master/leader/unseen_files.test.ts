@@ -24,6 +24,7 @@ import {
 import {
   COMPLETE,
   createMaster,
+  ended,
   list,
   persistNext,
   REMOVE,
@@ -73,6 +74,23 @@ test("a tree with unlisted files in the under store is removed only unchecked", 
   await fileSystem.remove(root, at("/d"), { ...REMOVE, isUnchecked: true });
   assert.equal(existsSync(join(path, "d")), false);
   await until(() => state.view.reclaimable(1).length === 0);
+});
+
+test("a removal names a store that never answers, and works when that is back", async () => {
+  const { put, ufs, world, root: path, ...fixture } = createMaster();
+  put("d/known");
+  await list(fixture, "/d");
+  const held: (() => void)[] = [];
+  ufs.before = () => new Promise((resolve) => held.push(resolve));
+  const remove = () => fixture.fileSystem.remove(root, at("/d"), REMOVE);
+  for (let tries = 0; tries < 5; tries++)
+    await rejects(ended(world, remove()), "UNAVAILABLE", /under store .* does not answer/);
+  assert.equal(ufs.calls.filter((call) => call.startsWith("compare")).length, 1);
+  assert.equal(existsSync(join(path, "d/known")), true);
+  ufs.before = () => {};
+  for (const release of held) release();
+  await remove();
+  assert.equal(existsSync(join(path, "d")), false);
 });
 
 test("a directory of a bucket stays while it has keys that are not UTF-8, or were never shown", async () => {

@@ -9,7 +9,7 @@ import { type Path, parentOf } from "../../common/path.ts";
 import { forEachOf } from "../../ufs/attempts.ts";
 import type { KnownDirectory } from "../../ufs/known_tree.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
-import type { UfsVersion } from "../../ufs/under_file_system.ts";
+import type { UfsStatus, UfsVersion, UnderFileSystem } from "../../ufs/under_file_system.ts";
 import type { World } from "../../world/ports.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import type { Call } from "../model/api.ts";
@@ -132,6 +132,19 @@ export class UnseenFiles {
     return { ufsPath, ufsUri, store: this.#ufs(ufsUri), within: pathWithinStore(ufsPath) };
   }
 
+  /** @throws RockpoolError errors of the store; UNAVAILABLE while it does not answer */
+  #ask<T>(
+    path: Path,
+    question: (store: UnderFileSystem, within: string) => Promise<T>,
+  ): Promise<T> {
+    const { store, ufsUri, within } = this.#placeOf(path);
+    return this.#patience.beforeChange(store, ufsUri, () => question(store, within));
+  }
+
+  #statusInStore(path: Path): Promise<UfsStatus | null> {
+    return this.#ask(path, (store, within) => store.status(within));
+  }
+
   /**
    * @throws RockpoolError FAILED_PRECONDITION when the store has files below a directory that the
    * namespace does not know
@@ -145,11 +158,11 @@ export class UnseenFiles {
       if (!directory.isInUfs && !(await this.#noteMade(path, directory))) return;
       const inner = mounts.within(path).map((mount) => targetOf(view.walk(mount.path as Path)));
       const mounted = new Set(inner.flatMap((inode) => inode?.id ?? []));
-      const { ufsPath, store, within } = this.#placeOf(path);
+      const { ufsPath, within } = this.#placeOf(path);
       const unsure: FileInode[] = [];
       const onUnsure = (file: FileInode) => void unsure.push(file);
       const known = knownIn(view, directory.id, { mounted, onUnsure });
-      const found = await store.findUnknown(within, known);
+      const found = await this.#ask(path, (store) => store.findUnknown(within, known));
       if (found === null) return this.#checkOwn(path, unsure);
       const at = `${path}${found.slice(within.length)}` as Path;
       if (attempt === ATTEMPTS_MAX || (attempt > 1 && !this.#isAtWork(at)))
@@ -221,11 +234,11 @@ export class UnseenFiles {
     const file = view.inode(id);
     const path = view.pathOf(id);
     if (file?.kind !== "file" || path === null || file.persistence === "PERSISTED") return true;
-    const { store, within } = this.#placeOf(path);
-    const there = await store.status(within);
+    const there = await this.#statusInStore(path);
     if (there === null) return true;
     for (const known of versionsInStore(file))
-      if (await isVersionAt(store, within, known, there)) return true;
+      if (await this.#ask(path, (store, within) => isVersionAt(store, within, known, there)))
+        return true;
     const isNew = there.lastModifiedMs + CLOCKS_MS >= file.createdMs;
     const mayWriteThere = !file.isCompleted && !this.#writers.isCachedFirst(id);
     return mayWriteThere && file.replaces.length === 0 && isNew;
@@ -250,7 +263,7 @@ export class UnseenFiles {
    */
   async checkReplaceable(path: Path, dstPath: Path): Promise<void> {
     const { view } = this.#state;
-    const { ufsPath, store, within } = this.#placeOf(dstPath);
+    const { ufsPath } = this.#placeOf(dstPath);
     const fileThere = () => {
       const inode = targetOf(view.walk(dstPath));
       return inode?.kind === "file" ? inode : null;
@@ -260,7 +273,7 @@ export class UnseenFiles {
     if (fileThere()?.persistence !== "PERSISTED") await this.#intents.whenClear([ufsPath]);
     const there = fileThere();
     if (there === null || versionsInStore(there).length > 0) return;
-    if ((await store.status(within)) === null) return;
+    if ((await this.#statusInStore(dstPath)) === null) return;
     // It may have been persisted or replaced meanwhile.
     const now = fileThere();
     if (now?.id !== there.id || now.isInUfs) return;
@@ -344,8 +357,7 @@ export class UnseenFiles {
       file !== null && versionsInStore(file).length === 0 && this.#isIncomplete(path, file.id);
     const parent = targetOf(view.walk(parentOf(path)));
     if (file === null || view.rules() < 1 || parent?.isInUfs !== true || !isHiding()) return;
-    const { store, within } = this.#placeOf(path);
-    if ((await store.status(within)) === null || !isHiding()) return;
+    if ((await this.#statusInStore(path)) === null || !isHiding()) return;
     // Completed or replaced meanwhile: it is overwritten as usual.
     if (!(await this.#forget(path, file.id))) return;
     throw new RockpoolError(
