@@ -67,6 +67,7 @@ export function offsetOf(query: URLSearchParams, sizeBytes: number): number {
 const HTTP_STATUS: Readonly<Partial<Record<StatusName, number>>> = {
   NOT_FOUND: 404,
   ALREADY_EXISTS: 409,
+  ABORTED: 409,
   FAILED_PRECONDITION: 409,
   INVALID_ARGUMENT: 400,
   OUT_OF_RANGE: 400,

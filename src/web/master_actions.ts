@@ -42,6 +42,17 @@ async function fieldsOf({ body }: WebRequest): Promise<Fields> {
 }
 
 /** @throws RockpoolError INVALID_ARGUMENT */
+function idOf({ id }: Fields): bigint | null {
+  if (id === undefined) return null;
+  if (typeof id === "string" && /^\d{1,19}$/.test(id)) return BigInt(id);
+  throw new RockpoolError(
+    "INVALID_ARGUMENT",
+    "The id is no text of digits",
+    "Send the idText of webui_browse",
+  );
+}
+
+/** @throws RockpoolError INVALID_ARGUMENT */
 function textOf(fields: Fields, name: string, remedy: string): string {
   const value = fields[name];
   if (typeof value === "string" && value !== "") return value;
@@ -67,7 +78,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
       'Send {"path": "/file"}, with "recursive": true for all below',
     );
     const isRecursive = fields["recursive"] === true;
-    await files.remove(path, isRecursive, signal);
+    await files.remove(path, isRecursive, signal, idOf(fields));
     return { path, recursive: isRecursive };
   },
   async rename(fields, { files }, signal) {

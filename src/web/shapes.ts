@@ -80,6 +80,7 @@ export function fileShape(file: FileEntry): Readonly<Record<string, unknown>> {
       tiers.map((tier) => [tier, percentOf(onTierBytes(tier), lengthBytes)]),
     ),
     // Additional fields, not in Alluxio:
+    idText: file.id,
     lengthBytes,
     blockBytes: file.blockSizeBytes,
     createdMs: file.createdMs,

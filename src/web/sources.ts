@@ -57,8 +57,9 @@ export interface FileBrowser {
   /**
    * Deletes a path, also in the under store. @throws RockpoolError FAILED_PRECONDITION for a
    * directory, unless `isRecursive`
+   * @throws RockpoolError ABORTED when the path has another id than the given one
    */
-  remove(path: string, isRecursive: boolean, signal: AbortSignal): Promise<void>;
+  remove(path: string, isRecursive: boolean, signal: AbortSignal, id: bigint | null): Promise<void>;
   /** @throws RockpoolError ALREADY_EXISTS */
   rename(from: string, to: string, signal: AbortSignal): Promise<void>;
 }

@@ -60,11 +60,15 @@ export async function ask<T>(path: string, signal?: AbortSignal): Promise<T> {
 }
 
 /** Names the operation, so that it is carried out once even if the browser sends it again. */
-export async function sendJson(path: string, fields: object): Promise<void> {
+export async function sendJson(
+  path: string,
+  fields: object,
+  signal: AbortSignal | null = null,
+): Promise<void> {
   const operation = crypto.getRandomValues(new Uint32Array(4)).join("-");
   const body = JSON.stringify({ ...fields, operation });
   const headers = { "content-type": "application/json" };
-  const response = await fetch(path, { method: "POST", headers, body });
+  const response = await fetch(path, { method: "POST", headers, body, signal });
   if (!response.ok) throw await failureOf(response);
 }
 

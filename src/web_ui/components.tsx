@@ -259,12 +259,16 @@ export function Confirm(props: {
   readonly action: string;
   readonly isDangerous?: boolean;
   readonly children: ComponentChildren;
-  /** Carries out the action. The dialog shows the error that it throws. */
-  readonly onConfirm: () => Promise<void>;
+  /**
+   * Carries out the action. The dialog shows the error that it throws.
+   * @param signal fires when the user closes the dialog
+   */
+  readonly onConfirm: (signal: AbortSignal) => Promise<void>;
   readonly onCancel: () => void;
 }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const id = useId();
+  const [aborter] = useState(() => new AbortController());
   const [isBusy, setBusy] = useState(false);
   const [problem, setProblem] = useState<string | null>(null);
   // A layout effect, so that the dialog is open before the next key is handled.
@@ -283,14 +287,19 @@ export function Confirm(props: {
     setBusy(true);
     setProblem(null);
     try {
-      await props.onConfirm();
+      await props.onConfirm(aborter.signal);
     } catch (error) {
       setProblem(messageOf(error));
     }
     setBusy(false);
   };
+  const closed = () => {
+    // A refresh of the page may have removed the dialog, too.
+    if (dialog.current?.isConnected === true) aborter.abort();
+    props.onCancel();
+  };
   return (
-    <dialog ref={dialog} aria-labelledby={id} onClose={props.onCancel}>
+    <dialog ref={dialog} aria-labelledby={id} onClose={closed}>
       <form
         onSubmit={(event) => {
           event.preventDefault();

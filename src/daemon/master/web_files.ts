@@ -161,9 +161,15 @@ export class WebFiles implements FileBrowser {
     await client.createDirectory(fileToMake(path), { isRecursive: true });
   }
 
-  async remove(path: string, isRecursive: boolean, signal: AbortSignal): Promise<void> {
+  async remove(
+    path: string,
+    isRecursive: boolean,
+    signal: AbortSignal,
+    id: bigint | null,
+  ): Promise<void> {
     const client = await this.#client.get();
-    await client.delete(path, { isRecursive, signal });
+    const ifUnchanged = id === null ? undefined : { path, id };
+    await client.delete(path, { isRecursive, ifUnchanged, signal });
   }
 
   async rename(from: string, to: string, signal: AbortSignal): Promise<void> {

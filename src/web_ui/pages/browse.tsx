@@ -38,6 +38,7 @@ type Block = {
   readonly places: readonly Place[];
 };
 export type FileShape = {
+  readonly idText: string;
   readonly name: string;
   readonly absolutePath: string;
   readonly isDirectory: boolean;

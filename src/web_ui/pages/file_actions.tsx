@@ -10,9 +10,11 @@ import { Confirm, messageOf, Notice, type Outcome, useOutcome } from "../compone
 import { plural, rate, size } from "../format.ts";
 
 const API = "/api/v1/master/";
+const CANCELLED = "Cancelled. It may be done all the same: look again in a few seconds.";
 
 /** The data of a file or directory that the dialogs show. */
 export type Named = {
+  readonly idText: string;
   readonly name: string;
   readonly absolutePath: string;
   readonly isDirectory: boolean;
@@ -186,6 +188,26 @@ export function NewFolder(props: { readonly directory: string; readonly tell: Te
   );
 }
 
+/** Sends the change of a dialog. The page tells of a failure that the dialog no longer can. */
+function useChange(tell: Tell) {
+  const isShown = useRef(true);
+  useEffect(
+    () => () => {
+      isShown.current = false;
+    },
+    [],
+  );
+  return async (action: string, fields: object, signal: AbortSignal): Promise<void> => {
+    try {
+      await sendJson(`${API}${action}`, fields, signal);
+    } catch (error) {
+      if (signal.aborted) tell({ mood: "quiet", text: CANCELLED });
+      else if (!isShown.current) tell({ mood: "bad", text: messageOf(error) });
+      throw error;
+    }
+  };
+}
+
 function Rename(props: {
   readonly file: Named;
   readonly tell: Tell;
@@ -194,13 +216,14 @@ function Rename(props: {
   const { file, tell, onClose } = props;
   const { absolutePath: from } = file;
   const [to, setTo] = useState(from);
+  const change = useChange(tell);
   return (
     <Confirm
       title={`Rename ${file.name}`}
       action="Rename"
       onCancel={onClose}
-      onConfirm={async () => {
-        await sendJson(`${API}rename`, { from, to });
+      onConfirm={async (signal) => {
+        await change("rename", { from, to }, signal);
         onClose();
         tell({ mood: "good", text: `${from} was renamed to ${to}.`, path: to });
       }}
@@ -241,6 +264,7 @@ function Delete(props: {
   const { tell, onClose } = props;
   // The page is refreshed meanwhile. The question must stay the one that the user has read.
   const [file] = useState(props.file);
+  const change = useChange(tell);
   const { absolutePath: path, isDirectory, lengthBytes, ufsPath, persistenceState } = file;
   const [entryCount, setEntryCount] = useState<number | null | "counting">(
     isDirectory ? "counting" : null,
@@ -255,9 +279,9 @@ function Delete(props: {
       action="Delete"
       isDangerous
       onCancel={onClose}
-      onConfirm={async () => {
+      onConfirm={async (signal) => {
         // A directory that is called empty may have got files since it was listed.
-        await sendJson(`${API}remove`, { path, recursive: (entryCount ?? 0) > 0 });
+        await change("remove", { path, id: file.idText, recursive: (entryCount ?? 0) > 0 }, signal);
         onClose();
         tell({ mood: "good", text: `${path} is deleted.`, path: parentOf(path) });
       }}
