@@ -100,6 +100,15 @@ test("a listing that ends early does not pass for the end of the log", async (t)
   await assert.rejects(walked(store), { message: new RegExp(`${nameOf(10)}, but does not list`) });
 });
 
+test("entries and a checkpoint that come during a walk are no damage", async () => {
+  const { b, shared } = await twoReigns();
+  const steps = new LogWalk({ store: storeOf(shared), identity, crc32c }).steps();
+  await steps.next();
+  await b.append("later");
+  shared.create(b.log.checkpointName(44), new Uint8Array());
+  for await (const { kind } of steps) assert.equal(kind, "object");
+});
+
 test("a missing object is told of by the entries that it held; one that no checkpoint makes up for is damage", async () => {
   const { a, shared } = await twoReigns();
   shared.objects.delete(nameOf(4));

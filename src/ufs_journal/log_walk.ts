@@ -129,8 +129,13 @@ export class LogWalk {
   /** Masters read the log by names, so they find objects that a faulty listing leaves out. */
   async #requireListed(): Promise<void> {
     if (this.#end === null) return;
-    const name = this.#log.logName(this.#end.index + 1);
-    if ((await this.#options.store.read(name)) === null || (await this.#look()).length > 0) return;
+    const next = this.#end.index + 1;
+    const name = this.#log.logName(next);
+    if ((await this.#options.store.read(name)) === null) return;
+    // A leader may have appended it since the last listing, and merged it.
+    const singles = await this.#log.singlesBefore(Number.POSITIVE_INFINITY);
+    if (singles.some((first) => first >= next)) return;
+    if ((await this.#log.horizon()).merged.some(({ last }) => last >= next)) return;
     throw new RockpoolError(
       "FAILED_PRECONDITION",
       `The store has ${this.#uri(name)}, but does not list it`,
