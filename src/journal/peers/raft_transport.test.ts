@@ -242,7 +242,10 @@ test("RaftTransport tells of a pause of a peer, and not of its restart", async (
     await until("it came", () => one.messages.length === term);
   };
   await send(first, 1);
+  await until("both ways are open", () => one.transport.isConnected(memberIdOf(b)));
   await first.transport.close();
+  // A last ping that is read after the clock's jump would end a pause.
+  await until("its end is known", () => !one.transport.isConnected(memberIdOf(b)));
   aheadMs += 60_000;
   const second = await member({ address: b, addresses });
   await send(second, 2);
