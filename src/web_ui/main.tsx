@@ -3,7 +3,7 @@
  * @module
  */
 import { render } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { MasterStatus, StatusDocument } from "../web/api_types.ts";
 import { Badge, type Mood, Notice } from "./components.tsx";
 import { duration } from "./format.ts";
@@ -13,6 +13,7 @@ import { MetricsPage } from "./pages/metrics.tsx";
 import { MasterOverview, WorkerOverview } from "./pages/overview.tsx";
 import { BlocksPage, ConfigurationPage, LogsPage } from "./pages/process.tsx";
 import { RaftPage } from "./pages/raft.tsx";
+import { UploadNotices, type Uploads, useUploads } from "./pages/uploads.tsx";
 import { hrefOf, type Route, useRoute } from "./router.ts";
 import { addressAt, type Live, store, useLive } from "./store.ts";
 import { applyTheme, initialTheme, type Theme } from "./theme.ts";
@@ -89,7 +90,7 @@ function Navigation({ pages, current }: { readonly pages: Pages; readonly curren
 }
 
 /** Notices that this process does not answer, or that another one is the leader. */
-function Banners({ live }: { readonly live: Live }) {
+function Banners({ live, stays }: { readonly live: Live; readonly stays: boolean }) {
   const { status, silentSinceMs, nextLeader } = live;
   if (silentSinceMs !== null) {
     const silence = duration(Date.now() - silentSinceMs);
@@ -101,7 +102,7 @@ function Banners({ live }: { readonly live: Live }) {
         ) : (
           <>
             The leader is <a href={addressAt(nextLeader.web)}>{nextLeader.web}</a>
-            {status?.kind === "master" ? "; this page will continue there." : "."}
+            {status?.kind === "master" && !stays ? "; this page will continue there." : "."}
           </>
         )}
       </Notice>
@@ -124,10 +125,12 @@ function Page({
   live,
   status,
   route,
+  uploads,
 }: {
   readonly live: Live;
   readonly status: StatusDocument;
   readonly route: Route;
+  readonly uploads: Uploads;
 }) {
   const { kind, settings } = status;
   const { page, query } = route;
@@ -149,7 +152,7 @@ function Page({
   const { master } = status;
   switch (page) {
     case "browse":
-      return <BrowsePage query={query} hasActions={settings.hasActions} />;
+      return <BrowsePage uploads={uploads} query={query} hasActions={settings.hasActions} />;
     case "data":
       return <DataPage query={query} />;
     case "workers":
@@ -187,6 +190,8 @@ function Head({ status }: { readonly status: StatusDocument | null }) {
 function App() {
   const live = useLive();
   const route = useRoute();
+  const uploads = useUploads();
+  useLayoutEffect(() => store.stayHere(uploads.needsUser), [uploads.needsUser]);
   const content = useRef<HTMLElement>(null);
   const { status } = live;
   const pages = status?.kind === "worker" ? WORKER_PAGES : MASTER_PAGES;
@@ -219,13 +224,15 @@ function App() {
         <Navigation pages={pages} current={known?.[0] ?? "overview"} />
         <main id="content" ref={content} tabIndex={-1}>
           <h1>{title}</h1>
-          <Banners live={live} />
+          <Banners live={live} stays={uploads.needsUser} />
+          <UploadNotices uploads={uploads} />
           {status === null ? (
             <p class="quiet">Loading…</p>
           ) : (
             <Page
               live={live}
               status={status}
+              uploads={uploads}
               route={known === undefined ? { ...route, page: "overview" } : route}
             />
           )}

@@ -59,6 +59,7 @@ function sampleOf(metrics: MetricsJson): Sample {
 class Store {
   #live = EMPTY;
   #failures = 0;
+  #stays = false;
   readonly #listeners = new Set<(live: Live) => void>();
 
   get live(): Live {
@@ -75,6 +76,11 @@ class Store {
   subscribe(listener: (live: Live) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
+  }
+
+  /** Keeps the page from moving to a new leader by itself. */
+  stayHere(stays: boolean): void {
+    this.#stays = stays;
   }
 
   async refresh(): Promise<void> {
@@ -110,7 +116,7 @@ class Store {
     const others = masterWebs(status).filter((web) => web !== location.host);
     const nextLeader = await findLeader(others);
     this.#set({ ...this.#live, nextLeader });
-    const isDue = Date.now() - sinceMs >= MOVE_AFTER_MS;
+    const isDue = !this.#stays && Date.now() - sinceMs >= MOVE_AFTER_MS;
     if (nextLeader !== null && isDue && status.kind === "master") moveTo(nextLeader.web);
   }
 

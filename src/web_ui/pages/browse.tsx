@@ -21,7 +21,8 @@ import {
 import { count, percent, plural, size, time } from "../format.ts";
 import { hrefOf } from "../router.ts";
 import { useAnswer } from "../use_answer.ts";
-import { FileActions, NewFolder, type Tell, Upload } from "./file_actions.tsx";
+import { FileActions, NewFolder, type Tell } from "./file_actions.tsx";
+import { UploadButton, type Uploads } from "./uploads.tsx";
 
 const LIMIT = 50;
 const PREVIEW_BYTES = 5 * 1024;
@@ -288,6 +289,7 @@ function QuotaFacts({ quotas }: { readonly quotas: readonly QuotaShape[] }) {
 export function BrowsePage(props: {
   readonly query: URLSearchParams;
   readonly hasActions: boolean;
+  readonly uploads: Uploads;
 }) {
   const path = props.query.get("path") || "/";
   const offset = Number(props.query.get("offset") ?? 0) || 0;
@@ -336,7 +338,7 @@ export function BrowsePage(props: {
         {current?.isDirectory === true && tell !== null ? (
           <>
             <NewFolder directory={current.absolutePath} tell={tell} />
-            <Upload directory={current.absolutePath} onDone={again} />
+            <UploadButton uploads={props.uploads} directory={current.absolutePath} onDone={again} />
           </>
         ) : null}
       </form>

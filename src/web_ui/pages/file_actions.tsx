@@ -1,15 +1,15 @@
 /**
- * Actions for directories and files: upload, new folder, rename, delete. A dialog names the file or
+ * Actions for directories and files: new folder, rename, delete. A dialog names the file or
  * directory before anything is changed, and shows the master's error if the action fails.
  * @module
  */
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { ask, query, sendFile, sendJson } from "../api.ts";
-import { Confirm, messageOf, Notice, type Outcome, useOutcome } from "../components.tsx";
-import { plural, rate, size } from "../format.ts";
+import { ask, query, sendJson } from "../api.ts";
+import { Confirm, messageOf, type Outcome } from "../components.tsx";
+import { plural, size } from "../format.ts";
 
-const API = "/api/v1/master/";
+export const API = "/api/v1/master/";
 const CANCELLED = "Cancelled. It may be done all the same: look again in a few seconds.";
 
 /** The data of a file or directory that the dialogs show. */
@@ -25,114 +25,10 @@ export type Named = {
 
 export type Tell = (outcome: Outcome) => void;
 
-const below = (directory: string, name: string) => `${directory === "/" ? "" : directory}/${name}`;
+export const below = (directory: string, name: string) =>
+  `${directory === "/" ? "" : directory}/${name}`;
 
 export const parentOf = (path: string) => path.slice(0, path.lastIndexOf("/")) || "/";
-
-type Sending = {
-  readonly name: string;
-  readonly sentBytes: number;
-  readonly totalBytes: number;
-  readonly startedMs: number;
-};
-
-function Progress({
-  sending,
-  onCancel,
-}: {
-  readonly sending: Sending;
-  readonly onCancel: () => void;
-}) {
-  const { name, sentBytes, totalBytes, startedMs } = sending;
-  const seconds = Math.max(0.1, (Date.now() - startedMs) / 1000);
-  const isSent = sentBytes === totalBytes;
-  return (
-    <div class="notice sending">
-      <span class="grow">
-        <strong>{name}</strong>{" "}
-        <span class="quiet">
-          {isSent
-            ? "sent; the file is being completed…"
-            : `${size(sentBytes)} of ${size(totalBytes)}, ${rate(sentBytes / seconds)}`}
-        </span>
-      </span>
-      <button type="button" onClick={onCancel}>
-        Cancel
-      </button>
-      <progress aria-label={`Sending ${name}`} value={sentBytes} max={Math.max(1, totalBytes)} />
-    </div>
-  );
-}
-
-/**
- * Fails if the path exists. Checked before the upload, because a browser does not always get the
- * reason when a server refuses in the middle of a request.
- */
-async function refuseTaken(path: string): Promise<void> {
-  const { currentDirectory } = await ask<{ readonly currentDirectory?: unknown }>(
-    `${API}webui_browse${query({ path, limit: 0 })}`,
-  );
-  if (currentDirectory !== undefined)
-    throw new Error(
-      `${path} exists. Rename or delete it first, or upload the file under another name.`,
-    );
-}
-
-export function Upload(props: { readonly directory: string; readonly onDone: () => void }) {
-  const { directory, onDone } = props;
-  const input = useRef<HTMLInputElement>(null);
-  const aborter = useRef<AbortController | null>(null);
-  const [outcome, setOutcome] = useOutcome();
-  const [sending, setSending] = useState<Sending | null>(null);
-  const upload = async (files: readonly File[]) => {
-    const started = new AbortController();
-    const { signal } = started;
-    aborter.current = started;
-    const done: string[] = [];
-    setOutcome(null);
-    try {
-      for (const file of files) {
-        const path = below(directory, file.name);
-        const begun = { name: file.name, totalBytes: file.size, startedMs: Date.now() };
-        setSending({ ...begun, sentBytes: 0 });
-        await refuseTaken(path);
-        await sendFile(`${API}upload${query({ path })}`, file, signal, (sentBytes) =>
-          setSending({ ...begun, sentBytes }),
-        );
-        done.push(path);
-      }
-      const [only = ""] = done;
-      const text = done.length === 1 ? `${only} is there.` : `${done.length} files are there.`;
-      setOutcome({ mood: "good", text });
-    } catch (error) {
-      const before =
-        done.length === 0 ? "" : ` Uploaded before it: ${plural(done.length, "file", "files")}.`;
-      setOutcome({ mood: signal.aborted ? "quiet" : "bad", text: `${messageOf(error)}${before}` });
-    }
-    if (input.current !== null) input.current.value = "";
-    setSending(null);
-    onDone();
-  };
-  return (
-    <>
-      <label class={`button ${sending === null ? "" : "disabled"}`}>
-        Upload
-        <input
-          ref={input}
-          type="file"
-          multiple
-          class="hidden-input"
-          disabled={sending !== null}
-          onChange={({ currentTarget }) => void upload([...(currentTarget.files ?? [])])}
-        />
-      </label>
-      {sending === null ? null : (
-        <Progress sending={sending} onCancel={() => aborter.current?.abort()} />
-      )}
-      {outcome === null ? null : <Notice mood={outcome.mood}>{outcome.text}</Notice>}
-    </>
-  );
-}
 
 function TextField(props: {
   readonly label: string;
