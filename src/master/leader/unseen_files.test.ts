@@ -14,11 +14,15 @@ import type { InodeId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
 import { FakeS3 } from "../../ufs/s3_fixture.ts";
 import { S3UnderFileSystem } from "../../ufs/s3_ufs.ts";
+import type { CreateFileOptions } from "../model/api.ts";
 import {
+  ALICE,
   at,
   CREATE_DIRECTORY,
   CREATE_FILE,
+  callBy,
   createMasterFixture,
+  STATUS,
   until,
 } from "../namespace/master_fixture.ts";
 import {
@@ -182,6 +186,44 @@ test("a file that an interrupted client left in the under store is listed before
   await again();
   assert.equal(existsSync(join(path, "d/f")), false);
 });
+
+/** A master with the incomplete file /d/f, whose name the store has, and a way to replace it. */
+async function withKilledCopy(way: string, options: Partial<CreateFileOptions> = {}) {
+  const { put, root: folder, ...fixture } = createMaster();
+  const { fileSystem } = fixture;
+  put("d/a");
+  await list(fixture, "/d");
+  await fileSystem.createFile(root, at("/d/f"), { ...CREATE_FILE, ...options });
+  put("d/f", "left");
+  const { id } = await fileSystem.createFile(root, at("/d/new"), CREATE_FILE);
+  put("d/new", "new");
+  const stored = { ...COMPLETE, ufsLengthBytes: 3 };
+  if (way === "rename") await fileSystem.completeFile(root, at("/d/new"), stored);
+  const place = { path: at("/d/f"), isOverwrite: true };
+  const replace = (call = root) =>
+    way === "rename"
+      ? fileSystem.rename(call, at("/d/new"), place.path, { isOverwrite: true })
+      : fileSystem.completeFile({ ...call, writtenFileId: id }, at("/d/new"), { ...stored, place });
+  return { ...fixture, replace, read: () => readFileSync(join(folder, "d/f"), "utf8") };
+}
+
+for (const way of ["rename", "completion"]) {
+  test(`a ${way} replaces what a killed writer has left in the store, if its caller may`, async () => {
+    const { replace, read, fileSystem } = await withKilledCopy(way);
+    await rejects(replace(callBy(ALICE)), "PERMISSION_DENIED");
+    assert.equal((await fileSystem.getStatus(root, at("/d/f"), STATUS)).isCompleted, false);
+    await replace();
+    assert.equal(read(), "new");
+  });
+
+  test(`a ${way} first shows a file of others that an incomplete one hides`, async () => {
+    const { replace, read } = await withKilledCopy(way, { isAsyncPersist: true });
+    await rejects(replace(), "ALREADY_EXISTS", /came into the under store/);
+    assert.equal(read(), "left");
+    await replace();
+    assert.equal(read(), "new");
+  });
+}
 
 /** A job's folder, in which a worker finished the files of a task whose client was killed. */
 async function withKilledTask() {

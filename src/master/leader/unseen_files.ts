@@ -85,6 +85,14 @@ function neverListed(directory: Path, path: Path): RockpoolError {
   );
 }
 
+function cameMeanwhile(path: Path): RockpoolError {
+  return new RockpoolError(
+    "ALREADY_EXISTS",
+    `${path} came into the under store while a file of that name was written here`,
+    "Look at it: it is listed now. Overwrite it again to replace it",
+  );
+}
+
 /** Whether a file is being written below a directory, as far as a short search tells. */
 function hasIncomplete(view: NamespaceView, directoryId: InodeId): boolean {
   const directories = [directoryId];
@@ -106,7 +114,7 @@ export class UnseenFiles {
   readonly #ufs: UfsRegistry;
   readonly #patience: StorePatience;
   readonly #timers: World["timers"];
-  readonly #writers: Pick<Writers, "isCachedFirst">;
+  readonly #writers: Pick<Writers, "isCachedFirst" | "idAt">;
 
   constructor(parts: {
     readonly state: MasterState;
@@ -115,7 +123,7 @@ export class UnseenFiles {
     readonly ufs: UfsRegistry;
     readonly patience: StorePatience;
     readonly timers: World["timers"];
-    readonly writers: Pick<Writers, "isCachedFirst">;
+    readonly writers: Pick<Writers, "isCachedFirst" | "idAt">;
   }) {
     this.#state = parts.state;
     this.#intents = parts.intents;
@@ -349,6 +357,27 @@ export class UnseenFiles {
    * @throws RockpoolError ALREADY_EXISTS
    */
   async uncover(path: Path): Promise<void> {
+    if (await this.#reveal(path)) throw cameMeanwhile(path);
+  }
+
+  /**
+   * Like `uncover`, before a stored file is moved over the path. What the incomplete file's own
+   * writer has left is replaced at the first attempt, so that a killed copy can be repeated.
+   * @param check throws unless the move is allowed
+   * @returns whether the path must be loaded again
+   */
+  async uncoverForMove(path: Path, check: () => void): Promise<boolean> {
+    const id = this.#writers.idAt(path);
+    if (id === null) return false;
+    check();
+    const isOwn = await this.#isOwn(id);
+    if (this.#writers.idAt(path) !== id || !(await this.#reveal(path))) return false;
+    if (!isOwn) throw cameMeanwhile(path);
+    return true;
+  }
+
+  /** Forgets an incomplete file that hides one in the store. @returns whether it did */
+  async #reveal(path: Path): Promise<boolean> {
     const { view } = this.#state;
     await this.noteFolderOf(path);
     const file = targetOf(view.walk(path));
@@ -356,15 +385,10 @@ export class UnseenFiles {
     const isHiding = () =>
       file !== null && versionsInStore(file).length === 0 && this.#isIncomplete(path, file.id);
     const parent = targetOf(view.walk(parentOf(path)));
-    if (file === null || view.rules() < 1 || parent?.isInUfs !== true || !isHiding()) return;
-    if ((await this.#statusInStore(path)) === null || !isHiding()) return;
-    // Completed or replaced meanwhile: it is overwritten as usual.
-    if (!(await this.#forget(path, file.id))) return;
-    throw new RockpoolError(
-      "ALREADY_EXISTS",
-      `${path} came into the under store while a file of that name was written here`,
-      "Look at it: it is listed now. Overwrite it again to replace it",
-    );
+    if (file === null || view.rules() < 1 || parent?.isInUfs !== true || !isHiding()) return false;
+    if ((await this.#statusInStore(path)) === null || !isHiding()) return false;
+    // If it is completed or replaced meanwhile, it is overwritten as usual.
+    return this.#forget(path, file.id);
   }
 
   #isIncomplete(path: Path, fileId: InodeId): boolean {

@@ -427,6 +427,8 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       if (place !== undefined) {
         await this.#loader.ensureLoadedForMove(place.path, freshnessFor(call), isInUfs);
         await this.#unseen.whenSettled(place.path);
+        if (isInUfs && place.isOverwrite && place.path !== path)
+          await this.#renames.uncover(call, command, place.path);
         if (isAsyncPersist)
           await lookAtReplaced({ state: this.#state, loader: this.#loader }, place.path);
       }
