@@ -60,6 +60,7 @@ export function testSlowChanges(
     const waitedMs = () => leader.waitedMs;
     const carryOut = (action: IntentAction, mayBeDone = false) =>
       new StoreCalls(() => held, view).carryOut(action, {
+        intentId: 1,
         confirm,
         mayBeDone,
         madeMs: 0,

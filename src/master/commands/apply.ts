@@ -11,6 +11,7 @@ import { unreachable } from "../../common/invariant.ts";
 import type { KeyValueReader } from "../../kv/kv.ts";
 import type { OperationId } from "../model/api.ts";
 import type { Command, JournalEntry } from "../model/command.ts";
+import { endFirstIntents } from "../model/first_intents.ts";
 import { type ApplyValue, type DedupeRow, dedupeRow } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { dedupeKey } from "../model/row_keys.ts";
@@ -196,6 +197,7 @@ export function check(context: CheckContext, command: Command): (change: ChangeC
       return (change) => putLoadJob(change, command);
     case "adoptRules":
       return ({ editor }) => {
+        if (command.rules > 0) endFirstIntents(editor);
         adoptRules(editor.transaction, command.rules);
         return NOTHING;
       };

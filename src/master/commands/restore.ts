@@ -13,6 +13,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import { ROOT_INODE_ID } from "../../common/ids.ts";
 import type { RestoreRow } from "../model/cluster_rows.ts";
 import type { Command, CommandOf } from "../model/command.ts";
+import { FIRST_INTENTS } from "../model/first_intents.ts";
 import { type Inode, mountRow, stateRow } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
@@ -35,7 +36,9 @@ const CLEARED_TABLES: readonly number[] = [
   ),
   FOLDER_QUOTAS,
   USER_QUOTAS,
-  PAST_REFUSALS, // the backup brings its own ids of intents
+  // The backup brings its own ids of intents.
+  PAST_REFUSALS,
+  FIRST_INTENTS,
 ];
 
 export function isRestore(command: Command): boolean {

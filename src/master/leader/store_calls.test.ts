@@ -30,7 +30,13 @@ test("a repeated removal takes a file that cannot be synced", async (t) => {
   const ufs = new LocalUnderFileSystem(root);
   const calls = new StoreCalls(() => ufs, new Replica().state.view);
   const ufsFingerprint = (await ufs.status(ufsPath))?.fingerprint ?? "";
-  const attempt = { confirm: async () => {}, mayBeDone: true, madeMs: 0, waitedMs: () => 0 };
+  const attempt = {
+    intentId: 1,
+    confirm: async () => {},
+    mayBeDone: true,
+    madeMs: 0,
+    waitedMs: () => 0,
+  };
   const attributes = { ufsPath, owner: null, group: null, mode: 0o600 };
   await assert.rejects(calls.carryOut({ kind: "setAttributes", ...attributes }, attempt), /EIO/);
   const file = { ufsPath, ufsFingerprint, lengthBytes: 4, isExact: true };

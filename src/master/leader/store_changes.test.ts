@@ -94,7 +94,13 @@ test("a removal spares what has arrived with an old time, when retried or long d
   const ids = storeChanges.list().map(({ id }) => id);
   assert.deepEqual(await storeChanges.settle(ids, true), ids);
 
-  const attempt = { madeMs, mayBeDone: true, confirm: async () => {}, waitedMs: () => 0 };
+  const attempt = {
+    intentId: 1,
+    madeMs,
+    mayBeDone: true,
+    confirm: async () => {},
+    waitedMs: () => 0,
+  };
   const repeat = () =>
     removeFrom(ufs, state.view, { kind: "remove", ufsPath, isRecursive: true }, attempt);
   arrivedMs = madeMs + 120_000;

@@ -18,6 +18,7 @@ import {
   type UfsMoving,
   type UnderFileSystem,
 } from "../../ufs/under_file_system.ts";
+import { isOfFirstRules } from "../model/first_intents.ts";
 import type { IntentAction } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 import { isTemporary } from "../model/mount_table.ts";
@@ -37,6 +38,7 @@ export type Removal = Extract<
 
 /** One of several attempts to make a change. */
 export type Attempt = {
+  readonly intentId: number;
   /** Makes sure that this master still leads. */
   readonly confirm: NonNullable<UfsConfirming["confirm"]>;
   /** Whether an earlier attempt may have made the change. */
@@ -105,7 +107,8 @@ export async function removeFrom(
       const newer = isChecked ? await findNewer(store, path, madeMs, arrivedMs) : null;
       if (newer !== null) throw othersStay(newer);
       // Since rules 1 this is for directories and temporary files: any other file is of others.
-      const isDirectory = !action.isRecursive && !isTemporary(path) && view.rules() >= 1;
+      const isDirectory =
+        !action.isRecursive && !isTemporary(path) && !isOfFirstRules(view.rows, attempt.intentId);
       if (isDirectory) return removeEmpty(store, path, attempt.confirm);
       const confirm = confirmFor(isLate || isTemporary(path));
       // A file with the name of a tree is of others, too. A bucket may have both.

@@ -427,7 +427,7 @@ export class UfsIntents {
       pending.mayBeDone = true;
       const onVisible = () => this.#seen(pending);
       const waitedMs = () => this.#world.clock.monotonicMs() - pending.takenMs;
-      const attempt = { confirm, mayBeDone, madeMs, waitedMs, onVisible };
+      const attempt = { intentId: pending.id, confirm, mayBeDone, madeMs, waitedMs, onVisible };
       const fingerprint = await this.#changes.carryOut(action, attempt);
       outcome = { fingerprint, refusal: null };
     } catch (error) {
