@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { BoundedMap } from "./bounded_map.ts";
 
 test("the oldest entries are forgotten, whatever was deleted, renewed or cleared before", () => {
@@ -25,3 +27,22 @@ test("the oldest entries are forgotten, whatever was deleted, renewed or cleared
     assert.deepEqual(known(0, 1002), []);
   }
 });
+
+for (const filledCount of [0, 101])
+  test(`entries that come and go leave no memory behind (after ${filledCount} others)`, () => {
+    setFlagsFromString("--expose-gc");
+    const collect = runInNewContext("gc");
+    const heapBytes = () => {
+      collect();
+      return process.memoryUsage().heapUsed;
+    };
+    const map = new BoundedMap<number, number>(100);
+    for (let key = 0; key < filledCount; key++) map.set(key, key);
+    const beforeBytes = heapBytes();
+    for (let key = 100; key < 500_000; key++) {
+      map.delete(key);
+      map.set(key + 1, key);
+    }
+    assert.ok(heapBytes() - beforeBytes < 2_000_000);
+    assert.equal(map.get(500_000), 499_999);
+  });

@@ -7,8 +7,11 @@ export class BoundedMap<K, V> {
   readonly #rows = new Map<K, V>();
   /**
    * Points at the oldest entry. A new iterator would have to skip the slots of all deleted entries.
+   * One that stands still keeps every table that the map has outgrown or compacted, so it is dropped
+   * after as many deletions as the map may have entries.
    */
-  readonly #keys = this.#rows.keys();
+  #keys: Iterator<K> | null = null;
+  #deletedCount = 0;
   readonly #entriesMax: number;
 
   constructor(entriesMax: number) {
@@ -23,12 +26,13 @@ export class BoundedMap<K, V> {
   set(key: K, value: V): void {
     this.#rows.set(key, value);
     if (this.#rows.size <= this.#entriesMax) return;
+    this.#keys ??= this.#rows.keys();
     const oldest = this.#keys.next();
     if (oldest.done !== true) this.#rows.delete(oldest.value);
   }
 
   delete(key: K): void {
-    this.#rows.delete(key);
+    if (this.#rows.delete(key) && ++this.#deletedCount % this.#entriesMax === 0) this.#keys = null;
   }
 
   /** Iterates over the live map. Entries may be deleted meanwhile. */
@@ -38,5 +42,6 @@ export class BoundedMap<K, V> {
 
   clear(): void {
     this.#rows.clear();
+    this.#keys = null;
   }
 }
