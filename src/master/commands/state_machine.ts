@@ -67,9 +67,7 @@ export type MasterState = {
   extendUsage(rowsMax: number): boolean;
   /** Called after each commit with the intents that it made; one listener. */
   onIntents(listener: (intentIds: readonly number[]) => void): void;
-  /**
-   * Called after each commit with the commands that succeeded and changed something; one listener.
-   */
+  /** Called after each commit with the commands that succeeded; any number of listeners. */
   onCommands(listener: (commands: readonly Command[]) => void): void;
   /**
    * Called after each commit with the changed files that are complete and have a number of copies;
@@ -149,7 +147,7 @@ export function createMasterState({
   const tree = new TreeCache();
   const view = new NamespaceView(store, cache, tree);
   let tellIntents: (intentIds: readonly number[]) => void = () => {};
-  let tellCommands: ((commands: readonly Command[]) => void) | null = null;
+  const commandListeners: ((commands: readonly Command[]) => void)[] = [];
   let tellCopiesWanted: ((fileIds: readonly InodeId[]) => void) | null = null;
   let tellDistrusted: (directoryId: InodeId) => void = () => {};
   let tellRefusedMove: (move: RefusedMove) => void = () => {};
@@ -188,7 +186,7 @@ export function createMasterState({
         const entry = decodeEntry(payload);
         const result = applyEntry(editor, entry, { dedupeEntriesMax });
         results.push(result);
-        if (tellCommands !== null && result.isOk) done.push(entry.command);
+        if (result.isOk) done.push(entry.command);
       }
       const row = { schemaVersion: STORE_SCHEMA_VERSION, ...reached };
       transaction.put(POSITION_KEY, positionRow.encode(row));
@@ -207,7 +205,7 @@ export function createMasterState({
     if (outcome.newIntents.length > 0) tellIntents(outcome.newIntents);
     for (const id of outcome.distrusted) tellDistrusted(id);
     for (const move of outcome.refusedMoves) tellRefusedMove(move);
-    if (done.length > 0) tellCommands?.(done);
+    if (done.length > 0) for (const tell of commandListeners) tell(done);
     const wanting = tellCopiesWanted === null ? [] : filesWanting(outcome.inodes);
     if (wanting.length > 0) tellCopiesWanted?.(wanting);
     return results;
@@ -261,7 +259,7 @@ export function createMasterState({
       tellIntents = listener;
     },
     onCommands(listener) {
-      tellCommands = listener;
+      commandListeners.push(listener);
     },
     onCopiesWanted(listener) {
       tellCopiesWanted = listener;

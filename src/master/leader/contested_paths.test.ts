@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fileIdOfBlock } from "../../common/ids.ts";
 import type { Call, FileSystemMaster } from "../model/api.ts";
-import { at, CREATE_FILE } from "../namespace/master_fixture.ts";
+import { at, CREATE_FILE, STATUS } from "../namespace/master_fixture.ts";
 import { COMPLETE, createMaster, REMOVE, rejects, root } from "./ufs_fixture.ts";
 
 const PATH = at("/d/f");
@@ -70,4 +70,62 @@ test("connections that have completed each other's files count as one process", 
   await fileSystem.completeFile(one, at("/h"), COMPLETE);
   await assertWrites(fileSystem, one, id);
   await rejects(fileSystem.newBlockId(connection(), PATH), "NOT_FOUND");
+});
+
+/** A new leader of a file that has got a block, at a path where another one may be left open. */
+async function inherited(isContested: boolean) {
+  const { fileSystem, blockNamespace, journal } = createMaster();
+  await fileSystem.createFile(connection(), PATH, CREATE_FILE);
+  if (!isContested) await fileSystem.completeFile(root, PATH, COMPLETE);
+  await fileSystem.rename(root, at("/d"), at("/moved"), { isOverwrite: false });
+  const creator = connection();
+  await fileSystem.createFile(creator, PATH, CREATE_FILE);
+  const first = await fileSystem.newBlockId(creator, PATH);
+  journal.lose();
+  journal.gain();
+  const commit = (id = first) => blockNamespace.commitBlock(id, CREATE_FILE.blockSizeBytes);
+  const complete = (call: Call) => fileSystem.completeFile(call, PATH, COMPLETE);
+  const length = async () => (await fileSystem.getStatus(root, PATH, STATUS)).lengthBytes;
+  return { fileSystem, commit, complete, length };
+}
+
+test("a new leader lets the only writer of a contested file go on, but nobody complete it early", async () => {
+  const { fileSystem, commit, complete, length } = await inherited(true);
+  await rejects(complete(connection()), "NOT_FOUND");
+  const writer = connection();
+  await commit(await fileSystem.newBlockId(writer, PATH));
+  await commit();
+  await complete(writer);
+  assert.equal(await length(), 200);
+});
+
+test("a new leader completes no contested file for which two processes have called", async () => {
+  const { fileSystem, commit, complete } = await inherited(true);
+  const [former, writer] = [connection(), connection()];
+  await commit(await fileSystem.newBlockId(former, PATH));
+  await rejects(complete(former), "NOT_FOUND");
+  former.client.leftMs = 0;
+  await commit();
+  await rejects(complete(writer), "NOT_FOUND");
+  await rejects(complete(former), "NOT_FOUND");
+  await assertWrites(fileSystem, writer, (await fileSystem.createFile(writer, PATH, OVERWRITE)).id);
+});
+
+test("a new leader takes any connection, and lost numbers, for a file that is not contested", async () => {
+  const { fileSystem, commit, complete, length } = await inherited(false);
+  await commit(await fileSystem.newBlockId(connection(), PATH));
+  await complete(connection());
+  assert.equal(await length(), 100);
+});
+
+test("a new leader knows a file that has left its path with a directory", async () => {
+  const { fileSystem, journal } = createMaster();
+  await fileSystem.createFile(connection(), PATH, CREATE_FILE);
+  await fileSystem.remove(root, at("/d"), REMOVE);
+  journal.lose();
+  journal.gain();
+  const second = connection();
+  const { id } = await fileSystem.createFile(second, PATH, CREATE_FILE);
+  await rejects(fileSystem.newBlockId(connection(), PATH), "NOT_FOUND");
+  await assertWrites(fileSystem, second, id);
 });

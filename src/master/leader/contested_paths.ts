@@ -8,6 +8,9 @@
  * Two connections count as one process once each has completed a file of the other: one of them
  * alone may be a displaced writer. Until then the refused call may be of the creator, so the file
  * after a refusal is not contested.
+ *
+ * A new leader does not know the creator of a contested file. The first process that calls may go
+ * on until another one calls, too. From then on both are refused, since either may have got a block.
  * @module
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
@@ -24,6 +27,8 @@ type Opened = {
   readonly creator: Client | null;
   readonly isContested: boolean;
   hasRefused: boolean;
+  /** The first caller for a contested file without a known creator. */
+  heir?: Client;
 };
 
 export class ContestedPaths {
@@ -38,9 +43,15 @@ export class ContestedPaths {
   }
 
   /** Notes an open file that may have been created under another leader. */
-  noteOpen(path: Path, id: InodeId): void {
+  noteOpen(path: Path, id: InodeId, isContested = false): void {
     if (this.#opened.get(path) === undefined)
-      this.#opened.set(path, { id, creator: null, isContested: false, hasRefused: false });
+      this.#opened.set(path, { id, creator: null, isContested, hasRefused: false });
+  }
+
+  /** Whether a file is contested, and was created under another leader. */
+  isInherited(path: Path, id: InodeId): boolean {
+    const last = this.#opened.get(path);
+    return last?.id === id && last.isContested && last.creator === null;
   }
 
   noteCreated(path: Path, id: InodeId, client: Client): void {
@@ -78,9 +89,13 @@ export class ContestedPaths {
   }
 
   /** Whether the file at a path takes a call of an unknown connection. Notes a refusal. */
-  admitsOthers(path: Path, id: InodeId): boolean {
+  admits(path: Path, id: InodeId, client: Client): boolean {
     const last = this.#opened.get(path);
-    if (last?.id !== id || !last.isContested || last.creator?.leftMs !== null) return true;
+    if (last?.id !== id || !last.isContested) return true;
+    if (last.creator === null) {
+      last.heir ??= client;
+      if (!last.hasRefused && this.#processOf(last.heir) === this.#processOf(client)) return true;
+    } else if (last.creator.leftMs !== null) return true;
     last.hasRefused = true;
     return false;
   }

@@ -32,6 +32,7 @@ import { type FileInode, versionsInStore } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import { ContestedPaths } from "./contested_paths.ts";
 import type { NamespaceEvent } from "./master_event.ts";
+import { OpenPaths } from "./open_paths.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import { NO_FILE } from "./written_files.ts";
 
@@ -94,9 +95,13 @@ export class Writers {
 
   constructor(parts: WritersParts) {
     this.#parts = parts;
-    const { journal, world } = parts;
+    const { journal, state, world } = parts;
     this.#leadsSinceMs = world.clock.monotonicMs();
     this.#lookedMs = this.#leadsSinceMs;
+    const open = new OpenPaths(FILES_MAX);
+    state.onCommands((commands) => {
+      for (const command of commands) open.note(command);
+    });
     journal.onLeadership(({ kind }) => {
       if (kind !== "gained") return;
       // Earlier requests went to another leader.
@@ -104,6 +109,8 @@ export class Writers {
       this.#created = new WeakMap();
       this.#unfinished.clear();
       this.#contested.clear();
+      for (const [path, isContested] of open.entries())
+        this.#contested.noteOpen(path, this.idAt(path) ?? NO_FILE, isContested);
       this.#movedBefore.clear();
       this.#movedByWriter.clear();
       this.#leadsSinceMs = world.clock.monotonicMs();
@@ -253,8 +260,20 @@ export class Writers {
     return blockIdsOf(file).some((block) => view.blockRow(block) !== null) ? "closing" : "open";
   }
 
+  /**
+   * Whether a contested file of an unknown creator has a block that is not committed. That counts
+   * as a lost number elsewhere. Here it may be the sign of a writer who is not done.
+   */
+  #mayHaveOtherWriter(path: Path): boolean {
+    const file = this.#fileBeingWritten(path);
+    if (file === null || !this.#contested.isInherited(path, file.id)) return false;
+    return blockIdsOf(file).some((block) => this.#parts.state.view.blockRow(block) === null);
+  }
+
   /** As `meant`, also when the connection has created the path again since its file was moved. */
   meantToComplete(given: Call, path: Path): Call {
+    if (given.writtenFileId === undefined && this.#mayHaveOtherWriter(path))
+      return { ...given, writtenFileId: NO_FILE };
     const call = this.meant(given, path);
     if (given.writtenFileId !== undefined || call.client === undefined) return call;
     const id = this.#created.get(call.client)?.get(path);
@@ -282,7 +301,7 @@ export class Writers {
     if (there === null) return call;
     const isOfOthers =
       this.#namedBy.get(there) === "id" ||
-      (client !== undefined && !this.#contested.admitsOthers(path, there));
+      (client !== undefined && !this.#contested.admits(path, there, client));
     return isOfOthers ? { ...call, writtenFileId: NO_FILE } : call;
   }
 
