@@ -202,6 +202,8 @@ type Sources = {
   readonly places: readonly Place[];
   /** Whether the target must be a folder, which is created if necessary. */
   readonly needFolder: boolean;
+  /** Whether a wildcard has found them on the local disk. */
+  readonly areMatches?: boolean;
 };
 
 async function localSources({ console }: Session, argument: string): Promise<Sources> {
@@ -211,7 +213,9 @@ async function localSources({ console }: Session, argument: string): Promise<Sou
   const found = await expandLocal(console.cwd, path);
   if (found.length === 0) throw missing(`file://${resolve(console.cwd, path)}`);
   const places = found.map((one): Place => ({ kind: "local", path: one }));
-  return { places, needFolder: places.length > 1 };
+  // A file whose name has a star is named outright.
+  const areMatches = hasWildcard(path) && !found.includes(await resolveLocal(console.cwd, path));
+  return { places, needFolder: places.length > 1, areMatches };
 }
 
 /** As in Alluxio, a wildcard means that the target is a folder, whatever the number of matches. */
@@ -233,7 +237,7 @@ async function copyAll(
   if (/\/\.?$/.test(argument) && to.kind !== "standard")
     await copy.takeAsFolder(to, sources.places[0]);
   if (sources.needFolder && to.kind !== "standard") await copy.makeFolderFor(to);
-  await forEachOf(sources.places, (from) => copy.copy(from, to));
+  await forEachOf(sources.places, (from) => copy.copy(from, to, sources.areMatches));
   return EXIT_OK;
 }
 

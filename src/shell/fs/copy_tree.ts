@@ -179,14 +179,20 @@ export class TreeCopy {
 
   /**
    * Copies a file or a tree.
+   * @param isMatch a wildcard has found the local source, which then counts as an entry of a tree
    * @throws RockpoolError when nothing could be copied; PartialFailure at the end, when some files
    * could not
    */
-  async copy(from: Place, to: Place): Promise<void> {
+  async copy(from: Place, to: Place, isMatch = false): Promise<void> {
     this.#console.signal.throwIfAborted();
     const entry = await this.#entryOf(from);
     if (entry === null)
       throw new RockpoolError("NOT_FOUND", `Path "${quoted(from)}" does not exist.`);
+    const folder = isMatch
+      ? await this.#entryOf({ kind: "local", path: dirname(from.path) })
+      : null;
+    const above = [folder?.directoryId];
+    if (isMatch && this.#skips(from, entry, above)) return;
     if (!entry.isDirectory) {
       const job = { from, to: await this.#fileTarget(from, to), entry };
       this.#progress.expect(entry.sizeBytes);
@@ -203,7 +209,7 @@ export class TreeCopy {
         "FAILED_PRECONDITION",
         `${quoted(from)} is a directory, to copy it please use "cp -R/-r/--recursive <src> <dst>"`,
       );
-    await this.#copyTree(from, await this.#treeTarget(from, to), entry);
+    await this.#copyTree(from, await this.#treeTarget(from, to), entry, above);
   }
 
   #entryOf(place: Place): Promise<Entry | null> {
@@ -298,12 +304,12 @@ export class TreeCopy {
     await sayNames(this.#console, `Created directory: ${shown(to)}`);
   }
 
-  async #copyTree(from: Place, to: Place, entry: Entry): Promise<void> {
+  async #copyTree(from: Place, to: Place, entry: Entry, above: Walked["above"]): Promise<void> {
     const queue = new JobQueue(this.#options.threads, (job) => this.#copyFile(job));
     try {
       await this.#makeDirectory(to, entry);
       const filling = this.#filling({ to, entry });
-      await this.#walk({ from, to, above: [entry.directoryId], filling }, queue);
+      await this.#walk({ from, to, above: [...above, entry.directoryId], filling }, queue);
       await queue.drained();
     } finally {
       this.#progress.clear();
@@ -361,15 +367,7 @@ export class TreeCopy {
           queue.fail(`Failed to copy ${quoted(source)}: ${errorText(entry)}`);
           continue;
         }
-        if (entry.isStream) {
-          this.#skip(source, "it is a pipe, socket or device, no file");
-          continue;
-        }
-        const { directoryId } = entry;
-        if (directoryId !== undefined && above.includes(directoryId)) {
-          this.#skip(source, "it is a link that leads back to a directory above it");
-          continue;
-        }
+        if (this.#skips(source, entry, above)) continue;
         if (!entry.isDirectory) {
           this.#progress.expect(entry.sizeBytes);
           filling.begin();
@@ -384,9 +382,16 @@ export class TreeCopy {
     await filling.end();
   }
 
-  #skip(place: Place, why: string): void {
+  /** Whether an entry of a tree is left out, which a message then says. */
+  #skips(place: Place, { isStream, directoryId }: Entry, above: Walked["above"]): boolean {
+    const leadsBack = directoryId !== undefined && above.includes(directoryId);
+    if (!isStream && !leadsBack) return false;
+    const why = isStream
+      ? "it is a pipe, socket or device, no file"
+      : "it is a link that leads back to a directory above it";
     this.#progress.clear();
     this.#console.err(`Skipped ${quoted(place)}: ${why}\n`);
+    return true;
   }
 
   /**

@@ -1,0 +1,61 @@
+/**
+ * Commands of the shell where they meet the local disk: as a side of a copy, and as under store.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { LocalCluster } from "./local_cluster.ts";
+
+describe("the shell and local files", () => {
+  let cluster: LocalCluster;
+  before(async () => {
+    cluster = await LocalCluster.start({ masters: 1, workers: 1 });
+  });
+  after(async () => {
+    await cluster?.stop();
+  });
+
+  /** Makes a local folder with files, each of which holds its own name. */
+  function folderWith(name: string, ...files: readonly string[]): string {
+    const folder = join(cluster.dir, name);
+    for (const file of files) {
+      mkdirSync(dirname(join(folder, file)), { recursive: true });
+      writeFileSync(join(folder, file), file);
+    }
+    return folder;
+  }
+
+  async function fs(...words: readonly string[]) {
+    const result = await cluster.cli("fs", ...words);
+    assert.equal(result.exit, 0, `${words.join(" ")}: ${result.stdout}${result.stderr}`);
+    return result;
+  }
+
+  test("matches of a wildcard are skipped as in a tree, and a named pipe is read", async () => {
+    const folder = folderWith("matched", "file", "in/file");
+    symlinkSync("/dev/null", join(folder, "device"));
+    symlinkSync(".", join(folder, "itself"));
+    symlinkSync("..", join(folder, "in/up"));
+    const skipped = async (pattern: string) => {
+      const { stderr } = await fs(
+        "copyFromLocal",
+        "--overwrite",
+        join(folder, pattern),
+        "/matched",
+      );
+      return stderr.replaceAll(`Skipped file://${folder}/`, "").match(/^[^:\n]+/gm);
+    };
+    assert.deepEqual(await skipped("*"), ["device", "in/up", "itself"]);
+    const pipe = join(folder, "pipe");
+    execFileSync("mkfifo", [pipe]);
+    assert.deepEqual(await skipped("p*"), ["pipe"]);
+    const { stdout } = await fs("ls", "-R", "/matched");
+    assert.deepEqual(stdout.match(/(?<=\/matched\/).*/g), ["file", "in", "in/file"]);
+    await Promise.all([fs("copyFromLocal", pipe, "/piped"), writeFile(pipe, "through")]);
+    assert.equal((await fs("cat", "/piped")).stdout, "through");
+  });
+});
