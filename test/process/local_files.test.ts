@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -57,5 +57,13 @@ describe("the shell and local files", () => {
     assert.deepEqual(stdout.match(/(?<=\/matched\/).*/g), ["file", "in", "in/file"]);
     await Promise.all([fs("copyFromLocal", pipe, "/piped"), writeFile(pipe, "through")]);
     assert.equal((await fs("cat", "/piped")).stdout, "through");
+  });
+
+  test("head and tail print the new version of a file that grew before its first read", async () => {
+    const folder = folderWith("underFSStorage/grown", "head", "tail");
+    await fs("ls", "/grown");
+    for (const name of ["head", "tail"]) appendFileSync(join(folder, name), " and more");
+    assert.equal((await fs("head", "-c", "8", "/grown/head")).stdout, "head and");
+    assert.equal((await fs("tail", "-c", "4", "/grown/tail")).stdout, "more");
   });
 });

@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { parseUri } from "../../client/authority.ts";
 import type { ReadRange } from "../../client/opened_file.ts";
-import { RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { parsePath } from "../../common/path.ts";
 import { parseSizeBytes } from "../../common/units.ts";
 import { visible } from "../../common/visible.ts";
@@ -35,9 +35,21 @@ async function show(
 ): Promise<void> {
   const { console } = session;
   await fileStatusOf(target);
-  const file = await target.files.openFile(target.path, { signal: console.signal });
-  for await (const bytes of file.chunks({ ...rangeIn(file.lengthBytes), signal: console.signal }))
-    await console.out(bytes);
+  const { signal } = console;
+  let hasPrinted = false;
+  const print = async () => {
+    const file = await target.files.openFile(target.path, { signal });
+    for await (const bytes of file.chunks({ ...rangeIn(file.lengthBytes), signal })) {
+      hasPrinted = true;
+      await console.out(bytes);
+    }
+  };
+  try {
+    await print();
+  } catch (error) {
+    if (hasPrinted || !isRockpoolError(error, "OUT_OF_RANGE")) throw error;
+    await print(); // changed in its under store, which the masters know by now
+  }
 }
 
 const cat: Command = {
