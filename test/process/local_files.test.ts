@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { appendFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -33,6 +33,12 @@ describe("the shell and local files", () => {
     const result = await cluster.cli("fs", ...words);
     assert.equal(result.exit, 0, `${words.join(" ")}: ${result.stdout}${result.stderr}`);
     return result;
+  }
+
+  async function refused(message: RegExp, ...words: readonly string[]): Promise<void> {
+    const { exit, stdout, stderr } = await cluster.cli("fs", ...words);
+    assert.match(`${stdout}${stderr}`, message);
+    assert.equal(exit, 255, words.join(" "));
   }
 
   test("matches of a wildcard are skipped as in a tree, and a named pipe is read", async () => {
@@ -65,5 +71,23 @@ describe("the shell and local files", () => {
     for (const name of ["head", "tail"]) appendFileSync(join(folder, name), " and more");
     assert.equal((await fs("head", "-c", "8", "/grown/head")).stdout, "head and");
     assert.equal((await fs("tail", "-c", "4", "/grown/tail")).stdout, "more");
+  });
+
+  test("a mounted folder is not copied into itself, in either direction", async () => {
+    const folder = folderWith("mounted", "d/file");
+    const link = join(cluster.dir, "link");
+    symlinkSync(folder, link);
+    await fs("mount", "/m", folder);
+    await fs("ls", "-R", "/m");
+    for (const path of [folder, link]) {
+      await refused(/which is within it/, "copyFromLocal", path, "/m/new/bak");
+      await refused(/which is within it/, "cp", "-R", `file://${path}`, "/m/d");
+      await refused(/which is within it/, "copyToLocal", "/m", join(path, "new/bak"));
+      await refused(/which is within it/, "copyToLocal", "/m", join(path, "d"));
+    }
+    assert.deepEqual(readdirSync(folder, { recursive: true }).sort(), ["d", "d/file"]);
+    assert.deepEqual((await fs("ls", "-R", "/m")).stdout.match(/\/m\/\S*/g), ["/m/d", "/m/d/file"]);
+    await fs("copyFromLocal", join(folder, "d"), "/m/d2");
+    await fs("copyToLocal", "/m/d", join(folder, "d3"));
   });
 });

@@ -26,6 +26,7 @@ import { readLocalStream, writeLocal } from "../core/local_files.ts";
 import { MadeFiles } from "../core/made_files.ts";
 import type { Progress } from "../core/progress.ts";
 import { Filling, fillingMode, keepAttributes } from "./copy_attributes.ts";
+import { isInsideByMount } from "./copy_mounted.ts";
 import {
   alreadyExists,
   type ClusterPlace,
@@ -267,7 +268,8 @@ export class TreeCopy {
     if (to.kind === "standard") throw toStandard();
     const found = await this.#entryOf(to);
     const target = found === null ? to : child(to, nameOf(from));
-    if (isInside(from, target)) throw copiesItself(from, target);
+    if (isInside(from, target) || (await isInsideByMount(from, target, this.#console.signal)))
+      throw copiesItself(from, target);
     if (found === null) return to;
     if (!found.isDirectory) throw alreadyExists(to, found);
     this.#claim(target);
