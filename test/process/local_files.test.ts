@@ -4,7 +4,14 @@
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { appendFileSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -89,5 +96,37 @@ describe("the shell and local files", () => {
     assert.deepEqual((await fs("ls", "-R", "/m")).stdout.match(/\/m\/\S*/g), ["/m/d", "/m/d/file"]);
     await fs("copyFromLocal", join(folder, "d"), "/m/d2");
     await fs("copyToLocal", "/m/d", join(folder, "d3"));
+  });
+
+  test("a source with percent escapes is the reading that exists, and is refused if both do", async () => {
+    const folder = folderWith("sources", "q%41", "qA", "ts=10%3A00/f", "a b", "100%");
+    const copied = async (name: string) => {
+      const { stderr } = await fs("cp", "--overwrite", `file://${folder}/${name}`, "/escaped");
+      return [(await fs("cat", "/escaped")).stdout, stderr.startsWith("Taking ")];
+    };
+    await refused(/may mean ".*q%41" or ".*qA"/, "cp", `file://${folder}/q%41`, "/escaped");
+    assert.deepEqual(await copied("ts=10%3A00/*"), ["ts=10%3A00/f", false]);
+    assert.deepEqual(await copied("a%20b"), ["a b", true]);
+    assert.deepEqual(await copied("100%"), ["100%", false]);
+    await fs("copyFromLocal", join(folder, "q%41"), "/plain");
+    assert.equal((await fs("cat", "/plain")).stdout, "q%41");
+  });
+
+  test("a target with percent escapes replaces no file in doubt", async () => {
+    const kept = ["r A", "s%20A", "b%41/f", "bA/f"];
+    const folder = folderWith("targets", ...kept, "ts=10%3A00/f", "my dir/f");
+    await fs("copyFromLocal", join(folderWith("new", "new"), "new"), "/new");
+    for (const name of ["r%20A", "s%20A", "b%41/f"])
+      await refused(/may mean/, "cp", "/new", `file://${folder}/${name}`);
+    for (const name of kept) assert.equal(readFileSync(join(folder, name), "utf8"), name);
+    for (const [written, meant] of [
+      ["ts=10%3A00/f", "ts=10%3A00/f"],
+      ["my%20dir/f", "my dir/f"],
+      ["n%20A", "n A"],
+    ] as const) {
+      const { stderr } = await fs("cp", "/new", `file://${folder}/${written}`);
+      assert.equal(readFileSync(join(folder, meant), "utf8"), "new");
+      assert.equal(stderr.startsWith("Taking "), written !== meant, stderr);
+    }
   });
 });

@@ -12,13 +12,14 @@ import { parseSizeBytes } from "../../common/units.ts";
 import { visible } from "../../common/visible.ts";
 import type { FlagSpec, ParsedArguments } from "../core/arguments.ts";
 import { type Command, type CommandTable, countOf, forEachOf, RECURSIVE } from "../core/command.ts";
-import { EXIT_OK, say } from "../core/console.ts";
+import { type Console, EXIT_OK, say } from "../core/console.ts";
 import { descriptorBehind, descriptorOf, refuseUnopened } from "../core/descriptors.ts";
 import { expandLocal, resolveLocal } from "../core/local_files.ts";
 import { expand, fileStatusOf, hasWildcard, missing, type Target } from "../core/paths.ts";
 import { Progress } from "../core/progress.ts";
 import { isSameCluster } from "../core/same_cluster.ts";
 import type { Session } from "../core/session.ts";
+import { sourceMeant, targetMeant } from "./copy_escapes.ts";
 import { refuseOverlap } from "./copy_overlap.ts";
 import { type Place, STANDARD } from "./copy_places.ts";
 import { TreeCopy } from "./copy_tree.ts";
@@ -152,7 +153,12 @@ function isStandard(path: string): boolean {
   return path === "-" || [0, 1].includes(descriptorOf(path) ?? -1);
 }
 
-function localPath(argument: string): string {
+/** @param meant chooses how the escapes of a URI are read; a plain path has none */
+async function localPath(
+  console: Console,
+  argument: string,
+  meant: typeof sourceMeant,
+): Promise<string> {
   // An unset variable in a script leaves no path, which must not mean the root of the disk.
   if (/^(\s*file:(\/\/[^/]*)?)?$/i.test(argument))
     throw new RockpoolError(
@@ -169,25 +175,14 @@ function localPath(argument: string): string {
   const { scheme, path } = parseUri(argument);
   if (scheme !== "" && scheme !== "file")
     throw new RockpoolError("INVALID_ARGUMENT", `"${visible(argument)}" is not a local path`);
-  return decode(scheme, path);
+  return scheme === "file" ? meant(console, path) : path;
 }
 
 async function localTarget({ console }: Session, argument: string): Promise<Place> {
-  const path = localPath(argument);
+  const path = await localPath(console, argument, targetMeant);
   if (isStandard(path)) return STANDARD;
   const resolved = await resolveLocal(console.cwd, path);
   return (await descriptorBehind(resolved)) === 1 ? STANDARD : { kind: "local", path: resolved };
-}
-
-/** Only URIs have percent escapes; a plain path is used unchanged. */
-function decode(scheme: string, path: string): string {
-  if (scheme !== "file" || !/%[0-9A-Fa-f]{2}/.test(path)) return path;
-  try {
-    return decodeURIComponent(path);
-  } catch (error) {
-    if (error instanceof URIError) return path;
-    throw error;
-  }
 }
 
 async function clusterTarget(session: Session, argument: string): Promise<Place> {
@@ -219,7 +214,7 @@ type Sources = {
 };
 
 async function localSources({ console }: Session, argument: string): Promise<Sources> {
-  const path = localPath(argument);
+  const path = await localPath(console, argument, sourceMeant);
   if (isStandard(path)) return { places: [STANDARD], needFolder: false };
   refuseUnopened(path, "<");
   const found = await expandLocal(console.cwd, path);
