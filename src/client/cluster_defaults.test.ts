@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RockpoolError } from "../common/errors.ts";
+import { CommonKeys } from "../conf/common_keys.ts";
+import { MODE } from "../conf/key_spec.ts";
 import {
   ClusterDefaults,
   type MasterDefaults,
@@ -64,6 +66,17 @@ test("values that cannot be read count as absent", () => {
     replicationMax: -1,
     ttlMs: 3_600_000,
   });
+});
+
+test("clients and the configuration read the same spellings of a umask, all as octal", () => {
+  const read = (text: string) => [
+    typedDefaults(new Map([[CommonKeys.umask.key, text]])).umask ?? null,
+    MODE.parse(text),
+  ];
+  for (const text of ["27", "027", "0027"]) assert.deepEqual(read(text), [0o27, 0o27], text);
+  for (const text of ["0", "000"]) assert.deepEqual(read(text), [0, 0], text);
+  for (const text of ["", "028", "00027", "0o27", "-27", "u=rwx,g=rx,o="])
+    assert.deepEqual(read(text), [null, null], text);
 });
 
 /** A master whose answers a test sets. */

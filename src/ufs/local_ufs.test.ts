@@ -9,6 +9,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statfsSync,
   statSync,
   symlinkSync,
   utimesSync,
@@ -17,6 +18,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { isDeepStrictEqual } from "node:util";
 import { isRockpoolError } from "../common/errors.ts";
 import { mountTmpfs, NO_TMPFS } from "../world/tmpfs_fixture.ts";
 import { Accounts } from "./accounts.ts";
@@ -257,6 +259,18 @@ test("local: names of the greatest length and modes are kept", async () => {
   await ufs.setOwner(`${root}/${name}`, "nobody-here", "");
   assert.equal((await ufs.status(`${root}/${name}`))?.mode, 0o400);
   assert.ok(((await ufs.space())?.capacityBytes ?? 0) > 0);
+});
+
+test("local: the figures of space are those that df computes", async () => {
+  const ufs = new LocalUnderFileSystem(folder);
+  // Others write to the disk too, so two looks may differ.
+  for (let triesLeft = 1000; ; triesLeft--) {
+    const space = await ufs.space();
+    const { blocks, bfree, bavail, bsize } = statfsSync(folder);
+    const [capacityBytes, freeBytes] = [blocks * bsize, bavail * bsize];
+    const df = { capacityBytes, usedBytes: capacityBytes - bfree * bsize, freeBytes };
+    if (triesLeft === 0 || isDeepStrictEqual(space, df)) return assert.deepEqual(space, df);
+  }
 });
 
 test("local: a folder that cannot be made fails soon, with the reason", async () => {
