@@ -64,7 +64,7 @@ export async function openShared(configuration: Configuration): Promise<SharedJo
     throw new RockpoolError(
       "FAILED_PRECONDITION",
       `The journal ${store.uri} (${MasterKeys.journalFolder.key}) was never formatted`,
-      "Run `bin/rockpool init format` once, before the first start",
+      "For a new cluster run `bin/rockpool init format` once, before its first start. If the cluster has run before, do not format: the store has lost objects, or is not the same. Bring them back, or restore a backup",
     );
   await store.probe();
   return { store, identity };
