@@ -61,6 +61,7 @@ function requestFor(name: string, { path, blockId }: File): unknown {
     GetQuotas: {},
     SetQuota: { user: "eve" },
     FindFile: { mountId: 1n, ufsPath: "/none" },
+    FindWrittenFile: { mountId: 1n, ufsPath: "/none" },
     FindToken: { hash: new Uint8Array(32) },
     RemoveTokens: { ids: ["none"] },
     DecommissionWorker: { workerHostname: "localhost" },

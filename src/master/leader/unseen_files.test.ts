@@ -14,7 +14,6 @@ import type { InodeId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
 import { FakeS3 } from "../../ufs/s3_fixture.ts";
 import { S3UnderFileSystem } from "../../ufs/s3_ufs.ts";
-import type { CreateFileOptions } from "../model/api.ts";
 import {
   ALICE,
   at,
@@ -187,41 +186,54 @@ test("a file that an interrupted client left in the under store is listed before
   assert.equal(existsSync(join(path, "d/f")), false);
 });
 
-/** A master with the incomplete file /d/f, whose name the store has, and a way to replace it. */
-async function withKilledCopy(way: string, options: Partial<CreateFileOptions> = {}) {
+/** A master with the incomplete file /d/f, whose name the store has, and a way to take it. */
+async function withKilledCopy(way: string, isOfWorker: boolean) {
   const { put, root: folder, ...fixture } = createMaster();
   const { fileSystem } = fixture;
+  const path = at("/d/f");
+  const stored = join(folder, "d/f");
   put("d/a");
   await list(fixture, "/d");
-  await fileSystem.createFile(root, at("/d/f"), { ...CREATE_FILE, ...options });
+  await fileSystem.createFile(root, path, CREATE_FILE);
   put("d/f", "left");
+  if (isOfWorker) fixture.writtenByWorkers.add(stored);
   const { id } = await fileSystem.createFile(root, at("/d/new"), CREATE_FILE);
   put("d/new", "new");
-  const stored = { ...COMPLETE, ufsLengthBytes: 3 };
-  if (way === "rename") await fileSystem.completeFile(root, at("/d/new"), stored);
-  const place = { path: at("/d/f"), isOverwrite: true };
-  const replace = (call = root) =>
-    way === "rename"
-      ? fileSystem.rename(call, at("/d/new"), place.path, { isOverwrite: true })
-      : fileSystem.completeFile({ ...call, writtenFileId: id }, at("/d/new"), { ...stored, place });
-  return { ...fixture, replace, read: () => readFileSync(join(folder, "d/f"), "utf8") };
+  const whole = { ...COMPLETE, ufsLengthBytes: 3 };
+  if (way === "rename") await fileSystem.completeFile(root, at("/d/new"), whole);
+  const take = async (call = root) => {
+    const isOverwrite = true;
+    if (way === "removal") await fileSystem.remove(call, path, REMOVE);
+    else if (way === "rename") await fileSystem.rename(call, at("/d/new"), path, { isOverwrite });
+    else if (way === "creation")
+      await fileSystem.createFile(call, path, { ...CREATE_FILE, isOverwrite });
+    else
+      await fileSystem.completeFile({ ...call, writtenFileId: id }, at("/d/new"), {
+        ...whole,
+        place: { path, isOverwrite },
+      });
+  };
+  const read = () => (existsSync(stored) ? readFileSync(stored, "utf8") : null);
+  return { ...fixture, take, read };
 }
 
-for (const way of ["rename", "completion"]) {
-  test(`a ${way} replaces what a killed writer has left in the store, if its caller may`, async () => {
-    const { replace, read, fileSystem } = await withKilledCopy(way);
-    await rejects(replace(callBy(ALICE)), "PERMISSION_DENIED");
+const AFTERWARDS = { removal: null, creation: null, rename: "new", completion: "new" };
+
+for (const [way, afterwards] of Object.entries(AFTERWARDS)) {
+  test(`a ${way} takes what a worker has stored for a killed writer, if its caller may`, async () => {
+    const { take, read, fileSystem } = await withKilledCopy(way, true);
+    await rejects(take(callBy(ALICE)), "PERMISSION_DENIED");
     assert.equal((await fileSystem.getStatus(root, at("/d/f"), STATUS)).isCompleted, false);
-    await replace();
-    assert.equal(read(), "new");
+    await take();
+    assert.equal(read(), afterwards);
   });
 
   test(`a ${way} first shows a file of others that an incomplete one hides`, async () => {
-    const { replace, read } = await withKilledCopy(way, { isAsyncPersist: true });
-    await rejects(replace(), "ALREADY_EXISTS", /came into the under store/);
+    const { take, read } = await withKilledCopy(way, false);
+    await (way === "removal" ? take() : rejects(take(), "ALREADY_EXISTS", /came into the under/));
     assert.equal(read(), "left");
-    await replace();
-    assert.equal(read(), "new");
+    await take();
+    assert.equal(read(), afterwards);
   });
 }
 

@@ -21,6 +21,7 @@ import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { StorePatience } from "./store_patience.ts";
 import { isVersionAt } from "./stored_version.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
+import type { StoreFile } from "./worker_views.ts";
 import type { Writers } from "./writers.ts";
 
 /**
@@ -85,14 +86,6 @@ function neverListed(directory: Path, path: Path): RockpoolError {
   );
 }
 
-function cameMeanwhile(path: Path): RockpoolError {
-  return new RockpoolError(
-    "ALREADY_EXISTS",
-    `${path} came into the under store while a file of that name was written here`,
-    "Look at it: it is listed now. Overwrite it again to replace it",
-  );
-}
-
 /** Whether a file is being written below a directory, as far as a short search tells. */
 function hasIncomplete(view: NamespaceView, directoryId: InodeId): boolean {
   const directories = [directoryId];
@@ -115,6 +108,7 @@ export class UnseenFiles {
   readonly #patience: StorePatience;
   readonly #timers: World["timers"];
   readonly #writers: Pick<Writers, "isCachedFirst" | "idAt">;
+  readonly #isSeenByWorkers: (file: StoreFile) => Promise<boolean>;
 
   constructor(parts: {
     readonly state: MasterState;
@@ -124,7 +118,9 @@ export class UnseenFiles {
     readonly patience: StorePatience;
     readonly timers: World["timers"];
     readonly writers: Pick<Writers, "isCachedFirst" | "idAt">;
+    readonly isSeenByWorkers: (file: StoreFile) => Promise<boolean>;
   }) {
+    this.#isSeenByWorkers = parts.isSeenByWorkers;
     this.#state = parts.state;
     this.#intents = parts.intents;
     this.#proposer = parts.proposer;
@@ -352,43 +348,55 @@ export class UnseenFiles {
   }
 
   /**
-   * An incomplete file may hide a file of the same name in the store, which its interrupted client
-   * or others wrote. The first attempt to overwrite it fails, and makes the store's file visible.
-   * @throws RockpoolError ALREADY_EXISTS
+   * An incomplete file may hide a file of the same name in the store. Called before it is replaced:
+   * forgets it, so that the other one can be loaded.
+   * @param check throws unless the change is allowed
+   * @returns whether it has forgotten a file
+   * @throws RockpoolError ALREADY_EXISTS after that, unless the other one is that of its writer
    */
-  async uncover(path: Path): Promise<void> {
-    if (await this.#reveal(path)) throw cameMeanwhile(path);
-  }
-
-  /**
-   * Like `uncover`, before a stored file is moved over the path. What the incomplete file's own
-   * writer has left is replaced at the first attempt, so that a killed copy can be repeated.
-   * @param check throws unless the move is allowed
-   * @returns whether the path must be loaded again
-   */
-  async uncoverForMove(path: Path, check: () => void): Promise<boolean> {
-    const id = this.#writers.idAt(path);
-    if (id === null) return false;
+  async uncover(path: Path, check: () => void): Promise<boolean> {
+    if (this.#writers.idAt(path) === null) return false;
     check();
-    const isOwn = await this.#isOwn(id);
-    if (this.#writers.idAt(path) !== id || !(await this.#reveal(path))) return false;
-    if (!isOwn) throw cameMeanwhile(path);
-    return true;
+    const id = await this.#hiding(path);
+    if (id === null) return false;
+    const isLeft = await this.#isLeftByWriter(path, id);
+    // If it is completed or replaced meanwhile, it is overwritten as usual.
+    if (!(await this.#forget(path, id))) return false;
+    if (isLeft) return true;
+    throw new RockpoolError(
+      "ALREADY_EXISTS",
+      `${path} came into the under store while a file of that name was written here`,
+      "Look at it: it is listed now. Overwrite it again to replace it",
+    );
   }
 
-  /** Forgets an incomplete file that hides one in the store. @returns whether it did */
-  async #reveal(path: Path): Promise<boolean> {
+  /** Like `uncover`, before a removal: only for what the file's writer has left. */
+  async uncoverLeft(path: Path, check: () => void): Promise<boolean> {
+    const id = this.#writers.idAt(path);
+    if (id === null || !(await this.#isLeftByWriter(path, id))) return false;
+    check();
+    return (await this.#hiding(path)) === id && this.#forget(path, id);
+  }
+
+  /** The incomplete file at a path, if it hides one in the store. */
+  async #hiding(path: Path): Promise<InodeId | null> {
     const { view } = this.#state;
     await this.noteFolderOf(path);
     const file = targetOf(view.walk(path));
-    // What the file is to replace is hidden by intention.
-    const isHiding = () =>
-      file !== null && versionsInStore(file).length === 0 && this.#isIncomplete(path, file.id);
     const parent = targetOf(view.walk(parentOf(path)));
-    if (file === null || view.rules() < 1 || parent?.isInUfs !== true || !isHiding()) return false;
-    if ((await this.#statusInStore(path)) === null || !isHiding()) return false;
-    // If it is completed or replaced meanwhile, it is overwritten as usual.
-    return this.#forget(path, file.id);
+    // What the file is to replace is hidden by intention.
+    if (file === null || versionsInStore(file).length > 0) return null;
+    const isOpen = () => this.#isIncomplete(path, file.id);
+    if (view.rules() < 1 || parent?.isInUfs !== true || !isOpen()) return null;
+    return (await this.#statusInStore(path)) !== null && isOpen() ? file.id : null;
+  }
+
+  /** Whether a worker has put the store's file there for an incomplete one. */
+  async #isLeftByWriter(path: Path, id: InodeId): Promise<boolean> {
+    if (this.#writers.isCachedFirst(id)) return false;
+    const { mount, ufsPath } = this.#state.view.mounts().resolve(path);
+    const file = { mountId: BigInt(mount.mountId), ufsPath, mustBeOwn: true };
+    return (await this.#isSeenByWorkers(file)) && this.#isOwn(id);
   }
 
   #isIncomplete(path: Path, fileId: InodeId): boolean {

@@ -1,5 +1,5 @@
 /**
- * Asks the workers whether one of them sees a file of a local under store.
+ * Asks the workers whether one of them sees a file of an under store.
  *
  * All live workers are asked, since nothing tells which one has written a file. Those that do not
  * answer, or are too old to know the question, count as not seeing it.
@@ -9,7 +9,12 @@ import { isRockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import type { WorkerInfo } from "../model/api.ts";
 
-export type StoreFile = { readonly mountId: bigint; readonly ufsPath: string };
+export type StoreFile = {
+  readonly mountId: bigint;
+  readonly ufsPath: string;
+  /** Only a version counts that the worker itself has lately put there for a client. */
+  readonly mustBeOwn?: boolean;
+};
 
 type Parts = {
   readonly blocks: { workers(): readonly Pick<WorkerInfo, "address" | "isLive">[] };

@@ -164,3 +164,17 @@ test("a file stays the same one although its worker's host sees another inode nu
   const before = await statusOf("/g", -1);
   assert.notEqual((await statusOf("/g", 0)).id, before.id);
 });
+
+for (const type of ["local", "s3"])
+  test(`a file is not completed whose version in a ${type} store lacks bytes that were counted`, async () => {
+    const { complete, write, put, ufs, root: folder, fileSystem } = createLocalMaster();
+    Object.assign(ufs, { type });
+    await write("/f");
+    const completeWith = async (text: string) => {
+      put("f", text);
+      await complete("/f", (await ufs.status(join(folder, "f")))?.fingerprint);
+    };
+    await rejects(completeWith("1245"), "FAILED_PRECONDITION", /with the 5 bytes/);
+    assert.equal((await fileSystem.getStatus(root, at("/f"), STATUS)).isCompleted, false);
+    await completeWith("12345");
+  });

@@ -8,13 +8,15 @@
  * the masters see, and no worker finds the file either. A worker that does has it on its own disk.
  *
  * Alluxio's client also completes a file whose write has failed, and then names no version. Such a
- * file must be in its store, of whichever kind, with its whole length.
+ * file must be in its store, of whichever kind, with its whole length. After a write that has timed
+ * out, it names a version that lacks some of the bytes which it has counted.
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { type Path, parentOf } from "../../common/path.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
+import type { UfsStatus } from "../../ufs/under_file_system.ts";
 import type { World } from "../../world/ports.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import type { Call, Principal } from "../model/api.ts";
@@ -36,6 +38,8 @@ const COARSE_MS = 2000;
 export const NO_FILE = -1n as InodeId;
 
 type Completion = Pick<CommandOf<"completeFile">, "path" | "ufsLengthBytes" | "contentHash">;
+/** Only Rockpool's clients make sure that the worker has got all bytes. */
+type Told = Completion & { readonly isLengthSure: boolean };
 
 type Parts = {
   readonly state: Pick<MasterState, "view">;
@@ -86,24 +90,23 @@ async function hasChanged(store: AskedStore, folder: string, sinceMs: number): P
   return found.lastModifiedMs + stepMs >= sinceMs;
 }
 
+type Version = Pick<UfsStatus, "fingerprint" | "lengthBytes">;
+const UNKNOWN: Version = { fingerprint: "", lengthBytes: 0 };
+
 /**
- * The fingerprint of a file that a store has. "" when it had the file: the folder has changed since
- * it was written, and no worker sees it. A store that cannot tell is believed to have had it.
+ * The version of a file that a store has. UNKNOWN when it had the file. A store that cannot tell is
+ * believed to have had it.
  * @returns null when the store never had the file
  */
-async function fingerprintAt(
+async function versionAt(
   store: AskedStore,
   path: Path,
-  writtenMs: number,
-  isElsewhere: () => Promise<boolean>,
-): Promise<string | null> {
+  wasThere: () => Promise<boolean>,
+): Promise<Version | null> {
   try {
-    const found = await store.status(path);
-    if (found !== null) return found.fingerprint;
-    const wasThere = (await hasChanged(store, parentOf(path), writtenMs)) && !(await isElsewhere());
-    return wasThere ? "" : null;
+    return (await store.status(path)) ?? ((await wasThere()) ? UNKNOWN : null);
   } catch (error) {
-    if (isRockpoolError(error)) return "";
+    if (isRockpoolError(error)) return UNKNOWN;
     throw error;
   }
 }
@@ -138,7 +141,7 @@ export class WrittenFiles {
    * @throws RockpoolError FAILED_PRECONDITION when the store never had the file, as far as the
    * masters see
    */
-  async prepare(call: Call, command: Command, completion: Completion): Promise<string> {
+  async prepare(call: Call, command: Command, completion: Told): Promise<string> {
     const fingerprint = await this.#require(call, command, completion);
     await this.#persistParents(call.principal, command, completion.path);
     return fingerprint;
@@ -147,24 +150,36 @@ export class WrittenFiles {
   async #require(
     { principal }: Call,
     command: Command,
-    { path, contentHash, ufsLengthBytes }: Completion,
+    { path, contentHash, ufsLengthBytes, isLengthSure }: Told,
   ): Promise<string> {
     const { state, ufs, patience, timers, isSeenByWorkers } = this.#parts;
     const { mount, ufsPath } = state.view.mounts().resolve(path);
     const store = ufs(mount.ufsUri);
     const isLocal = store.type === "local";
-    if (!isLocal && contentHash !== "") return contentHash;
+    const isNamed = !isLocal && contentHash !== "";
+    if (isNamed && (isLengthSure || patience.isSilent(mount.ufsUri))) return contentHash;
     const asked = patience.askable(store, mount.ufsUri);
     const writtenMs = writtenMsOf(contentHash) ?? 0;
     const within = pathWithinStore(ufsPath) as Path; // paths of stores have the same form
     const isElsewhere = () => isSeenByWorkers({ mountId: BigInt(mount.mountId), ufsPath });
+    const wasThere = async () =>
+      isNamed || ((await hasChanged(asked, parentOf(within), writtenMs)) && !(await isElsewhere()));
     const look = async () => {
-      if (contentHash !== "") return fingerprintAt(asked, within, writtenMs, isElsewhere);
-      return (await hasLength(asked, within, ufsLengthBytes)) ? "" : null;
+      if (contentHash !== "") return versionAt(asked, within, wasThere);
+      return (await hasLength(asked, within, ufsLengthBytes)) ? UNKNOWN : null;
     };
     for (const pauseMs of [...(isLocal ? AGAIN_MS : []), null]) {
       const seen = await look();
-      if (seen !== null) return isSameButInode(seen, contentHash) ? seen : contentHash;
+      if (seen !== null) {
+        const { fingerprint, lengthBytes } = seen;
+        const isSame = isLocal
+          ? isSameButInode(fingerprint, contentHash)
+          : fingerprint === contentHash;
+        if (seen === UNKNOWN || !isSame) return contentHash;
+        if (lengthBytes === ufsLengthBytes || !this.#isAllowed(principal, command))
+          return fingerprint;
+        throw unwritten(ufsPath, ufsLengthBytes);
+      }
       if (!this.#isAllowed(principal, command)) return contentHash;
       if (pauseMs === null) break;
       await new Promise<void>((resolve) => void timers.after(pauseMs, resolve));

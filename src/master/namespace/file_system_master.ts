@@ -172,13 +172,13 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     this.#refusedRenames = new RefusedRenames(state, intents, world.clock);
     const writers = new Writers({ journal, state, proposer, world, onEvent });
     this.writers = writers;
-    this.#unseen = new UnseenFiles({ state, intents, proposer, ufs, patience, timers, writers });
+    const asking = { ...parts, proposer, intents, ufs, patience, timers };
+    this.#unseen = new UnseenFiles({ ...asking, writers });
     this.storeChanges = new StoreChanges({ state, proposer, intents, ufs });
-    const blockSizeBytes = options.loadedBlockSizeBytes;
-    this.#written = new WrittenFiles({ ...parts, proposer, intents, ufs, patience, timers });
+    this.#written = new WrittenFiles(asking);
     const loader = new UfsLoader({
-      ...{ state, proposer, intents, ufs, patience, world, blockSizeBytes, onEvent },
-      syncIntervalMs: options.syncIntervalMs,
+      ...{ state, proposer, intents, ufs, patience, world, onEvent },
+      ...{ blockSizeBytes: options.loadedBlockSizeBytes, syncIntervalMs: options.syncIntervalMs },
     });
     this.#loader = loader;
     const begin = () => this.#begin();
@@ -213,8 +213,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       ...{ journal, state, proposer, begin, isReady: () => this.isReady() },
       noteNewest: (blockId) => forgotten.note(blockId),
     });
-    const { ttl } = this;
-    this.#duties = new LeaderDuties({ ...parts, proposer, intents, reclaimer, ttl, options });
+    this.#duties = new LeaderDuties({ ...asking, reclaimer, ttl: this.ttl, options });
   }
 
   restored(): void {
@@ -361,10 +360,11 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       if (!isAsyncPersist) await this.#unseen.checkDisk(path);
       if (isThrough === true) hasParents = await this.#written.beginEarly(call, command, path);
       if (!options.isOverwrite) return;
-      this.#proposer.check(call.principal, command);
+      const check = () => this.#proposer.check(call.principal, command);
+      check();
       if (isThrough === true) await this.#written.checkOverwrite(path);
       if (isKeeping) await lookAtReplaced({ state: this.#state, loader: this.#loader }, path);
-      await this.#unseen.uncover(path);
+      await this.#unseen.uncover(path, check);
     };
     const prepare = () => this.#prepareToMake({ call, path, kind: "file", look });
     const { value } = await this.#change(call, command, prepare, () => {
@@ -419,7 +419,8 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     let command = commandFor(contentHash);
     await this.#change(call, command, async () => {
       const isInUfs = options.ufsLengthBytes !== null;
-      if (isInUfs) command = commandFor(await this.#written.prepare(call, command, completion));
+      const told = { ...completion, isLengthSure: isFromStart === true };
+      if (isInUfs) command = commandFor(await this.#written.prepare(call, command, told));
       else if (lacksBytes(view, call, given)) {
         await this.#journal.readBarrier(); // another leader may have committed the rest
         if (lacksBytes(view, call, given)) throw blocksForgotten(path);
@@ -462,8 +463,8 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     if (unmounts && (await this.#unmountWithin(call, path, options))) return;
     const parts = {
       ...{ state: this.#state, loader: this.#loader, unseen: this.#unseen, pause: this.#pause },
-      ...{ proposer: this.#proposer, mayRemoveTree: this.#checkMayRemoveTree.bind(this) },
-      intents: this.#intents,
+      ...{ proposer: this.#proposer, intents: this.#intents },
+      mayRemoveTree: this.#checkMayRemoveTree.bind(this),
     };
     const change = (prepare: Prepare) => this.#change(call, command, prepare);
     await removeChecked(parts, { call, path, options }, change);

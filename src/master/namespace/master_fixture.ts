@@ -236,6 +236,8 @@ export type MasterFixture = NamespaceServices & {
   readonly locations: Map<BlockId, BlockLocation[]>;
   /** Paths in under stores that a worker sees. */
   readonly seenByWorkers: Set<string>;
+  /** Paths whose files a worker has put there. */
+  readonly writtenByWorkers: Set<string>;
   /** Creates another master with the same state, which becomes the leader. */
   takeOver(): MasterFixture;
 };
@@ -264,6 +266,7 @@ export function createMasterFixture(options: {
   const events: NamespaceEvent[] = [];
   const locations = new Map<BlockId, BlockLocation[]>();
   const seenByWorkers = new Set<string>();
+  const writtenByWorkers = new Set<string>();
   const state = createMasterState({
     store,
     options: dedupeEntriesMax === undefined ? {} : { dedupeEntriesMax },
@@ -278,7 +281,8 @@ export function createMasterFixture(options: {
       locationsOf: (id) => locations.get(id) ?? [],
       blocksRemoved: (ids) => freedBlocks.push(...ids),
     },
-    isSeenByWorkers: async ({ ufsPath }) => seenByWorkers.has(ufsPath),
+    isSeenByWorkers: async ({ ufsPath, mustBeOwn }) =>
+      (mustBeOwn === true ? writtenByWorkers : seenByWorkers).has(ufsPath),
     world,
     options: {
       ...{ rootUfsUri, rootOwner: "root", rootGroup: "root", awaitsRestore },
@@ -308,6 +312,7 @@ export function createMasterFixture(options: {
     freedBlocks,
     locations,
     seenByWorkers,
+    writtenByWorkers,
     takeOver() {
       if (journal.isServing()) journal.lose();
       return createMasterFixture({ ...options, store, world });

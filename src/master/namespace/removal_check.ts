@@ -4,6 +4,7 @@
  * @module
  */
 import type { Path } from "../../common/path.ts";
+import { ifUnchanged } from "../commands/if_unchanged.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { checkPersisted } from "../leader/pending_persists.ts";
 import type { Prepare, Proposer } from "../leader/proposer.ts";
@@ -20,8 +21,8 @@ type Removal = { readonly call: Call; readonly path: Path; readonly options: Rem
 export type RemovalParts = {
   readonly state: MasterState;
   readonly loader: Pick<UfsLoader, "ensureLoaded" | "ensureListed" | "whenLoadedWithin">;
-  readonly unseen: Pick<UnseenFiles, "checkClosed" | "checkNone" | "noteFolderOf">;
-  readonly proposer: Pick<Proposer, "hold">;
+  readonly unseen: Pick<UnseenFiles, "checkClosed" | "checkNone" | "noteFolderOf" | "uncoverLeft">;
+  readonly proposer: Pick<Proposer, "hold" | "check">;
   readonly intents: PendingActions;
   readonly mayRemoveTree: (
     call: Call,
@@ -63,7 +64,7 @@ export async function removeChecked(
 
 /** @returns whether files that are on their way to the under store must be searched for */
 async function checkTaken(
-  { state, loader, unseen, mayRemoveTree }: RemovalParts,
+  { state, loader, unseen, proposer, mayRemoveTree }: RemovalParts,
   { call, path, options: { isRecursive, isAlluxioOnly, isUnchecked = false } }: Removal,
 ): Promise<boolean> {
   await loader.ensureLoaded(path, freshnessFor(call));
@@ -83,8 +84,16 @@ async function checkTaken(
       await mayRemoveTree(call, target, takesTree && isUnchecked ? "once" : "never");
     // A directory with mounts is refused later, so it is not checked here.
     if (isChecked && view.mounts().within(path).length === 0) await unseen.checkNone(path);
-  } else if (!target.isCompleted) await unseen.noteFolderOf(path);
-  else if (!isAlluxioOnly) await unseen.checkClosed(call);
+  } else if (!target.isCompleted) {
+    await unseen.noteFolderOf(path);
+    const check = () =>
+      proposer.check(
+        call.principal,
+        ifUnchanged(view, call, { kind: "remove", path, isRecursive, isAlluxioOnly }),
+      );
+    // Otherwise the bytes of a failed write would come back as a complete file.
+    if (!isAlluxioOnly && (await unseen.uncoverLeft(path, check))) await loader.ensureLoaded(path);
+  } else if (!isAlluxioOnly) await unseen.checkClosed(call);
   const isReplacing = target.kind === "file" && target.replaces.length > 0;
   // Below a read-only mount, no other removal gives a file up.
   const { isReadOnly } = view.mounts().resolve(path).mount;

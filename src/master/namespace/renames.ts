@@ -78,7 +78,7 @@ export class Renames {
   async uncover(call: Call, command: Command, dstPath: Path): Promise<void> {
     const { proposer, loader, unseen } = this.#parts;
     const check = () => proposer.check(call.principal, command);
-    if (await unseen.uncoverForMove(dstPath, check)) await loader.ensureLoaded(dstPath);
+    if (await unseen.uncover(dstPath, check)) await loader.ensureLoaded(dstPath);
   }
 
   /**

@@ -160,15 +160,15 @@ export class WorkerControlClient implements WorkerControl, CopyControl {
   }
 
   /**
-   * Whether a worker sees a file of a local under store.
+   * Whether a worker sees a file of an under store.
    * @throws RockpoolError UNAVAILABLE or DEADLINE_EXCEEDED when it does not answer; UNIMPLEMENTED
    * from older workers
    */
   async findFile(worker: WorkerNetAddress, file: StoreFile): Promise<boolean> {
-    const { FindFile } = WorkerControlService.methods;
+    const { FindFile, FindWrittenFile } = WorkerControlService.methods;
     const { isThere } = await this.#call(worker, ({ channel }) =>
       // The deadline begins when the connection is open.
-      channel.unary(FindFile, file, {
+      channel.unary(file.mustBeOwn === true ? FindWrittenFile : FindFile, file, {
         deadlineMs: FIND_WITHIN_MS,
         signal: AbortSignal.timeout(FIND_WITHIN_MS),
       }),

@@ -20,7 +20,7 @@ import type { BlockStore } from "../store/block_store.ts";
 import type { ReadDeps } from "./block_source.ts";
 import type { CacheWish } from "./cache_jobs.ts";
 import { dropCopy, type SpareCopyDeps } from "./drop_extra_copy.ts";
-import { findFile } from "./find_file.ts";
+import { findFile, findWrittenFile } from "./find_file.ts";
 import { createLocalBlockHandler, openLocalBlockHandler } from "./local_block.ts";
 import type { Mounts } from "./mounts.ts";
 import type { Persister } from "./persist_file.ts";
@@ -192,7 +192,7 @@ export function workerControlTable(
   persister: Persister,
   standing: ServiceState,
   copies: SpareCopyDeps,
-  mounts: Pick<Mounts, "locate">,
+  mounts: Pick<Mounts, "locate" | "written">,
 ): ServiceTable {
   return {
     name: WorkerControl.name,
@@ -210,6 +210,9 @@ export function workerControlTable(
       }),
       unary(WorkerControl.methods.FindFile, async (request) => ({
         isThere: await findFile(mounts, request),
+      })),
+      unary(WorkerControl.methods.FindWrittenFile, async (request) => ({
+        isThere: await findWrittenFile(mounts, request),
       })),
     ],
   };

@@ -23,3 +23,16 @@ export async function findFile(
   await lookAnew(dirname(path));
   return isThere();
 }
+
+/** Whether the store has the version that this worker has lately put at a path. */
+export async function findWrittenFile(
+  mounts: Pick<Mounts, "locate" | "written">,
+  { mountId, ufsPath }: FindFileRequest,
+): Promise<boolean> {
+  const written = mounts.written.get(ufsPath);
+  if (written === undefined) return false;
+  const { ufs, path } = await mounts.locate(mountId, ufsPath, "read");
+  const reader = await orNull(ufs.open(path));
+  await reader?.close();
+  return reader?.version.fingerprint === written;
+}

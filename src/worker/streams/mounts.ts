@@ -6,6 +6,7 @@
  * options take effect. While no master answers, the last answer stays valid.
  * @module
  */
+import { BoundedMap } from "../../common/bounded_map.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { ROOT_MOUNT_ID } from "../../common/ids.ts";
 import { canonicalLocation, isLocationWithin } from "../../common/store_location.ts";
@@ -45,7 +46,12 @@ export function isBelow(rootUri: string, uri: string): boolean {
 
 type MountsWorld = Pick<World, "clock" | "timers">;
 
+/** Remembered files. For a forgotten one, what its writer has left counts as a file of others. */
+const WRITTEN_MAX = 10_000;
+
 export class Mounts {
+  /** By location: the fingerprints of the last files that this worker has stored for clients. */
+  readonly written = new BoundedMap<string, string>(WRITTEN_MAX);
   readonly #leader: LeaderPort;
   readonly #registry: MountedUfs;
   readonly #world: MountsWorld;

@@ -80,6 +80,7 @@ export async function openUfsSink(
       const commit = writer.commit().catch(refuse);
       const { fingerprint } = await (isRepeat ? commit.catch(lookAgain) : commit);
       isOver = true;
+      mounts.written.set(options?.ufsPath ?? "", fingerprint);
       return { offset: lengthBytes, contentHash: fingerprint };
     },
     abort: async () => {
