@@ -7,8 +7,8 @@ export class BoundedMap<K, V> {
   readonly #rows = new Map<K, V>();
   /**
    * Points at the oldest entry. A new iterator would have to skip the slots of all deleted entries.
-   * One that stands still keeps every table that the map has outgrown or compacted, so it is dropped
-   * after as many deletions as the map may have entries.
+   * One that stands still keeps every table that the map has outgrown or compacted, so it is
+   * dropped after as many deletions as the map may have entries.
    */
   #keys: Iterator<K> | null = null;
   #deletedCount = 0;

@@ -10,7 +10,7 @@
  * after a refusal is not contested.
  *
  * A new leader does not know the creator of a contested file. The first process that calls may go
- * on until another one calls, too. From then on both are refused, since either may have got a block.
+ * on until another one calls, too. Then both are refused, since either may have got a block.
  * @module
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
