@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { fileIdOfBlock } from "../../common/ids.ts";
 import type { Call, FileSystemMaster } from "../model/api.ts";
 import { at, CREATE_FILE, STATUS } from "../namespace/master_fixture.ts";
+import { FORMER_MS } from "./open_paths.ts";
 import { COMPLETE, createMaster, REMOVE, rejects, root } from "./ufs_fixture.ts";
 
 const PATH = at("/d/f");
@@ -129,3 +130,19 @@ test("a new leader knows a file that has left its path with a directory", async 
   await rejects(fileSystem.newBlockId(connection(), PATH), "NOT_FOUND");
   await assertWrites(fileSystem, second, id);
 });
+
+for (const isOver of [false, true])
+  test(`a new leader reckons with a former writer beyond the next file, for a day (over: ${isOver})`, async () => {
+    const { fileSystem, journal, world } = createMaster();
+    await fileSystem.createFile(connection(), PATH, CREATE_FILE);
+    const second = connection();
+    await fileSystem.createFile(second, PATH, OVERWRITE);
+    await fileSystem.completeFile(second, PATH, COMPLETE);
+    world.pass(isOver ? FORMER_MS : FORMER_MS - 1);
+    await fileSystem.createFile(second, PATH, OVERWRITE);
+    journal.lose();
+    journal.gain();
+    await fileSystem.newBlockId(connection(), PATH);
+    const next = fileSystem.newBlockId(connection(), PATH);
+    await (isOver ? next : rejects(next, "NOT_FOUND"));
+  });

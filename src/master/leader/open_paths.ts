@@ -6,15 +6,23 @@
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
 import type { Path } from "../../common/path.ts";
+import type { Clock } from "../../world/ports.ts";
 import { innerOf } from "../commands/apply.ts";
 import type { Command } from "../model/command.ts";
 
-export class OpenPaths {
-  /** Whether the file before the last one was left open, too. */
-  readonly #isContested: BoundedMap<Path, boolean>;
+/** A writer is reckoned with for so long after another file has taken its path. */
+export const FORMER_MS = 24 * 60 * 60_000;
 
-  constructor(pathsMax: number) {
-    this.#isContested = new BoundedMap(pathsMax);
+export class OpenPaths {
+  readonly #clock: Clock;
+  readonly #open: BoundedMap<Path, true>;
+  /** When a file was last created at a path that was open. */
+  readonly #takenMs: BoundedMap<Path, number>;
+
+  constructor(clock: Clock, pathsMax: number) {
+    this.#clock = clock;
+    this.#open = new BoundedMap(pathsMax);
+    this.#takenMs = new BoundedMap(pathsMax);
   }
 
   /** @param applied a command that has succeeded */
@@ -23,23 +31,29 @@ export class OpenPaths {
     switch (command.kind) {
       case "createFile":
       case "replaceFile":
-        this.#isContested.set(command.path, this.#isContested.get(command.path) !== undefined);
+        if (this.#open.get(command.path))
+          this.#takenMs.set(command.path, this.#clock.monotonicMs());
+        this.#open.set(command.path, true);
         break;
       case "completeFile":
-        this.#isContested.delete(command.path);
+        this.#open.delete(command.path);
         break;
       case "finishFile":
-        this.#isContested.delete(command.completion.path);
+        this.#open.delete(command.completion.path);
         break;
       case "remove":
         // Its writer has given the file up.
-        if (applied.kind === "byWriter") this.#isContested.delete(command.path);
+        if (applied.kind === "byWriter") this.#open.delete(command.path);
         break;
       default:
     }
   }
 
-  entries(): Iterable<readonly [path: Path, isContested: boolean]> {
-    return this.#isContested.entries();
+  /** The paths with a former writer, then those that are open. A path may come twice. */
+  *entries(): Iterable<readonly [path: Path, isContested: boolean]> {
+    const sinceMs = this.#clock.monotonicMs() - FORMER_MS;
+    for (const [path, takenMs] of this.#takenMs.entries())
+      if (takenMs > sinceMs) yield [path, true];
+    for (const [path] of this.#open.entries()) yield [path, false];
   }
 }

@@ -98,7 +98,7 @@ export class Writers {
     const { journal, state, world } = parts;
     this.#leadsSinceMs = world.clock.monotonicMs();
     this.#lookedMs = this.#leadsSinceMs;
-    const open = new OpenPaths(FILES_MAX);
+    const open = new OpenPaths(world.clock, FILES_MAX);
     state.onCommands((commands) => {
       for (const command of commands) open.note(command);
     });
