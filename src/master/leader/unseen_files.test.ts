@@ -224,7 +224,9 @@ for (const [way, afterwards] of Object.entries(AFTERWARDS)) {
     const { take, read, fileSystem } = await withKilledCopy(way, true);
     await rejects(take(callBy(ALICE)), "PERMISSION_DENIED");
     assert.equal((await fileSystem.getStatus(root, at("/d/f"), STATUS)).isCompleted, false);
-    await take();
+    const { id } = await fileSystem.getStatus(root, at("/d/f"), STATUS);
+    const isConditional = way === "removal" || way === "rename";
+    await take(isConditional ? { ...root, seen: { path: at("/d/f"), id, xattr: {} } } : root);
     assert.equal(read(), afterwards);
   });
 
@@ -236,6 +238,22 @@ for (const [way, afterwards] of Object.entries(AFTERWARDS)) {
     assert.equal(read(), afterwards);
   });
 }
+
+test("a writer does not complete its file once a removal has discarded what it stored", async () => {
+  const { take, read, fileSystem, journal } = await withKilledCopy("removal", true);
+  const givenUp = new AbortController();
+  const propose = journal.propose.bind(journal);
+  journal.propose = (payload) => {
+    givenUp.abort();
+    return propose(payload);
+  };
+  await rejects(take({ ...root, givenUp: givenUp.signal }), "CANCELLED");
+  const stored = { ...COMPLETE, ufsLengthBytes: 4, contentHash: "etag", isFromStart: true };
+  const { id: writtenFileId } = await fileSystem.getStatus(root, at("/d/f"), STATUS);
+  const completed = fileSystem.completeFile({ ...root, writtenFileId }, at("/d/f"), stored);
+  await rejects(completed, "FAILED_PRECONDITION", /with the 4 bytes/);
+  assert.equal(read(), null);
+});
 
 /** A job's folder, in which a worker finished the files of a task whose client was killed. */
 async function withKilledTask() {

@@ -23,6 +23,7 @@ import { isVersionAt } from "./stored_version.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
 import type { StoreFile } from "./worker_views.ts";
 import type { Writers } from "./writers.ts";
+import { NO_FILE } from "./written_files.ts";
 
 /**
  * Number of attempts, since the namespace may learn of a file just after it was written to the
@@ -348,21 +349,26 @@ export class UnseenFiles {
   }
 
   /**
-   * An incomplete file may hide a file of the same name in the store. Called before it is replaced:
-   * forgets it, so that the other one can be loaded.
-   * @param check throws unless the change is allowed
-   * @returns whether it has forgotten a file
-   * @throws RockpoolError ALREADY_EXISTS after that, unless the other one is that of its writer
+   * An incomplete file may hide a file of the same name in the store. Unless that is of its own
+   * writer, the first attempt to overwrite it fails, and makes the store's file visible.
+   * @param check throws unless the overwrite is allowed
+   * @throws RockpoolError ALREADY_EXISTS
    */
-  async uncover(path: Path, check: () => void): Promise<boolean> {
-    if (this.#writers.idAt(path) === null) return false;
+  async uncover(path: Path, check: () => void): Promise<void> {
+    const { view } = this.#state;
+    if (this.#writers.idAt(path) === null) return;
+    await this.discardLeft(path, check);
+    await this.noteFolderOf(path);
+    const file = targetOf(view.walk(path));
+    // What the file is to replace is hidden by intention.
+    const isHiding = () =>
+      file !== null && versionsInStore(file).length === 0 && this.#isIncomplete(path, file.id);
+    const parent = targetOf(view.walk(parentOf(path)));
+    if (file === null || view.rules() < 1 || parent?.isInUfs !== true || !isHiding()) return;
+    if ((await this.#statusInStore(path)) === null || !isHiding()) return;
     check();
-    const id = await this.#hiding(path);
-    if (id === null) return false;
-    const isLeft = await this.#isLeftByWriter(path, id);
-    // If it is completed or replaced meanwhile, it is overwritten as usual.
-    if (!(await this.#forget(path, id))) return false;
-    if (isLeft) return true;
+    // Completed or replaced meanwhile: it is overwritten as usual.
+    if (!(await this.#forget(path, file.id))) return;
     throw new RockpoolError(
       "ALREADY_EXISTS",
       `${path} came into the under store while a file of that name was written here`,
@@ -370,33 +376,24 @@ export class UnseenFiles {
     );
   }
 
-  /** Like `uncover`, before a removal: only for what the file's writer has left. */
-  async uncoverLeft(path: Path, check: () => void): Promise<boolean> {
-    const id = this.#writers.idAt(path);
-    if (id === null || !(await this.#isLeftByWriter(path, id))) return false;
-    check();
-    return (await this.#hiding(path)) === id && this.#forget(path, id);
-  }
-
-  /** The incomplete file at a path, if it hides one in the store. */
-  async #hiding(path: Path): Promise<InodeId | null> {
+  /**
+   * Called before an incomplete file is removed or replaced. Has the version removed that a worker
+   * has stored for it, which would come back as a complete file.
+   * @param check throws unless the change is allowed
+   */
+  async discardLeft(path: Path, check: () => void): Promise<void> {
     const { view } = this.#state;
-    await this.noteFolderOf(path);
-    const file = targetOf(view.walk(path));
-    const parent = targetOf(view.walk(parentOf(path)));
-    // What the file is to replace is hidden by intention.
-    if (file === null || versionsInStore(file).length > 0) return null;
-    const isOpen = () => this.#isIncomplete(path, file.id);
-    if (view.rules() < 1 || parent?.isInUfs !== true || !isOpen()) return null;
-    return (await this.#statusInStore(path)) !== null && isOpen() ? file.id : null;
-  }
-
-  /** Whether a worker has put the store's file there for an incomplete one. */
-  async #isLeftByWriter(path: Path, id: InodeId): Promise<boolean> {
-    if (this.#writers.isCachedFirst(id)) return false;
-    const { mount, ufsPath } = this.#state.view.mounts().resolve(path);
+    const id = this.#writers.idAt(path);
+    if (id === null || view.rules() < 5 || this.#writers.isCachedFirst(id)) return;
+    const { mount, ufsPath } = view.mounts().resolve(path);
     const file = { mountId: BigInt(mount.mountId), ufsPath, mustBeOwn: true };
-    return (await this.#isSeenByWorkers(file)) && this.#isOwn(id);
+    if (!(await this.#isSeenByWorkers(file))) return;
+    const there = await this.#statusInStore(path);
+    if (there === null || !(await this.#isOwn(id)) || !this.#isIncomplete(path, id)) return;
+    check();
+    const { lengthBytes, fingerprint: ufsFingerprint } = there;
+    const report = { fileId: NO_FILE, lengthBytes, ufsFingerprint, tempUfsPath: ufsPath };
+    await this.#proposer.propose(SYSTEM, { kind: "filePersisted", ...report });
   }
 
   #isIncomplete(path: Path, fileId: InodeId): boolean {

@@ -143,6 +143,7 @@ export class WrittenFiles {
    */
   async prepare(call: Call, command: Command, completion: Told): Promise<string> {
     const fingerprint = await this.#require(call, command, completion);
+    await this.#requireKept(call, command, completion);
     await this.#persistParents(call.principal, command, completion.path);
     return fingerprint;
   }
@@ -189,6 +190,19 @@ export class WrittenFiles {
     const isUnseen =
       contentHash !== "" || (isLocal && (await isMissing()) && (await isElsewhere()));
     throw isUnseen ? unseen(ufsPath) : unwritten(ufsPath, ufsLengthBytes);
+  }
+
+  /** The version that the leader has removed for an incomplete file may be that of its writer. */
+  async #requireKept({ principal }: Call, command: Command, completion: Completion): Promise<void> {
+    const { state, intents, ufs, patience } = this.#parts;
+    const { path, ufsLengthBytes } = completion;
+    const file = targetOf(state.view.walk(path));
+    if (file?.kind !== "file" || file.replaces.length === 0) return;
+    const { mount, ufsPath } = state.view.mounts().resolve(path);
+    await intents.whenClear([ufsPath]);
+    const store = patience.askable(ufs(mount.ufsUri), mount.ufsUri);
+    const isKept = await hasLength(store, pathWithinStore(ufsPath) as Path, ufsLengthBytes);
+    if (!isKept && this.#isAllowed(principal, command)) throw unwritten(ufsPath, ufsLengthBytes);
   }
 
   /**

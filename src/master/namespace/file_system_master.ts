@@ -429,7 +429,9 @@ class JournaledFileSystemMaster implements FileSystemMaster {
         await this.#loader.ensureLoadedForMove(place.path, freshnessFor(call), isInUfs);
         await this.#unseen.whenSettled(place.path);
         if (isInUfs && place.isOverwrite && place.path !== path)
-          await this.#renames.uncover(call, command, place.path);
+          await this.#unseen.uncover(place.path, () =>
+            this.#proposer.check(call.principal, command),
+          );
         if (isAsyncPersist)
           await lookAtReplaced({ state: this.#state, loader: this.#loader }, place.path);
       }

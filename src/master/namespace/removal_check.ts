@@ -21,7 +21,7 @@ type Removal = { readonly call: Call; readonly path: Path; readonly options: Rem
 export type RemovalParts = {
   readonly state: MasterState;
   readonly loader: Pick<UfsLoader, "ensureLoaded" | "ensureListed" | "whenLoadedWithin">;
-  readonly unseen: Pick<UnseenFiles, "checkClosed" | "checkNone" | "noteFolderOf" | "uncoverLeft">;
+  readonly unseen: Pick<UnseenFiles, "checkClosed" | "checkNone" | "noteFolderOf" | "discardLeft">;
   readonly proposer: Pick<Proposer, "hold" | "check">;
   readonly intents: PendingActions;
   readonly mayRemoveTree: (
@@ -86,13 +86,9 @@ async function checkTaken(
     if (isChecked && view.mounts().within(path).length === 0) await unseen.checkNone(path);
   } else if (!target.isCompleted) {
     await unseen.noteFolderOf(path);
-    const check = () =>
-      proposer.check(
-        call.principal,
-        ifUnchanged(view, call, { kind: "remove", path, isRecursive, isAlluxioOnly }),
-      );
-    // Otherwise the bytes of a failed write would come back as a complete file.
-    if (!isAlluxioOnly && (await unseen.uncoverLeft(path, check))) await loader.ensureLoaded(path);
+    const removal = { kind: "remove", path, isRecursive, isAlluxioOnly } as const;
+    const check = () => proposer.check(call.principal, ifUnchanged(view, call, removal));
+    if (!isAlluxioOnly) await unseen.discardLeft(path, check);
   } else if (!isAlluxioOnly) await unseen.checkClosed(call);
   const isReplacing = target.kind === "file" && target.replaces.length > 0;
   // Below a read-only mount, no other removal gives a file up.

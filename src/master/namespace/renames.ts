@@ -48,7 +48,7 @@ export class Renames {
     dstPath: Path,
     { isOverwrite, persists = false }: RenameOptions,
   ): Promise<void> {
-    const { state, loader, unseen, change } = this.#parts;
+    const { state, loader, unseen, proposer, change } = this.#parts;
     const { view } = state;
     const commandFor = (kind: "rename" | "renameToPersist") =>
       ({ kind, path, dstPath, isOverwrite }) as const;
@@ -65,20 +65,14 @@ export class Renames {
       if (!isOverwrite) return wanted;
       const source = targetOf(view.walk(path));
       if (source?.isInUfs === false) await lookAtReplaced(this.#parts, dstPath);
-      if (source?.isInUfs === true) await this.uncover(call, wanted, dstPath);
+      if (source?.isInUfs === true)
+        await unseen.uncover(dstPath, () => proposer.check(call.principal, wanted));
       await unseen.checkReplaceable(path, dstPath);
       if (persists || !(await this.#isDelayed(source, dstPath))) return wanted;
       return ifUnchanged(view, call, commandFor("renameToPersist"));
     };
     const persist = persists ? () => this.#persistAt(dstPath) : undefined;
     await change(call, command, prepare, persist);
-  }
-
-  /** Called before a stored file replaces one that may be incomplete, and hide another. */
-  async uncover(call: Call, command: Command, dstPath: Path): Promise<void> {
-    const { proposer, loader, unseen } = this.#parts;
-    const check = () => proposer.check(call.principal, command);
-    if (await unseen.uncover(dstPath, check)) await loader.ensureLoaded(dstPath);
   }
 
   /**
