@@ -116,13 +116,14 @@ describe("the shell and local files", () => {
     const kept = ["r A", "s%20A", "b%41/f", "bA/f"];
     const folder = folderWith("targets", ...kept, "ts=10%3A00/f", "my dir/f");
     await fs("copyFromLocal", join(folderWith("new", "new"), "new"), "/new");
-    for (const name of ["r%20A", "s%20A", "b%41/f"])
+    for (const name of ["s%20A", "b%41/f"])
       await refused(/may mean/, "cp", "/new", `file://${folder}/${name}`);
     for (const name of kept) assert.equal(readFileSync(join(folder, name), "utf8"), name);
     for (const [written, meant] of [
       ["ts=10%3A00/f", "ts=10%3A00/f"],
       ["my%20dir/f", "my dir/f"],
       ["n%20A", "n A"],
+      ["r%20A", "r A"],
     ] as const) {
       const { stderr } = await fs("cp", "/new", `file://${folder}/${written}`);
       assert.equal(readFileSync(join(folder, meant), "utf8"), "new");

@@ -58,13 +58,14 @@ export async function sourceMeant(console: Console, written: string): Promise<st
 /**
  * The reading of a target's path. Its first name with an escape decides: it stays as it is written
  * if that is a folder.
- * @throws RockpoolError INVALID_ARGUMENT when both readings of that name exist, or one is a file
+ * @throws RockpoolError INVALID_ARGUMENT when both readings of that name exist, or a file has it
+ * as it is written
  */
 export async function targetMeant(console: Console, written: string): Promise<string> {
   if (decoded(written) === written) return written;
   const start = /^[^%]*[^/]*/.exec(written)?.[0] ?? written;
   const [asWritten, asDecoded] = await Promise.all([lookAt(start), lookAt(decoded(start))]);
-  const found = [asWritten, asDecoded].filter((entry) => entry !== null);
-  if (found.length > 1 || found[0]?.isDirectory === false) throw ambiguous(written);
-  return asWritten === null ? announced(console, written) : written;
+  if (asWritten === null) return announced(console, written);
+  if (asDecoded !== null || !asWritten.isDirectory) throw ambiguous(written);
+  return written;
 }
