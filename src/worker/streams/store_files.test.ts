@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { blockIdOf, fileIdOfBlock } from "../../common/ids.ts";
@@ -115,6 +115,35 @@ test("a file that others rename while it is read is read at its new place", () =
     // Another file has the old name by now.
     file.write("b");
     assert.equal(await file.read(1, 1), "a");
+  }));
+
+/** The file "a", moved to `${path}2`, and "b" of the same length and time at its old name. */
+function twinsIn(fixture: Fixture) {
+  const file = fileIn(fixture);
+  const moved = `${file.path}2`;
+  file.write("a");
+  renameSync(file.path, moved);
+  file.write("b");
+  for (const path of [file.path, moved]) utimesSync(path, 1000, 1000);
+  return { ...file, moved, version: versionOf(moved) };
+}
+
+for (const isKnown of [true, false])
+  test(`a renamed file is not read from one of its length and time at the old name (version known: ${isKnown})`, () =>
+    withWorker(async (fixture) => {
+      const { read, moved, version } = twinsIn(fixture);
+      fixture.master.fingerprintOf = () => (isKnown ? version : "");
+      fixture.master.placeOf = () => ({ mountId: 1n, ufsPath: `file://${moved}` });
+      assert.equal(await read(1, 0), "a");
+    }));
+
+test("a file is not read from one of its length and time that it replaces just then", () =>
+  withWorker(async (fixture) => {
+    const { read, path, moved, version } = twinsIn(fixture);
+    fixture.master.fingerprintOf = () => version;
+    fixture.master.onCompare = () => renameSync(moved, path);
+    await assert.rejects(read(1, 0), /is being changed/);
+    assert.equal(await read(1, 0), "a");
   }));
 
 test("an archived file that no other worker has is refused for good", async () => {

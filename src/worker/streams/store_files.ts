@@ -28,7 +28,12 @@ type Place = Pick<OpenUfsBlockOptions, "mountId" | "ufsPath">;
 /**
  * The version of a file that the masters know. `fingerprint` is "" when they know only the length.
  */
-type Known = { readonly fingerprint: string; readonly lengthBytes: number | undefined };
+type Known = {
+  readonly fingerprint: string;
+  readonly lengthBytes: number | undefined;
+  /** Whether the file still has the path that was opened. */
+  readonly isInPlace: boolean;
+};
 
 export class StoreFiles {
   readonly #mounts: Pick<Mounts, "locate">;
@@ -84,9 +89,10 @@ export class StoreFiles {
     const file = { id: fileIdOfBlock(blockId), ufsPath: ufsPath ?? path };
     const asked = this.#right.get(file.id) === undefined ? this.#ask(file, false) : null;
     asked?.catch(() => {}); // thrown below by `#check`, unless `open` fails first
-    const reader = await this.#honest(file, () => ufs.open(path));
+    const open = () => this.#honest(file, () => ufs.open(path));
+    const reader = await open();
     try {
-      await this.#check(file, reader.version, asked);
+      await this.#check(file, reader.version, asked, open);
     } catch (error) {
       await reader.close();
       throw error;
@@ -98,20 +104,17 @@ export class StoreFiles {
     };
   }
 
-  async #check(file: File, version: UfsVersion, asked: Promise<Known> | null): Promise<void> {
-    const { fingerprint, formerFingerprints, stem, lengthBytes, lastModifiedMs = 0 } = version;
-    const seen = `${lengthBytes} ${fingerprint}`;
+  async #check(
+    file: File,
+    version: UfsVersion,
+    asked: Promise<Known> | null,
+    open: () => Promise<UfsReader>,
+  ): Promise<void> {
+    const seen = `${version.lengthBytes} ${version.fingerprint}`;
     if (this.#right.get(file.id) === seen) return;
-    const known = await (asked ?? this.#ask(file, false));
-    const isRight = (one: string) =>
-      one === fingerprint ||
-      formerFingerprints.includes(one) ||
-      isOfDate(one, { lastModifiedMs, lengthBytes });
-    if (!isVersion(known, lengthBytes, isRight)) {
-      // The fingerprint may contain a file number that differs between machines. So when the
-      // masters confirm that the file is unchanged, comparing the rest (`stem`) is enough.
+    if (!isVersion(await (asked ?? this.#ask(file, false)), version)) {
       const compared = await this.#ask(file, true);
-      if (!isVersion(compared, lengthBytes, (one) => isRight(one) || one.startsWith(stem)))
+      if (!isVersion(compared, version) && !(await isSameButNumber(compared, version, open)))
         throw new RockpoolError(
           "UNAVAILABLE",
           `${file.ufsPath} is being changed in the under store`,
@@ -133,7 +136,8 @@ export class StoreFiles {
   async #ask({ id, ufsPath }: File, isCompared: boolean): Promise<Known> {
     try {
       const info = await this.#infoOf(id, isCompared);
-      return { fingerprint: info?.ufsFingerprint ?? "", lengthBytes: info?.length };
+      const isInPlace = (info?.ufsPath ?? ufsPath) === ufsPath;
+      return { fingerprint: info?.ufsFingerprint ?? "", lengthBytes: info?.length, isInPlace };
     } catch (error) {
       if (!isRockpoolError(error, "NOT_FOUND")) throw error;
       this.#right.delete(id);
@@ -164,12 +168,37 @@ export class StoreFiles {
 
 type File = { readonly id: InodeId; readonly ufsPath: string };
 
-function isVersion(
-  known: Known,
-  lengthBytes: number,
-  isRight: (fingerprint: string) => boolean,
-): boolean {
-  // A gateway keeps the etag of a file that others change in its folder.
-  if (known.lengthBytes !== undefined && known.lengthBytes !== lengthBytes) return false;
-  return known.fingerprint === "" || isRight(known.fingerprint);
+/** A gateway keeps the etag of a file that others change in its folder. */
+function hasLength(known: Known, { lengthBytes }: UfsVersion): boolean {
+  return known.lengthBytes === undefined || known.lengthBytes === lengthBytes;
+}
+
+/** Length and time count only at the file's present path: another file may have the same. */
+function isVersion(known: Known, found: UfsVersion): boolean {
+  const { fingerprint } = known;
+  const { lengthBytes, lastModifiedMs = 0 } = found;
+  if (!hasLength(known, found)) return false;
+  if (fingerprint !== "" && [found.fingerprint, ...found.formerFingerprints].includes(fingerprint))
+    return true;
+  return (
+    known.isInPlace &&
+    (fingerprint === "" || isOfDate(fingerprint, { lastModifiedMs, lengthBytes }))
+  );
+}
+
+/**
+ * A fingerprint may contain a file number that differs between machines. The rest (`stem`) is
+ * enough if the masters have just found the file unchanged at this path, and the opened one is
+ * still there.
+ */
+async function isSameButNumber(
+  compared: Known,
+  found: UfsVersion,
+  open: () => Promise<UfsReader>,
+): Promise<boolean> {
+  const isAlike = hasLength(compared, found) && compared.fingerprint.startsWith(found.stem);
+  if (!compared.isInPlace || !isAlike) return false;
+  const now = await open();
+  await now.close();
+  return now.version.fingerprint === found.fingerprint;
 }
