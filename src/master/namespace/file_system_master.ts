@@ -66,7 +66,7 @@ import type {
   SetAclOptions,
   SetAttributeOptions,
 } from "../model/api.ts";
-import type { Command, CommandOf } from "../model/command.ts";
+import type { Command } from "../model/command.ts";
 import type { DedupeRow, DirectoryInode } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import type { Listed } from "../model/listing.ts";
@@ -76,7 +76,7 @@ import { checkMayRemoveTree, freeTree, inconsistentPaths, type Tree } from "./fr
 import { JournaledBlocks } from "./journaled_blocks.ts";
 import { FILE_SYSTEM_MASTER_DEFAULTS, type FileSystemMasterOptions } from "./namespace_options.ts";
 import { NamespaceReader } from "./namespace_reader.ts";
-import { type Creation, prepareToMake } from "./new_paths.ts";
+import { type Creation, prepareToMake, withParents } from "./new_paths.ts";
 import { removeChecked } from "./removal_check.ts";
 import { Renames } from "./renames.ts";
 
@@ -308,14 +308,9 @@ class JournaledFileSystemMaster implements FileSystemMaster {
   async createDirectory(call: Call, path: Path, options: CreateDirectoryOptions): Promise<void> {
     if (options.allowExists && (await this.#isDirectoryAsAsked(call, path, options))) return;
     if (!this.isReady()) await this.#begin();
-    const command = this.#withParents({ kind: "createDirectory", path, ...options });
+    const creation = { kind: "createDirectory", path, ...options } as const;
+    const command = withParents(this.#state, creation, this.#umask);
     await this.#change(call, command, () => this.#prepareToMake({ call, path, kind: "directory" }));
-  }
-
-  /** Adds a mode for missing parents, since that of the path may let all users write. */
-  #withParents(creation: CommandOf<"createDirectory" | "createFile" | "replaceFile">): Command {
-    if (!creation.isRecursive || this.#state.view.rules() < 1) return creation;
-    return { kind: "createWithParents", parentMode: 0o777 & ~this.#umask(), creation };
   }
 
   /**
@@ -353,7 +348,9 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const isKeeping = options.isOverwrite && isAsyncPersist && this.#state.view.rules() >= 4;
     const creation = { kind: isKeeping ? "replaceFile" : "createFile", path, ...options } as const;
     const isInstead = call.writtenFileId !== undefined; // of an abandoned file, which has parents
-    const command = isInstead ? byWriter(this.#state, call, creation) : this.#withParents(creation);
+    const command = isInstead
+      ? byWriter(this.#state, call, creation)
+      : withParents(this.#state, creation, this.#umask);
     let block: Promise<BlockId | null> | null = null;
     let hasParents = false;
     const look = async () => {

@@ -7,6 +7,7 @@ import type { Path } from "../../common/path.ts";
 import type { UfsIntents } from "../leader/ufs_intents.ts";
 import { freshnessFor, type UfsLoader } from "../leader/ufs_loader.ts";
 import type { Call } from "../model/api.ts";
+import type { Command, CommandOf } from "../model/command.ts";
 import type { Inode } from "../model/inode.ts";
 import { lastOf, type NamespaceView } from "../model/inode_tree.ts";
 
@@ -45,4 +46,14 @@ export async function prepareToMake(
       now.id === before.id && now.id === loaded.id && isListed(now) === isListed(before);
     isKnown = isSame || walk.missing.length === 0;
   }
+}
+
+/** Adds a mode for missing parents, since that of the path may let all users write. */
+export function withParents(
+  { view }: Pick<Parts, "view">,
+  creation: CommandOf<"createDirectory" | "createFile" | "replaceFile">,
+  umask: () => number,
+): Command {
+  if (!creation.isRecursive || view.rules() < 1) return creation;
+  return { kind: "createWithParents", parentMode: 0o777 & ~umask(), creation };
 }
