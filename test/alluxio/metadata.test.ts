@@ -6,14 +6,13 @@
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { once } from "node:events";
 import { mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
-import { type AddressInfo, createServer } from "node:net";
 import { tmpdir, userInfo } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { isRunnable } from "../interop/java_client.ts";
+import { freePorts } from "../services/ports.ts";
 import { AlluxioServer } from "./alluxio_server.ts";
 import { Installation } from "./installation.ts";
 
@@ -24,17 +23,6 @@ if (why !== false && process.env["ROCKPOOL_REQUIRE_JAVA"] === "1") throw new Err
 const run = promisify(execFile);
 const TREE = resolve("test/alluxio/java/Tree.java");
 const PORTS = 6;
-
-async function freePorts(): Promise<number[]> {
-  const servers = Array.from({ length: PORTS }, () => createServer());
-  const ports: number[] = [];
-  for (const server of servers) {
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    ports.push((server.address() as AddressInfo).port); // it listens on TCP
-  }
-  await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
-  return ports;
-}
 
 /** Alluxio's masters show directories with an attribute of a file in them, until they start again. */
 function withoutStrays(lines: readonly string[]): readonly string[] {
@@ -55,7 +43,7 @@ describe("a move of a real Alluxio", { skip: why }, () => {
     alluxio = new AlluxioServer({
       folder: join(folder, "alluxio"),
       rootUfs: join(folder, "ufs"),
-      ports: await freePorts(),
+      ports: await freePorts(PORTS),
       user: userInfo().username,
     });
   });

@@ -9,7 +9,7 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
-import { type AddressInfo, connect, createServer } from "node:net";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -19,6 +19,7 @@ import { ServiceType, ServiceVersionClientService } from "../../src/proto/gen/ve
 import { openChannel } from "../../src/rpc/channel.ts";
 import { fetchJars, isRunnable } from "../interop/java_client.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
+import { freePorts } from "../services/ports.ts";
 
 const missing = ["java", "mvn"].find((command) => !isRunnable(command, "-version"));
 const why =
@@ -42,13 +43,7 @@ log4j.appender.A.layout=org.apache.log4j.PatternLayout
 log4j.appender.A.layout.ConversionPattern=%d{HH:mm:ss} %p %c{1}: %m%n
 `;
 
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  const { port } = server.address() as AddressInfo; // it listens on TCP
-  await new Promise((done) => server.close(done));
-  return port;
-}
+const freePort = async () => (await freePorts(1))[0] ?? 0;
 
 function answers(port: number): Promise<boolean> {
   return new Promise((tell) => {

@@ -24,6 +24,7 @@ import { freePorts } from "./ports.ts";
 
 const JAVA = resolve("test/services/java");
 const START_WITHIN_MS = 60_000;
+const START_TRIES = 3;
 
 type Member = {
   readonly number: number;
@@ -31,6 +32,9 @@ type Member = {
   readonly port: number;
   child: ChildProcess | null;
 };
+
+const isRunning = (child: ChildProcess | null) =>
+  child !== null && child.exitCode === null && child.signalCode === null;
 
 /** The answer to one of ZooKeeper's four-letter commands; "" when there is none. */
 function ask(port: number, word: string): Promise<string> {
@@ -64,6 +68,16 @@ export class ZooKeeperServers {
   }
 
   static async start(count: number): Promise<ZooKeeperServers> {
+    for (let tries = 1; ; tries++)
+      try {
+        return await ZooKeeperServers.#startOnce(count);
+      } catch (error) {
+        // A server needs seconds to open its ports, in which another test may take one.
+        if (!String(error).includes("BindException") || tries === START_TRIES) throw error;
+      }
+  }
+
+  static async #startOnce(count: number): Promise<ZooKeeperServers> {
     const jars = fetchJars(join(JAVA, "zookeeper.pom.xml"), "zookeeper");
     const dir = mkdtempSync(join(tmpdir(), "zookeeper-"));
     const ports = await freePorts(count * 3);
@@ -83,7 +97,12 @@ export class ZooKeeperServers {
     for (const member of members) writeFiles(member, count > 1 ? ensemble : []);
     const servers = new ZooKeeperServers(jars, dir, members);
     for (const { number } of members) servers.#spawn(number);
-    await Promise.all(members.map(({ number }) => servers.untilServing(number)));
+    try {
+      await Promise.all(members.map(({ number }) => servers.untilServing(number)));
+    } catch (error) {
+      await servers.stop();
+      throw error;
+    }
     return servers;
   }
 
@@ -121,10 +140,10 @@ export class ZooKeeperServers {
   }
 
   async untilServing(number: number): Promise<void> {
-    const { port, dir } = this.#member(number);
+    const { port, dir, child } = this.#member(number);
     const deadlineMs = performance.now() + START_WITHIN_MS;
     while (!(await ask(port, "srvr")).includes("Mode:")) {
-      if (performance.now() > deadlineMs)
+      if (!isRunning(child) || performance.now() > deadlineMs)
         throw new Error(
           `ZooKeeper ${number} does not serve: ${readFileSync(join(dir, "log"), "utf8")}`,
         );
@@ -153,7 +172,7 @@ export class ZooKeeperServers {
 
   async stop(): Promise<void> {
     for (const { child } of this.#members) {
-      if (child === null || child.exitCode !== null || child.signalCode !== null) continue;
+      if (child === null || !isRunning(child)) continue;
       const ended = once(child, "exit");
       child.kill("SIGKILL");
       await ended;
