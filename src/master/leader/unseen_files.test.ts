@@ -265,6 +265,7 @@ async function withKilledTask() {
   const kill = async (path: string) => {
     await begin(path);
     put(path.slice(1), "from a killed task");
+    fixture.writtenByWorkers.add(join(fixture.root, path));
   };
   await kill("/out/_temporary/0/task_1/part=1/f");
   await kill("/out/_temporary/0/task_1/part=2/f");
@@ -308,6 +309,21 @@ test("a file of others stays when a writer has failed at its name, and is listed
   assert.equal(readFileSync(join(path, "out/_temporary/theirs"), "utf8"), "precious");
   const listed = await list({ fileSystem, ...fixture }, "/out/_temporary");
   assert.ok(listed.includes("/out/_temporary/theirs"));
+  await remove();
+  assert.deepEqual(readdirSync(path), []);
+});
+
+test("new files of others stay that have the names of incomplete ones, and all are listed", async () => {
+  const { root: path, fileSystem, begin, put, ...fixture } = await withKilledTask();
+  const names = Array.from({ length: 40 }, (_, number) => `out/theirs${number}`);
+  for (const name of names) {
+    await begin(`/${name}`);
+    put(name, "precious");
+  }
+  const remove = () => fileSystem.remove(root, at("/out"), REMOVE);
+  await rejects(remove(), "FAILED_PRECONDITION", /UFS dir not in sync.*\/theirs/);
+  for (const name of names) assert.equal(readFileSync(join(path, name), "utf8"), "precious");
+  assert.equal((await list({ fileSystem, ...fixture }, "/out")).length, names.length + 1);
   await remove();
   assert.deepEqual(readdirSync(path), []);
 });

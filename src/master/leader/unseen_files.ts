@@ -23,7 +23,7 @@ import { isVersionAt } from "./stored_version.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
 import type { StoreFile } from "./worker_views.ts";
 import type { Writers } from "./writers.ts";
-import { NO_FILE } from "./written_files.ts";
+import { leftAt } from "./written_files.ts";
 
 /**
  * Number of attempts, since the namespace may learn of a file just after it was written to the
@@ -214,9 +214,10 @@ export class UnseenFiles {
     if (parent?.kind === "directory" && !parent.isInUfs) await this.#noteMade(folder, parent);
   }
 
-  /** @throws RockpoolError FAILED_PRECONDITION after it has made a hidden file of others visible */
+  /** @throws RockpoolError FAILED_PRECONDITION after making hidden files of others visible */
   async #checkOwn(directory: Path, unsure: readonly FileInode[]): Promise<void> {
     const { view } = this.#state;
+    const ofOthers: Path[] = [];
     await forEachOf(unsure, AT_ONCE, async ({ id }) => {
       if (await this.#isOwn(id)) return;
       const path = view.pathOf(id);
@@ -225,15 +226,12 @@ export class UnseenFiles {
       await this.#intents.whenClear([this.#placeOf(path).ufsPath]);
       if (await this.#isOwn(id)) return;
       if (this.#isIncomplete(path, id) && view.rules() >= 1) await this.#forget(path, id);
-      throw neverListed(directory, path);
+      ofOthers.push(path);
     });
+    if (ofOthers[0] !== undefined) throw neverListed(directory, ofOthers[0]);
   }
 
-  /**
-   * Whether what the store has under a file's name is that file, or one that it is to replace. The
-   * store takes a new file only under a free name. So a file there under the name of an incomplete
-   * one is that of its writer, unless it is older, the name was taken, or that writes to the cache.
-   */
+  /** Whether what the store has under a file's name is that file, or one that it is to replace. */
   async #isOwn(id: InodeId): Promise<boolean> {
     const { view } = this.#state;
     const file = view.inode(id);
@@ -244,9 +242,23 @@ export class UnseenFiles {
     for (const known of versionsInStore(file))
       if (await this.#ask(path, (store, within) => isVersionAt(store, within, known, there)))
         return true;
+    return this.#mayBeOfWriter(file, there) && (await this.#isByWorker(path));
+  }
+
+  /**
+   * The store takes a new file only under a free name. So a file there is not that of an incomplete
+   * file's writer if it is older, the name was taken, or that writes to the cache.
+   */
+  #mayBeOfWriter(file: FileInode, there: UfsStatus): boolean {
     const isNew = there.lastModifiedMs + CLOCKS_MS >= file.createdMs;
-    const mayWriteThere = !file.isCompleted && !this.#writers.isCachedFirst(id);
+    const mayWriteThere = !file.isCompleted && !this.#writers.isCachedFirst(file.id);
     return mayWriteThere && file.replaces.length === 0 && isNew;
+  }
+
+  /** Whether a worker has put the version at a path that the store has there. */
+  #isByWorker(path: Path): Promise<boolean> {
+    const { mount, ufsPath } = this.#state.view.mounts().resolve(path);
+    return this.#isSeenByWorkers({ mountId: BigInt(mount.mountId), ufsPath, mustBeOwn: true });
   }
 
   /** Whether a file at the path, or above it, is incomplete or being persisted. */
@@ -385,15 +397,13 @@ export class UnseenFiles {
     const { view } = this.#state;
     const id = this.#writers.idAt(path);
     if (id === null || view.rules() < 5 || this.#writers.isCachedFirst(id)) return;
-    const { mount, ufsPath } = view.mounts().resolve(path);
-    const file = { mountId: BigInt(mount.mountId), ufsPath, mustBeOwn: true };
-    if (!(await this.#isSeenByWorkers(file))) return;
+    if (!(await this.#isByWorker(path))) return;
     const there = await this.#statusInStore(path);
-    if (there === null || !(await this.#isOwn(id)) || !this.#isIncomplete(path, id)) return;
+    const file = targetOf(view.walk(path));
+    if (there === null || file?.id !== id || file.kind !== "file") return;
+    if (!this.#mayBeOfWriter(file, there)) return;
     check();
-    const { lengthBytes, fingerprint: ufsFingerprint } = there;
-    const report = { fileId: NO_FILE, lengthBytes, ufsFingerprint, tempUfsPath: ufsPath };
-    await this.#proposer.propose(SYSTEM, { kind: "filePersisted", ...report });
+    await this.#proposer.propose(SYSTEM, leftAt(view.mounts().resolve(path).ufsPath, there));
   }
 
   #isIncomplete(path: Path, fileId: InodeId): boolean {

@@ -93,6 +93,12 @@ async function hasChanged(store: AskedStore, folder: string, sinceMs: number): P
 type Version = Pick<UfsStatus, "fingerprint" | "lengthBytes">;
 const UNKNOWN: Version = { fingerprint: "", lengthBytes: 0 };
 
+/** Has a version removed that a worker has stored, and that belongs to no file. */
+export function leftAt(tempUfsPath: string, version: Version): CommandOf<"filePersisted"> {
+  const { fingerprint: ufsFingerprint, lengthBytes } = version;
+  return { kind: "filePersisted", fileId: NO_FILE, lengthBytes, ufsFingerprint, tempUfsPath };
+}
+
 /**
  * The version of a file that a store has. UNKNOWN when it had the file. A store that cannot tell is
  * believed to have had it.
@@ -277,9 +283,11 @@ export class WrittenFiles {
     const removal = { kind: "remove", path, isRecursive: false, isAlluxioOnly: false } as const;
     const isAwaited = there?.kind === "file" && there.persistence !== "PERSISTED";
     if (!isAwaited || !this.#isAllowed(principal, removal)) throw error;
-    const report = { fileId: NO_FILE, lengthBytes: ufsLengthBytes, ufsFingerprint: contentHash };
-    const { ufsPath: tempUfsPath } = view.mounts().resolve(path);
-    await this.#parts.proposer.propose(SYSTEM, { kind: "filePersisted", ...report, tempUfsPath });
+    const version = { fingerprint: contentHash, lengthBytes: ufsLengthBytes };
+    await this.#parts.proposer.propose(
+      SYSTEM,
+      leftAt(view.mounts().resolve(path).ufsPath, version),
+    );
     throw error;
   }
 

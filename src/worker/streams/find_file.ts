@@ -29,8 +29,8 @@ export async function findWrittenFile(
   mounts: Pick<Mounts, "locate" | "written">,
   { mountId, ufsPath }: FindFileRequest,
 ): Promise<boolean> {
-  const written = mounts.written.get(ufsPath);
-  if (written === undefined) return false;
+  const written = await mounts.written.at(ufsPath);
+  if (written === null) return false;
   const { ufs, path } = await mounts.locate(mountId, ufsPath, "read");
   const reader = await orNull(ufs.open(path));
   await reader?.close();

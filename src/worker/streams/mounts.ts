@@ -6,7 +6,7 @@
  * options take effect. While no master answers, the last answer stays valid.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
+
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { ROOT_MOUNT_ID } from "../../common/ids.ts";
 import { canonicalLocation, isLocationWithin } from "../../common/store_location.ts";
@@ -14,6 +14,7 @@ import type { MountedUfs } from "../../ufs/ufs_uri.ts";
 import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
 import type { World } from "../../world/ports.ts";
 import type { LeaderPort, MountFacts } from "../api/worker_api.ts";
+import { WrittenVersions } from "./written_versions.ts";
 
 const FACTS_TTL_MS = 1000;
 /**
@@ -46,12 +47,8 @@ export function isBelow(rootUri: string, uri: string): boolean {
 
 type MountsWorld = Pick<World, "clock" | "timers">;
 
-/** Remembered files. For a forgotten one, what its writer has left counts as a file of others. */
-const WRITTEN_MAX = 10_000;
-
 export class Mounts {
-  /** By location: the fingerprints of the last files that this worker has stored for clients. */
-  readonly written = new BoundedMap<string, string>(WRITTEN_MAX);
+  readonly written = new WrittenVersions();
   readonly #leader: LeaderPort;
   readonly #registry: MountedUfs;
   readonly #world: MountsWorld;

@@ -78,9 +78,9 @@ export async function openUfsSink(
       await confirm();
       isCommitting = true;
       const commit = writer.commit().catch(refuse);
+      mounts.written.note(options?.ufsPath ?? "", commit);
       const { fingerprint } = await (isRepeat ? commit.catch(lookAgain) : commit);
       isOver = true;
-      mounts.written.set(options?.ufsPath ?? "", fingerprint);
       return { offset: lengthBytes, contentHash: fingerprint };
     },
     abort: async () => {
