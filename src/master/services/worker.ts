@@ -50,9 +50,9 @@ async function infoAt(
   isCompared: boolean,
 ): Promise<FileInfo | null> {
   try {
-    const options = { loadMetadata: "never", accessBits: 0 } as const;
-    const call = isCompared ? { ...SYSTEM_CALL, syncIntervalMs: 0 } : SYSTEM_CALL;
-    return await ports.fileSystem.getStatus(call, path, options);
+    // "always" fails when the store does not answer: the worker relies on the comparison.
+    const options = { loadMetadata: isCompared ? "always" : "never", accessBits: 0 } as const;
+    return await ports.fileSystem.getStatus(SYSTEM_CALL, path, options);
   } catch (error) {
     if (isRockpoolError(error, "NOT_FOUND")) return null;
     throw error;
