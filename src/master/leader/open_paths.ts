@@ -49,11 +49,11 @@ export class OpenPaths {
     }
   }
 
-  /** The paths with a former writer, then those that are open. A path may come twice. */
+  /** Each path once. Those with a former writer come last, so that a bounded map keeps them. */
   *entries(): Iterable<readonly [path: Path, isContested: boolean]> {
     const sinceMs = this.#clock.monotonicMs() - FORMER_MS;
-    for (const [path, takenMs] of this.#takenMs.entries())
-      if (takenMs > sinceMs) yield [path, true];
-    for (const [path] of this.#open.entries()) yield [path, false];
+    const isContested = (path: Path) => (this.#takenMs.get(path) ?? sinceMs) > sinceMs;
+    for (const [path] of this.#open.entries()) if (!isContested(path)) yield [path, false];
+    for (const [path] of this.#takenMs.entries()) if (isContested(path)) yield [path, true];
   }
 }
