@@ -10,6 +10,8 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
+import { RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
 import { FakeS3 } from "../../ufs/s3_fixture.ts";
@@ -24,6 +26,7 @@ import {
   STATUS,
   until,
 } from "../namespace/master_fixture.ts";
+import { infoOfId } from "../services/worker.ts";
 import {
   COMPLETE,
   createMaster,
@@ -253,6 +256,47 @@ test("a writer does not complete its file once a removal has discarded what it s
   const completed = fileSystem.completeFile({ ...root, writtenFileId }, at("/d/f"), stored);
   await rejects(completed, "FAILED_PRECONDITION", /with the 4 bytes/);
   assert.equal(read(), null);
+});
+
+for (const first of ["removal", "completion"])
+  test(`a file is complete only with its bytes when a ${first} is first in the journal`, async () => {
+    const { take, read, fileSystem, journal } = await withKilledCopy("removal", true);
+    const { id: writtenFileId } = await fileSystem.getStatus(root, at("/d/f"), STATUS);
+    const stored = { ...COMPLETE, ufsLengthBytes: 4, contentHash: "etag", isFromStart: true };
+    const givenUp = new AbortController();
+    const succeeds = (act: Promise<void>) => act.then(() => true).catch(() => false);
+    const acts = [
+      () => succeeds(take({ ...root, givenUp: givenUp.signal })),
+      () => succeeds(fileSystem.completeFile({ ...root, writtenFileId }, at("/d/f"), stored)),
+    ];
+    if (first === "completion") acts.reverse();
+    const propose = journal.propose.bind(journal);
+    let second: Promise<boolean> | undefined;
+    let last: Promise<unknown> = Promise.resolve();
+    journal.propose = (payload) => {
+      givenUp.abort();
+      second ??= acts[1]?.();
+      // A slow journal, in which both entries are on their way together.
+      const applied = last.then(() => delay(50)).then(() => propose(payload));
+      last = applied;
+      return applied;
+    };
+    const outcomes = [await acts[0]?.(), await second];
+    const isKept = first === "completion";
+    assert.deepEqual(outcomes, [isKept, false]);
+    assert.equal((await fileSystem.getStatus(root, at("/d/f"), STATUS)).isCompleted, isKept);
+    assert.equal(read(), isKept ? "left" : null);
+  });
+
+test("a worker's question fails when the file could not be compared with its store", async () => {
+  const { put, ufs, ...fixture } = createMaster();
+  put("f");
+  const { id } = await fixture.fileSystem.getStatus(root, at("/f"), STATUS);
+  ufs.before = () => {
+    throw new RockpoolError("INTERNAL", "The disk fails");
+  };
+  assert.equal((await infoOfId(fixture, id)).id, id);
+  await rejects(infoOfId(fixture, id, true), "INTERNAL", /The disk fails/);
 });
 
 /** A job's folder, in which a worker finished the files of a task whose client was killed. */

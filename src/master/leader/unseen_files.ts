@@ -17,6 +17,7 @@ import { type DirectoryInode, type FileInode, versionsInStore } from "../model/i
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import { isVersionOf } from "./known_version.ts";
 import { isStoreFailure } from "./leader_error.ts";
+import type { PathTurns } from "./path_turns.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { StorePatience } from "./store_patience.ts";
 import { isVersionAt } from "./stored_version.ts";
@@ -109,6 +110,7 @@ export class UnseenFiles {
   readonly #patience: StorePatience;
   readonly #timers: World["timers"];
   readonly #writers: Pick<Writers, "isCachedFirst" | "idAt">;
+  readonly #turns: PathTurns;
   readonly #isSeenByWorkers: (file: StoreFile) => Promise<boolean>;
 
   constructor(parts: {
@@ -119,6 +121,7 @@ export class UnseenFiles {
     readonly patience: StorePatience;
     readonly timers: World["timers"];
     readonly writers: Pick<Writers, "isCachedFirst" | "idAt">;
+    readonly turns: PathTurns;
     readonly isSeenByWorkers: (file: StoreFile) => Promise<boolean>;
   }) {
     this.#isSeenByWorkers = parts.isSeenByWorkers;
@@ -129,6 +132,7 @@ export class UnseenFiles {
     this.#patience = parts.patience;
     this.#timers = parts.timers;
     this.#writers = parts.writers;
+    this.#turns = parts.turns;
   }
 
   #placeOf(path: Path) {
@@ -399,11 +403,17 @@ export class UnseenFiles {
     if (id === null || view.rules() < 5 || this.#writers.isCachedFirst(id)) return;
     if (!(await this.#isByWorker(path))) return;
     const there = await this.#statusInStore(path);
-    const file = targetOf(view.walk(path));
-    if (there === null || file?.id !== id || file.kind !== "file") return;
-    if (!this.#mayBeOfWriter(file, there)) return;
-    check();
-    await this.#proposer.propose(SYSTEM, leftAt(view.mounts().resolve(path).ufsPath, there));
+    if (there === null) return;
+    // Its writer may be alive, and completing it.
+    const endTurn = await this.#turns.take(path);
+    try {
+      const file = targetOf(view.walk(path));
+      if (file?.id !== id || file.kind !== "file" || !this.#mayBeOfWriter(file, there)) return;
+      check();
+      await this.#proposer.propose(SYSTEM, leftAt(view.mounts().resolve(path).ufsPath, there));
+    } finally {
+      endTurn();
+    }
   }
 
   #isIncomplete(path: Path, fileId: InodeId): boolean {

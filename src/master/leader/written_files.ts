@@ -149,7 +149,6 @@ export class WrittenFiles {
    */
   async prepare(call: Call, command: Command, completion: Told): Promise<string> {
     const fingerprint = await this.#require(call, command, completion);
-    await this.#requireKept(call, command, completion);
     await this.#persistParents(call.principal, command, completion.path);
     return fingerprint;
   }
@@ -198,8 +197,11 @@ export class WrittenFiles {
     throw isUnseen ? unseen(ufsPath) : unwritten(ufsPath, ufsLengthBytes);
   }
 
-  /** The version that the leader has removed for an incomplete file may be that of its writer. */
-  async #requireKept({ principal }: Call, command: Command, completion: Completion): Promise<void> {
+  /**
+   * The version that the leader has removed for an incomplete file may be that of its writer.
+   * @throws RockpoolError FAILED_PRECONDITION
+   */
+  async requireKept({ principal }: Call, command: Command, completion: Completion): Promise<void> {
     const { state, intents, ufs, patience } = this.#parts;
     const { path, ufsLengthBytes } = completion;
     const file = targetOf(state.view.walk(path));

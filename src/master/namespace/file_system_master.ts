@@ -10,7 +10,7 @@
 import { RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
 import { nameOf, type Path } from "../../common/path.ts";
-import { blocksForgotten, removedOnceCreated } from "../../common/written_file_error.ts";
+import { removedOnceCreated } from "../../common/written_file_error.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { MountedUfs, UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { World } from "../../world/ports.ts";
@@ -25,6 +25,7 @@ import { LeaderDuties } from "../leader/leader_duties.ts";
 import type { NamespaceEvent } from "../leader/master_event.ts";
 import { Mounter } from "../leader/mount_checks.ts";
 import { mountedStores } from "../leader/mounted_stores.ts";
+import { PathTurns } from "../leader/path_turns.ts";
 import { JournaledPersistQueue } from "../leader/persist_queue.ts";
 import type { PersistQueue } from "../leader/persist_scheduler.ts";
 import { PersistWaits } from "../leader/persist_waits.ts";
@@ -37,12 +38,11 @@ import { StoreChanges } from "../leader/store_changes.ts";
 import { StorePatience } from "../leader/store_patience.ts";
 import { withRoom } from "../leader/store_room.ts";
 import { TtlChecker } from "../leader/ttl_checker.ts";
-import { LINE_MAX } from "../leader/ufs_facts.ts";
 import { UfsIntents } from "../leader/ufs_intents.ts";
 import { freshnessFor, UfsLoader } from "../leader/ufs_loader.ts";
 import { UnseenFiles } from "../leader/unseen_files.ts";
 import type { StoreFile } from "../leader/worker_views.ts";
-import { byWriter, completionBy, lacksBytes, noticeWriters, Writers } from "../leader/writers.ts";
+import { byWriter, noticeWriters, Writers } from "../leader/writers.ts";
 import { WrittenFiles } from "../leader/written_files.ts";
 import type {
   BlockLocations,
@@ -72,13 +72,14 @@ import { targetOf } from "../model/inode_tree.ts";
 import type { Listed } from "../model/listing.ts";
 import { checkAccessTo, checkTraversal, EXECUTE, READ } from "../model/permissions.ts";
 import { AttributeChanger } from "./attribute_changer.ts";
+import { Completions } from "./completions.ts";
 import { checkMayRemoveTree, freeTree, inconsistentPaths, type Tree } from "./free_and_check.ts";
 import { JournaledBlocks } from "./journaled_blocks.ts";
 import { FILE_SYSTEM_MASTER_DEFAULTS, type FileSystemMasterOptions } from "./namespace_options.ts";
 import { NamespaceReader } from "./namespace_reader.ts";
 import { type Creation, prepareToMake, withParents } from "./new_paths.ts";
 import { removeChecked } from "./removal_check.ts";
-import { Renames } from "./renames.ts";
+import { type RenameParts, Renames } from "./renames.ts";
 
 /** Maximum number of paths in one result of checkConsistency. */
 const INCONSISTENT_MAX = 10_000;
@@ -143,6 +144,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
   readonly #waits: PersistWaits;
   readonly #attributes: AttributeChanger;
   readonly #renames: Renames;
+  readonly #completions: Completions;
   readonly #refusedRenames: RefusedRenames;
   readonly #firstBlocks: FirstBlocks;
   readonly #umask: () => number;
@@ -173,7 +175,8 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const writers = new Writers({ journal, state, proposer, world, onEvent });
     this.writers = writers;
     const asking = { ...parts, proposer, intents, ufs, patience, timers };
-    this.#unseen = new UnseenFiles({ ...asking, writers });
+    const turns = new PathTurns();
+    this.#unseen = new UnseenFiles({ ...asking, writers, turns });
     this.storeChanges = new StoreChanges({ state, proposer, intents, ufs });
     this.#written = new WrittenFiles(asking);
     const loader = new UfsLoader({
@@ -201,11 +204,13 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       check: ({ principal }, command) => proposer.check(principal, command),
       checkMayRemoveTree: (call, directory) => this.#checkMayRemoveTree(call, directory, "once"),
     });
-    this.#renames = new Renames({
+    const changing: RenameParts = {
       ...{ state, loader, unseen: this.#unseen, proposer, waits: this.#waits, pause: this.#pause },
       change: (call, command, prepare, onApplied) =>
         this.#change(call, command, prepare, undefined, onApplied),
-    });
+    };
+    this.#renames = new Renames(changing);
+    this.#completions = new Completions({ ...changing, journal, written: this.#written, turns });
     this.#firstBlocks = new FirstBlocks({ journal, state, proposer });
     this.#umask = options.umask;
     const forgotten = new ForgottenIds({ journal, state, proposer, world, onEvent });
@@ -402,42 +407,8 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     return value.blockId as bigint as BlockId;
   }
 
-  async completeFile(call: Call, path: Path, given: CompleteFileOptions): Promise<void> {
-    const { persistWaitMs = 0, lastBlock, place, isFromStart, writtenBytes, ...options } = given;
-    // Only this many characters are compared with the store's fingerprint.
-    const contentHash = options.contentHash.slice(0, LINE_MAX);
-    const { view } = this.#state;
-    const waits = options.isAsyncPersist && persistWaitMs > 0 && view.rules() >= 1;
-    const isAsyncPersist = options.isAsyncPersist && persistWaitMs >= 0 && !waits;
-    const completion = { path, ...options, isAsyncPersist, contentHash };
-    const others = { lastBlock: lastBlock ?? null, place: place ?? null, isFromStart };
-    const commandFor = (seen: string) =>
-      completionBy(this.#state, call, { ...completion, contentHash: seen }, others);
-    let command = commandFor(contentHash);
-    await this.#change(call, command, async () => {
-      const isInUfs = options.ufsLengthBytes !== null;
-      const told = { ...completion, isLengthSure: isFromStart === true };
-      if (isInUfs) command = commandFor(await this.#written.prepare(call, command, told));
-      else if (lacksBytes(view, call, given)) {
-        await this.#journal.readBarrier(); // another leader may have committed the rest
-        if (lacksBytes(view, call, given)) throw blocksForgotten(path);
-      }
-      if (place !== undefined) {
-        await this.#loader.ensureLoadedForMove(place.path, freshnessFor(call), isInUfs);
-        await this.#unseen.whenSettled(place.path);
-        if (isInUfs && place.isOverwrite && place.path !== path)
-          await this.#unseen.uncover(place.path, () =>
-            this.#proposer.check(call.principal, command),
-          );
-        if (isAsyncPersist)
-          await lookAtReplaced({ state: this.#state, loader: this.#loader }, place.path);
-      }
-      const file = waits ? targetOf(view.walk(path)) : null;
-      if (file === null) return command;
-      this.#proposer.check(call.principal, command);
-      await this.#waits.begin(file.id, persistWaitMs);
-      return command;
-    }).catch((error: unknown) => this.#written.refused(call, completion, error));
+  completeFile(call: Call, path: Path, options: CompleteFileOptions): Promise<void> {
+    return this.#completions.complete(call, path, options);
   }
 
   async remove(call: Call, path: Path, options: RemoveOptions): Promise<void> {

@@ -18,7 +18,7 @@ import { type Inode, versionsInStore } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import { persistTree } from "./free_and_check.ts";
 
-type Parts = {
+export type RenameParts = {
   readonly state: MasterState;
   readonly loader: UfsLoader;
   readonly unseen: UnseenFiles;
@@ -36,9 +36,9 @@ type Parts = {
 };
 
 export class Renames {
-  readonly #parts: Parts;
+  readonly #parts: RenameParts;
 
-  constructor(parts: Parts) {
+  constructor(parts: RenameParts) {
     this.#parts = parts;
   }
 
