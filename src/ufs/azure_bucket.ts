@@ -6,6 +6,7 @@
  * blob is a real directory.
  * @module
  */
+
 import { randomBytes } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
@@ -21,6 +22,7 @@ import { LEASED, S3Error, s3Error } from "./s3_errors.ts";
 import { exists } from "./s3_keys.ts";
 import { bare, isAfter, type ListedKey, type S3Page } from "./s3_listing.ts";
 import { removeOneVersion } from "./s3_removal.ts";
+import { requireOriginal } from "./s3_repeats.ts";
 import { type Element, parseXml } from "./site_xml.ts";
 import type { Confirm } from "./under_file_system.ts";
 
@@ -286,12 +288,14 @@ export class AzureBucket implements ObjectBucket {
   ): Promise<string> {
     const what = `copy ${this.#at(from)} to ${this.#at(to)}`;
     const found = await this.#lookAtWhole(from);
+    requireOriginal(this.#at(from), etag, found?.object.etag);
     const notes = Object.entries(found?.headers ?? {}).filter(([name]) =>
       name.startsWith("x-ms-meta-"),
     );
     const headers = {
       ...Object.fromEntries(notes.map(([name, value]) => [name, String(value)])),
       [FORMER]: withEtag(found?.object.formerEtags ?? [], etag),
+      ...(etag === "" ? {} : { "x-ms-source-if-match": `"${etag}"` }),
       "x-ms-copy-source": this.#requests.urlOf(`${this.#options.container}/${from}`),
       ...conditionOf(replaces),
     };

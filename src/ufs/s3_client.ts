@@ -30,7 +30,7 @@ import {
 import { confirmed, type Loaded, load } from "./s3_loading.ts";
 import { withReason } from "./s3_reason.ts";
 import { removeOneVersion } from "./s3_removal.ts";
-import { confirmOfCopy, copyOfVersion, requireVersion } from "./s3_repeats.ts";
+import { confirmOfCopy, copyOfVersion, requireOriginal, requireVersion } from "./s3_repeats.ts";
 import type { Confirm } from "./under_file_system.ts";
 
 export type S3Options = {
@@ -220,7 +220,7 @@ export class S3Bucket {
    * Copies an object of up to 5 GiB. Readers of `to` see all of it or nothing.
    * @returns the copy's etag; "" when the store tells none
    * @throws S3Error 412 when `to` has another object, perhaps made by this copy when an answer was
-   * lost; 409 when it is being made now
+   * lost; 409 when it is being made now; OriginalChanged
    */
   async copyWhole(
     from: string,
@@ -234,12 +234,12 @@ export class S3Bucket {
       ({ ...notesForCopy(look, etag), MetadataDirective: "REPLACE" }) as const;
     const changes = this.#changesEtag(etag);
     // A large object may be the copy of one in parts, whose former etags need a new time.
-    const look = changes || lengthBytes > PART_BYTES_MIN ? await this.#look(from) : null;
+    const look = changes || lengthBytes > PART_BYTES_MIN ? await this.#look(from, etag) : null;
     const isNoted = look !== null && (changes || etagsIn(look.found).formerEtags.length > 0);
     const copy = (notes: CopyFields, over: Replaces) => {
       const confirmEach = confirmOfCopy(this, to, over, confirm);
       return this.#copyOver(over, (onTarget) =>
-        copyOfVersion(etag, (onOriginal) =>
+        copyOfVersion(this, { key: from, etag }, (onOriginal) =>
           this.#copy(from, to, { ...notes, ...onTarget, ...onOriginal }, confirmEach),
         ),
       );
@@ -247,8 +247,9 @@ export class S3Bucket {
     const made = await copy(isNoted ? notesBy(look) : {}, replaces);
     if (isNoted || made === etag || made === "") return made;
     // Etags here are no digests of the bytes, as with encryption by keys: this copy lacks its note.
+    const again = await this.#look(from, etag);
     this.#areEtagsDigests = false;
-    return copy(notesBy(await this.#look(from)), { etag: made });
+    return copy(notesBy(again), { etag: made });
   }
 
   /** Sends a copy with the condition on its new name, or without where the store refuses that. */
@@ -283,13 +284,17 @@ export class S3Bucket {
     return bare(CopyObjectResult?.ETag);
   }
 
-  #look(key: string): Promise<Look> {
-    return this.#call(`look at ${this.#at(key)}`, (loaded) => lookAt(loaded, this.#key(key)));
+  /** Looks at the original of a copy. @throws OriginalChanged */
+  async #look(key: string, etag: string): Promise<Look> {
+    const place = this.#at(key);
+    const look = await this.#call(`look at ${place}`, (loaded) => lookAt(loaded, this.#key(key)));
+    requireOriginal(place, etag, bare(look.found.ETag));
+    return look;
   }
 
   /** Begins an upload that will be a copy of an object, with its metadata and former etags. */
   async beginCopy(from: string, etag: string, to: string, maker: string): Promise<string> {
-    return this.begin(to, maker, notesForCopy(await this.#look(from), etag));
+    return this.begin(to, maker, notesForCopy(await this.#look(from, etag), etag));
   }
 
   /**

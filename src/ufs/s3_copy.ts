@@ -19,6 +19,7 @@ import {
   type S3Object,
   type S3Part,
 } from "./s3_client.ts";
+import { OriginalChanged, requireOriginal } from "./s3_repeats.ts";
 import { type Confirm, TEMPORARY_PREFIX } from "./under_file_system.ts";
 
 /**
@@ -70,8 +71,7 @@ export class S3Copier {
 
   /**
    * @returns the etag of the copy; "" when the store tells none
-   * @throws RockpoolError NOT_FOUND when `from` does not exist; UNAVAILABLE when it was replaced
-   * meanwhile; see S3Bucket.copyWhole for errors about `to`
+   * @throws RockpoolError NOT_FOUND when `from` does not exist; see S3Bucket.copyWhole
    */
   async copy(
     from: string,
@@ -83,6 +83,8 @@ export class S3Copier {
     if (found.lengthBytes <= this.#partBytes && !isMisread(from))
       return this.#bucket.copyWhole(from, to, found, replaces, confirm);
     const object = await this.#existing(from);
+    const place = `${this.#bucket.uri}/${from}`;
+    requireOriginal(place, found.etag, object.etag);
     const note = noteOf(from, to);
     const left = await this.#bucket.readSmall(note);
     if (left !== null) await this.#bucket.abandon(to, left);
@@ -94,11 +96,7 @@ export class S3Copier {
       const parts = await this.#copyParts(from, to, uploadId, object);
       const now = await this.#existing(from);
       if (now.etag !== object.etag || now.lastModifiedMs !== object.lastModifiedMs)
-        throw new RockpoolError(
-          "UNAVAILABLE",
-          `${this.#bucket.uri}/${from} was replaced while it was copied`,
-          "It is tried again",
-        );
+        throw new OriginalChanged(place);
       const upload = { uploadId, parts, maker };
       made = await this.#bucket
         .complete(to, { ...upload, replaces }, confirm)

@@ -1,5 +1,6 @@
 /** Renames of directories of which the store refuses a part. */
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { after, before, beforeEach, test } from "node:test";
 import { S3Bucket } from "./s3_client.ts";
 import { s3Error } from "./s3_errors.ts";
@@ -275,4 +276,50 @@ test("a new leader that may not look at a half moved directory does not give its
   s3.objects.delete("to");
   await attempt(false);
   assert.deepEqual(s3.texts, MOVED);
+});
+
+/** Runs each act once, in order, right before the store carries out a request that it matches. */
+function meanwhile(...steps: readonly (readonly [RegExp, () => unknown])[]): () => void {
+  const rest = [...steps];
+  s3.onAsk = (asked) => {
+    if (rest[0]?.[0].test(asked)) rest.shift()?.[1]();
+  };
+  return () => assert.equal(rest.length, 0);
+}
+
+const COPY_OF_A = /^PUT to\/a$/;
+const LISTING = /^GET $/;
+
+test("an object that is gone or other for its copy, and then gets its bytes back, moves", async () => {
+  for (const change of [() => s3.objects.delete("from/a"), () => s3.put("from/a", "other!")])
+    for (const hasEtagsByKey of [false, true]) {
+      begin();
+      s3.hasEtagsByKey = hasEtagsByKey;
+      const requireAll = meanwhile(
+        [COPY_OF_A, change],
+        [LISTING, () => s3.put("from/a", "from/a")],
+      );
+      await rename();
+      requireAll();
+      assert.ok([s3.texts["from/a"], s3.texts["to/a"]].includes("from/a"));
+    }
+});
+
+test("the copy of a rewritten object does not pass for the version that was listed", async () => {
+  for (const keepsConditions of [true, false]) {
+    begin();
+    s3.keepsConditions = keepsConditions;
+    const listed = createHash("md5").update("from/a").digest("hex");
+    const notes: string[] = [];
+    let isRewritten = false;
+    s3.onAsk = (asked) => {
+      notes.push(JSON.stringify(s3.objects.get("to/a")?.notes ?? {}));
+      if (isRewritten || !COPY_OF_A.test(asked)) return;
+      isRewritten = true;
+      s3.put("from/a", "other!");
+    };
+    await rename();
+    assert.deepEqual(s3.texts, { ...MOVED, "to/a": "other!" });
+    assert.ok(!notes.some((note) => note.includes(listed)));
+  }
 });

@@ -21,7 +21,15 @@ import { exists, folderOf, IN_THE_WAY, nameOf, prefixOf, requireFitting } from "
 import { isAfter, type ListedKey, OrderedKeys } from "./s3_listing.ts";
 import { MOVES_MAX, type S3Mover } from "./s3_move.ts";
 import type { S3Remover } from "./s3_remover.ts";
-import { noteFor, REMOVING, tellsOfRemoval, Versions } from "./s3_versions.ts";
+import { OriginalChanged } from "./s3_repeats.ts";
+import {
+  anyVersionOf,
+  LastVersions,
+  noteFor,
+  REMOVING,
+  tellsOfRemoval,
+  Versions,
+} from "./s3_versions.ts";
 import { isFinal } from "./store_error.ts";
 import { TEMPORARY_PREFIX, type UfsConfirming } from "./under_file_system.ts";
 
@@ -50,8 +58,8 @@ export class S3DirectoryRename {
   /** Notes that this attempt has written. */
   readonly #notes: string[] = [];
   readonly #copied = new Versions();
-  /** Keys of the old directory of which this attempt has copied some version. */
-  readonly #copiedKeys = new Versions();
+  /** Those that the new directory has now. An original may get its former bytes again. */
+  readonly #lastCopied = new LastVersions();
   /** Versions that earlier attempts may have copied. */
   #noted: Promise<Versions> | null = null;
   #isBegun = false;
@@ -294,16 +302,32 @@ export class S3DirectoryRename {
 
   #add(object: ListedKey): void {
     this.#copied.add(object);
-    this.#copiedKeys.add(anyVersionOf(object.key));
+    this.#lastCopied.set(object);
   }
 
-  async #copyAll(sources: readonly Source[]): Promise<void> {
-    if (sources.length > 0) await this.#noteCopies(sources);
+  /** Objects that others have rewritten since they were listed are copied in their new versions. */
+  async #copyAll(sources: readonly Source[], attempts = 1): Promise<void> {
+    if (sources.length === 0) return;
+    if (attempts > MOVES_MAX) throw this.#mover.busy(this.#from);
+    await this.#noteCopies(sources);
+    const rewritten: Source[] = [];
     await forEachOf(sources, COPIES_AT_ONCE, async (source) => {
+      const { key } = source.object;
       await this.#confirm();
-      await this.#copy(source);
-      this.#add(source.object);
+      try {
+        await this.#copy(source);
+        this.#add(source.object);
+      } catch (error) {
+        const isChanged = error instanceof OriginalChanged;
+        if (!isChanged && !isRockpoolError(error, "NOT_FOUND")) throw error;
+        const now = await this.#bucket.head(key);
+        // If somebody has removed it since it was listed, the others are still moved.
+        if (now === null) return;
+        if (!isChanged) throw error;
+        rewritten.push({ ...source, object: { ...now, key } });
+      }
     });
+    await this.#copyAll(rewritten, attempts + 1);
   }
 
   async #copy({ object, mayHaveCopy }: Source): Promise<void> {
@@ -323,17 +347,10 @@ export class S3DirectoryRename {
     const there = mayHaveCopy ? await this.#bucket.head(to) : null;
     if (there !== null && !(await this.#isOlderCopy(there, object.key)))
       throw exists(`/${to}`, IN_THE_WAY);
-    try {
-      const replaces = there === null ? "nothing" : { etag: there.etag };
-      await (mayHaveCopy
-        ? this.#mover.copy(object.key, to, object, replaces, this.#confirm)
-        : this.#mover.copyToFree(object.key, to, object, this.#confirm));
-    } catch (error) {
-      // If somebody has removed it since it was listed, the others are still moved.
-      const isGone =
-        isRockpoolError(error, "NOT_FOUND") && (await this.#bucket.head(object.key)) === null;
-      if (!isGone) throw error;
-    }
+    const replaces = there === null ? "nothing" : { etag: there.etag };
+    await (mayHaveCopy
+      ? this.#mover.copy(object.key, to, object, replaces, this.#confirm)
+      : this.#mover.copyToFree(object.key, to, object, this.#confirm));
   }
 
   /** Whether a file has the name of a directory's object, before or after it was moved. */
@@ -427,7 +444,7 @@ export class S3DirectoryRename {
       const objects: ListedKey[] = [];
       for (const object of listed) if (!(await this.#isNew(object))) objects.push(object);
       if (last === undefined) return this.#removeFolders(folders);
-      const missing = objects.filter((object) => !this.#copied.has(object));
+      const missing = objects.filter((object) => !this.#lastCopied.has(object));
       const files = objects.filter(({ key }) => !key.endsWith("/"));
       const replaced =
         missing.length > 0
@@ -468,7 +485,7 @@ export class S3DirectoryRename {
   }
 
   #sourceOf(object: ListedKey): Source {
-    return { object, mayHaveCopy: this.#copiedKeys.has(anyVersionOf(object.key)) };
+    return { object, mayHaveCopy: this.#lastCopied.hasKey(object.key) };
   }
 }
 
@@ -476,8 +493,4 @@ export class S3DirectoryRename {
 function isRefusal(error: unknown): error is RockpoolError {
   if (isRockpoolError(error, "NOT_FOUND")) return false;
   return isFinal(error) || isRockpoolError(error, "RESOURCE_EXHAUSTED");
-}
-
-function anyVersionOf(key: string) {
-  return { key, etag: "", lengthBytes: -1 };
 }

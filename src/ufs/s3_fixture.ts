@@ -332,6 +332,12 @@ export class FakeS3 {
       this.#refuse(response, 404, "NoSuchKey");
       return;
     }
+    const original = request.headers["x-amz-copy-source-if-match"];
+    if (copied !== null && original !== undefined && this.keepsConditions)
+      if (original !== `"${this.#etagOf(decodeURIComponent(source ?? ""), copied.bytes)}"`) {
+        this.#refuse(response, 412, "PreconditionFailed");
+        return;
+      }
     // A PUT with the fate "lostAndDoneLater" takes effect just before the next PUT.
     this.#later?.();
     this.#later = null;

@@ -11,6 +11,7 @@ import { readRange, type S3Copier } from "./s3_copy.ts";
 import { S3Error } from "./s3_errors.ts";
 import { exists, IN_THE_WAY } from "./s3_keys.ts";
 import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
+import { OriginalChanged, requireOriginal } from "./s3_repeats.ts";
 import { isFinal } from "./store_error.ts";
 import type { Confirm, UfsConfirming } from "./under_file_system.ts";
 
@@ -38,6 +39,11 @@ function seemsCopyOf(copy: S3Object, { lengthBytes, etag, maker }: S3Object): bo
   return copy.etag === etag || copy.notedEtags.includes(etag) || isMadeAlike;
 }
 
+function nullIfChanged(error: unknown): null {
+  if (error instanceof OriginalChanged) return null;
+  throw error;
+}
+
 export class S3Mover {
   readonly #bucket: ObjectBucket;
   readonly #copier: Pick<S3Copier, "copy">;
@@ -61,8 +67,13 @@ export class S3Mover {
     let place = replaces;
     for (let attempts = 0; attempts < MOVES_MAX; attempts++) {
       this.#requireRemovable(from, moved);
-      const made: string =
-        (attempts === 0 ? copy : null) ?? (await this.copy(from, to, moved, place, confirm));
+      const made: string | null =
+        (attempts === 0 ? copy : null) ??
+        (await this.copy(from, to, moved, place, confirm).catch(nullIfChanged));
+      if (made === null) {
+        moved = (await this.#bucket.head(from)) ?? moved;
+        continue;
+      }
       if (await this.#bucket.removeVersion(from, moved.etag, confirm)) return { moved, made };
       const there = replaces === "anything" ? null : await this.#bucket.head(to);
       if (there !== null) {
@@ -118,6 +129,7 @@ export class S3Mover {
   /**
    * @returns the etag of the copy; "" when the store tells none
    * @throws RockpoolError ALREADY_EXISTS when `to` has an object that is not to be replaced
+   * @throws OriginalChanged when `from` has another version than `object`
    */
   async copy(
     from: string,
@@ -131,6 +143,7 @@ export class S3Mover {
     } catch (error) {
       if (!(error instanceof S3Error) || !error.isConflict) throw error;
       const [source, there] = [await this.#bucket.head(from), await this.#bucket.head(to)];
+      requireOriginal(`${this.#bucket.uri}/${from}`, object.etag, source?.etag);
       if (there === null) throw this.busy(to);
       // A store that refuses a condition that holds takes it for one on the original.
       const holds = typeof replaces === "object" && replaces.etag === there.etag;
@@ -152,7 +165,9 @@ export class S3Mover {
   ): Promise<string> {
     const there = await this.#bucket.head(to);
     if (there === null) return this.copy(from, to, object, "nothing", confirm);
-    return this.#requireCopy(from, await this.#bucket.head(from), { ...there, key: to });
+    const source = await this.#bucket.head(from);
+    requireOriginal(`${this.#bucket.uri}/${from}`, object.etag, source?.etag);
+    return this.#requireCopy(from, source, { ...there, key: to });
   }
 
   /**

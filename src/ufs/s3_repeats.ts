@@ -3,6 +3,7 @@
  * stores ignore the conditions on the new name of a copy.
  * @module
  */
+import { RockpoolError } from "../common/errors.ts";
 import type { ObjectBucket, Replaces } from "./s3_client.ts";
 import { S3Error } from "./s3_errors.ts";
 import { isFinal } from "./store_error.ts";
@@ -41,12 +42,31 @@ export function confirmOfCopy(
   };
 }
 
+/** An original is no longer in the version that was to be copied. */
+export class OriginalChanged extends RockpoolError {
+  /** @param place its URI */
+  constructor(place: string) {
+    super("UNAVAILABLE", `${place} was replaced while it was copied`, "It is tried again");
+  }
+}
+
+/**
+ * @param wanted "": the listing told none
+ * @param found undefined: the object is gone, which its copy reports
+ * @throws OriginalChanged
+ */
+export function requireOriginal(place: string, wanted: string, found: string | undefined): void {
+  if (wanted !== "" && found !== undefined && found !== wanted) throw new OriginalChanged(place);
+}
+
 /**
  * Sends a copy for one version of the original, so that it does nothing if it arrives after that
- * name was used again. When the store refuses that, it copies whatever version is there.
+ * name was used again. When the store refuses a condition that holds, it is sent without.
+ * @throws OriginalChanged
  */
 export async function copyOfVersion<T>(
-  etag: string,
+  bucket: Pick<ObjectBucket, "head" | "uri">,
+  { key, etag }: { readonly key: string; readonly etag: string },
   send: (condition: { readonly CopySourceIfMatch?: string }) => Promise<T>,
 ): Promise<T> {
   if (etag === "") return send({});
@@ -55,6 +75,7 @@ export async function copyOfVersion<T>(
   } catch (error) {
     const isRefused = error instanceof S3Error && isFinal(error);
     if (!isRefused || ![400, 412, 501].includes(error.http)) throw error;
+    requireOriginal(`${bucket.uri}/${key}`, etag, (await bucket.head(key))?.etag);
     return send({});
   }
 }

@@ -48,6 +48,28 @@ export class Versions {
   }
 }
 
+/** The last version of each key, as small as in `Versions`. */
+export class LastVersions {
+  readonly #numbers = new Map<number, number>();
+
+  set(version: Version): void {
+    this.#numbers.set(numberOf(anyVersionOf(version.key)), numberOf(version));
+  }
+
+  hasKey(key: string): boolean {
+    return this.#numbers.has(numberOf(anyVersionOf(key)));
+  }
+
+  has(version: Version): boolean {
+    return this.#numbers.get(numberOf(anyVersionOf(version.key))) === numberOf(version);
+  }
+}
+
+/** Stands for a key in a set of versions. */
+export function anyVersionOf(key: string): Version {
+  return { key, etag: "", lengthBytes: -1 };
+}
+
 export function noteFor(versions: readonly Version[]): string {
   const digits = versions.map((one) => numberOf(one).toString(16).padStart(DIGITS, "0"));
   return FORMAT + digits.join("");
