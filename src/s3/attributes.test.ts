@@ -67,6 +67,7 @@ test("etagOf() changes with a file that was not written through S3", () => {
   assert.match(etag, /^[0-9a-f]{32}-0$/);
   assert.equal(etagOf({ ...file }, NO_ATTRIBUTES), etag);
   assert.notEqual(etagOf({ ...file, modifiedMs: 1001 }, NO_ATTRIBUTES), etag);
+  assert.notEqual(etagOf({ ...file, id: 7n }, NO_ATTRIBUTES), etag);
   assert.equal(etagOf(file, FULL), FULL.etag);
 });
 

@@ -159,7 +159,8 @@ const EMPTY_MD5 = "d41d8cd98f00b204e9800998ecf8427e";
 export function etagOf(file: FileStatus, { etag }: ObjectAttributes): string {
   if (etag !== null) return etag;
   if (file.isDirectory) return EMPTY_MD5;
-  const version = `${file.lengthBytes} ${file.modifiedMs}`;
+  // Stores keep whole seconds, and a file that others have changed there gets another id.
+  const version = `${file.id} ${file.lengthBytes} ${file.modifiedMs}`;
   return `${createHash("md5").update(version).digest("hex")}-0`;
 }
 
