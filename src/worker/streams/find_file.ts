@@ -25,14 +25,14 @@ export async function findFile(
 }
 
 /** Whether the store has the version that this worker has lately put at a path. */
-export async function findWrittenFile(
+export function findWrittenFile(
   mounts: Pick<Mounts, "locate" | "written">,
   { mountId, ufsPath }: FindFileRequest,
 ): Promise<boolean> {
-  const written = await mounts.written.at(ufsPath);
-  if (written === null) return false;
-  const { ufs, path } = await mounts.locate(mountId, ufsPath, "read");
-  const reader = await orNull(ufs.open(path));
-  await reader?.close();
-  return reader?.version.fingerprint === written;
+  return mounts.written.isThere(ufsPath, async () => {
+    const { ufs, path } = await mounts.locate(mountId, ufsPath, "read");
+    const reader = await orNull(ufs.open(path));
+    await reader?.close();
+    return reader?.version ?? null;
+  });
 }

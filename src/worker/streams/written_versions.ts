@@ -5,25 +5,46 @@
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
 import type { UfsVersion } from "../../ufs/under_file_system.ts";
+import type { Clock } from "../../world/ports.ts";
 
 /** Remembered files. For a forgotten one, what its writer has left counts as a file of others. */
 const FILES_MAX = 10_000;
+/** Stores keep times in steps of up to this, and their clocks may differ a little. */
+const CLOCKS_MS = 2000;
+
+type Written = { readonly fingerprint: string; readonly endedMs: number };
 
 export class WrittenVersions {
-  readonly #fingerprints = new BoundedMap<string, Promise<string | null>>(FILES_MAX);
+  readonly #clock: Pick<Clock, "wallMs">;
+  readonly #files = new BoundedMap<string, Promise<Written | undefined>>(FILES_MAX);
+
+  constructor(clock: Pick<Clock, "wallMs">) {
+    this.#clock = clock;
+  }
 
   /** Called when a commit begins: the store shows the file before it answers. */
   note(ufsPath: string, commit: Promise<Pick<UfsVersion, "fingerprint">>): void {
-    const former = this.at(ufsPath);
+    const former = this.#files.get(ufsPath);
     const written = commit.then(
-      ({ fingerprint }) => fingerprint,
+      ({ fingerprint }) => ({ fingerprint, endedMs: this.#clock.wallMs() }),
       () => former,
     );
-    this.#fingerprints.set(ufsPath, written);
+    this.#files.set(ufsPath, written);
   }
 
-  /** The fingerprint of the last file stored there, once running commits have ended. */
-  at(ufsPath: string): Promise<string | null> {
-    return this.#fingerprints.get(ufsPath) ?? Promise.resolve(null);
+  /**
+   * Whether a store has the last file that was put there, once running commits have ended.
+   * @param look gives the version that it has; null when there is none
+   */
+  async isThere(
+    ufsPath: string,
+    look: () => Promise<Pick<UfsVersion, "fingerprint" | "lastModifiedMs"> | null>,
+  ): Promise<boolean> {
+    const written = await this.#files.get(ufsPath);
+    if (written === undefined) return false;
+    const found = await look();
+    if (found?.fingerprint !== written.fingerprint) return false;
+    // In a bucket, the same bytes have the same fingerprint, whoever writes them later.
+    return (found.lastModifiedMs ?? 0) <= written.endedMs + CLOCKS_MS;
   }
 }
