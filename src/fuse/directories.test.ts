@@ -48,6 +48,7 @@ function mounted(children: readonly FileStatus[]) {
       return statusOf("", 1, true);
     },
     async *listPages(_path: string, { startAfter = "" }) {
+      if (store.isAway) throw new RockpoolError("UNAVAILABLE", "The store is away");
       asked.pages += 1;
       const later = children.filter(({ name }) => name > startAfter);
       for (let at = 0; at < later.length; at += 1000) yield later.slice(at, at + 1000);
@@ -155,4 +156,17 @@ test("a listing of any length tells the status of each file, page by page", asyn
   );
   assert.equal(asked.pages, 3);
   assert.equal(answerCount, 3, "an answer does not wait for the next page");
+});
+
+test("a program whose listing has failed cannot open the directory the next time", async () => {
+  const { store, nodes, directories } = mounted([statusOf("a", 2)]);
+  const handle = await directories.open(nodes.root, CALLER);
+  store.isAway = true;
+  const wanted = { kind: "readDirectory", handle, isPlus: true, lengthBytes: 4096 } as const;
+  await assert.rejects(directories.read(1, { ...wanted, offset: 0 }, CALLER), { code: "EIO" });
+  directories.release(handle);
+  store.isAway = false;
+  await directories.open(nodes.root, { ...CALLER, pid: 2 });
+  await assert.rejects(directories.open(nodes.root, CALLER), { code: "EIO" });
+  await directories.open(nodes.root, CALLER);
 });

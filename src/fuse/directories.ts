@@ -5,6 +5,7 @@
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import { BoundedMap } from "../common/bounded_map.ts";
+import { RockpoolError } from "../common/errors.ts";
 import { DirectoryAnswer } from "./answer.ts";
 import { FuseError } from "./errno.ts";
 import { isHidden, isLeftBehind } from "./hidden_files.ts";
@@ -27,6 +28,7 @@ const LISTED_NODES_MAX = 200_000;
 /** Listings that are kept for a moment, and the names in each. */
 const RECENT_MAX = 64;
 const SMALL_NAMES_MAX = 1000;
+const FAILED_MAX = 10_000;
 
 /** A listing, and when it began. */
 type Run = {
@@ -82,18 +84,37 @@ class Listing {
   }
 }
 
+function listedInPart(path: string): FuseError {
+  const reason = new RockpoolError(
+    "ABORTED",
+    `A program opens ${path} again after its listing has failed`,
+    "Repeat the command: it may have missed files",
+  );
+  return new FuseError("EIO", reason);
+}
+
 export class Directories {
   readonly #view: View;
   readonly #open = new Map<number, OpenDirectory>();
   readonly #recent = new BoundedMap<Node, Run>(RECENT_MAX);
+  /**
+   * By thread and path: listings that have failed. BusyBox's `mv` takes a failed readdir(3) for the
+   * end, and then opens the directory again to remove all of it. So that open fails, too.
+   */
+  readonly #failed = new BoundedMap<string, true>(FAILED_MAX);
   #lastHandle = 0;
 
   constructor(view: View) {
     this.#view = view;
   }
 
-  /** @throws FuseError EACCES; EIO when a tree cannot be compared for its move */
+  /** @throws FuseError EACCES; EIO after a failed listing, or comparison for a move */
   async open(node: Node, caller: Caller): Promise<number> {
+    const key = this.#keyOf(node, caller);
+    if (this.#failed.get(key) === true) {
+      this.#failed.delete(key);
+      throw listedInPart(this.#view.nodes.pathOf(node));
+    }
     await this.#view.copiedTrees.compare(node, caller);
     if (this.#recentOf(node, caller) === null) {
       const path = this.#view.nodes.pathOf(node);
@@ -104,6 +125,10 @@ export class Directories {
     this.#lastHandle += 1;
     this.#open.set(this.#lastHandle, { node, run: null });
     return this.#lastHandle;
+  }
+
+  #keyOf(node: Node, { pid }: Caller): string {
+    return `${pid} ${this.#view.nodes.pathOrNull(node)}`;
   }
 
   /** Half of the time that the masters' word counts is left for the kernel. */
@@ -120,6 +145,15 @@ export class Directories {
   async read(unique: number, request: ReadDirectory, caller: Caller): Promise<Uint8Array> {
     const opened = this.#open.get(request.handle);
     if (opened === undefined) throw new FuseError("EBADF");
+    try {
+      return await this.#read(opened, unique, request, caller);
+    } catch (error) {
+      this.#failed.set(this.#keyOf(opened.node, caller), true);
+      throw error;
+    }
+  }
+
+  async #read(opened: OpenDirectory, unique: number, request: ReadDirectory, caller: Caller) {
     const { node } = opened;
     // A program that begins anew wants to see what has changed.
     if (opened.run === null) opened.run = this.#recentOf(node, caller) ?? this.#begin(node, caller);
