@@ -26,7 +26,6 @@ import { type FileStatus, storesInUfs } from "../client/file_status.ts";
 import type { OpenedFile } from "../client/opened_file.ts";
 import type { StatusOptions } from "../client/options.ts";
 import { isRockpoolError } from "../common/errors.ts";
-import { orNull } from "../common/or_null.ts";
 import { nameOf, type Path, parentOf, parsePath } from "../common/path.ts";
 import { Semaphore } from "../common/semaphore.ts";
 import { following, isOvertaken } from "./by_id.ts";
@@ -529,7 +528,7 @@ export class Draft {
       await upload.complete();
     } catch {
       await upload.discard(); // programs that go on using it get the error
-      return (await orNull(upload.files.getStatus(upload.path))) !== null;
+      return upload.isLeftInPlace();
     }
     this.#keepStored(upload);
     return true;

@@ -388,7 +388,7 @@ export class OpenFiles {
     try {
       await answering(change, GONE);
     } catch (error) {
-      if (error instanceof FuseError && error.code === "ESTALE") this.#stale(node);
+      this.#view.lostNames.note(node, error);
       throw error;
     }
   }

@@ -118,7 +118,7 @@ export class StaleReads {
     while (this.#running.has(path)) await this.#running.get(path);
     if (this.#isKept(path, fileId)) throw refusalAt(path);
     // A file with a draft was compared when it was opened for writing.
-    if (!this.#wasRead(fileId) || node.draft !== null) return;
+    if (!this.wasRead(fileId) || node.draft !== null) return;
     const comparison = this.#compare(path, fileId, caller).finally(() =>
       this.#running.delete(path),
     );
@@ -144,7 +144,7 @@ export class StaleReads {
     path: Path,
     change: (ifUnchanged?: SeenPath) => Promise<void>,
   ): Promise<void> {
-    if (node === null || !this.#wasRead(node.fileId)) return change();
+    if (node === null || !this.wasRead(node.fileId)) return change();
     await change({ path, id: node.fileId }).catch((error: unknown) => {
       // The name has another file by now, or none.
       if (!isRockpoolError(error, "ABORTED")) throw error;
@@ -162,10 +162,10 @@ export class StaleReads {
   #isKept(path: Path, fileId: bigint): boolean {
     const found = this.#findings.get(path);
     if (found === undefined || performance.now() >= found.untilMs) return false;
-    return [found.oldId, found.newId].includes(fileId) && !this.#wasRead(found.newId);
+    return [found.oldId, found.newId].includes(fileId) && !this.wasRead(found.newId);
   }
 
-  #wasRead(fileId: bigint): boolean {
+  wasRead(fileId: bigint): boolean {
     return this.#recent.has(fileId) || this.#earlier.has(fileId);
   }
 }

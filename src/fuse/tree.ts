@@ -188,17 +188,17 @@ export class Tree {
 
   async unlink(parent: Node, name: string, caller: Caller): Promise<void> {
     const node = parent.children.get(name) ?? null;
-    this.#view.staleReads.noteIfEmpty(node);
-    await this.#view.staleReads.check(node, caller);
+    const { staleReads, lostNames } = this.#view;
+    lostNames.check(this.#view.childPath(parent, name), node, (id) => staleReads.wasRead(id));
+    staleReads.noteIfEmpty(node);
+    await staleReads.check(node, caller);
     const path = this.#view.childPath(parent, name);
     await this.#checkNamed(node, caller);
     if (node?.isBeingWritten === true) await this.#checkMayChange([parent], caller);
     await this.#files.removing(node, async (hasName) => {
       if (!hasName || (node !== null && (await this.#setAside(parent, node, caller, null)))) return;
       await this.#view.as(caller, (files) =>
-        this.#view.staleReads.guard(node, path, (ifUnchanged) =>
-          files.delete(path, { ifUnchanged }),
-        ),
+        staleReads.guard(node, path, (ifUnchanged) => files.delete(path, { ifUnchanged })),
       );
     });
     if (node !== null) {

@@ -14,6 +14,7 @@ import { nameOf, type Path, parsePath } from "../common/path.ts";
 import { following } from "./by_id.ts";
 import { setDespiteMode } from "./despite_mode.ts";
 import { FuseError } from "./errno.ts";
+import { lostToOthers } from "./lost_names.ts";
 
 /** Size of the pieces that are sent to a worker. */
 const PIECE_BYTES = 1024 * 1024;
@@ -241,6 +242,16 @@ export class Upload {
     if (this.#isInPlace && this.#out.fate === "complete") return;
     // A later mount or listing removes a file that this call cannot.
     await this.#remove().catch(() => undefined);
+  }
+
+  /**
+   * Whether a failed upload still has its name.
+   * @throws FuseError ECANCELED when a file of others has it, which may be why it has failed
+   */
+  async isLeftInPlace(): Promise<boolean> {
+    const there = await orNull(this.#files.getStatus(this.path));
+    if (there !== null && there.id !== this.status.id) throw lostToOthers(this.path);
+    return there !== null;
   }
 
   /** A stream removes its file only at the path that it knows. */

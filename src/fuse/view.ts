@@ -15,6 +15,7 @@ import type { Attributes, Entry } from "./answer.ts";
 import { CopiedTrees } from "./copied_trees.ts";
 import { answering, FuseError } from "./errno.ts";
 import { lineageOf } from "./lineage.ts";
+import { LostNames } from "./lost_names.ts";
 import type { Node, Nodes } from "./nodes.ts";
 import { Places } from "./places.ts";
 import { FILE_TYPE } from "./protocol.ts";
@@ -72,6 +73,7 @@ export class View {
   readonly nodes: Nodes;
   readonly places: Places;
   readonly staleReads = new StaleReads(this);
+  readonly lostNames: LostNames;
   readonly copiedTrees = new CopiedTrees(this);
   readonly accounts: Accounts;
   readonly clients: UserClients;
@@ -85,6 +87,7 @@ export class View {
 
   constructor(parts: ViewParts) {
     this.nodes = parts.nodes;
+    this.lostNames = new LostNames(parts.nodes);
     this.places = new Places(parts.nodes, () => this.ownFiles());
     this.accounts = parts.accounts;
     this.clients = parts.clients;

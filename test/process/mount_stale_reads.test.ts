@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
-import { appendFile, mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { appendFile, mkdir, readFile, rename, rm, unlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { promisify } from "node:util";
@@ -153,5 +153,43 @@ describe("a cached file that others change in the store", { skip: reasonNotToMou
       await sh("sed -i s/0/00/ turns/f", 1);
       await sh(change);
     }
+  });
+});
+
+describe("a new file whose name others take in the store", { skip: reasonNotToMount() }, () => {
+  const mounted = useMount(["-Dalluxio.user.file.writetype.default=CACHE_THROUGH"]);
+  const inStore = (path: string) => join(mounted.cluster.dir, "underFSStorage", path);
+  const LARGE = 3 * 2 ** 20;
+
+  async function overtaken(name: string, lengthBytes: number) {
+    const file = await mounted.open(mounted.at(name), "wx");
+    await file.write(Buffer.alloc(lengthBytes));
+    await writeFile(inStore(name), "theirs");
+    return file;
+  }
+
+  test("the cleanup after the failed close leaves their file, until that is read", async () => {
+    for (const lengthBytes of [5, LARGE]) {
+      const name = `cleaned${lengthBytes}`;
+      await assert.rejects((await overtaken(name, lengthBytes)).close(), { code: "EEXIST" });
+      await assert.rejects(unlink(mounted.at(name)), { code: /ECANCELED|ENOENT/ });
+      assert.equal(await readFile(mounted.at(name), "utf8"), "theirs");
+      await unlink(mounted.at(name));
+      assert.equal(existsSync(inStore(name)), false);
+    }
+  });
+
+  test("a removal of the open file, or a rename over it, leaves their file", async () => {
+    await writeFile(mounted.at("source"), "source");
+    const changes = { removed: unlink, replaced: (to: string) => rename(mounted.at("source"), to) };
+    for (const [way, change] of Object.entries(changes))
+      for (const lengthBytes of [5, LARGE]) {
+        const name = `${way}${lengthBytes}`;
+        const file = await overtaken(name, lengthBytes);
+        await Promise.allSettled([change(mounted.at(name))]);
+        await Promise.allSettled([file.close()]);
+        assert.equal(await readFile(inStore(name), "utf8"), "theirs", name);
+      }
+    assert.equal(await readFile(mounted.at("source"), "utf8"), "source");
   });
 });
