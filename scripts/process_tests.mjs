@@ -15,8 +15,8 @@ import { nodeTarget } from "../build.mjs";
 import { buildIfStale } from "./prepare.mjs";
 import "./help.mjs";
 
-/** A file of tests that has not ended by then hangs. */
-const TIMEOUT_MS = 900_000;
+/** A file of tests that has not ended by then hangs. Some run for a given time besides. */
+const TIMEOUT_MS = (15 + Number(process.env.ROCKPOOL_MINUTES ?? 0)) * 60_000;
 const CONCURRENCY = "--test-concurrency=";
 
 const words = process.argv.slice(2).filter((argument) => !argument.startsWith("--"));

@@ -18,7 +18,8 @@ const SHARDS_EACH = 4;
 /** A bundle that has not ended by then hangs. The slowest takes two minutes on two free cores. */
 const TIMEOUT_MS = 600_000;
 /** Tests that start other programs have scripts of their own. */
-const SUITES = /^test\/(process|interop|failover|browser|hosts|services|edge|engines|alluxio)\//;
+const SUITES =
+  /^test\/(process|interop|failover|browser|hosts|services|edge|engines|alluxio|long)\//;
 
 const wanted = process.argv.slice(2).filter((argument) => !argument.startsWith("--"));
 const flags = process.argv.slice(2).filter((argument) => argument.startsWith("--"));
