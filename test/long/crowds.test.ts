@@ -22,19 +22,21 @@ async function start(t: TestContext, options: ClusterOptions) {
     await files.close();
     await cluster.stop();
   });
-  const isPersisted = async (folder: string) => {
-    for await (const file of files.listStatus(folder)) if (!file.isPersisted) return false;
-    return true;
+  /** The bytes of a file in the under store, once it is persisted. */
+  const stored = async (path: string) => {
+    await cluster.until(
+      `${path} is persisted`,
+      async () => (await files.getStatus(path)).isPersisted,
+    );
+    return readFile(join(cluster.dir, "underFSStorage", path));
   };
-  const stored = (path: string) => readFile(join(cluster.dir, "underFSStorage", path));
-  return { cluster, files, isPersisted, stored };
+  return { files, stored };
 }
 
 test("10,000 files that are written at once on three masters all reach the store", async (t) => {
-  const { cluster, files, isPersisted, stored } = await start(t, { masters: 3, workers: 2 });
+  const { files, stored } = await start(t, { masters: 3, workers: 2 });
   const paths = Array.from({ length: 10_000 }, (_, number) => `/crowd/${number}`);
   await Promise.all(paths.map((path) => files.writeFile(path, Buffer.from(path))));
-  await cluster.until("all are persisted", () => isPersisted("/crowd"));
   for (const path of paths) assert.equal(String(await stored(path)), path);
 });
 
@@ -42,7 +44,7 @@ test("writers of every type go on while the cache is full", async (t) => {
   const workerBytes = 64 * MIB;
   const definitions = ["alluxio.user.block.size.bytes.default=4MB"];
   const shape = { masters: 1, workers: 2, workerBytes, definitions };
-  const { cluster, files, isPersisted, stored } = await start(t, shape);
+  const { files, stored } = await start(t, shape);
   const pattern = randomBytes(17 * MIB);
   const keptCount = 60;
   // Every third file is large, so that those of one writer alone are more than the cache holds.
@@ -60,7 +62,6 @@ test("writers of every type go on while the cache is full", async (t) => {
       assert.ok(contentOf(oldest).equals(await files.readFile(pathOf(oldest))), pathOf(oldest));
       await files.delete(pathOf(oldest));
     }
-    await cluster.until("all are persisted", () => isPersisted(`/${writeType}`));
     for (let number = count - keptCount; number < count; number++)
       assert.ok(contentOf(number).equals(await stored(pathOf(number))), pathOf(number));
     t.diagnostic(`${writeType}: ${count} files`);
