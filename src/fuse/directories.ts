@@ -148,7 +148,8 @@ export class Directories {
     try {
       return await this.#read(opened, unique, request, caller);
     } catch (error) {
-      this.#failed.set(this.#keyOf(opened.node, caller), true);
+      const isGone = error instanceof FuseError && error.code === "ENOENT";
+      if (!isGone) this.#failed.set(this.#keyOf(opened.node, caller), true);
       throw error;
     }
   }
