@@ -258,13 +258,14 @@ test("a writer does not complete its file once a removal has discarded what it s
   assert.equal(read(), null);
 });
 
+const succeeds = (act: Promise<void>) => act.then(() => true).catch(() => false);
+
 for (const first of ["removal", "completion"])
   test(`a file is complete only with its bytes when a ${first} is first in the journal`, async () => {
     const { take, read, fileSystem, journal } = await withKilledCopy("removal", true);
     const { id: writtenFileId } = await fileSystem.getStatus(root, at("/d/f"), STATUS);
     const stored = { ...COMPLETE, ufsLengthBytes: 4, contentHash: "etag", isFromStart: true };
     const givenUp = new AbortController();
-    const succeeds = (act: Promise<void>) => act.then(() => true).catch(() => false);
     const acts = [
       () => succeeds(take({ ...root, givenUp: givenUp.signal })),
       () => succeeds(fileSystem.completeFile({ ...root, writtenFileId }, at("/d/f"), stored)),
@@ -287,6 +288,43 @@ for (const first of ["removal", "completion"])
     assert.equal((await fileSystem.getStatus(root, at("/d/f"), STATUS)).isCompleted, isKept);
     assert.equal(read(), isKept ? "left" : null);
   });
+
+test("a displaced writer's late completion takes no file of the same bytes from the next", async () => {
+  for (const wasDiscarded of [true, false]) {
+    const { put, root: folder, fileSystem, journal, ufs, writtenByWorkers } = createMaster();
+    const stored = join(folder, "f");
+    const create = () =>
+      fileSystem.createFile(root, at("/f"), { ...CREATE_FILE, isOverwrite: true });
+    // One time makes one version of both, as equal bytes do in a bucket.
+    const store = () => {
+      put("f", "same");
+      utimesSync(stored, 1000, 1000);
+    };
+    const first = await create();
+    if (wasDiscarded) store();
+    writtenByWorkers.add(stored);
+    const discarded = await ufs.status(stored);
+    const next = await create();
+    store();
+    const contentHash = (discarded ?? (await ufs.status(stored)))?.fingerprint ?? "";
+    const whole = { ...COMPLETE, ufsLengthBytes: 4, contentHash, isFromStart: true };
+    const complete = (writtenFileId: typeof first.id) =>
+      succeeds(fileSystem.completeFile({ ...root, writtenFileId }, at("/f"), whole));
+    const propose = journal.propose.bind(journal);
+    let second: Promise<boolean> | undefined;
+    let last: Promise<unknown> = Promise.resolve();
+    journal.propose = (payload) => {
+      second ??= complete(next.id);
+      const applied = last.then(() => delay(50)).then(() => propose(payload));
+      last = applied;
+      return applied;
+    };
+    assert.equal(await complete(first.id), false);
+    second ??= Promise.resolve().then(() => complete(next.id));
+    assert.equal(await second, wasDiscarded);
+    assert.equal(existsSync(stored), wasDiscarded);
+  }
+});
 
 test("a worker's question fails when the file could not be compared with its store", async () => {
   const { put, ufs, ...fixture } = createMaster();

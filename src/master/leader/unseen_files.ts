@@ -17,14 +17,13 @@ import { type DirectoryInode, type FileInode, versionsInStore } from "../model/i
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import { isVersionOf } from "./known_version.ts";
 import { isStoreFailure } from "./leader_error.ts";
-import type { PathTurns } from "./path_turns.ts";
+import type { LeftVersions } from "./left_versions.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { StorePatience } from "./store_patience.ts";
 import { isVersionAt } from "./stored_version.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
 import type { StoreFile } from "./worker_views.ts";
 import type { Writers } from "./writers.ts";
-import { leftAt } from "./written_files.ts";
 
 /**
  * Number of attempts, since the namespace may learn of a file just after it was written to the
@@ -32,8 +31,6 @@ import { leftAt } from "./written_files.ts";
  */
 const ATTEMPTS_MAX = 10;
 const PAUSE_MS = 100;
-/** Stores keep times in steps of up to this, and their clocks may differ a little. */
-const CLOCKS_MS = 2000;
 /** Concurrent questions to a store. */
 const AT_ONCE = 16;
 /** Inodes that are searched at most for a file that is being written. */
@@ -110,7 +107,7 @@ export class UnseenFiles {
   readonly #patience: StorePatience;
   readonly #timers: World["timers"];
   readonly #writers: Pick<Writers, "isCachedFirst" | "idAt">;
-  readonly #turns: PathTurns;
+  readonly #left: LeftVersions;
   readonly #isSeenByWorkers: (file: StoreFile) => Promise<boolean>;
 
   constructor(parts: {
@@ -121,7 +118,7 @@ export class UnseenFiles {
     readonly patience: StorePatience;
     readonly timers: World["timers"];
     readonly writers: Pick<Writers, "isCachedFirst" | "idAt">;
-    readonly turns: PathTurns;
+    readonly left: LeftVersions;
     readonly isSeenByWorkers: (file: StoreFile) => Promise<boolean>;
   }) {
     this.#isSeenByWorkers = parts.isSeenByWorkers;
@@ -132,7 +129,7 @@ export class UnseenFiles {
     this.#patience = parts.patience;
     this.#timers = parts.timers;
     this.#writers = parts.writers;
-    this.#turns = parts.turns;
+    this.#left = parts.left;
   }
 
   #placeOf(path: Path) {
@@ -246,23 +243,18 @@ export class UnseenFiles {
     for (const known of versionsInStore(file))
       if (await this.#ask(path, (store, within) => isVersionAt(store, within, known, there)))
         return true;
-    return this.#mayBeOfWriter(file, there) && (await this.#isByWorker(path));
+    return this.#mayHaveStored(file) && (await this.#isByWorker(path, id));
   }
 
-  /**
-   * The store takes a new file only under a free name. So a file there is not that of an incomplete
-   * file's writer if it is older, the name was taken, or that writes to the cache.
-   */
-  #mayBeOfWriter(file: FileInode, there: UfsStatus): boolean {
-    const isNew = there.lastModifiedMs + CLOCKS_MS >= file.createdMs;
-    const mayWriteThere = !file.isCompleted && !this.#writers.isCachedFirst(file.id);
-    return mayWriteThere && file.replaces.length === 0 && isNew;
+  /** The store takes a new file only under a free name. */
+  #mayHaveStored({ id, isCompleted, replaces }: FileInode): boolean {
+    return !isCompleted && replaces.length === 0 && !this.#writers.isCachedFirst(id);
   }
 
-  /** Whether a worker has put the version at a path that the store has there. */
-  #isByWorker(path: Path): Promise<boolean> {
+  /** Whether a worker has stored for a file the version that the store has at its path. */
+  #isByWorker(path: Path, fileId: InodeId): Promise<boolean> {
     const { mount, ufsPath } = this.#state.view.mounts().resolve(path);
-    return this.#isSeenByWorkers({ mountId: BigInt(mount.mountId), ufsPath, mustBeOwn: true });
+    return this.#isSeenByWorkers({ mountId: BigInt(mount.mountId), ufsPath, fileId });
   }
 
   /** Whether a file at the path, or above it, is incomplete or being persisted. */
@@ -401,19 +393,15 @@ export class UnseenFiles {
     const { view } = this.#state;
     const id = this.#writers.idAt(path);
     if (id === null || view.rules() < 5 || this.#writers.isCachedFirst(id)) return;
-    if (!(await this.#isByWorker(path))) return;
+    if (!(await this.#isByWorker(path, id))) return;
     const there = await this.#statusInStore(path);
     if (there === null) return;
-    // Its writer may be alive, and completing it.
-    const endTurn = await this.#turns.take(path);
-    try {
+    await this.#left.discard(path, { ...there, fileId: id }, () => {
       const file = targetOf(view.walk(path));
-      if (file?.id !== id || file.kind !== "file" || !this.#mayBeOfWriter(file, there)) return;
+      if (file?.id !== id || file.kind !== "file" || !this.#mayHaveStored(file)) return false;
       check();
-      await this.#proposer.propose(SYSTEM, leftAt(view.mounts().resolve(path).ufsPath, there));
-    } finally {
-      endTurn();
-    }
+      return true;
+    });
   }
 
   #isIncomplete(path: Path, fileId: InodeId): boolean {

@@ -12,8 +12,8 @@ import type { WorkerInfo } from "../model/api.ts";
 export type StoreFile = {
   readonly mountId: bigint;
   readonly ufsPath: string;
-  /** Only a version counts that the worker itself has lately put there for a client. */
-  readonly mustBeOwn?: boolean;
+  /** Only a version counts that the worker itself has lately put there for this file. */
+  readonly fileId?: bigint;
 };
 
 type Parts = {

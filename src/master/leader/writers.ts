@@ -31,10 +31,10 @@ import { blockIdsOf, writtenLengthOf } from "../model/file_blocks.ts";
 import { type FileInode, versionsInStore } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import { ContestedPaths } from "./contested_paths.ts";
+import { NO_FILE } from "./left_versions.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { OpenPaths } from "./open_paths.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
-import { NO_FILE } from "./written_files.ts";
 
 /** Time after the end of the connection; a client that lost its connection reconnects sooner. */
 export const LEFT_MS = 10 * 60_000;

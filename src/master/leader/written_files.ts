@@ -13,7 +13,6 @@
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
 import { type Path, parentOf } from "../../common/path.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { UfsStatus } from "../../ufs/under_file_system.ts";
@@ -23,8 +22,9 @@ import type { Call, Principal } from "../model/api.ts";
 import type { Command, CommandOf } from "../model/command.ts";
 import { isStored } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
+import type { LeftVersions } from "./left_versions.ts";
 import { persistDirectory, privateParentOf } from "./parents_in_store.ts";
-import { type Proposer, SYSTEM } from "./proposer.ts";
+import type { Proposer } from "./proposer.ts";
 import type { AskedStore, StorePatience } from "./store_patience.ts";
 import { OF_OBJECTS } from "./ufs_facts.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
@@ -34,8 +34,6 @@ import type { StoreFile } from "./worker_views.ts";
 const AGAIN_MS = [100, 400, 1500];
 /** The longest steps in which file systems keep times, always of whole seconds. */
 const COARSE_MS = 2000;
-/** An id that no file has: for bytes of none, or a writer whose own file is not known. */
-export const NO_FILE = -1n as InodeId;
 
 type Completion = Pick<CommandOf<"completeFile">, "path" | "ufsLengthBytes" | "contentHash">;
 /** Only Rockpool's clients make sure that the worker has got all bytes. */
@@ -45,6 +43,7 @@ type Parts = {
   readonly state: Pick<MasterState, "view">;
   readonly proposer: Pick<Proposer, "check" | "propose">;
   readonly intents: Pick<UfsIntents, "whenClear">;
+  readonly left: LeftVersions;
   readonly ufs: UfsRegistry;
   readonly patience: StorePatience;
   readonly timers: World["timers"];
@@ -92,12 +91,6 @@ async function hasChanged(store: AskedStore, folder: string, sinceMs: number): P
 
 type Version = Pick<UfsStatus, "fingerprint" | "lengthBytes">;
 const UNKNOWN: Version = { fingerprint: "", lengthBytes: 0 };
-
-/** Has a version removed that a worker has stored, and that belongs to no file. */
-export function leftAt(tempUfsPath: string, version: Version): CommandOf<"filePersisted"> {
-  const { fingerprint: ufsFingerprint, lengthBytes } = version;
-  return { kind: "filePersisted", fileId: NO_FILE, lengthBytes, ufsFingerprint, tempUfsPath };
-}
 
 /**
  * The version of a file that a store has. UNKNOWN when it had the file. A store that cannot tell is
@@ -281,15 +274,13 @@ export class WrittenFiles {
     const isMovedUnfinished = now !== path && file?.kind === "file" && !file.isCompleted;
     if (now !== null && !isMovedUnfinished) throw error;
     if (ufsLengthBytes === null || contentHash === "" || view.rules() < 5) throw error;
-    const there = targetOf(view.walk(path));
     const removal = { kind: "remove", path, isRecursive: false, isAlluxioOnly: false } as const;
-    const isAwaited = there?.kind === "file" && there.persistence !== "PERSISTED";
-    if (!isAwaited || !this.#isAllowed(principal, removal)) throw error;
-    const version = { fingerprint: contentHash, lengthBytes: ufsLengthBytes };
-    await this.#parts.proposer.propose(
-      SYSTEM,
-      leftAt(view.mounts().resolve(path).ufsPath, version),
-    );
+    const version = { fileId, fingerprint: contentHash, lengthBytes: ufsLengthBytes };
+    await this.#parts.left.discard(path, version, () => {
+      const there = targetOf(view.walk(path));
+      const isAwaited = there?.kind === "file" && there.persistence !== "PERSISTED";
+      return isAwaited && this.#isAllowed(principal, removal);
+    });
     throw error;
   }
 

@@ -22,10 +22,10 @@ import { blockOfFirstTry, FirstBlocks } from "../leader/first_blocks.ts";
 import { ForgottenIds } from "../leader/forgotten_ids.ts";
 import { allAnswered } from "../leader/intent_answers.ts";
 import { LeaderDuties } from "../leader/leader_duties.ts";
+import { LeftVersions } from "../leader/left_versions.ts";
 import type { NamespaceEvent } from "../leader/master_event.ts";
 import { Mounter } from "../leader/mount_checks.ts";
 import { mountedStores } from "../leader/mounted_stores.ts";
-import { PathTurns } from "../leader/path_turns.ts";
 import { JournaledPersistQueue } from "../leader/persist_queue.ts";
 import type { PersistQueue } from "../leader/persist_scheduler.ts";
 import { PersistWaits } from "../leader/persist_waits.ts";
@@ -175,10 +175,10 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const writers = new Writers({ journal, state, proposer, world, onEvent });
     this.writers = writers;
     const asking = { ...parts, proposer, intents, ufs, patience, timers };
-    const turns = new PathTurns();
-    this.#unseen = new UnseenFiles({ ...asking, writers, turns });
+    const left = new LeftVersions(state, proposer);
+    this.#unseen = new UnseenFiles({ ...asking, writers, left });
     this.storeChanges = new StoreChanges({ state, proposer, intents, ufs });
-    this.#written = new WrittenFiles(asking);
+    this.#written = new WrittenFiles({ ...asking, left });
     const loader = new UfsLoader({
       ...{ state, proposer, intents, ufs, patience, world, onEvent },
       ...{ blockSizeBytes: options.loadedBlockSizeBytes, syncIntervalMs: options.syncIntervalMs },
@@ -210,6 +210,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
         this.#change(call, command, prepare, undefined, onApplied),
     };
     this.#renames = new Renames(changing);
+    const { turns } = left;
     this.#completions = new Completions({ ...changing, journal, written: this.#written, turns });
     this.#firstBlocks = new FirstBlocks({ journal, state, proposer });
     this.#umask = options.umask;

@@ -281,8 +281,8 @@ export function createMasterFixture(options: {
       locationsOf: (id) => locations.get(id) ?? [],
       blocksRemoved: (ids) => freedBlocks.push(...ids),
     },
-    isSeenByWorkers: async ({ ufsPath, mustBeOwn }) =>
-      (mustBeOwn === true ? writtenByWorkers : seenByWorkers).has(ufsPath),
+    isSeenByWorkers: async ({ ufsPath, fileId }) =>
+      (fileId === undefined ? seenByWorkers : writtenByWorkers).has(ufsPath),
     world,
     options: {
       ...{ rootUfsUri, rootOwner: "root", rootGroup: "root", awaitsRestore },

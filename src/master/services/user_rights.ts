@@ -52,7 +52,7 @@ async function check(ports: Ports, request: CheckUserRequest) {
   const seen = await statusFor(ports, principal, file.path, bits);
   if (seen.id !== file.id)
     throw new RockpoolError("UNAVAILABLE", `${file.path} is being renamed`, "Ask again");
-  return { ufsPath: file.ufsPath, blockBytes: file.blockSizeBytes };
+  return { ufsPath: file.ufsPath, blockBytes: file.blockSizeBytes, fileId: file.id };
 }
 
 async function fileAt(ports: Ports, ufsPath: string): Promise<FileInfo> {

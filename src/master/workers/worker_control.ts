@@ -168,7 +168,7 @@ export class WorkerControlClient implements WorkerControl, CopyControl {
     const { FindFile, FindWrittenFile } = WorkerControlService.methods;
     const { isThere } = await this.#call(worker, ({ channel }) =>
       // The deadline begins when the connection is open.
-      channel.unary(file.mustBeOwn === true ? FindWrittenFile : FindFile, file, {
+      channel.unary(file.fileId === undefined ? FindFile : FindWrittenFile, file, {
         deadlineMs: FIND_WITHIN_MS,
         signal: AbortSignal.timeout(FIND_WITHIN_MS),
       }),

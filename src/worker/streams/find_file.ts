@@ -24,15 +24,15 @@ export async function findFile(
   return isThere();
 }
 
-/** Whether the store has the version that this worker has lately put at a path. */
-export function findWrittenFile(
+/** Whether the store has the version that this worker has lately put at a path for a file. */
+export async function findWrittenFile(
   mounts: Pick<Mounts, "locate" | "written">,
-  { mountId, ufsPath }: FindFileRequest,
+  { mountId, ufsPath, fileId }: FindFileRequest,
 ): Promise<boolean> {
-  return mounts.written.isThere(ufsPath, async () => {
-    const { ufs, path } = await mounts.locate(mountId, ufsPath, "read");
-    const reader = await orNull(ufs.open(path));
-    await reader?.close();
-    return reader?.version ?? null;
-  });
+  const written = await mounts.written.at(ufsPath, fileId);
+  if (written === null) return false;
+  const { ufs, path } = await mounts.locate(mountId, ufsPath, "read");
+  const reader = await orNull(ufs.open(path));
+  await reader?.close();
+  return reader?.version.fingerprint === written;
 }

@@ -48,7 +48,7 @@ export function isBelow(rootUri: string, uri: string): boolean {
 type MountsWorld = Pick<World, "clock" | "timers">;
 
 export class Mounts {
-  readonly written: WrittenVersions;
+  readonly written = new WrittenVersions();
   readonly #leader: LeaderPort;
   readonly #registry: MountedUfs;
   readonly #world: MountsWorld;
@@ -59,7 +59,6 @@ export class Mounts {
     this.#leader = leader;
     this.#registry = registry;
     this.#world = world;
-    this.written = new WrittenVersions(world.clock);
   }
 
   /**

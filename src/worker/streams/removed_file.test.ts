@@ -16,3 +16,13 @@ test("a short stream of a steady client needs no leader, but a client that still
     { status: "CANCELLED" },
   );
 });
+
+test("the leader tells the id of a file whose client names none", async () => {
+  const deps = {
+    leaderCalls: { unary: async () => ({ fileId: 7n }) as never },
+    clock: { wallMs: () => 0, monotonicMs: () => 0 },
+  };
+  const context = { caller: null, requireAwaited: async () => {} };
+  const check = namespaceCheck(deps, context, { ufsPath: "/f", fileId: undefined }, false);
+  assert.deepEqual([await check(), await check()], [7n, 7n]);
+});

@@ -19,27 +19,33 @@ import type { LeaderCalls } from "../api/worker_api.ts";
 /** The file of a stream. Only Rockpool's clients name its id. */
 type Written = { readonly ufsPath: string; readonly fileId: bigint | undefined };
 
+/** @returns the id of the file that is being written, if it is known */
+export type NamespaceCheck = () => Promise<bigint | undefined>;
+
 /**
  * Asks the leader for the file at a path of the under store. Other errors are left to the file's
  * completion.
+ * @returns its id; undefined when the leader does not tell it
  * @throws RockpoolError NOT_FOUND when the namespace has another one there, a complete one, or none
  */
 async function requireInNamespace(
   calls: Pick<LeaderCalls, "unary">,
   { caller }: Pick<CallContext, "caller">,
   { ufsPath, fileId }: Written,
-): Promise<void> {
+): Promise<bigint | undefined> {
   try {
-    await calls.unary(UserRights.methods.Check, {
+    const found = await calls.unary(UserRights.methods.Check, {
       user: caller?.user ?? "",
       ufsPath,
       isWrite: true,
       isCommit: true,
       writtenFileId: fileId,
     });
+    return found.fileId;
   } catch (error) {
     if (!isRockpoolError(error)) throw error;
     if (error.status === "NOT_FOUND") throw notTheWrittenFile(ufsPath);
+    return undefined;
   }
 }
 
@@ -53,16 +59,18 @@ export function namespaceCheck(
   context: Pick<CallContext, "caller" | "requireAwaited">,
   file: Written,
   isFresh: boolean,
-): () => Promise<void> {
+): NamespaceCheck {
   const { leaderCalls, clock } = deps;
+  let { fileId } = file;
   let trustedUntilMs = isFresh ? clock.monotonicMs() + TRUSTED_MS : -Infinity;
   // The round trip runs while the bytes are written.
   const awaited = isFresh ? context.requireAwaited() : null;
   awaited?.catch(() => undefined); // the check reports it
   return async () => {
     await awaited;
-    if (clock.monotonicMs() <= trustedUntilMs) return;
-    await requireInNamespace(leaderCalls, context, file);
+    if (clock.monotonicMs() <= trustedUntilMs) return fileId;
+    fileId = (await requireInNamespace(leaderCalls, context, file)) ?? fileId;
     trustedUntilMs = clock.monotonicMs() + TRUSTED_MS;
+    return fileId;
   };
 }

@@ -11,10 +11,11 @@ import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { markFullStore } from "../../common/full_store.ts";
 import { orNull } from "../../common/or_null.ts";
 import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/block_worker.ts";
-import type { Confirm, UfsReader } from "../../ufs/under_file_system.ts";
+import type { UfsReader } from "../../ufs/under_file_system.ts";
 import type { WorkerCounters } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import type { Mounts } from "./mounts.ts";
+import type { NamespaceCheck } from "./removed_file.ts";
 
 /** Target of one WriteBlock stream. */
 export interface Sink {
@@ -46,7 +47,7 @@ export async function openUfsSink(
   { createUfsFileOptions: options }: WriteRequestCommand,
   { mounts, counters, store }: Deps,
   isRepeat: boolean,
-  confirm: Confirm,
+  confirm: NamespaceCheck,
 ): Promise<Sink> {
   const { ufs, path } = await mounts.locate(options?.mountId, options?.ufsPath, "write");
   const there = isRepeat ? await orNull(ufs.open(path)) : null;
@@ -60,7 +61,7 @@ export async function openUfsSink(
     // Without the bits that let others run a program as its owner.
     mode: (options?.mode ?? MODE_DEFAULT) & 0o777,
     // Stores also call it for each missing folder.
-    confirm: () => (isCommitting ? confirm() : undefined),
+    confirm: () => (isCommitting ? confirm().then(() => {}) : undefined),
   });
   const writer = await (isRepeat ? create.catch(lookAgain) : create).catch(refuse);
   let lengthBytes = 0;
@@ -75,10 +76,10 @@ export async function openUfsSink(
     flush: async () => {},
     commit: async () => {
       // A wait for the leader within the store's call would take one of its few lanes.
-      await confirm();
+      const fileId = await confirm();
       isCommitting = true;
       const commit = writer.commit().catch(refuse);
-      mounts.written.note(options?.ufsPath ?? "", commit);
+      mounts.written.note(options?.ufsPath ?? "", fileId, commit);
       const { fingerprint } = await (isRepeat ? commit.catch(lookAgain) : commit);
       isOver = true;
       return { offset: lengthBytes, contentHash: fingerprint };

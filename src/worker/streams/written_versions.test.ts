@@ -2,33 +2,28 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { WrittenVersions } from "./written_versions.ts";
 
-const NOW_MS = 1_000_000;
-const create = () => new WrittenVersions({ wallMs: () => NOW_MS });
-const found =
-  (fingerprint: string, lastModifiedMs = NOW_MS) =>
-  async () => ({ fingerprint, lastModifiedMs });
-
-test("a question during a commit is answered for the version of that commit", async () => {
-  const versions = create();
+test("a question during a commit gets the version of that commit", async () => {
+  const versions = new WrittenVersions();
   let answer = (_: { fingerprint: string }) => {};
-  versions.note("/f", new Promise((resolve) => (answer = resolve)));
-  const asked = versions.isThere("/f", found("new"));
+  versions.note("/f", 1n, new Promise((resolve) => (answer = resolve)));
+  const asked = versions.at("/f", 1n);
   answer({ fingerprint: "new" });
-  assert.equal(await asked, true);
-  assert.equal(await versions.isThere("/other", found("new")), false);
+  assert.equal(await asked, "new");
+  assert.equal(await versions.at("/other", 1n), null);
 });
 
 test("a commit that the store refuses leaves the former version", async () => {
-  const versions = create();
-  versions.note("/f", Promise.resolve({ fingerprint: "first" }));
-  versions.note("/f", Promise.reject(new Error("exists")));
-  assert.equal(await versions.isThere("/f", found("first")), true);
+  const versions = new WrittenVersions();
+  versions.note("/f", 1n, Promise.resolve({ fingerprint: "first" }));
+  versions.note("/f", 2n, Promise.reject(new Error("exists")));
+  assert.equal(await versions.at("/f", 1n), "first");
 });
 
-test("other bytes, and the same ones written later, are a file of others", async () => {
-  const versions = create();
-  versions.note("/f", Promise.resolve({ fingerprint: "md5" }));
-  assert.equal(await versions.isThere("/f", found("other")), false);
-  assert.equal(await versions.isThere("/f", found("md5", NOW_MS + 3000)), false);
-  assert.equal(await versions.isThere("/f", async () => null), false);
+test("a version counts only for the file for which it was stored", async () => {
+  const versions = new WrittenVersions();
+  versions.note("/f", 1n, Promise.resolve({ fingerprint: "md5" }));
+  versions.note("/unnamed", undefined, Promise.resolve({ fingerprint: "md5" }));
+  assert.equal(await versions.at("/f", 2n), null);
+  assert.equal(await versions.at("/unnamed", 2n), null);
+  assert.equal(await versions.at("/f", undefined), "md5");
 });
