@@ -325,7 +325,8 @@ export function applyEntry(
   const first = firstResult(editor.transaction, entry);
   if (first !== null) return { isOk: true, ...first };
   // The clock of a new leader may be behind the time of the last entry.
-  const timeMs = Math.max(entry.timeMs, editor.state.lastTimeMs + 1);
+  const stepMs = editor.view.rules() >= 11 ? 0 : 1;
+  const timeMs = Math.max(entry.timeMs, editor.state.lastTimeMs + stepMs);
   let carryOut: (change: ChangeContext) => Outcome;
   try {
     const restoring = editor.restoring();

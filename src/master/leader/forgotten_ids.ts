@@ -80,7 +80,7 @@ export class ForgottenIds {
   /** How many ids the start skips. */
   #countAfter(lastTimeMs: number, next: number): number {
     const silentMs = this.#clock.wallMs() - lastTimeMs;
-    // The journal's time never goes back, and each entry adds a millisecond at least.
+    // The journal's time never goes back.
     if (silentMs < -SKEW_MS) return next < RANDOM_BELOW ? GAP + (this.#random.uint32() % GAP) : 0;
     // A journal in which others have written since this start is the current one.
     return lastTimeMs >= this.#startedMs ? 0 : skippedAfter(silentMs);

@@ -18,6 +18,7 @@ import { TreeMoves } from "../commands/tree_moves.ts";
 import type { Call, Principal } from "../model/api.ts";
 import { type Command, type CommandOf, encodeEntry } from "../model/command.ts";
 import type { DedupeRow } from "../model/inode.ts";
+import { EntryTimes } from "./entry_times.ts";
 import { JournalTurns } from "./journal_turns.ts";
 import { failAsLeader } from "./leader_error.ts";
 import { LeadershipProof } from "./leadership_proof.ts";
@@ -102,7 +103,7 @@ export class Proposer {
   readonly #turns = new JournalTurns();
   /** Proof that this master still leads. */
   readonly proof: LeadershipProof;
-  #lastTimeMs = 0;
+  readonly #times = new EntryTimes();
 
   constructor(journal: JournalSystem<ApplyResult>, state: MasterState, clock: Clock) {
     this.#journal = journal;
@@ -243,8 +244,7 @@ export class Proposer {
     operationId: Call["operationId"],
     times: Call["times"],
   ): Promise<DedupeRow> {
-    const timeMs = Math.max(this.#clock.wallMs(), this.#lastTimeMs + 1);
-    this.#lastTimeMs = timeMs;
+    const timeMs = this.#times.next(this.#clock.wallMs(), this.#state.view.state().lastTimeMs);
     const { user, groups, isSuperuser } = principal;
     const payload = encodeEntry({
       timeMs,

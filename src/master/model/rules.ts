@@ -18,6 +18,7 @@
  * | 8 | after a refused rename over a cached file, that file is back also when the renamed one is persisted and cannot move back, or has moved on in the namespace alone; it waits for a later rename to its name; a directory that has taken the name of one whose removal or rename is refused is listed again |
  * | 9 | a file in the under store keeps no copies when only its first blocks were committed, unless `finishFile` completes it; it keeps its id and its copies when blocks are missing, but `finishFile` names a last block of the right number |
  * | 10 | a refused rename that was taken back is marked, and never retried; a file replaces the copy that its refused persisting may have left |
+ * | 11 | an entry may have the time of the one before |
  *
  * The leader raises the number by an entry of its own, `adoptRules`, once all masters know the new
  * rules (rules_adoption.ts); a new cluster starts with the newest. To change a rule of a release:
@@ -34,7 +35,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
 
 /** The newest rules that this build knows. */
-export const RULES = 10;
+export const RULES = 11;
 
 export const RULES_TABLE = 0xf7;
 const RULES_KEY = Uint8Array.of(RULES_TABLE);
