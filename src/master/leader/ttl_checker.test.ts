@@ -8,6 +8,7 @@ import { NO_ATTRIBUTES } from "../commands/change.ts";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
 import type { CreateFileOptions } from "../model/api.ts";
 import type { CommandOf } from "../model/command.ts";
+import type { FileInode } from "../model/inode.ts";
 import {
   at,
   CREATE_FILE,
@@ -19,12 +20,18 @@ import {
 } from "../namespace/master_fixture.ts";
 import { Proposer, SYSTEM } from "./proposer.ts";
 import { RunningListings } from "./running_listings.ts";
-import { TtlChecker } from "./ttl_checker.ts";
+import { TtlChecker, type TtlCheckerParts } from "./ttl_checker.ts";
 import { COMPLETE, createMaster, list, newFolder, REMOVE, root } from "./ufs_fixture.ts";
 
 const HOUR_MS = 3_600_000;
 const DELETE_IN_AN_HOUR = { ...NO_CHANGE, ttlMs: HOUR_MS, ttlAction: "DELETE" } as const;
 const FREE_IN_AN_HOUR = { ...NO_CHANGE, ttlMs: HOUR_MS, ttlAction: "FREE" } as const;
+
+const NO_WRITERS: TtlCheckerParts["writers"] = {
+  async removeAbandoned() {},
+  isWritten: (_inode): _inode is FileInode => false,
+  written: async () => [],
+};
 
 /** Advances the time, and waits until the master has applied the TTLs that ended. */
 async function pass({ world, state, journal }: MasterFixture, ms: number): Promise<void> {
@@ -204,7 +211,7 @@ test("a TTL that rules 1 gave to a directory without times begins with rules 2",
     reclaimer: { wake() {} },
     listings: new RunningListings(),
     waits: { async end() {} },
-    writers: { async removeAbandoned() {} },
+    writers: NO_WRITERS,
     world,
     onEvent() {},
   });
@@ -529,7 +536,7 @@ test("no TTL action is applied in a store with thousands of pending changes, or 
     reclaimer: { wake() {} },
     listings: new RunningListings(),
     waits: { async end() {} },
-    writers: { async removeAbandoned() {} },
+    writers: NO_WRITERS,
     world,
     onEvent() {},
   });

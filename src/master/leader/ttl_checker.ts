@@ -65,7 +65,7 @@ export type TtlCheckerParts = {
   readonly reclaimer: Pick<Reclaimer, "wake">;
   readonly listings: Pick<RunningListings, "spare">;
   readonly waits: Pick<PersistWaits, "end">;
-  readonly writers: Pick<Writers, "removeAbandoned">;
+  readonly writers: Pick<Writers, "removeAbandoned" | "isWritten" | "written">;
   readonly world: Pick<World, "clock" | "timers">;
   readonly onEvent: (event: NamespaceEvent) => void;
 };
@@ -232,25 +232,31 @@ export class TtlChecker {
       await proposer.propose(SYSTEM, { kind: "setAttribute", ids, ...NO_ATTRIBUTES });
   }
 
+  async #search(): Promise<ReadonlySet<InodeId>> {
+    const { state, writers, world } = this.#parts;
+    const { pause } = new Turns(world);
+    return pendingPersists(state, pause, await writers.written(pause));
+  }
+
   async #findPending(): ReturnType<Pending> {
-    const { state, world } = this.#parts;
+    const { world } = this.#parts;
     const beganMs = world.clock.monotonicMs();
     if (beganMs < this.#searchFromMs) return null;
-    const found = await pendingPersists(state, new Turns(world).pause);
+    const found = await this.#search();
     const endedMs = world.clock.monotonicMs();
     this.#searchFromMs = endedMs + SEARCH_RESTS * (endedMs - beganMs);
     return found;
   }
 
   /**
-   * Leaves out files that are on their way to the under store, and directories above them. They are
-   * looked at again with the next round.
+   * Leaves out files that are being written or on their way to the under store, and directories
+   * above them. They are looked at again with the next round.
    */
   async #withoutPending(listed: readonly Listed[], pending: Pending): Promise<readonly Listed[]> {
     const hasDelays = hasPersistWaits(this.#parts.state.store);
     // The index of times to live leaves out queued files.
     const [doubtful, sure] = apart(
-      listed,
+      listed.filter(({ inode }) => !this.#parts.writers.isWritten(inode)),
       (one) => isTree(one) || (hasDelays && one.inode.persistence === "NOT_PERSISTED"),
     );
     const ids = doubtful.length === 0 ? null : await pending();
@@ -284,11 +290,11 @@ export class TtlChecker {
     action: TtlAction,
     throughMs: number,
   ): Promise<void> {
-    const { state, proposer, world } = this.#parts;
+    const { proposer } = this.#parts;
     const paths = listed.map(({ path }) => path);
     // Nothing is completed there between the search and the change.
     await proposer.hold(paths, async () => {
-      const ids = await pendingPersists(state, new Turns(world).pause);
+      const ids = await this.#search();
       const persisted = this.#withoutRenamed(listed, action).filter(
         ({ inode }) => !ids.has(inode.id),
       );

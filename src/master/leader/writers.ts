@@ -28,7 +28,7 @@ import type { MasterState } from "../commands/state_machine.ts";
 import type { Call, CompleteFileOptions, FileSystemMaster } from "../model/api.ts";
 import type { Command, CommandOf } from "../model/command.ts";
 import { blockIdsOf, writtenLengthOf } from "../model/file_blocks.ts";
-import { type FileInode, versionsInStore } from "../model/inode.ts";
+import { type FileInode, type Inode, versionsInStore } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import { ContestedPaths } from "./contested_paths.ts";
 import { NO_FILE } from "./left_versions.ts";
@@ -90,6 +90,7 @@ export class Writers {
   /** How the first client that wrote an incomplete file through this master has named it. */
   readonly #namedBy = new BoundedMap<InodeId, "id" | "path">(FILES_MAX);
   readonly #contested = new ContestedPaths(FILES_MAX);
+  readonly #open: OpenPaths;
   #leadsSinceMs: number;
   #lookedMs: number;
 
@@ -99,6 +100,7 @@ export class Writers {
     this.#leadsSinceMs = world.clock.monotonicMs();
     this.#lookedMs = this.#leadsSinceMs;
     const open = new OpenPaths(world.clock, FILES_MAX);
+    this.#open = open;
     state.onCommands((commands) => {
       for (const command of commands) open.note(command);
     });
@@ -328,6 +330,24 @@ export class Writers {
         : await make(null);
     this.#sign(this.#fileBeingWritten(path), call, tells);
     return made;
+  }
+
+  /** Whether an inode is an incomplete file whose writer may still be there. */
+  isWritten(inode: Inode | null): inode is FileInode {
+    return inode?.kind === "file" && !inode.isCompleted && !this.#hasGone(inode);
+  }
+
+  /** Such files, as far as this master has heard of them. One may come twice. */
+  async written(pause: () => Promise<void>): Promise<readonly FileInode[]> {
+    const { view } = this.#parts.state;
+    const found: FileInode[] = [];
+    const known = [...this.#signs.entries(), ...this.#open.entries()];
+    for (const [key] of known) {
+      const inode = typeof key === "string" ? this.#fileBeingWritten(key) : view.inode(key);
+      if (this.isWritten(inode)) found.push(inode);
+      await pause();
+    }
+    return found;
   }
 
   #hasGone({ id, createdMs }: FileInode): boolean {
