@@ -43,9 +43,10 @@ function mounted(children: readonly FileStatus[]) {
       store.compared.push(path);
       yield* children;
     },
+    pathOf: async () => ROOT_PATH,
     getStatus: async () => {
       asked.statuses += 1;
-      return statusOf("", 1, true);
+      return { ...statusOf("", 1, true), path: ROOT_PATH };
     },
     async *listPages(_path: string, { startAfter = "" }) {
       if (store.isAway) throw new RockpoolError("UNAVAILABLE", "The store is away");

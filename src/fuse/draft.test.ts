@@ -179,7 +179,7 @@ class FakeFiles {
     };
     const files = fake as unknown as FileSystem; // what a draft calls
     const spool = new Spool(tmpdir(), 16 * MEMORY_BYTES_MAX);
-    const place = async (ids: readonly bigint[], options: StatusOptions) => {
+    const place = async ({ ids }: { readonly ids: readonly bigint[] }, options: StatusOptions) => {
       this.askCount += 1;
       const shown = ids.map((id) => this.#byId(id)).find((one) => one && !isHidden(one.name));
       const at = (shown?.path ?? path) as Path;

@@ -42,6 +42,7 @@ import { FuseError } from "./errno.ts";
 import { hiddenIn, isHidden } from "./hidden_files.ts";
 import { copyRules, inherit } from "./inheritance.ts";
 import { lineageOf, lineageXattr } from "./lineage.ts";
+import { OwnVersions } from "./own_versions.ts";
 import type { Place } from "./places.ts";
 import type { Instant } from "./request.ts";
 import { MEMORY_BYTES_MAX, Scratch } from "./scratch.ts";
@@ -66,10 +67,7 @@ export class Draft {
   #opened: { readonly status: FileStatus; readonly atMs: number } | null;
   /** An incomplete file that has the name until the first version is complete. */
   #created: FileOutStream | null;
-  /** The cluster's version that the bytes here come from. */
-  #knownId: bigint;
-  /** A version that may have taken its place, although its answer was lost. */
-  #triedId: bigint | null = null;
+  readonly #own: OwnVersions;
   /** Nothing of that version is kept: the file is new, or a program has emptied it. */
   #isAnew: boolean;
   /** A place for the next version, which has no bytes yet. */
@@ -90,7 +88,7 @@ export class Draft {
     this.#opened = { status, atMs: performance.now() };
     this.#modified = created === null ? null : instantOf(status.modifiedMs);
     this.#created = created;
-    this.#knownId = status.id;
+    this.#own = new OwnVersions(status);
     this.#isAnew = created !== null;
     created?.on("error", () => undefined); // whoever writes to it reports it
     this.#state =
@@ -128,16 +126,12 @@ export class Draft {
 
   /** Bytes of others give way only to a program that has emptied that very file. */
   mayReplace(status: FileStatus): boolean {
-    return this.#isOurs(status) || (this.#isAnew && lineageOf(status) === this.#lineage);
+    return this.#own.has(status) || (this.#isAnew && lineageOf(status) === this.#lineage);
   }
 
   /** An emptied file no longer replaces what others write, also in a commit that is under way. */
   giveWay(): void {
     this.#isAnew = false;
-  }
-
-  #isOurs({ id }: FileStatus): boolean {
-    return id === this.#knownId || id === this.#triedId;
   }
 
   /** Programs that had it open at its removal go on using it. */
@@ -214,14 +208,16 @@ export class Draft {
    */
   async #openStored(fileId: bigint): Promise<OpenedFile> {
     const { status } = await this.#place();
-    if (status?.id !== fileId) throw new FuseError("ESTALE");
+    const isKnown = status !== null && (status.id === fileId || this.#own.isReloaded(status));
+    if (!isKnown) throw new FuseError("ESTALE");
     // Programs that have it open may read it, whatever its mode.
     return this.#parts.files.openKnown(status);
   }
 
-  #place(options: StatusOptions = {}): Promise<Place> {
-    const tried = this.#triedId === null || this.#triedId === this.#knownId ? [] : [this.#triedId];
-    return this.#parts.place([this.#knownId, ...tried], options);
+  async #place(options: StatusOptions = {}): Promise<Place> {
+    const place = await this.#parts.place(this.#own, options);
+    this.#own.note(place.status);
+    return place;
   }
 
   async #storedChunks(fileId: bigint): Promise<AsyncIterable<Uint8Array>> {
@@ -307,8 +303,8 @@ export class Draft {
       return; // others have taken the name, which the commit reports
     }
     this.#parts.unfinished.begin(this.#created.status.id, null);
-    this.#knownId = this.#created.status.id;
-    this.#parts.onCreated(this.#knownId);
+    this.#own.knownId = this.#created.status.id;
+    this.#parts.onCreated(this.#own.knownId);
     await inherit(uploadTo(this.#parts, files, this.#created, true), await upload.look());
   }
 
@@ -342,7 +338,7 @@ export class Draft {
     const opened = this.#opened;
     this.#opened = null;
     const isFresh =
-      opened?.status.id === this.#knownId && performance.now() - opened.atMs < JUST_OPENED_MS;
+      opened?.status.id === this.#own.knownId && performance.now() - opened.atMs < JUST_OPENED_MS;
     try {
       if (!this.#isRemoved && this.hasChanges)
         await this.#commit(this.#state, isFresh ? opened.status : null);
@@ -429,7 +425,7 @@ export class Draft {
 
   /** Whether an earlier attempt, of which no answer came, has renamed the upload. */
   async #hasItsName(upload: Upload): Promise<boolean> {
-    return upload.status.id === this.#triedId && !isHidden((await upload.look()).name);
+    return upload.status.id === this.#own.triedId && !isHidden((await upload.look()).name);
   }
 
   /** The same, after the store's answer: the masters take a rename back if it refuses that. */
@@ -440,7 +436,7 @@ export class Draft {
   }
 
   #stored({ status, lengthBytes }: Upload): void {
-    this.#knownId = status.id;
+    this.#own.knownId = status.id;
     this.#isAnew = false;
     void this.#leaveName(); // nobody waits for the end of a file that is replaced
     this.#parts.unfinished.end(status.id);
@@ -475,10 +471,10 @@ export class Draft {
     else {
       if (!this.mayReplace(old)) throw new FuseError("ESTALE");
       // This attempt may fail without an effect after an earlier one has had its own.
-      if (this.#isOurs(old)) this.#knownId = old.id;
+      if (this.#own.has(old)) this.#own.knownId = old.id;
       await inherit(upload, old);
     }
-    this.#triedId = upload.status.id;
+    this.#own.triedId = upload.status.id;
     await upload.files.rename(upload.path, path, {
       isOverwrite: old !== null,
       persists: upload.writeType === "ASYNC_THROUGH",

@@ -8,6 +8,7 @@ import type { StatusOptions } from "../client/options.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import type { Path } from "../common/path.ts";
 import { SEARCH, WRITE } from "./access.ts";
+import type { OwnVersions } from "./own_versions.ts";
 import type { Place } from "./places.ts";
 import type { Scratch, Spool } from "./scratch.ts";
 import type { Upload } from "./upload.ts";
@@ -24,7 +25,7 @@ export type DraftParts = {
   /** Acts as the user that runs the mount. */
   readonly ownFiles: () => Promise<FileSystem>;
   /** Where the file belongs now, which is one of these versions; see `Places.of`. */
-  readonly place: (fileIds: readonly bigint[], options: StatusOptions) => Promise<Place>;
+  readonly place: (own: OwnVersions, options: StatusOptions) => Promise<Place>;
   /** The status of a file wherever it is; null when it is gone. */
   readonly byId: (fileId: bigint) => Promise<FileStatus | null>;
   readonly spool: Spool;

@@ -257,7 +257,7 @@ export class OpenFiles {
           return author().client.files;
         },
         ownFiles: () => this.#view.ownFiles(),
-        place: (ids, options) => places.of(node, author().client.files, ids, options),
+        place: (own, options) => places.of(node, author().client.files, own, options),
         byId: (id) => places.byId(author().client.files, id),
         spool: this.#spool,
         unfinished: {

@@ -16,6 +16,7 @@ import { statusById } from "./by_id.ts";
 import { FuseError } from "./errno.ts";
 import { isHidden } from "./hidden_files.ts";
 import type { Node, Nodes } from "./nodes.ts";
+import type { OwnVersions } from "./own_versions.ts";
 
 /** Where a new version of a file belongs, and what is there now. */
 export type Place = { readonly path: Path; readonly status: FileStatus | null };
@@ -82,18 +83,20 @@ export class Places {
   /**
    * The place of a file that is being written. If others have removed or replaced it, that is its
    * name, as long as the directory there is the same.
-   * @param ids the versions that may be the file's
+   * @param own the versions that may be the file's
    * @throws FuseError ESTALE when there is no such place
    */
   async of(
     node: Node,
     files: FileSystem,
-    ids: readonly bigint[],
+    own: OwnVersions,
     options: StatusOptions,
   ): Promise<Place> {
+    const { ids } = own;
     const named = await this.named(node, files, options);
     let status = named !== null && ids.includes(named.id) ? named : null;
     for (const id of ids) status ??= await this.locate(node, files, id, options);
+    if (named !== null && own.isReloaded(named)) status ??= named;
     if (status !== null) return { path: parsePath(status.path), status };
     const path = this.#nodes.pathOf(node);
     const { parent } = node;

@@ -17,6 +17,7 @@ import { answering, FuseError } from "./errno.ts";
 import { lineageOf } from "./lineage.ts";
 import { LostNames } from "./lost_names.ts";
 import type { Node, Nodes } from "./nodes.ts";
+import { PAGE_NAMES, pageOf } from "./pages.ts";
 import { Places } from "./places.ts";
 import { FILE_TYPE } from "./protocol.ts";
 import type { Caller } from "./request.ts";
@@ -31,8 +32,6 @@ const TOLD_MIN = 10_000;
 
 /** Names that are asked for in their order until a page of the listing is fetched. */
 const LOOKUPS_IN_A_ROW = 8;
-/** The masters send so many names at once. */
-const PAGE_NAMES = 1000;
 
 /** The kernel counts the time of a name from when the program that asked runs again. */
 const NAME_LATE_MS = 100;
@@ -241,14 +240,9 @@ export class View {
    */
   async page(directory: Node, after: string, caller: Caller): Promise<Page> {
     const askedAt = this.#changeCount;
-    const path = this.nodes.pathOf(directory);
-    const statuses: FileStatus[] = [];
-    await this.as(caller, async (files) => {
-      for await (const some of files.listPages(path, { startAfter: after })) {
-        statuses.push(...some);
-        if (statuses.length >= PAGE_NAMES) break;
-      }
-    });
+    const known = { id: directory.fileId, path: this.nodes.pathOf(directory) };
+    const { places } = this;
+    const statuses = await this.as(caller, (files) => pageOf({ files, places }, known, after));
     const toldMs = performance.now();
     return { statuses, askedAt, toldMs, isLast: statuses.length < PAGE_NAMES };
   }
