@@ -140,7 +140,10 @@ function allChanges(command: Command, view: NamespaceView): readonly EdgeChange[
   }
 }
 
-/** The directories that one entry made with a file, from the top. No two entries have one time. */
+/**
+ * The directories that one entry made with a file, from the top. Under load entries share a time:
+ * then a directory may be told of twice.
+ */
 function parentsMadeWith(path: Path, view: NamespaceView): readonly Path[] {
   const walk = view.walk(path);
   const createdMs = targetOf(walk)?.createdMs;

@@ -43,7 +43,7 @@ export class LeftVersions {
       const { ufsPath: tempUfsPath } = this.#state.view.mounts().resolve(path);
       const report = { fileId: NO_FILE, lengthBytes, ufsFingerprint, tempUfsPath };
       await this.#proposer.propose(SYSTEM, { kind: "filePersisted", ...report });
-      this.#discarded.set(fileId, ufsFingerprint);
+      if (fileId !== NO_FILE) this.#discarded.set(fileId, ufsFingerprint);
     } finally {
       endTurn();
     }

@@ -69,24 +69,21 @@ export async function pendingPersistWithin(
 /**
  * Complete files that are to be persisted now or after a delay, and all directories above them.
  * @param pause lets other work run
- * @param written files that are still being written, which count, too
  */
 export async function pendingPersists(
   state: State,
   pause: () => Promise<void>,
-  written: readonly FileInode[],
 ): Promise<ReadonlySet<InodeId>> {
   const { view } = state;
   const ids = new Set<InodeId>();
-  const add = (file: FileInode) => {
-    ids.add(file.id);
-    for (let id = file.parentId; id !== NO_PARENT && !ids.has(id); ) {
-      ids.add(id);
-      id = view.inodeInPassing(id)?.parentId ?? NO_PARENT;
+  for await (const files of pendingFiles(state, pause))
+    for (const file of files) {
+      ids.add(file.id);
+      for (let id = file.parentId; id !== NO_PARENT && !ids.has(id); ) {
+        ids.add(id);
+        id = view.inodeInPassing(id)?.parentId ?? NO_PARENT;
+      }
     }
-  };
-  written.forEach(add);
-  for await (const files of pendingFiles(state, pause)) files.forEach(add);
   return ids;
 }
 

@@ -8,7 +8,6 @@ import { NO_ATTRIBUTES } from "../commands/change.ts";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
 import type { CreateFileOptions } from "../model/api.ts";
 import type { CommandOf } from "../model/command.ts";
-import type { FileInode } from "../model/inode.ts";
 import {
   at,
   CREATE_FILE,
@@ -29,8 +28,7 @@ const FREE_IN_AN_HOUR = { ...NO_CHANGE, ttlMs: HOUR_MS, ttlAction: "FREE" } as c
 
 const NO_WRITERS: TtlCheckerParts["writers"] = {
   async removeAbandoned() {},
-  isWritten: (_inode): _inode is FileInode => false,
-  written: async () => [],
+  isWritten: () => false,
 };
 
 /** Advances the time, and waits until the master has applied the TTLs that ended. */

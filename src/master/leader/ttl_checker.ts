@@ -35,6 +35,7 @@ import type { RunningListings } from "./running_listings.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
 import { heldByRenames } from "./waiting_renames.ts";
 import type { Writers } from "./writers.ts";
+import { WrittenBelow } from "./written_below.ts";
 
 /** Interval of the checks. */
 const CHECK_MS = 1000;
@@ -65,7 +66,7 @@ export type TtlCheckerParts = {
   readonly reclaimer: Pick<Reclaimer, "wake">;
   readonly listings: Pick<RunningListings, "spare">;
   readonly waits: Pick<PersistWaits, "end">;
-  readonly writers: Pick<Writers, "removeAbandoned" | "isWritten" | "written">;
+  readonly writers: Pick<Writers, "removeAbandoned" | "isWritten">;
   readonly world: Pick<World, "clock" | "timers">;
   readonly onEvent: (event: NamespaceEvent) => void;
 };
@@ -97,6 +98,7 @@ export class TtlChecker {
   readonly #parts: TtlCheckerParts;
   readonly #listeners: ((event: TtlExpired) => void)[] = [];
   readonly #leadership = new LeadershipSignal();
+  readonly #written: WrittenBelow;
   #timer: Timer | null = null;
   /** When files on their way to the under store may be searched for again. */
   #searchFromMs = -Infinity;
@@ -105,6 +107,7 @@ export class TtlChecker {
 
   constructor(parts: TtlCheckerParts) {
     this.#parts = parts;
+    this.#written = new WrittenBelow(parts.state, parts.writers);
   }
 
   /** Called on the leader for each path whose TTL action was applied. */
@@ -232,17 +235,11 @@ export class TtlChecker {
       await proposer.propose(SYSTEM, { kind: "setAttribute", ids, ...NO_ATTRIBUTES });
   }
 
-  async #search(): Promise<ReadonlySet<InodeId>> {
-    const { state, writers, world } = this.#parts;
-    const { pause } = new Turns(world);
-    return pendingPersists(state, pause, await writers.written(pause));
-  }
-
   async #findPending(): ReturnType<Pending> {
-    const { world } = this.#parts;
+    const { state, world } = this.#parts;
     const beganMs = world.clock.monotonicMs();
     if (beganMs < this.#searchFromMs) return null;
-    const found = await this.#search();
+    const found = await pendingPersists(state, new Turns(world).pause);
     const endedMs = world.clock.monotonicMs();
     this.#searchFromMs = endedMs + SEARCH_RESTS * (endedMs - beganMs);
     return found;
@@ -256,7 +253,7 @@ export class TtlChecker {
     const hasDelays = hasPersistWaits(this.#parts.state.store);
     // The index of times to live leaves out queued files.
     const [doubtful, sure] = apart(
-      listed.filter(({ inode }) => !this.#parts.writers.isWritten(inode)),
+      listed.filter((one) => !this.#written.isKnown(one)),
       (one) => isTree(one) || (hasDelays && one.inode.persistence === "NOT_PERSISTED"),
     );
     const ids = doubtful.length === 0 ? null : await pending();
@@ -290,12 +287,15 @@ export class TtlChecker {
     action: TtlAction,
     throughMs: number,
   ): Promise<void> {
-    const { proposer } = this.#parts;
+    const { state, proposer, world } = this.#parts;
     const paths = listed.map(({ path }) => path);
     // Nothing is completed there between the search and the change.
     await proposer.hold(paths, async () => {
-      const ids = await this.#search();
-      const persisted = this.#withoutRenamed(listed, action).filter(
+      const { pause } = new Turns(world);
+      const idle: Listed[] = [];
+      for (const one of listed) if (!(await this.#written.has(one, pause))) idle.push(one);
+      const ids = await pendingPersists(state, pause);
+      const persisted = this.#withoutRenamed(idle, action).filter(
         ({ inode }) => !ids.has(inode.id),
       );
       if (persisted.length > 0) await this.#remove(persisted, action, throughMs);

@@ -90,7 +90,6 @@ export class Writers {
   /** How the first client that wrote an incomplete file through this master has named it. */
   readonly #namedBy = new BoundedMap<InodeId, "id" | "path">(FILES_MAX);
   readonly #contested = new ContestedPaths(FILES_MAX);
-  readonly #open: OpenPaths;
   #leadsSinceMs: number;
   #lookedMs: number;
 
@@ -100,7 +99,6 @@ export class Writers {
     this.#leadsSinceMs = world.clock.monotonicMs();
     this.#lookedMs = this.#leadsSinceMs;
     const open = new OpenPaths(world.clock, FILES_MAX);
-    this.#open = open;
     state.onCommands((commands) => {
       for (const command of commands) open.note(command);
     });
@@ -333,21 +331,8 @@ export class Writers {
   }
 
   /** Whether an inode is an incomplete file whose writer may still be there. */
-  isWritten(inode: Inode | null): inode is FileInode {
+  isWritten(inode: Inode | null): boolean {
     return inode?.kind === "file" && !inode.isCompleted && !this.#hasGone(inode);
-  }
-
-  /** Such files, as far as this master has heard of them. One may come twice. */
-  async written(pause: () => Promise<void>): Promise<readonly FileInode[]> {
-    const { view } = this.#parts.state;
-    const found: FileInode[] = [];
-    const known = [...this.#signs.entries(), ...this.#open.entries()];
-    for (const [key] of known) {
-      const inode = typeof key === "string" ? this.#fileBeingWritten(key) : view.inode(key);
-      if (this.isWritten(inode)) found.push(inode);
-      await pause();
-    }
-    return found;
   }
 
   #hasGone({ id, createdMs }: FileInode): boolean {

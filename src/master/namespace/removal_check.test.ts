@@ -3,6 +3,7 @@ import { readFileSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { COMPLETE, createMaster, list, newFolder, rejects, root } from "../leader/ufs_fixture.ts";
+import { SILENT_MS } from "../leader/writers.ts";
 import { at, CREATE_DIRECTORY, CREATE_FILE, NO_CHANGE, until } from "./master_fixture.ts";
 
 const HOUR_MS = 3_600_000;
@@ -50,7 +51,8 @@ for (const path of ["/d", "/d/f"])
 test("a file with a persist delay is not completed while DELETE_ALLUXIO removes it", async () => {
   const fixture = createMaster();
   await beginFile(fixture, HOUR_MS);
-  const release = await delayedIn(fixture, () => fixture.world.pass(2 * HOUR_MS));
+  // It waits until the writer counts as gone.
+  const release = await delayedIn(fixture, () => fixture.world.pass(SILENT_MS + HOUR_MS));
   const options = { ...COMPLETE, isAsyncPersist: true, persistWaitMs: HOUR_MS };
   const refused = rejects(fixture.fileSystem.completeFile(root, at("/d/f"), options), "NOT_FOUND");
   await settled();
