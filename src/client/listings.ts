@@ -32,6 +32,7 @@ export type PagesWish = Synced & {
   /** Whether the statuses tell of blocks, and of what is cached. */
   readonly hasBlocks: boolean;
   readonly pageEntries?: number;
+  readonly onDirectory?: (id: bigint) => void;
 };
 
 export async function* listStatus(
@@ -81,7 +82,7 @@ export async function* listStatus(
 export function listPages(
   port: MasterPort,
   path: string,
-  { startAfter, loadMetadata, hasBlocks, pageEntries, syncIntervalMs }: PagesWish,
+  { startAfter, loadMetadata, hasBlocks, syncIntervalMs, ...paging }: PagesWish,
   signal: Signal,
 ): AsyncGenerator<readonly FileStatus[]> {
   const options = {
@@ -89,24 +90,39 @@ export function listPages(
     commonOptions: { syncIntervalMs },
     ...(hasBlocks ? {} : { withoutBlocks: true }),
   };
-  return pagesOf(port, path, startAfter, options, signal, pageEntries);
+  return pagesOf(port, path, startAfter, options, signal, paging);
 }
 
+type Paging = Pick<PagesWish, "pageEntries" | "onDirectory">;
+
+/** @throws RockpoolError UNAVAILABLE when the path leads to another directory for a later page */
 async function* pagesOf(
   port: MasterPort,
   path: string,
   begin: string,
   options: ListStatusPOptionsInit,
   signal: Signal,
-  batchSize = PAGE_ENTRIES,
+  { pageEntries: batchSize = PAGE_ENTRIES, onDirectory }: Paging = {},
 ): AsyncGenerator<readonly FileStatus[]> {
   let startAfter = begin;
+  let listedId: bigint | undefined;
   for (;;) {
-    const { fileInfos, isTruncated } = await port.unary(
+    const { fileInfos, isTruncated, directoryId } = await port.unary(
       ListStatusPartial,
       { path, options: { options, batchSize, startAfter } },
       signal,
     );
+    // Older masters tell no id.
+    if (directoryId !== undefined) {
+      if (directoryId !== (listedId ?? directoryId))
+        throw new RockpoolError(
+          "UNAVAILABLE",
+          `${path} was replaced while it was listed`,
+          "List it again",
+        );
+      listedId = directoryId;
+      onDirectory?.(directoryId);
+    }
     const page = fileInfos.map(fileStatusOf);
     yield page;
     startAfter = page.at(-1)?.name ?? startAfter;

@@ -165,6 +165,8 @@ export type ListPagesOptions = Omit<ListOptions, "isRecursive"> &
      * False: nothing is told of blocks and of what is cached, which takes less time. Default: true.
      */
     readonly hasBlocks?: boolean;
+    /** Gets the directory's id before each page, for callers that go on with `startAfter` later. */
+    readonly onDirectory?: (id: bigint) => void;
   };
 
 export type RenameOptions = CallOptions &

@@ -180,7 +180,12 @@ export class Directories {
   }
 
   #begin(node: Node, caller: Caller): Run {
-    const page = (after: string) => this.#view.page(node, after, caller);
+    let listedId: bigint | undefined;
+    const page = async (after: string) => {
+      const found = await this.#view.page(node, after, caller, listedId);
+      listedId = found.directoryId;
+      return found;
+    };
     const listing = new Listing(page, ({ id, path: left }) => {
       if (this.#view.nodes.openOf(id) !== null) return;
       // When this fails, the next listing tries again.

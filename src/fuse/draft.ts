@@ -88,7 +88,7 @@ export class Draft {
     this.#opened = { status, atMs: performance.now() };
     this.#modified = created === null ? null : instantOf(status.modifiedMs);
     this.#created = created;
-    this.#own = new OwnVersions(status);
+    this.#own = new OwnVersions(status, parts.byId);
     this.#isAnew = created !== null;
     created?.on("error", () => undefined); // whoever writes to it reports it
     this.#state =
@@ -126,6 +126,7 @@ export class Draft {
 
   /** Bytes of others give way only to a program that has emptied that very file. */
   mayReplace(status: FileStatus): boolean {
+    if (!this.hasChanges) return this.#own.isReloaded(status);
     return this.#own.has(status) || (this.#isAnew && lineageOf(status) === this.#lineage);
   }
 
@@ -436,7 +437,7 @@ export class Draft {
   }
 
   #stored({ status, lengthBytes }: Upload): void {
-    this.#own.knownId = status.id;
+    this.#own.watch(status.id);
     this.#isAnew = false;
     void this.#leaveName(); // nobody waits for the end of a file that is replaced
     this.#parts.unfinished.end(status.id);
@@ -571,6 +572,7 @@ export class Draft {
 
   async #close(): Promise<void> {
     const state = this.#state;
+    this.#own.close();
     // No file has this id: nothing is written any more.
     this.#state = { kind: "stored", fileId: -1n, lengthBytes: this.lengthBytes };
     if (state.kind === "scratch") await state.scratch.close();

@@ -93,8 +93,7 @@ export class Node {
 
   /** Whether a file of the cluster is its version, or one that its draft will replace. */
   shows(status: FileStatus): boolean {
-    const { draft } = this;
-    return status.id === this.fileId || (draft?.hasChanges === true && draft.mayReplace(status));
+    return status.id === this.fileId || this.draft?.mayReplace(status) === true;
   }
 
   /** A file that programs have open, or whose last commit is under way. */

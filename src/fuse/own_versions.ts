@@ -1,8 +1,11 @@
 /**
- * The versions in the cluster that a draft may replace. Pure.
+ * The versions in the cluster that a draft may replace.
  * @module
  */
 import type { FileStatus } from "../client/file_status.ts";
+
+/** Pauses between the looks at a version whose fingerprint is not known yet. */
+const LOOK_MS = [100, 200, 400, 800, 1600, 3200, 6400, 12_800, 25_600];
 
 export class OwnVersions {
   /** The one that the draft's bytes come from. */
@@ -11,10 +14,37 @@ export class OwnVersions {
   triedId: bigint | null = null;
   /** The last status of a known version that was in the under store. */
   #stored: FileStatus | null = null;
+  readonly #byId: (id: bigint) => Promise<FileStatus | null>;
+  #timer: NodeJS.Timeout | undefined;
 
-  constructor(opened: FileStatus) {
+  constructor(opened: FileStatus, byId: (id: bigint) => Promise<FileStatus | null>) {
+    this.#byId = byId;
     this.knownId = opened.id;
     this.note(opened);
+    if (opened.isCompleted && !opened.isPersisted) this.watch(opened.id);
+  }
+
+  /**
+   * Makes a version the known one, and learns its fingerprint once it is persisted. Most files are
+   * closed before the first look.
+   */
+  watch(id: bigint, lookCount = 0): void {
+    this.close();
+    this.knownId = id;
+    const pauseMs = LOOK_MS[lookCount];
+    if (pauseMs === undefined) return;
+    const timer = setTimeout(async () => {
+      const status = await this.#byId(id).catch(() => undefined); // the next look may succeed
+      if (this.#timer !== timer || this.knownId !== id || status === null) return;
+      if (status?.isPersisted === true) this.note(status);
+      else this.watch(id, lookCount + 1);
+    }, pauseMs).unref();
+    this.#timer = timer;
+  }
+
+  close(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
   }
 
   get ids(): readonly bigint[] {

@@ -14,21 +14,31 @@ export const PAGE_NAMES = 1000;
 /** How often the directory may have moved again before its page comes. */
 const MOVES_MAX = 20;
 
-type Directory = { readonly id: bigint; readonly path: string };
+type Directory = {
+  readonly path: string;
+  readonly id: bigint;
+  /** Whether earlier pages are of that id. Otherwise any directory at the path will do. */
+  readonly isBegun: boolean;
+};
+/** Older masters tell no id. */
+export type Names = { readonly statuses: readonly FileStatus[]; readonly directoryId?: bigint };
 
-/** Null when the path leads to no directory. */
-async function pageAt(files: FileSystem, path: string, after: string) {
-  const statuses: FileStatus[] = [];
+/** Null when nothing has the path. */
+async function pageAt(files: FileSystem, path: string, after: string): Promise<Names | null> {
+  const page: { statuses: FileStatus[]; directoryId?: bigint } = { statuses: [] };
+  const onDirectory = (id: bigint) => {
+    page.directoryId = id;
+  };
   try {
-    for await (const some of files.listPages(path, { startAfter: after })) {
-      statuses.push(...some);
-      if (statuses.length >= PAGE_NAMES) break;
+    for await (const some of files.listPages(path, { startAfter: after, onDirectory })) {
+      page.statuses.push(...some);
+      if (page.statuses.length >= PAGE_NAMES) break;
     }
   } catch (error) {
     if (isRockpoolError(error, "NOT_FOUND")) return null;
     throw error;
   }
-  return statuses;
+  return page;
 }
 
 /**
@@ -38,15 +48,14 @@ async function pageAt(files: FileSystem, path: string, after: string) {
  */
 export async function pageOf(
   { files, places }: { readonly files: FileSystem; readonly places: Pick<Places, "byId"> },
-  { id, path: first }: Directory,
+  { id, path: first, isBegun }: Directory,
   after: string,
-): Promise<readonly FileStatus[]> {
+): Promise<Names> {
   for (let path = first, moves = 0; moves < MOVES_MAX; moves++) {
-    const statuses = await pageAt(files, path, after);
-    if (statuses !== null && after === "") return statuses;
+    const page = await pageAt(files, path, after);
+    const isFile = page?.statuses[0]?.path === path;
+    if (page !== null && !isFile && (!isBegun || (page.directoryId ?? id) === id)) return page;
     const now = await places.byId(files, id, { syncIntervalMs: -1 });
-    // A directory that is loaded from its store again has another id.
-    if (statuses !== null && (now?.path ?? path) === path) return statuses;
     if (now === null) throw new FuseError(after === "" ? "ENOENT" : "ESTALE");
     path = now.path;
   }

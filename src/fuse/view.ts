@@ -17,7 +17,7 @@ import { answering, FuseError } from "./errno.ts";
 import { lineageOf } from "./lineage.ts";
 import { LostNames } from "./lost_names.ts";
 import type { Node, Nodes } from "./nodes.ts";
-import { PAGE_NAMES, pageOf } from "./pages.ts";
+import { type Names, PAGE_NAMES, pageOf } from "./pages.ts";
 import { Places } from "./places.ts";
 import { FILE_TYPE } from "./protocol.ts";
 import type { Caller } from "./request.ts";
@@ -37,8 +37,7 @@ const LOOKUPS_IN_A_ROW = 8;
 const NAME_LATE_MS = 100;
 
 /** Some children of a directory, as the masters told of them. */
-export type Page = {
-  readonly statuses: readonly FileStatus[];
+export type Page = Names & {
   /** `View.changeCount` before they were asked. */
   readonly askedAt: number;
   readonly toldMs: number;
@@ -230,21 +229,24 @@ export class View {
     const { statuses, askedAt } = await this.page(parent, last, caller);
     for (const status of statuses) {
       const known = parent.children.get(status.name);
-      if (known?.fileId === status.id && known.draft === null)
-        this.learn(known, status, caller, askedAt);
+      const isSame = known?.fileId === status.id && status.path === this.nodes.pathOrNull(known);
+      if (isSame && known.draft === null) this.learn(known, status, caller, askedAt);
     }
   }
 
   /**
-   * Asks for the next children of a directory. @param after the name before them; "" for the first
+   * Asks for the next children of a directory.
+   * @param after the name before them; "" for the first
+   * @param listedId the directory of the page before
    */
-  async page(directory: Node, after: string, caller: Caller): Promise<Page> {
+  async page(directory: Node, after: string, caller: Caller, listedId?: bigint): Promise<Page> {
     const askedAt = this.#changeCount;
-    const known = { id: directory.fileId, path: this.nodes.pathOf(directory) };
+    const path = this.nodes.pathOf(directory);
+    const known = { path, id: listedId ?? directory.fileId, isBegun: listedId !== undefined };
     const { places } = this;
-    const statuses = await this.as(caller, (files) => pageOf({ files, places }, known, after));
+    const names = await this.as(caller, (files) => pageOf({ files, places }, known, after));
     const toldMs = performance.now();
-    return { statuses, askedAt, toldMs, isLast: statuses.length < PAGE_NAMES };
+    return { ...names, askedAt, toldMs, isLast: names.statuses.length < PAGE_NAMES };
   }
 
   /**

@@ -3,7 +3,7 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { mkdir, opendir, readFile, writeFile } from "node:fs/promises";
+import { mkdir, opendir, readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { useMount } from "./mounted_cluster.ts";
@@ -32,6 +32,37 @@ describe("changes by others under an open descriptor", { skip: reasonNotToMount(
         assert.equal(names.size, count);
       }
     });
+
+  test("a listing is whole, or fails, when another directory has taken the path", async () => {
+    const { files } = mounted;
+    await mkdir(inStore("/cur"));
+    await mkdir(inStore("/next"));
+    for (let number = 0; number < 1500; number++) await writeFile(inStore(`/next/${number}`), "");
+    assert.equal((await readdir(mounted.at("/cur"))).length, 0);
+    const opened = await opendir(mounted.at("/cur"));
+    await files.rename("/cur", "/old");
+    await files.rename("/next", "/cur");
+    let count = 0;
+    for await (const _ of opened) count++;
+    assert.ok([0, 1500].includes(count), `${count} names`);
+
+    const pages = files.listPages("/cur");
+    await pages.next();
+    await files.rename("/cur", "/older");
+    await files.createDirectory("/cur");
+    await assert.rejects(pages.next(), /\/cur was replaced while it was listed/);
+  });
+
+  test("an open log without changes keeps its name when it is loaded again", async () => {
+    await mounted.files.writeFile("/synced", "one\n", { writeType: "CACHE_THROUGH" });
+    const file = await mounted.open(mounted.at("/synced"), "a");
+    await mounted.files.delete("/synced", { isAlluxioOnly: true });
+    await mounted.files.getStatus("/synced");
+    await readdir(mounted.at("/"));
+    await file.write("two\n");
+    await file.close();
+    assert.equal(await readFile(inStore("/synced"), "utf8"), "one\ntwo\n");
+  });
 
   test("an append goes on when its file or directory leaves the cluster alone", async () => {
     for (const [directory, removed] of [

@@ -263,6 +263,8 @@ export type ListPage = {
   readonly isTruncated: boolean;
   /** Number of entries in the directory; -1 for recursive listings, and during its load. */
   readonly fileCount: number;
+  /** Left out when the path is a file. */
+  readonly directoryId?: InodeId;
 };
 
 export type MountPoint = MountPointFacts & { readonly path: Path };

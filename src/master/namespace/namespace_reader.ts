@@ -309,6 +309,7 @@ export class NamespaceReader {
           : await this.#places.addTo(this.#infosOf(page)),
       isTruncated: found.length > batchSize,
       fileCount: isKnown && !isRecursive ? now.childCount : -1,
+      directoryId: inode.id,
     };
   }
 

@@ -53,7 +53,7 @@ test("encodeInfos() gives what the whole message says, whatever has changed sinc
   const { decode, encode } = ListStatusPResponse;
   const whole = decode(encode({ fileInfos: all.map(fileInfoToWire) }));
   assert.deepEqual(decode(encodeInfos(all)), whole);
-  const page = { fileInfos: all, isTruncated: true, fileCount: 12 };
+  const page = { fileInfos: all, isTruncated: true, fileCount: 12, directoryId: FILE.id };
   const { decode: decodePage } = ListStatusPartialPResponse;
   assert.deepEqual(decodePage(encodePage(page, true)), { ...page, fileInfos: whole.fileInfos });
   const [short] = decodePage(encodePage({ ...page, fileInfos: withBlocks }, false)).fileInfos;

@@ -73,12 +73,12 @@ export function encodeInfos(infos: readonly FileInfo[]): Uint8Array {
 
 /** @param hasBlocks whether it says what is cached */
 export function encodePage(
-  { fileInfos, isTruncated, fileCount }: ListPage,
+  { fileInfos, isTruncated, fileCount, directoryId }: ListPage,
   hasBlocks: boolean,
 ): Uint8Array {
   const facts = fileInfos.map(factsOf);
   sharedWriter.reset();
-  encodeListStatusPartialPResponse(sharedWriter, { isTruncated, fileCount });
+  encodeListStatusPartialPResponse(sharedWriter, { isTruncated, fileCount, directoryId });
   writeInfos(sharedWriter, fileInfos, facts, hasBlocks);
   return sharedWriter.take();
 }
