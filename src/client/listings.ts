@@ -95,7 +95,7 @@ export function listPages(
 
 type Paging = Pick<PagesWish, "pageEntries" | "onDirectory">;
 
-/** @throws RockpoolError UNAVAILABLE when the path leads to another directory for a later page */
+/** @throws RockpoolError UNAVAILABLE when the path leads to something else for a later page */
 async function* pagesOf(
   port: MasterPort,
   path: string,
@@ -112,17 +112,14 @@ async function* pagesOf(
       { path, options: { options, batchSize, startAfter } },
       signal,
     );
-    // Older masters tell no id.
-    if (directoryId !== undefined) {
-      if (directoryId !== (listedId ?? directoryId))
-        throw new RockpoolError(
-          "UNAVAILABLE",
-          `${path} was replaced while it was listed`,
-          "List it again",
-        );
-      listedId = directoryId;
-      onDirectory?.(directoryId);
-    }
+    if (listedId !== undefined && directoryId !== listedId)
+      throw new RockpoolError(
+        "UNAVAILABLE",
+        `${path} was replaced while it was listed`,
+        "List it again",
+      );
+    listedId = directoryId; // none for a file, and from older masters
+    if (directoryId !== undefined) onDirectory?.(directoryId);
     const page = fileInfos.map(fileStatusOf);
     yield page;
     startAfter = page.at(-1)?.name ?? startAfter;

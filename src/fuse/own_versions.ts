@@ -4,8 +4,8 @@
  */
 import type { FileStatus } from "../client/file_status.ts";
 
-/** Pauses between the looks at a version whose fingerprint is not known yet. */
-const LOOK_MS = [100, 200, 400, 800, 1600, 3200, 6400, 12_800, 25_600];
+/** The pause between two looks at a version that is not persisted yet doubles within these. */
+const LOOK_MS = { min: 100, max: 5000 };
 
 export class OwnVersions {
   /** The one that the draft's bytes come from. */
@@ -28,16 +28,14 @@ export class OwnVersions {
    * Makes a version the known one, and learns its fingerprint once it is persisted. Most files are
    * closed before the first look.
    */
-  watch(id: bigint, lookCount = 0): void {
+  watch(id: bigint, pauseMs = LOOK_MS.min): void {
     this.close();
     this.knownId = id;
-    const pauseMs = LOOK_MS[lookCount];
-    if (pauseMs === undefined) return;
     const timer = setTimeout(async () => {
       const status = await this.#byId(id).catch(() => undefined); // the next look may succeed
       if (this.#timer !== timer || this.knownId !== id || status === null) return;
       if (status?.isPersisted === true) this.note(status);
-      else this.watch(id, lookCount + 1);
+      else this.watch(id, Math.min(2 * pauseMs, LOOK_MS.max));
     }, pauseMs).unref();
     this.#timer = timer;
   }

@@ -46,11 +46,15 @@ describe("changes by others under an open descriptor", { skip: reasonNotToMount(
     for await (const _ of opened) count++;
     assert.ok([0, 1500].includes(count), `${count} names`);
 
-    const pages = files.listPages("/cur");
-    await pages.next();
-    await files.rename("/cur", "/older");
-    await files.createDirectory("/cur");
-    await assert.rejects(pages.next(), /\/cur was replaced while it was listed/);
+    for (const make of [() => files.createDirectory("/cur"), () => files.writeFile("/cur", "")]) {
+      const pages = files.listPages("/cur");
+      await pages.next();
+      await files.rename("/cur", "/older");
+      await make();
+      await assert.rejects(pages.next(), /\/cur was replaced while it was listed/);
+      await files.delete("/cur");
+      await files.rename("/older", "/cur");
+    }
   });
 
   test("an open log without changes keeps its name when it is loaded again", async () => {
