@@ -11,6 +11,7 @@ import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { open } from "lmdb";
 import { writeTrial } from "../../src/kv/lmdb_mark.ts";
+import { positionRow } from "../../src/master/model/inode.ts";
 import { type ChaosCluster, CRASH, until } from "./chaos_cluster.ts";
 
 /**
@@ -19,6 +20,11 @@ import { type ChaosCluster, CRASH, until } from "./chaos_cluster.ts";
  */
 const STORE = "store.mdb";
 const SHOWN_MAX = 5;
+/** The store ends each value with its checksum. */
+const CHECKSUM_BYTES = 4;
+/** Keys of the rows that hold the position in the log. */
+const POSITION = "\xf0";
+const INDEX_PROGRESS = "\xf4";
 
 /** Rows of a store, with their bytes as text. */
 type Rows = ReadonlyMap<string, string>;
@@ -43,9 +49,16 @@ function digestOf(rows: Rows): string {
   return hash.digest("hex").slice(0, 16);
 }
 
+function termOf(rows: Rows): number {
+  const stored = Buffer.from(rows.get(POSITION) ?? "", "latin1");
+  return positionRow.decode(stored.subarray(0, -CHECKSUM_BYTES)).term;
+}
+
 function* differences(one: Rows, other: Rows): Iterable<string> {
+  // A leader that is elected just before the stop is ahead by its empty entry.
+  const skipped = termOf(one) === termOf(other) ? [] : [POSITION, INDEX_PROGRESS];
   for (const [key, value] of one)
-    if (other.get(key) !== value)
+    if (other.get(key) !== value && !skipped.includes(key))
       yield `${JSON.stringify(key)}: ${JSON.stringify(value)} and ${JSON.stringify(other.get(key))}`;
   for (const [key, value] of other)
     if (!one.has(key)) yield `${JSON.stringify(key)}: nothing and ${JSON.stringify(value)}`;
