@@ -3,6 +3,7 @@
  * @module
  */
 import { RockpoolError } from "../common/errors.ts";
+import { replacedWhileListed } from "../common/listing_error.ts";
 import {
   FileSystemMasterClientService,
   type ListStatusPOptionsInit,
@@ -112,12 +113,7 @@ async function* pagesOf(
       { path, options: { options, batchSize, startAfter } },
       signal,
     );
-    if (listedId !== undefined && directoryId !== listedId)
-      throw new RockpoolError(
-        "UNAVAILABLE",
-        `${path} was replaced while it was listed`,
-        "List it again",
-      );
+    if (listedId !== undefined && directoryId !== listedId) throw replacedWhileListed(path);
     listedId = directoryId; // none for a file, and from older masters
     if (directoryId !== undefined) onDirectory?.(directoryId);
     const page = fileInfos.map(fileStatusOf);

@@ -33,12 +33,11 @@ export class LostNames {
     this.#nodes = nodes;
   }
 
-  /** Called when a write has failed. After ESTALE the file's name leads to that of others. */
+  /** Called when a write has failed, before its node loses the name. */
   note(loser: Node, error: unknown): void {
     if (!(error instanceof FuseError) || !["ESTALE", "EEXIST"].includes(error.code)) return;
     const path = this.#nodes.pathOrNull(loser) ?? loser.known?.status.path;
     if (path !== undefined) this.#lost.set(path, { loser, untilMs: performance.now() + KEPT_MS });
-    if (error.code === "ESTALE") this.#nodes.detach(loser);
   }
 
   /**

@@ -389,6 +389,7 @@ export class OpenFiles {
       await answering(change, GONE);
     } catch (error) {
       this.#view.lostNames.note(node, error);
+      if (error instanceof FuseError && error.code === "ESTALE") this.#stale(node);
       throw error;
     }
   }

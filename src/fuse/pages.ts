@@ -5,7 +5,7 @@
  */
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
-import { isRockpoolError } from "../common/errors.ts";
+import { orNull } from "../common/or_null.ts";
 import { FuseError } from "./errno.ts";
 import type { Places } from "./places.ts";
 
@@ -23,20 +23,14 @@ type Directory = {
 /** Older masters tell no id. */
 export type Names = { readonly statuses: readonly FileStatus[]; readonly directoryId?: bigint };
 
-/** Null when nothing has the path. */
-async function pageAt(files: FileSystem, path: string, after: string): Promise<Names | null> {
+async function pageAt(files: FileSystem, path: string, after: string): Promise<Names> {
   const page: { statuses: FileStatus[]; directoryId?: bigint } = { statuses: [] };
   const onDirectory = (id: bigint) => {
     page.directoryId = id;
   };
-  try {
-    for await (const some of files.listPages(path, { startAfter: after, onDirectory })) {
-      page.statuses.push(...some);
-      if (page.statuses.length >= PAGE_NAMES) break;
-    }
-  } catch (error) {
-    if (isRockpoolError(error, "NOT_FOUND")) return null;
-    throw error;
+  for await (const some of files.listPages(path, { startAfter: after, onDirectory })) {
+    page.statuses.push(...some);
+    if (page.statuses.length >= PAGE_NAMES) break;
   }
   return page;
 }
@@ -52,7 +46,7 @@ export async function pageOf(
   after: string,
 ): Promise<Names> {
   for (let path = first, moves = 0; moves < MOVES_MAX; moves++) {
-    const page = await pageAt(files, path, after);
+    const page = await orNull(pageAt(files, path, after));
     const isFile = page?.statuses[0]?.path === path;
     if (page !== null && !isFile && (!isBegun || (page.directoryId ?? id) === id)) return page;
     const now = await places.byId(files, id, { syncIntervalMs: -1 });

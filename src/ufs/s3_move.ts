@@ -142,8 +142,7 @@ export class S3Mover {
       return await this.#copier.copy(from, to, object, replaces, confirm);
     } catch (error) {
       if (!(error instanceof S3Error) || !error.isConflict) throw error;
-      const [source, there] = [await this.#bucket.head(from), await this.#bucket.head(to)];
-      requireOriginal(`${this.#bucket.uri}/${from}`, object.etag, source?.etag);
+      const [source, there] = [await this.#original(from, object), await this.#bucket.head(to)];
       if (there === null) throw this.busy(to);
       // A store that refuses a condition that holds takes it for one on the original.
       const holds = typeof replaces === "object" && replaces.etag === there.etag;
@@ -165,9 +164,14 @@ export class S3Mover {
   ): Promise<string> {
     const there = await this.#bucket.head(to);
     if (there === null) return this.copy(from, to, object, "nothing", confirm);
-    const source = await this.#bucket.head(from);
-    requireOriginal(`${this.#bucket.uri}/${from}`, object.etag, source?.etag);
-    return this.#requireCopy(from, source, { ...there, key: to });
+    return this.#requireCopy(from, await this.#original(from, object), { ...there, key: to });
+  }
+
+  /** Null when it is gone. @throws OriginalChanged */
+  async #original(key: string, { etag }: S3ListedObject): Promise<S3Object | null> {
+    const found = await this.#bucket.head(key);
+    requireOriginal(`${this.#bucket.uri}/${key}`, etag, found?.etag);
+    return found;
   }
 
   /**

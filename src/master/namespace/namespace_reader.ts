@@ -9,6 +9,7 @@
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { LIST_BATCH } from "../../common/limits.ts";
+import { replacedWhileListed } from "../../common/listing_error.ts";
 import type { Path } from "../../common/path.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { UfsRegistry } from "../../ufs/ufs_uri.ts";
@@ -229,12 +230,7 @@ export class NamespaceReader {
       const isDirectory = inode?.kind === "directory";
       if (!isDirectory && !isTop) return null;
       left -= 1;
-      if (!isDirectory || afterName !== null || left === 0)
-        throw new RockpoolError(
-          "UNAVAILABLE",
-          `${path} was replaced while it was listed`,
-          "List it again",
-        );
+      if (!isDirectory || afterName !== null || left === 0) throw replacedWhileListed(path);
       return isTop || mayAccess(call.principal, inode, READ | EXECUTE) ? inode.id : null;
     };
   }
