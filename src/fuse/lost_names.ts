@@ -1,7 +1,8 @@
 /**
  * Keeps a program whose write has lost against a file of others from removing that file.
  *
- * `gzip` and others remove their output after an error. Its name leads to the winner by then.
+ * After an error, `gzip` removes its output, and editors move their backup over it. Its name leads
+ * to the winner by then.
  * @module
  */
 import { BoundedMap } from "../common/bounded_map.ts";
@@ -9,6 +10,7 @@ import { RockpoolError } from "../common/errors.ts";
 import type { Path } from "../common/path.ts";
 import { FuseError } from "./errno.ts";
 import type { Node, Nodes } from "./nodes.ts";
+import type { StaleReads } from "./stale_reads.ts";
 
 const NAMES_MAX = 1000;
 /** How long the winner is kept from programs that have not used it. */
@@ -27,9 +29,11 @@ export function lostToOthers(path: Path): FuseError {
 
 export class LostNames {
   readonly #nodes: Nodes;
+  readonly #reads: Pick<StaleReads, "wasRead">;
   readonly #lost = new BoundedMap<string, Loss>(NAMES_MAX);
 
-  constructor(nodes: Nodes) {
+  constructor(nodes: Nodes, reads: Pick<StaleReads, "wasRead">) {
+    this.#reads = reads;
     this.#nodes = nodes;
   }
 
@@ -40,19 +44,21 @@ export class LostNames {
     if (path !== undefined) this.#lost.set(path, { loser, untilMs: performance.now() + KEPT_MS });
   }
 
+  has(path: Path): boolean {
+    return performance.now() < (this.#lost.get(path)?.untilMs ?? 0);
+  }
+
   /**
-   * Called before a file is removed.
-   * @param wasRead whether a program has opened a version for reading
+   * Called before a file is removed or replaced.
    * @throws FuseError ESTALE, so that the kernel looks the name up again; ECANCELED
    */
-  check(path: Path, node: Node | null, wasRead: (fileId: bigint) => boolean): void {
-    const lost = this.#lost.get(path);
-    if (lost === undefined || performance.now() >= lost.untilMs) return;
-    if (node === null || node === lost.loser) {
+  check(path: Path, node: Node | null): void {
+    if (!this.has(path)) return;
+    if (node === null || node === this.#lost.get(path)?.loser) {
       if (node !== null) this.#nodes.detach(node);
       throw new FuseError("ESTALE");
     }
     const isWrittenHere = node.draft !== null || node.isCacheWritten;
-    if (!isWrittenHere && !wasRead(node.fileId)) throw lostToOthers(path);
+    if (!isWrittenHere && !this.#reads.wasRead(node.fileId)) throw lostToOthers(path);
   }
 }

@@ -189,7 +189,7 @@ export class Tree {
   async unlink(parent: Node, name: string, caller: Caller): Promise<void> {
     const node = parent.children.get(name) ?? null;
     const { staleReads, lostNames } = this.#view;
-    lostNames.check(this.#view.childPath(parent, name), node, (id) => staleReads.wasRead(id));
+    lostNames.check(this.#view.childPath(parent, name), node);
     staleReads.noteIfEmpty(node);
     await staleReads.check(node, caller);
     const path = this.#view.childPath(parent, name);
@@ -341,11 +341,12 @@ export class Tree {
     caller: Caller,
   ): Promise<void> {
     if ((flags & ~RENAME_FLAG.NO_REPLACE) !== 0) throw new FuseError("EINVAL");
-    const { nodes } = this.#view;
+    const { nodes, lostNames } = this.#view;
     const toParent = nodes.get(toNode);
     const node = parent.children.get(name) ?? (await this.#view.lookup(parent, name, caller));
-    const isOverwrite = (flags & RENAME_FLAG.NO_REPLACE) === 0;
-    const replaced = isOverwrite ? (toParent.children.get(toName) ?? null) : null;
+    const mayReplace = (flags & RENAME_FLAG.NO_REPLACE) === 0;
+    const replaced = mayReplace ? (toParent.children.get(toName) ?? null) : null;
+    if (replaced !== null) lostNames.check(this.#view.childPath(toParent, toName), replaced);
     const user = await this.#view.accounts.users.nameOf(caller.uid);
     await this.#view.staleReads.check(replaced, caller);
     for (const named of [node, replaced]) await this.#checkNamed(named, caller);
@@ -354,6 +355,8 @@ export class Tree {
     const move = async () => {
       const from = this.#view.childPath(parent, name);
       const to = this.#view.childPath(toParent, toName);
+      // The kernel may not know yet of the file that has won a lost name.
+      const isOverwrite = mayReplace && (replaced !== null || !lostNames.has(to));
       try {
         await this.#view.clients.use(user, (files) =>
           this.#view.staleReads.guard(replaced, to, (ifUnchanged) =>

@@ -85,7 +85,7 @@ export class View {
 
   constructor(parts: ViewParts) {
     this.nodes = parts.nodes;
-    this.lostNames = new LostNames(parts.nodes);
+    this.lostNames = new LostNames(parts.nodes, this.staleReads);
     this.places = new Places(parts.nodes, () => this.ownFiles());
     this.accounts = parts.accounts;
     this.clients = parts.clients;

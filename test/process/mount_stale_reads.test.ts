@@ -179,6 +179,28 @@ describe("a new file whose name others take in the store", { skip: reasonNotToMo
     }
   });
 
+  test("a backup that is moved back after the failed close leaves their file", async () => {
+    for (const lengthBytes of [5, LARGE]) {
+      const name = `edited${lengthBytes}`;
+      const restore = () => rename(mounted.at(`${name}~`), mounted.at(name));
+      await writeFile(mounted.at(`${name}~`), "backup");
+      await assert.rejects((await overtaken(name, lengthBytes)).close(), { code: "EEXIST" });
+      for (const _ of ["first", "again"])
+        await assert.rejects(restore(), { code: /ECANCELED|EEXIST/ });
+      assert.equal(await readFile(mounted.at(name), "utf8"), "theirs");
+      await restore();
+      assert.equal(await readFile(inStore(name), "utf8"), "backup");
+    }
+  });
+
+  test("a lost name that is free again can be renamed to", async () => {
+    await writeFile(mounted.at("freed~"), "backup");
+    await assert.rejects((await overtaken("freed", 5)).close(), { code: "EEXIST" });
+    await mounted.files.delete("/freed");
+    await rename(mounted.at("freed~"), mounted.at("freed"));
+    assert.equal(await readFile(inStore("freed"), "utf8"), "backup");
+  });
+
   test("a removal of the open file, or a rename over it, leaves their file", async () => {
     await writeFile(mounted.at("source"), "source");
     const changes = { removed: unlink, replaced: (to: string) => rename(mounted.at("source"), to) };
