@@ -9,14 +9,13 @@ import { createMaster, list, newFolder, REMOVE, rejects, root } from "./ufs_fixt
 type Master = ReturnType<typeof createMaster>;
 const TO_FREE = { isOverwrite: false };
 
-async function refuse({ stores, world }: Master, change: () => Promise<unknown>): Promise<void> {
+async function refuse({ stores }: Master, change: () => Promise<unknown>): Promise<void> {
   for (const store of stores.values())
     store.before = (call) => {
       if (/^(remove|rename)/.test(call)) throw new RockpoolError("PERMISSION_DENIED", "immutable");
     };
   await rejects(change(), "PERMISSION_DENIED");
   for (const store of stores.values()) store.before = () => {};
-  world.pass(1);
 }
 
 async function assertNotRetried({ storeChanges }: Master): Promise<void> {
@@ -25,20 +24,24 @@ async function assertNotRetried({ storeChanges }: Master): Promise<void> {
   assert.deepEqual(await storeChanges.settle(ids, true), ids);
 }
 
-test("a removal does not take the tree of a directory that has moved to its path", async () => {
-  const master = createMaster();
-  const { fileSystem } = master;
-  for (const path of ["now/data/junk", "next/data/precious"]) master.put(path);
-  utimesSync(`${master.root}/next/data/precious`, 0, 0);
-  await list(master, "/");
-  await refuse(master, () =>
-    fileSystem.remove(root, at("/now/data"), { ...REMOVE, isUnchecked: true }),
-  );
-  await fileSystem.rename(root, at("/now"), at("/former"), TO_FREE);
-  await fileSystem.rename(root, at("/next"), at("/now"), TO_FREE);
-  await assertNotRetried(master);
-  assert.ok(existsSync(`${master.root}/now/data/precious`));
-});
+// After a burst, entries share their time.
+for (const burstCount of [0, 1100])
+  test(`a removal leaves a tree that has moved to its path, after ${burstCount} entries at once`, async () => {
+    const master = createMaster();
+    const { fileSystem } = master;
+    for (let number = 0; number < burstCount; number++)
+      await fileSystem.createFile(root, at(`/${number}`), CREATE_FILE);
+    for (const path of ["now/data/junk", "next/data/precious"]) master.put(path);
+    utimesSync(`${master.root}/next/data/precious`, 0, 0);
+    await list(master, "/");
+    await refuse(master, () =>
+      fileSystem.remove(root, at("/now/data"), { ...REMOVE, isUnchecked: true }),
+    );
+    await fileSystem.rename(root, at("/now"), at("/former"), TO_FREE);
+    await fileSystem.rename(root, at("/next"), at("/now"), TO_FREE);
+    await assertNotRetried(master);
+    assert.ok(existsSync(`${master.root}/now/data/precious`));
+  });
 
 test("the old file of a refused overwrite stays", async () => {
   const master = createMaster();

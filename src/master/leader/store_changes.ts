@@ -4,10 +4,12 @@
  */
 import { isRockpoolError } from "../../common/errors.ts";
 import { isFileId } from "../../common/ids.ts";
+import { parentOf } from "../../common/path.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { inodeAt, isStillWanted, pathOfUfs } from "../commands/take_back.ts";
 import { type IntentRow, isMove, type MoveAction } from "../model/inode.ts";
+import { targetOf } from "../model/inode_tree.ts";
 import { isTemporary } from "../model/mount_table.ts";
 import { describe } from "./intent_answers.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
@@ -127,7 +129,14 @@ export class StoreChanges {
     if (view.mounts().holding(ufsPath)?.isReadOnly === true) return true;
     if (!action.kind.startsWith("remove") || isTemporary(ufsPath)) return false;
     const path = pathOfUfs(view.mounts(), ufsPath);
-    return path !== null && view.walk(path).inodes.some(({ modifiedMs }) => modifiedMs > madeMs);
+    if (path === null) return false;
+    // Later entries may share the removal's time. The removal itself has dated only its parent.
+    const parentId = targetOf(view.walk(parentOf(path)))?.id;
+    return view
+      .walk(path)
+      .inodes.some(({ id, modifiedMs }) =>
+        id === parentId ? modifiedMs > madeMs : modifiedMs >= madeMs,
+      );
   }
 
   /**
