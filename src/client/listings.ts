@@ -47,8 +47,9 @@ export async function* listStatus(
     loadMetadataType: LoadMetadataPType[loadMetadata],
     commonOptions: { syncIntervalMs },
   };
+  let listedId: bigint | undefined;
   const listAfter = async function* (name: string) {
-    for await (const page of pagesOf(port, path, name, options, signal)) yield* page;
+    for await (const page of pagesOf(port, path, name, options, signal, { listedId })) yield* page;
   };
   if (startAfter !== undefined) {
     yield* listAfter(startAfter);
@@ -56,12 +57,14 @@ export async function* listStatus(
   }
   let last: FileStatus | null = null;
   try {
-    for await (const { fileInfos } of port.stream(ListStatus, { path, options }, signal))
-      for (const fileInfo of fileInfos) {
+    for await (const message of port.stream(ListStatus, { path, options }, signal)) {
+      listedId = message.directoryId;
+      for (const fileInfo of message.fileInfos) {
         const status = fileStatusOf(fileInfo);
         last = status;
         yield status;
       }
+    }
     return;
   } catch (error) {
     // Part of the listing was already returned. A directory's listing can continue after its last
@@ -94,7 +97,10 @@ export function listPages(
   return pagesOf(port, path, startAfter, options, signal, paging);
 }
 
-type Paging = Pick<PagesWish, "pageEntries" | "onDirectory">;
+type Paging = Pick<PagesWish, "pageEntries" | "onDirectory"> & {
+  /** The directory that has given the names before the first page. */
+  readonly listedId?: bigint | undefined;
+};
 
 /** @throws RockpoolError UNAVAILABLE when the path leads to something else for a later page */
 async function* pagesOf(
@@ -103,10 +109,10 @@ async function* pagesOf(
   begin: string,
   options: ListStatusPOptionsInit,
   signal: Signal,
-  { pageEntries: batchSize = PAGE_ENTRIES, onDirectory }: Paging = {},
+  { pageEntries: batchSize = PAGE_ENTRIES, onDirectory, ...before }: Paging,
 ): AsyncGenerator<readonly FileStatus[]> {
   let startAfter = begin;
-  let listedId: bigint | undefined;
+  let { listedId } = before;
   for (;;) {
     const { fileInfos, isTruncated, directoryId } = await port.unary(
       ListStatusPartial,

@@ -107,7 +107,7 @@ export type FileInfo = FileFacts & {
    */
   readonly blocks: readonly BlockInfo[];
   /** What it was made from. All but the path, the mount and the blocks depends on it alone. */
-  readonly inode?: object;
+  readonly inode?: { readonly parentId: InodeId };
 };
 
 /**

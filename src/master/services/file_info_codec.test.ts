@@ -37,7 +37,7 @@ const blocksAt = (workerId: bigint) => [
 ];
 
 test("encodeInfos() gives what the whole message says, whatever has changed since the last time", () => {
-  const inode = {};
+  const inode = { parentId: FILE.id };
   const infos = [
     { ...FILE, inode },
     { ...FILE, inode, path: "/moved/f" as Path, ufsPath: "/ufs/moved/f" },
@@ -53,6 +53,7 @@ test("encodeInfos() gives what the whole message says, whatever has changed sinc
   const { decode, encode } = ListStatusPResponse;
   const whole = decode(encode({ fileInfos: all.map(fileInfoToWire) }));
   assert.deepEqual(decode(encodeInfos(all)), whole);
+  assert.deepEqual(decode(encodeInfos(all, 5n)), { ...whole, directoryId: 5n });
   const page = { fileInfos: all, isTruncated: true, fileCount: 12, directoryId: FILE.id };
   const { decode: decodePage } = ListStatusPartialPResponse;
   assert.deepEqual(decodePage(encodePage(page, true)), { ...page, fileInfos: whole.fileInfos });

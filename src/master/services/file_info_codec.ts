@@ -9,6 +9,7 @@
 import {
   encodeFileInfo,
   encodeListStatusPartialPResponse,
+  encodeListStatusPResponse,
   FileInfo as FileInfoMessage,
 } from "../../proto/gen/file_system_master.ts";
 import { sharedWriter, type WireWriter } from "../../proto/wire_writer.ts";
@@ -63,10 +64,11 @@ function writeInfos(
   }
 }
 
-/** The answer to GetStatus, or a message of ListStatus. */
-export function encodeInfos(infos: readonly FileInfo[]): Uint8Array {
+/** The answer to GetStatus, or with the id of a directory a message of ListStatus. */
+export function encodeInfos(infos: readonly FileInfo[], directoryId?: bigint): Uint8Array {
   const facts = infos.map(factsOf); // before the writer is used, which they may need
   sharedWriter.reset();
+  if (directoryId !== undefined) encodeListStatusPResponse(sharedWriter, { directoryId });
   writeInfos(sharedWriter, infos, facts);
   return sharedWriter.take();
 }

@@ -204,11 +204,11 @@ function listings(ports: MasterServicePorts) {
 async function sendBatch(batch: readonly FileInfo[], out: Outbound<Uint8Array>): Promise<void> {
   let from = 0;
   let blockCount = 0;
-  for (const [at, { blocks }] of batch.entries()) {
+  for (const [at, { blocks, inode }] of batch.entries()) {
     blockCount += blocks.length;
     const isLast = at === batch.length - 1;
     if (!isLast && at - from < LIST_BATCH - 1 && blockCount < MESSAGE_BLOCKS_MAX) continue;
-    if (!out.send(encodeInfos(batch.slice(from, at + 1)))) await out.drained();
+    if (!out.send(encodeInfos(batch.slice(from, at + 1), inode?.parentId))) await out.drained();
     from = at + 1;
     blockCount = 0;
   }
