@@ -370,6 +370,16 @@ test("the folder of a killed task is removed from the under store, too", async (
   assert.deepEqual(await list({ fileSystem, ...fixture }, "/"), []);
 });
 
+test("a folder that a worker has made for a failed write moves with its directory", async () => {
+  const { root: path, fileSystem, begin } = await withKilledTask();
+  await begin("/out/attempt/f");
+  mkdirSync(join(path, "out/attempt"));
+  await fileSystem.rename(root, at("/out/attempt"), at("/out/task"), { isOverwrite: false });
+  assert.deepEqual(readdirSync(join(path, "out")).sort(), ["_temporary", "task"]);
+  await fileSystem.remove(root, at("/out"), REMOVE);
+  assert.deepEqual(readdirSync(path), []);
+});
+
 test("a folder can be removed while a worker finishes the file of a killed writer in it", async () => {
   const { root: path, fileSystem, begin, put, ufs } = await withKilledTask();
   await begin("/out/_temporary/late");

@@ -15,6 +15,7 @@ import type { MasterState } from "../commands/state_machine.ts";
 import type { Call } from "../model/api.ts";
 import { type DirectoryInode, type FileInode, versionsInStore } from "../model/inode.ts";
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
+import { EXECUTE, mayAccess, WRITE } from "../model/permissions.ts";
 import { isVersionOf } from "./known_version.ts";
 import { isStoreFailure } from "./leader_error.ts";
 import type { LeftVersions } from "./left_versions.ts";
@@ -85,15 +86,17 @@ function neverListed(directory: Path, path: Path): RockpoolError {
   );
 }
 
+type FileFilter = (file: FileInode) => boolean;
+
 /** Whether a file is being written below a directory, as far as a short search tells. */
-function hasIncomplete(view: NamespaceView, directoryId: InodeId): boolean {
+function hasIncomplete(view: NamespaceView, directoryId: InodeId, counts: FileFilter): boolean {
   const directories = [directoryId];
   let left = SEARCH_MAX;
   for (let at = directories.pop(); at !== undefined && left > 0; at = directories.pop())
     for (const { id } of view.children(at, null, left)) {
       const inode = view.existing(id);
       if (inode.kind === "directory") directories.push(id);
-      else if (!inode.isCompleted) return true;
+      else if (!inode.isCompleted && counts(inode)) return true;
       left -= 1;
     }
   return false;
@@ -184,9 +187,13 @@ export class UnseenFiles {
    * Marks a directory as being in the store if a worker has made it there for a file that was never
    * completed. @returns whether it is there
    */
-  async #noteMade(path: Path, { id }: DirectoryInode): Promise<boolean> {
+  async #noteMade(
+    path: Path,
+    { id }: DirectoryInode,
+    counts: FileFilter = () => true,
+  ): Promise<boolean> {
     const { view } = this.#state;
-    if (!hasIncomplete(view, id)) return false;
+    if (!hasIncomplete(view, id, counts)) return false;
     try {
       const { store, ufsUri, within } = this.#placeOf(path);
       if (this.#patience.isSilent(ufsUri)) return false;
@@ -213,6 +220,16 @@ export class UnseenFiles {
     const parent = targetOf(view.walk(folder));
     if (file?.kind !== "file" || file.isCompleted) return;
     if (parent?.kind === "directory" && !parent.isInUfs) await this.#noteMade(folder, parent);
+  }
+
+  /** Called before a rename, so that a folder which a worker has made moves with its directory. */
+  async noteMoved({ principal }: Call, path: Path): Promise<void> {
+    const { view } = this.#state;
+    const moved = targetOf(view.walk(path));
+    if (moved?.kind !== "directory" || moved.isInUfs) return;
+    const parent = view.inode(moved.parentId);
+    if (parent !== null && mayAccess(principal, parent, WRITE | EXECUTE))
+      await this.#noteMade(path, moved, (file) => this.#mayHaveStored(file));
   }
 
   /** @throws RockpoolError FAILED_PRECONDITION after making hidden files of others visible */

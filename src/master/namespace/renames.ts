@@ -55,6 +55,7 @@ export class Renames {
     const command = commandFor(persists && view.rules() >= 4 ? "renameToPersist" : "rename");
     const prepare = async () => {
       await loader.ensureLoaded(path, freshnessFor(call));
+      await unseen.noteMoved(call, path);
       const moved = targetOf(view.walk(path));
       const isInUfs = moved?.isInUfs === true;
       await (moved?.kind === "directory" && !isInUfs
