@@ -101,7 +101,7 @@ export class MemoryFiles implements EdgeFiles {
   async list(_user: string, _path: string, after: string, limit: number) {
     const names = [...this.files.keys()].sort().filter((name) => name.slice(1) > after);
     const entries = names.slice(0, limit).map((name) => statusOf(name, 0));
-    return { entries, next: names.length > limit ? (entries.at(-1)?.name ?? null) : null };
+    return { entries, isTruncated: names.length > limit, directoryId: "0" };
   }
 
   async open(_user: string, path: string): Promise<EdgeFile> {

@@ -4,10 +4,11 @@
  */
 import { isRockpoolError, RockpoolError, STATUS_CODES } from "../common/errors.ts";
 import { unreachable } from "../common/invariant.ts";
+import { replacedWhileListed } from "../common/listing_error.ts";
 import { parsePath } from "../common/path.ts";
 import { badRequest, type EdgeCall, UPLOAD_WINDOW_BYTES } from "./edge_call.ts";
 import { PAYLOAD_BYTES_MAX } from "./frame.ts";
-import type { EdgeFile, EdgeFiles, EdgeLimits } from "./ports.ts";
+import type { EdgeFile, EdgeFiles, EdgeLimits, EdgePage } from "./ports.ts";
 import type { StallWatch } from "./stall_watch.ts";
 import type { Watches } from "./watches.ts";
 import type { EdgeEvent, EdgeListing, EdgeRequest, EdgeStatus, Range } from "./words.ts";
@@ -17,6 +18,11 @@ export const SMALL_RANGE_BYTES_MAX = 64 * 1024;
 /** Index, status and length before each result of readMany. */
 const ITEM_HEADER_BYTES = 12;
 const RANGES_AT_ONCE = 8;
+/**
+ * Stands between the last name and the directory's id in the `next` of a listing. No name contains
+ * it, and it sorts first: an older master, which takes all for a name, goes on at the same entry.
+ */
+const BEFORE_ID = "\0";
 
 /** Data that all operations of one connection share. */
 export type OperationDeps = {
@@ -92,17 +98,25 @@ async function list(
   call: EdgeCall,
   { files, user }: OperationDeps,
 ): Promise<void> {
-  const listing = await files.list(user, path, after, limit);
-  await call.reply(fitting(listing));
+  const [name = "", listedId] = after.split(BEFORE_ID);
+  const page = await files.list(user, path, name, limit);
+  if (listedId !== undefined && listedId !== page.directoryId) {
+    const { message, remedy } = replacedWhileListed(path);
+    // After UNAVAILABLE, clients would ask for the same page again.
+    throw new RockpoolError("ABORTED", message, remedy);
+  }
+  await call.reply(fitting(page));
 }
 
 /** Shortens a listing until it fits into one frame. */
-function fitting(listing: EdgeListing): EdgeListing {
-  const { entries } = listing;
+function fitting({ entries, isTruncated, directoryId }: EdgePage): EdgeListing {
+  const last = isTruncated ? entries.at(-1) : undefined;
+  const next = last === undefined ? null : `${last.name}${BEFORE_ID}${directoryId}`;
+  const listing = { entries, next };
   if (entries.length <= 1 || Buffer.byteLength(JSON.stringify(listing)) <= PAYLOAD_BYTES_MAX)
     return listing;
   const half = entries.slice(0, Math.ceil(entries.length / 2));
-  return fitting({ entries: half, next: half.at(-1)?.name ?? null });
+  return fitting({ entries: half, isTruncated: true, directoryId });
 }
 
 async function read(

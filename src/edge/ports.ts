@@ -2,7 +2,15 @@
  * The gateway's ports to its master, so that tests can use fakes.
  * @module
  */
-import type { EdgeEvent, EdgeListing, EdgePlaces, EdgeStatus } from "./words.ts";
+import type { EdgeEvent, EdgePlaces, EdgeStatus } from "./words.ts";
+
+/** A part of a listing. */
+export type EdgePage = {
+  readonly entries: readonly EdgeStatus[];
+  readonly isTruncated: boolean;
+  /** Null when the path is a file. */
+  readonly directoryId: string | null;
+};
 
 /** The CRC-32C of the next `lengthBytes` bytes. */
 export type Sum = { readonly lengthBytes: number; readonly crc: number };
@@ -43,7 +51,7 @@ export type EdgeWriteOptions = {
  */
 export interface EdgeFiles {
   status(user: string, path: string): Promise<EdgeStatus>;
-  list(user: string, path: string, after: string, limit: number): Promise<EdgeListing>;
+  list(user: string, path: string, after: string, limit: number): Promise<EdgePage>;
   /**
    * @param id of a file that is opened instead, if the user may find it
    * @throws RockpoolError PERMISSION_DENIED; FAILED_PRECONDITION for a directory or a file still

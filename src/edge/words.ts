@@ -74,7 +74,7 @@ export type EdgeRequest =
   | {
       readonly op: "list";
       readonly path: string;
-      /** Only entries after this name. */
+      /** Only entries after this name, or after the page that had it as `next`. */
       readonly after?: string;
       readonly limit?: number;
     }
@@ -120,7 +120,7 @@ export type EdgeRequest =
 /** The answer to `list`. */
 export type EdgeListing = {
   readonly entries: readonly EdgeStatus[];
-  /** The name for `after` in the next request; null at the end. */
+  /** The value for `after` in the next request; null at the end. */
   readonly next: string | null;
 };
 

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { finished } from "node:stream/promises";
@@ -13,7 +13,7 @@ import { pathToFileURL } from "node:url";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
-type EdgeClient = { close(): void };
+type EdgeClient = { close(): void; list(path: string): AsyncIterable<{ name: string }> };
 /** The built edge package. Its sources need the types of browsers. */
 const {
   connect,
@@ -116,8 +116,8 @@ describe("reads of edge clients", () => {
   });
 
   /** A file that no worker holds, and that others have rewritten in the under store. */
-  async function rewritten(path: string): Promise<string> {
-    await files.writeFile(path, "old", { writeType: "THROUGH" });
+  async function rewritten(path: string, old = "old"): Promise<string> {
+    await files.writeFile(path, old, { writeType: "THROUGH" });
     writeFileSync((await files.getStatus(path)).ufsPath, "new and longer");
     return path;
   }
@@ -130,6 +130,41 @@ describe("reads of edge clients", () => {
   test("PageCache gives the new version of a file that was changed in its under store", async () => {
     const bytes = await new PageCache({ freshMs: 60_000 }).read(edge, await rewritten("/paged"));
     assert.equal(Buffer.from(bytes).toString(), "new and longer");
+  });
+
+  test("an empty file that has grown in its under store is not taken for empty", async () => {
+    const bytes = await new PageCache({ freshMs: 0 }).read(edge, await rewritten("/grown", ""));
+    assert.equal(Buffer.from(bytes).toString(), "new and longer");
+    const request = new Request("http://localhost/", { headers: { range: "bytes=0-2" } });
+    const response = await respond(edge, request, await rewritten("/ranged", ""));
+    assert.equal(await response.text(), "new");
+  });
+
+  test("HEAD of an empty file needs no right to read it", async () => {
+    await files.writeFile("/private", "", { writeType: "THROUGH", mode: 0o600 });
+    const request = new Request("http://localhost/", { method: "HEAD" });
+    assert.equal((await respond(edge, request, "/private")).status, 200);
+  });
+
+  test("list() fails when something else takes the name of its directory", async () => {
+    const stored = join((await files.getStatus("/")).ufsPath, "many");
+    mkdirSync(stored);
+    for (let at = 0; at < 1001; at++) writeFileSync(join(stored, `m${at}`), "");
+    const countWhile = async (change: () => Promise<unknown>) => {
+      let count = 0;
+      for await (const _ of edge.list("/many")) if (++count === 1) await change();
+      return count;
+    };
+    assert.equal(await countWhile(() => files.writeFile("/many/z", "")), 1002);
+    for (const written of ["/many/a", "/many"]) {
+      const replace = async () => {
+        await files.rename("/many", "/former");
+        await files.writeFile(written, "", { writeType: "MUST_CACHE" });
+      };
+      await assert.rejects(countWhile(replace), { status: "ABORTED" });
+      await files.delete("/many", { isRecursive: true });
+      await files.rename("/former", "/many");
+    }
   });
 
   test("PageCache does not read a range that is none as another one", async () => {

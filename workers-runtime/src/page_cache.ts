@@ -11,6 +11,7 @@
 import type { EdgeStatus } from "../../src/edge/words.ts";
 import type { RockpoolClient } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
+import { statusToRead } from "./status_to_read.ts";
 
 const PAGE_BYTES = 65536;
 /** Larger reads are streamed and not cached. */
@@ -116,7 +117,7 @@ export class PageCache {
     const known = this.#statuses.get(path);
     if (known !== undefined && Date.now() - known.atMs < this.#freshMs) return known.status;
     const atMs = Date.now();
-    const status = await client.status(path, signal);
+    const status = await statusToRead(client, path, signal);
     this.#statuses.delete(path);
     // Their status has the length 0.
     if (status.isDirectory || !status.isCompleted) {

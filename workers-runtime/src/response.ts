@@ -6,6 +6,7 @@ import type { EdgeStatus } from "../../src/edge/words.ts";
 import type { RockpoolClient } from "./client.ts";
 import { EdgeError } from "./edge_error.ts";
 import { withLength } from "./sized_stream.ts";
+import { statusToRead } from "./status_to_read.ts";
 
 export type RespondOptions = {
   /** The `Cache-Control` header for successful answers. */
@@ -88,7 +89,7 @@ async function answered(
   path: string,
   options: RespondOptions,
 ): Promise<Response> {
-  const status = await client.status(path, signal);
+  const status = await statusToRead(client, path, signal);
   if (status.isDirectory) throw new EdgeError("NOT_FOUND", `${path} is a directory`);
   if (!status.isCompleted) throw new EdgeError("FAILED_PRECONDITION", `${path} is being written`);
   if (isOtherVersion(headers, status)) return new Response(null, { status: 412 });

@@ -20,9 +20,10 @@ import type {
   EdgeChunk,
   EdgeFile,
   EdgeFiles as EdgeFilesPort,
+  EdgePage,
   EdgeWriteOptions,
 } from "../../edge/ports.ts";
-import type { EdgeListing, EdgePlaces, EdgeStatus } from "../../edge/words.ts";
+import type { EdgePlaces, EdgeStatus } from "../../edge/words.ts";
 import type { BlockLocation, Call, FileInfo, OperationId } from "../../master/model/api.ts";
 import { targetOf } from "../../master/model/inode_tree.ts";
 import { mayFind, mayTraverse } from "../../master/model/permissions.ts";
@@ -137,7 +138,7 @@ export class EdgeFiles implements EdgeFilesPort {
     };
   }
 
-  async list(user: string, path: string, after: string, limit: number): Promise<EdgeListing> {
+  async list(user: string, path: string, after: string, limit: number): Promise<EdgePage> {
     const { fileSystem } = this.#deps.parts.namespace;
     const call = await this.#call(user, null);
     const page = await this.#watched("ListStatus", user, { path }, () =>
@@ -151,7 +152,8 @@ export class EdgeFiles implements EdgeFilesPort {
       }),
     );
     const entries = page.fileInfos.map(edgeStatus);
-    return { entries, next: page.isTruncated ? (entries.at(-1)?.name ?? null) : null };
+    const directoryId = page.directoryId?.toString() ?? null;
+    return { entries, isTruncated: page.isTruncated, directoryId };
   }
 
   /** The path that a file has now; null when it is gone, or the user may not find it. */
