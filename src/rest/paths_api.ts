@@ -9,7 +9,13 @@ import type { FileSystem } from "../client/file_system.ts";
 import type { OpenedFile } from "../client/opened_file.ts";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { jsonText } from "../web/json_text.ts";
-import { plainText, readBody, type WebReply, type WebRequest } from "../web/server.ts";
+import {
+  pathParameter,
+  plainText,
+  readBody,
+  type WebReply,
+  type WebRequest,
+} from "../web/server.ts";
 import { uriStatus } from "./file_info.ts";
 import { RestOptions } from "./options.ts";
 import type { OpenStreams } from "./streams.ts";
@@ -31,7 +37,7 @@ type Call = {
   readonly streams: OpenStreams;
   readonly path: string;
   readonly options: RestOptions;
-  readonly query: URLSearchParams;
+  readonly request: WebRequest;
   /** Fires when the client is gone. Its change would then meet what it has written since. */
   readonly signal: AbortSignal;
 };
@@ -45,9 +51,9 @@ function given<T extends object>(options: T): { [K in keyof T]?: Exclude<T[K], u
   return Object.fromEntries(entries) as { [K in keyof T]?: Exclude<T[K], undefined> };
 }
 
-function required(query: URLSearchParams, name: string): string {
-  const value = query.get(name);
-  if (value !== null && value !== "") return value;
+function required(request: WebRequest, name: string): string {
+  const value = pathParameter(request, name);
+  if (value !== "") return value;
   throw new RockpoolError("INVALID_ARGUMENT", `?${name}= is missing`, `Add ?${name}=/path`);
 }
 
@@ -123,14 +129,14 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     return uriStatus(await files.getStatus(path, wanted));
   },
   "list-status": listed,
-  async mount({ files, path, options, query, signal }) {
+  async mount({ files, path, options, request, signal }) {
     const wanted = given({
       isReadOnly: options.flag("readOnly"),
       isShared: options.flag("shared"),
       properties: options.texts("properties"),
     });
     options.end();
-    await files.mount(path, required(query, "src"), { ...wanted, signal });
+    await files.mount(path, required(request, "src"), { ...wanted, signal });
   },
   async unmount({ files, path, options, signal }) {
     options.end();
@@ -141,9 +147,9 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     options.end();
     return streams.addReader(await files.openFile(path, wanted));
   },
-  async rename({ files, path, options, query, signal }) {
+  async rename({ files, path, options, request, signal }) {
     options.end();
-    await files.rename(path, required(query, "dst"), { signal });
+    await files.rename(path, required(request, "dst"), { signal });
   },
   async "set-attribute"({ files, path, options, signal }) {
     const attributes = given({
@@ -247,8 +253,10 @@ export class PathsApi {
     const refusal = mustBe("POST", request);
     if (refusal !== null) return refusal;
     const options = RestOptions.parse(await readBody(request.body, OPTIONS_BYTES_MAX));
-    const { query, signal } = request;
-    return jsonReply(await action({ files, streams: this.#streams, path, options, query, signal }));
+    const { signal } = request;
+    return jsonReply(
+      await action({ files, streams: this.#streams, path, options, request, signal }),
+    );
   }
 
   async #onStream(id: number, action: string, request: WebRequest): Promise<WebReply | null> {

@@ -21,6 +21,7 @@ import { messageOf, RockpoolError } from "../common/errors.ts";
 import { guard, PLAIN_REFUSAL, type ServerTls, standingOf } from "../tls/door.ts";
 import { onHangUp, pollSockets } from "../world/hang_up.ts";
 import { Connections } from "./connections.ts";
+import { IncomingRequest } from "./incoming_request.ts";
 
 export type WebRequest = {
   readonly method: "GET" | "POST";
@@ -208,11 +209,11 @@ export function requireUtf8(bytes: Uint8Array): void {
     throw new RockpoolError("INVALID_ARGUMENT", "The request is not UTF-8", "Send paths in UTF-8");
 }
 
-/** The parameter `path`. @throws RockpoolError INVALID_ARGUMENT for escapes that are not UTF-8 */
-export function pathParameter({ query, search }: WebRequest): string {
+/** A path in the query. @throws RockpoolError INVALID_ARGUMENT for escapes that are not UTF-8 */
+export function pathParameter({ query, search }: WebRequest, name = "path"): string {
   for (const [escapes] of search.matchAll(/(%[0-9a-f]{2})+/gi))
     requireUtf8(Buffer.from(escapes.replaceAll("%", ""), "hex"));
-  return query.get("path") ?? "";
+  return query.get(name) ?? "";
 }
 
 async function replyTo(
@@ -397,6 +398,7 @@ export async function startWebServer(options: WebServerOptions): Promise<WebServ
   const connections = new Connections(CONNECTIONS_MAX, () => performance.now());
   const server = createServer(
     {
+      IncomingMessage: IncomingRequest,
       requestTimeout: 0, // an upload may take any time; only silence ends it
       headersTimeout: HEADERS_TIMEOUT_MS,
       connectionsCheckingInterval: HEADERS_CHECK_MS,

@@ -545,7 +545,8 @@ test("whoever is refused an upgrade goes, and ends nothing by going", async () =
     ...{ bindHost: "127.0.0.1", port: 0, handle: () => plainText(200, "here"), onError: () => {} },
     onUpgrade: (_, socket) => refuseUpgrade(socket, "404 Not Found", "nothing"),
   });
-  const asking = "GET /nothing HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: x\r\n\r\n";
+  const asking =
+    "GET /nothing HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n";
   try {
     for (let count = 0; count < 20; count++) {
       const hasty = connect(web.port, "127.0.0.1");

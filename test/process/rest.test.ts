@@ -40,6 +40,12 @@ describe("the REST API", () => {
   }
   const statusOf = async (path: string) => JSON.parse(await post(`paths/${path}/get-status`));
 
+  test("a file is not renamed to another name than was sent", async () => {
+    await post(`streams/${await post("paths//latin/create-file")}/close`);
+    assert.equal((await ask("paths//latin/rename?dst=/caf%E9")).status, 400);
+    await post("paths//latin/delete");
+  });
+
   test("a file is written in pieces, looked at, read, renamed and deleted", async () => {
     await post("paths//d/create-directory");
     const mode = { ownerBits: "READ_WRITE", groupBits: "READ", otherBits: "NONE" };
