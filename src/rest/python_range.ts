@@ -12,7 +12,7 @@ export type Slice = { readonly startBytes: number; readonly endBytes: number };
 
 /** The bytes that a header asks for; it may begin behind the file. Null for any other header. */
 export function sliceOf(header: string, lengthBytes: number): Slice | null {
-  const [, first, last = ""] = /^bytes=(-?\d{1,15})-(-?\d{1,15})?$/.exec(header) ?? [];
+  const [, first, last = ""] = /^bytes=(-?\d+)-(-?\d+)?$/.exec(header) ?? [];
   if (first === undefined) return null;
   const placeOf = (index: number) => (index < 0 ? Math.max(0, lengthBytes + index) : index);
   const isOpen = last === "" || Number(last) === Number(first) - 2;

@@ -1,0 +1,14 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { sliceOf } from "./python_range.ts";
+
+test("sliceOf() takes the bytes of Python's slice, also one that ends at sys.maxsize", () => {
+  for (const [range, startBytes, endBytes] of [
+    ["2-4", 2, 5],
+    ["6-4", 6, 10],
+    ["-4--2", 6, 9],
+    ["6-9223372036854775806", 6, 10],
+    ["-9223372036854775807-2", 0, 3],
+  ] as const)
+    assert.deepEqual(sliceOf(`bytes=${range}`, 10), { startBytes, endBytes }, range);
+});
