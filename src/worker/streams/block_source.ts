@@ -85,8 +85,8 @@ export async function openSource(range: BlockRange, deps: ReadDeps): Promise<Blo
     deps.onEvent({ kind: "readFellBack", blockId, reason: error.message });
   }
   if (isInUfs(ufs)) return openUfsSource(range, ufs, deps);
-  const { blockInUfsTier, noCache } = range.ufs ?? {};
-  if (blockInUfsTier === true) {
+  if (range.ufs !== null) {
+    const { noCache } = range.ufs;
     // Alluxio's client opened the file before it was persisted, and does not look again.
     const place = await deps.storeFiles.persistedPlaceOf(blockId);
     if (place !== null) return openUfsSource(range, { ...place, noCache }, deps);

@@ -82,12 +82,13 @@ test("a reader that opened the file before it was persisted gets the block from 
     const layout = { blockIds: [blockId, second], blockSizeBytes: 2 * SLOT_BYTES };
     master.placeOf = () => ({ mountId: 1n, ufsPath, length: bytes.length, ...layout });
     const rest = bytes.subarray(2 * SLOT_BYTES);
-    const openUfsBlockOptions = { blockInUfsTier: true, offsetInFile: 0, mountId: 1n };
-    const read = () =>
-      readBlock(channel, { blockId: second, length: rest.length, openUfsBlockOptions });
+    const openUfsBlockOptions = { blockInUfsTier: true, mountId: 1n, noCache: true };
+    const read = (ufs: Partial<typeof openUfsBlockOptions> = openUfsBlockOptions) =>
+      readBlock(channel, { blockId: second, length: rest.length, openUfsBlockOptions: ufs });
     await assert.rejects(read(), { status: "NOT_FOUND" });
     master.persistenceOf = () => "PERSISTED";
     assert.ok((await read()).equals(rest));
+    assert.ok((await read({})).equals(rest), "it was not yet on its way to the store");
   }));
 
 test("a block that was changed in the under store is never served, and stays until its file is gone", () =>
