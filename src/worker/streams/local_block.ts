@@ -20,6 +20,7 @@ import type { BidiHandler } from "../../rpc/service.ts";
 import type { LocalBlock } from "../store/local_write.ts";
 import { ALLUXIO_WAIT_MAX_MS } from "../store/make_room.ts";
 import type { BlockHold } from "../store/short_circuit.ts";
+import { forJava } from "./java_errors.ts";
 import { placeOf, type WriteDeps } from "./write_block.ts";
 
 function idOf(blockId: bigint | undefined): BlockId {
@@ -48,6 +49,8 @@ export function openLocalBlockHandler(
           );
         out.send({ path: lock.path });
       }
+    } catch (error) {
+      throw forJava(error);
     } finally {
       lock?.release();
     }
@@ -98,6 +101,8 @@ export function createLocalBlockHandler(
         counters.bytesWrittenLocal += lengthBytes;
         await committer.commitWritten(blockId, lengthBytes, false);
       }
+    } catch (error) {
+      throw forJava(error);
     } finally {
       counters.writesActive--;
       if (write !== null && blockId !== null)

@@ -18,6 +18,7 @@ import { StoreError } from "../../ufs/store_error.ts";
 import type { BlockAddress, LeaderPort } from "../api/worker_api.ts";
 import type { Batch, BlockRange, BlockSource, ReadDeps } from "./block_source.ts";
 import { isSomewhereElse, openSource } from "./block_source.ts";
+import { forJava } from "./java_errors.ts";
 import { ReadProgress } from "./read_progress.ts";
 
 function parse(request: ReadRequest): BlockRange {
@@ -52,7 +53,9 @@ export function readBlockHandler(
     const first = await iterator.next();
     if (first.done === true) return;
     const asked = parse(first.value);
-    const ufs = await deps.access.read(context, asked.blockId, asked.ufs);
+    const knowsRefusals = first.value.knowsRefusals === true;
+    const fail = (error: unknown) => Promise.reject(knowsRefusals ? error : forJava(error));
+    const ufs = await deps.access.read(context, asked.blockId, asked.ufs).catch(fail);
     const range = { ...asked, ufs };
     if (first.value.promote === true) deps.store.promote(range.blockId);
     const progress = new ReadProgress();
@@ -63,8 +66,8 @@ export function readBlockHandler(
       await read.run();
     } catch (error) {
       const isArchived = error instanceof StoreError && error.isArchived;
-      if (!isArchived || (await isElsewhere(range.blockId, deps))) throw error;
-      throw archived(error, first.value.knowsRefusals === true);
+      const isFinal = isArchived && !(await isElsewhere(range.blockId, deps));
+      await fail(isFinal ? archived(error, knowsRefusals) : error);
     } finally {
       deps.counters.readsActive--;
       await read.close();

@@ -32,6 +32,7 @@ import type { BlockWriter } from "../store/block_writer.ts";
 import { ALLUXIO_WAIT_MAX_MS, WAIT_MAX_MS } from "../store/make_room.ts";
 import { BlocksAlong } from "./blocks_along.ts";
 import type { DataAccess } from "./data_access.ts";
+import { forJava } from "./java_errors.ts";
 import type { LocalWrites } from "./local_writes.ts";
 import type { Mounts } from "./mounts.ts";
 import { OverflowingWrite } from "./overflow_write.ts";
@@ -81,14 +82,16 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
     let positionBytes = 0;
     let mayCommit = true;
     let isWithFile = false;
+    let isJava = false;
     deps.counters.writesActive++;
     try {
       for await (const message of requests) {
         const { command, chunk, commitLength } = message;
         if (sink === null) {
-          mayCommit = message.isCommitExplicit !== true;
           // Only Rockpool's clients announce an explicit commit.
-          const waitMaxMs = mayCommit ? ALLUXIO_WAIT_MAX_MS : WAIT_MAX_MS;
+          isJava = message.isCommitExplicit !== true;
+          mayCommit = isJava;
+          const waitMaxMs = isJava ? ALLUXIO_WAIT_MAX_MS : WAIT_MAX_MS;
           const wait = { waitSignal: context.signal, waitMaxMs };
           await checkWriter(command, context, deps.access);
           const begun = await continueLocal(command, deps);
@@ -136,6 +139,8 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
         blocks?.commit(isWithFile),
       ]);
       if (last) out.send({ ...last, lastBlockWorkerId });
+    } catch (error) {
+      throw isJava ? forJava(error) : error;
     } finally {
       deps.counters.writesActive--;
       await Promise.all([sink?.abort(), blocks?.abort()]);

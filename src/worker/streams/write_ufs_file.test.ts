@@ -9,6 +9,7 @@ import { SLOT_BYTES } from "../../common/limits.ts";
 import { writeBlockShape } from "../../rpc/write_messages.ts";
 import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
 import { withWorker } from "../worker_fixture.ts";
+import { writeBlock } from "./block_calls_fixture.ts";
 
 test("writing a file again after a lost answer succeeds if the bytes are equal, and leaves other files alone", (t) =>
   withWorker(async ({ channel, ufsFolder }) => {
@@ -61,4 +62,16 @@ test("a full under store is told apart from a full worker", (t) =>
     await assert.rejects(async () => {
       for await (const _ of call.responses) assert.fail("It was written");
     }, isFullStore);
+  }));
+
+test("percent signs of an error are doubled only for Alluxio's client, which formats it", () =>
+  withWorker(async ({ channel, ufsFolder }) => {
+    const createUfsFileOptions = { ufsPath: `${ufsFolder}/ts=10%3A00`, mountId: 1n };
+    const command = { type: 1 as const, id: -1n, createUfsFileOptions };
+    await writeBlock(channel, command, Buffer.of(1));
+    await assert.rejects(writeBlock(channel, command, Buffer.of(1)), /ts=10%3A00/);
+    const call = await channel.bidi(writeBlockShape);
+    call.send({ command });
+    call.end();
+    await assert.rejects(call.responses[Symbol.asyncIterator]().next(), /ts=10%%3A00/);
   }));
