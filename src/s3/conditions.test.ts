@@ -46,10 +46,11 @@ test("rangeOf() reads single ranges, and ignores what is none", () => {
   assert.deepEqual(range("bytes=0-9"), [0, 10]);
   assert.deepEqual(range("bytes=90-"), [90, 10]);
   assert.deepEqual(range("bytes=90-1000"), [90, 10]);
+  assert.deepEqual(range("bytes=90-9223372036854775806"), [90, 10]);
   assert.deepEqual(range("bytes=-10"), [90, 10]);
   assert.deepEqual(range("bytes=-1000"), [0, 100]);
   for (const text of ["", "bytes=-", "bytes=9-1", "bytes=0-1,3-4", "items=0-1", "bytes=a-b"])
     assert.equal(range(text), null, text);
-  for (const text of ["bytes=100-", "bytes=-0"])
+  for (const text of ["bytes=100-", "bytes=-0", "bytes=9223372036854775806-"])
     assert.throws(() => range(text), { code: "InvalidRange" }, text);
 });

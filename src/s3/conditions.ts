@@ -128,7 +128,8 @@ export type ByteRange = { readonly startBytes: number; readonly lengthBytes: num
  * @throws S3Error InvalidRange when no byte is in it
  */
 export function rangeOf(header: string | undefined, lengthBytes: number): ByteRange | null {
-  const match = /^bytes=(\d{0,15})-(\d{0,15})$/.exec(header ?? "");
+  // For "to the end", AWS's SDK for Java sends a number of 19 digits.
+  const match = /^bytes=(\d*)-(\d*)$/.exec(header ?? "");
   const [, first = "", last = ""] = match ?? [];
   if (match === null || (first === "" && last === "")) return null;
   const refused = () =>
