@@ -18,7 +18,7 @@ import {
 import { invalidArgument, S3Error } from "./errors.ts";
 import { compareKeys, type Listed, listKeys } from "./key_order.ts";
 import { forgottenByAll } from "./known_locks.ts";
-import { bucketPath, isBucketName } from "./names.ts";
+import { bucketPath, isBucketName, parentOf } from "./names.ts";
 import { objectOf } from "./objects.ts";
 import { keyOfToken, tokenOf } from "./page_token.ts";
 import { STAYS } from "./publish.ts";
@@ -210,9 +210,10 @@ async function pageOf(
   const { request, objects, bucket } = call;
   const root = bucketPath(bucket);
   const entries: Listed[] = [];
-  const keys = listKeys(objects.tree(root, isContinued), {
+  const prefix = parameter(request, "prefix") ?? "";
+  const keys = listKeys(objects.tree(parentOf(`${root}/${prefix}`), isContinued), {
     root,
-    prefix: parameter(request, "prefix") ?? "",
+    prefix,
     delimiter: parameter(request, "delimiter") ?? "",
     after,
   });

@@ -103,7 +103,8 @@ function earlierNames(marker: string): string[] {
   const names: string[] = [];
   for (let length = 1; length < marker.length; length++)
     if (marker.charCodeAt(length) < 0x2f) names.push(marker.slice(0, length));
-  return [...names, marker];
+  // As a path, "." would be the directory itself.
+  return [...names, marker].filter((name) => name !== ".");
 }
 
 class Walk {

@@ -471,6 +471,7 @@ export class Objects {
 
   /**
    * The tree that listings read.
+   * @param root the directory in which the listing begins, which the user must be allowed to list
    * @param isContinued whether an earlier request has begun the listing
    */
   tree(root: string, isContinued = false): Tree {

@@ -245,7 +245,8 @@ function uploadsAfter(
   if (keyMarker === "") return sorted;
   const later = sorted.filter(({ key }) => compareKeys(key, keyMarker) > 0);
   if (idMarker === "") return later;
-  const near = sorted.filter(({ key }) => key === keyMarker || key === later[0]?.key);
+  // A page may have ended with a common prefix, and any upload below it.
+  const near = sorted.filter(({ key }) => key.startsWith(keyMarker) || key === later[0]?.key);
   const last = near.find(({ id }) => id === idMarker);
   if (last !== undefined) return sorted.slice(sorted.indexOf(last) + 1);
   // Clients that end one upload after the other name one that is gone.
