@@ -5,6 +5,7 @@
  * in mode COMPLIANCE nobody may. A legal hold lasts until it is taken off.
  * @module
  */
+import type { FileStatus } from "../client/file_status.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
 import type { S3Request } from "./request.ts";
 
@@ -116,4 +117,19 @@ export function changeState(
 ): "free" | "owner" | "locked" {
   const isLonger = wanted?.mode === old?.mode && (wanted?.untilMs ?? 0) >= (old?.untilMs ?? 0);
   return isLonger ? "free" : lockState({ retention: old, isHeld: null }, nowMs);
+}
+
+/**
+ * The time to live with which a file outlasts its lock. The masters know nothing of locks, and
+ * would remove the file, or forget it together with its lock.
+ * @returns null when it can keep the one that it has
+ */
+export function ttlOutlasting(
+  { retention, isHeld }: ObjectLock,
+  { createdMs, ttlMs, ttlAction }: FileStatus,
+): Pick<FileStatus, "ttlMs" | "ttlAction"> | null {
+  if (ttlMs < 0 || ttlAction === "FREE") return null;
+  if (isHeld === true) return { ttlMs: -1, ttlAction };
+  if (retention === null || retention.untilMs <= createdMs + ttlMs) return null;
+  return { ttlMs: retention.untilMs - createdMs, ttlAction };
 }

@@ -24,7 +24,7 @@ import { checkWrite, type Version, type WriteCondition } from "./conditions.ts";
 import { S3Error } from "./errors.ts";
 import type { Tree } from "./key_order.ts";
 import type { KnownLocks } from "./known_locks.ts";
-import { type BucketLocks, lockState, newLock } from "./locks.ts";
+import { type BucketLocks, lockState, newLock, ttlOutlasting } from "./locks.ts";
 import { bucketPath, HIDDEN, isDirectoryKey, keyPath } from "./names.ts";
 import {
   CHANGED_TRIES,
@@ -362,9 +362,10 @@ export class Objects {
     for (let tries = 1; ; tries++) {
       const status = await look();
       const xattr = await xattrOf(status);
+      const ttl = ttlOutlasting(decodeAttributes(xattr).lock, status);
       try {
         const target = { fileId: status.id, ifUnchanged: seen(status), ...this.#whileAwaited };
-        return await this.files.setAttribute(status.path, { xattr }, target);
+        return await this.files.setAttribute(status.path, { xattr, ...ttl }, target);
       } catch (error) {
         if (!isChanged(error) || tries === CHANGED_TRIES) throw error;
       }

@@ -20,6 +20,7 @@ import { isRockpoolError } from "../common/errors.ts";
 import { ATTRIBUTE, decodeAttributes, encodeAttributes, type Xattr } from "./attributes.ts";
 import { preconditionFailed } from "./conditions.ts";
 import { S3Error } from "./errors.ts";
+import { ttlOutlasting } from "./locks.ts";
 import { HIDDEN, parentOf } from "./names.ts";
 
 /**
@@ -286,8 +287,9 @@ export async function publish(files: FileSystem, publication: Publication): Prom
     out.on("error", () => undefined); // the next call reports it
     for await (const bytes of wholeOf(begun)) await written(out, bytes);
     const described = known ?? (await xattr());
-    if (known === null)
-      out.completeAfter(files.setAttribute(out.status.path, { xattr: described }));
+    const ttl = ttlOutlasting(decodeAttributes(described).lock, out.status);
+    if (known === null || ttl !== null)
+      out.completeAfter(files.setAttribute(out.status.path, { xattr: described, ...ttl }));
     await take(files, out, publication, described, seen);
   } catch (error) {
     out.destroy();
