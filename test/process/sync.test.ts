@@ -53,6 +53,26 @@ describe("changes in the under store", () => {
     assert.equal(await run("cat", "/d/changed"), "last");
   });
 
+  test("wildcards of commands that compare match what the store has now", async () => {
+    mkdirSync(join(store, "w/day"), { recursive: true });
+    put("w/a.csv", "");
+    await run("ls", "-R", "/w");
+    put("w/b.csv", "");
+    assert.deepEqual(namesIn(await run("ls", "-f", "/w/*.csv")), ["/w/a.csv", "/w/b.csv"]);
+    put("w/c.csv", "");
+    rmSync(join(store, "w/a.csv"));
+    await run("loadMetadata", "-F", "/w/*");
+    assert.deepEqual(namesIn(await run("ls", "/w/*.csv")), ["/w/b.csv", "/w/c.csv"]);
+    put("w/day/done", "");
+    assert.deepEqual(namesIn(await run("ls", "-f", "/w/*/done")), ["/w/day/done"]);
+  });
+
+  test("test -s finds the entries of a directory that was never listed", async () => {
+    mkdirSync(join(store, "unlisted/empty"), { recursive: true });
+    await run("test", "-s", "/unlisted");
+    assert.equal((await cluster.cli("fs", "test", "-s", "/unlisted/empty")).exit, 1);
+  });
+
   test("files and directories with U+FFFD in their names stay when they are compared", async (t) => {
     const files = await FileSystem.connect({ masters: cluster.masters });
     t.after(() => files.close());

@@ -12,6 +12,8 @@ import type { Session } from "./session.ts";
 /** A path that an argument refers to, and the client for its cluster. */
 export type Target = { readonly files: FileSystem; readonly path: string };
 
+type LookOptions = CallOptions & { readonly loadMetadata: LoadMetadata };
+
 /** A star without a backslash before it. */
 const WILDCARD = /(?<!\\)\*/;
 /** Number of directories that are listed at the same time. */
@@ -57,7 +59,7 @@ async function matches(
   files: FileSystem,
   directory: string,
   pattern: string,
-  options: CallOptions,
+  options: LookOptions,
 ): Promise<string[]> {
   const fits = matcher(pattern);
   const found: string[] = [];
@@ -76,24 +78,29 @@ async function matchesIn(
   files: FileSystem,
   directories: readonly string[],
   pattern: string,
-  options: CallOptions,
+  options: LookOptions,
 ): Promise<string[]> {
   const found: string[] = [];
   for (let at = 0; at < directories.length; at += LISTS_AT_ONCE) {
     const some = directories.slice(at, at + LISTS_AT_ONCE);
     const lists = some.map((directory) => matches(files, directory, pattern, options));
-    for (const list of await Promise.all(lists)) found.push(...list);
+    for (const path of (await Promise.all(lists)).flat()) found.push(path);
   }
   return found;
 }
 
 /**
  * Expands the wildcards of an argument; without wildcards, returns its path.
+ * @param loadMetadata ALWAYS also finds the names that are new in the under store
  * @throws RockpoolError NOT_FOUND when a wildcard matches nothing
  */
-export async function expand(session: Session, argument: string): Promise<readonly Target[]> {
+export async function expand(
+  session: Session,
+  argument: string,
+  loadMetadata: LoadMetadata = "ONCE",
+): Promise<readonly Target[]> {
   const { files, path } = await session.open(argument);
-  const { signal } = session.console;
+  const options = { signal: session.console.signal, loadMetadata };
   if (!hasWildcard(path)) return [{ files, path: parsePath(literal(path)) }];
   let found = ["/"];
   const components = path.split("/").filter((name) => name !== "");
@@ -101,21 +108,32 @@ export async function expand(session: Session, argument: string): Promise<readon
     const name = literal(component);
     const below = (parent: string) => (parent === "/" ? `/${name}` : `${parent}/${name}`);
     if (!hasWildcard(component)) found = found.map(below);
-    else found = await matchesIn(files, found, component, { signal });
+    else found = await matchesIn(files, found, component, options);
   }
   // A component without wildcards, after one with them, may not exist in every match.
-  if (!hasWildcard(components.at(-1) ?? "")) found = await existing(files, found, { signal });
+  if (!hasWildcard(components.at(-1) ?? "")) found = await existing(files, found, options);
   if (found.length === 0) throw missing(path);
   return found.map((one) => ({ files, path: one }));
+}
+
+async function exists(files: FileSystem, path: string, options: LookOptions): Promise<boolean> {
+  if (options.loadMetadata !== "ALWAYS") return files.exists(path, options);
+  try {
+    await files.getStatus(path, options);
+    return true;
+  } catch (error) {
+    if (isRockpoolError(error, "NOT_FOUND")) return false;
+    throw error;
+  }
 }
 
 async function existing(
   files: FileSystem,
   paths: readonly string[],
-  options: CallOptions,
+  options: LookOptions,
 ): Promise<string[]> {
   const found: string[] = [];
-  for (const path of paths) if (await files.exists(path, options)) found.push(path);
+  for (const path of paths) if (await exists(files, path, options)) found.push(path);
   return found;
 }
 
@@ -123,10 +141,11 @@ async function existing(
 export async function expandAll(
   session: Session,
   given: readonly string[],
+  loadMetadata: LoadMetadata = "ONCE",
 ): Promise<readonly Target[]> {
-  const found: Target[] = [];
-  for (const argument of given) found.push(...(await expand(session, argument)));
-  return found;
+  const found: (readonly Target[])[] = [];
+  for (const argument of given) found.push(await expand(session, argument, loadMetadata));
+  return found.flat();
 }
 
 /**

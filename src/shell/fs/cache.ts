@@ -224,8 +224,8 @@ const loadMetadata: Command = {
     for (const flag of ["v2", "a", "o", "d", "p", "id"])
       if (given.has(flag)) throw notSupported(`loadMetadata -${flag}`);
     const startedMs = performance.now();
-    const targets = await expand(session, given.positional[0] ?? "");
     const loadMetadata = given.has("F") ? "ALWAYS" : "ONCE";
+    const targets = await expand(session, given.positional[0] ?? "", loadMetadata);
     const options = { isRecursive: given.has("R"), loadMetadata } as const;
     await forEachOf(targets, (target) => loadOne(session, target, options));
     const tookMs = Math.round(performance.now() - startedMs);

@@ -4,6 +4,7 @@
  */
 
 import type { FileStatus } from "../../client/file_status.ts";
+import type { LoadMetadata } from "../../client/file_system.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { formatSize } from "../../common/units.ts";
 import { visible, visibleInRow } from "../../common/visible.ts";
@@ -100,6 +101,10 @@ class Listing {
   }
 }
 
+function loadTypeOf({ configuration }: Session, given: ParsedArguments): LoadMetadata {
+  return given.has("f") ? "ALWAYS" : configuration.get(UserKeys.metadataLoadType);
+}
+
 async function listOne(
   session: Session,
   target: Target,
@@ -116,9 +121,7 @@ async function listOne(
     throw new RockpoolError("INVALID_ARGUMENT", `Unrecognized sort option: ${sortText}`);
   const options = { isHumanReadable: given.has("h"), timestamp };
   const isShown = (status: FileStatus) => !given.has("p") || status.isPinned;
-  const loadMetadata = given.has("f")
-    ? "ALWAYS"
-    : session.configuration.get(UserKeys.metadataLoadType);
+  const loadMetadata = loadTypeOf(session, given);
   const status = await statusOf(target, loadMetadata);
   if (given.has("d") || !status.isDirectory) return printed.add(status, options);
   const found = target.files.listStatus(target.path, {
@@ -178,7 +181,7 @@ const ls: Command = {
   argumentsMin: 1,
   argumentsMax: Number.POSITIVE_INFINITY,
   async run(session, given) {
-    const targets = await expandAll(session, given.positional);
+    const targets = await expandAll(session, given.positional, loadTypeOf(session, given));
     const printed = new Listing(session, given);
     try {
       await forEachOf(targets, (target) => listOne(session, target, given, printed));
@@ -238,6 +241,18 @@ const TEST_TRUE = 0;
 const TEST_FALSE = 1;
 const TEST_MISSING = 3;
 
+/** The length of a directory counts only the entries that were loaded from the under store. */
+async function hasEntries(
+  { console: { signal } }: Session,
+  { files, path }: Target,
+  status: FileStatus,
+): Promise<boolean> {
+  if (!status.isDirectory) return false;
+  if (status.lengthBytes > 0) return true;
+  for await (const _ of files.listStatus(path, { signal })) return true;
+  return false;
+}
+
 const test: Command = {
   usage: "[-d|-f|-e|-s|-z] <path>",
   summary: "Tests a property of a path, returning 0 if the property is true, or 1 otherwise.",
@@ -258,6 +273,7 @@ const test: Command = {
       const [target] = await expand(session, given.positional[0] ?? "");
       if (target === undefined) return TEST_MISSING;
       status = await target.files.getStatus(target.path);
+      if (given.has("s") && (await hasEntries(session, target, status))) return TEST_TRUE;
     } catch (error) {
       if (!isRockpoolError(error, "NOT_FOUND")) throw error;
       return TEST_MISSING;
@@ -266,7 +282,6 @@ const test: Command = {
       given.has("e") ||
       (given.has("d") && status.isDirectory) ||
       (given.has("f") && !status.isDirectory) ||
-      (given.has("s") && status.isDirectory && status.lengthBytes > 0) ||
       (given.has("z") && !status.isDirectory && status.lengthBytes === 0);
     return isTrue ? TEST_TRUE : TEST_FALSE;
   },
