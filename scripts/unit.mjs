@@ -21,6 +21,10 @@ const TIMEOUT_MS = 600_000;
 const SUITES =
   /^test\/(process|interop|failover|browser|hosts|services|edge|engines|alluxio|long)\//;
 
+/** A suite is run only by an argument that names its folder. */
+const selects = (word, path) =>
+  path.startsWith(word) && (!SUITES.test(path) || SUITES.test(`${word}/`));
+
 const wanted = process.argv.slice(2).filter((argument) => !argument.startsWith("--"));
 const flags = process.argv.slice(2).filter((argument) => argument.startsWith("--"));
 const found = ["src", "workers-runtime", "test"]
@@ -28,9 +32,7 @@ const found = ["src", "workers-runtime", "test"]
     readdirSync(folder, { recursive: true, encoding: "utf8" }).map((path) => `${folder}/${path}`),
   )
   .filter((path) => path.endsWith(".test.ts"))
-  .filter((path) =>
-    wanted.length === 0 ? !SUITES.test(path) : wanted.some((word) => path.startsWith(word)),
-  )
+  .filter((path) => (wanted.length === 0 ? [""] : wanted).some((word) => selects(word, path)))
   .sort();
 if (found.length === 0) {
   console.error(`No test matches ${wanted.join(" ")}`);
