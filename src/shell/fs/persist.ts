@@ -2,8 +2,10 @@
  * `fs persist`: copies files that only workers have to the under store, and waits for that.
  * @module
  */
+
+import { dirname } from "node:path/posix";
 import { setTimeout as sleep } from "node:timers/promises";
-import { RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
 import { type Command, countOf, errorText, PartialFailure } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
@@ -16,13 +18,26 @@ const PERSIST_POLL_MS = 100;
 /** Maximum number of failures that are listed. */
 const FAILURES_SHOWN_MAX = 100;
 
-async function filesToPersist(target: Target): Promise<string[]> {
+type Found = { readonly targets: Target[]; readonly refusals: string[] };
+
+/** Adds the files that are not persisted, and the errors of directories that are closed. */
+async function search(target: Target, found: Found): Promise<void> {
   const status = await statusOf(target);
-  if (!status.isDirectory) return status.isPersisted ? [] : [target.path];
-  const found: string[] = [];
-  for await (const one of target.files.listStatus(target.path, { isRecursive: true }))
-    if (!one.isDirectory && !one.isPersisted) found.push(one.path);
-  return found;
+  const entries = status.isDirectory
+    ? target.files.listStatus(target.path, { isRecursive: true })
+    : [status];
+  // A recursive listing passes over such directories without an error.
+  const unentered = new Set<string>();
+  for await (const { path, isDirectory, isPersisted, lengthBytes } of entries) {
+    unentered.delete(dirname(path));
+    if (isDirectory && lengthBytes > 0) unentered.add(path);
+    if (!isDirectory && !isPersisted) found.targets.push({ ...target, path });
+  }
+  for (const path of unentered)
+    await search({ ...target, path }, found).catch((error: unknown) => {
+      if (isRockpoolError(error, "PERMISSION_DENIED")) found.refusals.push(errorText(error));
+      else if (!isRockpoolError(error, "NOT_FOUND")) throw error;
+    });
 }
 
 async function persistOne(session: Session, target: Target, timeoutMs: number): Promise<void> {
@@ -81,10 +96,12 @@ export const persist: Command = {
     const timeoutMs = timeoutText === undefined ? PERSIST_TIMEOUT_MS : countOf(timeoutText, "-t");
     const parallel = Math.max(1, countOf(given.value("p") ?? "8", "-p"));
     const targets: Target[] = [];
+    const refusals: string[] = [];
     for (const target of await expandAll(session, given.positional))
-      for (const path of await filesToPersist(target)) targets.push({ ...target, path });
+      await search(target, { targets, refusals });
     await say(session.console, `Found ${targets.length} files to persist.`);
-    const { done, failures } = await persistAll(session, targets, { parallel, timeoutMs });
+    const { done, failures: ofFiles } = await persistAll(session, targets, { parallel, timeoutMs });
+    const failures = [...refusals, ...ofFiles];
     await say(session.console, `Persisted ${done} file(s)`);
     session.console.signal.throwIfAborted();
     if (failures.length === 0) return EXIT_OK;
