@@ -73,6 +73,8 @@ class Stream {
 
   close(): void {
     this.#aborter.abort(new Error("the file was closed"));
+    // The signal does not reach a generator that nobody asks, and it may hold a block's file open.
+    this.#chunks.return().catch(() => undefined);
   }
 }
 
