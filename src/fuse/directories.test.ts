@@ -171,3 +171,13 @@ test("a program whose listing has failed cannot open the directory the next time
   await assert.rejects(directories.open(nodes.root, CALLER), { code: "EIO" });
   await directories.open(nodes.root, CALLER);
 });
+
+test("a listing that is under way does not bring a removed name back", async () => {
+  const { nodes, view, directories } = mounted([statusOf("a", 2), statusOf("b", 3)]);
+  const handle = await directories.open(nodes.root, CALLER);
+  const wanted = { kind: "readDirectory", handle, isPlus: true, lengthBytes: 200 } as const;
+  await directories.read(1, { ...wanted, offset: 2 }, CALLER);
+  view.changed(nodes.root); // by the removal of b
+  const answer = await directories.read(1, { ...wanted, offset: 3 }, CALLER);
+  assert.deepEqual(entriesOf(answer), [{ name: "b", node: 0n }]);
+});

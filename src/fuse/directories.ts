@@ -210,7 +210,8 @@ export class Directories {
     const nowMs = performance.now();
     const isOld =
       nowMs - toldMs > validMs ||
-      (known?.changedAt ?? 0) > askedAt ||
+      // A name without a node may have been removed or renamed since.
+      (known ?? directory).changedAt > askedAt ||
       (known?.known?.askedMs ?? 0) > toldMs;
     const isTooMany = known === undefined && nodes.count >= LISTED_NODES_MAX;
     // A lookup tells whether others have moved the file that is being written.
