@@ -124,7 +124,8 @@ async function* pagesOf(
     if (directoryId !== undefined) onDirectory?.(directoryId);
     const page = fileInfos.map(fileStatusOf);
     yield page;
-    startAfter = page.at(-1)?.name ?? startAfter;
-    if (isTruncated !== true || page.length === 0) return;
+    const last = page.at(-1);
+    if (isTruncated !== true || last === undefined) return;
+    startAfter = options.recursive === true ? last.path : last.name;
   }
 }

@@ -151,7 +151,8 @@ export type ListOptions = CallOptions & {
   /**
    * Begin with the name after this one. The directory is fetched in pages as it is read, also with
    * "", which begins with the first name. After a name, the listing counts as continued: the
-   * sync interval does not compare the directory with its under store again.
+   * sync interval does not compare the directory with its under store again. With `isRecursive`,
+   * give the path of an entry.
    */
   readonly startAfter?: string;
   readonly loadMetadata?: LoadMetadata;

@@ -1,5 +1,5 @@
 /**
- * Streamed listings of the TypeScript client whose leader is killed half way.
+ * Listings of the TypeScript client that go on: with the next leader, or the next page.
  * @module
  */
 import assert from "node:assert/strict";
@@ -41,4 +41,25 @@ test("a listing goes on with the next leader, but not in another directory", asy
     await files.createDirectory(path);
   };
   await assert.rejects(countAcrossKill(replace), /current was replaced while it was listed/);
+});
+
+test("a tree that is listed in pages is whole", async (context) => {
+  const cluster = await LocalCluster.start({ masters: 1, workers: 1 });
+  const files = await FileSystem.connect({ masters: cluster.masters });
+  context.after(() => files.close().finally(() => cluster.stop()));
+  for (const name of ["a", "a-1", "b"]) {
+    const folder = join(cluster.dir, "underFSStorage", "tree", name);
+    mkdirSync(folder, { recursive: true });
+    for (let number = 0; number < 1100; number++) writeFileSync(join(folder, `z${number}`), "");
+  }
+  const list = async (startAfter: string) => {
+    const found: string[] = [];
+    for await (const { path } of files.listStatus("/tree", { isRecursive: true, startAfter }))
+      found.push(path);
+    return found;
+  };
+
+  const paths = await list("");
+  assert.equal(new Set(paths).size, 3303);
+  assert.deepEqual(await list(paths[500] ?? ""), paths.slice(501));
 });
