@@ -7,6 +7,7 @@ import type { FileSystem } from "../client/file_system.ts";
 import { RockpoolError } from "../common/errors.ts";
 import { isWithin, parsePath } from "../common/path.ts";
 import { HIDDEN } from "../s3/names.ts";
+import { STAYS } from "../s3/publish.ts";
 import { writeWhole } from "./write_whole.ts";
 
 export type CopyOptions = {
@@ -62,7 +63,7 @@ export async function copyTree(
       "Choose another place for the copy",
     );
   if (options.isOverwrite) await refuseOverlap(files, from, to);
-  await files.createDirectory(to, { allowExists: true, mode: source.mode });
+  await files.createDirectory(to, { ...STAYS, allowExists: true, mode: source.mode });
   for await (const child of files.listStatus(from))
     if (!child.name.startsWith(HIDDEN))
       await copyTree(files, child.path, `${to}/${child.name}`, options);

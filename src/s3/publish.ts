@@ -53,6 +53,8 @@ export type Publication = {
   readonly source: AsyncIterable<Uint8Array>;
   /** Called after the last byte. */
   readonly xattr: () => Xattr | Promise<Xattr>;
+  /** Left out: the default time to live. */
+  readonly life?: typeof STAYS;
   /** Fails if there is a file already. */
   readonly isNew: boolean;
   /**
@@ -134,14 +136,14 @@ export const isChanged = (error: unknown) =>
 /** Creates a file at `place`, in the directory of the new one, which may have to be made. */
 async function create(
   files: FileSystem,
-  { path, root, signal }: Publication,
+  { path, root, life, signal }: Publication,
   place: string,
   described: { readonly persistWaitMs: number; readonly xattr: Xattr },
 ): Promise<FileOutStream> {
   for (let tries = 1; ; tries++) {
     try {
       if (tries > 1) await makeParents(files, root, path);
-      return await files.createFile(place, { isRecursive: false, ...described, signal });
+      return await files.createFile(place, { isRecursive: false, ...described, ...life, signal });
     } catch (error) {
       if (!isChanged(error) || tries === CREATE_TRIES) throw error;
     }

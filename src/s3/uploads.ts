@@ -46,7 +46,7 @@ import {
 import { S3Error } from "./errors.ts";
 import { bucketPath, HIDDEN, keyPath } from "./names.ts";
 import { COMPARED, type Objects, objectOf, type StoredObject, type Written } from "./objects.ts";
-import { publish } from "./publish.ts";
+import { publish, STAYS } from "./publish.ts";
 
 const ATTRIBUTE = "rockpool.s3.upload";
 const OVER = "rockpool.s3.over";
@@ -224,6 +224,7 @@ export class Uploads {
         root: upload.path,
         source,
         xattr: () => encodeAttributes({ etag: facts().md5, checksum: facts().checksum }),
+        life: STAYS, // it ends with its upload
         isNew: false,
         signal,
       });

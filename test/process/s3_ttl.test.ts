@@ -1,16 +1,20 @@
 /**
- * Object locks under a default time to live.
+ * Object locks, uploads and copies under a default time to live.
  * @module
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   CreateBucketCommand,
+  CreateMultipartUploadCommand,
   PutObjectCommand,
   PutObjectLegalHoldCommand,
   PutObjectRetentionCommand,
+  UploadPartCommand,
 } from "@aws-sdk/client-s3";
 import { FileSystem } from "../../src/client/file_system.ts";
+import { copyTree } from "../../src/rest/copy_tree.ts";
+import { HIDDEN } from "../../src/s3/names.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { S3Proxy } from "./s3_proxy.ts";
 
@@ -50,6 +54,22 @@ test("a time to live does not end before a lock", async (context) => {
     );
     const keys = ["small", "large", "short", "prolonged", "held"];
     assert.deepEqual(await Promise.all(keys.map(daysOf)), [5, 6, 2, 7, null]);
+
+    await context.test("nor does that of a part end before its upload", async () => {
+      const object = { Bucket, Key: "joined" };
+      const { UploadId } = await client.send(new CreateMultipartUploadCommand(object));
+      for (const Body of [Buffer.alloc(1), Buffer.alloc(200_000)]) {
+        await client.send(new UploadPartCommand({ ...object, UploadId, PartNumber: 1, Body }));
+        assert.equal(await daysOf(`${HIDDEN}upload-${UploadId}/00001`), null);
+      }
+    });
+
+    await context.test("a directory of Python's copy does not take newer files along", async () => {
+      await put("tree/file", 1, Buffer.alloc(1));
+      const options = { isRecursive: true, isOverwrite: false, signal: context.signal };
+      await copyTree(files, `/${Bucket}/tree`, `/${Bucket}/copy`, options);
+      assert.deepEqual(await Promise.all(["copy", "copy/file"].map(daysOf)), [null, 2]);
+    });
   } finally {
     client.destroy();
     await proxy.stop();
