@@ -12,3 +12,8 @@ test("sliceOf() takes the bytes of Python's slice, also one that ends at sys.max
   ] as const)
     assert.deepEqual(sliceOf(`bytes=${range}`, 10), { startBytes, endBytes }, range);
 });
+
+test("sliceOf() refuses what is no slice, such as one of floats", () => {
+  assert.equal(sliceOf("", 10), null);
+  assert.throws(() => sliceOf("bytes=5.0-9.0", 10), { status: "INVALID_ARGUMENT" });
+});
