@@ -272,6 +272,8 @@ export const listUploads: Handler = async (call) => {
     if (!upload.key.startsWith(prefix)) continue;
     const end = delimiter === "" ? -1 : upload.key.indexOf(delimiter, prefix.length);
     const group = end < 0 ? null : upload.key.slice(0, end + delimiter.length);
+    // Without an id, the next page would be the same one.
+    if (group === keyMarker && text("upload-id-marker") === "") continue;
     if (group === null || found.at(-1)?.group !== group) found.push({ group, upload });
     if (found.length > limit) break;
   }

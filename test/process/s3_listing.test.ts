@@ -68,5 +68,7 @@ describe("S3 listings", () => {
       page = await client.send(new ListMultipartUploadsCommand({ ...query, ...markers }));
     }
     assert.deepEqual(page.CommonPrefixes, [{ Prefix: "e/" }]);
+    page = await client.send(new ListMultipartUploadsCommand({ ...query, KeyMarker: "d/" }));
+    assert.deepEqual(page.CommonPrefixes, [{ Prefix: "e/" }]);
   });
 });
