@@ -67,6 +67,13 @@ describe("changes in the under store", () => {
     assert.deepEqual(namesIn(await run("ls", "-f", "/w/*/done")), ["/w/day/done"]);
   });
 
+  test("test -z does not call a file empty that has grown", async () => {
+    put("growing", "");
+    await run("test", "-z", "/growing");
+    put("growing", "rows");
+    assert.equal((await cluster.cli("fs", "test", "-z", "/growing")).exit, 1);
+  });
+
   test("test -s finds the entries of a directory that was never listed", async () => {
     mkdirSync(join(store, "unlisted/empty"), { recursive: true });
     await run("test", "-s", "/unlisted");

@@ -253,6 +253,23 @@ async function hasEntries(
   return false;
 }
 
+/** The masters look whether an empty file has grown in its store only when it is opened. */
+async function isEmptyFile(
+  { console: { signal } }: Session,
+  { files, path }: Target,
+  status: FileStatus,
+): Promise<boolean> {
+  if (status.isDirectory || status.lengthBytes > 0) return false;
+  if (!status.isCompleted || !status.isPersisted) return true;
+  try {
+    return (await files.openFile(path, { signal })).lengthBytes === 0;
+  } catch (error) {
+    // The test needs no right to read.
+    if (isRockpoolError(error, "PERMISSION_DENIED")) return true;
+    throw error;
+  }
+}
+
 const test: Command = {
   usage: "[-d|-f|-e|-s|-z] <path>",
   summary: "Tests a property of a path, returning 0 if the property is true, or 1 otherwise.",
@@ -274,6 +291,7 @@ const test: Command = {
       if (target === undefined) return TEST_MISSING;
       status = await target.files.getStatus(target.path);
       if (given.has("s") && (await hasEntries(session, target, status))) return TEST_TRUE;
+      if (given.has("z") && (await isEmptyFile(session, target, status))) return TEST_TRUE;
     } catch (error) {
       if (!isRockpoolError(error, "NOT_FOUND")) throw error;
       return TEST_MISSING;
@@ -281,8 +299,7 @@ const test: Command = {
     const isTrue =
       given.has("e") ||
       (given.has("d") && status.isDirectory) ||
-      (given.has("f") && !status.isDirectory) ||
-      (given.has("z") && !status.isDirectory && status.lengthBytes === 0);
+      (given.has("f") && !status.isDirectory);
     return isTrue ? TEST_TRUE : TEST_FALSE;
   },
 };
