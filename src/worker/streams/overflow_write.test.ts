@@ -86,6 +86,8 @@ test("a reader that opened the file before it was persisted gets the block from 
     const read = (ufs: Partial<typeof openUfsBlockOptions> = openUfsBlockOptions) =>
       readBlock(channel, { blockId: second, length: rest.length, openUfsBlockOptions: ufs });
     await assert.rejects(read(), { status: "NOT_FOUND" });
+    master.persistenceOf = () => null;
+    await assert.rejects(read({}), { status: "OUT_OF_RANGE" });
     master.persistenceOf = () => "PERSISTED";
     assert.ok((await read()).equals(rest));
     assert.ok((await read({})).equals(rest), "it was not yet on its way to the store");

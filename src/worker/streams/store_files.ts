@@ -73,9 +73,14 @@ export class StoreFiles {
     return { mountId: info?.mountId, ufsPath: info?.ufsPath };
   }
 
-  /** Where a block is in its file in the under store; null while the file is not persisted. */
+  /**
+   * Where a block is in its file in the under store; null while the file is not persisted.
+   * @throws RockpoolError OUT_OF_RANGE when the masters no longer know the file
+   */
   async persistedPlaceOf(blockId: BlockId): Promise<OpenUfsBlockOptions | null> {
-    const info = await this.#infoOf(fileIdOfBlock(blockId), false);
+    const info = await this.#infoOf(fileIdOfBlock(blockId), false).catch((error: unknown) => {
+      throw isRockpoolError(error, "NOT_FOUND") ? versionGone("The file", error) : error;
+    });
     const index = info?.blockIds.indexOf(blockId) ?? -1;
     if (info?.persistenceState !== "PERSISTED" || index < 0) return null;
     const { mountId, ufsPath, blockSizeBytes = 0, length = 0 } = info;
@@ -141,13 +146,7 @@ export class StoreFiles {
     } catch (error) {
       if (!isRockpoolError(error, "NOT_FOUND")) throw error;
       this.#right.delete(id);
-      const remedy = "Open the file again to read what is there now";
-      throw new RockpoolError(
-        "OUT_OF_RANGE",
-        `${ufsPath} was changed or removed since it was opened, and the rest of its former version is gone. ${remedy}`,
-        remedy,
-        { cause: error },
-      );
+      throw versionGone(ufsPath, error);
     }
   }
 
@@ -167,6 +166,16 @@ export class StoreFiles {
 }
 
 type File = { readonly id: InodeId; readonly ufsPath: string };
+
+function versionGone(name: string, cause: unknown): RockpoolError {
+  const remedy = "Open the file again to read what is there now";
+  return new RockpoolError(
+    "OUT_OF_RANGE",
+    `${name} was changed or removed since it was opened, and the rest of its former version is gone. ${remedy}`,
+    remedy,
+    { cause },
+  );
+}
 
 /** A gateway keeps the etag of a file that others change in its folder. */
 function hasLength(known: Known, { lengthBytes }: UfsVersion): boolean {
