@@ -9,6 +9,7 @@ import type { InodeId } from "../../common/ids.ts";
 import { fileIdOfBlock } from "../../common/ids.ts";
 import { PAGE_BYTES, SLOT_BYTES } from "../../common/limits.ts";
 import { nodeWorld } from "../../world/node_world.ts";
+import { until } from "../worker_fixture.ts";
 import { BlockStore } from "./block_store.ts";
 import type { Disk, DiskFile } from "./disk.ts";
 import { diskError, nodeDisk } from "./disk.ts";
@@ -515,9 +516,10 @@ test("a directory whose device fails repeatedly is taken out of the tier; the ot
     isFailing = true;
     for (let n = 0; n < 3; n++)
       await assert.rejects(write(store, id(2), pattern(1000, 2)), { status: "DATA_LOSS" });
+    await until(() => folder.events.length > 1);
     assert.deepEqual(
       folder.events.map(({ kind }) => kind),
-      ["directoryLost"],
+      ["directoryLost", "blocksLost"],
     );
     assert.deepEqual(store.lostDirectories(), new Map([["HDD", [bad]]]));
     await write(store, id(2), pattern(1000, 2));
