@@ -130,6 +130,7 @@ describe("the command line", () => {
     await runHere("fs cp -R --overwrite /n /n2/", "Copied /n/moved to /n2/moved\n");
     await runHere("fs cp /t/moved /n/file/", "Copied /t/moved to /n/file\n");
     await run("fs rm -s --alluxioOnly /t/moved", /^Missing argument for option: s\n/, 255);
+    await run("fs rm -s /t/small /t/moved", /^Missing argument for option: s\n/, 255);
     await run("fs rm /t/moved", "/t/moved has been removed\n");
     await run(
       "fs rm /t",

@@ -120,8 +120,8 @@ const rm: Command = {
   argumentsMin: 1,
   argumentsMax: ANY,
   async run(session, given) {
-    // Without its value, -s would take a mistyped option for it, such as -alluxioonly.
-    if (given.values("s").some((value) => value.startsWith("-")))
+    // Without its value, -s would take a path for it, or a mistyped option such as -alluxioonly.
+    if (given.values("s").some((value) => value.startsWith("-") || value.includes("/")))
       throw new UsageError("Missing argument for option: s");
     const isAlluxioOnly = given.has("alluxioOnly");
     await forEachOf(await expandToRemove(session, given.positional), async (target) => {
