@@ -191,3 +191,9 @@ export type RemoveOptions = CallOptions &
      */
     readonly unmounts?: boolean;
   };
+
+/**
+ * A default time to live is for files. With one of its own, a directory or bucket would take all
+ * that is in it along, however new.
+ */
+export const STAYS = { ttlMs: -1 } as const;

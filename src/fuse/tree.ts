@@ -2,9 +2,11 @@
  * Requests about names and attributes: everything but open files and listings.
  * @module
  */
+
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem, SeenPath } from "../client/file_system.ts";
 import type { Attributes as AttributeUpdate } from "../client/master_client.ts";
+import { STAYS } from "../client/options.ts";
 import { allAclEntries } from "../common/acl.ts";
 import { isCrossMount } from "../common/cross_mount_error.ts";
 import { isRockpoolError } from "../common/errors.ts";
@@ -147,7 +149,7 @@ export class Tree {
   async makeDirectory(parent: Node, name: string, mode: number, caller: Caller): Promise<Node> {
     const path = this.#view.childPath(parent, name);
     await this.#view.as(caller, (files) =>
-      files.createDirectory(path, { isRecursive: false, mode: mode & 0o777 }),
+      files.createDirectory(path, { ...STAYS, isRecursive: false, mode: mode & 0o777 }),
     );
     this.#view.changed(parent);
     return this.#view.lookup(parent, name, caller);
@@ -407,7 +409,7 @@ export class Tree {
       await move();
     } catch (error) {
       const remake = async (files: FileSystem) => {
-        await files.createDirectory(path, { isRecursive: false, mode });
+        await files.createDirectory(path, { ...STAYS, isRecursive: false, mode });
         await files.setAttribute(path, { mode, xattr });
         // It has inherited the default list of its parent.
         await files.setAcl(path, { action: "REMOVE_DEFAULT" });

@@ -2,12 +2,13 @@
  * Copies files and directories inside the cluster.
  * @module
  */
+
 import { join, relative } from "node:path/posix";
 import type { FileSystem } from "../client/file_system.ts";
+import { STAYS } from "../client/options.ts";
 import { RockpoolError } from "../common/errors.ts";
 import { isWithin, parsePath } from "../common/path.ts";
 import { HIDDEN } from "../s3/names.ts";
-import { STAYS } from "../s3/publish.ts";
 import { writeWhole } from "./write_whole.ts";
 
 export type CopyOptions = {

@@ -11,8 +11,10 @@
  * ID is a hash of the path (named_path.ts). Paths are locations in under stores.
  * @module
  */
+
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
+import { STAYS } from "../client/options.ts";
 import { modeText } from "../common/acl.ts";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { formatSize } from "../common/units.ts";
@@ -171,7 +173,7 @@ const CHANGES: Readonly<Record<string, Action>> = {
     return DONE;
   },
   async mkdir({ files, path }) {
-    await files.createDirectory(await path("ufsFullPath"));
+    await files.createDirectory(await path("ufsFullPath"), STAYS);
     return DONE;
   },
   async mv({ files, path, request: { signal } }) {

@@ -2,8 +2,10 @@
  * Writes a file that appears whole or not at all, and replaces an older one at its end only.
  * @module
  */
+
 import type { FileSystem } from "../client/file_system.ts";
-import { publish, STAYS } from "../s3/publish.ts";
+import { STAYS } from "../client/options.ts";
+import { publish } from "../s3/publish.ts";
 
 const NO_ATTRIBUTES = new Map<string, Uint8Array>();
 

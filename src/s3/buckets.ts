@@ -3,6 +3,7 @@
  * @module
  */
 import type { FileStatus } from "../client/file_status.ts";
+import { STAYS } from "../client/options.ts";
 import { decodeAttributes, encodeAttributes, NO_ATTRIBUTES } from "./attributes.ts";
 import {
   checkOwner,
@@ -21,7 +22,6 @@ import { forgottenByAll } from "./known_locks.ts";
 import { bucketPath, isBucketName, parentOf } from "./names.ts";
 import { objectOf } from "./objects.ts";
 import { keyOfToken, tokenOf } from "./page_token.ts";
-import { STAYS } from "./publish.ts";
 import { parameter } from "./request.ts";
 import { uriEncode } from "./signature.ts";
 import { BUCKET_TAGS_MAX, tagSet, tagsOfDocument, tagsOfSet } from "./tags.ts";

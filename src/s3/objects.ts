@@ -6,10 +6,11 @@
  * others, such as those of `fs mkdir`, are shown as empty objects.
  * @module
  */
+
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem, SeenPath } from "../client/file_system.ts";
 import type { OpenedFile } from "../client/opened_file.ts";
-import { AS_KNOWN, type ListPagesOptions, type StatusOptions } from "../client/options.ts";
+import { AS_KNOWN, type ListPagesOptions, STAYS, type StatusOptions } from "../client/options.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import {
   ATTRIBUTE,
@@ -36,7 +37,6 @@ import {
   publish,
   removeImplied,
   removeUnseen,
-  STAYS,
 } from "./publish.ts";
 
 /**

@@ -9,13 +9,14 @@
  * Its bytes are complete and checked before it is created, and S3 shows no incomplete files.
  * @module
  */
+
 import { randomBytes } from "node:crypto";
 import { finished } from "node:stream/promises";
 import { closed } from "../client/closed.ts";
 import type { FileOutStream } from "../client/file_out_stream.ts";
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem, SeenPath } from "../client/file_system.ts";
-import { AS_KNOWN } from "../client/options.ts";
+import { AS_KNOWN, STAYS } from "../client/options.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { ATTRIBUTE, decodeAttributes, encodeAttributes, type Xattr } from "./attributes.ts";
 import { preconditionFailed } from "./conditions.ts";
@@ -36,11 +37,6 @@ export const CREATE_TRIES = 5;
  */
 export const CHANGED_TRIES = 100;
 const IMPLIED = encodeAttributes({ isImplied: true });
-/**
- * A default time to live is for objects. With one of its own, a directory or bucket would take all
- * that is in it along, however new.
- */
-export const STAYS = { ttlMs: -1 } as const;
 
 export type Publication = {
   readonly path: string;

@@ -18,10 +18,12 @@
  * that finds a turn when it begins takes it at once, since the holder may have died.
  * @module
  */
+
 import { randomBytes } from "node:crypto";
 import { pause } from "../client/context.ts";
 import type { FileStatus } from "../client/file_status.ts";
 import type { SeenPath } from "../client/master_options.ts";
+import { STAYS } from "../client/options.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import {
   decodeAttributes,
@@ -46,7 +48,7 @@ import {
 import { S3Error } from "./errors.ts";
 import { bucketPath, HIDDEN, keyPath } from "./names.ts";
 import { COMPARED, type Objects, objectOf, type StoredObject, type Written } from "./objects.ts";
-import { publish, STAYS } from "./publish.ts";
+import { publish } from "./publish.ts";
 
 const ATTRIBUTE = "rockpool.s3.upload";
 const OVER = "rockpool.s3.over";

@@ -3,7 +3,7 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { chmod, readdir, stat, utimes, writeFile } from "node:fs/promises";
+import { chmod, mkdir, readdir, stat, utimes, writeFile } from "node:fs/promises";
 import { describe, test } from "node:test";
 import { useMount } from "./mounted_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
@@ -42,8 +42,15 @@ describe("attributes on a mount", { skip: reasonNotToMount() }, () => {
 });
 
 describe("attributes that the kernel keeps for long", { skip: reasonNotToMount() }, () => {
-  const mounted = useMount(["-o", "attr_timeout=3600"]);
+  const mounted = useMount(["-o", "attr_timeout=3600", "-Dalluxio.user.file.create.ttl=1h"]);
   const { at, open } = mounted;
+
+  test("only files get the default time to live, since a directory would take newer ones", async () => {
+    await mkdir(at("/timed"));
+    await writeFile(at("/timed/f"), "text");
+    const ttlOf = async (path: string) => (await mounted.files.getStatus(path)).ttlMs;
+    assert.deepEqual([await ttlOf("/timed"), await ttlOf("/timed/f")], [-1, 3_600_000]);
+  });
 
   for (const call of ["utimes", "stat"] as const)
     test(`a closed file shows the masters' time of change, also after ${call}`, async () => {

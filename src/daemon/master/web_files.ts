@@ -3,8 +3,10 @@
  * workers through our own client. All requests are made as the user who runs the masters.
  * @module
  */
+
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { STAYS } from "../../client/options.ts";
 import { aclEntryText, allAclEntries, hasExtendedAcl } from "../../common/acl.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type Path, parsePath } from "../../common/path.ts";
@@ -158,7 +160,7 @@ export class WebFiles implements FileBrowser {
 
   async createDirectory(path: string): Promise<void> {
     const client = await this.#client.get();
-    await client.createDirectory(fileToMake(path), { isRecursive: true });
+    await client.createDirectory(fileToMake(path), { ...STAYS, isRecursive: true });
   }
 
   async remove(
