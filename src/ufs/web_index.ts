@@ -15,10 +15,13 @@ function plain(text: string): string {
   });
 }
 
-/** Whether a page's title says that it lists a directory. */
+/** Go's file server gives its lists no title, and nothing but links. */
+const BARE_LIST = /^(?:<(?:!doctype|meta) [^>]*>\n)*<pre>\n(?:<a [^<]*<\/a>\n)*<\/pre>\n$/;
+
+/** Whether a page lists a directory. */
 export function isIndex(html: string, titles: readonly string[]): boolean {
   const title = plain(/<title[^>]*>([^<]*)/i.exec(html)?.[1] ?? "");
-  return titles.some((words) => title.includes(words));
+  return titles.some((words) => title.includes(words)) || BARE_LIST.test(html);
 }
 
 function decoded(text: string): string | null {
@@ -30,6 +33,14 @@ function decoded(text: string): string | null {
   }
 }
 
+/** The path of an address in one spelling: servers differ in which characters they escape. */
+export function pathIn({ pathname }: URL): string {
+  return pathname.replace(/[^/]+/g, (part) => {
+    const name = decoded(part);
+    return name === null ? part : encodeURIComponent(name);
+  });
+}
+
 /**
  * The files and directories to which a page links: those directly below its address. Other links
  * lead to the parent, to other orders of the list, or elsewhere.
@@ -37,15 +48,16 @@ function decoded(text: string): string | null {
  */
 export function entriesOf(html: string, url: URL): readonly WebEntry[] {
   const found = new Map<string, WebEntry>();
+  const folder = pathIn(url);
   for (const [, double, single, bare] of html.matchAll(
     /<a\s[^>]*?href\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s>"']+))/gi,
   )) {
     const href = plain(double ?? single ?? bare ?? "");
     const target = URL.canParse(href, url.href) ? new URL(href, url) : null;
     if (target === null || target.host !== url.host || target.search !== "") continue;
-    if (!target.pathname.startsWith(url.pathname)) continue;
-    const [, part = "", slash] =
-      /^([^/]+)(\/?)$/.exec(target.pathname.slice(url.pathname.length)) ?? [];
+    const path = pathIn(target);
+    if (!path.startsWith(folder)) continue;
+    const [, part = "", slash] = /^([^/]+)(\/?)$/.exec(path.slice(folder.length)) ?? [];
     const name = decoded(part);
     if (name === null || name === "" || name.includes("/")) continue;
     if (!found.has(name)) found.set(name, { name, isDirectory: slash === "/" });

@@ -18,13 +18,14 @@ const server = createServer((request, response) => {
   const path = decodeURIComponent(request.url ?? "");
   asked.push(`${request.method} ${path}`);
   const isFolder = [...files.keys()].some((name) => name.startsWith(path.replace(/\/?$/, "/")));
-  const body = files.get(path);
+  const file = path.replace(/\/$/, "/index.html");
+  const body = files.get(file);
   if (path === "/pub/loop") {
     response.writeHead(302, { location: path }).end();
   } else if (body === undefined && !isFolder) {
     response.writeHead(path.includes("closed") ? 403 : 404).end();
   } else if (body === undefined && !path.endsWith("/") && redirects) {
-    response.writeHead(301, { location: `${request.url}/` }).end();
+    response.writeHead(301, { location: `${encodeURI(path)}/` }).end();
   } else if (body === undefined) {
     const folder = path.replace(/\/?$/, "/");
     const below = [...files.keys()].filter((name) => name.startsWith(folder));
@@ -42,7 +43,7 @@ const server = createServer((request, response) => {
     const sent = isPart ? bytes.subarray(Number(first), Number(last) + 1) : bytes;
     response.writeHead(isPart ? 206 : 200, {
       "content-length": sent.length,
-      "content-type": path.endsWith(".html") ? "text/html" : "text/plain",
+      "content-type": file.endsWith(".html") ? "text/html" : "text/plain",
       "last-modified": "Wed, 21 Oct 2015 07:28:00 GMT",
       ...(isPart && { "content-range": `bytes ${first}-${last}/${bytes.length}` }),
       ...(hasEtags && { etag: `"${bytes.length}-${body.slice(0, 3).replace(/\W/g, "")}"` }),
@@ -103,6 +104,37 @@ test("directories and files are listed and read, with and without ranges and red
     assert.equal(await read("/pub/a b.txt", 4, 3), "456");
     assert.equal(await read("/pub/a b.txt", 8, 10), "89");
   }
+});
+
+test("a page that stands in for a list is refused, and the files behind it are read", async () => {
+  for (const folder of ["/pub", "/pub/year=2024"])
+    for (const page of ['<title>Report</title><a href="a">a</a>', "", '[{ "name": "a" }]']) {
+      files.set(`${folder}/index.html`, page).set(`${folder}/a`, "1").set(`${folder}/b`, "2");
+      await assert.rejects(store().list(folder), {
+        status: "PERMISSION_DENIED",
+        message: /not a list of files/,
+      });
+      assert.equal(await read(`${folder}/b`, 0, 1), "2");
+    }
+});
+
+test("a file with the title of a list is a file", async () => {
+  files.set("/pub/terms.html", "<title>Index of terms</title>");
+  assert.equal(await read("/pub/terms.html", 7, 5), "Index");
+});
+
+test("the lists of Go's server need no title", () => {
+  const head = '<!doctype html>\n<meta name="viewport" content="width=device-width">\n';
+  assert.equal(isIndex(`${head}<pre>\n<a href="a">a</a>\n</pre>\n`, TITLES), true);
+  assert.equal(isIndex("<pre>\n</pre>\n", TITLES), true);
+  assert.equal(isIndex("<pre>\nBack soon\n</pre>\n", TITLES), false);
+});
+
+test("links may escape the path of their directory in another way", () => {
+  const url = new URL("http://host/a%3D%C3%A9(1)/");
+  assert.deepEqual(entriesOf('<a href="/a=%c3%a9%281%29/f">f</a>', url), [
+    { name: "f", isDirectory: false },
+  ]);
 });
 
 test("a reader sees one version of a file, or fails", async () => {

@@ -21,7 +21,7 @@ import {
   type UfsStatus,
   type UnderFileSystem,
 } from "./under_file_system.ts";
-import { entriesOf, isIndex } from "./web_index.ts";
+import { entriesOf, isIndex, pathIn } from "./web_index.ts";
 
 export type WebUfsOptions = {
   /** http://host:port */
@@ -55,13 +55,14 @@ const STATUS_OF_HTTP: Readonly<Record<number, StatusName>> = {
 /** Whether a server redirects from a directory to the same address with a slash. */
 function addsSlash({ statusCode = 0, headers: { location = "" } }: IncomingMessage, url: URL) {
   const isMoved = REDIRECTS.includes(statusCode) && URL.canParse(location, url.href);
-  return isMoved && new URL(location, url).pathname === `${url.pathname}/`;
+  return isMoved && pathIn(new URL(location, url)) === `${pathIn(url)}/`;
 }
 
 type Answer = { readonly answer: IncomingMessage; readonly url: URL };
 type Version = Pick<UfsStatus, "fingerprint" | "lastModifiedMs">;
 
 const encoded = (path: string) => path.split("/").map(encodeURIComponent).join("/");
+const withSlash = ({ href }: URL) => new URL(href.replace(/\/?$/, "/"));
 
 function versionOf({ headers }: IncomingMessage, lengthBytes: number): Version {
   const lastModifiedMs = Date.parse(headers["last-modified"] ?? "") || 0;
@@ -165,7 +166,7 @@ export class WebUnderFileSystem implements UnderFileSystem {
     const plain = path.replace(/\/+$/, "");
     try {
       if (plain === this.#root) {
-        const root = await this.#call("GET", new URL(`${url.href.replace(/\/$/, "")}/`));
+        const root = await this.#call("GET", withSlash(url));
         root.answer.destroy();
         return this.#statusOf(plain, true);
       }
@@ -181,7 +182,9 @@ export class WebUnderFileSystem implements UnderFileSystem {
     answer.resume();
     if ((answer.statusCode ?? 0) >= 300) return this.#statusOf(path, true);
     const length = answer.headers["content-length"];
-    if (/^text\/html\b/i.test(answer.headers["content-type"] ?? "")) {
+    const isPage = /^text\/html\b/i.test(answer.headers["content-type"] ?? "");
+    // A document may have the title of a list, too.
+    if (isPage && !/\.html?$/i.test(path)) {
       const page = await this.#call("GET", url);
       if (isIndex(await this.#text(page), this.#options.titles)) return this.#statusOf(path, true);
     }
@@ -211,8 +214,16 @@ export class WebUnderFileSystem implements UnderFileSystem {
   async listInPieces(path: string, take: TakePiece): Promise<boolean> {
     const plain = path.replace(/\/+$/, "");
     if ((await this.status(path))?.isDirectory !== true) return false;
-    const page = await this.#call("GET", new URL(`${this.#urlOf(path).href.replace(/\/$/, "")}/`));
-    const entries = [...entriesOf(await this.#text(page), page.url)];
+    const page = await this.#call("GET", withSlash(this.#urlOf(path)));
+    const html = await this.#text(page);
+    // The status is that of servers that forbid lists, so recursive listings show the rest first.
+    if (!isIndex(html, this.#options.titles))
+      throw new RockpoolError(
+        "PERMISSION_DENIED",
+        `Cannot list ${page.url.href}: the server shows a page that is not a list of files`,
+        "Read its files by their paths. If the page does list them all, add words of its title to alluxio.underfs.web.titles",
+      );
+    const entries = [...entriesOf(html, page.url)];
     for (let some = entries.splice(0, PIECE); some.length > 0; some = entries.splice(0, PIECE)) {
       const found: UfsStatus[] = [];
       const lookNext = async () => {
