@@ -55,6 +55,7 @@ async function take(request: IncomingMessage, response: ServerResponse): Promise
   const found = blobs.get(name);
   const refuse = (status: number, code: string) =>
     response.writeHead(status, { "x-ms-error-code": code }).end();
+  response.setHeader("x-ms-request-id", "1");
   if (name === "") response.end(listing(searchParams));
   else if (refusal !== null && method !== "GET" && method !== "HEAD") refuse(...refusal);
   else if (method === "PUT" && name === closed) refuse(403, "AuthorizationPermissionMismatch");

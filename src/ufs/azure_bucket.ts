@@ -18,7 +18,7 @@ import { forEachOf, pauseAfter } from "./attempts.ts";
 import { type AzureAccount, type AzureCall, AzureRequests } from "./azure_request.ts";
 import { formerEtagsOf, withEtag } from "./former_etags.ts";
 import type { ObjectBucket, Original, Removal, Replaces, S3Object, S3Part } from "./s3_client.ts";
-import { LEASED, S3Error, s3Error } from "./s3_errors.ts";
+import { errorOfAnswer, LEASED, S3Error, s3Error } from "./s3_errors.ts";
 import { exists } from "./s3_keys.ts";
 import { bare, isAfter, type ListedKey, type S3Page } from "./s3_listing.ts";
 import { removeOneVersion } from "./s3_removal.ts";
@@ -75,6 +75,10 @@ function conditionOf(replaces: Replaces): Readonly<Record<string, string>> {
   if (replaces === "anything") return {};
   return replaces === "nothing" ? { "if-none-match": "*" } : { "if-match": `"${replaces.etag}"` };
 }
+
+/** Azure's answers all have headers of its own. */
+const isProxyPage = ({ statusCode, headers }: IncomingMessage) =>
+  statusCode === 200 && !Object.keys(headers).some((name) => name.startsWith("x-ms-"));
 
 const isMarker = (blob: Seen | null) => blob?.headers[FOLDER] === "true";
 
@@ -161,6 +165,10 @@ export class AzureBucket implements ObjectBucket {
         await confirm?.();
         const answer = await this.#requests.send({ ...call, path });
         const { statusCode = 0, headers } = answer;
+        if (isProxyPage(answer)) {
+          answer.destroy();
+          throw errorOfAnswer("");
+        }
         if (statusCode < 300) return answer;
         const code = String(headers["x-ms-error-code"] ?? "");
         const said = /<Message>([^<\n]*)/.exec(await text(answer))?.[1] ?? `HTTP ${statusCode}`;

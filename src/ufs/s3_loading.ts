@@ -27,6 +27,12 @@ type Command = {
   };
 };
 
+type Answer = {
+  readonly statusCode: number;
+  readonly headers: Readonly<Record<string, string>>;
+  body: Readable;
+};
+
 const ATTEMPTS_MAX = 4;
 const SOCKETS_MAX = 64;
 const SILENCE_MAX_MS = 20_000;
@@ -34,6 +40,8 @@ const ANSWERED_IN_XML = /^(Copy|UploadPartCopy|Complete|DeleteObjects|List)/;
 /** The name of the first element of a document. */
 const ROOT = /<(?:\w+:)?(\w+)/;
 const RESULT = /^(Copy|Upload|Complete|Delete|List)/;
+/** Headers of an object, or of a store itself. No store sends all of them. */
+const OF_STORE = /^(etag$|last-modified$|x-(amz|goog|oss|cos|obs)-)/i;
 
 export async function load(options: S3Options): Promise<Loaded> {
   // Hides the SDK's warning that later versions need a newer Node: its version is fixed here.
@@ -66,6 +74,11 @@ export async function load(options: S3Options): Promise<Loaded> {
   return { sdk, client, once };
 }
 
+function isProxyPage({ headers }: Answer): boolean {
+  const isPage = /^text\/html\b/i.test(headers["content-type"] ?? "");
+  return isPage && !Object.keys(headers).some((name) => OF_STORE.test(name));
+}
+
 /**
  * Turns an answer with the status 200 into a failure unless its body is a result. A store may send
  * the status before it begins to work, and a proxy may send a page of its own. The SDK takes any
@@ -76,8 +89,13 @@ function noticeErrors(client: Client): void {
     (next, { commandName = "" }) =>
       async (args) => {
         const result = await next(args);
-        const response = result.response as { statusCode: number; body: Readable }; // as in Node
-        if (response.statusCode !== 200 || !ANSWERED_IN_XML.test(commandName)) return result;
+        const response = result.response as Answer; // as in Node
+        if (response.statusCode !== 200) return result;
+        if (!ANSWERED_IN_XML.test(commandName)) {
+          if (!isProxyPage(response)) return result;
+          response.body.destroy();
+          throw errorOfAnswer("");
+        }
         const bytes = await buffer(response.body);
         response.body = Readable.from([bytes]);
         // Some stores say nothing when they have removed all objects.

@@ -291,12 +291,16 @@ export class WebHdfsClient {
       });
       asked.end();
       const response = await answerTo(asked);
-      const value = parsed(await textOf(response));
+      const text = await textOf(response);
+      const value = parsed(text);
       const status = response.statusCode ?? 0;
       const exception = exceptionOf(value);
       if (exception !== null && PASSING.test(exception.name))
         return { kind: "refused", why: exception.name };
       if (status >= 500 && exception === null) return { kind: "lost", why: `HTTP ${status}` };
+      // A proxy's page, or JSON that broke off. Some changes are answered without a body.
+      if (status === 200 && value === null && text.trim() !== "" && what.path?.startsWith(WEBHDFS))
+        return { kind: "lost", why: "an answer with the status 200 and no result" };
       return { kind: "answer", status, value };
     } catch (error) {
       return { kind: isSent ? "lost" : "refused", why: messageOf(error) };
