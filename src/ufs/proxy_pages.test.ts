@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { after, before, beforeEach, test } from "node:test";
 import { AzureBucket } from "./azure_bucket.ts";
 import { S3Bucket } from "./s3_client.ts";
-import { WebHdfsClient } from "./webhdfs_client.ts";
+import { openHdfsStream, WebHdfsClient } from "./webhdfs_client.ts";
 
 const PAGE = "<html><body>Back soon</body></html>";
 const AWAY = { status: "UNAVAILABLE", message: /status 200 and no result/ };
@@ -14,6 +14,8 @@ let headers: Record<string, string> = {};
 let endpoint = "";
 
 const server = createServer((request, response) => {
+  if (request.url?.includes("op=OPEN"))
+    return void response.end(JSON.stringify({ Location: `${endpoint}/data-node` }));
   const all = { "content-type": "text/html", "content-length": PAGE.length, ...headers };
   request.resume().on("end", () => response.writeHead(200, all).end(PAGE));
 });
@@ -50,12 +52,13 @@ for (const [name, open] of Object.entries({ s3, azure }))
     await assert.rejects(bucket.remove("f"), AWAY);
   });
 
-test("hdfs: a page is neither a missing file, nor a success", async () => {
+test("hdfs: a page is neither a file, nor a missing one, nor a success", async () => {
   const client = new WebHdfsClient({
     nameNodes: [new URL(endpoint).host],
     user: "u",
     uri: "hdfs://h",
   });
+  await assert.rejects(openHdfsStream(client, "/f", { first: 0, end: 9 }), AWAY);
   await assert.rejects(client.call("GET", "/f", "GETFILESTATUS", {}, true), AWAY);
   await assert.rejects(client.call("PUT", "/f", "RENAME", { destination: "/g" }, true), AWAY);
   await assert.rejects(client.call("DELETE", "/f", "DELETE", {}, true), AWAY);

@@ -97,6 +97,7 @@ const OF_THE_MOMENT =
 /** Calls that may be repeated without harm. CREATE, as used here, only names a data node. */
 const REPEATABLE = /^(CREATE|MKDIRS|SETOWNER|SETPERMISSION)$/;
 
+const NO_RESULT = "an answer with the status 200 and no result";
 const WEBHDFS = "/webhdfs/v1";
 const SILENCE_MAX_MS = 20_000;
 const SOCKETS_MAX = 64;
@@ -300,7 +301,7 @@ export class WebHdfsClient {
       if (status >= 500 && exception === null) return { kind: "lost", why: `HTTP ${status}` };
       // A proxy's page, or JSON that broke off. Some changes are answered without a body.
       if (status === 200 && value === null && text.trim() !== "" && what.path?.startsWith(WEBHDFS))
-        return { kind: "lost", why: "an answer with the status 200 and no result" };
+        return { kind: "lost", why: NO_RESULT };
       return { kind: "answer", status, value };
     } catch (error) {
       return { kind: isSent ? "lost" : "refused", why: messageOf(error) };
@@ -394,8 +395,16 @@ export async function openHdfsStream(
   const asked = client.toDataNode(await client.location("GET", path, "OPEN", range), "GET", {});
   asked.end();
   const response = await answerTo(asked);
-  if (response.statusCode === 200) return response;
-  throw client.errorOf(`read ${path}`, response.statusCode ?? 0, parsed(await textOf(response)));
+  if (response.statusCode !== 200)
+    throw client.errorOf(`read ${path}`, response.statusCode ?? 0, parsed(await textOf(response)));
+  // HDFS sends each file as application/octet-stream.
+  if (!/^text\/html\b/i.test(response.headers["content-type"] ?? "")) return response;
+  response.destroy();
+  throw new RockpoolError(
+    "UNAVAILABLE",
+    `Cannot read ${path} in ${client.uri}: ${NO_RESULT}`,
+    "Check the proxy in front of the data nodes",
+  );
 }
 
 /** Waits for the answer to a request. @throws Error when the connection fails or is silent */
