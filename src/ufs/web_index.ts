@@ -18,10 +18,25 @@ function plain(text: string): string {
 /** Go's file server gives its lists no title, and nothing but links. */
 const BARE_LIST = /^(?:<(?:!doctype|meta) [^>]*>\n)*<pre>\n(?:<a [^<]*<\/a>\n)*<\/pre>\n$/;
 
+const PARENT_LINK = />\.\.\/<\/a>/i;
+
+const titleOf = (html: string) => plain(/<title[^>]*>([^<]*)/i.exec(html)?.[1] ?? "");
+
 /** Whether a page lists a directory. */
 export function isIndex(html: string, titles: readonly string[]): boolean {
-  const title = plain(/<title[^>]*>([^<]*)/i.exec(html)?.[1] ?? "");
+  const title = titleOf(html);
   return titles.some((words) => title.includes(words)) || BARE_LIST.test(html);
+}
+
+/**
+ * Whether the page of a known directory lists it. Caddy and IIS end the title with its path, and
+ * repositories of packages link to `../`.
+ */
+export function isIndexAt(html: string, { pathname }: URL, titles: readonly string[]): boolean {
+  const isNamed = titleOf(html)
+    .trim()
+    .endsWith(decoded(pathname) ?? pathname);
+  return isNamed || PARENT_LINK.test(html) || isIndex(html, titles);
 }
 
 function decoded(text: string): string | null {

@@ -118,6 +118,19 @@ test("a page that stands in for a list is refused, and the files behind it are r
     }
 });
 
+test("a list is also known by its path in the title, or by its link to the parent", async () => {
+  for (const head of [
+    "<title>host - /pub/a b/</title>",
+    '<title>Jars</title><a href="../">../</a>',
+  ]) {
+    files.set("/pub/a b/index.html", `${head}<a href="f">f</a>`).set("/pub/a b/f", "1");
+    assert.deepEqual(
+      (await store().list("/pub/a b"))?.map(({ name }) => name),
+      ["f"],
+    );
+  }
+});
+
 test("a file with the title of a list is a file", async () => {
   files.set("/pub/terms.html", "<title>Index of terms</title>");
   assert.equal(await read("/pub/terms.html", 7, 5), "Index");

@@ -21,7 +21,7 @@ import {
   type UfsStatus,
   type UnderFileSystem,
 } from "./under_file_system.ts";
-import { entriesOf, isIndex, pathIn } from "./web_index.ts";
+import { entriesOf, isIndex, isIndexAt, pathIn } from "./web_index.ts";
 
 export type WebUfsOptions = {
   /** http://host:port */
@@ -217,7 +217,7 @@ export class WebUnderFileSystem implements UnderFileSystem {
     const page = await this.#call("GET", withSlash(this.#urlOf(path)));
     const html = await this.#text(page);
     // The status is that of servers that forbid lists, so recursive listings show the rest first.
-    if (!isIndex(html, this.#options.titles))
+    if (!isIndexAt(html, page.url, this.#options.titles))
       throw new RockpoolError(
         "PERMISSION_DENIED",
         `Cannot list ${page.url.href}: the server shows a page that is not a list of files`,
