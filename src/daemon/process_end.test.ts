@@ -15,7 +15,7 @@ async function endOf(lines: string): Promise<readonly unknown[]> {
   const script = join(folder, "end.mjs");
   await build({
     stdin: {
-      contents: `import { access, readFile, writeFileSync } from "node:fs"; import { endAtOnce, endProcess } from "./src/daemon/process_end.ts"; ${lines}`,
+      contents: `import { access, open, readFile, writeFileSync } from "node:fs"; import { endAtOnce, endProcess } from "./src/daemon/process_end.ts"; ${lines}`,
       resolveDir: process.cwd(),
     },
     ...{ bundle: true, platform: "node", format: "esm", outfile: script },
@@ -35,8 +35,9 @@ test("endProcess() waits for calls to files, and ends the process although one h
   const later = `access("/dev/null", () => { ${reading} }); void endProcess(7, { callsMs: 50 });`;
   assert.deepEqual(await endOf(later), [null, "SIGKILL"]);
   // As a sync on a busy disk.
+  const opening = `open(${JSON.stringify(pipe)}, () => {});`;
   const slow = `setTimeout(() => writeFileSync(${JSON.stringify(pipe)}, ""), 100);`;
-  assert.deepEqual(await endOf(`${reading} ${slow} void endProcess(7);`), [7, null]);
+  assert.deepEqual(await endOf(`${opening} ${slow} void endProcess(7);`), [7, null]);
 });
 
 test("endProcess() does not wait for calls that others begin meanwhile", async () => {

@@ -52,9 +52,8 @@ export async function endProcess(
     }
     await delay(LOOK_EVERY_MS);
   }
-  // Calls that began meanwhile may hang, too.
-  if (callCount() > 0) endAtOnce(exitCode, callsMs);
-  process.exit(exitCode);
+  // Calls that began meanwhile may hang, too, and Node 26 does not list those for whole files.
+  endAtOnce(exitCode, callsMs);
 }
 
 /**
