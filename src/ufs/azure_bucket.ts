@@ -18,7 +18,14 @@ import { forEachOf, pauseAfter } from "./attempts.ts";
 import { type AzureAccount, type AzureCall, AzureRequests } from "./azure_request.ts";
 import { formerEtagsOf, withEtag } from "./former_etags.ts";
 import type { ObjectBucket, Original, Removal, Replaces, S3Object, S3Part } from "./s3_client.ts";
-import { errorOfAnswer, LEASED, S3Error, s3Error } from "./s3_errors.ts";
+import {
+  errorOfAnswer,
+  LEASED,
+  rangeIgnored,
+  S3Error,
+  s3Error,
+  versionChanged,
+} from "./s3_errors.ts";
 import { exists } from "./s3_keys.ts";
 import { bare, isAfter, type ListedKey, type S3Page } from "./s3_listing.ts";
 import { removeOneVersion } from "./s3_removal.ts";
@@ -232,7 +239,7 @@ export class AzureBucket implements ObjectBucket {
     range: { readonly first: number; readonly last: number } | null = null,
     etag: string | null = null,
   ): Promise<Readable> {
-    return this.#call(`read ${this.#at(key)}`, {
+    const answer = await this.#call(`read ${this.#at(key)}`, {
       method: "GET",
       key,
       headers: {
@@ -240,6 +247,13 @@ export class AzureBucket implements ObjectBucket {
         ...(etag !== null && { "if-match": `"${etag}"` }),
       },
     });
+    // A proxy may drop both headers.
+    const isOther = etag !== null && answer.headers.etag?.includes(etag) === false;
+    const isFromStart = answer.statusCode === 200 && answer.headers["content-range"] === undefined;
+    const first = range?.first ?? 0;
+    if (!isOther && (!isFromStart || first === 0)) return answer;
+    answer.destroy();
+    throw isOther ? versionChanged(this.#at(key)) : rangeIgnored(this.#at(key), first);
   }
 
   async readSmall(key: string): Promise<string | null> {

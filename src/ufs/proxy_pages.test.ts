@@ -1,8 +1,9 @@
-/** A proxy in front of a store answers with a page of its own, and the status 200. */
+/** A proxy in front of a store answers with the status 200, and not with what was asked for. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
 import { after, before, beforeEach, test } from "node:test";
 import { AzureBucket } from "./azure_bucket.ts";
 import { S3Bucket } from "./s3_client.ts";
@@ -75,3 +76,16 @@ test("a page that is stored as an object is read", async () => {
     assert.equal(await open().readSmall("f"), PAGE);
   }
 });
+
+for (const [name, open] of Object.entries({ s3, azure })) {
+  test(`${name}: a whole object does not pass for a later range of it`, async () => {
+    headers = { "x-ms-request-id": "1", etag: '"new"' };
+    await assert.rejects(open().get("f", { first: 5, last: 9 }, "new"), /whole objects only/);
+    assert.equal(await text(await open().get("f", { first: 0, last: 99 }, "new")), PAGE);
+  });
+
+  test(`${name}: another version does not pass for the one that is read`, async () => {
+    headers = { "x-ms-request-id": "1", etag: '"new"' };
+    await assert.rejects(open().get("f", { first: 0, last: 9 }, "old"), /has changed/);
+  });
+}

@@ -16,7 +16,7 @@ import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import { etagsIn, type Look, lookAt, notesForCopy, PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import type { S3Dialect } from "./s3_dialect.ts";
-import { errorOfObject, S3Error, s3Error } from "./s3_errors.ts";
+import { errorOfObject, rangeIgnored, S3Error, s3Error } from "./s3_errors.ts";
 import { asListed, isFolderOnly } from "./s3_heads.ts";
 import {
   bare,
@@ -166,11 +166,7 @@ export class S3Bucket {
       const isFromStart = ContentRange === undefined && $metadata.httpStatusCode === 200;
       if (!isFromStart || range === null || range.first === 0) return Body;
       Body.destroy();
-      throw new RockpoolError(
-        "UNIMPLEMENTED",
-        `Cannot read ${this.#at(key)} from byte ${range.first}: the store gives whole objects only`,
-        "Use a store, and what lies before it, that keeps to the header Range",
-      );
+      throw rangeIgnored(this.#at(key), range.first);
     });
   }
 

@@ -231,3 +231,17 @@ function reasonOf(error: unknown): S3Reason {
   const status = UNMET.test(code) ? 412 : code === LEASED ? 409 : http === 200 ? 500 : http;
   return { code, http: status, text: text.slice(0, LINE_MAX) };
 }
+
+/** What a store answers when an object is not the version of a condition. */
+export function versionChanged(place: string): S3Error {
+  const reason = { code: "PreconditionFailed", http: 412, text: "" };
+  return new S3Error("FAILED_PRECONDITION", `${place} has changed`, "", reason);
+}
+
+export function rangeIgnored(place: string, first: number): RockpoolError {
+  return new RockpoolError(
+    "UNIMPLEMENTED",
+    `Cannot read ${place} from byte ${first}: the store gives whole objects only`,
+    "Use a store, and what lies before it, that keeps to the header Range",
+  );
+}

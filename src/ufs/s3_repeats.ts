@@ -5,7 +5,7 @@
  */
 import { RockpoolError } from "../common/errors.ts";
 import type { ObjectBucket, Replaces } from "./s3_client.ts";
-import { S3Error } from "./s3_errors.ts";
+import { S3Error, versionChanged } from "./s3_errors.ts";
 import { isFinal } from "./store_error.ts";
 import type { Confirm } from "./under_file_system.ts";
 
@@ -18,9 +18,7 @@ export async function requireVersion(
   key: string,
   etag: string | undefined,
 ): Promise<void> {
-  if ((await bucket.head(key))?.etag === etag) return;
-  const reason = { code: "PreconditionFailed", http: 412, text: "" };
-  throw new S3Error("FAILED_PRECONDITION", `${bucket.uri}/${key} has changed`, "", reason);
+  if ((await bucket.head(key))?.etag !== etag) throw versionChanged(`${bucket.uri}/${key}`);
 }
 
 /**
