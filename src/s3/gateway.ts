@@ -100,12 +100,13 @@ function headerValue(name: string, value: string | number): string | number {
 
 /** Resolves when the memory of the bytes may be used again, or the client is gone. */
 function written(response: ServerResponse, piece: Uint8Array | string): Promise<void> {
+  const { socket } = response.req;
   return new Promise((resolve) => {
     const done = () => {
-      response.off("close", done);
+      socket.off("close", done);
       resolve();
     };
-    response.on("close", done);
+    socket.on("close", done);
     response.write(piece, done);
   });
 }
@@ -190,9 +191,13 @@ export class S3Gateway {
     this.counters.requests += 1;
     const aborter = new AbortController();
     onHangUp(incoming, response, () => aborter.abort(new Error("the client is gone")));
-    response.once("close", () => {
+    const closed = () => {
+      socket.off("close", closed);
       if (!response.writableFinished) aborter.abort(new Error("the client is gone"));
-    });
+    };
+    response.once("close", closed);
+    // The response to a pipelined request does not notice the end of its connection.
+    socket.on("close", closed);
     const served = this.#serve(incoming, response, { isAwaited, signal: aborter.signal });
     this.#serving.add(served);
     void served.finally(() => this.#serving.delete(served));
@@ -318,9 +323,10 @@ export class S3Gateway {
   }
 
   async #pour(pieces: Pieces, response: ServerResponse): Promise<void> {
+    const { socket } = response.req;
     for await (const piece of pieces) {
-      if (!response.destroyed) await written(response, piece);
-      if (response.destroyed) return;
+      if (!socket.destroyed) await written(response, piece);
+      if (socket.destroyed) return;
       this.counters.sentBytes += piece.length;
     }
     response.end();
