@@ -21,6 +21,8 @@ const OPTIONS = { owner: "", group: "", mode: 0o600 };
 const folder = mkdtempSync(join(tmpdir(), "rockpool-temporary-"));
 after(() => rmSync(folder, { recursive: true, force: true }));
 let made = 0;
+/** The open files of killed processes. Node 26 throws when it collects one. */
+const neverClosed: unknown[] = [];
 
 function places() {
   const place = join(folder, String(made++));
@@ -49,8 +51,11 @@ test("the next process removes the unfinished files of a killed one, and no othe
   const before = await openNotes(notes);
   const killed = new LocalUnderFileSystem(root, { notes: before });
   const long = `${root}/${"x".repeat(250)}`;
-  for (const path of [`${root}/a/b`, `${root}/c`, long])
-    await (await killed.create(path, OPTIONS)).write(Buffer.from("half"));
+  for (const path of [`${root}/a/b`, `${root}/c`, long]) {
+    const writer = await killed.create(path, OPTIONS);
+    await writer.write(Buffer.from("half"));
+    neverClosed.push(writer, before);
+  }
   const done = await killed.create(`${root}/whole`, OPTIONS);
   await done.commit();
   await (await killed.create(`${root}/given-up`, OPTIONS)).abort();
