@@ -68,6 +68,14 @@ type Unasked = { readonly directory: DirectoryInode; readonly child: Path };
 /** The result of one question to the store. */
 type Outcome = "loaded" | "missing" | "unusable" | "outdated";
 
+/** The highest directory on a path that only the cache has, below the last one of the store. */
+function onlyCachedOn({ inodes, names }: Walk): Unasked | null {
+  const at = inodes.findLastIndex(({ isInUfs }) => isInUfs);
+  const directory = inodes[at];
+  if (directory?.kind !== "directory" || inodes[at + 1]?.kind !== "directory") return null;
+  return { directory, child: `/${names.slice(0, at + 1).join("/")}` as Path }; // part of a path
+}
+
 /** For internal work of the masters. */
 const ONCE = freshnessFor({ syncIntervalMs: -1 });
 
@@ -196,6 +204,26 @@ export class UfsLoader {
       ? null
       : this.#askable(this.#parts.state.view.walk(path), true);
     if (next !== null) await this.#sync.requireStore(next.directory.id);
+  }
+
+  /**
+   * Called before a forced listing. Others may have made in the store the directories of its path
+   * that only the cache had. A store that fails is passed over, since these do not need it.
+   */
+  ensureFound(path: Path): Promise<void> | void {
+    const { state, intents } = this.#parts;
+    const { view } = state;
+    if (onlyCachedOn(view.walk(path)) === null) return;
+    return this.#synced(path, freshnessFor({ syncIntervalMs: 0 }), async () => {
+      let asked: Path | null = null;
+      for (let attempts = 0; attempts < ATTEMPTS_MAX; ) {
+        await intents.whenClear([view.mounts().resolve(path).ufsPath], "above");
+        const next = onlyCachedOn(view.walk(path));
+        if (next === null || next.child === asked) return;
+        if ((await this.#ask(next)) === "outdated") attempts += 1;
+        else asked = next.child;
+      }
+    });
   }
 
   /**
@@ -336,17 +364,22 @@ export class UfsLoader {
       await intents.whenClear([view.mounts().resolve(path).ufsPath]);
       const next = this.#askable(view.walk(path), made !== null);
       if (next === null) return;
-      const watch = intents.watch(view.mounts().resolve(next.child).ufsPath);
-      const question = { directoryId: next.directory.id, name: nameOf(next.child) };
-      const outcome = await this.#sync.questions
-        .during(question, () => this.#loadName(next, watch))
-        .finally(() => intents.unwatch(watch));
+      const outcome = await this.#ask(next);
       if (outcome === "unusable") return;
       if (outcome === "missing") return this.#checkMissing(path, made, next);
       // Names are loaded one after the other, so only failed attempts count.
       if (outcome === "outdated") attempts += 1;
     }
     throw changesTooFast(path);
+  }
+
+  #ask(next: Unasked): Promise<Outcome> {
+    const { state, intents } = this.#parts;
+    const watch = intents.watch(state.view.mounts().resolve(next.child).ufsPath);
+    const question = { directoryId: next.directory.id, name: nameOf(next.child) };
+    return this.#sync.questions
+      .during(question, () => this.#loadName(next, watch))
+      .finally(() => intents.unwatch(watch));
   }
 
   /** A store whose folder or disk is away answers the same for every name. */

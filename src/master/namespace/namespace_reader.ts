@@ -183,6 +183,7 @@ export class NamespaceReader {
   async beginListing(call: Call, path: Path, loadMetadata: LoadMetadata): Promise<Inode> {
     await this.#begin();
     const freshness = freshnessFor(call, loadMetadata);
+    if (loadMetadata === "always") await this.#loader.ensureFound(path);
     await this.#loader.ensureLoaded(path, freshness);
     try {
       const walk = walkToExisting(this.contextOf(call), path);
