@@ -3,6 +3,7 @@
  * checkConsistency, loadMetadata. Texts are those of Alluxio 2.9.4.
  * @module
  */
+
 import { availableParallelism } from "node:os";
 import type { FileSystem, ListOptions } from "../../client/file_system.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
@@ -19,6 +20,7 @@ import {
 import { EXIT_FAILED, EXIT_OK, say, sayError, sayNames } from "../core/console.ts";
 import { expand, expandAll, type Target } from "../core/paths.ts";
 import type { Session } from "../core/session.ts";
+import { LateNames } from "./late_names.ts";
 
 const FORCED = { names: ["f", "force"], help: "pinned files too: they are unpinned" } as const;
 
@@ -199,10 +201,15 @@ const checkConsistency: Command = {
   },
 };
 
-async function loadOne(session: Session, { files, path }: Target, options: ListOptions) {
+async function loadOne(
+  session: Session,
+  { files, path }: Target,
+  options: ListOptions,
+  late: LateNames,
+) {
   const listing = files.listStatus(path, { ...options, signal: session.console.signal });
   // Listing the directory loads its metadata.
-  for await (const _ of listing);
+  for await (const _ of late.list(path, listing));
 }
 
 const loadMetadata: Command = {
@@ -225,9 +232,11 @@ const loadMetadata: Command = {
       if (given.has(flag)) throw notSupported(`loadMetadata -${flag}`);
     const startedMs = performance.now();
     const loadMetadata = given.has("F") ? "ALWAYS" : "ONCE";
-    const targets = await expand(session, given.positional[0] ?? "", loadMetadata);
+    const [argument = ""] = given.positional;
+    const late = new LateNames(session);
+    const targets = await late.look(argument, expand(session, argument, loadMetadata));
     const options = { isRecursive: given.has("R"), loadMetadata } as const;
-    await forEachOf(targets, (target) => loadOne(session, target, options));
+    await forEachOf(targets, (target) => loadOne(session, target, options, late));
     const tookMs = Math.round(performance.now() - startedMs);
     await say(session.console, `Time elapsed ${tookMs}`);
     return EXIT_OK;

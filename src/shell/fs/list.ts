@@ -7,13 +7,12 @@ import type { FileStatus } from "../../client/file_status.ts";
 import type { LoadMetadata } from "../../client/file_system.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { formatSize } from "../../common/units.ts";
-import { visible, visibleInRow } from "../../common/visible.ts";
+import { visibleInRow } from "../../common/visible.ts";
 import { UserKeys } from "../../conf/user_keys.ts";
 import type { ParsedArguments } from "../core/arguments.ts";
 import { UsageError } from "../core/arguments.ts";
 import { type Command, type CommandTable, forEachOf } from "../core/command.ts";
 import { EXIT_OK, forReader, say, sayNames } from "../core/console.ts";
-import { toldWhenLate } from "../core/late_items.ts";
 import {
   blockText,
   COUNT_HEADER,
@@ -33,12 +32,11 @@ import {
 import { FORMAT, formatOf, toYaml } from "../core/output.ts";
 import { expand, expandAll, fileStatusOf, statusOf, type Target } from "../core/paths.ts";
 import type { Session } from "../core/session.ts";
+import { LateNames } from "./late_names.ts";
 import { statusJson, wholeStatusJson } from "./status_json.ts";
 
 /** Lines are written in chunks of about this size. */
 const OUTPUT_BYTES = 64 * 1024;
-/** Time after which a message is printed that the listing loads metadata from the under store. */
-const LATE_MS = 5000;
 
 class Lines {
   readonly #session: Session;
@@ -110,6 +108,7 @@ async function listOne(
   target: Target,
   given: ParsedArguments,
   printed: Listing,
+  late: LateNames,
 ): Promise<void> {
   const timestampText = given.value("timestamp") ?? "lastModificationTime";
   const timestamp = parseTimestamp(timestampText);
@@ -122,19 +121,14 @@ async function listOne(
   const options = { isHumanReadable: given.has("h"), timestamp };
   const isShown = (status: FileStatus) => !given.has("p") || status.isPinned;
   const loadMetadata = loadTypeOf(session, given);
-  const status = await statusOf(target, loadMetadata);
+  const status = await late.look(target.path, statusOf(target, loadMetadata));
   if (given.has("d") || !status.isDirectory) return printed.add(status, options);
   const found = target.files.listStatus(target.path, {
     isRecursive: given.has("R"),
     loadMetadata,
     signal: session.console.signal,
   });
-  const listing = toldWhenLate(found, LATE_MS, () => {
-    const path = visible(target.path);
-    session.console.err(
-      `No names of ${path} yet. The leader may be busy, or the under store may be slow to list it — Ctrl-C to stop\n`,
-    );
-  });
+  const listing = late.list(target.path, found);
   // Without sorting, a listing is printed while it arrives; otherwise it must be kept in memory.
   if (sortText === undefined && !given.has("r") && !given.has("R")) {
     for await (const child of listing) if (isShown(child)) await printed.add(child, options);
@@ -181,10 +175,12 @@ const ls: Command = {
   argumentsMin: 1,
   argumentsMax: Number.POSITIVE_INFINITY,
   async run(session, given) {
-    const targets = await expandAll(session, given.positional, loadTypeOf(session, given));
+    const late = new LateNames(session);
+    const expanded = expandAll(session, given.positional, loadTypeOf(session, given));
+    const targets = await late.look(given.positional.join(" "), expanded);
     const printed = new Listing(session, given);
     try {
-      await forEachOf(targets, (target) => listOne(session, target, given, printed));
+      await forEachOf(targets, (target) => listOne(session, target, given, printed, late));
     } finally {
       await printed.end();
     }
