@@ -232,7 +232,7 @@ function reasonOf(error: unknown): S3Reason {
   return { code, http: status, text: text.slice(0, LINE_MAX) };
 }
 
-/** What a store answers when an object is not the version of a condition. */
+/** The error of a store for an object that is not the version of a condition. */
 export function versionChanged(place: string): S3Error {
   const reason = { code: "PreconditionFailed", http: 412, text: "" };
   return new S3Error("FAILED_PRECONDITION", `${place} has changed`, "", reason);

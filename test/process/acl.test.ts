@@ -42,15 +42,15 @@ describe("access control lists", () => {
 
   test("persist fails for a directory that its user may not list, and takes the other files", async () => {
     const cached = "-Dalluxio.user.file.writetype.default=MUST_CACHE";
-    for (const path of ["/work/open/f", "/work/shut/f"]) await run(cached, "touch", path);
-    await run("chown", "-R", "ann", "/work");
+    for (const path of ["/team/open/f", "/team/shut/f"]) await run(cached, "touch", path);
+    await run("chown", "-R", "ann", "/team");
     for (const mode of ["000", "400"]) {
-      await run("chmod", mode, "/work/shut");
-      const { exit, stderr } = await as("ann", "persist", "/work");
+      await run("chmod", mode, "/team/shut");
+      const { exit, stderr } = await as("ann", "persist", "/team");
       assert.equal(exit, 255);
-      assert.match(stderr, /Permission denied: user=ann.*\/work\/shut/);
+      assert.match(stderr, /Permission denied: user=ann.*\/team\/shut/);
     }
-    assert.ok(existsSync(join(cluster.dir, "underFSStorage/work/open/f")));
+    assert.ok(existsSync(join(cluster.dir, "underFSStorage/team/open/f")));
   });
 
   test("an entry lets one user in and no other, and is there after kill -9 of the leader", async () => {
