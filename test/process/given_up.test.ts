@@ -36,7 +36,8 @@ after(async () => {
 function post(path: string, signal: AbortSignal, text = "") {
   const body = Readable.from([Buffer.from(text)]);
   const query = new URLSearchParams({ dst: "/b/moved" });
-  return api.handle({ method: "POST", path: `/api/v1/${path}`, query, body, signal } as WebRequest);
+  const url = { path: `/api/v1/${path}`, query, search: `?${query}` };
+  return api.handle({ method: "POST", ...url, body, signal } as WebRequest);
 }
 
 /** Breaks the line at the first call for the file, and gives the request up before its repeat. */
