@@ -26,15 +26,20 @@ type Unasked = {
   readonly path: Path;
 };
 
-/** The highest directory on a path that only the backup's cluster had; null when none is left. */
-function unaskedOn({ inodes, names }: Walk): Unasked | null {
+/** The highest directory on a path that only the cache has, below the last one of the store. */
+export function onlyCachedOn({ inodes, names }: Walk): Unasked | null {
   let at = inodes.length - 1;
   while (at > 0 && inodes[at]?.isInUfs === false) at -= 1;
   const [parent, child] = [inodes[at], inodes[at + 1]];
-  // A listing of the parent has found all that the store has there.
-  if (parent?.kind !== "directory" || parent.isListed) return null;
-  if (child?.kind !== "directory" || !wasOnlyCached(child)) return null;
+  if (parent?.kind !== "directory" || child?.kind !== "directory") return null;
   return { parent, child, path: `/${names.slice(0, at + 1).join("/")}` as Path }; // part of a path
+}
+
+/** The highest directory on a path that only the backup's cluster had; null when none is left. */
+function unaskedOn(walk: Walk): Unasked | null {
+  const found = onlyCachedOn(walk);
+  // A listing of the parent has found all that the store has there.
+  return found !== null && !found.parent.isListed && wasOnlyCached(found.child) ? found : null;
 }
 
 export class RestoredDirectories {

@@ -24,7 +24,7 @@ import { isStoreFailure } from "./leader_error.ts";
 import { afterEachStep } from "./listing_progress.ts";
 import { storeIfUsable } from "./mounted_stores.ts";
 import type { PlaceChanges } from "./place_changes.ts";
-import { RestoredDirectories } from "./restored_directories.ts";
+import { onlyCachedOn, RestoredDirectories } from "./restored_directories.ts";
 import type { Question } from "./running_questions.ts";
 import { ATTEMPTS_MAX, changesTooFast, factOf, loadedInto } from "./ufs_facts.ts";
 import { UfsSync, type UfsSyncParts } from "./ufs_sync.ts";
@@ -67,14 +67,6 @@ type Made = Inode["kind"] | null;
 type Unasked = { readonly directory: DirectoryInode; readonly child: Path };
 /** The result of one question to the store. */
 type Outcome = "loaded" | "missing" | "unusable" | "outdated";
-
-/** The highest directory on a path that only the cache has, below the last one of the store. */
-function onlyCachedOn({ inodes, names }: Walk): Unasked | null {
-  const at = inodes.findLastIndex(({ isInUfs }) => isInUfs);
-  const directory = inodes[at];
-  if (directory?.kind !== "directory" || inodes[at + 1]?.kind !== "directory") return null;
-  return { directory, child: `/${names.slice(0, at + 1).join("/")}` as Path }; // part of a path
-}
 
 /** For internal work of the masters. */
 const ONCE = freshnessFor({ syncIntervalMs: -1 });
@@ -219,9 +211,10 @@ export class UfsLoader {
       for (let attempts = 0; attempts < ATTEMPTS_MAX; ) {
         await intents.whenClear([view.mounts().resolve(path).ufsPath], "above");
         const next = onlyCachedOn(view.walk(path));
-        if (next === null || next.child === asked) return;
-        if ((await this.#ask(next)) === "outdated") attempts += 1;
-        else asked = next.child;
+        if (next === null || next.path === asked) return;
+        const outcome = await this.#ask({ directory: next.parent, child: next.path });
+        if (outcome === "outdated") attempts += 1;
+        else asked = next.path;
       }
     });
   }

@@ -5,6 +5,7 @@
 import type { FileStatus } from "../../client/file_status.ts";
 import type { CallOptions, FileSystem, LoadMetadata } from "../../client/file_system.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { orNull } from "../../common/or_null.ts";
 import { parsePath } from "../../common/path.ts";
 import { visible } from "../../common/visible.ts";
 import type { Session } from "./session.ts";
@@ -118,13 +119,7 @@ export async function expand(
 
 async function exists(files: FileSystem, path: string, options: LookOptions): Promise<boolean> {
   if (options.loadMetadata !== "ALWAYS") return files.exists(path, options);
-  try {
-    await files.getStatus(path, options);
-    return true;
-  } catch (error) {
-    if (isRockpoolError(error, "NOT_FOUND")) return false;
-    throw error;
-  }
+  return (await orNull(files.getStatus(path, options))) !== null;
 }
 
 async function existing(
