@@ -47,6 +47,7 @@ import {
   signalProcess,
 } from "../../src/processes/process_table.ts";
 import type { ZooKeeperServers } from "../services/zookeeper_servers.ts";
+import { keepEvidence } from "./evidence.ts";
 import { FaultProxy } from "./fault_proxy.ts";
 import type { Chance } from "./random.ts";
 import { mountSmallDisk, type SmallDiskOptions, unmount } from "./small_disk.ts";
@@ -207,8 +208,10 @@ export class ChaosCluster {
       await cluster.#probeAbilities();
       return cluster;
     } catch (error) {
-      if (cluster !== null) await cluster.stop();
-      else {
+      if (cluster !== null) {
+        await cluster.stop({ keepsFolder: true });
+        options.say(keepEvidence(dir));
+      } else {
         await proxy?.close();
         await options.zookeeper?.stop();
         unmount(mounted);

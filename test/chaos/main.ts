@@ -15,9 +15,6 @@ import { runChaos } from "./run.ts";
 const names = NEMESES.map(({ name }) => name).join(",");
 const USAGE = `Usage: npm run chaos -- --minutes N [--seed S] [--masters 3] [--workers 2] [--nemesis ${names}] [--shared]`;
 
-/** While a daemon was down, another program of this machine took its port. */
-const PORT_TAKEN = /^The run failed: .*(is taken by|EADDRINUSE)/s;
-
 class UsageError extends Error {}
 
 function numberOf(name: string, text: string, isInteger: boolean): number {
@@ -82,19 +79,14 @@ async function main(): Promise<number> {
     ...(isShared ? ["--shared"] : []),
   ].join(" ");
   say(`chaos: seed ${seed}, ${minutes} minutes`);
-  const run = () =>
-    runChaos({
-      ...given,
-      mainScript: fileURLToPath(new URL("./package/dist/main.js", import.meta.url)),
-      clientScript: fileURLToPath(new URL("./client_process.js", import.meta.url)),
-      say,
-      signal: aborter.signal,
-    });
-  let wrong = await run();
-  if (PORT_TAKEN.test(wrong[0] ?? "")) {
-    say(`chaos: again, since this is no fault: ${wrong[0]}`);
-    wrong = await run();
-  }
+  const wrong = await runChaos({
+    ...given,
+    mainScript: fileURLToPath(new URL("./package/dist/main.js", import.meta.url)),
+    clientScript: fileURLToPath(new URL("./client_process.js", import.meta.url)),
+    command: again,
+    say,
+    signal: aborter.signal,
+  });
   for (const line of wrong) say(`VIOLATION: ${line}`);
   if (aborter.signal.aborted) return 1;
   say(wrong.length === 0 ? "chaos: no violations" : `chaos: ${wrong.length} violations`);

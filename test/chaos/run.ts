@@ -13,6 +13,7 @@ import { messageOf } from "../../src/common/errors.ts";
 import { ZooKeeperServers } from "../services/zookeeper_servers.ts";
 import { ChaosCluster, until } from "./chaos_cluster.ts";
 import type { ClientProcessOptions, ClientReport } from "./client_process.ts";
+import { keepEvidence } from "./evidence.ts";
 import { type FinalReads, readEverything } from "./final_reads.ts";
 import { HistoryWriter, nowNs, type Operation, readHistory } from "./history.ts";
 import { judge } from "./linearizability.ts";
@@ -25,6 +26,8 @@ import { Connection, KEPT, Recorder } from "./workload.ts";
 
 export type ChaosOptions = {
   readonly seed: string;
+  /** The command that repeats the choices of this run. */
+  readonly command: string;
   readonly minutes: number;
   readonly masters: number;
   readonly workers: number;
@@ -194,7 +197,7 @@ function checkAll({ finalReads, operations }: Evidence, cluster: ChaosCluster): 
 }
 
 async function checkLinearizability(
-  { histories }: Evidence,
+  { histories, operations }: Evidence,
   folder: string,
   { checker, say }: ChaosOptions,
 ): Promise<string[]> {
@@ -208,11 +211,13 @@ async function checkLinearizability(
   say(
     `Porcupine: ${operationCount} operations in ${judgements.length} partitions: ${countsOf(judgements.map(({ result }) => result))}`,
   );
-  const wrong = judgements
-    .filter(({ result }) => result === "Illegal")
-    .map(
-      ({ partition, visualization }) => `${partition} is not linearizable: see ${visualization}`,
-    );
+  const illegal = judgements.filter(({ result }) => result === "Illegal");
+  // The output may be all that is left of a CI machine.
+  for (const operation of operations)
+    if (operation.partition === illegal[0]?.partition) say(JSON.stringify(operation));
+  const wrong = illegal.map(
+    ({ partition, visualization }) => `${partition} is not linearizable: see ${visualization}`,
+  );
   if (undecided.length > judgements.length * UNDECIDED_SHARE_MAX)
     wrong.push(`${undecided.length} partitions could not be judged in ${PORCUPINE_SECONDS} s each`);
   return wrong;
@@ -290,7 +295,12 @@ async function runOn(
  * @throws when the run cannot be carried out
  */
 export async function runChaos(options: ChaosOptions): Promise<readonly string[]> {
-  const { seed, masters, workers, mainScript, say } = options;
+  const { seed, masters, workers, mainScript } = options;
+  const transcript = [options.command];
+  const say = (line: string) => {
+    transcript.push(line);
+    options.say(line);
+  };
   const cluster = await ChaosCluster.start({
     masters,
     workers,
@@ -308,13 +318,14 @@ export async function runChaos(options: ChaosOptions): Promise<readonly string[]
   mkdirSync(folder);
   let wrong: string[] = ["The run was not finished"];
   try {
-    wrong = await runOn(cluster, options, folder);
+    wrong = await runOn(cluster, { ...options, say }, folder);
   } catch (error) {
     if (options.signal.aborted) wrong = [];
     else wrong = [`The run failed: ${messageOf(error)}`, ...cluster.fatalLines()];
   } finally {
+    writeFileSync(join(folder, "run.txt"), `${[...transcript, ...wrong].join("\n")}\n`);
     await cluster.stop({ keepsFolder: wrong.length > 0 });
-    if (wrong.length > 0) say(`Histories, logs and journals are kept in ${cluster.dir}`);
+    if (wrong.length > 0) say(keepEvidence(cluster.dir));
   }
   return wrong;
 }
