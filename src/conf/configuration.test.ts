@@ -234,10 +234,10 @@ test("journalMembership() finds this master in the list, and refuses when it is 
 
 test("electionTimes() keeps the relations between its times", () => {
   assert.deepEqual(electionTimes(site({})), {
-    heartbeatMs: 125,
+    heartbeatMs: 100,
     electionMinMs: 200,
     electionMaxMs: 400,
-    silenceMinMs: 1000,
+    silenceMinMs: 800,
     silenceMaxMs: 4800,
   });
   const journal = "alluxio.master.embedded.journal";

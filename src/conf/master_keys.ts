@@ -2,7 +2,7 @@
  * Properties of masters: addresses, journal, election, metadata, and what masters expect of
  * workers.
  *
- * Some defaults differ from Alluxio's. A leader is given up after 1 to 5 s of silence instead of 10
+ * Some defaults differ from Alluxio's. A leader is given up after 0.8 to 5 s of silence instead of 10
  * to 20 s. Longer configured values are respected, and a dead process is noticed at once. Standbys
  * serve their web port.
  * @module
@@ -94,7 +94,7 @@ export const MasterKeys = {
     scope: "MASTER",
     doc: "The address that the journal port listens on",
   }),
-  electionTimeoutMin: keySpec(`${JOURNAL}.election.timeout.min`, POSITIVE_DURATION, "1s", {
+  electionTimeoutMin: keySpec(`${JOURNAL}.election.timeout.min`, POSITIVE_DURATION, "800ms", {
     scope: "MASTER",
     doc: "A leader that is still connected and silent for this long may be replaced; longer where pauses were seen. One whose process died is replaced at once",
     aliases: [`${JOURNAL}.election.timeout`],

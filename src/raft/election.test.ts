@@ -446,14 +446,18 @@ test("earlier pauses prolong the patience with a silent leader, but not after it
         assert.equal(roles(cluster), "leader follower follower", `seed ${seed}, ${pauseTicks}`);
       }
       const ticks = replaced(cluster);
-      const patience = Math.min(250, Math.max(50, 4 * pauseTicks));
+      const patience = Math.min(250, Math.max(50, 3 * pauseTicks));
       assert.ok(ticks >= patience - 10 && ticks <= patience + 3 * spread + 10, `${ticks} ticks`);
     }
     const warned = new Cluster({ voters: 3, seed, config: silence });
     warned.elect(1);
     // They have replaced a leader that stood still, and hear of it again.
     for (const number of [2, 3]) warned.core(number).pauseSeen(60);
-    assert.ok(replaced(warned) >= 4 * 60 - 10);
+    assert.ok(replaced(warned) >= 3 * 60 - 10);
+    const recovered = new Cluster({ voters: 3, seed, config: silence });
+    recovered.elect(1);
+    for (const number of [2, 3]) recovered.core(number).pauseSeen(silence.silenceTicksMax + 1);
+    assert.ok(replaced(recovered) < 3 * 60 - 10, "an outage does not slow the next failover");
     const cluster = new Cluster({ voters: 3, seed, config: silence });
     cluster.elect(1);
     cluster.crash(cluster.node(1));

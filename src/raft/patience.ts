@@ -10,7 +10,7 @@
 import type { RaftConfig } from "./messages.ts";
 
 /** Pauses on a busy machine are seldom longer than the previous ones by more than this factor. */
-const TIMES_THE_PAUSE = 4;
+const TIMES_THE_PAUSE = 3;
 /** A pause is remembered for one to two of these windows: some minutes. */
 const WINDOW_TICKS = 30_000;
 
@@ -39,8 +39,12 @@ export class Patience {
     this.#longest = 0;
   }
 
-  /** A node was heard again after this many ticks of silence. */
+  /**
+   * A node was heard again after this many ticks of silence. A silence beyond the longest timeout
+   * was an outage: no timeout would have covered it, so it must not slow the next failover.
+   */
   heardAfter(ticks: number): void {
+    if (ticks > this.#maxTicks) return;
     this.#longest = Math.max(this.#longest, ticks);
   }
 }
