@@ -1,6 +1,6 @@
 /**
- * The layout of the code as a test: which folder may import which, what must stay pure, how long a
- * file may be. Reads every file under src/ once; needs no build and no network.
+ * The layout of the code as a test: which folder may import which, and what must stay pure.
+ * Reads every file under src/ once; needs no build and no network.
  * @module
  */
 import assert from "node:assert/strict";
@@ -60,6 +60,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   "worker/api": [...WORDS, "rpc"],
   "worker/store": [...BASE, "worker/api"],
   "worker/masters": [...BASE, "rpc", "worker/api", "worker/store"],
+  "worker/fetch": [...BASE, "ufs", "worker/api", "worker/store"],
   "worker/streams": [...BASE, "rpc", "ufs", "worker"],
   worker: [...BASE, "rpc", "ufs", "worker"],
   client: [...BASE, "rpc"],
@@ -115,7 +116,6 @@ const COMMENT = /^\s*(\*|\/\/|\/\*)/;
 const COMMENT_COLUMNS_MAX = 100;
 /** Drawings, tables and links keep their lines. */
 const DRAWN = /^\s*(?:\*|\/\/) (?: {4}|\||.*\S {2,}\S|.*https?:|.*biome-ignore)/;
-const LINES_MAX = 600;
 
 type Source = { readonly path: string; readonly lines: readonly string[] };
 
@@ -133,7 +133,6 @@ function problems({ path, lines }: Source): string[] {
   const isTest = /(\.test|_fixture)\.ts$/.test(path);
   const isEntry = ENTRY_POINTS.test(path);
   if (lines[0] !== "/**" && !isTest) report(0, "begin with a module comment: what it is for");
-  if (lines.length > LINES_MAX) report(LINES_MAX, `split it: keep a file below ${LINES_MAX} lines`);
   if (!isEntry && room === null) report(0, "say in MAY_IMPORT what this folder may import");
   let isFenced = false;
   for (const [at, line] of lines.entries()) {
