@@ -17,7 +17,7 @@ import { orNull } from "../common/or_null.ts";
 import { etagsIn, type Look, lookAt, notesForCopy, PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import type { S3Dialect } from "./s3_dialect.ts";
 import { errorOfObject, rangeIgnored, S3Error, s3Error } from "./s3_errors.ts";
-import { asListed, isFolderOnly } from "./s3_heads.ts";
+import { asListed, isFolderOnly, nullIfUnlisted } from "./s3_heads.ts";
 import {
   bare,
   isAfter,
@@ -39,13 +39,19 @@ export type S3Options = {
   readonly dialect?: S3Dialect | null;
   /** URL of the store; null for Amazon S3. */
   readonly endpoint?: string | null;
-  /** Null: taken from the environment. */
+  /** Null: taken from the environment. A store that names another region is believed. */
   readonly region?: string | null;
   /** Null: found by the AWS chain (environment, files, the machine's role). */
   readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string } | null;
   /** URLs are http://endpoint/bucket/key instead of http://bucket.endpoint/key. */
   readonly isPathStyle?: boolean;
+  /** The endpoint is a custom domain of the bucket: URLs are http://endpoint/key. */
+  readonly isBucketEndpoint?: boolean;
   readonly isEncrypted?: boolean;
+  /** Encrypts new objects with this key of KMS, whatever `isEncrypted` says. */
+  readonly kmsKeyId?: string | null;
+  /** Accepts the charges of a bucket whose requesters pay. */
+  readonly paysRequests?: boolean;
   /** Attempts of a call that fails, including the first. */
   readonly attemptsMax?: number;
   readonly socketsMax?: number;
@@ -82,7 +88,8 @@ export type Replaces = "nothing" | "anything" | { readonly etag: string };
 export type S3Part = { readonly number: number; readonly etag: string };
 
 /** What under stores need of a bucket. Other stores of objects offer the same. */
-export type ObjectBucket = Pick<S3Bucket, Exclude<keyof S3Bucket, "beginCopy" | "copyPart">>;
+export type ObjectBucket = Omit<S3Bucket, "beginCopy" | "copyPart" | "attemptsMax"> &
+  Partial<Pick<S3Bucket, "attemptsMax">>;
 
 /** An object to remove: in any version when `etag` is null; "" when it was listed without one. */
 export type Removal = { readonly key: string; readonly etag: string | null };
@@ -113,6 +120,11 @@ export class S3Bucket {
     this.#loaded.catch(() => {}); // thrown by each call
   }
 
+  /** See S3Options. */
+  get attemptsMax(): number | undefined {
+    return this.#options.attemptsMax;
+  }
+
   /** Whether an upload in parts can be kept from replacing an object. */
   get joinsWithConditions(): boolean {
     return this.#options.dialect?.joinsWithConditions ?? true;
@@ -133,7 +145,8 @@ export class S3Bucket {
         ...etagsIn(found),
       };
     });
-    const object = await orNull(withReason(head, () => this.list(key, { atOnce: 1 })));
+    const checked = head.catch((error: unknown) => nullIfUnlisted(this, key, error));
+    const object = await orNull(withReason(checked, () => this.list(key, { atOnce: 1 })));
     return object?.isRecoded === true ? asListed(this, key, object) : object;
   }
 
@@ -549,7 +562,10 @@ export class S3Bucket {
   }
 
   #sealed() {
-    return this.#options.isEncrypted === true ? { ServerSideEncryption: "AES256" as const } : {};
+    const { isEncrypted = false, kmsKeyId = null } = this.#options;
+    if (kmsKeyId !== null)
+      return { ServerSideEncryption: "aws:kms" as const, SSEKMSKeyId: kmsKeyId };
+    return isEncrypted ? { ServerSideEncryption: "AES256" as const } : {};
   }
 
   #at(key: string): string {

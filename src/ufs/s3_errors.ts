@@ -84,6 +84,8 @@ const REMEDY_OF_CODE: Readonly<Record<string, string>> = {
     "It is archived: restore it in the store, or copy it there to another storage class, then try again",
   LeaseIdMissing: "Another program has leased the blob: try again when the lease has ended",
   RequestTimeTooSkewed: "Set the clock of this machine",
+  PublicEndpointForbidden:
+    "Set fs.oss.endpoint to the region's internal endpoint, or to a custom domain of the bucket together with rockpool.underfs.oss.cname.enabled=true",
   EntityTooLarge: TOO_LARGE,
   KeyTooLongError: "S3 takes paths of up to 1024 bytes",
 };
@@ -230,6 +232,21 @@ function reasonOf(error: unknown): S3Reason {
   const text = line === "UnknownError" || line === "" ? (http === 0 ? "" : `HTTP ${http}`) : line;
   const status = UNMET.test(code) ? 412 : code === LEASED ? 409 : http === 200 ? 500 : http;
   return { code, http: status, text: text.slice(0, LINE_MAX) };
+}
+
+/** Whether the store asks for fewer requests. @param error an S3Error, or one of the SDK */
+export function isThrottling(error: unknown): boolean {
+  const { code, http } = error instanceof S3Error ? error : reasonOf(error);
+  // An answer to HEAD has no body, and so no code.
+  return http === 429 || (http === 503 && /^(SlowDown|ServerBusy|503|)$/.test(code));
+}
+
+/** The bucket's region, if an error of the SDK may be due to another one, and names it. */
+export function regionNamedBy(error: unknown): string | null {
+  const { $response, Region } = fieldsOf(error);
+  const named = fieldsOf(fieldsOf($response)["headers"])["x-amz-bucket-region"] ?? Region;
+  const isMisdirected = [301, 307, 400].includes(reasonOf(error).http);
+  return isMisdirected && typeof named === "string" && /^[\w-]+$/.test(named) ? named : null;
 }
 
 /** The error of a store for an object that is not the version of a condition. */

@@ -3,19 +3,37 @@
  * @module
  */
 import type { ObjectBucket, S3Object } from "./s3_client.ts";
+import { S3Error } from "./s3_errors.ts";
+import type { ListedKey } from "./s3_listing.ts";
 
 type Lister = Pick<ObjectBucket, "list">;
 
-/** Only a listing tells the length and the etag of an object that the store unpacks. */
-export async function asListed(bucket: Lister, key: string, object: S3Object): Promise<S3Object> {
+/**
+ * S3 answers HEAD for a missing key with 403 unless the caller may list the bucket, and a policy
+ * may grant listings of one prefix only.
+ * @throws the error of the HEAD, unless a listing shows that the key is free
+ */
+export async function nullIfUnlisted(bucket: Lister, key: string, error: unknown): Promise<null> {
+  if (!(error instanceof S3Error) || error.http !== 403) throw error;
+  const listed = await findListed(bucket, key).catch(() => Promise.reject(error));
+  if (listed !== null) throw error;
+  return null;
+}
+
+async function findListed(bucket: Lister, key: string): Promise<ListedKey | null> {
   for await (const { objects } of bucket.list(key, { isFlat: true, atOnce: 1 })) {
     const [first] = objects;
-    if (first === undefined) continue;
-    if (first.key !== key) break;
-    const { lengthBytes, etag } = first;
-    return { ...object, lengthBytes, etag, isRecoded: lengthBytes > 0 };
+    if (first !== undefined) return first.key === key ? first : null;
   }
-  return object;
+  return null;
+}
+
+/** Only a listing tells the length and the etag of an object that the store unpacks. */
+export async function asListed(bucket: Lister, key: string, object: S3Object): Promise<S3Object> {
+  const listed = await findListed(bucket, key);
+  if (listed === null) return object;
+  const { lengthBytes, etag } = listed;
+  return { ...object, lengthBytes, etag, isRecoded: lengthBytes > 0 };
 }
 
 /**

@@ -7,10 +7,12 @@ import { buffer } from "node:stream/consumers";
 import type { S3ClientConfig } from "@aws-sdk/client-s3";
 import { s3Agents } from "./s3_agents.ts";
 import type { S3Options } from "./s3_client.ts";
-import { speak } from "./s3_dialect.ts";
+import { type StoreRequest, speak } from "./s3_dialect.ts";
 import { errorOfAnswer } from "./s3_errors.ts";
+import { BucketRegion, DEFAULT_REGION } from "./s3_region.ts";
 import type { s3 } from "./s3_sdk.ts";
 import { widenListings } from "./s3_short_listings.ts";
+import { retryWhileThrottled } from "./s3_throttling.ts";
 import type { Confirm } from "./under_file_system.ts";
 
 type Sdk = typeof s3;
@@ -47,11 +49,13 @@ export async function load(options: S3Options): Promise<Loaded> {
   // Hides the SDK's warning that later versions need a newer Node: its version is fixed here.
   process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
   const { s3: sdk } = await import("./s3_sdk.ts");
-  const { endpoint = null, region = null, credentials = null, dialect = null } = options;
+  const { endpoint = null, credentials = null, dialect = null } = options;
+  const { isPathStyle = false, isBucketEndpoint = false, attemptsMax = ATTEMPTS_MAX } = options;
+  const region = new BucketRegion(options.region ?? (await regionOfEnvironment(sdk)));
   const config: S3ClientConfig = {
-    forcePathStyle: options.isPathStyle ?? false,
-    maxAttempts: options.attemptsMax ?? ATTEMPTS_MAX,
-    followRegionRedirects: endpoint === null,
+    forcePathStyle: isPathStyle || isBucketEndpoint,
+    maxAttempts: attemptsMax,
+    region: region.provider,
     // Some stores send wrong checksums for ranges. Rockpool checks what it reads by other means.
     responseChecksumValidation: "WHEN_REQUIRED",
     requestHandler: {
@@ -60,7 +64,6 @@ export async function load(options: S3Options): Promise<Loaded> {
     },
     ...(dialect === null ? {} : { requestChecksumCalculation: "WHEN_REQUIRED" as const }),
     ...(endpoint === null ? {} : { endpoint }),
-    ...(region === null ? {} : { region }),
     ...(credentials === null ? {} : { credentials }),
   };
   const client = new sdk.S3Client(config);
@@ -68,10 +71,39 @@ export async function load(options: S3Options): Promise<Loaded> {
   const once = new sdk.S3Client({ ...config, requestHandler, maxAttempts: 1 });
   for (const one of [client, once]) {
     noticeErrors(one);
-    if (dialect !== null) speak(sdk, one, dialect);
+    if (options.paysRequests === true) beforeSigning(one, acceptCharges);
+    if (isBucketEndpoint) beforeSigning(one, dropBucketFromPath);
+    if (dialect === null) region.followIn(one);
+    else speak(sdk, one, dialect);
   }
   widenListings(client);
+  if (attemptsMax > 1) retryWhileThrottled(client);
   return { sdk, client, once };
+}
+
+/** By the AWS chain: variables, the profile, the machine. */
+function regionOfEnvironment(sdk: Sdk): Promise<string> {
+  return new sdk.S3Client({}).config.region().catch(() => DEFAULT_REGION);
+}
+
+type Unsigned = Pick<StoreRequest, "headers"> & { path: string };
+
+function beforeSigning(client: Client, change: (request: Unsigned) => void): void {
+  client.middlewareStack.add(
+    (next) => (args) => {
+      change(args.request as Unsigned); // as all of the SDK's
+      return next(args);
+    },
+    { step: "build" },
+  );
+}
+
+function acceptCharges({ headers }: Unsigned): void {
+  headers["x-amz-request-payer"] = "requester";
+}
+
+function dropBucketFromPath(request: Unsigned): void {
+  request.path = request.path.replace(/^\/[^/]*\/?/, "/");
 }
 
 function isProxyPage({ headers }: Answer): boolean {

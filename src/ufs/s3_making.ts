@@ -13,10 +13,12 @@ import { randomBytes } from "node:crypto";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { pauseAfter } from "./attempts.ts";
 import type { ObjectBucket } from "./s3_client.ts";
-import { S3Error } from "./s3_errors.ts";
+import { isThrottling, S3Error } from "./s3_errors.ts";
 
-const ATTEMPTS_MAX = 4;
+/** Even a bucket without retries needs some attempts to settle a lost answer. */
+const ATTEMPTS_MIN = 4;
 const PAUSE_MIN_MS = 30;
+const PAUSE_MAX_MS = 1000;
 /**
  * No new attempt begins after this time, because a leader may be waiting. The caller then decides
  * what to do.
@@ -36,6 +38,7 @@ export async function makeOnce(
   maker = newMaker(),
 ): Promise<Made> {
   const deadlineMs = performance.now() + SETTLE_MAX_MS;
+  let attemptsLeft = Math.max(ATTEMPTS_MIN, bucket.attemptsMax ?? 0);
   let unknown: RockpoolError | null = null;
   for (let attempt = 1; ; attempt++) {
     try {
@@ -51,8 +54,9 @@ export async function makeOnce(
       if (exists && unknown === null) return "exists";
       if (!exists && error.status === "UNAVAILABLE") unknown ??= error;
       const isPassing = exists || error.status === "UNAVAILABLE" || error.status === "ABORTED";
-      const isLast = attempt >= ATTEMPTS_MAX || performance.now() > deadlineMs;
-      if (isPassing && !isLast) await pauseAfter(attempt, PAUSE_MIN_MS);
+      if (!isThrottling(error)) attemptsLeft -= 1;
+      const isLast = attemptsLeft === 0 || performance.now() > deadlineMs;
+      if (isPassing && !isLast) await pauseAfter(attempt, PAUSE_MIN_MS, PAUSE_MAX_MS);
       else throw unknown ?? error;
     }
   }

@@ -11,9 +11,10 @@
  * - A reader sees one version of a file, or fails.
  * @module
  */
-import { RockpoolError } from "../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import type { KnownDirectory } from "./known_tree.ts";
 import {
+  isUnknownCall,
   type ObjectBucket,
   REMOVED_AT_ONCE_MAX,
   S3Bucket,
@@ -37,6 +38,7 @@ import { S3Mover } from "./s3_move.ts";
 import { NameOrder } from "./s3_name_order.ts";
 import { S3Parents } from "./s3_parents.ts";
 import { S3Remover } from "./s3_remover.ts";
+import { type Children, S3TreeLister } from "./s3_tree_listing.ts";
 import { S3Writer } from "./s3_upload.ts";
 import { SequentialReader } from "./sequential_reader.ts";
 import {
@@ -55,14 +57,20 @@ import {
   type UfsRemoval,
   type UfsReplacing,
   type UfsStatus,
+  type UfsTree,
   type UfsWriter,
   type UnderFileSystem,
 } from "./under_file_system.ts";
+import { UploadBudget } from "./upload_budget.ts";
 
 export type S3UfsOptions = S3Options & {
   readonly owner?: string;
   readonly group?: string;
   readonly mode?: number;
+  /** Left out: the store has a budget of its own. */
+  readonly uploads?: UploadBudget | undefined;
+  /** False for gateways whose empty folders have no key, so that flat listings miss them. */
+  readonly listsFlat?: boolean;
 };
 
 /** A store of objects that speaks another protocol, and copies objects of any size. */
@@ -79,6 +87,8 @@ export class S3UnderFileSystem implements UnderFileSystem {
   readonly #mover: S3Mover;
   readonly #remover: S3Remover;
   readonly #parents: S3Parents;
+  readonly #trees: S3TreeLister;
+  readonly #uploads: UploadBudget;
   readonly #root: string;
   readonly #options: S3UfsOptions;
   /** See S3DirectoryRename. */
@@ -105,6 +115,8 @@ export class S3UnderFileSystem implements UnderFileSystem {
     this.#remover = new S3Remover(this.#bucket, options.removesInBulk);
     this.#root = keyOf(root);
     this.#parents = new S3Parents(this.#bucket, this.#root);
+    this.#trees = new S3TreeLister(this.#bucket);
+    this.#uploads = options.uploads ?? new UploadBudget();
   }
 
   /** Checks a path and returns its key; "" is the whole bucket. */
@@ -151,9 +163,38 @@ export class S3UnderFileSystem implements UnderFileSystem {
 
   async status(path: string): Promise<UfsStatus | null> {
     const key = this.#check(path);
-    const object = key === "" ? null : await this.#bucket.head(key);
+    const isRoot = key === this.#root;
+    if (isRoot && (await this.#hasAny(prefixOf(key), "", () => false)))
+      return this.#directoryStatus(key);
+    const object = await this.#objectAt(key);
     if (object !== null) return this.#fileStatus(key, object);
-    return (await this.#isDirectory(key)) ? this.#directoryStatus(key) : null;
+    return isRoot || (await this.#isDirectory(key)) ? this.#directoryStatus(key) : null;
+  }
+
+  async #objectAt(key: string): Promise<S3Object | null> {
+    try {
+      return key === "" ? null : await this.#bucket.head(key);
+    } catch (error) {
+      // A policy for the mounted folder grants `folder/*`, which leaves out the key `folder`.
+      if (key === this.#root && isRockpoolError(error, "PERMISSION_DENIED")) return null;
+      throw error;
+    }
+  }
+
+  /** Renames and removals of directories rely on sorted listings that can begin at any key. */
+  async requireSafeChanges(): Promise<void> {
+    const prefix = `${prefixOf(this.#root)}${TEMPORARY_PREFIX}`;
+    try {
+      await this.#bucket.list(prefix, { after: prefix, atOnce: 1 }).next();
+    } catch (error) {
+      if (!isUnknownCall(error)) throw error;
+      throw new RockpoolError(
+        "FAILED_PRECONDITION",
+        `${this.#bucket.uri} cannot list from a given key, like a directory bucket (S3 Express), so renames and removals would stop half way`,
+        "Mount it with `fs mount --readonly`, or use a general purpose bucket",
+        { cause: error },
+      );
+    }
   }
 
   /** The root is a directory even if it is empty; but the bucket must exist. */
@@ -196,12 +237,29 @@ export class S3UnderFileSystem implements UnderFileSystem {
           .map((object) => this.#fileStatus(object.key, object)),
         ...directories.map((name) => this.#directoryStatus(prefix + name)),
       ];
-      const shown = children.filter(
-        ({ name }) => name !== "" && !name.startsWith(TEMPORARY_PREFIX),
-      );
-      await take(shown, before);
+      await take(children.filter(isShown), before);
     }
     return isThere;
+  }
+
+  async listTree(place: { readonly top: string; readonly first: string }): Promise<UfsTree> {
+    const top = prefixOf(this.#check(place.top));
+    const first = prefixOf(this.#check(place.first));
+    const tree: UfsTree = new Map();
+    if (this.#options.listsFlat === false) return tree;
+    for (const [prefix, children] of await this.#trees.list({ top, first })) {
+      const hasEmptyName = `/${prefix}`.includes("//");
+      if (!hasEmptyName) tree.set(`/${keyOf(prefix)}`, children && this.#statusesOf(children));
+    }
+    return tree;
+  }
+
+  #statusesOf(children: Children): readonly UfsStatus[] {
+    return [...children]
+      .map(([key, file]) =>
+        file === null ? this.#directoryStatus(key) : this.#fileStatus(key, file),
+      )
+      .filter(isShown);
   }
 
   /** Whether the listing of its parent would show a directory. */
@@ -222,7 +280,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
   ): Promise<void> {
     const key = this.#check(path);
     if (key === "") return;
-    if ((await this.#bucket.head(key)) !== null) throw exists(path, "is a file");
+    if ((await this.#objectAt(key)) !== null) throw exists(path, "is a file");
     if ((await this.#bucket.head(`${key}/`)) !== null) return;
     await this.#parents.requireNoFileAbove(key);
     await confirm?.();
@@ -241,7 +299,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     // conditions.
     const requireNoFile = replaces ? null : this.#requireNoFile(path, key);
     await Promise.all([this.#requirePlace(path, key), requireNoFile]);
-    return new S3Writer(this.#bucket, key, {
+    return new S3Writer(this.#bucket, key, this.#uploads, {
       replaces,
       replacedEtag: seen?.etag ?? "",
       confirm,
@@ -465,6 +523,10 @@ export class S3UnderFileSystem implements UnderFileSystem {
   async space(): Promise<null> {
     return null; // a bucket has no size limit
   }
+}
+
+function isShown({ name }: UfsStatus): boolean {
+  return name !== "" && !name.startsWith(TEMPORARY_PREFIX);
 }
 
 function pathOf(key: string | null): string | null {

@@ -1,6 +1,6 @@
 /**
- * Writes a file to S3: a small one in one call, a larger one in parts. Some parts are being sent
- * while the next is filled.
+ * Writes a file to S3: a small one in one call, a larger one in parts. Parts are sent in parallel
+ * while the next is filled, as far as the memory budget allows (upload_budget.ts).
  *
  * Nothing is visible before `commit`. After `abort`, or a failed `commit`, no parts are left in the
  * store that would cost money.
@@ -12,12 +12,14 @@ import { isUnknownCall, type ObjectBucket, type Original, type S3Part } from "./
 import { S3Error } from "./s3_errors.ts";
 import { folderOf } from "./s3_keys.ts";
 import { makeOnce, newMaker } from "./s3_making.ts";
+import { StoreError } from "./store_error.ts";
 import {
   TEMPORARY_PREFIX,
   type UfsConfirming,
   type UfsStatus,
   type UfsWriter,
 } from "./under_file_system.ts";
+import type { UploadBudget } from "./upload_budget.ts";
 
 /** Size of the first parts; S3's minimum is 5 MiB. */
 export const PART_BYTES = 8 * 1024 * 1024;
@@ -35,7 +37,9 @@ export function partBytesAt(partCount: number): number {
   const doublings = Math.floor(partCount / PARTS_OF_ONE_SIZE);
   return Math.min(PART_BYTES_MAX, PART_BYTES * 2 ** doublings);
 }
-const UNDER_WAY_MAX = 2;
+
+/** Parts of one file that are sent at once. Leaves connections and memory for other files. */
+const IN_FLIGHT_MAX = 12;
 const BUFFER_MIN_BYTES = 64 * 1024;
 /** Time that running parts get to end when the upload is cancelled. After it they are cut off. */
 const ABORT_PATIENCE_MS = 2000;
@@ -64,6 +68,7 @@ type Running = {
 export class S3Writer implements UfsWriter {
   readonly #bucket: ObjectBucket;
   readonly #key: string;
+  readonly #budget: UploadBudget;
   readonly #finish: Finish;
   readonly #maker = newMaker();
   readonly #cut = new AbortController();
@@ -76,9 +81,10 @@ export class S3Writer implements UfsWriter {
   #isOpen = true;
   #etag = "";
 
-  constructor(bucket: ObjectBucket, key: string, finish: Finish) {
+  constructor(bucket: ObjectBucket, key: string, budget: UploadBudget, finish: Finish) {
     this.#bucket = bucket;
     this.#key = key;
+    this.#budget = budget;
     this.#finish = finish;
   }
 
@@ -118,11 +124,11 @@ export class S3Writer implements UfsWriter {
     return { key, uploadId: await this.#bucket.begin(key, this.#maker), done: new Set() };
   }
 
-  /** Sends the filled buffer as a part. Waits while UNDER_WAY_MAX parts are being sent. */
+  /** Sends the filled buffer as a part. Resolves when there is memory for the next one. */
   async #send(): Promise<void> {
     this.#upload ??= await this.#begin();
     const { key, uploadId, done } = this.#upload;
-    while (done.size >= UNDER_WAY_MAX) await Promise.race(done);
+    while (done.size >= IN_FLIGHT_MAX) await Promise.race(done);
     if (this.#failure !== null) throw this.#failure.error;
     if (this.#partCount === PARTS_MAX)
       throw new RockpoolError(
@@ -146,6 +152,8 @@ export class S3Writer implements UfsWriter {
       )
       .finally(() => done.delete(sent));
     done.add(sent);
+    while (done.has(sent) && !this.#budget.tryReserve(this.#buffer.length, sent))
+      await Promise.race(done);
     this.#buffer = Buffer.allocUnsafe(this.#partBytes);
     this.#usedBytes = 0;
   }
@@ -201,9 +209,31 @@ export class S3Writer implements UfsWriter {
     await this.#finish.confirm?.();
     if (this.#finish.replaces) return void (await this.#bucket.complete(this.#key, upload));
     if (key !== this.#key) return this.#completeByCopy(key, upload);
+    await this.#completeNew(upload);
+  }
+
+  /** After a conflict S3 never completes the same upload, and only the caller has the bytes. */
+  async #completeNew(upload: Parameters<ObjectBucket["complete"]>[1]): Promise<void> {
+    let isVoid = false;
     await this.#makeNew(async () => {
-      this.#etag = await this.#bucket.complete(this.#key, { ...upload, replaces: "nothing" });
+      try {
+        this.#etag = await this.#bucket.complete(this.#key, { ...upload, replaces: "nothing" });
+      } catch (error) {
+        isVoid = error instanceof S3Error && error.code === "ConditionalRequestConflict";
+        if (!isVoid) throw error;
+      }
     });
+    if (!isVoid) return;
+    const there = await this.#bucket.head(this.#key);
+    // The conflict was with an earlier attempt, whose answer was lost.
+    if (there?.maker === this.#maker) return;
+    if (there !== null) throw this.#finish.refusal();
+    throw new StoreError(
+      "ABORTED",
+      `Cannot write ${this.#bucket.uri}/${this.#key}: the store has discarded the upload, since another program changed that key meanwhile`,
+      "Write the file again",
+      false,
+    );
   }
 
   async #completeByCopy(

@@ -219,6 +219,9 @@ export async function joinPieces(
     .map(({ status }) => status);
 }
 
+/** All children of some directories, by path. Null marks one that is best listed by itself. */
+export type UfsTree = Map<string, readonly UfsStatus[] | null>;
+
 export type UfsSpace = {
   readonly capacityBytes: number;
   readonly usedBytes: number;
@@ -255,6 +258,17 @@ export interface UnderFileSystem {
    * @returns false when the path is not a directory, or no longer after some pieces
    */
   listInPieces?(path: string, take: TakePiece): Promise<boolean>;
+  /**
+   * Lists a bounded part of the tree below `top` in few requests: the directory `first` and those
+   * that follow it, depth first. Any directory may be left out. Missing in stores that need a
+   * request for each directory.
+   */
+  listTree?(place: { readonly top: string; readonly first: string }): Promise<UfsTree>;
+  /**
+   * Called before the store is mounted for writing.
+   * @throws RockpoolError FAILED_PRECONDITION when it lacks calls that safe changes need
+   */
+  requireSafeChanges?(): Promise<void>;
   /**
    * The hosts that have a file, piece by piece from its start. Missing in stores that have no such
    * places.

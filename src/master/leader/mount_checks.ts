@@ -152,10 +152,14 @@ export class Mounter {
    * UNAVAILABLE, clients would try another master); other errors of the store, such as those about
    * credentials
    */
-  async #folderAt(ufsUri: string, { properties }: MountOptions): Promise<UfsStatus> {
+  async #folderAt(ufsUri: string, { properties, isReadOnly }: MountOptions): Promise<UfsStatus> {
     const store = this.#parts.openUfs(ufsUri, properties);
-    const asked = this.#inTime(store.status(pathWithinStore(ufsUri)));
-    const folder = await asked.catch((error: unknown) => {
+    const ask = async () => {
+      const status = await store.status(pathWithinStore(ufsUri));
+      if (!isReadOnly) await store.requireSafeChanges?.();
+      return status;
+    };
+    const folder = await this.#inTime(ask()).catch((error: unknown) => {
       if (!isRockpoolError(error, "UNAVAILABLE")) throw error;
       throw new RockpoolError(
         "FAILED_PRECONDITION",
