@@ -95,6 +95,11 @@ export class Http2Client {
     return this.#socket.connection;
   }
 
+  /** Resolves with the answer to a PING, or with the end of the connection. */
+  roundTrip(): Promise<void> {
+    return this.#socket.roundTrips.make();
+  }
+
   /** Closes the connection when its last stream has ended. */
   drain(): void {
     this.#socket.drain();

@@ -92,6 +92,10 @@ export interface RpcChannel {
     shape: MethodShape<Q, S, QInit, SInit>,
     options?: CallOptions,
   ): Promise<BidiCall<QInit, S>>;
+  /** Resolves when the server has answered a PING. @throws RockpoolError UNAVAILABLE */
+  ping(): Promise<void>;
+  /** Drops the connection: running calls fail with UNAVAILABLE, and the next one connects again. */
+  disconnect(): void;
   /** Cancels all running calls. May be called again. */
   close(): void;
 }
@@ -113,6 +117,11 @@ type Way = {
 
 type Login = Way & { readonly end: () => void };
 
+/** "host:port", as in {@link RpcChannel.address}. */
+export function authorityOf({ host, port }: Pick<ChannelOptions, "host" | "port">): string {
+  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
 export function openChannel(options: ChannelOptions): RpcChannel {
   return new Http2Channel(options);
 }
@@ -133,8 +142,7 @@ class Http2Channel implements RpcChannel {
   readonly #running = new Set<() => void>();
 
   constructor(options: ChannelOptions) {
-    const host = options.host.includes(":") ? `[${options.host}]` : options.host;
-    this.address = `${host}:${options.port}`;
+    this.address = authorityOf(options);
     this.#options = options;
   }
 
@@ -242,6 +250,17 @@ class Http2Channel implements RpcChannel {
       responses,
       cancel,
     };
+  }
+
+  async ping(): Promise<void> {
+    const { client } = await this.#ready({ isAuthenticated: false });
+    await client.roundTrip();
+    if (!client.connection.mayOpen) throw unreachableServer(this.address, "it does not answer");
+  }
+
+  disconnect(): void {
+    // A connection that was not made has already told its callers.
+    this.#connection?.then(({ client }) => client.destroy()).catch(() => undefined);
   }
 
   close(): void {

@@ -9,6 +9,7 @@ import {
   FileSystemMasterClientService,
   type FileSystemMasterCommonPOptions,
 } from "../proto/gen/file_system_master.ts";
+import { MasterRole } from "../proto/gen/master_role.ts";
 import { ServiceVersionClientService } from "../proto/gen/version.ts";
 import { openChannel } from "./channel.ts";
 import { GrpcServer } from "./grpc_server.ts";
@@ -29,6 +30,9 @@ class FakeMaster {
   isLeading: boolean;
   port = 0;
   probes = 0;
+  /** Null for a master of an earlier release, which tells no role. */
+  role: { term: number; clusterId: string; ports: readonly number[] } | null = null;
+  roleQuestions = 0;
   calls: string[] = [];
   streamsStarted = 0;
   /** Calls about "/held" that wait for their answer. */
@@ -46,6 +50,23 @@ class FakeMaster {
     const refuse = () => {
       if (!this.isLeading) throw new RockpoolError("UNAVAILABLE", "standby");
     };
+    this.#server.addService({
+      name: MasterRole.name,
+      isAuthenticated: false,
+      methods: [
+        unary(MasterRole.methods.GetRole, () => {
+          this.roleQuestions++;
+          if (this.role === null) throw new RockpoolError("UNIMPLEMENTED", "no such method");
+          const { term, clusterId, ports } = this.role;
+          const masters = ports.map((port) => ({
+            host: "127.0.0.1",
+            port,
+            isSelf: port === this.port,
+          }));
+          return { isServing: this.isLeading, term, clusterId, masters };
+        }),
+      ],
+    });
     this.#server.addService({
       name: ServiceVersionClientService.name,
       isAuthenticated: false,
@@ -477,4 +498,49 @@ test("a repeated change has the same operation id, and tells its age", async () 
   const [first, second] = master.removals;
   assert.deepEqual([first?.operationId, second?.operationId], [operationId, operationId]);
   assert.deepEqual([first?.ageMs, Math.sign(second?.ageMs ?? 0)], [undefined, 1]);
+});
+
+/** A leader and a standby that know each other. */
+async function pair() {
+  const [leader, standby] = (await cluster(true, false)) as [FakeMaster, FakeMaster];
+  const role = { term: 5, clusterId: "ours", ports: [leader.port, standby.port] };
+  leader.role = role;
+  standby.role = role;
+  return { leader, standby, role };
+}
+
+test("an overdue call moves when another master serves in a newer term, and not before", async () => {
+  const { leader, standby, role } = await pair();
+  const call = channelTo([leader]).unary(fs.Exists, { path: "/held" });
+  for (const [term, isLeading] of [
+    [4, true],
+    [6, false],
+  ] as const) {
+    standby.role = { ...role, term };
+    standby.isLeading = isLeading;
+    const asked = standby.roleQuestions;
+    await until(() => standby.roleQuestions >= asked + 2);
+    assert.deepEqual([leader.calls, standby.calls], [["/held"], []]);
+  }
+  leader.isLeading = false;
+  standby.isLeading = true;
+  await until(() => standby.held.length === 1);
+  standby.held[0]?.();
+  assert.equal((await call).exists, true);
+});
+
+test("the address of a standby is enough to find the leader", async () => {
+  const { leader, standby } = await pair();
+  await channelTo([standby]).unary(fs.Exists, { path: "/a" });
+  assert.deepEqual(leader.calls, ["/a"]);
+});
+
+test("a named master gets no call when it belongs to another cluster", async () => {
+  const { leader, standby, role } = await pair();
+  leader.role = { ...role, clusterId: "theirs" };
+  const call = channelTo([standby]).unary(fs.Exists, { path: "/a" });
+  await until(() => leader.roleQuestions >= 2);
+  standby.isLeading = true;
+  await call;
+  assert.deepEqual(leader.calls, []);
 });

@@ -3,20 +3,26 @@
  *
  * A call is sent until a leader answers or the retry policy ends. The operation id in it makes
  * repetitions harmless. With a single master there is no search.
+ *
+ * While a call is overdue, the other masters are asked for their roles. The call moves as soon as
+ * one of them serves in a newer term, and never because of its age alone. The same answers name all
+ * masters, so one address is enough to begin with.
  * @module
  */
 import { setMaxListeners } from "node:events";
 import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
 import { MASTER_CALLS_MAX } from "../common/limits.ts";
 import { Semaphore } from "../common/semaphore.ts";
-import { ServiceType, ServiceVersionClientService } from "../proto/gen/version.ts";
+import type { GetRoleResponse } from "../proto/gen/master_role.ts";
 import {
+  authorityOf,
   type CallOptions,
   type ChannelOptions,
   type Credentials,
   openChannel,
   type RpcChannel,
 } from "./channel.ts";
+import { KnownMaster } from "./known_master.ts";
 import { isOperation, stopwatch, withAge } from "./operation_age.ts";
 import { pause } from "./pause.ts";
 import { PrimaryFinder } from "./primary_finder.ts";
@@ -32,7 +38,7 @@ type Address = { readonly host: string; readonly port: number };
 export type MasterInquiry = () => Promise<readonly Address[]>;
 
 export type MasterChannelOptions = {
-  /** All masters. May be empty only if `inquire` is given. */
+  /** Some or all masters. May be empty only if `inquire` is given. */
   readonly addresses: readonly Address[];
   /** Called before the first call, and again while there is no leader, because masters may join. */
   readonly inquire?: MasterInquiry | undefined;
@@ -61,20 +67,17 @@ export type MasterCallOptions = CallOptions & {
 };
 
 /**
- * A hanging master is detected by pings after five seconds. On busy machines answers can take a
- * second.
+ * Pings detect a broken connection to a master that still leads. On busy machines answers can take
+ * a second.
  */
 const KEEPALIVE = { timeMs: 2000, timeoutMs: 3000 };
-const PROBE_TIMEOUT_MS = 2000;
 /** How often the masters' addresses are asked for while there is no leader. */
 const INQUIRE_EVERY_MS = 1000;
 
 export class MasterChannel {
-  readonly #channels: RpcChannel[];
+  readonly #masters: KnownMaster[] = [];
   readonly #open: (address: Address) => RpcChannel;
   readonly #inquire: MasterInquiry | null;
-  /** "host port" of each channel. */
-  readonly #places: string[];
   #inquiry: Promise<void> | null = null;
   #inquiredMs = Number.NEGATIVE_INFINITY;
   readonly #finder: PrimaryFinder;
@@ -95,18 +98,17 @@ export class MasterChannel {
     setMaxListeners(0, this.#closed.signal);
     const { auth, keepalive = KEEPALIVE } = options;
     this.#open = (address) => openChannel({ ...address, auth, keepalive });
-    this.#channels = options.addresses.map(this.#open);
-    this.#places = options.addresses.map(placeOf);
     this.#inquire = options.inquire ?? null;
     this.#finder = new PrimaryFinder({
-      addresses: this.#channels.map((channel) => channel.address),
-      probe: (index, signal) => this.#probe(index, signal),
+      addresses: [],
+      probe: (index, signal) => this.#masterAt(index).probe(signal),
     });
+    for (const address of options.addresses) this.#add(address);
   }
 
   /** "host:port" of the master that answered last; null before the first answer. */
   leaderAddress(): string | null {
-    return this.#answeredLast === null ? null : this.#channelAt(this.#answeredLast).address;
+    return this.#answeredLast === null ? null : this.#masterAt(this.#answeredLast).channel.address;
   }
 
   /**
@@ -161,8 +163,9 @@ export class MasterChannel {
       const index = await this.#find(retries.remainingMs(Date.now()), options.signal);
       if (retries.failures > 0 && isOperation(request))
         bytes = shape.request.encode(withAge(request, ageMs()));
+      const { channel, calls } = this.#masterAt(index);
       try {
-        const answer = await this.#channelAt(index).unary(encoded, bytes, options);
+        const answer = await channel.unary(encoded, bytes, options).finally(calls.begin());
         this.#heard(index);
         return answer;
       } catch (error) {
@@ -186,16 +189,22 @@ export class MasterChannel {
     for (;;) {
       const index = await this.#find(retries.remainingMs(Date.now()), options.signal);
       let hasBegun = false;
+      const { channel, calls } = this.#masterAt(index);
+      let endWait = calls.begin();
       try {
-        for await (const message of this.#channelAt(index).serverStream(encoded, bytes, options)) {
+        for await (const message of channel.serverStream(encoded, bytes, options)) {
           hasBegun = true;
+          endWait();
           yield message;
+          endWait = calls.begin();
         }
         this.#heard(index);
         return;
       } catch (error) {
         if (hasBegun) throw error;
         await this.#afterFailure(error, index, retries, options.signal);
+      } finally {
+        endWait();
       }
     }
   }
@@ -204,7 +213,7 @@ export class MasterChannel {
   close(): void {
     this.#closed.abort();
     this.#finder.close();
-    for (const channel of this.#channels) channel.close();
+    for (const { channel } of this.#masters) channel.close();
   }
 
   #heard(index: number): void {
@@ -231,10 +240,12 @@ export class MasterChannel {
   }
 
   async #search(budgetMs: number, signal: AbortSignal | undefined): Promise<number> {
+    // A single address needs no search, but its master may know others.
+    if (this.#masters.length === 1 && !this.#isLed) this.#masterAt(0).refresh();
     if (this.#inquire === null || this.#finder.leader !== null)
       return this.#finder.find(budgetMs, signal);
     // Known masters are asked at once, since the inquiry may take a while.
-    if (this.#channels.length === 0) await this.#firstInquiry(budgetMs, signal);
+    if (this.#masters.length === 0) await this.#firstInquiry(budgetMs, signal);
     const found = new AbortController();
     void this.#inquireUntil(found.signal);
     try {
@@ -281,23 +292,58 @@ export class MasterChannel {
   async #learn(): Promise<void> {
     const addresses = (await this.#inquire?.()) ?? [];
     if (this.#closed.signal.aborted) return;
-    for (const [at, address] of addresses.entries()) {
-      const place = placeOf(address);
-      if (!this.#places.includes(place)) {
-        this.#places.push(place);
-        const channel = this.#open(address);
-        this.#channels.push(channel);
-        this.#finder.add(channel.address);
-      }
-      if (at === 0) this.#finder.expect(this.#places.indexOf(place));
+    const [first] = addresses.map((address) => this.#add(address));
+    if (first !== undefined) this.#finder.expect(first);
+  }
+
+  /** @returns the index of the master, which may be known already */
+  #add(address: Address, clusterId?: string): number {
+    const known = this.#masters.findIndex(
+      ({ channel }) => channel.address === authorityOf(address),
+    );
+    if (known >= 0) return known;
+    const index = this.#masters.length;
+    const master: KnownMaster = new KnownMaster({
+      channel: this.#open(address),
+      clusterId,
+      onRole: (role) => {
+        this.#addNamed(master, role);
+        if (role.isServing === true) this.#leaveDeposed(index);
+      },
+      onOverdue: () => {
+        for (const other of this.#masters) if (other !== master) other.refresh();
+      },
+    });
+    this.#masters.push(master);
+    this.#finder.add(master.channel.address);
+    return index;
+  }
+
+  /** Adds the masters that `from` names, unless this client has all of them under other names. */
+  #addNamed(from: KnownMaster, { masters, clusterId = "" }: GetRoleResponse): void {
+    if (clusterId === "" || this.#closed.signal.aborted) return;
+    const named = masters.map(({ host = "", port = 0, isSelf }) => ({ host, port, isSelf }));
+    const usesSameNames = named.some((one) => authorityOf(one) === from.channel.address);
+    if (!usesSameNames && this.#masters.length >= named.length) return;
+    for (const { host, port, isSelf } of named) if (!isSelf) this.#add({ host, port }, clusterId);
+  }
+
+  /** Fails the calls that wait for masters of earlier terms, so that they are sent to `leader`. */
+  #leaveDeposed(leader: number): void {
+    const { term } = this.#masterAt(leader);
+    for (const [index, master] of this.#masters.entries()) {
+      if (master.term >= term || !master.calls.isWaiting) continue;
+      this.#finder.forget(index);
+      this.#finder.expect(leader);
+      master.channel.disconnect();
     }
   }
 
-  #channelAt(index: number): RpcChannel {
-    const channel = this.#channels[index];
-    if (channel === undefined)
+  #masterAt(index: number): KnownMaster {
+    const master = this.#masters[index];
+    if (master === undefined)
       throw new RockpoolError("INVALID_ARGUMENT", "A cluster needs the address of a master");
-    return channel;
+    return master;
   }
 
   /** Returns when the call should be repeated, and throws when it should not. */
@@ -315,9 +361,10 @@ export class MasterChannel {
     // Errors that are worth a retry do not come from a working leader, so the leader is looked for
     // again.
     this.#finder.forget(index);
+    if (this.#masters.length === 1) this.#masterAt(0).refresh();
     // The search for the leader has its own pauses. A further pause is needed only for a master
     // that claims to lead and keeps failing.
-    if (this.#channels.length > 1 && retries.failures === 1) return;
+    if (this.#masters.length > 1 && retries.failures === 1) return;
     await pause(pauseMs, signal, this.#closed.signal);
     if (this.#closed.signal.aborted) throw error;
   }
@@ -327,34 +374,23 @@ export class MasterChannel {
     const hasTwoLimits = Number.isFinite(this.#firstAnswerMs);
     if (!hasTwoLimits || !isRockpoolError(error, "UNAVAILABLE")) return error;
     // A leader says this, too, for example when an under store does not answer.
-    this.#isLed = await this.#probe(index, this.#closed.signal).then(
-      () => true,
-      () => false,
-    );
+    this.#isLed = await this.#masterAt(index)
+      .probe(this.#closed.signal)
+      .then(
+        () => true,
+        () => false,
+      );
     return this.#isLed ? error : this.#nobody(index, error);
   }
 
   #nobody(index: number, cause: unknown): RockpoolError {
     return new RockpoolError(
       "UNAVAILABLE",
-      `No master leads: ${this.#channelAt(index).address}: ${messageOf(cause)}`,
+      `No master leads: ${this.#masterAt(index).channel.address}: ${messageOf(cause)}`,
       "Check that the masters run, and that their hosts and RPC ports are right",
       { cause },
     );
   }
-
-  /** Asks a question that only a working leader answers; standbys refuse it. */
-  async #probe(index: number, signal: AbortSignal): Promise<void> {
-    await this.#channelAt(index).unary(
-      ServiceVersionClientService.methods.getServiceVersion,
-      { serviceType: ServiceType.META_MASTER_CLIENT_SERVICE },
-      { signal, deadlineMs: PROBE_TIMEOUT_MS, isAuthenticated: false },
-    );
-  }
-}
-
-function placeOf({ host, port }: Address): string {
-  return `${host} ${port}`;
 }
 
 /**

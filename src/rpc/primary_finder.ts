@@ -1,7 +1,7 @@
 /**
  * Finds the leading master.
  *
- * It asks all masters a question that only the leader answers (see `master_channel.ts`). The last
+ * It asks all masters a question that only the leader answers (see `known_master.ts`). The last
  * leader is asked first, and gets a head start, which ends when it refuses. Then the others are
  * asked in parallel, again and again with growing pauses, until one accepts. A hanging master
  * delays nobody, since none waits for another. All callers share one search, which ends with its
@@ -32,6 +32,9 @@ const HEAD_START_MS = 30;
 const PROBE_PAUSE_MIN_MS = 15;
 const PROBE_PAUSE_MAX_MS = 500;
 const PROBE_PAUSE_GROWTH = 1.5;
+/** A silent leader is replaced after about a second, so from this pause on they grow slowly. */
+const PROBE_PAUSE_KNEE_MS = 70;
+const PROBE_PAUSE_SLOW_GROWTH = 1.05;
 /**
  * Maximum random addition to a pause, as a share of it, so that clients that lost a leader together
  * do not ask at once.
@@ -185,7 +188,8 @@ export class PrimaryFinder {
         if (isFirst) search.headStartOver.abort();
       }
       await pause(pauseMs * (1 + PROBE_JITTER * Math.random()), undefined, signal);
-      pauseMs = Math.min(PROBE_PAUSE_MAX_MS, pauseMs * PROBE_PAUSE_GROWTH);
+      const growth = pauseMs < PROBE_PAUSE_KNEE_MS ? PROBE_PAUSE_GROWTH : PROBE_PAUSE_SLOW_GROWTH;
+      pauseMs = Math.min(PROBE_PAUSE_MAX_MS, pauseMs * growth);
     }
   }
 }

@@ -347,6 +347,7 @@ export async function startMaster(
       raftAddresses: ["m1:19200", "m2:19200"],
       zookeeperAddresses: [],
     }),
+    group: () => ({ term: 1, clusterId: fake.clusterId, masters: [] }),
     journal: fakeJournal(fake),
     backups: new BackupJobs({
       host: "m1",

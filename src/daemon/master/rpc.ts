@@ -106,6 +106,7 @@ function servicePorts(
     pinnedFileIds: () => pinnedFileIds(state.view),
     configuration: parts.configuration,
     masterFacts: () => masterFacts(context, parts, page),
+    group: () => page.group(),
     journal: parts.admin,
     backups: parts.backups.jobs,
     metrics: () => new Map(readings.map((reading) => [reading.name, since(reading)])),

@@ -9,7 +9,7 @@ import {
   rootUnderStore,
 } from "../../conf/cluster.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
-import { formatHostPort } from "../../conf/key_spec.ts";
+import { formatHostPort, parseHostPort } from "../../conf/key_spec.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { hasSharedJournal } from "../../conf/shared_journal.ts";
 import { WorkerKeys } from "../../conf/worker_keys.ts";
@@ -17,6 +17,7 @@ import type { JournalMember, JournalStatus } from "../../journal/api/journal_sys
 import type { WorkerInfo } from "../../master/model/api.ts";
 import { propertiesOf, shownProperties } from "../../master/model/mount_table.ts";
 import { NO_CENSUS } from "../../master/namespace/census.ts";
+import type { MasterGroup } from "../../master/services/ports.ts";
 import type {
   Leader,
   MasterStatus,
@@ -36,6 +37,7 @@ export class MasterStatusPage {
   readonly startedMs: number;
   #watch: MasterObservers | null = null;
   #spaces: StoreSpaces | null = null;
+  #configuredMembers: readonly string[] | null = null;
 
   constructor(context: DaemonContext, parts: MasterParts) {
     this.#context = context;
@@ -80,6 +82,16 @@ export class MasterStatusPage {
       census: this.#watch?.census.result ?? NO_CENSUS,
       workerRpcPort: configuration.get(WorkerKeys.rpcPort),
     };
+  }
+
+  group(): MasterGroup {
+    const { view } = this.#parts.state;
+    const { term, members } = this.#parts.journal.status();
+    const masters = members.flatMap(({ address, isSelf }) => {
+      const rpc = parseHostPort(this.#portsOf(address).rpc);
+      return rpc === null ? [] : [{ ...rpc, isSelf }];
+    });
+    return { term, clusterId: view.isInitialized() ? view.state().clusterId : "", masters };
   }
 
   #journalWarnings(): readonly string[] {
@@ -129,9 +141,10 @@ export class MasterStatusPage {
       const namedWeb = configuration.get(MasterKeys.webAddresses)?.[named.indexOf(address)];
       return { rpc: address, web: namedWeb === undefined ? webHere : formatHostPort(namedWeb) };
     }
-    const at = journalMembership(configuration, isLocalHost)
-      .members.map(formatHostPort)
-      .indexOf(address);
+    this.#configuredMembers ??= journalMembership(configuration, isLocalHost).members.map(
+      formatHostPort,
+    );
+    const at = this.#configuredMembers.indexOf(address);
     const rpc = masterRpcAddresses(configuration)[at];
     const web = masterWebAddresses(configuration)[at];
     return {

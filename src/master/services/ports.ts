@@ -51,6 +51,17 @@ export type MasterFacts = {
   readonly zookeeperAddresses: readonly string[];
 };
 
+/** The masters as one of them knows them. Clients ask often, so this is cheap to compute. */
+export type MasterGroup = {
+  readonly term: number;
+  readonly clusterId: string;
+  readonly masters: readonly {
+    readonly host: string;
+    readonly port: number;
+    readonly isSelf: boolean;
+  }[];
+};
+
 export type MetricReading =
   | { readonly kind: "counter" | "gauge"; readonly value: number }
   | { readonly kind: "text"; readonly value: string };
@@ -77,6 +88,7 @@ export type MasterServicePorts = {
   readonly pinnedFileIds: () => readonly InodeId[] | Promise<readonly InodeId[]>;
   readonly configuration: ConfigurationPort;
   readonly masterFacts: () => MasterFacts;
+  readonly group: () => MasterGroup;
   readonly journal: JournalPort;
   readonly backups: Pick<BackupJobs, "begin" | "status" | "over">;
   /** Encrypts secret options of mounts, and decrypts them for workers. */

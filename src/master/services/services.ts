@@ -13,6 +13,7 @@
  */
 
 import { RockpoolError } from "../../common/errors.ts";
+import { MasterRole } from "../../proto/gen/master_role.ts";
 import { ServiceType, ServiceVersionClientService } from "../../proto/gen/version.ts";
 import { type ServiceTable, unary } from "../../rpc/service.ts";
 import { blockClientService } from "./block.ts";
@@ -59,6 +60,7 @@ export function masterServices(ports: MasterServicePorts): ServiceTable[] {
   const proxies = new Proxies(() => ports.nowMs());
   return [
     versionService(ports),
+    roleService(ports),
     fileSystemClientService(ports),
     fileSystemWorkerService(ports),
     fileSystemJobService(ports),
@@ -81,6 +83,16 @@ export function masterServices(ports: MasterServicePorts): ServiceTable[] {
     journalClientService(ports),
     journalAdminService(ports),
   ];
+}
+
+function roleService(ports: MasterServicePorts): ServiceTable {
+  return {
+    name: MasterRole.name,
+    isAuthenticated: false,
+    methods: [
+      unary(MasterRole.methods.GetRole, () => ({ ...ports.group(), isServing: ports.isServing() })),
+    ],
+  };
 }
 
 function versionService(ports: MasterServicePorts): ServiceTable {

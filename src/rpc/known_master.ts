@@ -1,0 +1,85 @@
+/**
+ * One master as a client knows it: its channel, the calls that wait for it, and its last term.
+ * @module
+ */
+import { isRockpoolError, RockpoolError } from "../common/errors.ts";
+import { type GetRoleResponse, MasterRole } from "../proto/gen/master_role.ts";
+import { ServiceType, ServiceVersionClientService } from "../proto/gen/version.ts";
+import type { RpcChannel } from "./channel.ts";
+import { OverdueCalls } from "./overdue_calls.ts";
+
+/** An overdue call only causes a small question to each standby, so this can be short. */
+const OVERDUE_MS = 100;
+const PROBE = { deadlineMs: 2000, isAuthenticated: false };
+
+export type KnownMasterOptions = {
+  readonly channel: RpcChannel;
+  /**
+   * For a master that another one has named: the cluster to which it must belong. Behind a tunnel,
+   * the same address may lead to another cluster.
+   */
+  readonly clusterId: string | undefined;
+  readonly onRole: (role: GetRoleResponse) => void;
+  readonly onOverdue: () => void;
+};
+
+export class KnownMaster {
+  readonly channel: RpcChannel;
+  readonly calls: OverdueCalls;
+  readonly #options: KnownMasterOptions;
+  #term = 0;
+  #refreshing: Promise<unknown> | null = null;
+
+  constructor(options: KnownMasterOptions) {
+    this.channel = options.channel;
+    this.calls = new OverdueCalls(OVERDUE_MS, options.onOverdue);
+    this.#options = options;
+  }
+
+  /** The term that it has told last; 0 before that. */
+  get term(): number {
+    return this.#term;
+  }
+
+  /** Asks for its role in the background, with one question at a time. */
+  refresh(): void {
+    this.#refreshing ??= this.#askRole(undefined)
+      .catch(() => undefined) // a master that does not answer has no news
+      .finally(() => {
+        this.#refreshing = null;
+      });
+  }
+
+  /** @throws RockpoolError unless this master leads */
+  async probe(signal: AbortSignal): Promise<void> {
+    const role = await this.#askRole(signal);
+    if (role === null)
+      await this.channel.unary(
+        ServiceVersionClientService.methods.getServiceVersion,
+        { serviceType: ServiceType.META_MASTER_CLIENT_SERVICE },
+        { ...PROBE, signal },
+      );
+    else if (role.isServing !== true)
+      throw new RockpoolError("UNAVAILABLE", "This master is a standby and does not serve");
+  }
+
+  /** @returns null from masters without this method: Alluxio's, and earlier releases */
+  async #askRole(signal: AbortSignal | undefined): Promise<GetRoleResponse | null> {
+    const { clusterId, onRole } = this.#options;
+    const role = await this.channel
+      .unary(MasterRole.methods.GetRole, {}, { ...PROBE, signal })
+      .catch((error: unknown) => {
+        if (isRockpoolError(error, "UNIMPLEMENTED")) return null;
+        throw error;
+      });
+    if (clusterId !== undefined && role?.clusterId !== clusterId)
+      throw new RockpoolError(
+        "UNAVAILABLE",
+        `${this.channel.address} is not known to belong to this cluster`,
+      );
+    if (role === null) return null;
+    this.#term = role.term ?? 0;
+    onRole(role);
+    return role;
+  }
+}
