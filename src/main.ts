@@ -14,6 +14,7 @@ import { CommonKeys } from "./conf/common_keys.ts";
 import type { Configuration } from "./conf/configuration.ts";
 import { LiveConfiguration } from "./conf/live.ts";
 import { defaultHome, type Loaded, loadConfiguration, localConfDirs } from "./conf/load.ts";
+import { MasterKeys } from "./conf/master_keys.ts";
 import { namesWithoutEffect, requireSafe } from "./conf/property_support.ts";
 import { requireCertificate, watchCertificate } from "./daemon/certificates.ts";
 import { type Daemon, type DaemonContext, StartFailure } from "./daemon/daemon.ts";
@@ -135,6 +136,22 @@ async function createDaemon(kind: Arguments["kind"], context: DaemonContext): Pr
   return (await import("./daemon/worker/worker_daemon.ts")).createWorkerDaemon(context);
 }
 
+/** Lets `local stop` end a proxy or mount that serves a local cluster. */
+async function joinLocalCluster(kind: Kind, { localDir }: Loaded, context: DaemonContext) {
+  const hasItsMasters =
+    context.configuration.source(MasterKeys.rpcAddresses.key) === "SITE_PROPERTY";
+  if (isServer(kind) || localDir === null || !hasItsMasters) return;
+  const { registerGateway } = await import("./local/gateways.ts");
+  try {
+    registerGateway(localDir, kind === "fuse" ? "mount" : kind);
+  } catch (error) {
+    const { logger } = context.telemetry;
+    logger.log("warn", "main", "`local stop` will not end this process", {
+      reason: messageOf(error),
+    });
+  }
+}
+
 function stopOnSignal(daemon: Daemon, { telemetry }: DaemonContext): void {
   const { logger } = telemetry;
   let isStopping = false;
@@ -225,6 +242,7 @@ async function run(words: readonly string[]): Promise<void> {
     requireSafe(configuration, isServer(given.kind) ? given.kind : "client");
     // A mount opens no port.
     if (given.kind !== "fuse") requireCertificate(configuration);
+    await joinLocalCluster(given.kind, loaded, context);
     const daemon = await createDaemon(given.kind, context);
     stopOnSignal(daemon, context);
     if (given.kind !== "fuse") watchCertificate(context, given.kind);

@@ -8,6 +8,7 @@ import {
   DURATION,
   keySpec,
   LIST,
+  LOCATION,
   MODE,
   oneOf,
   POSITIVE_DURATION,
@@ -30,11 +31,11 @@ export const CommonKeys = {
     scope: "ALL",
     doc: "The folder of alluxio-site.properties, masters and workers",
   }),
-  workDir: keySpec("alluxio.work.dir", STRING, `\${alluxio.home}`, {
+  workDir: keySpec("alluxio.work.dir", LOCATION, `\${alluxio.home}`, {
     scope: "SERVER",
     doc: "The folder under which journal, metastore and logs lie unless told otherwise",
   }),
-  logsDir: keySpec("alluxio.logs.dir", STRING, `\${alluxio.work.dir}/logs`, {
+  logsDir: keySpec("alluxio.logs.dir", LOCATION, `\${alluxio.work.dir}/logs`, {
     scope: "ALL",
     doc: "The folder of the logs",
   }),
@@ -132,7 +133,7 @@ export const CommonKeys = {
   }),
   hdfsConfiguration: keySpec(
     "alluxio.underfs.hdfs.configuration",
-    STRING,
+    LOCATION,
     `\${alluxio.conf.dir}/core-site.xml:\${alluxio.conf.dir}/hdfs-site.xml`,
     {
       scope: "SERVER",

@@ -10,6 +10,7 @@ import { CommonKeys } from "./common_keys.ts";
 import type { Configuration } from "./configuration.ts";
 import { isKnownName, keyOf } from "./keys.ts";
 import { MasterKeys } from "./master_keys.ts";
+import { areLoginsRequired } from "./security_keys.ts";
 import { UserKeys } from "./user_keys.ts";
 
 /** Masters read these whenever they need them. */
@@ -67,6 +68,8 @@ const CLIENT_ADVICE: readonly (readonly [string, string])[] = [
  */
 export function clusterDefaultsOf(configuration: Configuration): ReadonlyMap<string, string> {
   const defaults = new Map(CLIENT_ADVICE);
+  // Only the worker's own account can open block files then.
+  if (areLoginsRequired(configuration)) defaults.set(UserKeys.shortCircuitEnabled.key, "false");
   for (const name of configuration.setNames()) {
     const text = isHandedToClients(name) ? configuration.text(name) : null;
     if (text !== null) defaults.set(name, text);

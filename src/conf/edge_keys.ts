@@ -3,18 +3,27 @@
  * edge clients.
  * @module
  */
-import { BOOLEAN, DATASIZE, integer, keySpec, LIST, STRING, unsetKeySpec } from "./key_spec.ts";
+import {
+  BOOLEAN,
+  DATASIZE,
+  integer,
+  keySpec,
+  LIST,
+  LOCATION,
+  STRING,
+  unsetKeySpec,
+} from "./key_spec.ts";
 
 export const EdgeKeys = {
   edgeEnabled: keySpec("rockpool.edge.enabled", BOOLEAN, "true", {
     scope: "SERVER",
     doc: "Serve edge clients on the web port; without tokens and an anonymous user it takes nobody",
   }),
-  edgeTokensPath: keySpec("rockpool.edge.tokens.path", STRING, `\${alluxio.conf.dir}/tokens`, {
+  edgeTokensPath: keySpec("rockpool.edge.tokens.path", LOCATION, `\${alluxio.conf.dir}/tokens`, {
     scope: "SERVER",
     doc: "A file with a line `<user> read|write <token>` for each token of edge clients and of the web ports, which `rockpool token` writes; the same on all hosts; read again when it changes",
   }),
-  edgeSecretPath: unsetKeySpec("rockpool.edge.secret.path", STRING, {
+  edgeSecretPath: unsetKeySpec("rockpool.edge.secret.path", LOCATION, {
     scope: "SERVER",
     doc: "A file of 32 bytes or more, the same on masters and workers: signs tokens, and URLs by which edge clients read from workers",
   }),

@@ -157,6 +157,26 @@ export const LIST: ValueType<readonly string[]> = {
   parse: (text) => partsOf(text, /,/),
 };
 
+/** No shell reads a site file, so `~/x` and `$HOME/x` would be relative paths. */
+const NEEDS_SHELL = /^[~$]/;
+
+/** A file or folder. */
+export const LOCATION: ValueType<string> = {
+  name: "STRING",
+  expected: "a path that is written out, since ~ and $NAME are not expanded",
+  parse: (text) => (NEEDS_SHELL.test(text) ? null : text),
+};
+
+/** Files or folders, separated by commas. */
+export const LOCATIONS: ValueType<readonly string[]> = {
+  name: "LIST",
+  expected: "paths that are written out, since ~ and $NAME are not expanded",
+  parse: (text) => {
+    const paths = partsOf(text, /,/);
+    return paths.some((path) => NEEDS_SHELL.test(path)) ? null : paths;
+  },
+};
+
 /** Sizes separated by commas. */
 export const DATASIZE_LIST: ValueType<readonly number[]> = {
   name: "LIST",

@@ -2,7 +2,7 @@
  * Properties of the LDAP directory that checks passwords.
  * @module
  */
-import { keySpec, STRING, unsetKeySpec, type ValueType } from "./key_spec.ts";
+import { keySpec, LOCATION, STRING, unsetKeySpec, type ValueType } from "./key_spec.ts";
 
 const SERVER_URL = /^ldaps?:\/\/(\[[0-9a-f:.]+\]|[^\s:/?#[\]@]+)(:\d{1,5})?\/?$/i;
 
@@ -34,7 +34,7 @@ export const LdapKeys = {
     scope: "SERVER",
     doc: "Servers of the LDAP directory whose passwords are accepted besides tokens; the next one is asked when one does not answer; ldap:// changes to TLS before anything else is sent; unset: tokens only",
   }),
-  caPath: unsetKeySpec("rockpool.security.ldap.ca.path", STRING, {
+  caPath: unsetKeySpec("rockpool.security.ldap.ca.path", LOCATION, {
     scope: "SERVER",
     doc: "A PEM file with the CA of the directory's servers; unset: the CAs that Node trusts",
   }),
@@ -42,7 +42,7 @@ export const LdapKeys = {
     scope: "SERVER",
     doc: "The account that looks for users and groups; unset: the directory is searched anonymously",
   }),
-  bindPasswordPath: unsetKeySpec("rockpool.security.ldap.bind.password.path", STRING, {
+  bindPasswordPath: unsetKeySpec("rockpool.security.ldap.bind.password.path", LOCATION, {
     scope: "SERVER",
     doc: "The file with the password of that account; read again for each login",
   }),

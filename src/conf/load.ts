@@ -3,12 +3,13 @@
  *
  * Precedence: `-D` on the command line, then ALLUXIO_*JAVA_OPTS, then other variables of the
  * environment (alluxio-env.sh of the configuration folder counts as such), then the first
- * alluxio-site.properties that is found, then the defaults.
+ * alluxio-site.properties that is found, then the security settings of a local cluster, then the
+ * defaults.
  * @module
  */
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { homedir } from "node:os";
-import { dirname, join, resolve, sep } from "node:path";
+import { join, resolve, sep } from "node:path";
 import { codeOf, messageOf, RockpoolError } from "../common/errors.ts";
 import {
   type Assignment,
@@ -17,7 +18,6 @@ import {
   type Layer,
 } from "./configuration.ts";
 import { decodeLines } from "./decode_lines.ts";
-import { EdgeKeys } from "./edge_keys.ts";
 import {
   environmentAssignments,
   javaOptions,
@@ -28,8 +28,8 @@ import {
   variablesWithoutEffect,
 } from "./environment.ts";
 import { evaluateEnvFile } from "./load_env_file.ts";
-import { parseProperties } from "./properties_file.ts";
-import { SecurityKeys } from "./security_keys.ts";
+import { isSecuritySetting, type LocalMembership, localDefaults } from "./local_cluster.ts";
+import { type PropertiesFile, parseProperties } from "./properties_file.ts";
 
 export const SITE_FILE = "alluxio-site.properties";
 export const ENV_FILE = "alluxio-env.sh";
@@ -55,15 +55,31 @@ export function localConfDirs(folders: readonly string[]): string[] {
     .map((data) => join(data, "conf"));
 }
 
-/** Defaults for commands that find a local cluster: the places that its processes read. */
-function localDefaults(siteFile: string | undefined, confDirs: readonly string[]): Assignment[] {
-  const folder = confDirs.find((one) => siteFile !== undefined && one === dirname(siteFile));
-  if (folder === undefined) return [];
-  const origin = "the local cluster";
-  return [
-    { name: EdgeKeys.edgeTokensPath.key, value: join(folder, "tokens"), origin },
-    { name: SecurityKeys.securityDir.key, value: join(folder, "security"), origin },
-  ];
+/** Null for a site file that is not part of a local cluster. */
+function membershipOf(siteFile: string): LocalMembership | null {
+  const [, dir, node] =
+    /^(.*?)(\/(?:master|worker)-\d+)?\/conf$/.exec(resolve(siteFile, "..")) ?? [];
+  const state = dir === undefined ? null : readIfThere(join(dir, "local.json"));
+  if (dir === undefined || state === null) return null;
+  // Not parsed as JSON: a damaged file is for `rockpool local` to report.
+  const [, offset = 0] = /"portOffset":\s*(-?\d+)/.exec(state.toString("utf8")) ?? [];
+  return { dir, portOffset: Number(offset), isNode: node !== undefined };
+}
+
+function siteAssignments({ properties }: PropertiesFile, path: string | undefined): Assignment[] {
+  return properties.map(({ key, value, line }) => ({
+    name: key,
+    value,
+    origin: `${path}:${line}`,
+  }));
+}
+
+/** The security settings that a master or worker inherits from its local cluster. */
+function inheritedLayers(membership: LocalMembership | null): Layer[] {
+  const site = membership?.isNode ? firstSiteFile([join(membership.dir, "conf")]) : null;
+  if (site === null) return [];
+  const all = siteAssignments(parseProperties(site.text), site.path);
+  return [{ source: "SITE_PROPERTY", assignments: all.filter(isSecuritySetting) }];
 }
 
 export type LoadOptions = {
@@ -83,6 +99,8 @@ export type Loaded = {
   readonly configuration: Configuration;
   /** Path of the site file that was read; null when there is none. */
   readonly siteFile: string | null;
+  /** Folder of the local cluster to which that file belongs; null for other clusters. */
+  readonly localDir: string | null;
   /** The folder for alluxio-site.properties, masters and workers, even if they do not exist yet. */
   readonly confDir: string;
   /** The environment after alluxio-env.sh has run. */
@@ -234,30 +252,26 @@ export function loadConfiguration(options: LoadOptions): Loaded {
     }),
   );
   const parsed = parseProperties(site?.text ?? "");
+  const membership = site === null ? null : membershipOf(site.path);
   const layers: Layer[] = [
     { source: "SYSTEM_PROPERTY", assignments: definitions },
     { source: "SYSTEM_PROPERTY", assignments: javaOptions(variables, kind) },
     { source: "ENVIRONMENT", assignments: environmentAssignments(variables) },
-    {
-      source: "SITE_PROPERTY",
-      assignments: parsed.properties.map(({ key, value, line }) => ({
-        name: key,
-        value,
-        origin: `${site?.path}:${line}`,
-      })),
-    },
+    { source: "SITE_PROPERTY", assignments: siteAssignments(parsed, site?.path) },
+    ...inheritedLayers(membership),
     {
       source: "DEFAULT",
       assignments: [
         { name: "alluxio.home", value: home, origin: "where this was started" },
         { name: "alluxio.conf.dir", value: confDir, origin: "where this was started" },
-        ...localDefaults(site?.path, options.moreConfDirs ?? []),
+        ...(membership === null ? [] : localDefaults(membership)),
       ],
     },
   ];
   return {
     configuration: createConfiguration(layers),
     siteFile: site?.path ?? null,
+    localDir: membership?.dir ?? null,
     confDir,
     variables,
     warnings: [

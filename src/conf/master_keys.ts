@@ -14,6 +14,7 @@ import {
   DURATION,
   integer,
   keySpec,
+  LOCATION,
   oneOf,
   PORT,
   POSITIVE_DURATION,
@@ -69,10 +70,15 @@ export const MasterKeys = {
     scope: "ALL",
     doc: "EMBEDDED: the masters agree by Raft; UFS: a shared store with ZooKeeper",
   }),
-  journalFolder: keySpec("alluxio.master.journal.folder", STRING, `\${alluxio.work.dir}/journal`, {
-    scope: "MASTER",
-    doc: "Where the journal lies",
-  }),
+  journalFolder: keySpec(
+    "alluxio.master.journal.folder",
+    LOCATION,
+    `\${alluxio.work.dir}/journal`,
+    {
+      scope: "MASTER",
+      doc: "Where the journal lies",
+    },
+  ),
   journalTailerSleep: keySpec("alluxio.master.journal.tailer.sleep.time", DURATION, "250ms", {
     scope: "MASTER",
     doc: "How often a standby looks for news in a journal on a shared store",
@@ -116,7 +122,7 @@ export const MasterKeys = {
       doc: "Entries after which a master writes a checkpoint of its state and trims the journal",
     },
   ),
-  initFromBackup: unsetKeySpec("alluxio.master.journal.init.from.backup", STRING, {
+  initFromBackup: unsetKeySpec("alluxio.master.journal.init.from.backup", LOCATION, {
     scope: "MASTER",
     doc: "A backup that fills a freshly formatted cluster when it first starts",
   }),
@@ -136,7 +142,7 @@ export const MasterKeys = {
     "10",
     { scope: "MASTER", doc: "Per cent of free room on the journal's disk below which it is said" },
   ),
-  backupDirectory: keySpec("alluxio.master.backup.directory", STRING, "/alluxio_backups", {
+  backupDirectory: keySpec("alluxio.master.backup.directory", LOCATION, "/alluxio_backups", {
     scope: "MASTER",
     doc: "Where backups go: a directory of the root's under store",
   }),
@@ -187,11 +193,16 @@ export const MasterKeys = {
     scope: "MASTER",
     doc: "All users may use the root's under store",
   }),
-  metastoreDir: keySpec("alluxio.master.metastore.dir", STRING, `\${alluxio.work.dir}/metastore`, {
-    scope: "MASTER",
-    doc: "Where the metadata lies: rebuilt from the journal when it is lost",
-    aliases: ["alluxio.master.metastore.dir.inode"],
-  }),
+  metastoreDir: keySpec(
+    "alluxio.master.metastore.dir",
+    LOCATION,
+    `\${alluxio.work.dir}/metastore`,
+    {
+      scope: "MASTER",
+      doc: "Where the metadata lies: rebuilt from the journal when it is lost",
+      aliases: ["alluxio.master.metastore.dir.inode"],
+    },
+  ),
   persistenceSchedulerInterval: keySpec(
     "alluxio.master.persistence.scheduler.interval",
     POSITIVE_DURATION,

@@ -3,10 +3,10 @@
  * @module
  */
 import type { Configuration } from "./configuration.ts";
-import { BOOLEAN, DATASIZE, DURATION, keySpec, LIST, STRING } from "./key_spec.ts";
+import { BOOLEAN, DATASIZE, DURATION, keySpec, LIST, LOCATION, STRING } from "./key_spec.ts";
 
 export const MountKeys = {
-  mountPoint: keySpec("alluxio.fuse.mount.point", STRING, "/mnt/alluxio-fuse", {
+  mountPoint: keySpec("alluxio.fuse.mount.point", LOCATION, "/mnt/alluxio-fuse", {
     scope: "CLIENT",
     doc: "The folder on which `rockpool mount` mounts when none is named",
   }),
@@ -26,7 +26,7 @@ export const MountKeys = {
     scope: "CLIENT",
     doc: "How long the kernel uses names and attributes without asking: after this time changes of other clients are seen",
   }),
-  spoolPath: keySpec("rockpool.mount.spool.path", STRING, `\${alluxio.work.dir}/spool`, {
+  spoolPath: keySpec("rockpool.mount.spool.path", LOCATION, `\${alluxio.work.dir}/spool`, {
     scope: "CLIENT",
     doc: "The local folder for files that programs change in the middle, until they are closed",
   }),

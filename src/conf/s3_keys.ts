@@ -2,7 +2,7 @@
  * Properties of the S3 API, which workers and the process `proxy` serve.
  * @module
  */
-import { keySpec, LIST, oneOf, PORT, STRING, unsetKeySpec } from "./key_spec.ts";
+import { keySpec, LIST, LOCATION, oneOf, PORT, STRING, unsetKeySpec } from "./key_spec.ts";
 
 export const S3Keys = {
   s3Port: unsetKeySpec("rockpool.s3.port", PORT, {
@@ -21,7 +21,7 @@ export const S3Keys = {
     scope: "ALL",
     doc: "The address that the port of the process `proxy` listens on",
   }),
-  s3KeysPath: keySpec("rockpool.s3.keys.path", STRING, `\${alluxio.conf.dir}/s3-keys`, {
+  s3KeysPath: keySpec("rockpool.s3.keys.path", LOCATION, `\${alluxio.conf.dir}/s3-keys`, {
     scope: "ALL",
     doc: "The file of access keys, which `rockpool s3 key` writes; the same on all hosts that serve S3; read again when it changes",
   }),

@@ -4,15 +4,17 @@
  * Pure.
  * @module
  */
+
+import { CommonKeys } from "./common_keys.ts";
 import type { Configuration } from "./configuration.ts";
-import { BOOLEAN, keySpec, STRING, unsetKeySpec } from "./key_spec.ts";
+import { BOOLEAN, keySpec, LOCATION, STRING, unsetKeySpec } from "./key_spec.ts";
 
 export const SecurityKeys = {
   tlsEnabled: keySpec("alluxio.network.tls.enabled", BOOLEAN, "false", {
     scope: "ALL",
     doc: "Connect over TLS; daemons serve nobody without it. It needs certificates: see rockpool.security.dir",
   }),
-  securityDir: keySpec("rockpool.security.dir", STRING, `\${alluxio.conf.dir}/security`, {
+  securityDir: keySpec("rockpool.security.dir", LOCATION, `\${alluxio.conf.dir}/security`, {
     scope: "ALL",
     doc: "The folder of ca.pem, cert.pem and key.pem, which `rockpool security init` makes; clients need ca.pem only; read again when they change",
   }),
@@ -34,10 +36,15 @@ export const SecurityKeys = {
     `\${alluxio.network.tls.enabled}`,
     {
       scope: "SERVER",
-      doc: "Ask for a token on the web ports, except on the machine itself; health, leader and metrics need none",
+      doc: "Ask for a token on the web ports; on the machine itself only where alluxio.security.authentication.type is CUSTOM; health, leader and metrics need none",
     },
   ),
 } as const;
+
+/** Whether users must prove their names. Accounts of a daemon's own host are then no exception. */
+export function areLoginsRequired(configuration: Configuration): boolean {
+  return configuration.get(CommonKeys.authenticationType) === "CUSTOM";
+}
 
 /** Folder of the certificates for outgoing connections; undefined: they are not encrypted. */
 export function dialTls(configuration: Configuration): string | undefined {

@@ -7,6 +7,7 @@ import {
   BOOLEAN,
   integer,
   keySpec,
+  LOCATION,
   MODE,
   POSITIVE_DURATION,
   STRING,
@@ -21,7 +22,7 @@ export const UfsKeys = {
     scope: "MASTER",
     doc: "Kerberos principal by which masters log in to HDFS; _HOST stands for the name of the host",
   }),
-  masterKeytab: unsetKeySpec("alluxio.master.keytab.file", STRING, {
+  masterKeytab: unsetKeySpec("alluxio.master.keytab.file", LOCATION, {
     scope: "MASTER",
     doc: "File with the key of alluxio.master.principal",
   }),
@@ -29,11 +30,11 @@ export const UfsKeys = {
     scope: "WORKER",
     doc: "Kerberos principal by which workers log in to HDFS; _HOST stands for the name of the host",
   }),
-  workerKeytab: unsetKeySpec("alluxio.worker.keytab.file", STRING, {
+  workerKeytab: unsetKeySpec("alluxio.worker.keytab.file", LOCATION, {
     scope: "WORKER",
     doc: "File with the key of alluxio.worker.principal",
   }),
-  hdfsCaPath: unsetKeySpec("rockpool.underfs.hdfs.ca.path", STRING, {
+  hdfsCaPath: unsetKeySpec("rockpool.underfs.hdfs.ca.path", LOCATION, {
     scope: "SERVER",
     doc: "File in PEM with the CA of name and data nodes that serve HTTPS; unset: those that the system trusts",
   }),

@@ -12,6 +12,7 @@ import {
   type KeySpec,
   keySpec,
   LIST,
+  LOCATIONS,
   PORT,
   POSITIVE_DURATION,
   STRING,
@@ -67,7 +68,7 @@ export const WorkerKeys = {
   }),
   dataFolderMode: unsetKeySpec("alluxio.worker.data.folder.permissions", POSIX_MODE, {
     scope: "WORKER",
-    doc: "Permissions of that folder; unset: what the umask of the process leaves",
+    doc: "Permissions of that folder, in which only its owner ever writes; unset: rwx------ where logins are required, else rwxr-xr-x",
   }),
   isSynced: keySpec("rockpool.worker.block.sync.enabled", BOOLEAN, "false", {
     scope: "WORKER",
@@ -151,7 +152,7 @@ function tierKeys(level: number): TierKeys {
       defaultText: first("MEM"),
     },
     path: {
-      ...unsetKeySpec(`${prefix}.dirs.path`, LIST, { scope, doc: "Its directories" }),
+      ...unsetKeySpec(`${prefix}.dirs.path`, LOCATIONS, { scope, doc: "Its directories" }),
       defaultText: first("/mnt/ramdisk"),
     },
     quota: {

@@ -9,7 +9,7 @@ import { isRockpoolError } from "../common/errors.ts";
 import { CommonKeys } from "../conf/common_keys.ts";
 import type { Configuration } from "../conf/configuration.ts";
 import { EdgeKeys } from "../conf/edge_keys.ts";
-import { SecurityKeys } from "../conf/security_keys.ts";
+import { areLoginsRequired, SecurityKeys } from "../conf/security_keys.ts";
 import {
   type Bearer,
   identify,
@@ -39,7 +39,7 @@ function tokenTable(configuration: Configuration): () => TokenTable {
   );
   const isMissing = () => statSync(path, { throwIfNoEntry: false }) === undefined;
   // A file that was named is meant to be there.
-  const mayMiss = !configuration.isSet(EdgeKeys.edgeTokensPath);
+  const mayMiss = configuration.source(EdgeKeys.edgeTokensPath.key) === "DEFAULT";
   return () => (mayMiss && isMissing() ? new Map() : file.get());
 }
 
@@ -89,7 +89,7 @@ export function passwordCheck(
   context: DaemonContext,
   holderOf: HolderOf,
 ): Pick<SaslOptions, "isRight" | "proofName"> {
-  if (context.configuration.get(CommonKeys.authenticationType) !== "CUSTOM") return {};
+  if (!areLoginsRequired(context.configuration)) return {};
   const userOf = userFinder(context, holderOf);
   const directory = ldapDirectory(context);
   const isRight: PasswordCheck = (user, secret) => {
@@ -143,6 +143,7 @@ export function behindLogin(
   const passwords = passwordLogin(context, client, userOf);
   return withLogin(handle, {
     userOf,
+    isLoopbackTrusted: !areLoginsRequired(configuration),
     ...(passwords === undefined ? {} : { passwords }),
     async isAdministrator(user) {
       if (user === processUser(configuration)) return true;

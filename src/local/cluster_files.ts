@@ -3,10 +3,11 @@
  *
  *     local.json               shape, ports and configuration folders; written after formatting
  *     local.json.making        exists while the cluster is created
- *     conf/                    site file of clients and commands; tokens of all processes
+ *     conf/                    site file of clients; security settings and keys of all processes
  *     master-1/ worker-1/ …    home of one process: conf/, journal/, metastore/ or cache/
  *     logs/master-1.log …      logs of the processes
  *     run/master-1.json …      process id and start time of each started process
+ *     run/proxy-4711.pid …     the same of proxies and mounts
  *     underFSStorage/          the under store of the root directory
  * @module
  */

@@ -2,14 +2,19 @@
  * `rockpool local …`: run, start, stop and status of a cluster on this machine.
  * @module
  */
+
+import { spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
 import { userInfo } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { JournalAdminClient } from "../client/journal_admin.ts";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
-import { dialTls } from "../conf/security_keys.ts";
+import { dialTls, SecurityKeys } from "../conf/security_keys.ts";
 import { prepareStop } from "../processes/planned_stop.ts";
 import { askHealth } from "../processes/probe.ts";
+import { isRunning } from "../processes/process_table.ts";
+import { CERTIFICATE_FILE } from "../tls/certificates.ts";
 import { prepareMaster } from "./add_master.ts";
 import { clientConfiguration, type WebUrlOf, webUrls } from "./client_configuration.ts";
 import {
@@ -21,7 +26,8 @@ import {
   startDown,
   waitUntilServing,
 } from "./cluster.ts";
-import { isLocalCluster, removeRunFile } from "./cluster_files.ts";
+import { clientConfDir, isLocalCluster, removeRunFile } from "./cluster_files.ts";
+import { runningGateways, stopGateways } from "./gateways.ts";
 import { requireOwnPlace } from "./place.ts";
 import { type ClusterShape, HOST, type LocalNode } from "./plan.ts";
 import {
@@ -34,6 +40,7 @@ import {
 } from "./processes.ts";
 import { rollingRestart } from "./rolling.ts";
 import { runCluster, welcome } from "./run.ts";
+import { saveSecurity, secureDefinitions, unsavedSettings } from "./security.ts";
 
 export type LocalContext = LocalParts & {
   readonly cliScript: string;
@@ -53,7 +60,8 @@ export const LOCAL_USAGE = `Usage: rockpool local COMMAND [options]
   start master N | worker N    start one process
   add master                   one more master for a cluster that runs
   restart masters --rolling    standbys one by one, a hand-over, the former leader last
-  stop                         stop all of it
+  secure                       require TLS and logins from now on; restarts a running cluster
+  stop                         stop all of it, with its proxies and mounts
   stop master N | worker N     stop one process; a leading master hands over first
   status                       say what runs
 
@@ -65,7 +73,7 @@ Options
   --port-offset N    shift all ports, to run clusters side by side (0)
   --force            stop a master even if the others then have no quorum
   --no-test          run: leave out the first writes and reads
-  -Dkey=value        a property for every process that is started`;
+  -Dkey=value        a property for every process that is started; those of TLS and logins are saved`;
 
 /** Timeout for masters that hang, so that another one can still be stopped. */
 const ADMIN_PATIENCE_MS = 5000;
@@ -147,11 +155,25 @@ function nodeOf(cluster: LocalCluster, words: readonly string[]): LocalNode | nu
   );
 }
 
+/** @throws RockpoolError FAILED_PRECONDITION when a running node would miss a security setting */
+function requireSettingsApply(cluster: LocalCluster, nodes: readonly LocalNode[]): void {
+  for (const node of nodes.filter((one) => runningIdentity(cluster, one) !== null)) {
+    const [missed] = unsavedSettings(cluster, node);
+    if (missed !== undefined)
+      throw new RockpoolError(
+        "FAILED_PRECONDITION",
+        `${node.kind} ${node.number} runs already, so -D${missed.name} would not take effect`,
+        "Stop the cluster first, with: bin/rockpool local stop",
+      );
+  }
+}
+
 async function startOne(
   cluster: LocalCluster,
   node: LocalNode,
   context: LocalContext,
 ): Promise<void> {
+  requireSettingsApply(cluster, [node]);
   const running = runningIdentity(cluster, node);
   if (running !== null) {
     context.say(`${node.kind} ${node.number} runs already (pid ${running.pid})`);
@@ -162,6 +184,7 @@ async function startOne(
   const { child, identity, logFromByte } = startNode(cluster, node);
   child.unref();
   await waitUntilHealthy(cluster, node, READY_TIMEOUT_MS, logFromByte);
+  for (const line of saveSecurity(cluster, node)) context.say(line);
   context.say(`${node.kind} ${node.number} runs (pid ${identity.pid})`);
 }
 
@@ -178,9 +201,11 @@ async function start(
     return 0;
   }
   const { cluster } = await openCluster(context, open);
+  requireSettingsApply(cluster, cluster.nodes);
   const started = startDown(cluster);
   for (const { child } of started) child.unref();
   const leader = await waitUntilServing(cluster, started);
+  for (const line of saveSecurity(cluster)) context.say(line);
   context.say(
     started.length === 0 ? "Everything runs already" : `Started ${started.length} processes`,
   );
@@ -315,13 +340,46 @@ async function stop(
   const nodes = (node === null ? cluster.nodes : [node]).filter(
     (one) => runningIdentity(cluster, one) !== null,
   );
+  const gateways = node === null ? runningGateways(cluster.dir) : [];
+  if (node === null) await stopGateways(cluster.dir, context.say);
   const troubles = await stopNodes(cluster, nodes);
   for (const trouble of troubles) context.sayError(trouble);
   const left = nodes.filter((one) => runningIdentity(cluster, one) !== null);
   for (const one of nodes)
     if (!left.includes(one)) context.say(`${one.kind} ${one.number} stopped`);
-  if (nodes.length === 0) context.say("Nothing was running");
-  return left.length === 0 ? 0 : 1;
+  if (nodes.length + gateways.length === 0) context.say("Nothing was running");
+  return left.length === 0 && !gateways.some(({ identity }) => isRunning(identity)) ? 0 : 1;
+}
+
+/** Runs `security init`, unless the cluster has certificates. */
+function ensureCertificates(cluster: LocalCluster, { cliScript }: LocalContext): void {
+  const folder = clientConfiguration(cluster).get(SecurityKeys.securityDir);
+  if (existsSync(join(folder, CERTIFICATE_FILE))) return;
+  const words = [cliScript, "security", "init", `-D${SecurityKeys.securityDir.key}=${folder}`];
+  const env = { ...process.env, ALLUXIO_CONF_DIR: clientConfDir(cluster.dir) };
+  const { status, stderr } = spawnSync(process.execPath, words, { env, encoding: "utf8" });
+  if (status !== 0)
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      "The cluster is not secured: it got no certificates",
+      stderr,
+    );
+}
+
+/** Secures a cluster permanently, or makes a secured one. A running cluster is restarted. */
+async function secure(open: OpenOptions, context: LocalContext): Promise<number> {
+  const { cluster } = await openCluster(context, open);
+  ensureCertificates(cluster, context);
+  const wasRunning = cluster.nodes.some((node) => runningIdentity(cluster, node) !== null);
+  if ((await stop([], cluster.dir, false, context)) !== 0) return 1;
+  const definitions = [...secureDefinitions(cluster), ...open.definitions];
+  for (const line of saveSecurity({ ...cluster, definitions })) context.say(line);
+  if (wasRunning) await start([], open, context);
+  context.say(
+    "The cluster requires TLS and logins from now on. Your own commands use its certificate.",
+  );
+  context.say("Browsers and other users need a token: bin/rockpool token add USER");
+  return 0;
 }
 
 const ASK_TIMEOUT_MS = 1000;
@@ -355,6 +413,8 @@ async function status(dir: string, context: LocalContext): Promise<number> {
   const urlOf = webUrls(cluster);
   const lines = await Promise.all(cluster.nodes.map((node) => statusLine(cluster, node, urlOf)));
   for (const line of lines) context.say(line);
+  for (const { kind, identity } of runningGateways(cluster.dir))
+    context.say(`${kind.padEnd(10)}${"running".padEnd(11)}pid ${identity.pid}`);
   return lines.some((line) => /\b(down|no answer|not ready)\b/.test(line)) ? 1 : 0;
 }
 
@@ -374,7 +434,7 @@ export async function runLocal(words: readonly string[], context: LocalContext):
 
 /** Refuses to stop or change the cluster of another folder by accident. */
 function requireNamed(command: string | undefined, dir: string): void {
-  if (!["stop", "restart", "add"].includes(command ?? "")) return;
+  if (!["stop", "restart", "add", "secure"].includes(command ?? "")) return;
   throw new RockpoolError(
     "FAILED_PRECONDITION",
     `There is no local cluster in this folder; one is in ${dir}`,
@@ -395,7 +455,7 @@ async function dispatch(words: readonly string[], context: LocalContext): Promis
     dir,
     shape: shapeOf(values),
     definitions,
-    mayRun: command === "start",
+    mayRun: command === "start" || command === "secure",
   };
   if (!["start", "stop", "add", "restart"].includes(command ?? "") && rest.length > 0)
     throw usageError(`What is "${rest.join(" ")}"?`);
@@ -416,6 +476,8 @@ async function dispatch(words: readonly string[], context: LocalContext): Promis
       return add(rest, open, context);
     case "restart":
       return restartRolling(rest, values.rolling === true, open, context);
+    case "secure":
+      return secure(open, context);
     case "status":
       return status(dir, context);
     default:

@@ -8,6 +8,7 @@
  */
 
 import { RockpoolError } from "../common/errors.ts";
+import { LOOPBACK } from "../conf/local_cluster.ts";
 import { formatProperty } from "../conf/properties_file.ts";
 import type { NamedPort } from "../processes/ports.ts";
 
@@ -41,8 +42,8 @@ export type LocalNode = {
 };
 
 export const HOST = "localhost";
-/** Listens only on this machine, since a cluster for trials has no passwords. */
-const LOOPBACK = "127.0.0.1";
+/** Edge clients read as this user until the cluster requires logins. */
+export const TRIAL_USER = "anonymous";
 const STEP = 1000;
 /** With more processes, ports of masters would overlap those of workers, or exceed the range. */
 const MASTERS_MAX = 9;
@@ -150,7 +151,7 @@ function nodeProperties(node: LocalNode, shape: ClusterShape, dir: string): [str
     ["alluxio.master.embedded.journal.port", String(node.journalPort)],
     ["alluxio.master.mount.table.root.ufs", `${dir}/underFSStorage`],
     // Only users of this machine can connect.
-    ["rockpool.edge.anonymous.user", "anonymous"],
+    ["rockpool.edge.anonymous.user", TRIAL_USER],
   ];
 }
 
@@ -177,7 +178,7 @@ export function nodeSiteFile(node: LocalNode, shape: ClusterShape, dir: string):
 /** The site file of clients and commands. */
 export function clientSiteFile(shape: ClusterShape): string {
   return siteFile(
-    "Written once for clients of the local cluster; what you change here stays.",
+    "Written once for clients of the local cluster; what you change here stays. Settings of TLS and logins also count for its masters and workers.",
     sharedProperties(planNodes(shape)),
   );
 }

@@ -24,6 +24,7 @@ import {
   writeRunFile,
 } from "./cluster_files.ts";
 import { type LocalNode, portsOf } from "./plan.ts";
+import { endTrialAccess } from "./security.ts";
 
 export type LocalCluster = {
   /** Absolute path of the cluster's folder. */
@@ -69,6 +70,7 @@ export function runningIdentity(cluster: LocalCluster, node: LocalNode): Process
 
 /** @throws RockpoolError UNAVAILABLE when the process cannot be created */
 export function startNode(cluster: LocalCluster, node: LocalNode): Started {
+  if (node.kind === "master") endTrialAccess(cluster, node);
   const home = nodeDir(cluster.dir, node);
   const log = logFile(cluster.dir, node);
   const { child, process, logFromByte } = spawnDaemon({
@@ -145,22 +147,28 @@ export const STOP_TIMEOUT_MS = 10_000;
 
 export type StopResult = "stopped" | "killed" | "wasNotRunning";
 
-/** Sends SIGTERM, waits, then sends SIGKILL; only to the process that was started for this node. */
-export async function stopNode(cluster: LocalCluster, node: LocalNode): Promise<StopResult> {
-  const identity = readRunFile(cluster.dir, node);
-  if (identity === null || !signalProcess(identity, "SIGTERM")) {
-    removeRunFile(cluster.dir, node);
-    return "wasNotRunning";
-  }
+/** Sends SIGTERM, waits, then sends SIGKILL. */
+export async function stopProcess(
+  identity: ProcessIdentity,
+  timeoutMs: number,
+): Promise<StopResult> {
+  if (!signalProcess(identity, "SIGTERM")) return "wasNotRunning";
   const startedMs = performance.now();
   let result: StopResult = "stopped";
   while (isRunning(identity)) {
-    if (performance.now() - startedMs > STOP_TIMEOUT_MS && result === "stopped") {
+    if (performance.now() - startedMs > timeoutMs && result === "stopped") {
       result = "killed";
       signalProcess(identity, "SIGKILL");
     }
     await pause(POLL_MS);
   }
+  return result;
+}
+
+/** Stops only the process that was started for this node. */
+export async function stopNode(cluster: LocalCluster, node: LocalNode): Promise<StopResult> {
+  const identity = readRunFile(cluster.dir, node);
+  const result = identity === null ? "wasNotRunning" : await stopProcess(identity, STOP_TIMEOUT_MS);
   removeRunFile(cluster.dir, node);
   return result;
 }

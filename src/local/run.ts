@@ -15,9 +15,11 @@ import {
   waitUntilServing,
 } from "./cluster.ts";
 import { clientConfDir, readShape } from "./cluster_files.ts";
+import { stopGateways } from "./gateways.ts";
 import { Narrator } from "./narrator.ts";
 import { HOST, type LocalNode } from "./plan.ts";
 import { type LocalCluster, runningIdentity, stopNodes } from "./processes.ts";
+import { saveSecurity } from "./security.ts";
 
 export type RunOptions = OpenOptions & {
   /** Entry point of the command line, dist/cli.cjs, which runs the first test of the cluster. */
@@ -127,6 +129,7 @@ async function serve(
   const startedMs = performance.now();
   const leader = await waitUntilServing(cluster, started);
   options.say(`Ready after ${Math.round(performance.now() - startedMs)} ms`);
+  for (const line of saveSecurity(cluster)) options.say(line);
   const narrator = new Narrator({ cluster, say: options.say, leader });
   for (const { node, child } of started) narrator.adopt(node, child);
   if (options.isTested && !isOver()) options.say(await runBasicTest(cluster, options.cliScript));
@@ -156,6 +159,7 @@ export async function runCluster(parts: LocalParts, options: RunOptions): Promis
   }
   served.catch(() => {}); // reported above, or no longer relevant
   options.say("Stopping …");
+  await stopGateways(cluster.dir, options.say);
   const troubles = await stopNodes(cluster, cluster.nodes);
   for (const trouble of troubles) options.sayError(trouble);
   options.say("All processes have ended.");

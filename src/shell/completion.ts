@@ -31,7 +31,7 @@ const FILES = ":files";
 
 /** First words that are not groups. */
 const ALONE: Readonly<Record<string, readonly string[]>> = {
-  local: ["run", "start", "stop", "status", "add", "help"],
+  local: ["run", "start", "stop", "status", "secure", "add", "help"],
   up: ["--masters", "--workers", "--dir", "--port-offset", "--worker-quota"],
   completion: ["bash", "zsh"],
   master: [],

@@ -12,6 +12,7 @@ const USERS = new Map([
 ]);
 const handle = withLogin(() => plainText(200, "the page"), {
   userOf: (token) => USERS.get(token) ?? null,
+  isLoopbackTrusted: true,
   isAdministrator: async (user) => user === "root",
 });
 

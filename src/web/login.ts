@@ -1,10 +1,10 @@
 /**
- * Logins on the web port: a request from elsewhere needs a token.
+ * Logins on the web port: a request needs a token.
  *
  * Programs send it as `Authorization: Bearer TOKEN`. A browser gets a page that asks for it, and
  * keeps it in a cookie, which pages of other sites cannot use. Where a directory knows passwords,
- * the page takes one, too, and exchanges it for a token. No token is needed on the machine itself,
- * by masters and workers with their certificates, and for what shows nothing of files.
+ * the page takes one, too, and exchanges it for a token. No token is needed by masters and workers
+ * with their certificates, and for what shows nothing of files.
  * @module
  */
 import { isRockpoolError } from "../common/errors.ts";
@@ -33,6 +33,8 @@ export type PasswordLogin = {
 export type LoginRules = {
   /** @returns null when the token is not known. @throws RockpoolError when tokens cannot be read */
   readonly userOf: (token: string) => WebUser | null | Promise<WebUser | null>;
+  /** Lets this host's accounts in without a token, where the RPC ports believe any name. */
+  readonly isLoopbackTrusted?: boolean;
   /** Left out: there are tokens only. */
   readonly passwords?: PasswordLogin;
   /** Whether a user may see everything, as the pages do. */
@@ -159,7 +161,8 @@ export function withLogin(handle: WebHandler, rules: LoginRules): WebHandler {
     const { path, isMember } = request;
     if (path === LOGIN) return logIn(request, rules);
     const isOpen = FOR_ANYBODY.includes(path) || OPEN.test(path);
-    if (isOpen || isMember || isFromHere(request)) return handle(request);
+    const isTrusted = isMember || (rules.isLoopbackTrusted === true && isFromHere(request));
+    if (isOpen || isTrusted) return handle(request);
     return (await refusalFor(request, rules)) ?? handle(request);
   };
 }

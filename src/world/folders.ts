@@ -5,7 +5,7 @@
  * a child fails with ENOENT. So each missing level is created separately.
  * @module
  */
-import { closeSync, fsyncSync, mkdirSync, openSync, statSync } from "node:fs";
+import { chmodSync, closeSync, fsyncSync, mkdirSync, openSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { codeOf, messageOf, RockpoolError } from "../common/errors.ts";
 
@@ -100,4 +100,18 @@ export function syncNames(folder: string): void {
     // A folder may be writable and not readable, and some file systems sync no folders.
     if (!["EACCES", "EINVAL", "ENOTSUP", "EPERM"].includes(codeOf(error))) throw error;
   }
+}
+
+/**
+ * Closes a folder to the other accounts of this host. Its group keeps access only where the folder
+ * belongs to another user, as a volume of Kubernetes does, whose mode this process cannot change.
+ * @returns false when all accounts can still enter it
+ */
+export function makePrivate(folder: string): boolean {
+  try {
+    chmodSync(folder, 0o700);
+  } catch (error) {
+    if (!["EPERM", "ENOTSUP", "EROFS"].includes(codeOf(error))) throw error;
+  }
+  return (statSync(folder).mode & 0o001) === 0;
 }

@@ -333,7 +333,7 @@ describe("logins", () => {
     assert.ok(!known.some((text) => text.includes(secret)));
   });
 
-  test("the web port asks those who come from elsewhere for a token", async () => {
+  test("the web port asks for a token, on its own host too", async () => {
     const { webPort: port } = cluster.node("master", 1);
     const ask = async (path: string, headers: Readonly<Record<string, string>>) => {
       const request = get({ ...tlsOptions(tls, "localhost"), port, path, headers, agent: false });
@@ -343,7 +343,7 @@ describe("logins", () => {
     };
     const elsewhere = { "x-forwarded-for": "192.0.2.7" };
     const status = "/api/v1/rockpool/status";
-    assert.equal(await ask(status, {}), 200);
+    assert.equal(await ask(status, {}), 401);
     assert.equal(await ask(status, elsewhere), 401);
     assert.equal(await ask("/metrics/prometheus/", elsewhere), 200);
     const token = await command("token", "add", cluster.user);

@@ -5,6 +5,8 @@
  * role, since each asks the journal whether this master serves.
  * @module
  */
+
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { codeOf, EXIT, isRockpoolError, messageOf } from "../../common/errors.ts";
 import { rootUnderStore, zookeeperServers } from "../../conf/cluster.ts";
@@ -12,6 +14,7 @@ import type { Configuration } from "../../conf/configuration.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { hasSharedJournal } from "../../conf/shared_journal.ts";
 import { openLmdb } from "../../kv/lmdb_kv.ts";
+import { journalFolders } from "../../local/state_folders.ts";
 import { STORE_SCHEMA_VERSION } from "../../master/model/inode.ts";
 import type { RpcServer } from "../../rpc/service.ts";
 import type { Reading } from "../../telemetry/metrics.ts";
@@ -35,6 +38,7 @@ import { masterReadings } from "./metrics.ts";
 import { isFolderInUse, MountDisks, storeNotes } from "./mount_disks.ts";
 import { MasterObservers } from "./observers.ts";
 import { createParts, type MasterParts } from "./parts.ts";
+import { protectFolder } from "./private_folders.ts";
 import { requireSoundBackup } from "./restore.ts";
 import { masterRpcServer } from "./rpc.ts";
 import { MasterStatusPage } from "./status.ts";
@@ -126,6 +130,10 @@ class MasterDaemon implements Daemon {
     if (isFresh) await requireSoundBackup(this.#context, backup);
     await requireFreePorts(configuration);
     const metastore = makeMetastoreFolder(configuration);
+    // A shared journal is also opened by the masters of other hosts.
+    const journal = hasSharedJournal(configuration) ? [] : journalFolders(configuration);
+    for (const folder of [metastore, ...journal.filter(existsSync)])
+      protectFolder(this.#context, folder);
     const movedTo = bindMetastore(metastore, owner);
     if (movedTo !== null)
       telemetry.logger.log("warn", "main", "metadata of another journal was set aside", {

@@ -12,7 +12,7 @@ import { CommonKeys } from "../../conf/common_keys.ts";
 import type { Configuration } from "../../conf/configuration.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { reportOf } from "../../conf/report.ts";
-import { SecurityKeys, serverTls } from "../../conf/security_keys.ts";
+import { areLoginsRequired, SecurityKeys, serverTls } from "../../conf/security_keys.ts";
 import { storageTiers } from "../../conf/storage_tiers.ts";
 import { TIER_KEYS, WorkerKeys } from "../../conf/worker_keys.ts";
 import { openKernels } from "../../kernels/load.ts";
@@ -27,6 +27,7 @@ import {
 import type { WebServer } from "../../web/server.ts";
 import type { WorkerEvent } from "../../worker/api/worker_api.ts";
 import type { BlockStoreOptions } from "../../worker/store/block_store_options.ts";
+import type { Disk } from "../../worker/store/disk.ts";
 import {
   createWorker,
   REQUEST_SLOTS,
@@ -118,8 +119,7 @@ function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOption
         }
       : { kind: "none", user },
     areUsersChecked:
-      configuration.get(SecurityKeys.workerPermissions) ??
-      configuration.get(CommonKeys.authenticationType) === "CUSTOM",
+      configuration.get(SecurityKeys.workerPermissions) ?? areLoginsRequired(configuration),
     heartbeatIntervalMs: configuration.get(WorkerKeys.heartbeatInterval),
     blockHeartbeatTimeoutMs: configuration.get(WorkerKeys.heartbeatTimeout),
     pinIntervalMs: PIN_INTERVAL_MS,
@@ -131,6 +131,20 @@ function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOption
     vcpuCount: availableParallelism(),
     configuration: reportOf(configuration),
   };
+}
+
+/** Null: all accounts may open blocks, for short-circuit reads. */
+function folderMode(configuration: Configuration): number | null {
+  return (
+    configuration.get(WorkerKeys.dataFolderMode) ??
+    (areLoginsRequired(configuration) ? 0o700 : null)
+  );
+}
+
+/** Keeps the block store from giving its folders more permissions than `limit`. */
+function withModeLimit(disk: Disk, limit: number | null): Disk {
+  if (limit === null) return disk;
+  return { ...disk, makeDirectory: (path, mode) => disk.makeDirectory(path, mode & limit) };
 }
 
 /** @throws RockpoolError FAILED_PRECONDITION when another user owns the folder */
@@ -197,7 +211,7 @@ class WorkerDaemon implements Daemon {
     this.#worker = createWorker(this.#options, {
       kernels: openKernels({ flavour, arenaBytes: arenaBytesOf(SLOT_COUNT + REQUEST_SLOTS) }),
       world,
-      disk: this.#disks.disk,
+      disk: withModeLimit(this.#disks.disk, folderMode(configuration)),
       ufs: (rootUri, properties) => stores.at(rootUri, properties),
       onCallEnd: (path, status, tookMs) => telemetry.metrics.countCall(path, status, tookMs),
       onEvent: (event) => {

@@ -3,10 +3,11 @@
  * @module
  */
 import { readFile } from "node:fs/promises";
-import { resolve } from "node:path";
+import { posix, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import type { MountOptions, MountPoint } from "../../client/file_status.ts";
 import { messageOf, RockpoolError } from "../../common/errors.ts";
+import { quote } from "../../common/quote.ts";
 import { formatSize } from "../../common/units.ts";
 import { visible } from "../../common/visible.ts";
 import { decodeLines } from "../../conf/decode_lines.ts";
@@ -146,6 +147,12 @@ const unmount: Command = {
   },
 };
 
+/** Sharing sets the mode of an entry when it is loaded; users may have changed that mode since. */
+function sharingWarning(path: string, isShared: boolean): string {
+  const [state, mode] = isShared ? ["shared", "o+rwx"] : ["no longer shared", "o-rwx"];
+  return `warning: ${visible(path)} is ${state} for entries that are loaded from now on. The mount point and loaded entries keep their modes: unmount and mount it again, or run fs chmod -R ${mode} ${visible(quote(path))}, which also changes a store that has modes\n`;
+}
+
 const updateMount: Command = {
   usage: "[--readonly] [--shared] [--option <key=val>] <alluxioPath>",
   summary: "Updates options for a mount point while keeping the Alluxio metadata under the path.",
@@ -154,11 +161,14 @@ const updateMount: Command = {
   argumentsMax: 1,
   async run(session, given) {
     const { files, path } = await session.open(given.positional[0] ?? "");
-    await files.updateMount(path, {
-      ...(await optionsOf(session, given)),
-      signal: session.console.signal,
-    });
+    const { signal } = session.console;
+    const before = (await files.getMountTable({ signal })).find(
+      (one) => one.path === posix.resolve(path),
+    );
+    await files.updateMount(path, { ...(await optionsOf(session, given)), signal });
     await sayNames(session.console, `Updated mount point options at ${path}`);
+    if (before !== undefined && before.isShared !== given.has("shared"))
+      session.console.err(sharingWarning(path, given.has("shared")));
     return EXIT_OK;
   },
 };

@@ -8,12 +8,13 @@
  */
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf, RockpoolError } from "../../common/errors.ts";
 import { masterRpcAddresses } from "../../conf/cluster.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import type { Configuration } from "../../conf/configuration.ts";
+import { localConfDirs } from "../../conf/load.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { S3Keys } from "../../conf/s3_keys.ts";
 import { hasSharedJournal } from "../../conf/shared_journal.ts";
@@ -86,9 +87,14 @@ export class HostDaemon {
     this.kind = kind;
     this.#console = session.console;
     this.#session = session;
-    const loaded = session.loadFor(kind);
+    // A proxy is a client, and finds a local cluster as commands do.
+    const { home, cwd } = session.console;
+    const loaded = session.loadFor(kind, kind === "proxy" ? localConfDirs([home, cwd]) : []);
     this.#configuration = loaded.configuration;
-    this.#confDir = loaded.confDir;
+    this.#confDir =
+      loaded.localDir === null || loaded.siteFile === null
+        ? loaded.confDir
+        : dirname(loaded.siteFile);
     this.#logs = loaded.configuration.get(CommonKeys.logsDir);
     const isOurs = (command: string) => isDaemonOf(kind, command);
     this.#pidFile = new PidFile(join(this.#logs, `${kind}.pid`), isOurs);

@@ -2,12 +2,19 @@
  * `login` and `logout`: a token of its own for this user on this host.
  * @module
  */
+
+import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
+import { join, resolve } from "node:path";
 import { text as textOf } from "node:stream/consumers";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { quote } from "../../common/quote.ts";
 import { dialTls } from "../../conf/security_keys.ts";
 import { isToken } from "../../edge/tokens.ts";
+import { CA_FILE } from "../../tls/certificates.ts";
+import { makeFolder } from "../../world/folders.ts";
 import { loginTokenHash, loginTokenId } from "../../world/login_token.ts";
+import { replaceFile } from "../../world/replace_file.ts";
 import { type Command, countOf } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
 import { isHostOfCluster, loginOf } from "../core/credentials.ts";
@@ -54,18 +61,39 @@ function idOf({ token }: SavedLogin): string | null {
   return hash === null ? null : loginTokenId(hash);
 }
 
+/**
+ * Writes the files that the classes in hadoop/ read: `ca.pem`, and `rockpool-login` with the line
+ * `<user> <token>`.
+ * @param tls this client's folder of certificates
+ */
+function exportLogin(folder: string, tls: string, { user, token }: SavedLogin): void {
+  makeFolder(folder, "the login", "Name a folder that you may make with --export");
+  const ca = join(tls, CA_FILE);
+  if (existsSync(ca)) replaceFile(join(folder, CA_FILE), readFileSync(ca, "utf8"), 0o644);
+  replaceFile(join(folder, "rockpool-login"), `${user} ${token}\n`, 0o600);
+}
+
 export const login: Command = {
-  usage: "[<user>] [--days N]",
+  usage: "[<user>] [--days N] [--export <folder>]",
   summary: "Logs this user in on this host, with a token from an administrator or a password.",
-  flags: [{ names: ["days"], value: "N", help: `ends the login; default: ${DEFAULT_DAYS}` }],
+  flags: [
+    { names: ["days"], value: "N", help: `ends the login; default: ${DEFAULT_DAYS}` },
+    {
+      names: ["export"],
+      value: "folder",
+      help: "write the login there, for Hadoop, Spark and Hive",
+    },
+  ],
   manual: {
     description: [
       "Asks for the token, or for the password where the cluster has an LDAP directory, or reads it from standard input. The cluster then makes a token for this host, which later commands use. It is kept in ~/.rockpool/logins, which only you can read.",
       "Commands on hosts of the cluster need no login, since the host has a certificate.",
+      "With --export, the login and ca.pem go to a folder instead. Alluxio's Java client reads them from the folder in ROCKPOOL_SECURITY_DIR or -Drockpool.security.dir.",
     ],
     examples: [
       ["login", "asks for your token or password"],
       ["login ann --days 7", "logs in as ann, for a week"],
+      ["login ann --export ann-login", "makes a login for the Spark jobs of ann"],
     ],
     seeAlso: ["token logout", "token add"],
   },
@@ -86,10 +114,21 @@ export const login: Command = {
     session.limitPatience(PATIENCE_MS);
     session.logInAs({ user, token: secret });
     const { tokens } = await session.files();
-    const token = await tokens.add(user, { label: `login on ${hostname()}`.slice(0, 100), lifeMs });
+    const exported = given.value("export");
+    const label = `${exported === undefined ? "login" : "exported"} on ${hostname()}`.slice(0, 100);
+    const token = await tokens.add(user, { label, lifeMs });
+    const end = new Date(Date.now() + lifeMs).toISOString().slice(0, 10);
+    if (exported !== undefined) {
+      const folder = resolve(console.cwd, exported);
+      exportLogin(folder, tls, { user, token });
+      await say(
+        console,
+        `Java clients log in as ${user} until ${end} with: export ROCKPOOL_SECURITY_DIR=${quote(folder)}`,
+      );
+      return EXIT_OK;
+    }
     const earlier = savedLogin(configuration);
     saveLogin(configuration, { user, token });
-    const end = new Date(Date.now() + lifeMs).toISOString().slice(0, 10);
     await say(console, `Logged in as ${user} until ${end}`);
     // A mount or a program may still use that token, so it is not removed.
     const id = earlier === null ? null : idOf(earlier);
