@@ -35,7 +35,10 @@ const LONG_MS = 1000;
 export const ASK_AGAIN_MS = 30_000;
 const PROBE_EVERY_MS = 1000;
 
-export type AskedStore = Pick<UnderFileSystem, "type" | "status" | "requireNoFileAbove"> &
+export type AskedStore = Pick<
+  UnderFileSystem,
+  "type" | "status" | "requireNoFileAbove" | "listTree"
+> &
   Required<Pick<UnderFileSystem, "isBeingWritten" | "isLink" | "listInPieces" | "missingDisk">> & {
     /** The version of a file; null when there is none. */
     readonly versionOf: (path: string) => Promise<UfsVersion | null>;
@@ -154,8 +157,10 @@ export class StorePatience {
   /** The same store, with these limits. */
   askable(store: UnderFileSystem, ufsUri: string): AskedStore {
     const place = placeOf(store, ufsUri);
+    const listTree = store.listTree?.bind(store);
     return {
       type: store.type,
+      ...(listTree && { listTree: (part) => this.#ask(place, listTree(part)) }),
       status: (path) => this.#ask(place, store.status(path)),
       versionOf: (path) => this.#ask(place, versionOf(store, path)),
       missingDisk: async (path) =>

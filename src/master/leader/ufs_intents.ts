@@ -309,8 +309,9 @@ export class UfsIntents {
   }
 
   /** Records pending and new intents for a location until `unwatch`. */
-  watch(ufsPath: string): PlaceChanges {
-    const watch = { ufsPath, isMoved: !this.#leadership.isHeld, names: new Set<string>() };
+  watch(ufsPath: string, depth: "children" | "tree" = "children"): PlaceChanges {
+    const below = depth === "tree" ? new Set<string>() : null;
+    const watch = { ufsPath, isMoved: !this.#leadership.isHeld, names: new Set<string>(), below };
     for (const { ufsPaths } of this.#pending.values()) noteAt(watch, ufsPaths);
     this.#watches.add(watch);
     return watch;

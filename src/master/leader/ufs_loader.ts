@@ -26,8 +26,9 @@ import { storeIfUsable } from "./mounted_stores.ts";
 import type { PlaceChanges } from "./place_changes.ts";
 import { onlyCachedOn, RestoredDirectories } from "./restored_directories.ts";
 import type { Question } from "./running_questions.ts";
+import { type TreeWalk, WINDOW_TTL_MS } from "./tree_walks.ts";
 import { ATTEMPTS_MAX, changesTooFast, factOf, loadedInto } from "./ufs_facts.ts";
-import { UfsSync, type UfsSyncParts } from "./ufs_sync.ts";
+import { UfsSync, type UfsSyncParts, type WalkHint } from "./ufs_sync.ts";
 
 /**
  * Reports failures of synchronization only once in this time, since every call to an unreachable
@@ -41,13 +42,16 @@ export type Freshness = {
   readonly load: LoadMetadata;
   /** See Call. */
   readonly syncIntervalMs: number | undefined;
+  /** Set by a recursive call. */
+  readonly walk?: TreeWalk | undefined;
 };
 
 export function freshnessFor(
   { syncIntervalMs }: Pick<Call, "syncIntervalMs">,
   load: LoadMetadata = "once",
+  walk?: TreeWalk,
 ): Freshness {
-  return { load, syncIntervalMs };
+  return { load, syncIntervalMs, walk };
 }
 
 /** Whether the call must not query any store. */
@@ -250,9 +254,10 @@ export class UfsLoader {
     const path = view.pathOf(directoryId);
     if (directory?.kind !== "directory" || path === null) return;
     const list = (intervalMs: number) => {
-      if (intervalMs !== 0) return this.#sync.ensureListed(directoryId, intervalMs);
+      const walk = this.#walkAt(path, freshness);
+      if (intervalMs !== 0) return this.#sync.ensureListed(directoryId, intervalMs, walk);
       const correct = this.#correctionIn(directoryId, path, freshness);
-      return this.#sync.ensureListed(directoryId, 0)?.then(correct);
+      return this.#sync.ensureListed(directoryId, 0, walk)?.then(correct);
     };
     if (directory.isListed) return this.#synced(path, freshness, list);
     const load = () => list(this.#mustBeNew(path, freshness) ? 0 : -1);
@@ -268,12 +273,20 @@ export class UfsLoader {
     const isFirst = directory?.kind === "directory" && isUnknown(directory) && !isBarred(freshness);
     const path = isFirst ? view.pathOf(directoryId) : null;
     if (path === null) return this.ensureListed(directoryId, freshness);
-    if (!this.#mustBeNew(path, freshness)) return this.#sync.follow(directoryId);
+    const walk = this.#walkAt(path, freshness);
+    if (!this.#mustBeNew(path, freshness)) return this.#sync.follow(directoryId, walk);
     // A listing that runs already may lack the files that came before this call.
     if (this.#sync.questions.namesIn(directoryId).includes(null))
       return this.ensureListed(directoryId, freshness);
     const correct = this.#correctionIn(directoryId, path, freshness);
-    return afterEachStep(this.#sync.follow(directoryId), correct);
+    return afterEachStep(this.#sync.follow(directoryId, walk), correct);
+  }
+
+  /** Windows of earlier calls serve only a call that accepts answers of their age. */
+  #walkAt(path: Path, freshness: Freshness): WalkHint {
+    if (freshness.walk !== undefined) return freshness.walk;
+    const intervalMs = freshness.load === "always" ? 0 : this.#intervalAt(path, freshness);
+    return intervalMs < 0 || intervalMs >= WINDOW_TTL_MS ? "detected" : null;
   }
 
   /** Called before a tree is compared with its store: a directory may be listed, and not loaded. */

@@ -8,7 +8,8 @@
  * stay, and so do the directories above them. Only files that were known before the query can count
  * as missing, and names that the masters changed since then are ignored.
  *
- * Readers follow a first listing while it is journaled: see listing_progress.ts.
+ * Readers follow a first listing while it is journaled: see listing_progress.ts. Walks of a tree
+ * get most listings without a query: see tree_walks.ts.
  *
  * The times of comparisons are kept in memory, and only the latest {@link TIMES_MAX}; a lost one
  * costs another query.
@@ -36,6 +37,7 @@ import type { PlaceChanges } from "./place_changes.ts";
 import type { Proposer } from "./proposer.ts";
 import { RunningQuestions } from "./running_questions.ts";
 import type { AskedStore, StorePatience } from "./store_patience.ts";
+import { type Prefetched, type TreeWalk, TreeWalks } from "./tree_walks.ts";
 import {
   ATTEMPTS_MAX,
   changesTooFast,
@@ -96,6 +98,12 @@ type Place = MountedPath & {
   readonly watch: PlaceChanges;
 };
 
+/**
+ * The walk whose windows may answer a listing. "detected": whichever walk it seems to continue.
+ * Null: the store is asked.
+ */
+export type WalkHint = TreeWalk | "detected" | null;
+
 export type UfsSyncParts = {
   readonly state: MasterState;
   readonly proposer: Proposer;
@@ -137,10 +145,16 @@ export class UfsSync {
   /** The running comparisons of children. */
   readonly #listings = new Map<InodeId, ListingProgress>();
   readonly #moved = new MovedObjects();
+  readonly #walks: TreeWalks;
 
   constructor(parts: UfsSyncParts) {
     this.#parts = parts;
-    parts.state.onDistrusted((id) => this.#listings.get(id)?.noteGap());
+    this.#walks = new TreeWalks(parts);
+    parts.state.onDistrusted((id) => {
+      this.#listings.get(id)?.noteGap();
+      const path = parts.state.view.pathOf(id);
+      if (path !== null) this.#walks.distrust(path);
+    });
   }
 
   /**
@@ -164,22 +178,30 @@ export class UfsSync {
   }
 
   /** Compares the children of a directory in the same way; always if they were never listed. */
-  ensureListed(directoryId: InodeId, intervalMs: number): Promise<void> | void {
+  ensureListed(
+    directoryId: InodeId,
+    intervalMs: number,
+    walk: WalkHint = null,
+  ): Promise<void> | void {
     const sinceMs = this.#nowMs() - intervalMs;
     const isDone = () =>
       this.#isListed(directoryId, intervalMs < 0 || this.#listedMs.get(directoryId) > sinceMs);
-    const work = () => this.#list(directoryId, new ListingProgress());
-    return this.#round(`list ${directoryId}`, isDone, work);
+    const work = () => this.#list(directoryId, new ListingProgress(), walk);
+    // The listing of another call may have come from a window that is older than this one.
+    const isTooOld = () => intervalMs >= 0 && this.#listedMs.get(directoryId) < sinceMs;
+    return this.#round(`list ${directoryId}`, isDone, work, isTooOld);
   }
 
   /** Loads the children of a directory that was never listed, and tells how far that has come. */
-  follow(directoryId: InodeId): Prepared {
+  follow(directoryId: InodeId, walk: WalkHint): Prepared {
     return followLoads({
       isDone: () => this.#isListed(directoryId, true),
       running: () => this.#listings.get(directoryId),
       start: () => {
         const progress = new ListingProgress();
-        const work = this.#start(`list ${directoryId}`, () => this.#list(directoryId, progress));
+        const work = this.#start(`list ${directoryId}`, () =>
+          this.#list(directoryId, progress, walk),
+        );
         work.catch(() => {}); // reported through `progress`
         return progress;
       },
@@ -205,10 +227,10 @@ export class UfsSync {
     return directory?.kind !== "directory" || !directory.isInUfs || (directory.isListed && isFresh);
   }
 
-  #list(directoryId: InodeId, progress: ListingProgress): Promise<void> {
+  #list(directoryId: InodeId, progress: ListingProgress, walk: WalkHint): Promise<void> {
     this.#listings.set(directoryId, progress);
     const work = this.questions.during({ directoryId, name: null }, () =>
-      this.#compareChildren(directoryId, progress),
+      this.#compareChildren(directoryId, progress, walk),
     );
     return progress.during(work.finally(() => this.#listings.delete(directoryId)));
   }
@@ -220,13 +242,22 @@ export class UfsSync {
   /**
    * A call that arrives during a query waits for its end, and then for another query, since the
    * answer may be older than the call.
+   * @param isTooOld whether the answer of a shared query does not serve this call
    */
-  #round(key: string, isDone: () => boolean, work: () => Promise<void>): Promise<void> | void {
+  #round(
+    key: string,
+    isDone: () => boolean,
+    work: () => Promise<void>,
+    isTooOld = () => false,
+  ): Promise<void> | void {
     if (isDone()) return;
     const next = async () => {
       await this.#running.get(key)?.catch(() => {}); // reported to the earlier call
-      if (isDone()) return;
-      await (this.#running.get(key) ?? this.#start(key, work));
+      while (!isDone()) {
+        const shared = this.#running.get(key);
+        await (shared ?? this.#start(key, work));
+        if (shared === undefined || !isTooOld()) return;
+      }
     };
     return next();
   }
@@ -273,7 +304,36 @@ export class UfsSync {
     });
   }
 
-  async #compareChildren(directoryId: InodeId, progress: ListingProgress): Promise<void> {
+  /**
+   * The children of a directory from a window. The namespace may know better by now, so a window
+   * never replaces or removes a child, and adds none to a directory that is listed.
+   */
+  async #prefetched(
+    hint: WalkHint,
+    directory: DirectoryInode,
+    known: ReadonlyMap<string, InodeId>,
+    { store, mount }: Place,
+  ): Promise<Prefetched | null> {
+    const { view } = this.#parts.state;
+    const path = view.pathOf(directory.id);
+    if (hint === null || path === null || store.listTree === undefined) return null;
+    const walk = hint === "detected" ? this.#walks.detect(path) : hint;
+    const found = await this.#walks.enter(walk, path, store.listTree);
+    if (found === null || (directory.isListed && found.children.length !== known.size)) return null;
+    const confirmed = found.children.filter((child) => {
+      const id = known.get(child.name);
+      const inode = id === undefined ? null : view.inode(id);
+      const fact = inode && this.#factOf(child, mount);
+      return inode !== null && fact !== null && isSame(inode, fact);
+    });
+    return confirmed.length === known.size ? found : null;
+  }
+
+  async #compareChildren(
+    directoryId: InodeId,
+    progress: ListingProgress,
+    walk: WalkHint,
+  ): Promise<void> {
     const { view } = this.#parts.state;
     let hasVanished = false;
     await this.#visit(directoryId, async (place) => {
@@ -282,6 +342,7 @@ export class UfsSync {
       const directory = view.inode(directoryId);
       if (directory?.kind !== "directory" || !directory.isInUfs) return true;
       const known = await this.#settledChildren(directoryId);
+      const prefetched = await this.#prefetched(walk, directory, known, place);
       let isThere = false;
       const target = {
         directoryId,
@@ -323,7 +384,8 @@ export class UfsSync {
         settling.sent.then(reach, () => {}); // reported at the next await
       };
       try {
-        isThere = await store.listInPieces(within, take);
+        if (prefetched !== null) await take(prefetched.children);
+        isThere = prefetched !== null || (await store.listInPieces(within, take));
       } catch (error) {
         if (error === OUTDATED || (watch.isMoved && isRockpoolError(error))) return false;
         throw error;
@@ -339,7 +401,7 @@ export class UfsSync {
         await (isThere ? this.#requireDisk(place) : this.#requireStore(place));
       await this.#add(settling, this.#missing(known));
       if (!(await this.#finish(settling)) || watch.isMoved) return false;
-      this.#listedMs.note(directoryId, begunMs);
+      this.#listedMs.note(directoryId, prefetched?.askedMs ?? begunMs);
       return true;
     });
     // In an empty directory, readers would take the names that they have for all.

@@ -14,6 +14,7 @@ import { NO_ATTRIBUTES } from "../commands/change.ts";
 import { checkMayChangeEntries, walkToExisting } from "../commands/context.ts";
 import { aclCommands } from "../commands/set_acl.ts";
 import type { MasterState } from "../commands/state_machine.ts";
+import { recursiveWalk } from "../leader/tree_walks.ts";
 import { freshnessFor, type UfsLoader } from "../leader/ufs_loader.ts";
 import type { Call, SetAclOptions, SetAttributeOptions } from "../model/api.ts";
 import type { Command } from "../model/command.ts";
@@ -143,7 +144,7 @@ export class AttributeChanger {
     commandsFor: (inodes: readonly Inode[]) => readonly Command[],
     run: Run,
   ): Promise<void> {
-    const listing = this.#parts.reader.listingParts(call, "once");
+    const listing = this.#parts.reader.listingParts(call, "once", recursiveWalk(path));
     const parts = { ...listing, mayEnter: () => true, endsAt };
     const frames = [{ directoryId: target.id, path, afterName: null }];
     const walk = walkTree(parts, frames, { isRecursive: true, batchSize: LIST_BATCH });

@@ -20,6 +20,7 @@ import { type CheckContext, notFound, walkToExisting } from "../commands/context
 import type { MasterState } from "../commands/state_machine.ts";
 import { storeIfUsable } from "../leader/mounted_stores.ts";
 import { type RunningListing, RunningListings } from "../leader/running_listings.ts";
+import { recursiveWalk, type TreeWalk } from "../leader/tree_walks.ts";
 import { type Freshness, freshnessFor, type UfsLoader } from "../leader/ufs_loader.ts";
 import type {
   BlockLocations,
@@ -166,7 +167,8 @@ export class NamespaceReader {
     const options = { isRecursive, batchSize: LIST_BATCH };
     const onRemoved = this.#replacements(call, path, loadMetadata);
     const running = this.listings.begin();
-    const { prepare, ...listing } = this.#followingParts(call, loadMetadata, running);
+    const walk = isRecursive ? recursiveWalk(path) : undefined;
+    const { prepare, ...listing } = this.#followingParts(call, loadMetadata, running, walk);
     const refusals = new ListingRefusals(this.#state.view);
     const prepareOrNote = (id: InodeId) =>
       id === inode.id ? prepare(id) : refusals.prepare(id, () => prepare(id));
@@ -196,18 +198,24 @@ export class NamespaceReader {
     }
   }
 
-  listingParts(call: Call, loadMetadata: LoadMetadata): ListingParts {
+  listingParts(call: Call, loadMetadata: LoadMetadata, walk?: TreeWalk): ListingParts {
     return {
       view: this.#state.view,
-      prepare: (id: InodeId) => this.#loader.ensureListed(id, freshnessFor(call, loadMetadata)),
+      prepare: (id: InodeId) =>
+        this.#loader.ensureListed(id, freshnessFor(call, loadMetadata, walk)),
       mayEnter: (directory: DirectoryInode) => mayAccess(call.principal, directory, READ | EXECUTE),
       pause: () => this.#journal.readBarrier(),
     };
   }
 
   /** As `listingParts`; the walk goes through a directory while it is being loaded. */
-  #followingParts(call: Call, loadMetadata: LoadMetadata, running: RunningListing): ListingParts {
-    const freshness = freshnessFor(call, loadMetadata);
+  #followingParts(
+    call: Call,
+    loadMetadata: LoadMetadata,
+    running: RunningListing,
+    walk: TreeWalk | undefined,
+  ): ListingParts {
+    const freshness = freshnessFor(call, loadMetadata, walk);
     const prepare = (id: InodeId) => running.enter(id, () => this.#loader.follow(id, freshness));
     return { ...this.listingParts(call, loadMetadata), prepare, onLeft: running.leave };
   }
@@ -256,7 +264,8 @@ export class NamespaceReader {
     const inode = await this.beginListing(call, path, loadMetadata);
     if (inode.kind === "file")
       return { fileInfos: [this.infoOf(inode, path)], isTruncated: false, fileCount: 1 };
-    const freshness = freshnessFor(call, loadMetadata);
+    const walk = isRecursive ? recursiveWalk(path) : undefined;
+    const freshness = freshnessFor(call, loadMetadata, walk);
     // A position in a tree is looked up in the directory, which must be complete for that.
     const loading = await running.enter(inode.id, () =>
       options.withoutCount === true && !isRecursive
@@ -264,7 +273,7 @@ export class NamespaceReader {
         : this.#loader.ensureListed(inode.id, freshness),
     );
     const after = this.#startOf(path, options.offset);
-    const { prepare, ...listing } = this.#followingParts(call, loadMetadata, running);
+    const { prepare, ...listing } = this.#followingParts(call, loadMetadata, running, walk);
     const find = () => framesAfter(listing, inode.id, path, { after, isRecursive });
     const frames = await this.#loadedFrames(find, freshness, running);
     let toSkip = options.offset.kind === "skip" ? options.offset.count : 0;
@@ -276,7 +285,7 @@ export class NamespaceReader {
     const isCounted = options.offset.kind === "skip";
     const { prepare: prepareNew } = isCounted
       ? { prepare }
-      : this.#followingParts(caller, options.loadMetadata, running);
+      : this.#followingParts(caller, options.loadMetadata, running, walk);
     const parts = {
       ...listing,
       onRemoved: this.#replacements(call, path, loadMetadata),
