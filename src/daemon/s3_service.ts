@@ -7,6 +7,7 @@ import { statSync } from "node:fs";
 import type { ConnectOptions } from "../client/options.ts";
 import { UserClients } from "../client/user_clients.ts";
 import { RockpoolError } from "../common/errors.ts";
+import { CommonKeys } from "../conf/common_keys.ts";
 import type { Configuration } from "../conf/configuration.ts";
 import { requireSafe } from "../conf/property_support.ts";
 import { S3Keys } from "../conf/s3_keys.ts";
@@ -14,7 +15,7 @@ import { serverTls } from "../conf/security_keys.ts";
 import { UserKeys } from "../conf/user_keys.ts";
 import type { OtherPages, S3GatewayEvent } from "../s3/gateway.ts";
 import { type KeyTable, parseKeys } from "../s3/keys.ts";
-import type { DaemonContext } from "./daemon.ts";
+import { type DaemonContext, processUser } from "./daemon.ts";
 import { WatchedFile } from "./edge_secret.ts";
 import { LocalBlocks } from "./local_blocks.ts";
 import type { OwnPort } from "./own_ports.ts";
@@ -99,6 +100,10 @@ export async function startS3(
     tls: serverTls(configuration),
     domains: configuration.get(S3Keys.s3Domains),
     anonymousUser,
+    serviceUser: processUser(configuration),
+    checksPermissions:
+      configuration.get(CommonKeys.permissionEnabled) &&
+      configuration.get(CommonKeys.authenticationType) !== "NOSASL",
     rules: () => ({ region, keyOf: (id) => keys().get(id) ?? null }),
     clients: new UserClients((user) => clientOf(configuration, user, options).get()),
     hashLarge: (names) => hashThread.open(names),

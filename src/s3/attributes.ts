@@ -179,7 +179,7 @@ export function runsOf(lengths: readonly number[]): readonly PartRun[] {
 export const PART_RUNS_MAX = 1000;
 
 /** Headers that are stored and returned as they came. */
-const KEPT = [
+export const KEPT_HEADERS = [
   "content-type",
   "cache-control",
   "content-disposition",
@@ -208,7 +208,7 @@ export function describedBy(headers: S3Request["headers"]): {
       "InvalidRedirectLocation",
       "The website redirect location must have a prefix of 'http://' or 'https://' or '/'.",
     );
-  const kept = KEPT.flatMap((name) => {
+  const kept = KEPT_HEADERS.flatMap((name) => {
     const value = headers.get(name) ?? "";
     const own = name === "content-encoding" ? ownEncodings(value) : value;
     return own === "" ? [] : [[name, own] as const];

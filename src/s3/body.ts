@@ -146,6 +146,8 @@ export class Body {
   #checkKind(): void {
     const kind = this.#payloadHash;
     checkPayloadHash(kind);
+    if (this.#signer?.chunks === null && kind.startsWith(SIGNED_CHUNKS))
+      throw new S3Error("InvalidRequest", "Signed chunks need a signature of version 4.");
     if (this.#signer === null && kind.startsWith(SIGNED_CHUNKS))
       throw new S3Error(
         "InvalidRequest",

@@ -22,6 +22,7 @@ import { forgottenByAll } from "./known_locks.ts";
 import { bucketPath, isBucketName, parentOf } from "./names.ts";
 import { objectOf } from "./objects.ts";
 import { keyOfToken, tokenOf } from "./page_token.ts";
+import { asksPrivate, directoryMode } from "./protection.ts";
 import { parameter } from "./request.ts";
 import { uriEncode } from "./signature.ts";
 import { BUCKET_TAGS_MAX, tagSet, tagsOfDocument, tagsOfSet } from "./tags.ts";
@@ -105,6 +106,7 @@ export const createBucket: Handler = async (call) => {
     const xattr = encodeAttributes({ tags, locks: hasLocks ? { retention: null } : null });
     await objects.files.createDirectory(bucketPath(bucket), {
       ...STAYS,
+      ...directoryMode(asksPrivate(request)),
       isRecursive: false,
       xattr,
     });
@@ -153,7 +155,7 @@ export const getVersioning: Handler = async ({ objects, bucket }) => {
   return xmlReply("VersioningConfiguration", {});
 };
 
-/** ACLs have no effect, which S3 calls this ownership. */
+/** ACLs cannot be changed, which S3 calls this ownership. */
 export const getOwnership: Handler = async ({ objects, bucket }) => {
   await objects.bucket(bucket);
   return xmlReply("OwnershipControls", { Rule: { ObjectOwnership: ENFORCED } });
@@ -266,7 +268,7 @@ function commonElements(
   };
   return {
     Name: call.bucket,
-    Prefix: given("prefix"),
+    Prefix: given("prefix") ?? "",
     Delimiter: given("delimiter"),
     MaxKeys: options.limit,
     EncodingType: parameter(call.request, "encoding-type"),
@@ -287,7 +289,7 @@ export const listObjects: Handler = async (call) => {
   const shown = keyText(call);
   const page = await pageOf(call, marker, limit, marker !== "");
   return xmlReply("ListBucketResult", {
-    Marker: marker === "" ? null : shown(marker),
+    Marker: shown(marker),
     NextMarker: page.isTruncated ? shown(page.entries.at(-1)?.key ?? "") : null,
     ...commonElements(call, page, { limit, hasOwner: true }),
   });

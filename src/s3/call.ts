@@ -8,6 +8,7 @@ import { type Checksum, checksumHeader } from "./digests.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
 import type { Objects } from "./objects.ts";
 import type { S3Request } from "./request.ts";
+import type { AccessKey } from "./signature.ts";
 import type { SmallObjects } from "./small_objects.ts";
 import type { Uploads } from "./uploads.ts";
 import { type XmlValue, xmlDocument } from "./xml.ts";
@@ -42,6 +43,13 @@ export type S3Reply = {
 };
 
 export type Handler = (call: S3Call) => Promise<S3Reply>;
+
+/** A request whose sender is known, with the operation that it asks for. */
+export type Authenticated = Pick<S3Call, "request" | "body"> & {
+  /** Null: the request is anonymous, and may be. */
+  readonly accessKey: AccessKey | null;
+  readonly handler: Handler;
+};
 
 export function xmlReply(root: string, content: { readonly [name: string]: XmlValue }): S3Reply {
   return {

@@ -10,6 +10,7 @@ import { isQuotaExceeded } from "../common/quota_error.ts";
 const STANDARD = {
   AccessDenied: [403, "Access Denied."],
   AccessControlListNotSupported: [400, "The bucket does not allow ACLs."],
+  AccessForbidden: [403, "No CORS rule of the bucket allows this origin, method and headers."],
   AuthorizationHeaderMalformed: [400, "The authorization header is malformed."],
   AuthorizationQueryParametersError: [400, "The query parameters of the signature are invalid."],
   BadDigest: [400, "The Content-MD5 you specified did not match what we received."],
@@ -49,6 +50,7 @@ const STANDARD = {
     400,
     "The list of parts was not in ascending order. Parts must be ordered by part number.",
   ],
+  InvalidPolicyDocument: [400, "The policy of the form is invalid."],
   InvalidRange: [416, "The requested range is not satisfiable"],
   InvalidRedirectLocation: [400, "The website redirect location is invalid."],
   InvalidRequest: [400, "Invalid Request."],
@@ -56,6 +58,10 @@ const STANDARD = {
   InvalidToken: [400, "The provided token is malformed or otherwise invalid."],
   InvalidURI: [400, "The specified URI couldn't be parsed."],
   KeyTooLongError: [400, "Your key is too long."],
+  MalformedPOSTRequest: [
+    400,
+    "The body must be complete multipart/form-data with a part named file.",
+  ],
   MalformedTrailerError: [
     400,
     "The request contained trailing data that was not well-formed or did not conform to our published schema.",
@@ -65,10 +71,12 @@ const STANDARD = {
     "The XML you provided was not well-formed or did not validate against our published schema.",
   ],
   MaxMessageLengthExceeded: [400, "Your request was too big."],
+  MaxPostPreDataLengthExceededError: [400, "The fields before the file are too large."],
   MetadataTooLarge: [400, "Your metadata headers exceed the maximum allowed metadata size"],
   MethodNotAllowed: [405, "The specified method is not allowed against this resource."],
   MissingContentLength: [411, "You must provide the Content-Length HTTP header."],
   NoSuchBucket: [404, "The specified bucket does not exist."],
+  NoSuchCORSConfiguration: [404, "The CORS configuration does not exist."],
   NoSuchKey: [404, "The specified key does not exist."],
   NoSuchObjectLockConfiguration: [
     400,

@@ -7,7 +7,9 @@
  */
 import { randomBytes } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import { TLSSocket } from "node:tls";
 import { quiet } from "../client/context.ts";
+import type { FileSystem } from "../client/file_system.ts";
 import type { UserClients } from "../client/user_clients.ts";
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import { Semaphore } from "../common/semaphore.ts";
@@ -16,15 +18,20 @@ import { Connections } from "../web/connections.ts";
 import { onHangUp } from "../world/hang_up.ts";
 import { Body } from "./body.ts";
 import type { OpenHashes } from "./body_hashes.ts";
-import { checkHeaderValue, type S3Call, type S3Reply } from "./call.ts";
+import { type Authenticated, checkHeaderValue, type S3Reply } from "./call.ts";
+import { corsHeaders, corsRulesOf, preflight } from "./cors.ts";
 import { S3Error, s3ErrorOf } from "./errors.ts";
+import { readForm } from "./form_data.ts";
 import { KnownLocks } from "./known_locks.ts";
 import { Objects } from "./objects.ts";
 import { handlerOf } from "./operations.ts";
+import { authenticateForm, isFormUpload } from "./post_object.ts";
+import { checkProtections } from "./protection.ts";
 import { withQueryHeaders } from "./query_headers.ts";
 import { receivedBody } from "./received_body.ts";
 import { headersOfBody, parseRequest, type S3Request } from "./request.ts";
 import { checkSignature, isSigned, type SignatureRules, type Signer } from "./signature.ts";
+import { checkSignatureV2, isSignedV2 } from "./signature_v2.ts";
 import { SmallObjects } from "./small_objects.ts";
 import { Uploads } from "./uploads.ts";
 import { XML_HEAD, xmlError } from "./xml.ts";
@@ -63,6 +70,10 @@ export type S3GatewayOptions = {
   readonly domains: readonly string[];
   /** The user for requests without a signature; null: they are refused. */
   readonly anonymousUser: string | null;
+  /** The user who reads the CORS rules of buckets, since they apply before a sender is known. */
+  readonly serviceUser: string;
+  /** Whether the cluster enforces file modes. */
+  readonly checksPermissions: boolean;
   readonly rules: () => Omit<SignatureRules, "nowMs">;
   readonly clients: UserClients;
   /** Computes the hashes of large bodies. */
@@ -214,42 +225,26 @@ export class S3Gateway {
     const requestId = randomBytes(8).toString("hex").toUpperCase();
     response.setHeader("x-amz-request-id", requestId);
     let user = "";
+    const source = bodyOf(incoming, response, isAwaited, this.counters);
     try {
       if (standingOf(incoming.socket) === "refused")
         throw new S3Error("AccessDenied", PLAIN_REFUSAL);
       const { domains, anonymousUser, clients } = this.#options;
       const sent = parseRequest(method, url, incoming.rawHeaders, domains);
-      const signer = this.#signerOf(sent);
-      const request = withQueryHeaders(sent);
-      user = signer?.key.user ?? anonymousUser ?? "";
-      const source = bodyOf(incoming, response, isAwaited, this.counters);
-      const body = new Body(headersOfBody(sent), signer, source, this.#options.hashLarge);
-      await clients.use(user, async (files) => {
-        const { nowMs } = this.#options;
-        const bypass = request.headers.get("x-amz-bypass-governance-retention");
-        const overridesLocks = bypass?.toLowerCase() === "true";
-        const objects = new Objects(files, {
-          ...{ user, overridesLocks, nowMs, signal },
-          knownLocks: this.#knownLocks,
-        });
-        const reply = await handlerOf(request)({
-          request,
-          body,
-          bucket: request.bucket ?? "",
-          key: request.key ?? "",
-          user,
-          isAnonymous: signer === null,
-          objects,
-          uploads: new Uploads(objects, nowMs),
-          smallObjects: this.#smallObjects,
-          nowMs: nowMs(),
-          region: this.#options.rules().region ?? DEFAULT_REGION,
-          inTurn: (key, work) => this.#inTurn(key, work),
-          signal,
-        } satisfies S3Call);
-        await this.#send(reply, incoming, response);
-      });
+      const cors = await this.#corsOf(sent);
+      for (const [name, value] of cors) response.setHeader(name, headerValue(name, value));
+      if (method === "OPTIONS") await this.#send(preflight(sent, cors), incoming, response);
+      else {
+        const authenticated = isFormUpload(sent)
+          ? await this.#authenticateForm(sent, source, incoming)
+          : this.#authenticate(sent, source);
+        user = authenticated.accessKey?.user ?? anonymousUser ?? "";
+        await clients.use(user, async (files) =>
+          this.#send(await this.#run(authenticated, user, files, signal), incoming, response),
+        );
+      }
     } catch (error) {
+      await source.return(undefined); // a form is refused in the middle of its body
       await this.#refuse(error, { incoming, response, operation, requestId, signal });
     }
     const { statusCode: status } = response;
@@ -257,10 +252,79 @@ export class S3Gateway {
     this.#options.onEvent({ kind: "s3Request", operation, status, user, tookMs });
   }
 
+  #run(
+    { request, body, accessKey, handler }: Authenticated,
+    user: string,
+    files: FileSystem,
+    signal: AbortSignal,
+  ): Promise<S3Reply> {
+    const { nowMs, checksPermissions } = this.#options;
+    checkProtections(request, checksPermissions);
+    const bypass = request.headers.get("x-amz-bypass-governance-retention");
+    const objects = new Objects(files, {
+      user,
+      overridesLocks: bypass?.toLowerCase() === "true",
+      nowMs,
+      signal,
+      knownLocks: this.#knownLocks,
+    });
+    return handler({
+      request,
+      body,
+      bucket: request.bucket ?? "",
+      key: request.key ?? "",
+      user,
+      isAnonymous: accessKey === null,
+      objects,
+      uploads: new Uploads(objects, nowMs),
+      smallObjects: this.#smallObjects,
+      nowMs: nowMs(),
+      region: this.#options.rules().region ?? DEFAULT_REGION,
+      inTurn: (key, work) => this.#inTurn(key, work),
+      signal,
+    });
+  }
+
+  /** Errors have these headers, too, so that a web page can read them. */
+  async #corsOf(request: S3Request): Promise<ReadonlyMap<string, string>> {
+    const { bucket, headers } = request;
+    if (bucket === null || !headers.has("origin")) return new Map();
+    const { clients, serviceUser } = this.#options;
+    const rules = await clients.use(serviceUser, (files) => corsRulesOf(files, bucket));
+    return corsHeaders(rules, request);
+  }
+
+  #authenticate(sent: S3Request, source: AsyncIterable<Uint8Array>): Authenticated {
+    const signer = this.#signerOf(sent);
+    const request = withQueryHeaders(sent);
+    const body = new Body(headersOfBody(sent), signer, source, this.#options.hashLarge);
+    return { accessKey: signer?.key ?? null, request, body, handler: handlerOf(request) };
+  }
+
+  async #authenticateForm(
+    sent: S3Request,
+    source: AsyncIterator<Uint8Array>,
+    { socket }: IncomingMessage,
+  ): Promise<Authenticated> {
+    // The fields stand for headers: an unknown sender gets no more time for them.
+    const timer = setTimeout(() => socket.destroy(), HEADERS_TIMEOUT_MS);
+    const contentType = sent.headers.get("content-type") ?? "";
+    const form = await readForm(contentType, source).finally(() => clearTimeout(timer));
+    return authenticateForm(sent, form, {
+      rules: this.#rules(),
+      scheme: socket instanceof TLSSocket ? "https" : "http",
+      hashLarge: this.#options.hashLarge,
+    });
+  }
+
+  #rules(): SignatureRules {
+    return { ...this.#options.rules(), nowMs: this.#options.nowMs() };
+  }
+
   /** Null: the request is anonymous, and may be. */
   #signerOf(request: S3Request): Signer | null {
-    if (isSigned(request))
-      return checkSignature(request, { ...this.#options.rules(), nowMs: this.#options.nowMs() });
+    if (isSignedV2(request)) return checkSignatureV2(request, this.#rules());
+    if (isSigned(request)) return checkSignature(request, this.#rules());
     const isRead = request.method === "GET" || request.method === "HEAD";
     if (this.#options.anonymousUser === null || !isRead) throw new S3Error("AccessDenied");
     return null;

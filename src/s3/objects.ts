@@ -27,6 +27,7 @@ import type { Tree } from "./key_order.ts";
 import type { KnownLocks } from "./known_locks.ts";
 import { type BucketLocks, lockState, newLock, ttlOutlasting } from "./locks.ts";
 import { bucketPath, HIDDEN, isDirectoryKey, keyPath } from "./names.ts";
+import { directoryMode } from "./protection.ts";
 import {
   CHANGED_TRIES,
   CREATE_TRIES,
@@ -221,7 +222,7 @@ export class Objects {
   async put(
     bucket: string,
     key: string,
-    object: Pick<Publication, "source" | "signal"> & {
+    object: Pick<Publication, "source" | "signal" | "isPrivate"> & {
       readonly attributes: NewAttributes;
       readonly condition: WriteCondition;
       /** The object of this key that the new one is made from. No other one is replaced. */
@@ -231,7 +232,7 @@ export class Objects {
     },
   ): Promise<void> {
     const path = keyPath(bucket, key);
-    const { source, signal, attributes, condition, original, upload } = object;
+    const { source, signal, attributes, condition, original, upload, isPrivate = false } = object;
     const ask = () => this.locksOf(bucket);
     const { knownLocks, user } = this.#options;
     const locks = knownLocks?.of(user, bucket, ask) ?? ask(); // while the bytes arrive
@@ -243,7 +244,11 @@ export class Objects {
     };
     try {
       await publish(this.files, {
-        ...{ source, signal, path, root: bucketPath(bucket) },
+        source,
+        signal,
+        path,
+        root: bucketPath(bucket),
+        isPrivate,
         xattr: async () => this.#encodeNew(await locks, await attributes()),
         isNew: condition.kind === "absent",
         look: async () => {
@@ -299,7 +304,8 @@ export class Objects {
   }
 
   /**
-   * Makes a directory an object. One that exists keeps what is in it.
+   * Makes a directory an object. One that exists keeps what is in it, and its mode, which
+   * also decides who reaches the objects below it.
    * @param original as in `put`
    * @throws Overtaken; S3Error NoSuchBucket, ObjectParentIsFile, PreconditionFailed, AccessDenied
    */
@@ -308,7 +314,10 @@ export class Objects {
     key: string,
     attributes: Partial<ObjectAttributes>,
     condition: WriteCondition,
-    original?: FileStatus,
+    {
+      original,
+      isPrivate,
+    }: { readonly original?: FileStatus | undefined; readonly isPrivate?: boolean } = {},
   ): Promise<void> {
     const path = keyPath(bucket, key);
     const xattr = this.#encodeNew(await this.locksOf(bucket), attributes);
@@ -319,7 +328,12 @@ export class Objects {
     for (let tries = 1; ; tries++)
       try {
         await makeParents(this.files, bucketPath(bucket), path);
-        return await this.#makeDirectory(bucket, key, xattr, condition);
+        return await this.#makeDirectory(
+          bucket,
+          key,
+          { xattr, ...directoryMode(isPrivate) },
+          condition,
+        );
       } catch (error) {
         if (!isRockpoolError(error, "NOT_FOUND")) throw error;
         await this.bucket(bucket);
@@ -331,12 +345,12 @@ export class Objects {
   async #makeDirectory(
     bucket: string,
     key: string,
-    xattr: Xattr,
+    described: { readonly xattr: Xattr; readonly mode?: number },
     condition: WriteCondition,
   ): Promise<void> {
     const path = keyPath(bucket, key);
     try {
-      await this.files.createDirectory(path, { ...STAYS, isRecursive: false, xattr });
+      await this.files.createDirectory(path, { ...STAYS, isRecursive: false, ...described });
     } catch (error) {
       if (!isRockpoolError(error, "ALREADY_EXISTS")) throw error;
       const look = () => this.files.getStatus(path);
@@ -345,7 +359,7 @@ export class Objects {
         const object = objectOf(key, status);
         checkWrite(condition, object.attributes.isImplied ? null : object);
         await this.#requireUnlocked(bucket, status);
-        return xattr;
+        return described.xattr;
       });
     }
   }

@@ -5,29 +5,21 @@
  */
 import * as buckets from "./buckets.ts";
 import type { Handler } from "./call.ts";
+import * as cors from "./cors.ts";
 import { S3Error } from "./errors.ts";
 import * as locking from "./lock_handlers.ts";
 import { UNSIGNED_TRAILER } from "./payload_hash.ts";
 import * as reading from "./read_object.ts";
-import { parameter, type S3Request } from "./request.ts";
+import { METHODS, parameter, type S3Request, SUBRESOURCES } from "./request.ts";
 import * as uploading from "./upload_handlers.ts";
 import * as writing from "./write_object.ts";
-
-/** Parameters that choose another operation. Those without a handler answer NotImplemented. */
-const SUBRESOURCES = [
-  ...["abac", "accelerate", "acl", "analytics", "attributes", "cors", "delete", "encryption"],
-  ...["intelligent-tiering", "inventory", "legal-hold", "lifecycle", "location", "logging"],
-  ...["metadataConfiguration", "metadataTable", "metrics", "notification", "object-lock"],
-  ...["ownershipControls", "policy", "policyStatus", "publicAccessBlock", "renameObject"],
-  ...["replication", "requestPayment", "restore", "retention", "select", "session", "tagging"],
-  ...["torrent", "uploads", "versioning", "versions", "website", "uploadId", "annotation"],
-];
 
 const SERVICE: Readonly<Record<string, Handler>> = { GET: buckets.listBuckets };
 
 const BUCKET: Readonly<Record<string, Handler>> = {
   GET: buckets.listObjects,
   "GET acl": buckets.getAcl,
+  "GET cors": cors.getCors,
   "GET location": buckets.getLocation,
   "GET object-lock": locking.getBucketLocks,
   "GET ownershipControls": buckets.getOwnership,
@@ -38,9 +30,11 @@ const BUCKET: Readonly<Record<string, Handler>> = {
   HEAD: buckets.headBucket,
   PUT: buckets.createBucket,
   "PUT acl": buckets.refuseAcl,
+  "PUT cors": cors.putCors,
   "PUT object-lock": locking.putBucketLocks,
   "PUT tagging": buckets.putBucketTagging,
   DELETE: buckets.deleteBucket,
+  "DELETE cors": cors.deleteCors,
   "DELETE tagging": buckets.deleteBucketTagging,
   "POST delete": writing.deleteObjects,
 };
@@ -66,8 +60,6 @@ const OBJECT: Readonly<Record<string, Handler>> = {
   "POST uploads": uploading.createUpload,
   "POST uploadId": uploading.completeUpload,
 };
-
-const METHODS = ["GET", "HEAD", "PUT", "POST", "DELETE"];
 
 /** Operations on an upload, as some SDKs name them in `x-id`. They leave out an undefined id. */
 const OF_UPLOADS = ["AbortMultipartUpload", "ListParts", "UploadPart", "UploadPartCopy"];

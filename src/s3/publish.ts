@@ -23,6 +23,7 @@ import { preconditionFailed } from "./conditions.ts";
 import { S3Error } from "./errors.ts";
 import { ttlOutlasting } from "./locks.ts";
 import { HIDDEN, parentOf } from "./names.ts";
+import { fileMode } from "./protection.ts";
 
 /**
  * Files that end within so much are described when they are created. That saves a change of the
@@ -51,6 +52,8 @@ export type Publication = {
   readonly xattr: () => Xattr | Promise<Xattr>;
   /** Left out: the default time to live. */
   readonly life?: typeof STAYS;
+  /** Only its owner may read it, from the first byte on. */
+  readonly isPrivate?: boolean;
   /** Fails if there is a file already. */
   readonly isNew: boolean;
   /**
@@ -132,14 +135,20 @@ export const isChanged = (error: unknown) =>
 /** Creates a file at `place`, in the directory of the new one, which may have to be made. */
 async function create(
   files: FileSystem,
-  { path, root, life, signal }: Publication,
+  { path, root, life, isPrivate, signal }: Publication,
   place: string,
   described: { readonly persistWaitMs: number; readonly xattr: Xattr },
 ): Promise<FileOutStream> {
   for (let tries = 1; ; tries++) {
     try {
       if (tries > 1) await makeParents(files, root, path);
-      return await files.createFile(place, { isRecursive: false, ...described, ...life, signal });
+      return await files.createFile(place, {
+        isRecursive: false,
+        ...described,
+        ...life,
+        ...fileMode(isPrivate),
+        signal,
+      });
     } catch (error) {
       if (!isChanged(error) || tries === CREATE_TRIES) throw error;
     }

@@ -5,11 +5,10 @@
  */
 import { checkHeaderValue } from "./call.ts";
 import { S3Error } from "./errors.ts";
-import type { S3Request } from "./request.ts";
+import { isHeaderName, type S3Request } from "./request.ts";
 
 /** The SDK presigns a write with the checksum of no bytes, whatever body is sent later. */
 const MOVED = /^x-amz-(?!(sdk-)?checksum-|content-sha256$)/;
-const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 
 /**
  * The request as its operation reads it. A real header comes before one in the query.
@@ -21,7 +20,7 @@ export function withQueryHeaders(request: S3Request): S3Request {
     .filter(([name]) => MOVED.test(name));
   if (moved.length === 0) return request;
   for (const [name, value] of moved) {
-    if (!HEADER_NAME.test(name))
+    if (!isHeaderName(name))
       throw new S3Error("InvalidArgument", "The query has a header with an invalid name");
     checkHeaderValue(name, value);
   }

@@ -7,10 +7,26 @@ import { S3Error } from "./errors.ts";
 /** The path below which Alluxio's proxy serves S3. */
 export const ALLUXIO_BASE = "/api/v1/s3";
 
+export const METHODS = ["GET", "HEAD", "PUT", "POST", "DELETE"];
+
+/** Parameters that choose another operation. Those without a handler answer NotImplemented. */
+export const SUBRESOURCES = [
+  ...["abac", "accelerate", "acl", "analytics", "attributes", "cors", "delete", "encryption"],
+  ...["intelligent-tiering", "inventory", "legal-hold", "lifecycle", "location", "logging"],
+  ...["metadataConfiguration", "metadataTable", "metrics", "notification", "object-lock"],
+  ...["ownershipControls", "policy", "policyStatus", "publicAccessBlock", "renameObject"],
+  ...["replication", "requestPayment", "restore", "retention", "select", "session", "tagging"],
+  ...["torrent", "uploads", "versioning", "versions", "website", "uploadId", "annotation"],
+];
+
+export const isHeaderName = (name: string) => /^[\w!#$%&'*+.^`|~-]+$/.test(name);
+
 export type S3Request = {
   readonly method: string;
   /** The path as the client sent and signed it, still encoded, without the query. */
   readonly signedPath: string;
+  /** `/bucket/key` in the client's encoding, also when the bucket is in the host name. */
+  readonly resourcePath: string;
   /** Decoded, in the client's order. */
   readonly query: readonly (readonly [name: string, value: string])[];
   /** Names in lower case. Repeated headers are joined by commas. */
@@ -94,6 +110,7 @@ export function parseRequest(
   return {
     method,
     signedPath,
+    resourcePath: ofHost === null ? path : `/${ofHost}${path}`,
     query: queryOf(at < 0 ? "" : target.slice(at + 1)),
     headers,
     bucket: bucket === "" ? null : decoded(bucket),

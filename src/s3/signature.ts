@@ -41,7 +41,8 @@ export type Signer = {
   readonly key: AccessKey;
   /** The value of `x-amz-content-sha256` that was signed. */
   readonly payloadHash: string;
-  readonly chunks: ChunkSigner;
+  /** Null: the signature is of version 2, which has no signed chunks. */
+  readonly chunks: ChunkSigner | null;
 };
 
 type Credential = {
@@ -174,16 +175,15 @@ function timeOf(timestamp: string): number | null {
 
 const timestampOf = (ms: number) => `${new Date(ms).toISOString().replace(/[-:]|\.\d+/g, "")}`;
 
+export const missingDate = () =>
+  new S3Error("AccessDenied", "AWS authentication requires a valid Date or x-amz-date header.");
+
 /** The time of the signature: `x-amz-date`, or an HTTP date in `Date`. */
 function headerTimestamp({ headers }: S3Request): string {
   const given = headers.get("x-amz-date");
   if (given !== undefined && timeOf(given) !== null) return given;
   const date = given === undefined ? Date.parse(headers.get("date") ?? "") : Number.NaN;
-  if (Number.isNaN(date))
-    throw new S3Error(
-      "AccessDenied",
-      "AWS authentication requires a valid Date or x-amz-date header.",
-    );
+  if (Number.isNaN(date)) throw missingDate();
   return timestampOf(date);
 }
 
@@ -313,52 +313,37 @@ function checkSignedHeaders({ headers }: S3Request, claim: Claim, isPresigned: b
   );
 }
 
-/** True when a request claims to come from somebody; others are anonymous. */
+/** True when a request has a signature to check here. See also `isSignedV2`. */
 export function isSigned(request: S3Request): boolean {
   return (
     request.headers.has("authorization") ||
-    request.query.some(([name]) =>
-      /^(X-Amz-(Algorithm|Signature|Credential)|AWSAccessKeyId)$/.test(name),
-    )
+    request.query.some(([name]) => /^X-Amz-(Algorithm|Signature|Credential)$/.test(name))
   );
 }
 
 /** Finds out who signed a request. @throws S3Error when nobody did who may */
 export function checkSignature(request: S3Request, rules: SignatureRules): Signer {
   const isPresigned = !request.headers.has("authorization");
-  if (isPresigned && parameter(request, "AWSAccessKeyId") !== null) throw unsupportedMechanism();
   const claim = isPresigned ? claimOfQuery(request, rules) : claimOfHeader(request, rules.region);
   const { credential, timestamp } = claim;
   // Keys of this service come without one.
   const token = parameter(request, "X-Amz-Security-Token") ?? "";
   if (token !== "" || request.headers.has("x-amz-security-token"))
     throw new S3Error("InvalidToken");
-  const key = rules.keyOf(credential.accessKeyId);
-  if (key === null)
-    throw new S3Error("InvalidAccessKeyId", null, { AWSAccessKeyId: credential.accessKeyId });
+  const key = requireKey(rules, credential.accessKeyId);
   if (!isPresigned) {
     if (!timestamp.startsWith(credential.date))
       throw ofHeader(
         "The authorization header is malformed; Invalid credential date. Date is not the same as X-Amz-Date.",
       );
-    const signedMs = timeOf(timestamp) ?? 0;
-    if (Math.abs(signedMs - rules.nowMs) > SKEW_MAX_MS)
-      throw new S3Error("RequestTimeTooSkewed", null, {
-        RequestTime: timestamp,
-        ServerTime: new Date(rules.nowMs).toISOString(),
-        MaxAllowedSkewMilliseconds: SKEW_MAX_MS,
-      });
+    checkSkew(timestamp, timeOf(timestamp) ?? 0, rules.nowMs);
   }
   checkSignedHeaders(request, claim, isPresigned);
   const secretKey = signingKeyOf(key, credential.scope);
   const sign = (text: string) => hmac(secretKey, text).toString("hex");
   const canonical = canonicalRequest(request, claim.signedHeaders, claim.payloadHash);
   const wanted = sign([ALGORITHM, timestamp, credential.scope, sha256Hex(canonical)].join("\n"));
-  if (!isSame(wanted, claim.signature))
-    throw new S3Error("SignatureDoesNotMatch", null, {
-      AWSAccessKeyId: key.id,
-      SignatureProvided: claim.signature,
-    });
+  if (!isSame(wanted, claim.signature)) throw wrongSignature(key, claim.signature);
   const { scope } = credential;
   return {
     key,
@@ -366,6 +351,38 @@ export function checkSignature(request: S3Request, rules: SignatureRules): Signe
     chunks: { sign, timestamp, scope, seed: wanted },
   };
 }
+
+/** The signature that the policy of a form must have. @throws S3Error for a wrong credential */
+export function signPolicy(
+  policy: string,
+  credential: string,
+  rules: SignatureRules,
+): { readonly key: AccessKey; readonly signature: string } {
+  const refuse = refusal("InvalidArgument", "Error parsing the x-amz-credential field; ");
+  const { accessKeyId, scope } = parseCredential(credential, rules.region, refuse);
+  const key = requireKey(rules, accessKeyId);
+  return { key, signature: hmac(signingKeyOf(key, scope), policy).toString("hex") };
+}
+
+/** @throws S3Error InvalidAccessKeyId */
+export function requireKey(rules: SignatureRules, id: string): AccessKey {
+  const key = rules.keyOf(id);
+  if (key === null) throw new S3Error("InvalidAccessKeyId", null, { AWSAccessKeyId: id });
+  return key;
+}
+
+/** @throws S3Error RequestTimeTooSkewed */
+export function checkSkew(timeText: string, signedMs: number, nowMs: number): void {
+  if (Math.abs(signedMs - nowMs) <= SKEW_MAX_MS) return;
+  throw new S3Error("RequestTimeTooSkewed", null, {
+    RequestTime: timeText,
+    ServerTime: new Date(nowMs).toISOString(),
+    MaxAllowedSkewMilliseconds: SKEW_MAX_MS,
+  });
+}
+
+export const wrongSignature = ({ id }: AccessKey, given: string) =>
+  new S3Error("SignatureDoesNotMatch", null, { AWSAccessKeyId: id, SignatureProvided: given });
 
 /** Compares texts in constant time. */
 export function isSame(wanted: string, given: string): boolean {

@@ -6,7 +6,8 @@
  *
  * The id begins with the time, so that uploads of one key sort by it. The directory has the
  * attributes that the object will have (`attributes.ts`), and `rockpool.s3.upload` with a JSON
- * object: `v` (1), `key`, `sum` (the checksum's algorithm) and `type` (the checksum's type).
+ * object: `v` (1), `key`, `sum` (the checksum's algorithm), `type` (the checksum's type) and
+ * `private` (true with that ACL, otherwise absent).
  *
  * A gateway may die after it has given the object its name and before it removes the upload.
  * Therefore it first notes in `rockpool.s3.over` the id of the file that the object takes the place
@@ -48,6 +49,7 @@ import {
 import { S3Error } from "./errors.ts";
 import { bucketPath, HIDDEN, keyPath } from "./names.ts";
 import { COMPARED, type Objects, objectOf, type StoredObject, type Written } from "./objects.ts";
+import { directoryMode } from "./protection.ts";
 import { publish } from "./publish.ts";
 
 const ATTRIBUTE = "rockpool.s3.upload";
@@ -82,6 +84,7 @@ export type Upload = {
   readonly attributes: ObjectAttributes;
   /** Null: the client has asked for none. */
   readonly checksum: UploadChecksum | null;
+  readonly isPrivate: boolean;
 };
 
 export type Part = {
@@ -141,6 +144,7 @@ function uploadOf(status: FileStatus): Upload | null {
     status,
     attributes: decodeAttributes(status.xattr),
     checksum: algorithm === null ? null : { algorithm, type },
+    isPrivate: found["private"] === true,
   };
 }
 
@@ -163,14 +167,22 @@ export class Uploads {
     key: string,
     attributes: Partial<ObjectAttributes>,
     checksum: UploadChecksum | null,
+    isPrivate = false,
   ): Promise<string> {
     keyPath(bucket, key); // refuses now what could not be completed
     const time = this.#nowMs().toString(16).padStart(12, "0");
     const id = `${time}-${randomBytes(12).toString("hex")}`;
-    const about = { v: 1, key, sum: checksum?.algorithm, type: checksum?.type };
+    const about = {
+      v: 1,
+      key,
+      sum: checksum?.algorithm,
+      type: checksum?.type,
+      private: isPrivate || undefined,
+    };
     try {
       await this.#objects.files.createDirectory(`${bucketPath(bucket)}/${PREFIX}${id}`, {
         isRecursive: false,
+        ...directoryMode(isPrivate),
         ttlMs: LIFE_MS,
         ttlAction: "DELETE",
         xattr: new Map([
@@ -228,6 +240,7 @@ export class Uploads {
         xattr: () => encodeAttributes({ etag: facts().md5, checksum: facts().checksum }),
         life: STAYS, // it ends with its upload
         isNew: false,
+        isPrivate: upload.isPrivate,
         signal,
       });
     } catch (error) {
@@ -424,6 +437,7 @@ export class Uploads {
           parts: runs.length > PART_RUNS_MAX ? [] : runs,
         };
       },
+      isPrivate: upload.isPrivate,
       upload: () => this.#inTurn(bucket, upload, turn),
       condition,
       signal,

@@ -31,6 +31,7 @@ import { lockOfHeaders, type ObjectLock } from "./locks.ts";
 import { isDirectoryKey, namesOfKey } from "./names.ts";
 import { COMPARED, Overtaken, type StoredObject, type Written } from "./objects.ts";
 import { patiently } from "./patient_reply.ts";
+import { asksPrivate, isPrivateMode } from "./protection.ts";
 import { CHANGED_TRIES } from "./publish.ts";
 import type { S3Request } from "./request.ts";
 import { OBJECT_TAGS_MAX, tagSet, tagsOfDocument, tagsOfHeader } from "./tags.ts";
@@ -73,6 +74,7 @@ export const putObject: Handler = async (call) => {
   await checkOwner(call, bucket);
   const described = await newAttributes(call);
   const condition = writeCondition(headers);
+  const isPrivate = asksPrivate(request);
   if (body.lengthBytes === null && headers.get("transfer-encoding") === undefined)
     throw new S3Error("MissingContentLength");
   const attributes = () => ({
@@ -83,11 +85,17 @@ export const putObject: Handler = async (call) => {
   if (isDirectoryKey(key)) {
     if ((body.lengthBytes ?? 0) > 0) throw new S3Error("DirectoryObjectContainsData");
     await body.text(0);
-    await objects.putDirectory(bucket, key, attributes(), condition);
+    await objects.putDirectory(bucket, key, attributes(), condition, { isPrivate });
   } else {
     // Refused early, and checked again when the object takes its place.
     if (condition.kind !== "none") checkWrite(condition, await objects.find(bucket, key));
-    await objects.put(bucket, key, { source: body.chunks(), attributes, condition, signal });
+    await objects.put(bucket, key, {
+      source: body.chunks(),
+      attributes,
+      condition,
+      isPrivate,
+      signal,
+    });
   }
   const { md5, checksum, lengthBytes } = body.facts;
   return {
@@ -226,9 +234,13 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<Written>> {
   if (isDirectoryKey(key) && source.lengthBytes > 0)
     throw new S3Error("DirectoryObjectContainsData");
   const original = isSame(source) ? source.status : undefined;
+  // A change of metadata must not open a private object.
+  const isPrivate = headers.has("x-amz-acl")
+    ? asksPrivate(request)
+    : original !== undefined && isPrivateMode(original.mode);
   return async () => {
     if (isDirectoryKey(key)) {
-      await objects.putDirectory(bucket, key, digests(), condition, original);
+      await objects.putDirectory(bucket, key, digests(), condition, { original, isPrivate });
       return digests();
     }
     await objects.put(bucket, key, {
@@ -240,6 +252,7 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<Written>> {
       attributes: digests,
       condition,
       original,
+      isPrivate,
       signal,
     });
     return digests();
