@@ -15,7 +15,7 @@ import type { ReportEntry } from "../conf/report.ts";
 import { CrcJoiner } from "../kernels/crc_combine.ts";
 import type { Kernels } from "../kernels/kernels.ts";
 import { SlotPool } from "../kernels/slot_pool.ts";
-import type { WorkerNetAddress } from "../proto/gen/common.ts";
+import type { MetricInit, WorkerNetAddress } from "../proto/gen/common.ts";
 import type { RpcServerEvent } from "../rpc/call_runner.ts";
 import type { Credentials } from "../rpc/channel.ts";
 import { openChannel } from "../rpc/channel.ts";
@@ -28,6 +28,7 @@ import type { RpcServer } from "../rpc/service.ts";
 import type { ServerTls } from "../tls/door.ts";
 import type { MountedUfs } from "../ufs/ufs_uri.ts";
 import type { World } from "../world/ports.ts";
+import { ReadMeter } from "./api/read_meter.ts";
 import type { WorkerEvent } from "./api/worker_api.ts";
 import { WorkerCounters } from "./api/worker_api.ts";
 import { lockFolders } from "./folder_locks.ts";
@@ -39,7 +40,7 @@ import { MasterLink, type MasterLinkOptions } from "./masters/master_link.ts";
 import { type MasterAddress, type MasterStatus, MasterSync } from "./masters/master_sync.ts";
 import { ServiceState } from "./masters/service_state.ts";
 import { KnownHolders, type TokenHolder } from "./masters/token_holders.ts";
-import { workerMetrics } from "./masters/worker_metrics.ts";
+import { fileMetrics, workerMetrics } from "./masters/worker_metrics.ts";
 import { BlockStore } from "./store/block_store.ts";
 import type { BlockStoreOptions, TierOptions, TierStatus } from "./store/block_store_options.ts";
 import { type Disk, nodeDisk } from "./store/disk.ts";
@@ -132,6 +133,8 @@ export type WorkerDeps = {
   readonly world: World;
   readonly ufs: MountedUfs;
   readonly onEvent: (event: WorkerEvent | RpcServerEvent) => void;
+  /** Metrics of the under stores, for the masters. */
+  readonly storeMetrics?: () => readonly MetricInit[];
   /** Called after each RPC, for metrics. */
   readonly onCallEnd?: (path: string, status: number, tookMs: number) => void;
 };
@@ -294,10 +297,12 @@ async function open(
   const storeFiles = new StoreFiles(mounts, leaderCalls);
   store.overflow.start(overflowStores({ mounts, storeFiles, leader }));
   const access = options.areUsersChecked ? new CheckedAccess(leaderCalls, world) : OPEN_ACCESS;
+  const reads = new ReadMeter(counters, world);
   const shared = {
     ...{ access, store, slots, mounts, storeFiles, peers, committer, counters, onEvent },
     leaderCalls,
     clock,
+    reads,
     localWrites: new LocalWrites(timers),
   };
   const holders = new KnownHolders(leaderCalls, world);
@@ -324,7 +329,11 @@ async function open(
   server.addService(workerControlTable(persister, standing, { store, peers, place }, mounts));
   const rpcPort = await server.listen(options.bindHost, options.rpcPort);
   address = addressOf(options, rpcPort);
-  const metrics = () => workerMetrics(address.host ?? options.hostname, counters);
+  const metrics = () => [
+    ...workerMetrics(address.host ?? options.hostname, counters),
+    ...fileMetrics(reads.window()),
+    ...(deps.storeMetrics?.() ?? []),
+  ];
   const isDecommissioned = () => standing.isDecommissioned;
   sync = syncWith(
     { ...options, metrics, isDecommissioned },
@@ -352,7 +361,13 @@ async function open(
       slotCount: slots.slotCount - REQUEST_SLOTS,
     }),
     holderOf: (hash) => holders.find(hash),
-    openBlock: (blockId) => openVerifiedBlock(blockId, { store, slots, kernels, joiner }),
+    openBlock(blockId) {
+      const onRead = (lengthBytes: number) => {
+        counters.bytesReadLocal += lengthBytes;
+        reads.record(blockId, lengthBytes, true);
+      };
+      return openVerifiedBlock(blockId, { store, slots, kernels, joiner, onRead });
+    },
     blocks: () => store.blockIds().map((id) => ({ id, lengthBytes: store.lengthOf(id) ?? 0 })),
     async stop() {
       // The masters are told first, so that they send clients to other workers while running calls

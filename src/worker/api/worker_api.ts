@@ -178,6 +178,10 @@ export class WorkerCounters {
   /** Read from blocks on this worker, for readers over the network. */
   bytesReadLocal = 0;
   bytesReadUfs = 0;
+  /** Read from block files by Rockpool's clients. Alluxio's clients tell the leader instead. */
+  bytesReadShortCircuit = 0;
+  /** Reads of blocks that needed no under store. */
+  readsCached = 0;
   /**
    * Sent over the network to clients and other workers, from local blocks and from under stores.
    */

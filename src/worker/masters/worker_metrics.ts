@@ -4,6 +4,7 @@
  * @module
  */
 import { type MetricInit, MetricType } from "../../proto/gen/common.ts";
+import type { ReadWindow } from "../api/read_meter.ts";
 import type { WorkerCounters } from "../api/worker_api.ts";
 
 export function workerMetrics(
@@ -12,6 +13,8 @@ export function workerMetrics(
 ): readonly MetricInit[] {
   const counts: readonly (readonly [string, number])[] = [
     ["BytesReadCache", counters.bytesReadLocal],
+    ["BytesReadLocal", counters.bytesReadShortCircuit],
+    ["ReadsCached", counters.readsCached],
     ["BytesReadRemote", counters.bytesSent],
     ["BytesReadUfsAll", counters.bytesReadUfs],
     ["BytesWrittenLocal", counters.bytesWrittenLocal],
@@ -30,6 +33,18 @@ export function workerMetrics(
     metricType,
   });
   return [...counts.map(metric(MetricType.COUNTER)), ...gauges.map(metric(MetricType.GAUGE))];
+}
+
+export function fileMetrics({ endedMs, bytesByFile }: ReadWindow): readonly MetricInit[] {
+  return [...bytesByFile].map(([fileId, value]) => ({
+    name: "FileBytesRead",
+    value,
+    metricType: MetricType.GAUGE,
+    tags: new Map([
+      ["file", String(fileId)],
+      ["window", String(endedMs)],
+    ]),
+  }));
 }
 
 /**

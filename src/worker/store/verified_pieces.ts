@@ -43,6 +43,8 @@ export type VerifiedBlockDeps = {
   readonly slots: SlotPool;
   readonly kernels: Kernels;
   readonly joiner: CrcJoiner;
+  /** Called when a read ends, for metrics. */
+  readonly onRead?: (lengthBytes: number) => void;
 };
 
 /**
@@ -98,8 +100,9 @@ export async function openVerifiedBlock(
     lengthBytes: reader.lengthBytes,
     async *pieces(range, take) {
       const end = Math.min(range.endBytes, reader.lengthBytes);
+      let at = range.startBytes;
       try {
-        for (let at = range.startBytes; at < end; ) {
+        while (at < end) {
           // Each read fills as much of a slot as it can: it wakes another thread, which costs more
           // than reading a hundred KiB.
           const next = endOf(at + SLOT_BYTES - range.pieceBytes, range);
@@ -118,6 +121,7 @@ export async function openVerifiedBlock(
           yield taken;
         }
       } finally {
+        deps.onRead?.(at - range.startBytes);
         await reader.close();
       }
     },

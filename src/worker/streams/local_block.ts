@@ -17,6 +17,7 @@ import type {
   OpenLocalBlockResponseInit,
 } from "../../proto/gen/block_worker.ts";
 import type { BidiHandler } from "../../rpc/service.ts";
+import type { Metered } from "../api/read_meter.ts";
 import type { LocalBlock } from "../store/local_write.ts";
 import { ALLUXIO_WAIT_MAX_MS } from "../store/make_room.ts";
 import type { BlockHold } from "../store/short_circuit.ts";
@@ -30,7 +31,7 @@ function idOf(blockId: bigint | undefined): BlockId {
 }
 
 export function openLocalBlockHandler(
-  deps: WriteDeps,
+  deps: WriteDeps & Metered,
 ): BidiHandler<OpenLocalBlockRequest, OpenLocalBlockResponseInit> {
   return async (requests, out, context) => {
     let lock: BlockHold | null = null;
@@ -47,6 +48,10 @@ export function openLocalBlockHandler(
             `Block ${blockId} is not on this worker`,
             "Read it from another worker that has it",
           );
+        const blockBytes = deps.store.lengthOf(blockId) ?? 0;
+        const announced = Math.max(0, Math.min(request.length ?? 0, blockBytes));
+        deps.counters.bytesReadShortCircuit += announced;
+        deps.reads?.record(blockId, announced || blockBytes, true);
         out.send({ path: lock.path });
       }
     } catch (error) {

@@ -15,6 +15,7 @@ import type { ReadRequest } from "../../proto/gen/block_worker.ts";
 import type { ReadMessage } from "../../rpc/read_messages.ts";
 import type { BidiHandler, Outbound } from "../../rpc/service.ts";
 import { StoreError } from "../../ufs/store_error.ts";
+import type { Metered } from "../api/read_meter.ts";
 import type { BlockAddress, LeaderPort } from "../api/worker_api.ts";
 import type { Batch, BlockRange, BlockSource, ReadDeps } from "./block_source.ts";
 import { isSomewhereElse, openSource } from "./block_source.ts";
@@ -46,7 +47,7 @@ export type OtherCopies = {
 };
 
 export function readBlockHandler(
-  deps: ReadDeps & OtherCopies,
+  deps: ReadDeps & OtherCopies & Metered,
 ): BidiHandler<ReadMessage, Uint8Array> {
   return async (requests, out, context) => {
     const iterator = requests[Symbol.asyncIterator]();
@@ -70,6 +71,7 @@ export function readBlockHandler(
       await fail(isFinal ? archived(error, knowsRefusals) : error);
     } finally {
       deps.counters.readsActive--;
+      deps.reads?.record(range.blockId, read.sentBytes, read.isHit);
       await read.close();
     }
   };
@@ -123,6 +125,14 @@ class BlockRead {
     this.#out = out;
     this.#deps = deps;
     this.#position = range.startBytes;
+  }
+
+  get sentBytes(): number {
+    return this.#position - this.#range.startBytes;
+  }
+
+  get isHit(): boolean {
+    return this.#source?.kind !== "ufs";
   }
 
   async run(): Promise<void> {
