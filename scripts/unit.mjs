@@ -1,14 +1,13 @@
 /**
  * Runs unit tests: all, or those whose path begins with one of the arguments, as in `node
  * scripts/unit.mjs src/raft test/tidy`. The tests are bundled into a few files per core, because
- * one bundle per test file would start much more slowly.
+ * one bundle per test file would start much more slowly. `--verbose` prints every test.
  */
-import { spawnSync } from "node:child_process";
-import { createHash } from "node:crypto";
 import { readdirSync, rmSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { build } from "esbuild";
 import { nodeTarget } from "../build.mjs";
+import { runBundles } from "./run_bundles.mjs";
 import "./help.mjs";
 
 /** Each process takes about 1 GB. */
@@ -19,7 +18,7 @@ const SHARDS_EACH = 4;
 const TIMEOUT_MS = 600_000;
 /** Tests that start other programs have scripts of their own. */
 const SUITES =
-  /^test\/(process|interop|failover|browser|hosts|services|edge|engines|alluxio|long)\//;
+  /^test\/(process|interop|failover|browser|hosts|services|edge|engines|alluxio|long|network|smoke)\//;
 
 /** A suite is run only by an argument that names its folder. */
 const selects = (word, path) =>
@@ -38,8 +37,7 @@ if (found.length === 0) {
   console.error(`No test matches ${wanted.join(" ")}`);
   process.exit(1);
 }
-const name = createHash("sha256").update(found.join()).digest("hex").slice(0, 8);
-const folder = `dist/tests/unit-${name}`;
+const folder = `dist/tests/unit-${process.pid}`;
 const processCount = Math.min(availableParallelism(), PROCESSES_MAX);
 const shardCount = Math.min(SHARDS_EACH * processCount, found.length);
 const outfiles = Array.from(
@@ -72,9 +70,10 @@ await build({
   })),
   outdir: folder,
 });
-const concurrency = `--test-concurrency=${processCount}`;
-const timeout = `--test-timeout=${TIMEOUT_MS}`;
-const given = ["--enable-source-maps", "--test", concurrency, timeout, ...flags, ...outfiles];
-const result = spawnSync(process.execPath, given, { stdio: "inherit" });
-rmSync(folder, { recursive: true, force: true });
-process.exit(result.status ?? 1);
+process.on("exit", () => rmSync(folder, { recursive: true, force: true }));
+const bundles = outfiles.map((path, shard) => ({
+  name: shardCount === found.length ? found[shard] : `shard ${shard + 1}`,
+  path,
+}));
+const options = { concurrency: processCount, flags, timeoutMs: TIMEOUT_MS };
+process.exitCode = (await runBundles(bundles, options)) ? 0 : 1;

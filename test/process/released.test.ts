@@ -4,7 +4,7 @@
  *
  * `test/released/BUILD/` holds the folder of a local cluster, and its namespace as that build
  * listed it, with the MD5 of each file. The journal knows its masters by their ports, and the
- * namespace its under store by a path: both are taken as they are.
+ * namespace its under store by a path: so the test runs with a network and a /tmp of its own.
  * @module
  */
 import assert from "node:assert/strict";
@@ -13,6 +13,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
+import { isolate } from "./isolation.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { listOf } from "./whole_listing.ts";
 
@@ -33,7 +34,7 @@ function setClocksAfter(listing: readonly string[]): void {
   process.env["NODE_OPTIONS"] = `--import=data:text/javascript,${encodeURIComponent(script)}`;
 }
 
-for (const build of readdirSync(RELEASED))
+for (const build of isolate() ? readdirSync(RELEASED) : [])
   describe(`a cluster of build ${build}`, () => {
     let cluster: LocalCluster;
     let files: FileSystem;
@@ -42,10 +43,12 @@ for (const build of readdirSync(RELEASED))
       .split("\n")
       .map((line) => line.replace(/(?:default:)?(?:user|group|other)::...(?:, )?/g, ""))
       .map((line) => line.replaceAll(", ]", "]"))
+      // One listing has its digests without leading zeros.
+      .map((line) => line.replace(/(?<=\|)[0-9a-f]+$/, (md5) => md5.padStart(32, "0")))
       .sort();
 
     before(async () => {
-      mkdirSync(PLACE); // fails when somebody else's is there
+      mkdirSync(PLACE);
       execFileSync("tar", ["xzf", join(RELEASED, build, "data.tar.gz"), "-C", PLACE]);
       cluster = LocalCluster.at(join(PLACE, "data"));
       // This one reads its whole journal again.
