@@ -3,18 +3,26 @@ import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { type TestContext, test } from "node:test";
 import { FuseDevice } from "./device.ts";
+import { OPCODE } from "./protocol.ts";
+
+type Done = (error: Error | null, lengthBytes: number) => void;
+
+function mockReads(t: TestContext, read: (into: Buffer, done: Done) => void): void {
+  t.mock.method(fs, "read", (...parts: unknown[]) =>
+    read(parts[1] as Buffer, parts.at(-1) as Done),
+  );
+  syncBuiltinESMExports();
+  t.after(() => {
+    t.mock.reset();
+    syncBuiltinESMExports();
+  });
+}
 
 /** A device whose first read fails so, and whose other reads find the mount ended. */
 function failingWith(t: TestContext, code: string): FuseDevice {
   const codes = [code];
-  t.mock.method(fs, "read", (...parts: unknown[]) => {
-    const error = Object.assign(new Error("read"), { code: codes.shift() ?? "ENODEV" });
-    setImmediate(parts.at(-1) as (error: Error) => void, error);
-  });
-  syncBuiltinESMExports();
-  t.after(() => {
-    t.mock.restoreAll();
-    syncBuiltinESMExports();
+  mockReads(t, (_, done) => {
+    setImmediate(done, Object.assign(new Error("read"), { code: codes.shift() ?? "ENODEV" }), 0);
   });
   const never = () => assert.fail("no request");
   const device = new FuseDevice(fs.openSync("/dev/null", "r"), { take: never, givenUp: never });
@@ -29,4 +37,28 @@ test("a mount that ends while a request is read has ended like any other", async
 
 test("a device that cannot be read is reported", async (t) => {
   await assert.rejects(failingWith(t, "EIO").ended, { code: "EIO" });
+});
+
+function message(opcode: number, unique: number, argument = 0): Buffer {
+  const bytes = Buffer.alloc(48);
+  bytes.writeUInt32LE(bytes.length, 0);
+  bytes.writeUInt32LE(opcode, 4);
+  bytes.writeUInt32LE(unique, 8);
+  bytes.writeUInt32LE(argument, 40);
+  return bytes;
+}
+
+test("an interrupt that overtakes its request ends it all the same", (t) => {
+  const messages = [message(OPCODE.INTERRUPT, 3, 2), message(OPCODE.STATFS, 2)];
+  const descriptor = fs.openSync("/dev/null", "w");
+  t.after(() => fs.closeSync(descriptor));
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  mockReads(t, (into, done) => {
+    const next = messages.shift();
+    if (next !== undefined) done(null, next.copy(into));
+  });
+  const givenUp: number[] = [];
+  new FuseDevice(descriptor, { take() {}, givenUp: ({ unique }) => givenUp.push(unique) }).start();
+  t.mock.timers.runAll();
+  assert.deepEqual(givenUp, [2]);
 });

@@ -99,9 +99,11 @@ export class FuseDevice {
     else this.#handler.take(request);
   }
 
-  /** Ctrl-C ends a program that waits for a cluster without a leader, or for a store. */
+  /**
+   * Ctrl-C ends a program that waits for a cluster without a leader, or for a store. The request is
+   * looked up only after the delay: its interrupt may have overtaken it on another reader.
+   */
   #interrupt(unique: number): void {
-    if (!this.#pending.has(unique)) return;
     setTimeout(() => {
       const waiting = this.#pending.get(unique);
       if (waiting === undefined) return;

@@ -7,13 +7,16 @@
  */
 import { spawn } from "node:child_process";
 import { closeSync, openSync, readlinkSync } from "node:fs";
-import { mkdir, readdir, stat, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, rmdir, stat, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { isAbsolute, join, resolve } from "node:path";
 import { codeOf, messageOf, RockpoolError } from "../common/errors.ts";
 import { type MountEntry, readMounts } from "../world/mount_table.ts";
 import { FILE_TYPE, TRANSFER_BYTES_MAX } from "./protocol.ts";
 
 const DEVICE = "/dev/fuse";
+/** The usual place of fusectl, which has a folder for each mount. */
+const CONNECTIONS = "/sys/fs/fuse/connections";
 /** As `mount` and `df -T` show it. */
 const TYPE = "fuse.rockpool";
 /** How far the kernel reads ahead of a program that reads from front to back. */
@@ -205,9 +208,19 @@ export async function detach(folder: string): Promise<void> {
 /** Ends the kernel's side of a mount, whatever still uses it. Its programs get errors. */
 export async function abort({ device }: MountEntry): Promise<void> {
   const minor = device.split(":")[1] ?? "";
+  const abortIn = (connections: string) => writeFile(join(connections, minor, "abort"), "1");
+  await abortIn(CONNECTIONS)
+    .catch(() => withOwnFusectl(abortIn))
+    .catch(() => {}); // the kernel has ended it meanwhile, or does so when its last file is closed
+}
+
+/** Containers usually lack the control file system, or have it read-only. */
+async function withOwnFusectl(work: (connections: string) => Promise<void>): Promise<void> {
+  const folder = await mkdtemp(join(tmpdir(), "rockpool-fusectl-"));
   try {
-    await writeFile(`/sys/fs/fuse/connections/${minor}/abort`, "1");
-  } catch {
-    // Not there when the kernel has ended it, or where /sys/fs/fuse is not mounted.
+    if ((await run("mount", ["-i", "-t", "fusectl", "none", folder])) !== "") return;
+    await work(folder).finally(() => unmount(folder));
+  } finally {
+    await rmdir(folder);
   }
 }
