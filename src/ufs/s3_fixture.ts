@@ -18,6 +18,7 @@ export type Fate =
   | "denied"
   | "damaged"
   | "lostAndDoneLater";
+type Refusal = { readonly status: number; readonly code: string; readonly region?: string };
 type Stored = {
   readonly bytes: Buffer;
   readonly maker: string | undefined;
@@ -87,6 +88,9 @@ export class FakeS3 {
   asked: string[] = [];
   /** Called with "METHOD key" before each request is carried out. */
   onAsk: (request: string) => void = () => {};
+  /** Sees each request first, and may delay or refuse it. */
+  gate: (request: IncomingMessage, url: URL) => Promise<Refusal | null> | Refusal | null = () =>
+    null;
   /** Whether listings claim that the keys, which are sent as they are, are URL-encoded. */
   hasEncodedKeys = false;
   /** Answers bulk removals. Null: they are unknown, as in older stores. */
@@ -138,6 +142,7 @@ export class FakeS3 {
     this.#uploads.clear();
     this.asked = [];
     this.onAsk = () => {};
+    this.gate = () => null;
     this.hasEncodedKeys = false;
     this.removeMany = null;
     this.#later = null;
@@ -181,6 +186,11 @@ export class FakeS3 {
     const asked = `${request.method} ${key}`;
     this.asked.push(asked);
     this.onAsk(asked);
+    const refusal = await this.gate(request, url);
+    if (refusal !== null) {
+      if (refusal.region !== undefined) response.setHeader("x-amz-bucket-region", refusal.region);
+      return this.#refuse(response, refusal.status, refusal.code);
+    }
     if (this.tellsTime) response.setHeader("date", new Date(this.nowMs).toUTCString());
     const uploadId = url.searchParams.get("uploadId");
     const body = Buffer.concat(chunks);
