@@ -82,6 +82,8 @@ export type BlockLocation = {
   readonly workerAddress: WorkerNetAddress;
   readonly tierAlias: string;
   readonly mediumType: string;
+  /** As in {@link WorkerInfo}. */
+  readonly isSilent?: true;
 };
 
 export type BlockInfo = {
@@ -410,6 +412,8 @@ export type WorkerInfo = {
   readonly address: WorkerNetAddress;
   /** The worker answers. Decommissioned workers may be live too. */
   readonly isLive: boolean;
+  /** It has missed heartbeats, so clients are sent elsewhere. Its replicas still count. */
+  readonly isSilent?: true;
   /** The worker serves the blocks that it has, but gets no new ones. */
   readonly isDecommissioned: boolean;
   readonly lastContactMs: number;
@@ -455,6 +459,8 @@ export interface BlockMaster extends BlockLocations {
       readonly buildVersion: string;
       readonly buildRevision: string;
       readonly vcpuCount: number;
+      /** Default: one second. */
+      readonly heartbeatIntervalMs?: number | undefined;
     },
   ): WorkerRegistration;
   heartbeat(

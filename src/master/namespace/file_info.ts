@@ -9,6 +9,7 @@ import type { BlockInfo, BlockLocations, FileInfo } from "../model/api.ts";
 import { blockIdsOf, lengthAt } from "../model/file_blocks.ts";
 import type { FileInode, Inode } from "../model/inode.ts";
 import type { MountTable } from "../model/mount_table.ts";
+import { offeredLocations } from "../model/offered_locations.ts";
 import { copiesMin, isHeld } from "../model/replication_index.ts";
 
 const MEMORY_TIER = "MEM";
@@ -24,6 +25,7 @@ type Cached = {
 const NO_BLOCKS: Cached = { blocks: [], inAlluxioPercentage: 0, inMemoryPercentage: 0 };
 
 function blocksOf(file: FileInode, locations: BlockFinder): Cached {
+  const isInUfs = file.persistence === "PERSISTED";
   let cachedBytes = 0;
   let memoryBytes = 0;
   const blocks = blockIdsOf(file).map((blockId, index): BlockInfo => {
@@ -32,7 +34,7 @@ function blocksOf(file: FileInode, locations: BlockFinder): Cached {
     const places = locations.locationsOf(blockId);
     if (places.length > 0) cachedBytes += lengthBytes;
     if (places.some(({ tierAlias }) => tierAlias === MEMORY_TIER)) memoryBytes += lengthBytes;
-    return { blockId, lengthBytes, locations: places };
+    return { blockId, lengthBytes, locations: offeredLocations(places, isInUfs) };
   });
   const total = file.lengthBytes;
   // Empty files count as cached completely.

@@ -47,10 +47,9 @@ export function blockClientService(ports: MasterServicePorts): ServiceTable {
         blockMasterInfo: clusterInfo(blocks.workers(), filters),
       })),
       leaderUnary(ports, methods.GetWorkerInfoList, () => ({
-        workerInfos: blocks
-          .workers()
-          .filter(isInUse)
-          .map((worker) => workerInfoToWire(worker, ports.nowMs())),
+        workerInfos: offered(blocks.workers()).map((worker) =>
+          workerInfoToWire(worker, ports.nowMs()),
+        ),
       })),
       leaderUnary(ports, methods.GetWorkerReport, (options) => ({
         workerInfos: blocks
@@ -82,6 +81,13 @@ export function blockClientService(ports: MasterServicePorts): ServiceTable {
       }),
     ],
   };
+}
+
+/** The workers that clients should use: silent ones only when there are no others. */
+function offered(workers: readonly WorkerInfo[]): readonly WorkerInfo[] {
+  const inUse = workers.filter(isInUse);
+  const responsive = inUse.filter(({ isSilent }) => isSilent !== true);
+  return responsive.length > 0 ? responsive : inUse;
 }
 
 /** Whether new blocks may be placed on the worker, and its capacity counts. */

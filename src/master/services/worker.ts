@@ -5,9 +5,11 @@
  * blocks are. Commits are journaled, so only the leader takes them.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
+import { parseDurationMs } from "../../common/units.ts";
 import {
   type BlockHeartbeatPRequest,
   BlockMasterWorkerService,
@@ -35,6 +37,8 @@ import {
   mountOptionsToWire,
   workerIdFromWire,
 } from "./wire_codec.ts";
+
+const HEARTBEAT_INTERVAL = "alluxio.worker.block.heartbeat.interval";
 
 /**
  * Number of attempts, since a file can be renamed between the lookups of its path and its status.
@@ -277,6 +281,7 @@ function begin(blocks: BlockMaster, request: RegisterWorkerPRequest): WorkerRegi
   const { options, totalBytesOnTiers, usedBytesOnTiers, storageTiers } = request;
   if (storageTiers.length === 0)
     throw new RockpoolError("INVALID_ARGUMENT", "A registration begins with the worker's tiers");
+  const interval = options?.configs.find(({ name }) => name === HEARTBEAT_INTERVAL);
   return blocks.beginRegistration(workerIdFromWire(request.workerId), {
     tiers: storageTiers.map((alias) => ({
       alias,
@@ -286,6 +291,7 @@ function begin(blocks: BlockMaster, request: RegisterWorkerPRequest): WorkerRegi
     buildVersion: options?.buildVersion?.version ?? "",
     buildRevision: options?.buildVersion?.revision ?? "",
     vcpuCount: options?.numVCpu ?? 0,
+    heartbeatIntervalMs: parseDurationMs(interval?.value ?? "") ?? undefined,
   });
 }
 

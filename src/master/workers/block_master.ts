@@ -27,6 +27,7 @@ import type {
   WorkerInfo,
   WorkerRegistration,
 } from "../model/api.ts";
+import { offeredLocations } from "../model/offered_locations.ts";
 import { BlockMap, type Holder, PART_COUNT, TIER_MAX } from "./block_map.ts";
 import { type Worker, WorkerRegistry } from "./worker_registry.ts";
 
@@ -376,7 +377,7 @@ class BlockMasterOfReports implements SoftBlockMaster {
         "Its file was removed or never completed: ask for the file's status again",
       );
     }
-    return { blockId, lengthBytes, locations: this.locationsOf(blockId) };
+    return { blockId, lengthBytes, locations: offeredLocations(this.locationsOf(blockId), false) };
   }
 
   locationsOf(blockId: BlockId): readonly BlockLocation[] {
@@ -388,7 +389,8 @@ class BlockMasterOfReports implements SoftBlockMaster {
       invariant(holding !== undefined && tier !== undefined, "who holds blocks is known");
       const { worker } = holding;
       if (this.#holdings.get(worker.id) !== holding) return; // registration unfinished
-      found.push({ workerId: worker.id, workerAddress: worker.address, ...tier });
+      const location = { workerId: worker.id, workerAddress: worker.address, ...tier };
+      found.push(this.#registry.isSilent(worker) ? { ...location, isSilent: true } : location);
     });
     if (found.length > 1) found.sort((a, b) => tierRank(a.tierAlias) - tierRank(b.tierAlias));
     return found;
@@ -443,6 +445,7 @@ class BlockMasterOfReports implements SoftBlockMaster {
         id: worker.id,
         address: worker.address,
         isLive: holding !== undefined,
+        ...(this.#registry.isSilent(worker) && { isSilent: true }),
         isDecommissioned: worker.isDecommissioned,
         lastContactMs: worker.lastContactMs,
         startedMs: worker.registeredMs,

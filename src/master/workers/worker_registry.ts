@@ -8,6 +8,9 @@
  * A worker is lost when it was silent for `workerTimeoutMs` *and* is still silent `CONFIRM_MS`
  * after we first noticed: after a suspension of the master's own machine all workers seem silent,
  * so it must first wait for their heartbeats.
+ *
+ * Long before that it is *silent*: it has missed three heartbeats while other workers were heard.
+ * That only keeps clients away from it.
  * @module
  */
 import { createHash } from "node:crypto";
@@ -19,6 +22,8 @@ import type { TierUsage } from "../model/api.ts";
 
 /** Two heartbeats, at one a second. */
 const CONFIRM_MS = 2000;
+const HEARTBEAT_INTERVAL_MS = 1000;
+const MISSED_HEARTBEATS = 3;
 /** Far more than any cluster has; limits the memory that clients can use by asking for ids. */
 const WORKERS_MAX = 20_000;
 
@@ -47,6 +52,7 @@ export type Worker = {
   /** Monotonic clock. */
   heardAtMs: number;
   suspectedAtMs: number | null;
+  heartbeatIntervalMs: number;
 };
 
 export type Expired = { readonly lost: readonly Worker[]; readonly forgotten: readonly Worker[] };
@@ -80,6 +86,8 @@ export class WorkerRegistry {
   readonly #workers = new Map<WorkerId, Worker>();
   readonly #clock: Clock;
   readonly #options: RegistryOptions;
+  /** When any worker was heard last. */
+  #lastHeardMs = 0;
 
   constructor(clock: Clock, options: RegistryOptions) {
     this.#clock = clock;
@@ -116,6 +124,7 @@ export class WorkerRegistry {
       lastContactMs: this.#clock.wallMs(),
       heardAtMs: this.#clock.monotonicMs(),
       suspectedAtMs: null,
+      heartbeatIntervalMs: HEARTBEAT_INTERVAL_MS,
     });
     return id;
   }
@@ -125,10 +134,18 @@ export class WorkerRegistry {
   }
 
   /** Marks a worker as live after its registration. */
-  registered(worker: Worker, facts: WorkerBuild & { readonly tiers: readonly TierUsage[] }): void {
+  registered(
+    worker: Worker,
+    facts: WorkerBuild & {
+      readonly tiers: readonly TierUsage[];
+      readonly heartbeatIntervalMs?: number | undefined;
+    },
+  ): void {
     const { tiers, buildVersion, buildRevision, vcpuCount } = facts;
     worker.state = "live";
     worker.tiers = [...tiers];
+    // Faster heartbeats do not make the pauses of a busy machine shorter.
+    worker.heartbeatIntervalMs = Math.max(HEARTBEAT_INTERVAL_MS, facts.heartbeatIntervalMs ?? 0);
     worker.build = { buildVersion, buildRevision, vcpuCount };
     worker.registeredMs = this.#clock.wallMs();
     this.heard(worker);
@@ -143,6 +160,13 @@ export class WorkerRegistry {
     worker.lastContactMs = this.#clock.wallMs();
     worker.heardAtMs = this.#clock.monotonicMs();
     worker.suspectedAtMs = null;
+    this.#lastHeardMs = worker.heardAtMs;
+  }
+
+  isSilent({ state, heardAtMs, heartbeatIntervalMs }: Worker): boolean {
+    return (
+      state === "live" && this.#lastHeardMs - heardAtMs > MISSED_HEARTBEATS * heartbeatIntervalMs
+    );
   }
 
   /** Updates the usage of tiers from a report; tiers that it does not contain are unchanged. */
