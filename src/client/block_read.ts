@@ -3,6 +3,10 @@
  *
  * A worker sends chunks ahead, up to the window of its connection, so a slow reader is not flooded.
  * If a worker fails, stalls or ends early, the next one continues at the same byte.
+ *
+ * Reads are hedged. When a worker goes silent, the next source is asked, too: another replica, or
+ * the under store through another worker. When it is only slow, another replica is asked, once, and
+ * the under store is spared. The first to deliver goes on.
  * @module
  */
 import { isRockpoolError, RockpoolError, type StatusName } from "../common/errors.ts";
@@ -16,7 +20,9 @@ import { readBlockCall } from "../rpc/read_messages.ts";
 import { addressKey, connectHost, type ReadSource, readSources } from "./block_policy.ts";
 import { type ClientContext, cancelled, pause, throwIfAborted, within } from "./context.ts";
 import type { FileStatus, ReadType } from "./file_status.ts";
+import { HedgedRead } from "./hedged_read.ts";
 import type { Signal } from "./master_client.ts";
+import { CHECK_MS } from "./worker_liveness.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
 /** Shorter ranges of local blocks come faster by one stream than by two steps. */
@@ -34,6 +40,8 @@ const GONE_MS = 700;
  * the last worker registers within this time.
  */
 const NOWHERE_MS = 2500;
+/** Time without a chunk after which a worker that answers pings counts as slow. */
+const SLOW_MS = 1500;
 const CACHE_CALL_MS = 5000;
 /** Errors that every worker would return. */
 const FINAL: ReadonlySet<StatusName> = new Set([
@@ -50,6 +58,10 @@ export type BlockRange = {
   readonly startBytes: number;
   readonly lengthBytes: number;
 };
+
+type OpenedSource = ReadSource & { readonly isFromDisk: boolean };
+
+const keyOf = ({ address }: ReadSource) => addressKey(address);
 
 type BlockReadOptions = {
   readonly readType: ReadType;
@@ -150,6 +162,11 @@ export class BlockReader {
   #isWorkerMissing: boolean | null = null;
   /** False after the file of a local block could not be read. */
   #canReadHere = true;
+  #doneBytes = 0;
+  #progressMs = 0;
+  #hasHedgedSlow = false;
+  /** When the masters were last asked for an alternative to silent workers. */
+  #refreshedMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     context: ClientContext,
@@ -167,48 +184,99 @@ export class BlockReader {
   }
 
   async *read(): AsyncGenerator<Uint8Array, void, undefined> {
-    const { startBytes, lengthBytes } = this.#range;
-    let done = 0;
-    let lastProgressMs = performance.now();
     let pauseMs = ROUND_PAUSE_MIN_MS;
+    this.#progressMs = performance.now();
     let sources = await this.#sources(false);
-    while (done < lengthBytes) {
-      throwIfAborted(this.#signal);
-      const source = sources.find((one) => !this.#failed.has(addressKey(one.address)));
-      if (source === undefined) {
-        if (await this.#isPersistedByNow()) lastProgressMs = performance.now();
-        else {
-          const limitMs = await this.#patienceMs(sources.length);
-          const leftMs = lastProgressMs + limitMs - performance.now();
-          if (leftMs < 0) throw await this.#explained(this.#unreadable());
-          if (this.#hasHope) this.#context.onRetry?.(this.#lastFailure, Date.now() + leftMs);
-          await pause(pauseMs, this.#signal);
-        }
-        pauseMs = Math.min(pauseMs * 2, ROUND_PAUSE_MAX_MS);
-        this.#failed.clear();
-        sources = await this.#sources(true).catch(async (error: unknown) => {
-          throw isRockpoolError(error, "NOT_FOUND") ? await this.#explained(error) : error;
-        });
-        continue;
-      }
-      const request = this.#request(startBytes + done, lengthBytes - done);
-      const isHere = this.#isReadHere(source, request.length);
-      try {
-        const read = isHere ? readFromDisk : readFromWorker;
-        for await (const bytes of read(this.#context, source.address, request, this.#options)) {
-          done += bytes.length;
-          yield bytes;
-          lastProgressMs = performance.now();
-          pauseMs = ROUND_PAUSE_MIN_MS;
-        }
-        this.#askToCache(source, sources);
-      } catch (error) {
-        // The worker itself reads the file now. It sees what is wrong, and takes a damaged block
-        // out of service.
-        if (isHere) this.#canReadHere = false;
-        else this.#leave(source, error);
-      }
+    while (!this.#isDone) {
+      const doneBefore = this.#doneBytes;
+      yield* this.#round(sources);
+      if (this.#isDone) return;
+      if (this.#doneBytes > doneBefore) pauseMs = ROUND_PAUSE_MIN_MS;
+      await this.#beforeNextRound(sources.length, pauseMs);
+      pauseMs = Math.min(pauseMs * 2, ROUND_PAUSE_MAX_MS);
+      this.#failed.clear();
+      sources = await this.#sources(true).catch(async (error: unknown) => {
+        throw isRockpoolError(error, "NOT_FOUND") ? await this.#explained(error) : error;
+      });
     }
+  }
+
+  get #isDone(): boolean {
+    return this.#doneBytes >= this.#range.lengthBytes;
+  }
+
+  /** Reads until the range is complete, or every source has failed. */
+  async *#round(given: readonly ReadSource[]): AsyncGenerator<Uint8Array, void, undefined> {
+    const streams = new HedgedRead<OpenedSource>(this.#signal);
+    let sources = given;
+    try {
+      while (!this.#isDone || streams.sources.length > 0) {
+        throwIfAborted(this.#signal);
+        if (streams.sources.length === 0 && !this.#open(streams, sources)) return;
+        const event = await streams.next(CHECK_MS);
+        if (event === null) sources = await this.#hedge(streams, sources);
+        else if (event.kind === "end") this.#askToCache(event.source, sources);
+        else if (event.kind === "failed") this.#leave(event.source, event.error);
+        else {
+          this.#doneBytes += event.bytes.length;
+          yield event.bytes;
+          this.#progressMs = performance.now();
+        }
+      }
+    } finally {
+      streams.close();
+    }
+  }
+
+  /** Opens a stream from the best unused source. @returns false when there is none */
+  #open(streams: HedgedRead<OpenedSource>, sources: readonly ReadSource[]): boolean {
+    const used = new Set([...this.#failed, ...streams.sources.map(keyOf)]);
+    const unused = sources.filter((one) => !used.has(keyOf(one)));
+    const source = this.#context.liveness.responsive(unused)[0] ?? unused[0];
+    if (source === undefined) return false;
+    const { startBytes, lengthBytes } = this.#range;
+    const request = this.#request(startBytes + this.#doneBytes, lengthBytes - this.#doneBytes);
+    const isFromDisk = this.#isReadHere(source, request.length);
+    const read = isFromDisk ? readFromDisk : readFromWorker;
+    streams.add({ ...source, isFromDisk }, (signal) =>
+      read(this.#context, source.address, request, { ...this.#options, signal }),
+    );
+    return true;
+  }
+
+  /**
+   * Opens one more stream if the open ones are unlikely to deliver soon.
+   * @returns the sources, with those that the masters have learnt of since, if none was left
+   */
+  async #hedge(streams: HedgedRead<OpenedSource>, sources: readonly ReadSource[]) {
+    const { liveness } = this.#context;
+    const areSilent = streams.sources.every(({ address }) => liveness.check(address));
+    if (!areSilent) {
+      if (!this.#isDone && !this.#hasHedgedSlow && performance.now() - this.#progressMs > SLOW_MS)
+        this.#hasHedgedSlow = this.#open(
+          streams,
+          sources.filter(({ isHolder }) => isHolder),
+        );
+    } else if (this.#isDone) streams.close();
+    else if (!this.#open(streams, sources) && performance.now() - this.#refreshedMs > SLOW_MS) {
+      this.#refreshedMs = performance.now();
+      await this.#isPersistedByNow();
+      // The open streams may still deliver, whatever the masters say.
+      return this.#sources(true).catch(() => sources);
+    }
+    return sources;
+  }
+
+  /** Pauses after all sources have failed. @throws RockpoolError when the search is over */
+  async #beforeNextRound(sourceCount: number, pauseMs: number): Promise<void> {
+    if (await this.#isPersistedByNow()) {
+      this.#progressMs = performance.now();
+      return;
+    }
+    const leftMs = this.#progressMs + (await this.#patienceMs(sourceCount)) - performance.now();
+    if (leftMs < 0) throw await this.#explained(this.#unreadable());
+    if (this.#hasHope) this.#context.onRetry?.(this.#lastFailure, Date.now() + leftMs);
+    await pause(pauseMs, this.#signal);
   }
 
   /** Whether to read past the worker: on its host, if the range is worth the extra request. */
@@ -241,8 +309,14 @@ export class BlockReader {
     );
   }
 
-  #leave(source: ReadSource, error: unknown): void {
+  #leave(source: OpenedSource, error: unknown): void {
     throwIfAborted(this.#signal);
+    if (source.isFromDisk) {
+      // The worker itself reads the file now. It sees what is wrong, and takes a damaged block out
+      // of service.
+      this.#canReadHere = false;
+      return;
+    }
     const isFinal = !(error instanceof RockpoolError) || FINAL.has(error.status);
     if (isFinal) throw error;
     this.#lastFailure = error;
@@ -379,9 +453,9 @@ export class BlockReader {
    */
   #askToCache(source: ReadSource, sources: readonly ReadSource[]): void {
     if (this.#readType === "NO_CACHE" || (source.isHolder && source.isLocal)) return;
-    const local = sources.find((one) => one.isLocal);
+    const local = this.#context.liveness.responsive(sources).find((one) => one.isLocal);
     const target = local ?? (source.isHolder ? null : source);
-    if (target === null || (target.isHolder && target !== source)) return;
+    if (target === null || (target.isHolder && keyOf(target) !== keyOf(source))) return;
     const { id, blockLengthBytes } = this.#range;
     this.#context.inBackground(
       this.#context.workerPort.unary(

@@ -3,6 +3,7 @@
  * @module
  */
 
+import { RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
 import { type BidiCall, type Credentials, openChannel, type RpcChannel } from "../rpc/channel.ts";
 import { MasterChannel, type MasterInquiry, type RetryListener } from "../rpc/master_channel.ts";
@@ -19,6 +20,9 @@ const BLOCK_WINDOW_BYTES = 4 * 1024 * 1024;
  * The longest pause before a master is asked again, so that a new leader is found within this time.
  */
 const RETRY_PAUSE_MAX_MS = 200;
+
+/** After a partition, a new connection is made much sooner than an old one recovers. */
+const PING_SILENCE_MS = 6000;
 
 class MasterConnection implements MasterPort {
   readonly #channel: MasterChannel;
@@ -100,16 +104,19 @@ type WorkerConnectionOptions = {
 class WorkerConnections implements WorkerPort {
   readonly #options: WorkerConnectionOptions;
   readonly #channels = new Map<string, RpcChannel>();
+  #isClosed = false;
 
   constructor(options: WorkerConnectionOptions) {
     this.#options = options;
   }
 
-  #channel(address: WorkerNetAddress): RpcChannel {
-    const key = addressKey(address);
+  /** Pings have a connection of their own, where they do not queue behind blocks. */
+  #channel(address: WorkerNetAddress, use: "blocks" | "pings" = "blocks"): RpcChannel {
+    const key = `${addressKey(address)} ${use}`;
     const known = this.#channels.get(key);
     if (known !== undefined) return known;
-    const { auth, silenceMs } = this.#options;
+    const { auth } = this.#options;
+    const silenceMs = use === "pings" ? PING_SILENCE_MS : this.#options.silenceMs;
     const channel = openChannel({
       host: connectHost(address),
       port: address.dataPort,
@@ -139,7 +146,13 @@ class WorkerConnections implements WorkerPort {
     return this.#channel(address).unary(method, given, { deadlineMs: timeoutMs });
   }
 
+  async ping(address: WorkerNetAddress): Promise<void> {
+    if (this.#isClosed) throw new RockpoolError("CANCELLED", "The client is closed");
+    await this.#channel(address, "pings").ping();
+  }
+
   async close(): Promise<void> {
+    this.#isClosed = true;
     for (const channel of this.#channels.values()) channel.close();
     this.#channels.clear();
   }

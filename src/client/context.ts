@@ -15,6 +15,7 @@ import type { CallOptions } from "./options.ts";
 import type { LocalBlockPort, WorkerPort } from "./ports.ts";
 import type { Quotas } from "./quotas.ts";
 import type { ReplayMemory } from "./replay_memory.ts";
+import type { WorkerLiveness } from "./worker_liveness.ts";
 
 /** For requests that only fill caches, when a client is closed. */
 const BACKGROUND_MS = 1000;
@@ -56,6 +57,7 @@ export type ClientContext = {
   /** Absent: blocks of this host come by the worker's streams, too. */
   readonly localBlocks?: LocalBlockPort;
   readonly workers: WorkerDirectory;
+  readonly liveness: WorkerLiveness;
   readonly here: Locality;
   readonly random: Random;
   readonly patience: Patience;
@@ -78,7 +80,10 @@ export type ClientContext = {
   inBackground(work: Promise<unknown>): void;
 };
 
-/** Maximum age of the list of workers. A block placed with a stale list costs only a retry. */
+/**
+ * Maximum age of the list of workers. The masters leave out silent workers, so one that is back
+ * may stay unused for this long.
+ */
 const LIST_AGE_MAX_MS = 30_000;
 /** The same for a list with fewer workers than a block needs, which costs it a copy. */
 const SHORT_LIST_AGE_MAX_MS = 1000;
@@ -124,6 +129,12 @@ export class WorkerDirectory {
   expect(count: number): void {
     if (performance.now() - this.#readAtMs < SHORT_LIST_AGE_MAX_MS) return;
     if (this.#list.filter(({ isLive }) => isLive).length < count) this.invalidate();
+  }
+
+  /** A list that is at most a second old. */
+  recent(signal: Signal): Promise<readonly WorkerView[]> {
+    this.expect(Number.POSITIVE_INFINITY);
+    return this.list(signal);
   }
 
   /** Drops the list, because a worker in it did not answer. */

@@ -26,7 +26,11 @@ export class CopiedWrite {
     this.#what = placement.what;
     do {
       const narrow: Placement["narrow"] = (workers, choose) => this.#choose(copy, workers, choose);
-      const copy: PlacedWrite = new PlacedWrite(context, { ...placement, narrow });
+      const copy: PlacedWrite = new PlacedWrite(context, {
+        ...placement,
+        narrow,
+        copyCount: count,
+      });
       this.#copies.set(copy, null);
     } while (this.#copies.size < count);
     if (this.#copies.size > 1) context.workers.expect(this.#copies.size);

@@ -72,6 +72,7 @@ import { Quotas } from "./quotas.ts";
 import { createVersion, ReplacingStream } from "./replacing_stream.ts";
 import { ReplayMemory } from "./replay_memory.ts";
 import { writeContent } from "./whole_write.ts";
+import { WorkerLiveness } from "./worker_liveness.ts";
 
 export type { AclEntry } from "../common/acl.ts";
 // biome-ignore lint/performance/noBarrelFile: this file is the package's entry, users import these words from it
@@ -189,6 +190,7 @@ export class FileSystem {
       workerPort,
       ...(options.localBlocks === undefined ? {} : { localBlocks: options.localBlocks }),
       workers: new WorkerDirectory(master),
+      liveness: new WorkerLiveness((address) => workerPort.ping(address)),
       here,
       random: nodeWorld().random,
       patience: { ...DEFAULT_PATIENCE, ...options.patience },

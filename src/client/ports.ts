@@ -50,6 +50,8 @@ export interface WorkerPort {
     request: QInit,
     timeoutMs: number,
   ): Promise<S>;
+  /** Resolves when the worker's process has answered, however busy its streams are. */
+  ping(address: WorkerNetAddress): Promise<void>;
   close(): Promise<void>;
 }
 

@@ -4,7 +4,8 @@
  * {@link WorkerWrite} is one stream to one worker. {@link PlacedWrite} chooses the worker. If that
  * one fails, it sends the same bytes to another. For this it keeps the written bytes. A block of
  * the default size is kept as a whole, so it survives the loss of a worker at any moment before its
- * commit.
+ * commit. A silent worker is left in the same way, if the bytes are kept and another worker can
+ * take them. Otherwise the write waits for it.
  *
  * Memory: a chunk in flight, REPLAY_FREE_BYTES, and a share of the client's {@link ReplayMemory}.
  * @module
@@ -12,6 +13,7 @@
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
 import { isFullStore } from "../common/full_store.ts";
+import { TRUSTED_MS } from "../common/limits.ts";
 import { isQuotaExceeded } from "../common/quota_error.ts";
 import {
   RequestType,
@@ -26,6 +28,7 @@ import type { Chunk } from "./chunk_memory.ts";
 import { type ClientContext, pause, throwIfAborted, within } from "./context.ts";
 import type { Signal } from "./master_client.ts";
 import { CHUNK_BYTES } from "./replay_memory.ts";
+import { CHECK_MS } from "./worker_liveness.ts";
 
 /** Every stream may keep this much without using the shared memory. */
 const REPLAY_FREE_BYTES = 4 * CHUNK_BYTES;
@@ -166,6 +169,8 @@ export type Placement = {
   readonly isSpaceOptional?: boolean;
   /** Whether the bytes also go elsewhere, so that full workers are not tried again. */
   readonly isExtra: boolean;
+  /** Number of workers that get the same bytes. Default: 1. */
+  readonly copyCount?: number;
   /** Makes the choice among some of the workers only. Its error ends the write. */
   readonly narrow?: (workers: readonly WorkerView[], choose: WorkerChoice) => WorkerView | null;
   readonly signal: Signal;
@@ -231,7 +236,7 @@ export class PlacedWrite {
     this.#lengthBytes += chunk.lengthBytes;
     this.#keep(chunk);
     try {
-      await stream.write(chunk);
+      await this.#unlessSilent(stream.write(chunk));
     } catch (error) {
       await this.#replayAnywhere(error, false);
     }
@@ -259,7 +264,7 @@ export class PlacedWrite {
     try {
       const stream = this.#stream ?? (await this.#replayAnywhere(null, false));
       try {
-        await stream.close(isWithFile);
+        await this.#unlessSilent(stream.close(isWithFile));
       } catch (error) {
         this.#isRepeat = true;
         await this.#replayAnywhere(error, true);
@@ -307,9 +312,9 @@ export class PlacedWrite {
       const begunMs = performance.now();
       try {
         const stream = await this.#open(address);
-        for (const chunk of chunks) await stream.write(chunk);
+        for (const chunk of chunks) await this.#unlessSilent(stream.write(chunk));
         this.#isRepeat ||= andClose;
-        if (andClose) await stream.close(this.#isWithFile);
+        if (andClose) await this.#unlessSilent(stream.close(this.#isWithFile));
         return stream;
       } catch (error) {
         last = error;
@@ -321,6 +326,41 @@ export class PlacedWrite {
           deadlineMs = this.#searchEnd(error);
       }
     }
+  }
+
+  /** Settles like `step`. @throws RockpoolError UNAVAILABLE when its worker should be left */
+  #unlessSilent<T>(step: Promise<T>): Promise<T> {
+    const address = this.#address;
+    if (address === null) return step;
+    // For so long a worker commits without asking whether the file is still wanted.
+    const trustedUntilMs = performance.now() + TRUSTED_MS + CHECK_MS / 2;
+    let timer: NodeJS.Timeout | undefined;
+    return new Promise<T>((resolve, reject) => {
+      timer = setInterval(async () => {
+        if (!this.#context.liveness.check(address) || performance.now() < trustedUntilMs) return;
+        // Without an answer of the masters, the write stays where it is.
+        if (await this.#canMove().catch(() => false))
+          reject(new RockpoolError("UNAVAILABLE", `Worker ${addressKey(address)} does not answer`));
+      }, CHECK_MS);
+      step.then(resolve, reject);
+    }).finally(() => clearInterval(timer));
+  }
+
+  /**
+   * Whether another worker can take these bytes. A block loses a replica by this only when the
+   * masters do not offer the silent worker any more.
+   */
+  async #canMove(): Promise<boolean> {
+    if (this.#replay === null) return false;
+    const { workers, liveness } = this.#context;
+    const { spaceBytes, isSpaceOptional, copyCount = 1, signal } = this.#placement;
+    const offered = await workers.recent(signal);
+    const able = liveness
+      .responsive(offered)
+      .filter(({ address }) => addressKey(address) !== this.#where)
+      .filter((worker) => this.#best([worker], spaceBytes, isSpaceOptional) !== null);
+    const isOffered = offered.some(({ address }) => addressKey(address) === this.#where);
+    return able.length >= (isOffered ? copyCount : 1);
   }
 
   /** Until when workers that have failed are tried again. */
@@ -357,7 +397,11 @@ export class PlacedWrite {
   async #open(address: WorkerNetAddress): Promise<WorkerWrite> {
     this.#address = address;
     const { command } = this.#placement;
-    const stream = await WorkerWrite.open(this.#context, address, command, this.#isRepeat);
+    const opening = WorkerWrite.open(this.#context, address, command, this.#isRepeat);
+    const stream = await this.#unlessSilent(opening).catch((error: unknown) => {
+      opening.then((late) => late.cancel()).catch(() => undefined); // it may still open
+      throw error;
+    });
     if (this.#isCancelled) {
       stream.cancel();
       throw this.#cancelled();
@@ -371,14 +415,22 @@ export class PlacedWrite {
   }
 
   async #choose(spaceBytes: number, isSpaceOptional = false): Promise<WorkerNetAddress | null> {
-    const { workers, here, random } = this.#context;
+    const { workers, liveness } = this.#context;
     const { narrow, signal } = this.#placement;
     const known = await workers.list(signal);
-    const wish = { blockSizeBytes: spaceBytes, failed: this.#failed, random };
     const choose: WorkerChoice = (some) =>
-      workerForWrite(some, here, wish) ??
-      (isSpaceOptional ? workerForWrite(some, here, { ...wish, blockSizeBytes: 0 }) : null);
+      this.#best(liveness.responsive(some), spaceBytes, isSpaceOptional) ??
+      this.#best(some, spaceBytes, isSpaceOptional);
     return (narrow === undefined ? choose(known) : narrow(known, choose))?.address ?? null;
+  }
+
+  #best(workers: readonly WorkerView[], spaceBytes: number, isSpaceOptional = false) {
+    const { here, random } = this.#context;
+    const wish = { blockSizeBytes: spaceBytes, failed: this.#failed, random };
+    return (
+      workerForWrite(workers, here, wish) ??
+      (isSpaceOptional ? workerForWrite(workers, here, { ...wish, blockSizeBytes: 0 }) : null)
+    );
   }
 
   /** A worker that has not failed. Waits for one when there is none. */

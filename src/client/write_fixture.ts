@@ -6,6 +6,7 @@ import { RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
 import type { ClientContext } from "./context.ts";
 import { CHUNK_BYTES, ReplayMemory } from "./replay_memory.ts";
+import { WorkerLiveness } from "./worker_liveness.ts";
 
 /** A stream to a worker that takes everything, or is lost when it gets its first bytes. */
 export function streamTo(isLost: boolean) {
@@ -39,6 +40,7 @@ export function contextWith(
     ...{ replayMemory: new ReplayMemory(), here: new Set(), random: { uint32: () => 0 } },
     patience: { streamStallMs: 5000, commitMs: 5000, workerSearchMs: 5000, workerAbsenceMs: 5000 },
     workers: { list: async () => workers, expect: () => {}, invalidate: () => {} },
+    liveness: new WorkerLiveness(async () => {}),
     workerPort: { bidi },
   } as unknown as ClientContext;
 }

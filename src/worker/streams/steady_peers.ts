@@ -7,7 +7,7 @@ import { BoundedMap } from "../../common/bounded_map.ts";
 import { TRUSTED_MS } from "../../common/limits.ts";
 
 const PEERS_MAX = 10_000;
-/** Far less than a client waits for a silent worker. */
+/** Streams that come after a shorter stall are caught by a round trip to their client. */
 const SILENCE_MS = 5000;
 
 export class SteadyPeers {
