@@ -17,6 +17,7 @@ import type { MasterState } from "../commands/state_machine.ts";
 import { TreeMoves } from "../commands/tree_moves.ts";
 import type { Call, Principal } from "../model/api.ts";
 import { type Command, type CommandOf, encodeEntry } from "../model/command.ts";
+import { minimumRules } from "../model/command_rules.ts";
 import type { DedupeRow } from "../model/inode.ts";
 import { EntryTimes } from "./entry_times.ts";
 import { JournalTurns } from "./journal_turns.ts";
@@ -28,39 +29,12 @@ import { RefusedOperations } from "./refused_operations.ts";
 /** The principal of commands that the masters themselves propose. */
 export const SYSTEM: Principal = { user: "", groups: [], isSuperuser: true };
 
-/** Kinds of commands that need rules 1. */
-const NEW_KINDS: readonly Command["kind"][] = [
-  "addToken",
-  "byWriter",
-  "createWithParents",
-  "endRestore",
-  "ifUnchanged",
-  "finishFile",
-  "persistLater",
-  "removeAbandoned",
-  "removeTokens",
-  "removeUnchecked",
-  "setFolderQuota",
-  "setMedia",
-  "setUserQuota",
-  "setXattr",
-  "settleRefusals",
-  "skipIds",
-];
-
-/** Kinds of commands that need rules 4. */
-const NEWEST_KINDS: readonly Command["kind"][] = ["renameToPersist", "replaceFile"];
-
 /**
  * @throws RockpoolError FAILED_PRECONDITION for commands that masters of the previous release
  * cannot read
  */
 function requireReadable(command: Command, { view }: MasterState): void {
-  const isNew =
-    NEW_KINDS.includes(command.kind) ||
-    ("ttlAction" in command && command.ttlAction === "DELETE_ALLUXIO");
-  const rulesMin = NEWEST_KINDS.includes(command.kind) ? 4 : isNew ? 1 : 0;
-  if (view.rules() >= rulesMin) return;
+  if (view.rules() >= minimumRules(command)) return;
   throw new RockpoolError(
     "FAILED_PRECONDITION",
     "This change is possible once all masters run the same version",

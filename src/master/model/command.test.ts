@@ -5,6 +5,8 @@ import { DecodeError } from "../../common/bytes.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
 import { type Command, decodeEntry, encodeEntry, type JournalEntry } from "./command.ts";
+import { minimumRules } from "./command_rules.ts";
+import { RULES } from "./rules.ts";
 
 const FIXTURE = "test/fixtures/commands-v1.bin";
 const TTL_FIXTURE = "test/fixtures/commands-ttl-v1.bin";
@@ -459,5 +461,30 @@ test("entries with another version, missing bytes or extra bytes are refused", (
     assert.throws(() => decodeEntry(Uint8Array.of(2, ...payload.slice(1))), DecodeError);
     assert.throws(() => decodeEntry(payload.slice(0, -1)), DecodeError);
     assert.throws(() => decodeEntry(Uint8Array.of(...payload, 0)), DecodeError);
+  }
+});
+
+/** The highest command tag that every build with these rules can decode. */
+const LAST_TAGS = [
+  { rules: 0, tag: 32 },
+  { rules: 1, tag: 53 },
+  { rules: 4, tag: 55 },
+];
+const RELEASED_RULES = 11;
+
+test("each command waits for the first rules under which all masters can decode it", () => {
+  const principal = { user: "", groups: [], isSuperuser: false };
+  const encoded = (command: Command) =>
+    encodeEntry({ timeMs: 0, operationId: null, principal, command });
+  const tagOffset = encoded({ kind: "adoptRules", rules: 0 }).length - 2;
+  for (const { command } of ENTRIES) {
+    const rules = minimumRules(command);
+    const first = LAST_TAGS.find(({ tag }) => Number(encoded(command)[tagOffset]) <= tag)?.rules;
+    if (command.kind === "adoptRules") assert.equal(rules, 0);
+    else if (first === undefined) assert.ok(rules > RELEASED_RULES && rules <= RULES, command.kind);
+    else if ("ttlAction" in command) {
+      assert.equal(minimumRules({ ...command, ttlAction: "FREE" }), first, command.kind);
+      assert.equal(minimumRules({ ...command, ttlAction: "DELETE_ALLUXIO" }), Math.max(first, 1));
+    } else assert.equal(rules, first, command.kind);
   }
 });

@@ -1,0 +1,63 @@
+/**
+ * The minimum rules version (rules.ts) of each journal command. Pure.
+ *
+ * A master exits at an entry that it cannot decode, so the leader proposes a command only once the
+ * cluster has adopted its version. A new command needs a version that no released build knows:
+ * raise `RULES`, and enter that number here. Existing entries never change.
+ * @module
+ */
+import type { Command } from "./command.ts";
+
+const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
+  adoptRules: 0, // raises the version, so rules_adoption.ts asks the masters instead
+  commitBlock: 0,
+  completeFile: 0,
+  createDirectory: 0,
+  createFile: 0,
+  expire: 0,
+  filePersisted: 0,
+  free: 0,
+  initializeNamespace: 0,
+  intentsDone: 0,
+  loadedFromUfs: 0,
+  mount: 0,
+  newBlock: 0,
+  putLoadJob: 0,
+  reclaim: 0,
+  remove: 0,
+  removePathConfiguration: 0,
+  rename: 0,
+  restoreBegin: 0,
+  restoreEnd: 0,
+  restoreRows: 0,
+  schedulePersist: 0,
+  setAcl: 0,
+  setAttribute: 0,
+  setPathConfiguration: 0,
+  syncedWithUfs: 0,
+  unmount: 0,
+  updateMount: 0,
+  addToken: 1,
+  byWriter: 1,
+  createWithParents: 1,
+  endRestore: 1,
+  finishFile: 1,
+  ifUnchanged: 1,
+  persistLater: 1,
+  removeAbandoned: 1,
+  removeTokens: 1,
+  removeUnchecked: 1,
+  setFolderQuota: 1,
+  setMedia: 1,
+  setUserQuota: 1,
+  setXattr: 1,
+  settleRefusals: 1,
+  skipIds: 1,
+  renameToPersist: 4,
+  replaceFile: 4,
+};
+
+export function minimumRules(command: Command): number {
+  const ofFields = "ttlAction" in command && command.ttlAction === "DELETE_ALLUXIO" ? 1 : 0;
+  return Math.max(MINIMUM_RULES[command.kind], ofFields);
+}
