@@ -18,6 +18,7 @@ import {
 } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { NOTICES_FILE, noticesOf } from "./scripts/notices.mjs";
 import { fastSpreads } from "./scripts/spreads.mjs";
 
 /**
@@ -74,6 +75,14 @@ function generateProtocol() {
     execFileSync(process.execPath, ["scripts/generate_proto.mjs"], { stdio: "inherit" });
 }
 
+/** Large, and loaded only by a process that opens such a store. */
+const CLOUD_LIBRARIES = ["@azure/*", "google-auth-library"];
+
+/** The kernels contain parts of AssemblyScript's standard library. */
+function writeNotices(folder, metafiles) {
+  writeFileSync(`${folder}/${NOTICES_FILE}`, noticesOf(metafiles, ["node_modules/assemblyscript"]));
+}
+
 /** Packages that are CommonJS inside ask for `require`, which a module does not have. */
 const REQUIRE =
   'import { createRequire } from "node:module"; const require = createRequire(import.meta.url);';
@@ -81,13 +90,13 @@ const REQUIRE =
 /**
  * Daemons, and what they start. In pieces, so that a worker does not load what only a master needs;
  * with their packages inside, since finding and reading 300 small files takes longer than all else
- * at the start. Only lmdb stays outside: it brings native code.
+ * at the start. The cloud libraries stay outside, and so does lmdb: it brings native code.
  */
 async function buildDaemons() {
   const { metafile } = await build({
     ...nodeTarget,
     packages: "bundle",
-    external: ["lmdb"],
+    external: ["lmdb", ...CLOUD_LIBRARIES],
     banner: { js: REQUIRE },
     splitting: true,
     sourcesContent: false, // a process holds its maps in memory: 10 MB less
@@ -103,6 +112,7 @@ async function buildDaemons() {
   // What earlier builds left; last, so that a daemon that starts meanwhile finds its pieces.
   for (const name of readdirSync("dist").filter((file) => /^chunk-.*\.js(\.map)?$/.test(file)))
     if (!(`dist/${name}` in metafile.outputs)) rmSync(`dist/${name}`);
+  return metafile;
 }
 
 /**
@@ -114,7 +124,8 @@ async function buildCommandLine() {
   const { metafile } = await build({
     ...nodeTarget,
     packages: "bundle",
-    external: ["@aws-sdk/client-s3"],
+    external: ["@aws-sdk/client-s3", ...CLOUD_LIBRARIES],
+    supported: { "dynamic-import": false }, // `import()` is experimental in bin/code_cache.js
     format: "cjs",
     minify: true,
     keepNames: true,
@@ -126,11 +137,13 @@ async function buildCommandLine() {
   });
   const native = Object.keys(metafile.inputs).find((path) => path.includes("node_modules/lmdb/"));
   if (native !== undefined) throw new Error(`The command line came to contain ${native}`);
+  return metafile;
 }
 
 /** The pages in the browser: one script and one style sheet, with nothing loaded from elsewhere. */
 async function buildWebUi() {
-  await build({
+  const { metafile } = await build({
+    metafile: true,
     bundle: true,
     minify: true,
     format: "esm",
@@ -144,6 +157,7 @@ async function buildWebUi() {
   });
   for (const name of ["index.html", "icon.svg"])
     copyFileSync(`src/web_ui/${name}`, `dist/web_ui/${name}`);
+  return metafile;
 }
 
 /** What programs import as "rockpool/client". */
@@ -167,15 +181,16 @@ export async function buildEdgeClient() {
     target: "es2022",
     logLevel: "warning",
     outdir: folder,
+    metafile: true,
   };
-  await build({
+  const client = await build({
     ...common,
     platform: "neutral",
     entryPoints: { index: "workers-runtime/src/index.ts", worker: "workers-runtime/src/worker.ts" },
     external: ["#wasm", "#socket", "@rockpool/edge"],
   });
   // Each a few lines; `with { type: "file" }` must stay as it is.
-  await build({
+  const adapters = await build({
     ...common,
     platform: "neutral",
     target: "esnext",
@@ -196,6 +211,7 @@ export async function buildEdgeClient() {
     external: ["*.wasm", "*.wasm?module", "node:*"],
   });
   copyFileSync("dist/kernels/edge.wasm", `${folder}/edge.wasm`);
+  writeNotices(folder, [client.metafile, adapters.metafile]);
 }
 
 /** Types of a package's exports: everyday builds do not stop at a type error. */
@@ -221,9 +237,7 @@ async function main(what = "all") {
   if (what === "types") return buildPackageTypes();
   generateProtocol();
   if (what === "gen") return;
-  await buildDaemons();
-  await buildWebUi();
-  await buildCommandLine();
+  writeNotices("dist", [await buildDaemons(), await buildWebUi(), await buildCommandLine()]);
   await buildClient();
   if (what === "package") await buildPackageTypes();
   else await buildEdgeClient();

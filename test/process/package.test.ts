@@ -56,6 +56,8 @@ test("npm pack, npm install, npx rockpool local start, put and cat a file", asyn
     "dist/types/library.d.ts",
     "workers-runtime/dist/index.js",
     "dist/web_ui/app.js",
+    "dist/THIRD_PARTY_NOTICES.txt",
+    "workers-runtime/dist/THIRD_PARTY_NOTICES.txt",
     "LICENSE",
     "README.md",
   ])
