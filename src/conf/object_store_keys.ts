@@ -15,12 +15,13 @@ import {
 
 const GCS = "alluxio.underfs.gcs";
 const OSS = "alluxio.underfs.oss";
+const OAUTH = "fs.azure.account.oauth2";
 const CONNECTIONS = integer({ min: 1, max: 10_000 });
 
 export const ObjectStoreKeys = {
   gcsCredentialPath: unsetKeySpec("fs.gcs.credential.path", STRING, {
     scope: "SERVER",
-    doc: "JSON file with Google credentials, such as the key of a service account; unset: the file in GOOGLE_APPLICATION_CREDENTIALS",
+    doc: "JSON file with Google credentials, such as the key of a service account; unset: the file in GOOGLE_APPLICATION_CREDENTIALS, else the HMAC key, else the identity of the VM or pod",
   }),
   gcsAccessKey: unsetKeySpec("fs.gcs.accessKeyId", STRING, {
     scope: "SERVER",
@@ -113,6 +114,30 @@ export const ObjectStoreKeys = {
   azureEndpoint: unsetKeySpec("rockpool.underfs.azure.endpoint", STRING, {
     scope: "SERVER",
     doc: "URL of the Blob service of an Azure account, for private endpoints; unset: https://ACCOUNT.blob.core.windows.net",
+  }),
+  azureDfsEndpoint: unsetKeySpec("rockpool.underfs.azure.dfs.endpoint", STRING, {
+    scope: "SERVER",
+    doc: "URL of the Data Lake service, which renames directories of a hierarchical namespace; unset: that of the Blob service, with .dfs. for .blob.",
+  }),
+  azureClientEndpoint: unsetKeySpec(`${OAUTH}.client.endpoint`, STRING, {
+    scope: "SERVER",
+    doc: "Token URL of an Azure service principal: https://login.microsoftonline.com/TENANT/oauth2/token",
+  }),
+  azureClientId: unsetKeySpec(`${OAUTH}.client.id`, STRING, {
+    scope: "SERVER",
+    doc: "Client id of an Azure service principal, user-assigned managed identity or workload identity",
+  }),
+  azureClientSecret: unsetKeySpec(`${OAUTH}.client.secret`, STRING, {
+    scope: "SERVER",
+    doc: "Client secret of an Azure service principal",
+  }),
+  azureMsiEndpoint: unsetKeySpec(`${OAUTH}.msi.endpoint`, STRING, {
+    scope: "SERVER",
+    doc: "Token URL of an Azure managed identity; unset: that of the machine's metadata service",
+  }),
+  azureMsiTenant: unsetKeySpec(`${OAUTH}.msi.tenant`, STRING, {
+    scope: "SERVER",
+    doc: "Tenant of an Azure workload identity; unset: AZURE_TENANT_ID. A managed identity implies its tenant",
   }),
   webTimeout: keySpec("alluxio.underfs.web.connnection.timeout", POSITIVE_DURATION, "60s", {
     scope: "SERVER",

@@ -20,6 +20,9 @@ const FOLDER = { "x-ms-meta-hdi_isfolder": "true" };
 const blobs = new Map<string, Blob>();
 let copyStatus = "success";
 let count = 0;
+/** Whether directories say that they belong to a hierarchical namespace. */
+let isHierarchical = false;
+let changes = 0;
 /** Name of a blob that nobody may write. */
 let closed = "";
 /** The answer to each removal and copy; null: they are carried out. */
@@ -40,11 +43,28 @@ function listing(query: URLSearchParams): string {
       const key = note.replace("x-ms-meta-", "");
       return `<${key}>${value}</${key}>`;
     });
-    return `<Blob><Name>${name}</Name><Properties><Content-Length>${bytes.length}</Content-Length>
+    return `<Blob><Name>${name.replaceAll("&", "&amp;")}</Name><Properties><Content-Length>${bytes.length}</Content-Length>
       <Etag>${etag}</Etag><CopyStatus>${state}</CopyStatus></Properties>
       <Metadata>${rows.join("")}</Metadata></Blob>`;
   });
   return `<R><Blobs>${rows.join("")}</Blobs><NextMarker/></R>`;
+}
+
+/** The Data Lake service's rename. */
+function renamePath(headers: IncomingMessage["headers"], to: string): typeof refusal {
+  const source = new URL(String(headers["x-ms-rename-source"]), "http://host");
+  const from = decodeURIComponent(source.pathname).replace("/box/", "");
+  if (source.search !== "?sig=x") return [403, "AuthenticationFailed"];
+  if (headers["x-ms-source-if-match"] !== `"${blobs.get(from)?.etag}"`)
+    return [412, "SourceConditionNotMet"];
+  if (blobs.has(to) && headers["if-none-match"] === "*") return [409, "PathAlreadyExists"];
+  if (to.includes("/") && !blobs.has(to.replace(/\/[^/]*$/, "")))
+    return [404, "RenameDestinationParentPathNotFound"];
+  for (const [name, blob] of [...blobs].filter(([one]) => `${one}/`.startsWith(`${from}/`))) {
+    blobs.delete(name);
+    blobs.set(to + name.slice(from.length), blob);
+  }
+  return null;
 }
 
 async function take(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -56,10 +76,18 @@ async function take(request: IncomingMessage, response: ServerResponse): Promise
   const refuse = (status: number, code: string) =>
     response.writeHead(status, { "x-ms-error-code": code }).end();
   response.setHeader("x-ms-request-id", "1");
-  if (name === "") response.end(listing(searchParams));
+  if (isHierarchical && found?.notes["x-ms-meta-hdi_isfolder"])
+    response.setHeader("x-ms-resource-type", "directory");
+  if (method === "PUT" || method === "DELETE") changes += 1;
+  if (searchParams.get("sig") !== "x") return void refuse(403, "AuthenticationFailed");
+  if (name === "") response.setHeader("content-type", "application/xml").end(listing(searchParams));
   else if (refusal !== null && method !== "GET" && method !== "HEAD") refuse(...refusal);
   else if (method === "PUT" && name === closed) refuse(403, "AuthorizationPermissionMismatch");
-  else if (method === "PUT") {
+  else if (headers["x-ms-rename-source"] !== undefined) {
+    const refused = renamePath(headers, name);
+    if (refused === null) response.writeHead(201).end();
+    else refuse(...refused);
+  } else if (method === "PUT") {
     if (found !== undefined && headers["if-none-match"] === "*")
       return void refuse(409, "BlobAlreadyExists");
     const notes = Object.entries(headers).filter(([key]) => key.startsWith("x-ms-meta-"));
@@ -69,7 +97,9 @@ async function take(request: IncomingMessage, response: ServerResponse): Promise
     const bytes = from ? (isCopied ? from.bytes : Buffer.alloc(0)) : body;
     store(name, { bytes, notes: Object.fromEntries(notes) as Blob["notes"], copyStatus });
     const status = isCopied ? "success" : "pending";
-    response.writeHead(201, from ? { "x-ms-copy-id": "c", "x-ms-copy-status": status } : {}).end();
+    response
+      .writeHead(from ? 202 : 201, from ? { "x-ms-copy-id": "c", "x-ms-copy-status": status } : {})
+      .end();
   } else if (found === undefined) refuse(404, "BlobNotFound");
   else if (method === "DELETE") {
     if ([...blobs.keys()].some((other) => other.startsWith(`${name}/`)))
@@ -93,6 +123,8 @@ beforeEach(() => {
   copyStatus = "success";
   closed = "";
   refusal = null;
+  isHierarchical = false;
+  changes = 0;
   for (const name of ["d", "d/sub", "d/sub/deep"]) store(name, { notes: FOLDER });
   for (const name of ["d/a", "d/sub/b", "d/sub/deep/c"]) store(name);
 });
@@ -203,4 +235,44 @@ test("a file stays when its copy vanishes before it is whole", async () => {
   blobs.delete("copy");
   await rename;
   assert.equal(blobs.has("d/a"), true);
+});
+
+test("a hierarchical namespace renames a directory by one request, and recreates nothing", async () => {
+  isHierarchical = true;
+  const [directory, file] = [blobs.get("d/sub"), blobs.get("d/a")];
+  const odd = "é ?#%41+'";
+  await ufs().rename("/d", `/${odd}`);
+  assert.equal(changes, 1);
+  await ufs().rename(`/${odd}`, "/new/e");
+  assert.equal(blobs.get("new/e/sub"), directory);
+  assert.equal(blobs.get("new/e/a"), file);
+});
+
+test("an atomic rename neither replaces nor moves a directory that others have just made", async () => {
+  isHierarchical = true;
+  const rename = (made: string) =>
+    open().renameDirectory("d", "e", () => store(made, { notes: FOLDER }));
+  await assert.rejects(rename("d"), { status: "UNAVAILABLE" });
+  await assert.rejects(rename("e"), { status: "ALREADY_EXISTS" });
+  assert.ok(blobs.has("d/a"));
+});
+
+test("the SDK retries no write: a creation is sent once, and each other attempt is confirmed", async () => {
+  refusal = [500, "InternalError"];
+  await assert.rejects(open().putNew("f", Buffer.from("x"), "maker"), { status: "UNAVAILABLE" });
+  assert.equal(changes, 1);
+  let confirmations = 0;
+  const put = open().put("f", Buffer.from("x"), () => void confirmations++);
+  await assert.rejects(put, { status: "UNAVAILABLE" });
+  assert.deepEqual([changes - 1, confirmations], [4, 4]);
+});
+
+test("a listing keeps names that look like numbers, end in spaces or are full of entities", async () => {
+  const names = ["007", "1e3 ", ...Array.from({ length: 998 }, (_, at) => `a&b&c&${at}`)].sort();
+  blobs.clear();
+  for (const name of names) store(name);
+  assert.deepEqual(
+    (await ufs().list("/"))?.map(({ name }) => name),
+    names,
+  );
 });

@@ -8,103 +8,67 @@
  */
 
 import { randomBytes } from "node:crypto";
-import type { IncomingMessage } from "node:http";
-import type { Readable } from "node:stream";
+import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
-import { isRockpoolError, RockpoolError } from "../common/errors.ts";
+import type {
+  BlobBeginCopyFromUrlPollState,
+  BlobGetPropertiesResponse,
+  BlobItem,
+  BlockBlobClient,
+  BlockBlobUploadOptions,
+  ListBlobsHierarchySegmentResponse,
+} from "@azure/storage-blob";
+import { RockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
-import { forEachOf, pauseAfter } from "./attempts.ts";
-import { type AzureAccount, type AzureCall, AzureRequests } from "./azure_request.ts";
+import { forEachOf } from "./attempts.ts";
+import { type AzureAccount, AzureClient, type Retry } from "./azure_client.ts";
 import { formerEtagsOf, withEtag } from "./former_etags.ts";
 import type { ObjectBucket, Original, Removal, Replaces, S3Object, S3Part } from "./s3_client.ts";
-import {
-  errorOfAnswer,
-  LEASED,
-  rangeIgnored,
-  S3Error,
-  s3Error,
-  versionChanged,
-} from "./s3_errors.ts";
-import { exists } from "./s3_keys.ts";
+import { LEASED, rangeIgnored, S3Error, versionChanged } from "./s3_errors.ts";
+import { exists, folderOf, IN_THE_WAY } from "./s3_keys.ts";
 import { bare, isAfter, type ListedKey, type S3Page } from "./s3_listing.ts";
 import { removeOneVersion } from "./s3_removal.ts";
 import { requireOriginal } from "./s3_repeats.ts";
-import { type Element, parseXml } from "./site_xml.ts";
 import type { Confirm } from "./under_file_system.ts";
 
 export type AzureOptions = AzureAccount & {
   /** In URIs and messages: wasb://container@host */
   readonly uri: string;
-  readonly container: string;
-  readonly attemptsMax?: number;
 };
 
-const MAKER = "x-ms-meta-rockpool_maker";
-const FORMER_NAME = "rockpool_former_etags";
-const FORMER = `x-ms-meta-${FORMER_NAME}`;
-const FOLDER = "x-ms-meta-hdi_isfolder";
-const ATTEMPTS_MAX = 4;
-const PAUSE_MIN_MS = 50;
+// Names of metadata.
+const MAKER = "rockpool_maker";
+const FORMER = "rockpool_former_etags";
+const FOLDER = "hdi_isfolder";
+
 const COPY_LOOK_MS = 200;
 const REMOVALS_AT_ONCE = 16;
 const LISTED_AT_ONCE = 1000;
-/** Azure's words for what S3 says in others. */
-const CODES: Readonly<Record<string, string>> = {
-  BlobNotFound: "NoSuchKey",
-  ContainerNotFound: "NoSuchBucket",
-  BlobAlreadyExists: "ObjectAlreadyExists",
-  ConditionNotMet: "PreconditionFailed",
-  TargetConditionNotMet: "PreconditionFailed",
-  SourceConditionNotMet: "PreconditionFailed",
-  // Also for an expired signature, so changes wait for a new one.
-  AuthenticationFailed: "CredentialsProviderError",
-  AuthorizationFailure: "AccessDenied",
-  InsufficientAccountPermissions: "AccessDenied",
-  Md5Mismatch: "BadDigest",
-  BlobArchived: "InvalidObjectState",
-  BlobBeingRehydrated: "InvalidObjectState",
+
+type Properties = BlobGetPropertiesResponse;
+type Seen = { readonly object: S3Object; readonly properties: Properties };
+type Page = {
+  readonly blobs: readonly BlobItem[];
+  readonly prefixes: readonly string[];
+  readonly next: string | null;
 };
-const SETTINGS = { keys: "fs.azure.account.key.HOST", endpoint: "the account in the URI" };
+type PageRequest = { readonly continuationToken?: string; readonly maxPageSize: number };
 
-type Call = Omit<AzureCall, "path"> & {
-  /** Name of the blob; "" for the container. */
-  readonly key: string;
-  /** Whether the call must not be repeated when its answer is lost. */
-  readonly isOnce?: boolean;
-  /** Called each time that it is sent. */
-  readonly confirm?: Confirm | undefined;
-};
-
-type Seen = { readonly object: S3Object; readonly headers: IncomingMessage["headers"] };
-
-function conditionOf(replaces: Replaces): Readonly<Record<string, string>> {
+function conditionOf(replaces: Replaces) {
   if (replaces === "anything") return {};
-  return replaces === "nothing" ? { "if-none-match": "*" } : { "if-match": `"${replaces.etag}"` };
+  return replaces === "nothing" ? { ifNoneMatch: "*" } : { ifMatch: `"${replaces.etag}"` };
 }
 
-/** Azure's answers all have headers of its own. */
-const isProxyPage = ({ statusCode, headers }: IncomingMessage) =>
-  statusCode === 200 && !Object.keys(headers).some((name) => name.startsWith("x-ms-"));
-
-const isMarker = (blob: Seen | null) => blob?.headers[FOLDER] === "true";
+const isMarker = (blob: Seen | null) => blob?.properties.metadata?.[FOLDER] === "true";
 
 /** Whether a write has failed since a blob has the name. */
 const isTaken = (error: unknown) =>
   error instanceof S3Error && (error.http === 412 || error.code === LEASED);
 
-const child = (element: Element | undefined, name: string) =>
-  element?.children.find((one) => one.name === name);
-
 /** Metadata of a listed blob. Listings keep the case in which a program wrote its name. */
-const metadataIn = (blob: Element, name: string) =>
-  child(blob, "Metadata")?.children.find((one) => one.name.toLowerCase() === name)?.text;
-
-function nameIn(element: Element): string {
-  const name = child(element, "Name");
-  const isEncoded = name?.attributes.get("Encoded") === "true";
-  return isEncoded ? decodeURIComponent(name?.text ?? "") : (name?.text ?? "");
-}
+const metadataIn = ({ metadata = {} }: BlobItem, name: string) =>
+  Object.entries(metadata).find(([one]) => one.toLowerCase() === name)?.[1];
 
 /** Whether a blob is what is left of a copy that Rockpool began, and that did not succeed. */
 function isCutCopy(status: string | undefined, isOurs: boolean): boolean {
@@ -112,104 +76,77 @@ function isCutCopy(status: string | undefined, isOurs: boolean): boolean {
 }
 
 /** See S3Object for the two lists. Metadata outlasts writes of others, so it is not enough. */
-function etagsIn(headers: Seen["headers"]): Pick<S3Object, "formerEtags" | "notedEtags"> {
+function etagsIn({
+  copyId,
+  metadata,
+  blobType,
+}: Properties): Pick<S3Object, "formerEtags" | "notedEtags"> {
   // Azure drops the id of the copy when a blob is written anew.
-  const isCopy = headers["x-ms-copy-id"] !== undefined;
-  const notedEtags = isCopy ? formerEtagsOf(headers[FORMER]?.toString()) : [];
+  const isCopy = copyId !== undefined;
+  const notedEtags = isCopy ? formerEtagsOf(metadata?.[FORMER]) : [];
   // A write of pages keeps both that id and the length.
-  return { notedEtags, formerEtags: headers["x-ms-blob-type"] === "PageBlob" ? [] : notedEtags };
+  return { notedEtags, formerEtags: blobType === "PageBlob" ? [] : notedEtags };
 }
 
-function holdIn(headers: Seen["headers"]): string | undefined {
-  if (headers["x-ms-lease-status"] === "locked") return "a lease";
-  if (headers["x-ms-legal-hold"] === "true") return "a legal hold";
-  const untilMs = Date.parse(String(headers["x-ms-immutability-policy-until-date"]));
-  return untilMs > Date.parse(headers.date ?? "") ? "an immutability policy" : undefined;
+function holdIn(properties: Properties): string | undefined {
+  const { leaseStatus, legalHold, immutabilityPolicyExpiresOn: until, date } = properties;
+  if (leaseStatus === "locked") return "a lease";
+  if (legalHold === true) return "a legal hold";
+  return until && date && until > date ? "an immutability policy" : undefined;
+}
+
+function requireValidName(what: string, name: string): void {
+  if (!name.includes("\\")) return;
+  throw new RockpoolError(
+    "INVALID_ARGUMENT",
+    `Cannot ${what}: Azure takes a backslash for a slash`,
+    "Use a name without it",
+  );
 }
 
 export class AzureBucket implements ObjectBucket {
   readonly uri: string;
   /** Blocks of one name belong to all who write it, and whoever ends first removes the rest. */
   readonly joinsWithConditions = false;
-  readonly #options: AzureOptions;
-  readonly #requests: AzureRequests;
-  readonly #secret: string;
+  readonly #client: AzureClient;
 
   constructor(options: AzureOptions) {
-    this.#options = options;
     this.uri = options.uri;
-    this.#requests = new AzureRequests(options);
-    const { credentials } = options;
-    this.#secret = credentials.kind === "key" ? credentials.key : credentials.token;
+    this.#client = new AzureClient(options);
   }
 
   #at(key: string): string {
     return `${this.uri}/${key}`;
   }
 
-  #error(what: string, error: unknown): RockpoolError {
-    return s3Error(what, error, [this.#secret], SETTINGS);
-  }
-
   readError(key: string, error: unknown): RockpoolError {
-    return this.#error(`read ${this.#at(key)}`, error);
+    return this.#client.error(`read ${this.#at(key)}`, error);
   }
 
-  async #call(
+  async #call<T>(
     what: string,
-    { key, isOnce = false, confirm, ...call }: Call,
-  ): Promise<IncomingMessage> {
-    if (key.includes("\\"))
-      throw new RockpoolError(
-        "INVALID_ARGUMENT",
-        `Cannot ${what}: Azure takes a backslash for a slash`,
-        "Use a name without it",
-      );
-    const { container, attemptsMax = ATTEMPTS_MAX } = this.#options;
-    const path = key === "" ? container : `${container}/${key}`;
-    for (let attempt = 1; ; attempt++)
-      try {
-        await confirm?.();
-        const answer = await this.#requests.send({ ...call, path });
-        const { statusCode = 0, headers } = answer;
-        if (isProxyPage(answer)) {
-          answer.destroy();
-          throw errorOfAnswer("");
-        }
-        if (statusCode < 300) return answer;
-        const code = String(headers["x-ms-error-code"] ?? "");
-        const said = /<Message>([^<\n]*)/.exec(await text(answer))?.[1] ?? `HTTP ${statusCode}`;
-        const name = CODES[code] ?? (code === "" && statusCode === 404 ? "NoSuchKey" : code);
-        throw Object.assign(new Error(said), { name, $metadata: { httpStatusCode: statusCode } });
-      } catch (error) {
-        const found = this.#error(what, error);
-        if (!isRockpoolError(found, "UNAVAILABLE") || isOnce || attempt >= attemptsMax) throw found;
-        await pauseAfter(attempt, PAUSE_MIN_MS);
-      }
-  }
-
-  /** Makes a call whose answer has no body that matters. */
-  async #do(what: string, call: Call): Promise<IncomingMessage> {
-    const answer = await this.#call(what, call);
-    answer.resume();
-    return answer;
+    name: string,
+    send: (blob: BlockBlobClient) => Promise<T>,
+    retry: Retry = {},
+  ): Promise<T> {
+    requireValidName(what, name);
+    return this.#client.call(what, (container) => send(container.getBlockBlobClient(name)), retry);
   }
 
   async #look(name: string): Promise<Seen | null> {
-    const answer = await orNull(
-      this.#do(`look at ${this.#at(name)}`, { method: "HEAD", key: name }),
+    const properties = await orNull(
+      this.#call(`look at ${this.#at(name)}`, name, (blob) => blob.getProperties()),
     );
-    if (answer === null) return null;
-    const { headers } = answer;
+    if (properties === null) return null;
     const object = {
-      lengthBytes: Number(headers["content-length"] ?? 0),
-      lastModifiedMs: Date.parse(headers["last-modified"] ?? "") || 0,
-      etag: bare(headers.etag),
-      maker: headers[MAKER]?.toString() ?? null,
-      ...etagsIn(headers),
-      heldBy: holdIn(headers),
+      lengthBytes: properties.contentLength ?? 0,
+      lastModifiedMs: properties.lastModified?.getTime() || 0,
+      etag: bare(properties.etag),
+      maker: properties.metadata?.[MAKER] ?? null,
+      ...etagsIn(properties),
+      heldBy: holdIn(properties),
     };
-    return { object, headers };
+    return { object, properties };
   }
 
   /**
@@ -218,8 +155,8 @@ export class AzureBucket implements ObjectBucket {
    */
   async #lookAtWhole(name: string): Promise<Seen | null> {
     const found = await this.#look(name);
-    const status = found?.headers["x-ms-copy-status"]?.toString();
-    if (found !== null && isCutCopy(status, found.headers[FORMER] !== undefined)) {
+    const status = found?.properties.copyStatus;
+    if (found !== null && isCutCopy(status, found.properties.metadata?.[FORMER] !== undefined)) {
       // Without the right to remove it, it is not a file either.
       await this.#removeOnce(name, found.object.etag).catch(() => {});
       return null;
@@ -239,21 +176,27 @@ export class AzureBucket implements ObjectBucket {
     range: { readonly first: number; readonly last: number } | null = null,
     etag: string | null = null,
   ): Promise<Readable> {
-    const answer = await this.#call(`read ${this.#at(key)}`, {
-      method: "GET",
-      key,
-      headers: {
-        ...(range && { range: `bytes=${range.first}-${range.last}` }),
-        ...(etag !== null && { "if-match": `"${etag}"` }),
-      },
-    });
-    // A proxy may drop both headers.
-    const isOther = etag !== null && answer.headers.etag?.includes(etag) === false;
-    const isFromStart = answer.statusCode === 200 && answer.headers["content-range"] === undefined;
     const first = range?.first ?? 0;
-    if (!isOther && (!isFromStart || first === 0)) return answer;
-    answer.destroy();
-    throw isOther ? versionChanged(this.#at(key)) : rangeIgnored(this.#at(key), first);
+    const count = range === null ? undefined : range.last - first + 1;
+    const conditions = conditionOf(etag === null ? "anything" : { etag });
+    return this.#call(`read ${this.#at(key)}`, key, async (blob) => {
+      const request = new AbortController();
+      try {
+        const options = { conditions, maxRetryRequests: 0, abortSignal: request.signal };
+        const answer = await blob.download(first, count, options);
+        const body = answer.readableStreamBody;
+        if (!(body instanceof Readable)) throw new Error("an answer without a body");
+        body.on("error", () => {}); // it may fail before the reader listens, who then sees `errored`
+        // A proxy may drop the condition or the range.
+        if (etag !== null && !answer.etag?.includes(etag)) throw versionChanged(this.#at(key));
+        const isFromStart = answer._response.status === 200 && answer.contentRange === undefined;
+        if (isFromStart && first > 0) throw rangeIgnored(this.#at(key), first);
+        return body;
+      } catch (error) {
+        request.abort(); // frees the connection, also when the SDK has rejected the response
+        throw error;
+      }
+    });
   }
 
   async readSmall(key: string): Promise<string | null> {
@@ -272,15 +215,25 @@ export class AzureBucket implements ObjectBucket {
     replaces: Replaces = "anything",
   ): Promise<void> {
     if (key.endsWith("/")) return this.#putMarker(key.slice(0, -1));
-    const headers = { "x-ms-blob-type": "BlockBlob", ...conditionOf(replaces) };
-    await this.#do(`write ${this.#at(key)}`, { method: "PUT", key, headers, body: bytes, confirm });
+    await this.#upload(key, bytes, { conditions: conditionOf(replaces) }, { confirm });
+  }
+
+  /** @returns the blob's etag */
+  async #upload(
+    name: string,
+    bytes: Uint8Array,
+    options: BlockBlobUploadOptions,
+    retry: Retry = {},
+  ): Promise<string> {
+    const send = (blob: BlockBlobClient) => blob.upload(bytes, bytes.length, options);
+    return bare((await this.#call(`write ${this.#at(name)}`, name, send, retry)).etag);
   }
 
   /** A marker has the name that a file would have, so it must replace nothing. */
   async #putMarker(name: string): Promise<void> {
-    const headers = { "x-ms-blob-type": "BlockBlob", [FOLDER]: "true", ...conditionOf("nothing") };
+    const options = { metadata: { [FOLDER]: "true" }, conditions: conditionOf("nothing") };
     try {
-      await this.#do(`write ${this.#at(name)}/`, { method: "PUT", key: name, headers });
+      await this.#upload(name, new Uint8Array(), options);
     } catch (error) {
       if (!isTaken(error)) throw error;
       const there = await this.#lookAtWhole(name);
@@ -295,9 +248,8 @@ export class AzureBucket implements ObjectBucket {
   }
 
   async putNew(key: string, bytes: Uint8Array, maker: string): Promise<string> {
-    const headers = { "x-ms-blob-type": "BlockBlob", "if-none-match": "*", [MAKER]: maker };
-    const call = { method: "PUT", key, headers, body: bytes, isOnce: true } as const;
-    return bare((await this.#do(`make ${this.#at(key)}`, call)).headers.etag);
+    const options = { metadata: { [MAKER]: maker }, conditions: conditionOf("nothing") };
+    return this.#upload(key, bytes, options, { isOnce: true });
   }
 
   /** Copies an object of any size. The copy gets another etag, and notes those of its original. */
@@ -311,48 +263,77 @@ export class AzureBucket implements ObjectBucket {
     const what = `copy ${this.#at(from)} to ${this.#at(to)}`;
     const found = await this.#lookAtWhole(from);
     requireOriginal(this.#at(from), etag, found?.object.etag);
-    const notes = Object.entries(found?.headers ?? {}).filter(([name]) =>
-      name.startsWith("x-ms-meta-"),
-    );
-    const headers = {
-      ...Object.fromEntries(notes.map(([name, value]) => [name, String(value)])),
-      [FORMER]: withEtag(found?.object.formerEtags ?? [], etag),
-      ...(etag === "" ? {} : { "x-ms-source-if-match": `"${etag}"` }),
-      "x-ms-copy-source": this.#requests.urlOf(`${this.#options.container}/${from}`),
-      ...conditionOf(replaces),
+    const options = {
+      metadata: {
+        ...found?.properties.metadata,
+        [FORMER]: withEtag(found?.object.formerEtags ?? [], etag),
+      },
+      sourceConditions: conditionOf(etag === "" ? "anything" : { etag }),
+      conditions: conditionOf(replaces),
     };
-    const isOnce = replaces !== "anything";
-    const call = { method: "PUT", key: to, headers, isOnce, confirm } as const;
-    const answer = await this.#do(what, call).catch(async (error: unknown) => {
+    const begin = (blob: BlockBlobClient) =>
+      blob.beginCopyFromURL(this.#client.urlOf(from), options);
+    const retry = { isOnce: replaces !== "anything", confirm };
+    const copy = await this.#call(what, to, begin, retry).catch(async (error: unknown) => {
       // Callers look for a file in the way. They would find none, and try again without end.
       const isFolder = isTaken(error) && isMarker(await this.#look(to));
       throw isFolder ? exists(`/${to}`, "is a directory") : error;
     });
-    const copyId = answer.headers["x-ms-copy-id"];
-    for (let status = answer.headers["x-ms-copy-status"]; status === "pending"; ) {
+    const { copyId }: Partial<BlobBeginCopyFromUrlPollState> = copy.getOperationState();
+    if (!copy.isDone()) await this.#awaitCopy(what, to, copyId);
+    return ""; // the copy id tells a copy from a later write
+  }
+
+  /** The SDK's poller would accept another writer's copy, and never end for an aborted one. */
+  async #awaitCopy(what: string, to: string, copyId: string | undefined): Promise<void> {
+    for (;;) {
       await delay(COPY_LOOK_MS);
       const now = await this.#look(to);
       // The original must stay: the next attempt finds out whose blob is there.
-      if (now?.headers["x-ms-copy-id"] !== copyId)
+      if (now === null || now.properties.copyId !== copyId)
         throw new RockpoolError(
           "UNAVAILABLE",
           `${this.#at(to)} was replaced or removed while it was copied`,
           "It is tried again",
         );
-      status = now?.headers["x-ms-copy-status"];
-      if (now === null || (status !== "failed" && status !== "aborted")) continue;
+      const { copyStatus, copyStatusDescription } = now.properties;
+      if (copyStatus === "pending") continue;
+      if (copyStatus !== "failed" && copyStatus !== "aborted") return;
       // It has left an empty blob. The first error is the one to report.
       await this.removeSeen(to, now.object.etag).catch(() => {});
-      const reason = now.headers["x-ms-copy-status-description"] ?? status;
-      throw this.#error(what, new Error(String(reason)));
+      throw this.#client.error(what, new Error(copyStatusDescription ?? copyStatus));
     }
-    return ""; // `x-ms-copy-id` tells a copy from a later write
+  }
+
+  /**
+   * Renames a directory of a hierarchical namespace atomically, with all owners and ACLs in it.
+   * @returns false in a flat namespace, where the caller has to copy each blob
+   */
+  async renameDirectory(from: string, to: string, confirm?: Confirm): Promise<boolean> {
+    const found = await this.#look(from);
+    if (found?.properties._response.headers.get("x-ms-resource-type") !== "directory") return false;
+    const what = `move ${this.#at(from)} to ${this.#at(to)}`;
+    requireValidName(what, to);
+    const parent = folderOf(to);
+    if (parent !== "" && (await this.head(parent)) === null)
+      await this.#putMarker(parent.slice(0, -1));
+    try {
+      await this.#client.rename(what, { from, to, etag: found.object.etag }, confirm);
+      return true;
+    } catch (error) {
+      if (!(error instanceof S3Error) || error.http !== 412) throw error;
+      if ((await this.#look(to)) !== null) throw exists(`/${to}`, IN_THE_WAY);
+      throw new RockpoolError("UNAVAILABLE", `${this.#at(from)} has changed`, "It is tried again");
+    }
   }
 
   /** Removes a blob. A real directory that is not empty stays. */
   async remove(key: string, confirm?: Confirm): Promise<void> {
     if (key.endsWith("/")) await this.#removeFolder(key, confirm);
-    else await orNull(this.#do(`remove ${this.#at(key)}`, { method: "DELETE", key, confirm }));
+    else
+      await orNull(
+        this.#call(`remove ${this.#at(key)}`, key, (blob) => blob.delete(), { confirm }),
+      );
   }
 
   async removeVersion(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
@@ -360,15 +341,14 @@ export class AzureBucket implements ObjectBucket {
   }
 
   removeSeen(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
-    return removeOneVersion(this, key, etag, () => this.#removeOnce(key, etag), confirm);
+    return removeOneVersion(this, key, etag, () => this.#removeOnce(key, etag, confirm), confirm);
   }
 
-  async #removeOnce(key: string, etag: string): Promise<boolean> {
-    const headers = { "if-match": `"${etag}"` };
+  async #removeOnce(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
     const name = key.replace(/\/$/, "");
-    const call = { method: "DELETE", key: name, headers, isOnce: true } as const;
+    const send = (blob: BlockBlobClient) => blob.delete({ conditions: conditionOf({ etag }) });
     try {
-      await orNull(this.#do(`remove ${this.#at(key)}`, call));
+      await orNull(this.#call(`remove ${this.#at(key)}`, name, send, { isOnce: true, confirm }));
       return true;
     } catch (error) {
       if (error instanceof S3Error && error.http === 412) return false;
@@ -416,39 +396,26 @@ export class AzureBucket implements ObjectBucket {
     let folders: ListedKey[] = [];
     const shown = new Set<string>();
     for (let next: string | null = ""; next !== null; ) {
-      const query = {
-        ...{ restype: "container", comp: "list", include: "copy,metadata", prefix },
-        maxresults: String(atOnce),
-        ...(next !== "" && { marker: next }),
-        ...(!isFlat && { delimiter: "/" }),
-      };
-      const answer = await this.#call(`list ${this.#at(prefix)}`, {
-        method: "GET",
-        key: "",
-        query,
+      const page = await this.#listPage(prefix, isFlat, {
+        ...(next !== "" && { continuationToken: next }),
+        maxPageSize: atOnce,
       });
-      const xml = await text(answer).catch((error: unknown) => {
-        throw this.#error(`list ${this.#at(prefix)}`, error);
-      });
-      const results = parseXml(xml);
       const objects: ListedKey[] = [];
-      const prefixes: string[] = [];
-      for (const one of child(results, "Blobs")?.children ?? []) {
-        const name = nameIn(one);
-        const isPrefix = one.name === "BlobPrefix";
-        const copyStatus = child(child(one, "Properties"), "CopyStatus")?.text;
-        const isOurs = child(child(one, "Metadata"), FORMER_NAME) !== undefined;
+      const markers: string[] = [];
+      for (const one of page.blobs) {
+        const { name } = one;
+        const { copyStatus } = one.properties;
+        const isOurs = metadataIn(one, FORMER) !== undefined;
         if (isCutCopy(copyStatus, isOurs)) await this.head(name);
         // It has no bytes yet, or none any more.
         if (copyStatus === "pending" || isCutCopy(copyStatus, isOurs)) continue;
-        const isFolder = metadataIn(one, "hdi_isfolder") === "true";
+        const isFolder = metadataIn(one, FOLDER) === "true";
         const object = {
           ...objectIn(one, isFolder ? `${name}/` : name),
           ...(name.endsWith("/") && { mayBeHidden: true }),
         };
-        if (!isFlat && (isPrefix || isFolder)) {
-          if (!shown.has(isPrefix ? name : object.key)) prefixes.push(isPrefix ? name : object.key);
-          shown.add(isPrefix ? name : object.key);
+        if (!isFlat && isFolder) {
+          markers.push(name);
           continue;
         }
         const due = folders.filter(({ key }) => isAfter(object.key, key));
@@ -457,13 +424,29 @@ export class AzureBucket implements ObjectBucket {
         if (!isFolder) objects.push(object);
         else folders = [...folders, object].sort((a, b) => (isAfter(a.key, b.key) ? 1 : -1));
       }
-      next = child(results, "NextMarker")?.text || null;
+      const prefixes = directoriesIn(page.prefixes, markers).filter((key) => !shown.has(key));
+      for (const key of prefixes) shown.add(key);
+      next = page.next;
       if (next === null) objects.push(...folders);
       yield {
         objects: objects.filter(({ key }) => isBehind(key)),
         prefixes: prefixes.filter(isBehind),
       };
     }
+  }
+
+  #listPage(prefix: string, isFlat: boolean, request: PageRequest): Promise<Page> {
+    const options = { prefix, includeCopy: true, includeMetadata: true };
+    return this.#client.call(`list ${this.#at(prefix)}`, async (container) => {
+      const listing = isFlat
+        ? container.listBlobsFlat(options)
+        : container.listBlobsByHierarchy("/", options);
+      const { segment, continuationToken }: ListBlobsHierarchySegmentResponse = (
+        await listing.byPage(request).next()
+      ).value;
+      const prefixes = segment.blobPrefixes?.map(({ name }) => name) ?? [];
+      return { blobs: segment.blobItems, prefixes, next: continuationToken || null };
+    });
   }
 
   // — uploads in blocks. Those that are not joined disappear after a week, and cost nothing —
@@ -479,9 +462,9 @@ export class AzureBucket implements ObjectBucket {
   ): Promise<S3Part> {
     const name = `${part.uploadId}${String(part.number).padStart(6, "0")}`;
     const blockid = Buffer.from(name).toString("base64");
-    const query = { comp: "block", blockid };
-    const call = { method: "PUT", key, query, body: part.bytes, signal } as const;
-    await this.#do(`write ${this.#at(key)}`, call);
+    await this.#call(`write ${this.#at(key)}`, key, (blob) =>
+      blob.stageBlock(blockid, part.bytes, part.bytes.length, { abortSignal: signal }),
+    );
     return { number: part.number, etag: blockid };
   }
 
@@ -493,25 +476,32 @@ export class AzureBucket implements ObjectBucket {
       replaces = "anything",
     }: { readonly parts: readonly S3Part[]; readonly maker: string; readonly replaces?: Replaces },
   ): Promise<string> {
-    const blocks = parts.map(({ etag }) => `<Latest>${etag}</Latest>`).join("");
-    const { headers } = await this.#do(`write ${this.#at(key)}`, {
-      ...{ method: "PUT", key, query: { comp: "blocklist" }, isOnce: replaces !== "anything" },
-      headers: { [MAKER]: maker, ...conditionOf(replaces) },
-      body: Buffer.from(`<?xml version="1.0" encoding="utf-8"?><BlockList>${blocks}</BlockList>`),
-    });
-    return bare(headers.etag);
+    const blocks = parts.map(({ etag }) => etag);
+    const options = { metadata: { [MAKER]: maker }, conditions: conditionOf(replaces) };
+    const send = (blob: BlockBlobClient) => blob.commitBlockList(blocks, options);
+    const retry = { isOnce: replaces !== "anything" };
+    return bare((await this.#call(`write ${this.#at(key)}`, key, send, retry)).etag);
   }
 
   async abandon(): Promise<void> {}
 }
 
-function objectIn(blob: Element, key: string): ListedKey {
-  const properties = child(blob, "Properties");
+function objectIn({ properties }: BlobItem, key: string): ListedKey {
   return {
     key,
     // Directories count as empty, so that they are made anew instead of copied.
-    lengthBytes: key.endsWith("/") ? 0 : Number(child(properties, "Content-Length")?.text ?? 0),
-    lastModifiedMs: Date.parse(child(properties, "Last-Modified")?.text ?? "") || 0,
-    etag: bare(child(properties, "Etag")?.text),
+    lengthBytes: key.endsWith("/") ? 0 : (properties.contentLength ?? 0),
+    lastModifiedMs: properties.lastModified?.getTime() || 0,
+    etag: bare(properties.etag),
   };
+}
+
+/**
+ * Keys of a page's directories in the store's order, which `NameOrder` checks. The SDK separates
+ * prefixes from markers. Only a flat namespace lists both, and it sorts by name.
+ */
+function directoriesIn(prefixes: readonly string[], markers: readonly string[]): readonly string[] {
+  if (markers.length === 0) return prefixes;
+  const names = [...prefixes, ...markers].sort((a, b) => (isAfter(a, b) ? 1 : -1));
+  return [...new Set(names.map((name) => (name.endsWith("/") ? name : `${name}/`)))];
 }

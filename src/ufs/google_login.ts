@@ -1,143 +1,81 @@
 /**
- * Gets access tokens for Google Cloud Storage, and renews them before they expire.
- *
- * Google's files of credentials hold the private key of a service account, or the refresh token of
- * a user who has logged in with `gcloud`. Either is exchanged for a token that is good for an hour.
+ * Gets access tokens for Google Cloud Storage from google-auth-library, which is loaded on demand.
  * @module
  */
-import { createSign } from "node:crypto";
+import { createPrivateKey } from "node:crypto";
 import { readFile } from "node:fs/promises";
-import { messageOf, RockpoolError } from "../common/errors.ts";
+import type { AuthClient, GoogleAuth, JWTInput } from "google-auth-library";
+import { messageOf } from "../common/errors.ts";
+import { type AccessToken, LOGIN_TIMEOUT_MS } from "./access_tokens.ts";
 import { StoreError } from "./store_error.ts";
 
-const TOKEN_URL = "https://oauth2.googleapis.com/token";
 const SCOPE = "https://www.googleapis.com/auth/devstorage.read_write";
-const GRANT = "urn:ietf:params:oauth:grant-type:jwt-bearer";
-const VALID_SECONDS = 3600;
-/** Tokens are renewed so long before they expire. */
-const MARGIN_MS = 300_000;
-const ANSWER_MAX_MS = 10_000;
+const DEFAULT_TOKEN_URL = "https://oauth2.googleapis.com/token";
+/** Assumed when the provider states no expiry. */
+const LIFETIME_MS = 3_600_000;
 
-type Token = { readonly text: string; readonly untilMs: number };
-type Fields = Readonly<Record<string, unknown>>;
+type CredentialFile = JWTInput & { readonly token_uri?: string };
 
-/** Fields of any JSON may be read by name; missing ones are undefined. */
-const fieldsOf = (value: unknown): Fields =>
-  typeof value === "object" && value !== null ? (value as Fields) : {};
-
-const base64Url = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64url");
-
-export class GoogleLogin {
-  readonly #path: string;
-  #token: Promise<Token> | null = null;
-  #untilMs = 0;
-
-  /** @param path the file of credentials, which is read again for every new token */
-  constructor(path: string) {
-    this.#path = path;
+/**
+ * @param path a credential file, read for each token so that it can be rotated; null for
+ * Application Default Credentials, such as the identity of the VM or pod
+ * @throws StoreError, always a passing one: changes wait until the login works again
+ */
+export async function googleLogin(path: string | null): Promise<AccessToken> {
+  const { GoogleAuth } = await import("google-auth-library");
+  const source = path ?? "the environment";
+  const auth = new GoogleAuth({
+    scopes: [SCOPE],
+    projectId: "-", // buckets need none, and the library would run gcloud to find it
+    clientOptions: { transporterOptions: { timeout: LOGIN_TIMEOUT_MS } },
+  });
+  const client = await (path === null ? auth.getClient() : clientOfFile(auth, path)).catch(
+    (error: unknown) => {
+      throw unusable(source, error);
+    },
+  );
+  try {
+    const { token } = await client.getAccessToken();
+    if (!token) throw new Error("the response has no access token");
+    return { text: token, expiresMs: client.credentials.expiry_date ?? Date.now() + LIFETIME_MS };
+  } catch (error) {
+    throw loginFailed(source, error);
   }
+}
 
-  /** @throws StoreError INVALID_ARGUMENT for a bad file, other ones without a token */
-  async token(): Promise<string> {
-    if (this.#token === null || Date.now() > this.#untilMs - MARGIN_MS) {
-      this.#untilMs = Number.POSITIVE_INFINITY; // one caller renews it for all
-      this.#token = this.#renew();
-    }
-    const asked = this.#token;
-    try {
-      const { text, untilMs } = await asked;
-      if (this.#token === asked) this.#untilMs = untilMs;
-      return text;
-    } catch (error) {
-      if (this.#token === asked) this.#token = null;
-      throw error;
-    }
-  }
+async function clientOfFile(auth: GoogleAuth, path: string): Promise<AuthClient> {
+  const file: CredentialFile = JSON.parse(await readFile(path, "utf8"));
+  if (file.private_key !== undefined) createPrivateKey(file.private_key); // throws unless it is PEM
+  const client = auth.fromJSON(file, { transporterOptions: { timeout: LOGIN_TIMEOUT_MS } });
+  // The library ignores `token_uri`, by which a key file names a private endpoint.
+  const url = new URL(file.token_uri ?? DEFAULT_TOKEN_URL);
+  client.transporter.interceptors.request.add({
+    resolved: async (request) =>
+      request.url.href === DEFAULT_TOKEN_URL ? { ...request, url } : request,
+  });
+  return client;
+}
 
-  async #renew(): Promise<Token> {
-    const { url, form } = this.#grant(await this.#read());
-    const nowMs = Date.now();
-    let status = 0;
-    let answer: Fields = {};
-    try {
-      const response = await fetch(url, {
-        method: "POST",
-        body: new URLSearchParams(form),
-        signal: AbortSignal.timeout(ANSWER_MAX_MS),
-      });
-      status = response.status;
-      answer = fieldsOf(await response.json());
-    } catch (error) {
-      answer = { error: messageOf(error) };
-    }
-    const { access_token: text, expires_in: seconds } = answer;
-    if (typeof text === "string" && text !== "")
-      return { text, untilMs: nowMs + Number(seconds ?? VALID_SECONDS) * 1000 };
-    const said = [answer["error"], answer["error_description"]].filter(Boolean).join(": ");
-    const isRefused = status >= 400 && status < 500 && status !== 429;
-    throw new StoreError(
-      isRefused ? "PERMISSION_DENIED" : "UNAVAILABLE",
-      `No token for ${this.#path} from ${url}: ${said === "" ? `HTTP ${status}` : said}`,
-      isRefused
-        ? "Make a new key for the service account, and store it in that file; check the clock of this machine, too"
-        : "It is tried again; check the way to that address",
-      true,
-    );
-  }
+function unusable(source: string, error: unknown): StoreError {
+  // The parser's message quotes the file.
+  const reason = error instanceof SyntaxError ? "the file is not JSON" : messageOf(error);
+  return new StoreError(
+    "INVALID_ARGUMENT",
+    `The Google credentials in ${source} cannot be used: ${reason}`,
+    "Give the VM or pod a service account, set fs.gcs.credential.path to a JSON credential file, or set fs.gcs.accessKeyId and fs.gcs.secretAccessKey to an HMAC key",
+    true,
+  );
+}
 
-  async #read(): Promise<Fields> {
-    try {
-      return fieldsOf(JSON.parse(await readFile(this.#path, "utf8")));
-    } catch (error) {
-      throw this.#bad(messageOf(error));
-    }
-  }
-
-  /** Passing: the file may be just being replaced. */
-  #bad(why: string): StoreError {
-    return new StoreError(
-      "INVALID_ARGUMENT",
-      `The Google credentials in ${this.#path} cannot be used: ${why}`,
-      "Set fs.gcs.credential.path to the JSON file with the key of a service account",
-      true,
-    );
-  }
-
-  #grant(file: Fields): { readonly url: string; readonly form: Record<string, string> } {
-    const field = (name: string): string => {
-      const value = file[name];
-      if (typeof value === "string" && value !== "") return value;
-      throw this.#bad(`"${name}" is missing`);
-    };
-    const url = typeof file["token_uri"] === "string" ? file["token_uri"] : TOKEN_URL;
-    if (file["type"] === "authorized_user")
-      return {
-        url,
-        form: {
-          grant_type: "refresh_token",
-          client_id: field("client_id"),
-          client_secret: field("client_secret"),
-          refresh_token: field("refresh_token"),
-        },
-      };
-    if (file["type"] !== "service_account")
-      throw this.#bad(`its type is ${JSON.stringify(file["type"])}`);
-    const seconds = Math.floor(Date.now() / 1000);
-    const claims = {
-      iss: field("client_email"),
-      scope: SCOPE,
-      aud: url,
-      iat: seconds,
-      exp: seconds + VALID_SECONDS,
-    };
-    const text = `${base64Url({ alg: "RS256", typ: "JWT" })}.${base64Url(claims)}`;
-    try {
-      const signature = createSign("RSA-SHA256").update(text).sign(field("private_key"));
-      const assertion = `${text}.${signature.toString("base64url")}`;
-      return { url, form: { grant_type: GRANT, assertion } };
-    } catch (error) {
-      if (error instanceof RockpoolError) throw error;
-      throw this.#bad(`"private_key" is not a key in PEM`);
-    }
-  }
+function loginFailed(source: string, error: unknown): StoreError {
+  const status = error instanceof Error && "status" in error ? Number(error.status) : 0;
+  const isRefused = status >= 400 && status < 500 && status !== 429;
+  return new StoreError(
+    isRefused ? "PERMISSION_DENIED" : "UNAVAILABLE",
+    `No token for the Google credentials in ${source}: ${messageOf(error)}`,
+    isRefused
+      ? "Check that the service account and its key or identity binding are valid, and the clock of this machine"
+      : "It is tried again; check the connection to Google's token service",
+    true,
+  );
 }

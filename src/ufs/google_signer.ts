@@ -3,13 +3,16 @@
  * @module
  */
 import { createHash, createHmac } from "node:crypto";
-import { GoogleLogin } from "./google_login.ts";
+import { cachedTokens } from "./access_tokens.ts";
+import { googleLogin } from "./google_login.ts";
 import type { StoreRequest } from "./s3_dialect.ts";
 
 export type GoogleCredentials =
   | { readonly kind: "hmac"; readonly accessKeyId: string; readonly secret: string }
-  /** A file of Google's with the key of a service account, or a user's login. */
-  | { readonly kind: "file"; readonly path: string };
+  /** A service account's key, a user's login, or a workload identity federation. */
+  | { readonly kind: "file"; readonly path: string }
+  /** Application Default Credentials, such as the identity of the VM or pod. */
+  | { readonly kind: "default" };
 
 const ALGORITHM = "GOOG4-HMAC-SHA256";
 const UNSIGNED = "UNSIGNED-PAYLOAD";
@@ -21,11 +24,12 @@ export function googleSigner(
 ): (request: StoreRequest) => Promise<void> {
   if (credentials.kind === "hmac")
     return async (request) => signByKey(request, credentials, new Date());
-  const login = new GoogleLogin(credentials.path);
+  const path = credentials.kind === "file" ? credentials.path : null;
+  const token = cachedTokens(() => googleLogin(path));
   return async ({ headers }) => {
     // The SDK has signed with a key that does not exist.
     for (const name of ["x-goog-date", "x-goog-content-sha256"]) delete headers[name];
-    headers["authorization"] = `Bearer ${await login.token()}`;
+    headers["authorization"] = `Bearer ${await token()}`;
   };
 }
 

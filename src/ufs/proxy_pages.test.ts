@@ -72,7 +72,7 @@ test("a page that is stored as an object is read", async () => {
     [s3, "x-amz-request-id", "1"],
     [azure, "x-ms-request-id", "1"],
   ] as const) {
-    headers = { [name]: value };
+    headers = { [name]: value, ...(open === azure && { etag: '"1"' }) };
     assert.equal(await open().readSmall("f"), PAGE);
   }
 });

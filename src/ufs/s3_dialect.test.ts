@@ -14,6 +14,7 @@ import { text } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { googleSigner } from "./google_signer.ts";
+import { isolate } from "./identity_fixture.ts";
 import { COS, googleDialect, OBS, OSS, type S3Dialect } from "./s3_dialect.ts";
 import { S3UnderFileSystem } from "./s3_ufs.ts";
 import { testUnderFileSystem } from "./under_file_system_contract.ts";
@@ -173,7 +174,8 @@ test("gs: lost answers neither fail a written file nor pass for a removal", asyn
   }
 });
 
-test("gs: a service account's key is exchanged for a token, once for many calls", async () => {
+test("gs: a service account's key is exchanged for a token, once for many calls", async (t) => {
+  isolate(t);
   const { privateKey, publicKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
   const folder = mkdtempSync(join(tmpdir(), "google-"));
   let isRefusing = false;
@@ -219,7 +221,7 @@ test("gs: a service account's key is exchanged for a token, once for many calls"
     });
     writeFileSync(path, JSON.stringify({ ...file, client_email: undefined }));
     const isBad = { status: "INVALID_ARGUMENT", isPassing: true };
-    const message = /"client_email" is missing/;
+    const message = /client_email/;
     await assert.rejects(open().list("/"), { ...isBad, message });
     writeFileSync(path, '{"type": "serv');
     await assert.rejects(open().list("/"), isBad);

@@ -74,7 +74,12 @@ export type S3UfsOptions = S3Options & {
 };
 
 /** A store of objects that speaks another protocol, and copies objects of any size. */
-export type OtherStore = { readonly type: string; readonly bucket: ObjectBucket };
+export type OtherStore = { readonly type: string; readonly bucket: RenamingBucket };
+
+type RenamingBucket = ObjectBucket & {
+  /** Renames a directory atomically. @returns false where the store cannot */
+  renameDirectory?(from: string, to: string, confirm: UfsConfirming["confirm"]): Promise<boolean>;
+};
 
 /** Default mode, as in Alluxio. */
 const MODE = 0o700;
@@ -83,7 +88,7 @@ const LAST_CHARACTER = "\u{10fffd}";
 
 export class S3UnderFileSystem implements UnderFileSystem {
   readonly type: string;
-  readonly #bucket: ObjectBucket;
+  readonly #bucket: RenamingBucket;
   readonly #mover: S3Mover;
   readonly #remover: S3Remover;
   readonly #parents: S3Parents;
@@ -425,7 +430,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     from: string,
     to: string,
     rename: S3DirectoryRename,
-    { isFirst = false, kind }: UfsMoving,
+    { isFirst = false, kind, confirm }: UfsMoving,
   ): Promise<void> {
     const isBegun = await rename.isBegun();
     if (!(await this.#isDirectory(from))) {
@@ -443,6 +448,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     }
     await this.#requireNoFile(`/${to}`, to);
     if (!isBegun) await this.#requirePlace(`/${to}`, to);
+    if (!isBegun && (await this.#bucket.renameDirectory?.(from, to, confirm))) return;
     // A rename that removes its originals has made the new directory.
     await rename.run(isFirst || (isBegun && !(await this.#isDirectory(to))));
   }

@@ -5,9 +5,9 @@
  */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import type { ContainerClient } from "@azure/storage-blob";
 import { loadConfiguration } from "../../src/conf/load.ts";
 import { UnderStores } from "../../src/daemon/stores/under_stores.ts";
-import { AzureRequests } from "../../src/ufs/azure_request.ts";
 import type { UnderFileSystem } from "../../src/ufs/under_file_system.ts";
 import { testUnderFileSystem } from "../../src/ufs/under_file_system_contract.ts";
 import { ACCOUNT, AzureServer, KEY } from "./azure_server.ts";
@@ -16,7 +16,7 @@ const OWNER = { owner: "", group: "", mode: 0o640 };
 const HOST = `${ACCOUNT}.blob.core.windows.net`;
 const URI = `wasbs://box@${HOST}`;
 let server: AzureServer;
-let requests: AzureRequests;
+let others: ContainerClient;
 
 function storesWith(key: string): UnderStores {
   const { configuration } = loadConfiguration({
@@ -39,11 +39,7 @@ async function put(ufs: UnderFileSystem, path: string, bytes: Uint8Array): Promi
 
 before(async () => {
   server = await AzureServer.start();
-  const credentials = { kind: "key", key: KEY } as const;
-  requests = new AzureRequests({ account: ACCOUNT, endpoint: server.endpoint, credentials });
-  const made = await requests.send({ method: "PUT", path: "box", query: { restype: "container" } });
-  made.resume();
-  assert.equal(made.statusCode, 201);
+  others = await server.createContainer("box");
 });
 after(() => server?.stop());
 
@@ -69,9 +65,8 @@ test("a large file goes up in blocks, and keeps its former version when it is mo
 });
 
 test("directories that Hadoop has marked are directories", async () => {
-  const headers = { "x-ms-blob-type": "BlockBlob", "x-ms-meta-hdi_isfolder": "true" };
-  for (const path of ["box/hadoop", "box/hadoop/empty"])
-    (await requests.send({ method: "PUT", path, headers })).resume();
+  for (const name of ["hadoop", "hadoop/empty"])
+    await others.uploadBlockBlob(name, "", 0, { metadata: { hdi_isfolder: "true" } });
   const ufs = storesWith(KEY).at(URI);
   await put(ufs, "/hadoop/empty-not", Buffer.from("x"));
   const children = await ufs.list("/hadoop");
@@ -95,8 +90,8 @@ test("a wrong key, a missing container and missing credentials are refused with 
   await assert.rejects(wrong.list("/"), { status: "PERMISSION_DENIED", remedy: /account\.key/ });
   const missing = storesWith(KEY).at(`wasb://nobox@${HOST}/x`);
   await assert.rejects(missing.list("/x"), { message: /NoSuchBucket/ });
-  assert.throws(() => storesWith(KEY).at("abfs://box@other.dfs.core.windows.net/"), {
+  assert.throws(() => storesWith(KEY).at("wasb://box@other.blob.core.windows.net/"), {
     status: "INVALID_ARGUMENT",
-    remedy: /fs\.azure\.account\.key\.other\.dfs\.core\.windows\.net/,
+    remedy: /fs\.azure\.account\.key\.other\.blob\.core\.windows\.net/,
   });
 });

@@ -6,10 +6,10 @@
 import assert from "node:assert/strict";
 import { text } from "node:stream/consumers";
 import { after, before, beforeEach, test } from "node:test";
+import type { ContainerClient } from "@azure/storage-blob";
 import { isVersionOf } from "../../src/master/leader/known_version.ts";
 import type { StoreVersion } from "../../src/master/model/store_version.ts";
 import { AzureBucket } from "../../src/ufs/azure_bucket.ts";
-import { type AzureCall, AzureRequests } from "../../src/ufs/azure_request.ts";
 import { S3UnderFileSystem } from "../../src/ufs/s3_ufs.ts";
 import { ACCOUNT, AzureServer, KEY } from "./azure_server.ts";
 import { HeldCalls } from "./held_calls.ts";
@@ -18,10 +18,10 @@ import { testSlowChanges } from "./slow_changes.ts";
 type Words = Readonly<Record<string, string>>;
 
 const credentials = { kind: "key", key: KEY } as const;
-const FOLDER = { "x-ms-meta-hdi_isfolder": "true" };
+const FOLDER = { hdi_isfolder: "true" };
 let server: AzureServer;
 let proxy: HeldCalls;
-let requests: AzureRequests;
+let others: ContainerClient;
 let bucket: AzureBucket;
 let ufs: S3UnderFileSystem;
 let container = "box";
@@ -38,12 +38,9 @@ after(() => {
 beforeEach(async () => {
   const account = { account: ACCOUNT, endpoint: server.endpoint, credentials };
   container = `box${++containers}`;
-  requests = new AzureRequests(account);
+  others = await server.createContainer(container);
   bucket = new AzureBucket({ ...account, container, uri: `wasb://${container}@${ACCOUNT}` });
   ufs = new S3UnderFileSystem("/", { bucket: container }, { type: "wasb", bucket });
-  await text(
-    await requests.send({ method: "PUT", path: container, query: { restype: "container" } }),
-  );
 });
 
 testSlowChanges(() => {
@@ -53,38 +50,24 @@ testSlowChanges(() => {
   return { uri, held, others: ufs, proxy };
 }, "byConditionalCopy");
 
-/** A call of another program. */
-async function ask(name: string, call: Omit<AzureCall, "path">) {
-  const answer = await requests.send({ ...call, path: `${container}/${name}` });
-  const body = await text(answer);
-  assert.ok((answer.statusCode ?? 0) < 300, `${name}: ${body}`);
-  return { body, headers: answer.headers };
-}
-
-function put(name: string, bytes: string, more: Words = {}) {
-  const headers = { "x-ms-blob-type": "BlockBlob", ...more };
-  return ask(name, { method: "PUT", headers, body: Buffer.from(bytes) });
-}
-
-function change(name: string, comp: string, bytes: string, headers: Words = {}) {
-  return ask(name, { method: "PUT", query: { comp }, headers, body: Buffer.from(bytes) });
+/** A write of another program. */
+function put(name: string, bytes: string, metadata: Words = {}) {
+  return others.uploadBlockBlob(name, bytes, bytes.length, { metadata });
 }
 
 /** Writes a blob anew with the metadata that it has. */
 async function rewrite(name: string, bytes: string): Promise<void> {
-  const { headers } = await ask(name, { method: "HEAD" });
-  const notes = Object.entries(headers).filter(([one]) => one.startsWith("x-ms-meta-"));
-  await put(name, bytes, Object.fromEntries(notes.map(([one, value]) => [one, String(value)])));
+  await put(name, bytes, (await others.getBlobClient(name).getProperties()).metadata);
 }
 
 /** The text of each blob, by its name. Markers of directories have "folder". */
 async function blobs(): Promise<Words> {
-  const query = { restype: "container", comp: "list" };
-  const xml = await text(await requests.send({ method: "GET", path: container, query }));
   const found: Record<string, string> = {};
-  for (const [, name = ""] of xml.matchAll(/<Name>(.*?)<\/Name>/g)) {
-    const { body, headers } = await ask(name, { method: "GET" });
-    found[name] = headers["x-ms-meta-hdi_isfolder"] === "true" ? "folder" : body;
+  for await (const { name } of others.listBlobsFlat()) {
+    const { readableStreamBody, metadata } = await others.getBlobClient(name).download();
+    assert.ok(readableStreamBody);
+    const body = await text(readableStreamBody);
+    found[name] = metadata?.["hdi_isfolder"] === "true" ? "folder" : body;
   }
   return found;
 }
@@ -126,26 +109,25 @@ test("a moved blob that is written anew with its metadata is another version", a
 });
 
 test("a moved append blob is another version once it has grown", async () => {
-  await put("d/f", "", { "x-ms-blob-type": "AppendBlob" });
-  await change("d/f", "appendblock", "old");
+  await others.getAppendBlobClient("d/f").create();
+  await others.getAppendBlobClient("d/f").appendBlock("old", 3);
   const known = await versionAt("/d/f");
   await ufs.rename("/d", "/e");
   assert.equal(await isAt("/e/f", known), true);
-  await change("e/f", "appendblock", "more");
+  await others.getAppendBlobClient("e/f").appendBlock("more", 4);
   assert.equal(await isAt("/e/f", known), false);
 });
 
 test("a moved page blob that is written in place is another version", async () => {
-  await put("d/f", "", { "x-ms-blob-type": "PageBlob", "x-ms-blob-content-length": "512" });
+  await others.getPageBlobClient("d/f").create(512);
   const known = await versionAt("/d/f");
   await ufs.rename("/d", "/e");
-  const page = { "x-ms-page-write": "update", "x-ms-range": "bytes=0-511" };
-  await change("e/f", "page", "n".repeat(512), page);
+  await others.getPageBlobClient("e/f").uploadPages("n".repeat(512), 0, 512);
   assert.equal(await isAt("/e/f", known), false);
 });
 
 test("the rename of a page blob goes on after it was cut off behind the copy", async () => {
-  await put("f", "", { "x-ms-blob-type": "PageBlob", "x-ms-blob-content-length": "512" });
+  await others.getPageBlobClient("f").create(512);
   const object = await bucket.head("f");
   assert.ok(object !== null);
   await bucket.copyWhole("f", "g", object, "nothing");
@@ -185,7 +167,7 @@ test("a file moves with its directory although a blob has its name and a slash",
 });
 
 test("a marker is a directory whatever the case of its metadata's name", async () => {
-  await put("d/s", "", { "x-ms-meta-Hdi_isfolder": "true" });
+  await put("d/s", "", { Hdi_isfolder: "true" });
   await put("d/s/f", "below");
   const listed = await ufs.list("/d");
   assert.deepEqual(
@@ -197,7 +179,7 @@ test("a marker is a directory whatever the case of its metadata's name", async (
 });
 
 test("a blob moves with metadata whose names differ in an underscore and a digit", async () => {
-  await put("f", "bytes", { "x-ms-meta-col1": "a", "x-ms-meta-col_name": "b" });
+  await put("f", "bytes", { col1: "a", col_name: "b" });
   await ufs.rename("/f", "/g");
   assert.deepEqual(await blobs(), { g: "bytes" });
 });
@@ -205,7 +187,7 @@ test("a blob moves with metadata whose names differ in an underscore and a digit
 test("a leased blob is neither copied over the target of a rename nor removed", async () => {
   await put("f", "source");
   await put("g", "target");
-  await change("f", "lease", "", { "x-ms-lease-action": "acquire", "x-ms-lease-duration": "-1" });
+  await others.getBlobClient("f").getBlobLeaseClient().acquireLease(-1);
   const refusals = [];
   for (const call of [
     () => ufs.rename("/f", "/g", { replaces: true }),

@@ -8,6 +8,7 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { ContainerClient, StorageSharedKeyCredential } from "@azure/storage-blob";
 import { freePorts } from "./ports.ts";
 
 const VERSION = "3.37.0";
@@ -37,7 +38,7 @@ export class AzureServer {
   private constructor(port: number) {
     this.endpoint = `http://127.0.0.1:${port}/${ACCOUNT}`;
     this.#folder = mkdtempSync(join(tmpdir(), "azure-"));
-    const words = ["--blobPort", String(port), "--silent"];
+    const words = ["--blobPort", String(port), "--silent", "--skipApiVersionCheck"];
     // It would report its use to its makers.
     words.push("--inMemoryPersistence", "--disableTelemetry");
     this.#child = spawn(process.execPath, [MAIN, ...words], {
@@ -60,6 +61,14 @@ export class AzureServer {
       await delay(50);
     }
     return server;
+  }
+
+  /** @returns the client by which a test acts as another program */
+  async createContainer(name: string): Promise<ContainerClient> {
+    const key = new StorageSharedKeyCredential(ACCOUNT, KEY);
+    const container = new ContainerClient(`${this.endpoint}/${name}`, key);
+    await container.create();
+    return container;
   }
 
   async #answers(): Promise<boolean> {

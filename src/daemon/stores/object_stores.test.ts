@@ -41,7 +41,7 @@ test("a bucket whose properties are missing is refused with their names", () => 
     ["oss://b/x", /^fs\.oss\.accessKeyId is not set, and oss:\/\/b needs it$/],
     ["cos://b/x", /^fs\.cos\.access\.key is not set/],
     ["obs://b/x", /^fs\.obs\.accessKey is not set/],
-    ["abfs://box@pond/x", /^There are no credentials for the Azure account pond/],
+    ["wasb://box@pond/x", /^There are no credentials for the Azure account pond/],
   ] as const)
     assert.throws(() => stores.at(uri), { status: "INVALID_ARGUMENT", isPassing: true, message });
   const options = new Map([

@@ -110,13 +110,7 @@ function googleCredentials(uri: string, get: Settings): GoogleCredentials {
   const path = get(Keys.gcsCredentialPath) ?? process.env["GOOGLE_APPLICATION_CREDENTIALS"] ?? null;
   const hasKey = get(Keys.gcsAccessKey) !== null || get(Keys.gcsSecretKey) !== null;
   if (path !== null && !(hasKey && get(Keys.gcsVersion) === 1)) return { kind: "file", path };
-  if (!hasKey)
-    throw new StoreError(
-      "INVALID_ARGUMENT",
-      `${uri} needs credentials, and none are set`,
-      `Set ${Keys.gcsCredentialPath.key} to the JSON file of a service account, or ${Keys.gcsAccessKey.key} and ${Keys.gcsSecretKey.key} to an HMAC key`,
-      true,
-    );
+  if (!hasKey) return { kind: "default" };
   return {
     kind: "hmac",
     accessKeyId: required(get, uri, Keys.gcsAccessKey),

@@ -1,0 +1,39 @@
+/**
+ * Caches the OAuth access token of a cloud identity, and renews it before it expires.
+ * @module
+ */
+import { StoreError } from "./store_error.ts";
+
+export type AccessToken = { readonly text: string; readonly expiresMs: number };
+
+/** Timeout of a login. */
+export const LOGIN_TIMEOUT_MS = 15_000;
+/** Below the five minutes before expiry at which providers stop returning their cached token. */
+const RENEWAL_MARGIN_MS = 180_000;
+
+/** @returns a source of tokens. Concurrent callers share one login; failures are not cached. */
+export function cachedTokens(login: () => Promise<AccessToken>): () => Promise<string> {
+  let token: AccessToken | null = null;
+  let renewal: Promise<AccessToken> | null = null;
+  return async () => {
+    if (token === null || Date.now() > token.expiresMs - RENEWAL_MARGIN_MS) {
+      renewal ??= withTimeout(login()).finally(() => {
+        renewal = null;
+      });
+      token = await renewal;
+    }
+    return token.text;
+  };
+}
+
+/** The vendors' libraries make some requests without a timeout, and all callers would wait. */
+function withTimeout(login: Promise<AccessToken>): Promise<AccessToken> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => {
+      const message = `No token from the identity provider within ${LOGIN_TIMEOUT_MS / 1000} s`;
+      const remedy = "Check the connection to it; outside the cloud, set the store's credentials";
+      reject(new StoreError("UNAVAILABLE", message, remedy, true));
+    }, LOGIN_TIMEOUT_MS);
+    void login.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
+}
