@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { TestCertificates } from "../tls/certificate_fixture.ts";
 import { type DirectoryOptions, LdapDirectory } from "./directory.ts";
-import { GROUPS, PEOPLE, READER, Slapd, whyNoSlapd } from "./slapd_fixture.ts";
+import { BASE, GROUPS, PEOPLE, READER, Slapd, whyNoSlapd } from "./slapd_fixture.ts";
 
 describe("an LDAP directory", { skip: whyNoSlapd }, () => {
   let made: TestCertificates;
@@ -74,6 +74,15 @@ describe("an LDAP directory", { skip: whyNoSlapd }, () => {
     assert.deepEqual(await directory().groupsOf("ann"), ["users", "admins", "data"]);
     assert.deepEqual(await directory().groupsOf("nobody"), []);
     assert.deepEqual(await directory({ groupBase: null }).groupsOf("ann"), []);
+  });
+
+  test("groupsOf() takes no user for a group when the base covers both", async () => {
+    assert.deepEqual(await directory({ groupBase: BASE }).groupsOf("bob"), ["users"]);
+  });
+
+  test("groupsOf() finds Active Directory's primary group and nested security groups", async () => {
+    const groups = await directory().groupsOf("wendy");
+    assert.deepEqual(groups, ["Domain Users", "All", "Division", "Team", "Unit"]);
   });
 
   test("nobody gets in without an answer, and another server is asked", async () => {

@@ -13,6 +13,8 @@ import { BoundedMap } from "../common/bounded_map.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
 import { Semaphore } from "../common/semaphore.ts";
 import type { Clock } from "../world/ports.ts";
+import { valuesOf } from "./entry.ts";
+import { groupNames, SID, USER_ATTRIBUTES } from "./groups.ts";
 import { withServer } from "./server.ts";
 
 export type DirectoryOptions = {
@@ -47,14 +49,6 @@ const CONNECTIONS_MAX = 16;
  * locked or has expired.
  */
 const REFUSALS: readonly number[] = [19, 32, 48, 49, 50, 53];
-
-/** Values of an attribute, whose name may be written in another case. */
-function valuesOf(entry: Entry, attribute: string): readonly string[] {
-  const wanted = attribute.toLowerCase();
-  const name = Object.keys(entry).find((one) => one.toLowerCase() === wanted);
-  const values = name === undefined ? [] : [entry[name] ?? []].flat();
-  return values.map((value) => value.toString());
-}
 
 /** Results have no text of their own. */
 function reasonOf(error: unknown, code: number | null): string {
@@ -110,7 +104,7 @@ export class LdapDirectory {
   }
 
   /**
-   * The groups of a user, with the one of their `gidNumber` in front; empty for unknown users.
+   * The groups of a user, with the primary one in front; empty for unknown users.
    * @throws RockpoolError UNAVAILABLE when no server answers
    */
   async groupsOf(user: string): Promise<readonly string[]> {
@@ -118,7 +112,7 @@ export class LdapDirectory {
     if (groupBase === null || !USER_NAME.test(user)) return [];
     return this.#ask(async (client) => {
       const entry = await this.#find(client, user);
-      return entry === null ? [] : this.#groupsWith(client, { groupBase, user, entry });
+      return entry === null ? [] : groupNames(client, groupBase, user, entry);
     });
   }
 
@@ -145,7 +139,8 @@ export class LdapDirectory {
     const others = users.filter === null ? [] : [FilterParser.parseString(users.filter)];
     const { searchEntries } = await client.search(users.base, {
       filter: new AndFilter({ filters: [isUser, ...others] }),
-      attributes: [users.attribute, "gidNumber"],
+      attributes: [users.attribute, ...USER_ATTRIBUTES],
+      explicitBufferAttributes: [SID],
       sizeLimit: 2,
     });
     const [entry = null, ...more] = searchEntries;
@@ -157,32 +152,6 @@ export class LdapDirectory {
       );
     // The directory ignores case, and here `Ann` is not `ann`.
     return entry !== null && valuesOf(entry, users.attribute).includes(user) ? entry : null;
-  }
-
-  async #groupsWith(
-    client: Client,
-    given: { readonly groupBase: string; readonly user: string; readonly entry: Entry },
-  ): Promise<readonly string[]> {
-    const { EqualityFilter, OrFilter } = await import("ldapts");
-    const { groupBase, user, entry } = given;
-    const [primary] = valuesOf(entry, "gidNumber");
-    const wanted: readonly (readonly [string, string])[] = [
-      ["member", entry.dn],
-      ["uniqueMember", entry.dn],
-      ["memberUid", user],
-      ...(primary === undefined ? [] : [["gidNumber", primary] as const]),
-    ];
-    const { searchEntries } = await client.search(groupBase, {
-      filter: new OrFilter({
-        filters: wanted.map(([attribute, value]) => new EqualityFilter({ attribute, value })),
-      }),
-      attributes: ["cn", "gidNumber"],
-    });
-    const isPrimary = (group: Entry) => valuesOf(group, "gidNumber")[0] === primary;
-    const first = primary === undefined ? [] : searchEntries.filter(isPrimary);
-    const names = (groups: readonly Entry[]) =>
-      groups.flatMap((group) => valuesOf(group, "cn").slice(0, 1)).sort();
-    return [...new Set([...names(first), ...names(searchEntries)])];
   }
 
   /** Asks one server after another. @throws RockpoolError UNAVAILABLE */

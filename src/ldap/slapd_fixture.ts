@@ -31,6 +31,35 @@ function person(name: string, password: string, parent = PEOPLE): string {
   );
 }
 
+const SYNTAX = "SYNTAX 1.3.6.1.4.1.1466.115.121.1";
+/** The part of Active Directory's schema that decides about groups. */
+const WINDOWS_SCHEMA = [
+  `attributetype ( 1.2.840.113556.1.4.146 NAME 'objectSid' EQUALITY octetStringMatch ${SYNTAX}.40 )`,
+  `attributetype ( 1.2.840.113556.1.4.98 NAME 'primaryGroupID' ${SYNTAX}.27 )`,
+  `attributetype ( 1.2.840.113556.1.4.750 NAME 'groupType' ${SYNTAX}.27 )`,
+  "objectclass ( 1.2.840.113556.1.5.8 NAME 'group' MUST ( cn $ objectSid $ groupType ) MAY member )",
+  "objectclass ( 1.2.840.113556.1.5.9 NAME 'user' MUST ( uid $ objectSid $ primaryGroupID ) )",
+];
+const [SECURITY, MAILING_LIST] = [-2_147_483_646, 2];
+const WENDY = `uid=wendy,${PEOPLE}`;
+
+function sidLine(rid: number): string {
+  const sid = Buffer.from("010500000000000515000000a1b2c3d4e5f60718293a4bff00000000", "hex");
+  sid.writeUInt32LE(rid, sid.length - 4);
+  return `objectSid:: ${sid.toString("base64")}`;
+}
+
+const groupDn = (name: string) => `cn=${name},${GROUPS}`;
+const windowsGroup = (name: string, rid: number, type: number, ...members: readonly string[]) =>
+  entry(
+    groupDn(name),
+    "objectClass: group",
+    `cn: ${name}`,
+    sidLine(rid),
+    `groupType: ${type}`,
+    ...members.map((dn) => `member: ${dn}`),
+  );
+
 const ENTRIES = [
   entry(BASE, "objectClass: domain", "dc: example"),
   entry(PEOPLE, "objectClass: organizationalUnit", "ou: people"),
@@ -60,6 +89,14 @@ const ENTRIES = [
     `cn=supergroup,${GROUPS}`,
     ...["objectClass: posixGroup", "cn: supergroup", "gidNumber: 8", "memberUid: carol"],
   ),
+  entry(WENDY, "objectClass: user", "uid: wendy", sidLine(1100), "primaryGroupID: 513"),
+  windowsGroup("Domain Users", 513, SECURITY),
+  windowsGroup("All", 1200, SECURITY, groupDn("Domain Users")),
+  windowsGroup("Team", 1201, SECURITY, WENDY, groupDn("Division")),
+  windowsGroup("Unit", 1202, SECURITY, groupDn("Team")),
+  windowsGroup("Division", 1203, SECURITY, groupDn("Unit")),
+  windowsGroup("News", 1204, MAILING_LIST, groupDn("Team")),
+  windowsGroup("Editors", 1205, SECURITY, groupDn("News")),
 ].join("\n");
 
 async function freePort(): Promise<number> {
@@ -96,6 +133,7 @@ export class Slapd {
     const schemas = ["core", "cosine", "nis", "inetorgperson"];
     const lines = [
       ...schemas.map((name) => `include ${SCHEMA}/${name}.schema`),
+      ...WINDOWS_SCHEMA,
       ...["modulepath /usr/lib/ldap", "moduleload back_mdb"],
       `TLSCACertificateFile ${certificates}/ca.pem`,
       `TLSCertificateFile ${certificates}/cert.pem`,
