@@ -7,6 +7,7 @@
  * @module
  */
 import { execFile } from "node:child_process";
+import dns from "node:dns/promises";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,7 +15,7 @@ import { RockpoolError } from "../common/errors.ts";
 import { originOf } from "./hadoop_site.ts";
 
 export type KerberosLogin = {
-  /** `rockpool/host@REALM`; `_HOST` stands for the name of this machine. */
+  /** `rockpool/host@REALM`; `_HOST` stands for the fully qualified name of this machine. */
   readonly principal: string;
   readonly keytab: string;
   /** Kerberos' configuration; null: that of the system. */
@@ -26,6 +27,24 @@ export type KerberosLogin = {
 /** A third of the time after which name nodes forget a token that nobody renews. */
 const TOKEN_MS = 8 * 3_600_000;
 const CALL_SECONDS = 20;
+
+/** Qualifies a short name as Hadoop does, by the name of its address. It stays if there is none. */
+async function qualified(host: string): Promise<string> {
+  if (host.includes(".")) return host;
+  try {
+    const { address } = await dns.lookup(host);
+    const { hostname: name } = await dns.lookupService(address, 0);
+    return name.includes(".") && !name.startsWith("localhost.") ? name : host;
+  } catch {
+    return host; // a refused login names the principal that was tried
+  }
+}
+
+/** Replaces `_HOST` in a principal. */
+export async function resolvePrincipal(pattern: string, host = hostname()): Promise<string> {
+  if (!pattern.includes("_HOST")) return pattern;
+  return pattern.replace("_HOST", (await qualified(host)).toLowerCase());
+}
 
 export class HdfsLogin {
   readonly #login: KerberosLogin;
@@ -67,48 +86,49 @@ export class HdfsLogin {
   async #fetch(nameNodes: readonly string[]): Promise<string> {
     const query = new URLSearchParams({ op: "GETDELEGATIONTOKEN" });
     if (this.#login.doAs !== null) query.set("doas", this.#login.doAs);
+    const principal = await resolvePrincipal(this.#login.principal);
     let last = "";
     for (const nameNode of nameNodes) {
-      const { body, log } = await this.#ask(`${originOf(nameNode)}/webhdfs/v1/?${query}`);
+      const { body, log } = await this.#ask(
+        `${originOf(nameNode)}/webhdfs/v1/?${query}`,
+        principal,
+      );
       const token = /"urlString"\s*:\s*"([^"]+)"/.exec(body)?.[1];
       if (token !== undefined) return token;
       if (/gss_\w+\(\) failed/.test(log) || /HTTP ERROR 40[13]|"SecurityException"/.test(body))
-        throw this.#refusal(nameNode, reasonIn(log, body));
+        throw this.#refusal(nameNode, principal, reasonIn(log, body));
       last = `${nameNode}: ${reasonIn(log, body)}`;
     }
     throw new RockpoolError(
       "UNAVAILABLE",
-      `No name node gives ${this.#principal} a delegation token (${last})`,
+      `No name node gives ${principal} a delegation token (${last})`,
       "Check that a name node is active",
     );
   }
 
   /** A page of the first name node that gives it. These pages take no tokens. */
   async page(nameNodes: readonly string[], target: string): Promise<string> {
+    const principal = await resolvePrincipal(this.#login.principal);
     for (const nameNode of nameNodes) {
-      const { body, log } = await this.#ask(`${originOf(nameNode)}${target}`);
+      const { body, log } = await this.#ask(`${originOf(nameNode)}${target}`, principal);
       if (/^< HTTP\/\S+ 200/m.test(log)) return body;
     }
     return "";
   }
 
-  get #principal(): string {
-    return this.#login.principal.replace("_HOST", hostname().toLowerCase());
-  }
-
-  #refusal(nameNode: string, reason: string): RockpoolError {
+  #refusal(nameNode: string, principal: string, reason: string): RockpoolError {
     return new RockpoolError(
       "PERMISSION_DENIED",
-      `Cannot log in to ${nameNode} as ${this.#principal}: ${reason}`,
-      `Check with \`kinit -kt ${this.#login.keytab} ${this.#principal}\` that key and principal are right, and that the clocks agree`,
+      `Cannot log in to ${nameNode} as ${principal}: ${reason}`,
+      `Check with \`kinit -kt ${this.#login.keytab} ${principal}\` that key and principal are right, and that the clocks agree`,
     );
   }
 
-  #ask(url: string): Promise<{ readonly body: string; readonly log: string }> {
+  #ask(url: string, principal: string): Promise<{ readonly body: string; readonly log: string }> {
     const { keytab, krb5Conf } = this.#login;
     // Kerberos reads there which of the keytab's principals is meant.
     const home = mkdtempSync(join(tmpdir(), "rockpool-kerberos-"));
-    writeFileSync(join(home, ".k5identity"), `${this.#principal}\n`);
+    writeFileSync(join(home, ".k5identity"), `${principal}\n`);
     const env = {
       ...process.env,
       HOME: home,

@@ -24,8 +24,10 @@ import {
   request,
 } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
+import { createSecureContext, type SecureContext } from "node:tls";
 import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../common/errors.ts";
 import { storeQuotaExceeded } from "../common/quota_error.ts";
+import { systemCas } from "../tls/system_cas.ts";
 import { pauseAfter } from "./attempts.ts";
 import { originOf } from "./hadoop_site.ts";
 import { limitChange, ROUTER_BEAN } from "./hdfs_late_calls.ts";
@@ -132,6 +134,8 @@ export class WebHdfsClient {
   readonly #login: HdfsLogin | null;
   readonly #observers: HdfsObservers;
   readonly #ca: string | undefined;
+  /** Made for the first HTTPS call, since parsing all CAs of a system is slow. */
+  #secureContext: SecureContext | undefined;
   /** Index of the name node to ask first. */
   #active = 0;
 
@@ -272,11 +276,9 @@ export class WebHdfsClient {
 
   #request(url: URL, options: RequestOptions): ClientRequest {
     if (url.protocol !== "https:") return request(url, { agent: this.#agent, ...options });
-    return httpsRequest(url, {
-      agent: this.#secureAgent,
-      ...options,
-      ...(this.#ca === undefined ? {} : { ca: this.#ca }),
-    });
+    this.#secureContext ??= createSecureContext({ ca: this.#ca ?? systemCas() });
+    const secure = { agent: this.#secureAgent, secureContext: this.#secureContext };
+    return httpsRequest(url, { ...secure, ...options });
   }
 
   async #ask(nameNode: string, what: RequestOptions, mayRepeat = true): Promise<Answer> {
