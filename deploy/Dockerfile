@@ -7,6 +7,9 @@ COPY . .
 RUN npm ci && npm pack --pack-destination /tmp
 
 FROM ${NODE_IMAGE}
+# curl logs in to HDFS by Kerberos.
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates curl \
+ && rm -rf /var/lib/apt/lists/*
 COPY --from=build /tmp/rockpool-*.tgz /tmp/
 RUN npm install --global --prefix /opt/rockpool /tmp/rockpool-*.tgz && rm /tmp/rockpool-*.tgz
 RUN useradd --system --uid 10001 --create-home --home-dir /var/lib/rockpool rockpool \
@@ -16,6 +19,6 @@ ENV ALLUXIO_HOME=/var/lib/rockpool PATH=/opt/rockpool/bin:$PATH
 USER rockpool
 WORKDIR /var/lib/rockpool
 VOLUME /var/lib/rockpool
-EXPOSE 19998 19999 19200 29999 30000
+EXPOSE 19998 19999 19200 29999 30000 39999
 ENTRYPOINT ["sh", "/opt/rockpool/entrypoint.sh"]
 CMD ["help"]

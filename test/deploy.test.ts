@@ -36,3 +36,8 @@ test("the Helm chart sets only properties that have an effect", () => {
   assert.deepEqual(variables, ["ALLUXIO_MASTER_HOSTNAME", "ALLUXIO_WORKER_HOSTNAME"]);
   assert.deepEqual(variablesWithoutEffect(variables), []);
 });
+
+test("the variable that Kubernetes sets for the chart's S3 Service is no property", () => {
+  assert.deepEqual(environmentAssignments({ ROCKPOOL_S3_PORT: "tcp://10.0.0.1:39999" }), []);
+  assert.equal(environmentAssignments({ ROCKPOOL_S3_PORT: "39999" })[0]?.name, "rockpool.s3.port");
+});

@@ -79,12 +79,16 @@ export function miswrittenOptions(variables: Variables): string[] {
   );
 }
 
+/** Kubernetes gives all pods beside the Service `rockpool-s3` a `ROCKPOOL_S3_PORT=tcp://…`. */
+const isServiceLink = (variable: string, value: string) =>
+  variable.endsWith("_PORT") && value.startsWith("tcp://");
+
 /** Properties that are set by variables of their own. */
 export function environmentAssignments(variables: Variables): Assignment[] {
   const found: Assignment[] = [];
   const add = (variable: string, name: string) => {
     const value = variables[variable];
-    if (value !== undefined && value !== "")
+    if (value !== undefined && value !== "" && !isServiceLink(variable, value))
       found.push({ name, value, origin: `environment variable ${variable}` });
   };
   for (const [variable, name] of Object.entries(SPECIAL)) add(variable, name);

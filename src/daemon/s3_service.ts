@@ -14,7 +14,7 @@ import { S3Keys } from "../conf/s3_keys.ts";
 import { serverTls } from "../conf/security_keys.ts";
 import { UserKeys } from "../conf/user_keys.ts";
 import type { OtherPages, S3GatewayEvent } from "../s3/gateway.ts";
-import { type KeyTable, parseKeys } from "../s3/keys.ts";
+import { isOpenToOthers, type KeyTable, parseKeys } from "../s3/keys.ts";
 import { type DaemonContext, processUser } from "./daemon.ts";
 import { WatchedFile } from "./edge_secret.ts";
 import { LocalBlocks } from "./local_blocks.ts";
@@ -23,8 +23,6 @@ import { LazyClient } from "./process_web.ts";
 
 /** Time limit for a call to the masters. Clients repeat what fails, and give up after a minute. */
 const CALL_TIMEOUT_MS = 20_000;
-/** Bits of a file's mode that let others read it. */
-const OTHERS = 0o077;
 
 export type S3Service = { readonly port: number; close(): Promise<void> };
 
@@ -32,8 +30,7 @@ export type S3Service = { readonly port: number; close(): Promise<void> };
 function keysOf(configuration: Configuration): () => KeyTable {
   const path = configuration.get(S3Keys.s3KeysPath);
   const file = new WatchedFile<KeyTable>(path, (bytes) => {
-    const { mode } = statSync(path);
-    if ((mode & OTHERS) !== 0)
+    if (isOpenToOthers(statSync(path), process.getgid?.()))
       throw new RockpoolError(
         "FAILED_PRECONDITION",
         `Other users of this host may read the secrets in ${path}`,

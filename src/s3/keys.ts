@@ -9,6 +9,7 @@
  * @module
  */
 import { randomBytes } from "node:crypto";
+import type { Stats } from "node:fs";
 import { RockpoolError } from "../common/errors.ts";
 import type { AccessKey } from "./signature.ts";
 
@@ -19,6 +20,18 @@ const NAME = /^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,127}$/;
 
 /** Keys by their id. */
 export type KeyTable = ReadonlyMap<string, AccessKey>;
+
+/**
+ * Kubernetes mounts a secret as root's file that the pod's group may read, which is accepted.
+ * @param ownGid the primary group of this process
+ */
+export function isOpenToOthers(
+  { mode, uid, gid }: Pick<Stats, "mode" | "uid" | "gid">,
+  ownGid: number | undefined,
+): boolean {
+  const isMountedSecret = uid === 0 && gid !== 0 && gid === ownGid;
+  return (mode & (isMountedSecret ? 0o037 : 0o077)) !== 0;
+}
 
 /** Parses the file. @throws RockpoolError INVALID_ARGUMENT, which names the line */
 export function parseKeys(text: string, where: string): KeyTable {

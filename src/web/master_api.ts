@@ -429,6 +429,7 @@ class MasterApi {
     const refusal = nameRefusal(request, source.guard);
     if (refusal !== null) return refusal;
     try {
+      if (path === "/livez") return json({ status: "ok" });
       // The status fails while a checkpoint replaces the metadata.
       if (path === "/healthz") return health(source.status());
       if (path === "/leader") return leaderReply(source.status().leader);

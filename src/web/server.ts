@@ -131,7 +131,7 @@ export const redirect = (location: string): WebReply => ({
  * Paths for load balancers, which may use any host name and need no TLS. They only show the health
  * and the leader.
  */
-export const FOR_ANYBODY: readonly string[] = ["/healthz", "/leader"];
+export const FOR_ANYBODY: readonly string[] = ["/healthz", "/livez", "/leader"];
 
 /**
  * The answer to a request without TLS at a port that requires it; null when it is served anyway.

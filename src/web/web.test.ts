@@ -82,6 +82,13 @@ test("/healthz is 200 for a serving leader and a standby with a leader, else 503
   assert.equal((await fetch(`${base}/healthz`)).status, 503);
 });
 
+test("/livez is 200 also while no master leads", async () => {
+  const standby = await master({ role: "follower", leader: null });
+  assert.equal((await fetch(`${standby}/livez`)).status, 200);
+  const worker = await serve(workerHandler(workerSource()));
+  assert.equal((await fetch(`${worker}/livez`)).status, 200);
+});
+
 test("/leader names the leader's ports to anybody, and is 503 without one", async () => {
   const response = await fetch(`${await master()}/leader`);
   assert.deepEqual(await response.json(), { leader: "m1:19998", web: "m1:19999" });

@@ -167,6 +167,8 @@ async function reply(request: WebRequest, source: WorkerSource): Promise<WebRepl
   if (refusal !== null) return refusal;
   if (request.method === "GET")
     switch (request.path) {
+      case "/livez":
+        return json({ status: "ok" });
       case "/healthz":
         return health(source);
       case "/leader":

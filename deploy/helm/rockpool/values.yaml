@@ -6,6 +6,7 @@ image:
 imagePullSecrets: []
 
 # Where the files are, such as s3://bucket/folder, hdfs://name-node:8020/ or a folder of `underVolume`.
+# A folder without a volume is refused: each pod would have its own.
 underStore: /srv/under
 
 # A volume for an under store that is a folder. All masters and workers mount it, so it must allow
@@ -17,6 +18,30 @@ properties: {}
 
 # A secret whose entries become environment variables, such as AWS_ACCESS_KEY_ID.
 secretName: ""
+
+serviceAccount:
+  create: false
+  # "": the release's name if the account is created, otherwise the namespace's default account.
+  name: ""
+  # For a created account. Example: {eks.amazonaws.com/role-arn: "arn:aws:iam::111122223333:role/files"}
+  annotations: {}
+
+# Additions to all pods, in Kubernetes' own syntax: for key files, keytabs and certificates.
+podAnnotations: {}
+podLabels: {}
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# The S3 API, which the workers serve behind the Service RELEASE-s3.
+s3:
+  enabled: false
+  # A secret whose entry s3-keys is the file that `rockpool s3 key add` writes.
+  keysSecretName: ""
+  service:
+    type: ClusterIP
+    port: 39999
+    annotations: {}
 
 masters:
   # 1, 3 or 5. Change it as in docs/guide/kubernetes.md.
@@ -33,8 +58,11 @@ workers:
   replicas: 2
   # Quota of the cache. The volume is a tenth larger.
   cacheGiB: 20
+  # Size of a new volume on disk instead, such as 100Gi: lets cacheGiB grow later. Set it where the
+  # chart is rendered without access to the cluster, as by Argo CD.
+  storage: null
   # disk: a volume that survives the pod. memory: RAM of the node; files that are not persisted yet
-  # are lost with the pod.
+  # are lost with the pod. A memory request that does not cover the cache is raised by its size.
   medium: disk
   storageClassName: null
   resources:

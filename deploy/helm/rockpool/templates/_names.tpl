@@ -25,13 +25,23 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 {{- end }}
 
+{{- define "rockpool.serviceAccount" -}}
+{{ .Values.serviceAccount.name | default (ternary (include "rockpool.name" .) "" .Values.serviceAccount.create) }}
+{{- end }}
+
 {{/* Settings that both kinds of pods share. */}}
 {{- define "rockpool.pod" -}}
 {{- with .Values.imagePullSecrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}
+{{- with include "rockpool.serviceAccount" . }}
+serviceAccountName: {{ . }}
+{{- end }}
+# Variables for Services, such as ROCKPOOL_S3_PORT, look like those for properties.
+enableServiceLinks: false
 securityContext:
   runAsNonRoot: true
+  seccompProfile: {type: RuntimeDefault}
   runAsUser: 10001
   runAsGroup: 10001
   fsGroup: 10001
@@ -54,7 +64,8 @@ envFrom:
 {{- end }}
 {{- end }}
 
-{{/* Probes of /healthz at the port named `web`. A process that stands still is started again. */}}
+{{/* Liveness needs an answer, since the kernel accepts connections for a frozen process. It does
+not ask /healthz, which also fails while no master leads. */}}
 {{- define "rockpool.probes" -}}
 startupProbe:
   tcpSocket: {port: web}
@@ -64,7 +75,8 @@ readinessProbe:
   httpGet: {path: /healthz, port: web}
   periodSeconds: 2
 livenessProbe:
-  tcpSocket: {port: web}
+  httpGet: {path: /livez, port: web}
+  timeoutSeconds: 5
   periodSeconds: 10
   failureThreshold: 6
 {{- end }}
@@ -73,7 +85,10 @@ livenessProbe:
 - {name: data, mountPath: /var/lib/rockpool}
 - {name: conf, mountPath: /etc/alluxio, readOnly: true}
 {{- if .Values.underVolume }}
-- {name: under, mountPath: {{ .Values.underStore }}}
+- {name: under, mountPath: {{ trimPrefix "file://" .Values.underStore }}}
+{{- end }}
+{{- with .Values.extraVolumeMounts }}
+{{ toYaml . }}
 {{- end }}
 {{- end }}
 
@@ -84,9 +99,15 @@ livenessProbe:
 - name: under
   {{- toYaml . | nindent 2 }}
 {{- end }}
+{{- with .Values.extraVolumes }}
+{{ toYaml . }}
+{{- end }}
 {{- end }}
 
-{{/* The annotation that restarts pods one by one when the site file changes. */}}
-{{- define "rockpool.checksum" -}}
+{{/* The checksum restarts pods one by one when the site file changes. */}}
+{{- define "rockpool.podAnnotations" -}}
 checksum/site: {{ include (print $.Template.BasePath "/site.yaml") . | sha256sum }}
+{{- with .Values.podAnnotations }}
+{{ toYaml . }}
+{{- end }}
 {{- end }}

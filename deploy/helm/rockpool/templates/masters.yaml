@@ -63,7 +63,10 @@ spec:
       labels:
         {{- include "rockpool.labels" . | nindent 8 }}
         app.kubernetes.io/component: master
-      annotations: {{- include "rockpool.checksum" . | nindent 8 }}
+        {{- range $key, $value := .Values.podLabels }}
+        {{ $key }}: {{ quote $value }}
+        {{- end }}
+      annotations: {{- include "rockpool.podAnnotations" . | nindent 8 }}
     spec:
       {{- include "rockpool.pod" . | nindent 6 }}
       {{- with .Values.masters.nodeSelector }}
@@ -91,6 +94,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: ALLUXIO_MASTER_HOSTNAME
               value: $(POD_NAME).{{ $name }}.{{ .Release.Namespace }}.svc
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
             - {name: rpc, containerPort: 19998}
             - {name: web, containerPort: 19999}

@@ -1,3 +1,11 @@
+{{- $store := get .Values.properties "alluxio.master.mount.table.root.ufs" | default .Values.underStore | trimPrefix "file://" }}
+{{- $isShared := or (contains "://" $store) .Values.underVolume }}
+{{- range .Values.extraVolumeMounts }}
+{{- $isShared = or $isShared (hasPrefix (print (clean .mountPath) "/") (print $store "/")) }}
+{{- end }}
+{{- if not $isShared }}
+{{- fail (printf "The folder %s is on no shared volume, so no file could be persisted. Set underStore=s3://BUCKET/FOLDER, or underVolume.persistentVolumeClaim.claimName=CLAIM for a ReadWriteMany claim" $store) }}
+{{- end -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -11,6 +19,11 @@ data:
     alluxio.worker.ramdisk.size={{ .Values.workers.cacheGiB }}GB
     alluxio.user.worker.list.refresh.interval=10s
     rockpool.web.allowed.hosts={{ $name := include "rockpool.name" . }}{{ $name }},{{ $name }}.{{ .Release.Namespace }},{{ $name }}.{{ .Release.Namespace }}.svc
+    {{- if .Values.s3.enabled }}
+    rockpool.s3.port=39999
+    rockpool.s3.keys.path=/etc/rockpool-s3/s3-keys
+    {{- end }}
+    {{- /* Numbers of a values file are floats, which would be printed with an exponent. */}}
     {{- range $key, $value := .Values.properties }}
-    {{ $key }}={{ $value }}
+    {{ $key }}={{ kindIs "float64" $value | ternary (toJson $value) $value }}
     {{- end }}

@@ -1,5 +1,8 @@
 {{- $name := printf "%s-worker" (include "rockpool.name" .) }}
-{{- $sizeGiB := add1 (div (mul .Values.workers.cacheGiB 11) 10) }}
+{{- $keysSecret := and .Values.s3.enabled .Values.s3.keysSecretName }}
+{{- if not (has .Values.workers.medium (list "disk" "memory")) }}
+{{- fail "workers.medium must be disk or memory" }}
+{{- end }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -47,7 +50,10 @@ spec:
       labels:
         {{- include "rockpool.labels" . | nindent 8 }}
         app.kubernetes.io/component: worker
-      annotations: {{- include "rockpool.checksum" . | nindent 8 }}
+        {{- range $key, $value := .Values.podLabels }}
+        {{ $key }}: {{ quote $value }}
+        {{- end }}
+      annotations: {{- include "rockpool.podAnnotations" . | nindent 8 }}
     spec:
       {{- include "rockpool.pod" . | nindent 6 }}
       {{- with .Values.workers.nodeSelector }}
@@ -65,17 +71,33 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: ALLUXIO_WORKER_HOSTNAME
               value: $(POD_NAME).{{ $name }}.{{ .Release.Namespace }}.svc
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
             - {name: rpc, containerPort: 29999}
             - {name: web, containerPort: 30000}
+            {{- if .Values.s3.enabled }}
+            - {name: s3, containerPort: 39999}
+            {{- end }}
           {{- include "rockpool.probes" . | nindent 10 }}
-          resources: {{- toYaml .Values.workers.resources | nindent 12 }}
+          resources: {{- include "rockpool.workerResources" . | nindent 12 }}
           volumeMounts: {{- include "rockpool.mounts" . | nindent 12 }}
+            {{- if $keysSecret }}
+            - {name: s3-keys, mountPath: /etc/rockpool-s3, readOnly: true}
+            {{- end }}
       volumes:
         {{- include "rockpool.volumes" . | nindent 8 }}
+        {{- with $keysSecret }}
+        - name: s3-keys
+          secret:
+            secretName: {{ . }}
+            items: [{key: s3-keys, path: s3-keys}]
+            defaultMode: 288 # r--r-----
+        {{- end }}
         {{- if eq .Values.workers.medium "memory" }}
         - name: data
-          emptyDir: {medium: Memory, sizeLimit: {{ $sizeGiB }}Gi}
+          emptyDir: {medium: Memory, sizeLimit: {{ include "rockpool.cacheSize" . }}}
         {{- end }}
   {{- if eq .Values.workers.medium "disk" }}
   volumeClaimTemplates:
@@ -85,5 +107,5 @@ spec:
         {{- with .Values.workers.storageClassName }}
         storageClassName: {{ . }}
         {{- end }}
-        resources: {requests: {storage: {{ $sizeGiB }}Gi}}
+        resources: {requests: {storage: {{ include "rockpool.workerStorage" . }}}}
   {{- end }}

@@ -1,0 +1,135 @@
+/** The Helm chart as `helm template` renders it. Upgrades ask a stand-in for Kubernetes' API. */
+import assert from "node:assert/strict";
+import { execFile, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { devNull } from "node:os";
+import { resolve } from "node:path";
+import { describe, type TestContext, test } from "node:test";
+import { promisify } from "node:util";
+
+const skip = spawnSync("helm", ["version"]).status === 0 ? false : "the program helm is missing";
+
+async function render(values: object, ...flags: readonly string[]): Promise<string> {
+  const words = ["template", "rockpool", "deploy/helm/rockpool", "--values", "-", ...flags];
+  const env = { PATH: process.env["PATH"], HOME: resolve("dist/tests/helm"), KUBECONFIG: devNull };
+  const run = promisify(execFile)("helm", words, { env });
+  run.child.stdin?.end(JSON.stringify({ underStore: "s3://bucket/", ...values }));
+  return (await run).stdout;
+}
+
+/** An API with one worker, which was installed with 23Gi. @returns the flags that lead helm there */
+async function installed(t: TestContext, volumeSize: string): Promise<readonly string[]> {
+  const claim = (storage: string) => ({
+    kind: "PersistentVolumeClaim",
+    spec: { resources: { requests: { storage } } },
+  });
+  const offering = (groupVersion: string, ...kinds: readonly string[]) => ({
+    groupVersion,
+    resources: kinds.map((kind) => ({ kind, name: `${kind.toLowerCase()}s`, namespaced: true })),
+  });
+  const group = (name: string) => ({
+    name,
+    versions: [{ groupVersion: `${name}/v1`, version: "v1" }],
+  });
+  const pages: Record<string, object> = {
+    "/version": { major: "1", minor: "30", gitVersion: "v1.30.0" },
+    "/api": { versions: ["v1"] },
+    "/apis": { groups: [group("apps"), group("policy")] },
+    "/apis/policy/v1": offering("policy/v1", "PodDisruptionBudget"),
+    "/api/v1": offering("v1", "ConfigMap", "Service", "PersistentVolumeClaim"),
+    "/apis/apps/v1": offering("apps/v1", "StatefulSet"),
+    "/api/v1/namespaces/default/persistentvolumeclaims/data-rockpool-worker-0": claim(volumeSize),
+    "/apis/apps/v1/namespaces/default/statefulsets/rockpool-worker": {
+      kind: "StatefulSet",
+      spec: { volumeClaimTemplates: [claim("23Gi")] },
+    },
+  };
+  const server = createServer(({ url = "" }, response) => {
+    const page = pages[url.replace(/\?.*/, "")];
+    response.writeHead(page === undefined ? 404 : 200, { "content-type": "application/json" });
+    response.end(JSON.stringify(page));
+  });
+  t.after(() => server.close());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address() as AddressInfo;
+  return [
+    "--dry-run=server",
+    "--is-upgrade",
+    "--disable-openapi-validation",
+    `--kube-apiserver=http://127.0.0.1:${port}`,
+  ];
+}
+
+describe("the Helm chart", { skip }, () => {
+  test("a folder as under store needs a volume", async () => {
+    const underStore = "/srv/under";
+    await assert.rejects(render({ underStore }), /on no shared volume/);
+    const underVolume = { persistentVolumeClaim: { claimName: "files" } };
+    assert.match(await render({ underStore, underVolume }), /mountPath: \/srv\/under/);
+    assert.match(
+      await render({ underStore, extraVolumeMounts: [{ name: "nfs", mountPath: "/srv" }] }),
+      /root.ufs=\/srv\/under/,
+    );
+  });
+
+  test("both kinds of pods get probes, restrictions, an identity and additions", async () => {
+    const text = await render({
+      serviceAccount: { create: true, annotations: { role: "files" } },
+      podAnnotations: { team: "data" },
+      podLabels: { identity: true },
+      extraEnv: [{ name: "KRB5_CONFIG", value: "/keys/krb5.conf" }],
+      extraVolumes: [{ name: "keys", secret: { secretName: "keytabs" } }],
+      extraVolumeMounts: [{ name: "keys", mountPath: "/keys" }],
+    });
+    assert.match(text, /kind: ServiceAccount\n.*role: files/s);
+    for (const line of [
+      "httpGet: {path: /livez, port: web}",
+      "enableServiceLinks: false",
+      "seccompProfile: {type: RuntimeDefault}",
+      "serviceAccountName: rockpool",
+      "team: data",
+      'identity: "true"',
+      "name: KRB5_CONFIG",
+      "secretName: keytabs",
+      "mountPath: /keys",
+    ])
+      assert.equal(text.split(line).length - 1, 2, line);
+  });
+
+  test("properties keep their values", async () => {
+    const properties = { a: 134_217_728, b: 0.95, c: false, d: "1e3" };
+    assert.match(await render({ properties }), / a=134217728\s+b=0.95\s+c=false\s+d=1e3\n/);
+  });
+
+  test("a cache in RAM is requested once, and must fit into the limit", async () => {
+    const inRam = (resources: object) => render({ workers: { medium: "memory", resources } });
+    assert.match(await inRam({}), /memory: 24064Mi/);
+    assert.match(await inRam({ requests: { memory: "30G" } }), /memory: 30G\n/);
+    await assert.rejects(inRam({ limits: { memory: "1.5Gi" } }), /Raise it to 24064Mi/);
+  });
+
+  test("an upgrade keeps the claim template, and the cache within its volumes", async (t) => {
+    const upgrade = async (cacheGiB: number, volumeSize: string, replicas = 1) =>
+      render({ workers: { cacheGiB, replicas } }, ...(await installed(t, volumeSize)));
+    assert.match(await upgrade(10, "23Gi"), /storage: 23Gi/);
+    await assert.rejects(upgrade(40, "23Gi"), /patch pvc data-rockpool-worker-0 .*45Gi/);
+    assert.match(await upgrade(40, "45Gi"), /storage: 23Gi/);
+    await assert.rejects(upgrade(40, "45Gi", 2), /--cascade=orphan/);
+    assert.match(await render({ workers: { storage: "1Ti" } }), /storage: 1Ti/);
+  });
+
+  test("the S3 API has a Service, a port and keys", async () => {
+    const text = await render({ s3: { enabled: true, keysSecretName: "keys" } });
+    for (const line of [
+      "name: rockpool-s3",
+      "targetPort: s3",
+      "{name: s3, containerPort: 39999}",
+      "rockpool.s3.port=39999",
+      "secretName: keys",
+    ])
+      assert.ok(text.includes(line), line);
+    await assert.rejects(render({ s3: { enabled: true } }), /Set s3.keysSecretName/);
+  });
+});
