@@ -10,7 +10,10 @@ function mappedPackages(): readonly string[] {
     .filter((name) => /^(main|cli|client|chunk-.*|.*_thread)\.c?js\.map$/.test(name))
     .flatMap((name): string[] => JSON.parse(read(`dist/${name}`)).sources)
     .flatMap((path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
-  return [...new Set(folders)].map((folder) => `dist/${folder}`);
+  // A package's own source map may name folders of its authors' build.
+  return [...new Set(folders)]
+    .map((folder) => `dist/${folder}`)
+    .filter((folder) => existsSync(`${folder}/package.json`));
 }
 
 test("every bundled package is named with its version and its licence text", () => {
