@@ -123,6 +123,21 @@ test("a leader that falls silent is left for another one", async () => {
   assert.ok(BIG.equals(await client.read("/big")));
 });
 
+test("an overdue call moves to the leader of a newer term, long before its connection times out", async () => {
+  const masters = cluster();
+  const options = { stallMs: 600_000, budgetMs: 60_000 };
+  const [connected, fresh] = [masters.client(options), masters.client(options)];
+  await connected.status("/big");
+  masters.at(0).isMute = true;
+  const reads = Promise.all([connected.read("/big"), fresh.read("/big")]);
+  while (connected.counts.connects < 3) await new Promise((resolve) => setTimeout(resolve, 5));
+  assert.equal(connected.counts.retries, 0, "it stays while no other master leads");
+  masters.leader = masters.at(1);
+  masters.term++;
+  for (const bytes of await reads) assert.ok(BIG.equals(bytes));
+  for (const client of [connected, fresh]) client.close();
+});
+
 test("an aborted signal ends a call that waits, a stream, and a call before it began", async () => {
   const masters = cluster(1);
   const client = masters.client();

@@ -77,10 +77,12 @@ export class RockpoolClient {
   readonly #options: ClientOptions;
   readonly #runtime: Runtime;
   readonly #windowBytes: number;
+  readonly #hedgeMs: number;
   readonly #masters: string[];
   /** The fastest CRC-32C available so far. */
   crc: Crc = crcInTypeScript;
   #leader: string | undefined;
+  #term = 0;
   /** The connection to the last known leader. */
   #session: Session | undefined;
   #probing: Promise<Session> | undefined;
@@ -92,6 +94,7 @@ export class RockpoolClient {
     this.#options = options;
     this.#runtime = runtime;
     this.#windowBytes = options.windowBytes ?? runtime.windowBytes;
+    this.#hedgeMs = options.hedgeMs ?? 250;
     this.#masters = [options.masters].flat().map((master) => this.#url(master));
     // Compiles the kernel while the first connection is made.
     runtime
@@ -226,7 +229,12 @@ export class RockpoolClient {
   }
 
   patience(signal?: AbortSignal): Patience {
-    return patienceOf(this.#options.budgetMs ?? 10_000, signal);
+    return patienceOf(this.#options.budgetMs ?? 10_000, signal, () => {
+      const session = this.#session;
+      // A silent leader may have been replaced. If not, the search fails and the call stays.
+      if (session && !session.failure && session.unansweredMs() > this.#hedgeMs)
+        this.#search(session).catch(() => {});
+    });
   }
 
   /** Closes the connection. Waiting calls fail with CANCELLED, and no new connection is made. */
@@ -240,10 +248,15 @@ export class RockpoolClient {
     signal.throwIfAborted();
     if (this.#closed) throw this.#closed;
     if (this.#session && !this.#session.failure) return this.#session;
-    this.#probing ??= this.#probe().finally(() => {
+    return Promise.race([gone, this.#search()]);
+  }
+
+  /** All callers share one search. */
+  #search(silent?: Session): Promise<Session> {
+    this.#probing ??= this.#probe(silent).finally(() => {
       this.#probing = undefined;
     });
-    return Promise.race([gone, this.#probing]);
+    return this.#probing;
   }
 
   /** Waits before the next try. @throws the error when there is no further try */
@@ -312,11 +325,12 @@ export class RockpoolClient {
   /**
    * Finds the leader among the known masters. The next one is tried when one refuses or is silent
    * for a while.
+   * @param silent the current connection, which stays unless another master leads in a newer term
    */
-  #probe(): Promise<Session> {
+  #probe(silent?: Session): Promise<Session> {
     const { frameBytes = this.#runtime.frameBytes } = this.#options;
-    const { hedgeMs = 250, stallMs = 3000, token } = this.#options;
-    if (this.#session) {
+    const { stallMs = 3000, token } = this.#options;
+    if (this.#session && !silent) {
       // First the named new leader is tried, and the old one last.
       const last = this.#leader;
       this.#leader = this.#learn(this.#session.moved);
@@ -325,12 +339,13 @@ export class RockpoolClient {
     }
     this.counts.connects++;
     const late = unavailable("Too late");
-    const tried = new Set<string>();
-    let running = 0;
+    const current = silent && this.#leader;
+    const running = new Set<string>();
+    let tried = new Set([current]);
     let isOver = false;
     let timer: ReturnType<typeof setTimeout> | undefined;
     return new Promise((resolve, reject) => {
-      const end = (winner?: Session) => {
+      const end = (winner = silent) => {
         isOver = true;
         clearTimeout(timer);
         for (const one of this.#begun) if (one !== winner) one.fail(late);
@@ -347,12 +362,14 @@ export class RockpoolClient {
           if (isOver || this.#closed) session.fail(this.#closed ?? late);
           const welcome = await session.welcomed;
           if (isOver) return;
+          if (silent && welcome.term <= this.#term) throw late;
+          this.#term = welcome.term;
           this.#leader = url;
           this.#learn(welcome);
           end(session);
           resolve(session);
         } catch (error) {
-          running--;
+          running.delete(url);
           if (isOver) return;
           const failure = error instanceof EdgeError ? error : unavailable(`${error}`);
           next(failure, this.#learn(session?.moved));
@@ -365,12 +382,16 @@ export class RockpoolClient {
           !isFinal && [best, this.#leader, ...this.#masters].find((one) => one && !tried.has(one));
         if (url) {
           tried.add(url);
-          running++;
-          timer = setTimeout(next, hedgeMs);
+          running.add(url);
+          timer = setTimeout(next, this.#hedgeMs);
           void attempt(url);
-        } else if (isFinal || running === 0) {
+        } else if (isFinal || !running.size) {
           end();
-          reject(error);
+          reject(error ?? late);
+        } else {
+          // Masters that have refused may elect a leader while a silent one is awaited.
+          tried = new Set([current, ...running]);
+          timer = setTimeout(next, this.#hedgeMs);
         }
       };
       next();

@@ -131,7 +131,7 @@ export class FakeMaster {
       files,
       leadership: {
         serves: () => this.leads,
-        term: () => 1,
+        term: () => this.#cluster.term,
         leader: () => this.#cluster.leader?.address ?? null,
         masters: () => masters.map(({ address }) => address),
       },
@@ -199,6 +199,7 @@ export class FakeMasters {
   readonly masters: readonly FakeMaster[];
   readonly files: MemoryFiles;
   leader: FakeMaster | null;
+  term = 1;
 
   constructor(count: number, files: MemoryFiles) {
     this.files = files;

@@ -10,14 +10,17 @@ import { unavailable } from "./edge_error.ts";
  * How often the time is checked. A reader that never continues keeps the process alive at most this
  * long.
  */
-const LOOK_MS = 200;
+const LOOK_MS = 100;
 const PAUSE_MIN_MS = 20;
 const PAUSE_MAX_MS = 200;
 
 export type Patience = ReturnType<typeof patienceOf>;
 
-/** The time starts at once. Call `end` when the work is done. */
-export function patienceOf(budgetMs: number, given?: AbortSignal) {
+/**
+ * The time starts at once. Call `end` when the work is done.
+ * @param onOverdue called at each check that finds no progress since the last one
+ */
+export function patienceOf(budgetMs: number, given?: AbortSignal, onOverdue?: () => void) {
   const aborter = new AbortController();
   const { signal } = aborter;
   /** Rejects when the signal fires. */
@@ -36,6 +39,7 @@ export function patienceOf(budgetMs: number, given?: AbortSignal) {
     const leftMs = endMs - performance.now();
     timer = leftMs < Infinity ? setTimeout(look, Math.min(leftMs, LOOK_MS)) : undefined;
     if (leftMs <= 0) abort(failure ?? unavailable(`Nothing for ${budgetMs} ms`));
+    else if (budgetMs - leftMs > LOOK_MS) onOverdue?.();
   };
   /** Starts to wait, with the full time limit. */
   const wait = () => {

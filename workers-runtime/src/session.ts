@@ -57,6 +57,8 @@ export class Session {
   #timer: ReturnType<typeof setInterval> | undefined;
   /** Timer ticks since the last received data. */
   #silentTicks = 0;
+  /** When `unansweredMs` sent its ping; 0 once anything has come. */
+  #pingedMs = 0;
   /** Settles `welcomed`; undefined afterwards. */
   #settle: [(welcome: Welcome) => void, (error: EdgeError) => void] | undefined;
 
@@ -101,6 +103,15 @@ export class Session {
     this.#settle?.[1](error);
     for (const call of this.#calls.values()) call.wake?.();
     this.#socket.close();
+  }
+
+  /** Pings the master, unless a ping is on its way. @returns the age of that ping */
+  unansweredMs(): number {
+    if (!this.#pingedMs) {
+      this.#pingedMs = Date.now();
+      this.send(FRAME.ping, 0);
+    }
+    return Date.now() - this.#pingedMs;
   }
 
   #lose(message: string): void {
@@ -164,7 +175,7 @@ export class Session {
       this.#lose(`A frame is ${frame}`);
       return;
     }
-    this.#silentTicks = 0;
+    this.#silentTicks = this.#pingedMs = 0;
     const { type, id } = frame;
     const call = this.#calls.get(id);
     if (call) {
