@@ -53,13 +53,23 @@ export function isDynamic(name: string): boolean {
  * Defaults for clients, unless they or the masters' configuration set other values. With these,
  * clients find a new leader sooner. An unmodified client asks one master after another, waits up to
  * 30 s for each, and pauses up to 3 s.
+ *
+ * Alluxio's client builds its search for the leader before it reads these defaults, so the polling
+ * settings work only when they are set on the client, too. `client settings` prints them.
  */
-const CLIENT_ADVICE: readonly (readonly [string, string])[] = [
+export const CLIENT_ADVICE: readonly (readonly [string, string])[] = [
   [UserKeys.masterPollingConcurrent.key, "true"],
   [UserKeys.masterPollingTimeout.key, "3s"],
   [UserKeys.rpcRetryMaxSleep.key, "500ms"],
-  ["alluxio.user.network.rpc.keepalive.time", "5s"],
-  ["alluxio.user.network.rpc.keepalive.timeout", "5s"],
+  // grpc-java raises shorter times to 10 s.
+  ["alluxio.user.network.rpc.keepalive.time", "10s"],
+  ["alluxio.user.network.rpc.keepalive.timeout", "3s"],
+  // Without pings, a read from a silent worker waits three minutes. A Java writer cannot change its
+  // worker, so this limit is longer.
+  ["alluxio.user.network.streaming.keepalive.time", "10s"],
+  ["alluxio.user.network.streaming.keepalive.timeout", "10s"],
+  // The masters leave silent workers out of this list.
+  ["alluxio.user.worker.list.refresh.interval", "5s"],
 ];
 
 /**

@@ -2,9 +2,9 @@
  * Properties of masters: addresses, journal, election, metadata, and what masters expect of
  * workers.
  *
- * Some defaults differ from Alluxio's. A leader is given up after 0.8 to 5 s of silence instead of 10
- * to 20 s. Longer configured values are respected, and a dead process is noticed at once. Standbys
- * serve their web port.
+ * Some defaults differ from Alluxio's. A leader is given up after 0.8 to 5 s of silence instead of
+ * 10 to 20 s. Longer configured values are respected, and a dead process is noticed at once.
+ * Standbys serve their web port.
  * @module
  */
 import {

@@ -13,6 +13,7 @@ import { MasterRole } from "../proto/gen/master_role.ts";
 import { ServiceVersionClientService } from "../proto/gen/version.ts";
 import { openChannel } from "./channel.ts";
 import { GrpcServer } from "./grpc_server.ts";
+import { LeaderRelay } from "./leader_relay.ts";
 import { MasterChannel, type MasterChannelOptions } from "./master_channel.ts";
 import { PrimaryFinder } from "./primary_finder.ts";
 import { trustingAuthenticator } from "./sasl.ts";
@@ -543,4 +544,30 @@ test("a named master gets no call when it belongs to another cluster", async () 
   standby.isLeading = true;
   await call;
   assert.deepEqual(leader.calls, []);
+});
+
+test("a relay closes its connections to a silent leader once another master leads", async () => {
+  const { leader, standby, role } = await pair();
+  const proxy = await proxyTo(leader.port);
+  const auth = { kind: "none" } as const;
+  const addresses = [proxy, standby].map(({ port }) => ({ host: "127.0.0.1", port }));
+  const keepalive = { timeMs: 600_000, timeoutMs: 600_000 };
+  const relay = new LeaderRelay({ addresses, auth, keepalive }, () => {});
+  cleanups.push(() => relay.close());
+  leader.role = standby.role = { ...role, ports: [] };
+  const client = openChannel({
+    host: "127.0.0.1",
+    port: await relay.listen(0),
+    auth,
+    connectTimeoutMs: 60_000,
+  });
+  cleanups.push(() => client.close());
+  await client.unary(fs.Exists, { path: "/a" });
+  proxy.hold();
+  const lost = client.unary(fs.Exists, { path: "/b" });
+  standby.role = { ...role, term: 6, ports: [] };
+  standby.isLeading = true;
+  await assert.rejects(lost, withStatus("UNAVAILABLE"));
+  await client.unary(fs.Exists, { path: "/b" });
+  assert.deepEqual([leader.calls, standby.calls], [["/a"], ["/b"]]);
 });

@@ -116,6 +116,9 @@ export function commandGroups(parts: ShellParts): Groups {
       [["get"], conf],
       [["log"], async () => (await import("./cluster/conf_commands.ts")).CONF_COMMANDS],
     ],
+    client: [
+      [["settings", "relay"], async () => (await import("./cluster/client_commands.ts")).COMMANDS],
+    ],
     exec: [
       [["basicIOTest"], async () => (await import("./exec/basic_io_test.ts")).COMMANDS],
       [

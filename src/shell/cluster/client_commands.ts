@@ -1,0 +1,131 @@
+/**
+ * `client settings` and `client relay`: fast failover for Alluxio's unmodified Java client.
+ * @module
+ */
+import { once } from "node:events";
+import { CLIENT_ADVICE } from "../../conf/dynamic_keys.ts";
+import { MasterKeys } from "../../conf/master_keys.ts";
+import { dialTls } from "../../conf/security_keys.ts";
+import { ZooKeeperKeys } from "../../conf/zookeeper_keys.ts";
+import { LeaderRelay } from "../../rpc/leader_relay.ts";
+import { type ParsedArguments, UsageError } from "../core/arguments.ts";
+import type { Command, CommandTable } from "../core/command.ts";
+import { EXIT_OK, say } from "../core/console.ts";
+import type { Session } from "../core/session.ts";
+
+type Setting = readonly [key: string, value: string];
+
+const RELAY_PORT = 19997;
+const PORT_FLAG = { names: ["port"], value: "port", help: `port of the relay (${RELAY_PORT})` };
+/** A client's connection is closed after this long without a leader; the client then retries. */
+const RELAY_RETRY = { baseMs: 20, maxMs: 200, budgetMs: 10_000 };
+
+/** The client's pool of connections holds a lock while it waits for a silent host this long. */
+const POOL_TIMEOUTS: readonly Setting[] = [
+  ["alluxio.network.connection.health.check.timeout", "1s"],
+  ["alluxio.network.connection.shutdown.graceful.timeout", "1s"],
+];
+
+const FORMATS = new Map<string, (setting: Setting) => string>([
+  ["properties", ([key, value]) => `${key}=${value}`],
+  ["java", ([key, value]) => `-D${key}=${value}`],
+  ["xml", ([key, value]) => `<property><name>${key}</name><value>${value}</value></property>`],
+]);
+
+function portOf(given: ParsedArguments): number {
+  const text = given.value("port") ?? String(RELAY_PORT);
+  if (/^\d{1,5}$/.test(text) && Number(text) <= 65_535) return Number(text);
+  throw new UsageError(`--port ${text} is no number from 0 to 65535`);
+}
+
+async function mastersOf(session: Session, given: ParsedArguments): Promise<readonly Setting[]> {
+  const { configuration } = session;
+  const { rpcAddresses, zookeeperEnabled } = MasterKeys;
+  if (given.has("relay") || given.has("port"))
+    return [
+      [rpcAddresses.key, `localhost:${portOf(given)}`],
+      [zookeeperEnabled.key, "false"],
+    ];
+  if (!configuration.get(zookeeperEnabled))
+    return [[rpcAddresses.key, (await session.masters()).join(",")]];
+  const { address, electionPath, leaderPath } = ZooKeeperKeys;
+  return [zookeeperEnabled, address, electionPath, leaderPath].map(({ key }) => [
+    key,
+    configuration.text(key) ?? "",
+  ]);
+}
+
+const settings: Command = {
+  usage: "[--relay] [--port <port>] [--format properties|java|xml]",
+  summary: "Prints the settings with which Alluxio's Java client leaves a silent host soon.",
+  flags: [
+    { names: ["relay"], help: "for a host on which `client relay` runs" },
+    PORT_FLAG,
+    { names: ["format"], value: "format", help: "properties (default), java or xml" },
+  ],
+  argumentsMin: 0,
+  argumentsMax: 0,
+  manual: {
+    examples: [
+      ["client settings", "prints lines for the client's alluxio-site.properties"],
+      ["client settings --relay --format java", "prints options for a JVM beside a relay"],
+    ],
+    seeAlso: ["client relay"],
+  },
+  async run(session, given) {
+    const name = given.value("format") ?? "properties";
+    const format = FORMATS.get(name);
+    if (format === undefined)
+      throw new UsageError(`--format ${name} is none of ${[...FORMATS.keys()].join(", ")}`);
+    for (const setting of [
+      ...(await mastersOf(session, given)),
+      ...CLIENT_ADVICE,
+      ...POOL_TIMEOUTS,
+    ])
+      await say(session.console, format(setting));
+    return EXIT_OK;
+  },
+};
+
+const relay: Command = {
+  usage: "[--port <port>]",
+  summary: "Relays a port of this host to the leading master, until Ctrl-C.",
+  flags: [PORT_FLAG],
+  argumentsMin: 0,
+  argumentsMax: 0,
+  manual: {
+    examples: [["client relay", `serves localhost:${RELAY_PORT} for Java clients on this host`]],
+    seeAlso: ["client settings"],
+  },
+  async run(session, given) {
+    const { console, configuration } = session;
+    const wantedPort = portOf(given);
+    const addresses = await session.masterAddresses();
+    if (addresses.some(({ host, port }) => host === "localhost" && port === wantedPort))
+      throw new UsageError(
+        `localhost:${wantedPort} is configured as a master: give the relay the masters' own addresses, or another --port`,
+      );
+    const running = new LeaderRelay(
+      {
+        addresses,
+        inquire: () => session.masterAddresses(),
+        auth: { kind: "none", tls: dialTls(configuration) },
+        retry: RELAY_RETRY,
+      },
+      (event) => {
+        const text = event.kind === "leader" ? `${event.address} leads` : event.reason;
+        console.err(`${new Date().toISOString()} ${text}\n`);
+      },
+    );
+    try {
+      const port = await running.listen(wantedPort);
+      await say(console, `Relaying localhost:${port} to the leading master`);
+      if (!console.signal.aborted) await once(console.signal, "abort");
+    } finally {
+      running.close();
+    }
+    return EXIT_OK;
+  },
+};
+
+export const COMMANDS: CommandTable = { settings, relay };
