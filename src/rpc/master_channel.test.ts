@@ -555,19 +555,12 @@ test("a relay closes its connections to a silent leader once another master lead
   const relay = new LeaderRelay({ addresses, auth, keepalive }, () => {});
   cleanups.push(() => relay.close());
   leader.role = standby.role = { ...role, ports: [] };
-  const client = openChannel({
-    host: "127.0.0.1",
-    port: await relay.listen(0),
-    auth,
-    connectTimeoutMs: 60_000,
-  });
-  cleanups.push(() => client.close());
+  const client = channelTo([{ port: await relay.listen(0) }], { keepalive });
   await client.unary(fs.Exists, { path: "/a" });
   proxy.hold();
-  const lost = client.unary(fs.Exists, { path: "/b" });
+  const overdue = client.unary(fs.Exists, { path: "/b" });
   standby.role = { ...role, term: 6, ports: [] };
   standby.isLeading = true;
-  await assert.rejects(lost, withStatus("UNAVAILABLE"));
-  await client.unary(fs.Exists, { path: "/b" });
+  await overdue;
   assert.deepEqual([leader.calls, standby.calls], [["/a"], ["/b"]]);
 });
