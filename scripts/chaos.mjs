@@ -2,6 +2,8 @@
  * `npm run chaos -- --minutes N …`: runs real processes under faults; see docs/internals/chaos.md.
  * Builds the checker with Go. The daemons run from a copy, so that a new build does not affect
  * them.
+ *
+ * `npm run chaos -- --network [--short] [--shared] [--fault a,b]`: real network faults instead.
  */
 import { spawnSync } from "node:child_process";
 import { cpSync, mkdirSync, readdirSync, rmSync } from "node:fs";
@@ -55,7 +57,10 @@ for (const name of readdirSync(join(root, "dist")).filter((file) =>
 cpSync(join(root, "package.json"), join(folder, "package/package.json"));
 await build({
   ...nodeTarget,
-  entryPoints: ["test/chaos/main.ts", "test/chaos/client_process.ts"],
+  entryPoints: {
+    main: process.argv.includes("--network") ? "test/network/main.ts" : "test/chaos/main.ts",
+    client_process: "test/chaos/client_process.ts",
+  },
   outdir: folder,
 });
 const checker = buildChecker(join(folder, "checker"));

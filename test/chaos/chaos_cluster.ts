@@ -512,7 +512,7 @@ function writeUntilFull(file: number, bytes: Buffer): void {
 type Shape = Parameters<typeof nodeSiteFile>[1];
 type Formatted = { readonly kind: NodeKind; readonly home: string; readonly confDir: string };
 
-async function formatNode({ kind, home, confDir }: Formatted): Promise<void> {
+export async function formatNode({ kind, home, confDir }: Formatted): Promise<void> {
   const given = { kind, definitions: [], variables: {}, home, confDir };
   const { configuration } = loadConfiguration(given);
   if (kind === "master") await formatMaster(configuration, Date.now());

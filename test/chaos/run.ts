@@ -63,14 +63,21 @@ const ZOOKEEPER_SERVERS = 3;
 /** If a larger share of partitions could not be checked in time, the run is no proof. */
 const UNDECIDED_SHARE_MAX = 0.1;
 
-class Clients {
+type Reachable = Pick<ChaosCluster, "masterAddresses">;
+
+export class Clients {
   readonly historyPaths: string[] = [];
   readonly #children: ChildProcess[] = [];
   readonly #acknowledged: number[] = [];
   readonly #ends: Promise<unknown>[] = [];
   #failure: string | null = null;
 
-  constructor(cluster: ChaosCluster, options: ChaosOptions, beganNs: number, folder: string) {
+  constructor(
+    cluster: Reachable,
+    options: Pick<ChaosOptions, "seed" | "clientScript">,
+    beganNs: number,
+    folder: string,
+  ) {
     for (let p = 0; p < CLIENT_PROCESSES; p++) {
       const historyPath = join(folder, `clients-${p}.jsonl`);
       this.historyPaths.push(historyPath);
@@ -171,35 +178,64 @@ async function torment(
   return runs;
 }
 
-type Evidence = {
-  readonly runs: readonly NemesisRun[];
+type Recorded = {
   readonly finalReads: FinalReads;
   readonly histories: readonly string[];
   readonly operations: readonly Operation[];
 };
 
-function checkAll({ finalReads, operations }: Evidence, cluster: ChaosCluster): string[] {
+type Evidence = Recorded & { readonly runs: readonly NemesisRun[] };
+
+/** Reads all files once the clients have finished, as the end of their history. */
+export async function readBack(
+  cluster: Reachable,
+  clients: Clients,
+  beganNs: number,
+  folder: string,
+): Promise<Recorded> {
+  const finalPath = join(folder, "final.jsonl");
+  const history = new HistoryWriter(finalPath);
+  const connection = new Connection(cluster.masterAddresses, userInfo().username, PATIENT_MS);
+  const recorder = new Recorder({
+    history,
+    client: CLIENT_PROCESSES * CLIENTS_PER_PROCESS,
+    beganNs,
+  });
+  const finalReads = await readEverything(connection, recorder);
+  await connection.close();
+  history.close();
+  const histories = [...clients.historyPaths, finalPath];
+  return { finalReads, histories, operations: readHistory(histories) };
+}
+
+export function checkFiles({ finalReads, operations }: Recorded): string[] {
   const isKept = (path: string) => path.startsWith(`${KEPT}/`);
   const kept = operations.filter(({ kind, partition }) => kind === "write" && isKept(partition));
   const keptFiles = finalReads.files.filter(({ path }) => isKept(path));
+  return [
+    ...finalReads.unreadable.map((line) => `cannot be read: ${line}`),
+    ...checkKept(kept, keptFiles),
+    ...checkContents(operations, finalReads.files),
+  ];
+}
+
+function checkAll(evidence: Evidence, cluster: ChaosCluster): string[] {
   return [
     ...cluster.deaths.map(
       ({ name, lastLines }) => `${name} ended though nobody ended it:\n${lastLines}`,
     ),
     ...cluster.fatalLines(),
-    ...finalReads.unreadable.map((line) => `cannot be read: ${line}`),
-    ...checkKept(kept, keptFiles),
-    ...checkContents(operations, finalReads.files),
+    ...checkFiles(evidence),
     ...(cluster.proxy.counts.unidentified === 0
       ? []
       : [`The proxy could not tell who dialled ${cluster.proxy.counts.unidentified} times`]),
   ];
 }
 
-async function checkLinearizability(
-  { histories, operations }: Evidence,
+export async function checkLinearizability(
+  { histories, operations }: Recorded,
   folder: string,
-  { checker, say }: ChaosOptions,
+  { checker, say }: Pick<ChaosOptions, "checker" | "say">,
 ): Promise<string[]> {
   if (checker === null) return [];
   const judgements = await judge(checker, histories, {
@@ -266,23 +302,11 @@ async function runOn(
   } finally {
     clients.kill();
   }
-  const finalPath = join(folder, "final.jsonl");
-  const history = new HistoryWriter(finalPath);
-  const connection = new Connection(cluster.masterAddresses, userInfo().username, PATIENT_MS);
-  const recorder = new Recorder({
-    history,
-    client: CLIENT_PROCESSES * CLIENTS_PER_PROCESS,
-    beganNs,
-  });
-  const finalReads = await readEverything(connection, recorder);
-  await connection.close();
-  history.close();
+  const evidence: Evidence = { runs, ...(await readBack(cluster, clients, beganNs, folder)) };
   cluster.noteDeaths();
-  const histories = [...clients.historyPaths, finalPath];
-  const evidence: Evidence = { runs, finalReads, histories, operations: readHistory(histories) };
   writeFileSync(join(folder, "nemeses.json"), JSON.stringify(runs, null, 1));
   printReport(evidence, cluster, say);
-  say(`at the end: ${finalReads.files.length} files`);
+  say(`at the end: ${evidence.finalReads.files.length} files`);
   wrong.push(...(await compareReplicas(cluster, say)));
   wrong.push(...checkAll(evidence, cluster));
   wrong.push(...(await checkLinearizability(evidence, folder, options)));

@@ -1,0 +1,140 @@
+/**
+ * Three masters and two workers with default timeouts, each on a host of a {@link Network}.
+ * @module
+ */
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, mkdirSync, mkdtempSync, openSync, writeFileSync } from "node:fs";
+import { connect, createServer, type Server } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pipeline } from "node:stream";
+import { formatProperty } from "../../src/conf/properties_file.ts";
+import type { NodeKind } from "../../src/local/plan.ts";
+import { askHealth } from "../../src/processes/probe.ts";
+import { formatNode, until } from "../chaos/chaos_cluster.ts";
+import { ZooKeeperServers } from "../services/zookeeper_servers.ts";
+import { type Host, type Network, onHost } from "./network.ts";
+
+export const SESSION_MS = 4000;
+const WEB_PORTS = { master: 19999, worker: 30000 };
+const ZOOKEEPER_PORT = 2181;
+const ASK_TIMEOUT_MS = 1000;
+
+export type Hosts = {
+  readonly clients: Host;
+  readonly zookeeper: Host;
+  readonly masters: readonly Host[];
+  readonly workers: readonly [Host, Host];
+};
+
+export async function addHosts(network: Network): Promise<Hosts> {
+  return {
+    clients: network.addLocalHost(),
+    zookeeper: network.addLocalHost(),
+    masters: [await network.addHost(), await network.addHost(), await network.addHost()],
+    workers: [await network.addHost(), await network.addHost()],
+  };
+}
+
+type Daemon = { readonly kind: NodeKind; readonly host: Host; readonly child: ChildProcess };
+
+const hasEnded = ({ child }: Daemon) => child.exitCode !== null || child.signalCode !== null;
+
+export class NetworkCluster {
+  readonly dir = mkdtempSync(join(tmpdir(), "rockpool-network-"));
+  readonly masterAddresses: readonly string[];
+  readonly #hosts: Hosts;
+  readonly #daemons: Daemon[] = [];
+  #zookeeper: { readonly servers: ZooKeeperServers; readonly front: Server } | null = null;
+
+  constructor(hosts: Hosts) {
+    this.#hosts = hosts;
+    this.masterAddresses = hosts.masters.map(({ address }) => `${address}:19998`);
+    for (const name of ["logs", "ufs"]) mkdirSync(join(this.dir, name));
+  }
+
+  async start(mainScript: string, hasZooKeeper: boolean): Promise<void> {
+    if (hasZooKeeper) await this.#startZooKeeper();
+    const nodes = [
+      ...this.#hosts.masters.map((host) => ["master", host] as const),
+      ...this.#hosts.workers.map((host) => ["worker", host] as const),
+    ];
+    for (const [kind, host] of nodes) await this.#prepare(kind, host);
+    for (const [kind, host] of nodes) this.#spawn(mainScript, kind, host);
+    await this.untilHealthy();
+  }
+
+  /** The server listens on the loopback address, so its host's port forwards to it. */
+  async #startZooKeeper(): Promise<void> {
+    const servers = await ZooKeeperServers.start(1);
+    const port = Number(servers.connectString.split(":")[1]);
+    const front = createServer({ noDelay: true }, (socket) =>
+      pipeline(socket, connect({ host: "127.0.0.1", port, noDelay: true }), socket, () => {}),
+    );
+    this.#zookeeper = { servers, front };
+    await once(front.listen(ZOOKEEPER_PORT, this.#hosts.zookeeper.address), "listening");
+  }
+
+  #journalProperties(): Record<string, string> {
+    const { masters, zookeeper } = this.#hosts;
+    if (this.#zookeeper === null)
+      return {
+        "alluxio.master.embedded.journal.addresses": masters
+          .map(({ address }) => `${address}:19200`)
+          .join(),
+      };
+    return {
+      "alluxio.zookeeper.enabled": "true",
+      "alluxio.zookeeper.address": `${zookeeper.address}:${ZOOKEEPER_PORT}`,
+      "alluxio.zookeeper.session.timeout": `${SESSION_MS}ms`,
+      "alluxio.master.journal.folder": join(this.dir, "shared-journal"),
+    };
+  }
+
+  async #prepare(kind: NodeKind, { address }: Host): Promise<void> {
+    const home = join(this.dir, address);
+    const confDir = join(home, "conf");
+    const lines = Object.entries({
+      ...this.#journalProperties(),
+      [`alluxio.${kind}.hostname`]: address,
+      "alluxio.master.mount.table.root.ufs": join(this.dir, "ufs"),
+      "alluxio.worker.tieredstore.level0.dirs.path": join(home, "cache"),
+      "alluxio.worker.ramdisk.size": "512MB",
+    }).map(([key, value]) => `${formatProperty(key, value)}\n`);
+    mkdirSync(confDir, { recursive: true });
+    writeFileSync(join(confDir, "alluxio-site.properties"), lines.join(""));
+    await formatNode({ kind, home, confDir });
+  }
+
+  #spawn(mainScript: string, kind: NodeKind, host: Host): void {
+    const home = join(this.dir, host.address);
+    const log = openSync(join(this.dir, "logs", `${kind}-${host.address}.log`), "a");
+    const command = [process.execPath, mainScript, kind, "--conf-dir", join(home, "conf")];
+    const child = spawn("nsenter", onHost(host, ...command), {
+      env: { ...process.env, ALLUXIO_HOME: home },
+      stdio: ["ignore", log, log],
+    });
+    closeSync(log);
+    this.#daemons.push({ kind, host, child });
+  }
+
+  /** @throws when a process has ended: no network fault may end one */
+  async untilHealthy(): Promise<void> {
+    for (const { kind, host } of this.#daemons)
+      await until(`${kind} ${host.address} is healthy`, async () => {
+        const ended = this.#daemons.find(hasEnded);
+        if (ended !== undefined) throw new Error(`${ended.kind} ${ended.host.address} has ended`);
+        const health = await askHealth({ webPort: WEB_PORTS[kind] }, ASK_TIMEOUT_MS, host.address);
+        return health?.isHealthy === true;
+      });
+  }
+
+  async stop(): Promise<void> {
+    const running = this.#daemons.filter((daemon) => !hasEnded(daemon));
+    for (const { child } of running) child.kill("SIGKILL");
+    await Promise.all(running.map(({ child }) => once(child, "exit")));
+    this.#zookeeper?.front.close();
+    await this.#zookeeper?.servers.stop();
+  }
+}
