@@ -4,6 +4,7 @@
  * @module
  */
 import {
+  BOOLEAN,
   integer,
   keySpec,
   LIST,
@@ -54,6 +55,10 @@ export const ObjectStoreKeys = {
   ossEndpoint: unsetKeySpec("fs.oss.endpoint", STRING, {
     scope: "SERVER",
     doc: "Endpoint of the OSS bucket's region, such as oss-cn-hangzhou.aliyuncs.com; HTTPS unless it begins with http://",
+  }),
+  ossCname: keySpec("rockpool.underfs.oss.cname.enabled", BOOLEAN, "false", {
+    scope: "SERVER",
+    doc: "fs.oss.endpoint is a custom domain of the bucket, so requests do not name the bucket; its region is alluxio.underfs.s3.endpoint.region",
   }),
   ossDefaultMode: keySpec(`${OSS}.default.mode`, MODE, "0700", {
     scope: "SERVER",

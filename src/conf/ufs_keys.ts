@@ -5,6 +5,7 @@
 import { CommonKeys } from "./common_keys.ts";
 import {
   BOOLEAN,
+  DATASIZE,
   integer,
   keySpec,
   LOCATION,
@@ -58,7 +59,7 @@ export const UfsKeys = {
   }),
   s3EndpointRegion: unsetKeySpec(`${S3}.endpoint.region`, STRING, {
     scope: "SERVER",
-    doc: "Region that requests are signed for; unset: alluxio.underfs.s3.region, else told by the environment",
+    doc: "Region that requests are signed for; unset: alluxio.underfs.s3.region, else by the endpoint's name or the environment. A store that names another one is believed",
   }),
   s3Region: unsetKeySpec(`${S3}.region`, STRING, {
     scope: "SERVER",
@@ -70,11 +71,27 @@ export const UfsKeys = {
   }),
   s3SecureHttp: keySpec(`${S3}.secure.http.enabled`, BOOLEAN, "false", {
     scope: "SERVER",
-    doc: "Speak HTTPS to an endpoint that names no scheme; Amazon's always gets HTTPS",
+    doc: "Speak HTTPS to an endpoint that names no scheme, as is always done with server-side encryption, and without an endpoint",
   }),
   s3Encryption: keySpec(`${S3}.server.side.encryption.enabled`, BOOLEAN, "false", {
     scope: "SERVER",
     doc: "Ask the store to encrypt what is written (SSE-S3)",
+  }),
+  s3KmsKey: unsetKeySpec("rockpool.underfs.s3.kms.key.id", STRING, {
+    scope: "SERVER",
+    doc: "Id, ARN or alias of the KMS key with which the store encrypts what is written (SSE-KMS); Amazon's own is alias/aws/s3",
+  }),
+  s3RequesterPays: keySpec("rockpool.underfs.s3.requester.pays.enabled", BOOLEAN, "false", {
+    scope: "SERVER",
+    doc: "Accept the charges for requests and downloads in a Requester Pays bucket",
+  }),
+  s3FlatListing: keySpec("rockpool.underfs.s3.flat.listing.enabled", BOOLEAN, "true", {
+    scope: "MASTER",
+    doc: "List many directories by one request during tree walks; turn it off for gateways whose empty folders have no key",
+  }),
+  uploadMemory: keySpec("rockpool.underfs.object.upload.memory", DATASIZE, "128MB", {
+    scope: "SERVER",
+    doc: "Memory of a process for parts that are sent to object stores in parallel, beside one part for each file that is being written",
   }),
   s3DefaultMode: keySpec(`${S3}.default.mode`, MODE, "0700", {
     scope: "SERVER",
@@ -86,7 +103,7 @@ export const UfsKeys = {
   }),
   s3MaxErrorRetry: unsetKeySpec(`${S3}.max.error.retry`, integer({ min: 0, max: 20 }), {
     scope: "SERVER",
-    doc: "How often a call that failed is made again; unset: 3 times",
+    doc: "How often a call that failed is made again; unset: 3 times. Unless it is 0, throttled calls are repeated for 12 s",
   }),
   s3ThreadsMax: keySpec(`${S3}.threads.max`, integer({ min: 1, max: 1000 }), "40", {
     scope: "SERVER",
@@ -104,7 +121,7 @@ export const JOURNAL_OPTION = "alluxio.master.journal.ufs.option.";
 
 const STORE_KEYS: ReadonlySet<string> = new Set(
   [
-    ...Object.values(UfsKeys),
+    ...Object.values(UfsKeys).filter((spec) => spec !== UfsKeys.uploadMemory),
     ...Object.values(ObjectStoreKeys),
     CommonKeys.hdfsConfiguration,
     CommonKeys.hdfsUser,

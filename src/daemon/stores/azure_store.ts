@@ -10,6 +10,7 @@ import type { AzureIdentity } from "../../ufs/azure_login.ts";
 import { S3UnderFileSystem } from "../../ufs/s3_ufs.ts";
 import { StoreError } from "../../ufs/store_error.ts";
 import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
+import type { UploadBudget } from "../../ufs/upload_budget.ts";
 import type { Settings } from "./object_stores.ts";
 
 type Parts = {
@@ -17,6 +18,7 @@ type Parts = {
   /** Reads properties whose names have the host in them. */
   readonly textOf: (name: string) => string | null;
   readonly owner?: string | undefined;
+  readonly uploads?: UploadBudget | undefined;
 };
 
 /**
@@ -26,7 +28,7 @@ type Parts = {
 export function openAzure(
   store: string,
   path: string,
-  { get, textOf, owner = userInfo().username }: Parts,
+  { get, textOf, uploads, owner = userInfo().username }: Parts,
 ): UnderFileSystem {
   const [, scheme = "", container = "", host = ""] =
     /^(wasb|abfs)s?:\/\/([^@]+)@(.+)$/i.exec(store) ?? [];
@@ -54,7 +56,7 @@ export function openAzure(
     dfsEndpoint,
     credentials,
   });
-  return new S3UnderFileSystem(path, { bucket: container, owner }, { type, bucket });
+  return new S3UnderFileSystem(path, { bucket: container, owner, uploads }, { type, bucket });
 }
 
 const misconfigured = (message: string, remedy: string) =>

@@ -5,6 +5,7 @@
 import { unreachable } from "../../common/invariant.ts";
 import type { KeySpec } from "../../conf/key_spec.ts";
 import { ObjectStoreKeys as Keys } from "../../conf/object_store_keys.ts";
+import { UfsKeys } from "../../conf/ufs_keys.ts";
 import { type GoogleCredentials, googleSigner } from "../../ufs/google_signer.ts";
 import { COS, googleDialect, OBS, OSS } from "../../ufs/s3_dialect.ts";
 import type { S3UfsOptions } from "../../ufs/s3_ufs.ts";
@@ -53,7 +54,11 @@ export function objectStoreOptions(
       );
       return {
         ...{ bucket, endpoint, credentials, dialect: OSS },
-        region: /\boss-([a-z0-9-]+?)(-internal)?\.aliyuncs/i.exec(named)?.[1] ?? "us-east-1",
+        region:
+          /\boss-([a-z0-9-]+?)(-internal)?\.aliyuncs/i.exec(named)?.[1] ??
+          get(UfsKeys.s3EndpointRegion) ??
+          "us-east-1",
+        isBucketEndpoint: get(Keys.ossCname),
         mode: get(Keys.ossDefaultMode),
         attemptsMax: get(Keys.ossRetryMax) + 1,
         socketsMax: get(Keys.ossConnectionMax),

@@ -19,10 +19,12 @@ import type { KerberosLogin } from "../../ufs/hdfs_login.ts";
 import { HdfsUnderFileSystem } from "../../ufs/hdfs_ufs.ts";
 import type { KnownDisks } from "../../ufs/known_disks.ts";
 import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
+import { DEFAULT_REGION, regionOfEndpoint } from "../../ufs/s3_region.ts";
 import { type S3UfsOptions, S3UnderFileSystem } from "../../ufs/s3_ufs.ts";
 import type { TemporaryNotes } from "../../ufs/temporary_files.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
+import { UploadBudget } from "../../ufs/upload_budget.ts";
 import { WebUnderFileSystem } from "../../ufs/web_ufs.ts";
 import type { WebHdfsOptions } from "../../ufs/webhdfs_client.ts";
 import { openAzure } from "./azure_store.ts";
@@ -40,6 +42,8 @@ export type UnderStoreOptions = {
   readonly notes?: TemporaryNotes | null;
   /** Remembers the disks of local stores, and the folders of those in HDFS. */
   readonly disks?: KnownDisks | null;
+  /** Shared by all stores of objects. */
+  readonly uploads?: UploadBudget;
   /** Hadoop's site files; missing ones are ignored. */
   readonly hdfsSiteFiles?: readonly string[];
   /** The user for requests to HDFS. */
@@ -145,18 +149,20 @@ function s3Options(get: <T>(spec: KeySpec<T>) => T, owner: string): Omit<S3UfsOp
       "Set both, or none for the AWS chain of credentials",
     );
   const named = get(UfsKeys.s3Endpoint);
-  const scheme = get(UfsKeys.s3SecureHttp) ? "https" : "http";
+  const isEncrypted = get(UfsKeys.s3Encryption);
+  const kmsKeyId = get(UfsKeys.s3KmsKey);
+  const scheme = get(UfsKeys.s3SecureHttp) || isEncrypted || kmsKeyId !== null ? "https" : "http";
   const endpoint = named === null || /^https?:/i.test(named) ? named : `${scheme}://${named}`;
-  const ofProcess = process.env["AWS_REGION"] ?? process.env["AWS_DEFAULT_REGION"];
-  const region = get(UfsKeys.s3EndpointRegion) ?? get(UfsKeys.s3Region) ?? ofProcess ?? null;
   return {
     endpoint,
-    // Stores other than Amazon's accept any region.
-    region: region ?? (endpoint === null ? null : "us-east-1"),
+    region: get(UfsKeys.s3EndpointRegion) ?? get(UfsKeys.s3Region) ?? likelyRegion(endpoint),
     credentials:
       accessKeyId === null || secretAccessKey === null ? null : { accessKeyId, secretAccessKey },
     isPathStyle: get(UfsKeys.s3DisableDnsBuckets),
-    isEncrypted: get(UfsKeys.s3Encryption),
+    isEncrypted,
+    kmsKeyId,
+    paysRequests: get(UfsKeys.s3RequesterPays),
+    listsFlat: get(UfsKeys.s3FlatListing),
     removesInBulk: get(UfsKeys.s3BulkDelete),
     attemptsMax: (get(UfsKeys.s3MaxErrorRetry) ?? S3_RETRIES) + 1,
     socketsMax: get(UfsKeys.s3ThreadsMax),
@@ -164,6 +170,14 @@ function s3Options(get: <T>(spec: KeySpec<T>) => T, owner: string): Omit<S3UfsOp
     owner,
     mode: get(UfsKeys.s3DefaultMode),
   };
+}
+
+/** Null leaves the search to the AWS chain, which knows only about Amazon's store. */
+function likelyRegion(endpoint: string | null): string | null {
+  const ofProcess = process.env["AWS_REGION"] || process.env["AWS_DEFAULT_REGION"] || null;
+  return endpoint === null
+    ? ofProcess
+    : (regionOfEndpoint(endpoint) ?? ofProcess ?? DEFAULT_REGION);
 }
 
 export function hdfsOptionsOf(store: string, options: UnderStoreOptions): WebHdfsOptions {
@@ -175,18 +189,18 @@ export function hdfsOptionsOf(store: string, options: UnderStoreOptions): WebHdf
 
 /** @param store s3://bucket */
 export function s3OptionsOf(store: string, options: UnderStoreOptions): S3UfsOptions {
-  return { ...options.s3, bucket: store.slice("s3://".length) };
+  return { ...options.s3, uploads: options.uploads, bucket: store.slice("s3://".length) };
 }
 
 /** @param store such as gs://bucket */
 function objectStoreOptionsOf(
   kind: ObjectStoreKind,
   store: string,
-  { settings, s3 }: UnderStoreOptions,
+  { settings, s3, uploads }: UnderStoreOptions,
 ): S3UfsOptions {
   const bucket = store.slice(`${kind}://`.length);
   const { owner = userInfo().username } = s3 ?? {};
-  return { owner, ...objectStoreOptions(kind, bucket, settings ?? defaultOf) };
+  return { owner, uploads, ...objectStoreOptions(kind, bucket, settings ?? defaultOf) };
 }
 
 /** The default of a property, where there is no configuration. */
@@ -260,9 +274,12 @@ export class UnderStores {
   ): UnderStores {
     const secrets = mountSecrets(configuration);
     const own = underStoreOptions(configuration, ROOT_OPTION, role);
-    return new UnderStores({ ...own, notes, disks }, (properties) => ({
+    const uploads = new UploadBudget(configuration.get(UfsKeys.uploadMemory));
+    return new UnderStores({ ...own, notes, disks, uploads }, (properties) => ({
       ...mountOptions(configuration, role, secrets.open(properties)),
-      ...{ notes, disks },
+      notes,
+      disks,
+      uploads,
     }));
   }
 
@@ -292,8 +309,8 @@ function open({ kind, store, path }: Location, options: UnderStoreOptions): Unde
     case "s3":
       return new S3UnderFileSystem(path, s3OptionsOf(store, options));
     case "azure": {
-      const { settings = defaultOf, textOf = () => null, s3 } = options;
-      return openAzure(store, path, { get: settings, textOf, owner: s3?.owner });
+      const { settings = defaultOf, textOf = () => null, s3, uploads } = options;
+      return openAzure(store, path, { get: settings, textOf, uploads, owner: s3?.owner });
     }
     case "web": {
       const { settings: get = defaultOf, s3 } = options;
