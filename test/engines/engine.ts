@@ -11,8 +11,8 @@ import { digestOf, isRunnable } from "../interop/java_client.ts";
 
 const CACHE = resolve(process.env["ROCKPOOL_CACHE"] ?? ".cache", "engines");
 const CLIENT_POM = resolve("hadoop/client/pom.xml");
-/** A class of ours that the jar contains. */
-const TLS_CLASS = resolve("hadoop/src/main/java/rockpool/tls/PemSslContextProvider.java");
+/** Our classes that the jar contains. */
+const OWN_CLASSES = resolve("hadoop/src/main/java/rockpool");
 const CLIENT_JAR = "alluxio-2.9.4-client.jar";
 /** JVM flags that Alluxio's client and the engines need on JDK 17. */
 export const OPEN_MODULES = [
@@ -52,7 +52,11 @@ export function install(command: string, words: readonly string[]): void {
 
 /** Builds the jar as docs/guide/engines.md describes. */
 export function clientJar(): string {
-  const folder = cached(`client-${digestOf([CLIENT_POM, TLS_CLASS])}`, (partial) =>
+  const sources = readdirSync(OWN_CLASSES, { recursive: true, encoding: "utf8" })
+    .filter((name) => name.endsWith(".java"))
+    .map((name) => join(OWN_CLASSES, name))
+    .sort();
+  const folder = cached(`client-${digestOf([CLIENT_POM, ...sources])}`, (partial) =>
     install("mvn", ["-q", "-B", "-f", CLIENT_POM, `-Dfolder=${partial}`, "package"]),
   );
   return join(folder, CLIENT_JAR);

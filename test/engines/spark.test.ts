@@ -6,13 +6,13 @@
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { LocalCluster } from "../process/local_cluster.ts";
-import { cached, canRun, clientJar, install, Jobs, OPEN_MODULES } from "./engine.ts";
+import { clientJar, type Jobs, OPEN_MODULES } from "./engine.ts";
 import { killLeaderAt, killLeadersDuring } from "./interruption.ts";
+import { assertPairs, canRunSpark, startSpark } from "./spark.ts";
 
-const PYSPARK = "pyspark==3.5.7";
 const ROWS = 20_000;
 const PARTS = 12;
 /** As `jobs.py` has it. */
@@ -20,12 +20,7 @@ const ROWS_PER_PART = 5000;
 const NAME = "my-alluxio-cluster";
 const EVENTS = "/spark-events";
 
-const isReady = canRun("SPARK", {
-  java: "-version",
-  mvn: "-version",
-  python3: "--version",
-  pip3: "--version",
-});
+const isReady = canRunSpark();
 
 /** The settings that docs/guide/engines.md gives, and a session that fits on a small machine. */
 function settings(masters: readonly string[]): Readonly<Record<string, string>> {
@@ -60,23 +55,6 @@ function settings(masters: readonly string[]): Readonly<Record<string, string>> 
   };
 }
 
-function startSpark(masters: readonly string[], folder: string): Jobs {
-  const packages = cached(PYSPARK, (partial) =>
-    install("python3", ["-m", "pip", "install", "-q", "--target", partial, PYSPARK]),
-  );
-  const env = { ...process.env, PYTHONPATH: packages, SPARK_LOCAL_IP: "127.0.0.1" };
-  const words = [resolve("test/engines/spark/jobs.py"), JSON.stringify(settings(masters))];
-  return new Jobs("python3", words, { cwd: folder, env });
-}
-
-/** Each pair is what was written and what was read back: rows, sum of their ids, checksum. */
-function assertPairs(answer: unknown): void {
-  for (const [what, [written, read]] of Object.entries(
-    answer as Record<string, [unknown, unknown]>,
-  ))
-    assert.deepEqual(read, written, what);
-}
-
 describe("Spark with the unmodified Alluxio 2.9.4 client", { skip: !isReady }, () => {
   const folder = mkdtempSync(join(tmpdir(), "rockpool-spark-"));
   let cluster: LocalCluster;
@@ -87,7 +65,7 @@ describe("Spark with the unmodified Alluxio 2.9.4 client", { skip: !isReady }, (
     cluster = await LocalCluster.start({ masters: 3, workers: 2 });
     uri = `alluxio://${cluster.masters.join(",")}`;
     assert.equal((await cluster.cli("fs", "mkdir", EVENTS)).exit, 0);
-    spark = startSpark(cluster.masters, folder);
+    spark = startSpark(settings(cluster.masters), folder);
   });
 
   after(async () => {

@@ -24,7 +24,16 @@ describe("the Java client over TLS", { skip: java.kind === "missing" }, () => {
 
   before(async () => {
     assert.ok(java.kind === "ready");
-    const javac = ["-nowarn", "-d", classes, "-cp", java.classpath, SOURCE];
+    const javac = [
+      "-nowarn",
+      "-d",
+      classes,
+      "-sourcepath",
+      "hadoop/src/main/java",
+      "-cp",
+      java.classpath,
+      SOURCE,
+    ];
     execFileSync("javac", javac, { stdio: "inherit" });
     made = await TestCertificates.make();
     const own = made.folder(await made.issue());

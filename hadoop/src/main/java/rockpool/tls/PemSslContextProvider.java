@@ -15,7 +15,7 @@ import javax.net.ssl.SSLException;
  *
  * <p>It reads ca.pem, and cert.pem with key.pem where they are readable, from the folder of the Java option or
  * environment variable below, or from "security" in Alluxio's folder of settings. Without ca.pem, the CAs that Java
- * trusts count.
+ * trusts count. If the folder has a file rockpool-login, the client logs in with it: see {@link TokenLogin}.
  */
 public class PemSslContextProvider implements SslContextProvider {
   private static final String OPTION = "rockpool.security.dir";
@@ -27,6 +27,10 @@ public class PemSslContextProvider implements SslContextProvider {
   public void init(AlluxioConfiguration configuration) {
     String given = System.getProperty(OPTION, System.getenv(VARIABLE));
     folder = given == null ? new File(configuration.getString(PropertyKey.CONF_DIR), "security") : new File(given);
+    // Without TLS, the token would cross the network in the clear.
+    if (configuration.getBoolean(PropertyKey.NETWORK_TLS_ENABLED) && file(TokenLogin.FILE).exists()) {
+      TokenLogin.install(file(TokenLogin.FILE));
+    }
   }
 
   private File file(String name) {
