@@ -14,9 +14,5 @@ scrape_configs:
     static_configs:
       - targets: [worker1:30000, worker2:30000]
 
-# Rules worth waking somebody for; load them by `rule_files`.
-#   no leader:            sum(Master_RoleId) == 0                                     for 10s
-#   a worker was lost:    max(Cluster_LostWorkers) > 0                                for 1m
-#   journal's disk full:  min(Master_JournalFreePercent) < 10                         for 5m
-#   damage in a journal:  max(Rockpool_JournalDamaged) > 0                            for 1m
-#   bytes are lost:       max(Master_LostBlockCount * on(instance) Master_RoleId) > 0 for 1m
+rule_files:
+  - alerts.yml

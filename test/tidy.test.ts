@@ -48,6 +48,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   "master/leader": [...MODEL, "master/model", "master/commands"],
   "master/namespace": [...MODEL, "master/model", "master/commands", "master/leader"],
   "master/workers": [...WORDS, "proto", "rpc", "master/model", "master/leader"],
+  "master/health": [...WORDS, "proto", "telemetry", "master/model"],
   "master/backup": [
     ...MODEL,
     "kernels",

@@ -105,7 +105,7 @@ async function* readFromDisk(
   const { OpenLocalBlock } = BlockWorker.methods;
   const call = await workerPort.bidi(address, OpenLocalBlock, signal);
   try {
-    call.send({ blockId, promote });
+    call.send({ blockId, promote, length });
     const answer = call.responses.next();
     const opened = await within(answer, patience.streamStallMs, `Opening block ${blockId}`);
     const path: string | undefined = opened.done === true ? undefined : opened.value.path;

@@ -17,6 +17,7 @@ import {
   type StoreChange,
   UnderStoreAdmin,
 } from "../proto/gen/rockpool_internal.ts";
+import type { HealthReport } from "../telemetry/health_report.ts";
 import type { MasterPort, WorkerPort } from "./ports.ts";
 
 export type MetricValue = {
@@ -140,6 +141,12 @@ export class ClusterAdmin {
   /** The same, with the files that could not be persisted yet. */
   unfinishedInStores(): Promise<GetStoreChangesResponse> {
     return this.#masters.unary(UnderStoreAdmin.methods.GetStoreChanges, {}, null);
+  }
+
+  /** Whether the cache helps, and whether data is at risk; null when the master does not say. */
+  async health(): Promise<HealthReport | null> {
+    const { json } = await this.#masters.unary(UnderStoreAdmin.methods.GetHealth, {}, null);
+    return JSON.parse(json) as HealthReport | null; // as the master wrote it
   }
 
   /** Retries these changes, or gives them up. @returns the ids for which neither was possible */

@@ -29,9 +29,17 @@ export type Reading = Named &
     | { readonly kind: "text"; readonly read: () => string }
   );
 
+/** A metric with one series for each value of a label. Only Prometheus' format has labels. */
+export type Family = Named & {
+  readonly kind: "gauge" | "counter";
+  readonly label: string;
+  readonly read: () => readonly (readonly [labelValue: string, value: number])[];
+};
+
 export interface Metrics {
   /** Adds a metric, which is read at each scrape. */
   serve(reading: Reading): void;
+  serveFamily(family: Family): void;
   /** Counts an event of a part; served as Rockpool_Events{part,kind}. */
   countEvent(part: string, kind: string): void;
   /** Number of counted events of a kind. */
@@ -207,6 +215,21 @@ class RegistryMetrics implements Metrics {
       this.#numbers.push(reading);
       serveNumber(this.#registry, reading);
     }
+  }
+
+  serveFamily({ name, help, kind, label, read }: Family): void {
+    const collect = () => {
+      metric.reset();
+      for (const [labelValue, value] of read()) metric.labels(labelValue).inc(value);
+    };
+    const options = {
+      name: prometheusName(name),
+      help,
+      labelNames: [label],
+      registers: [this.#registry],
+      collect,
+    };
+    const metric: Gauge | Counter = kind === "gauge" ? new Gauge(options) : new Counter(options);
   }
 
   countEvent(part: string, kind: string): void {

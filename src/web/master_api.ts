@@ -76,6 +76,11 @@ function health(status: MasterStatus): WebReply {
   return json(body, isFit ? 200 : 503);
 }
 
+async function healthReport(source: MasterSource): Promise<WebReply> {
+  const report = await source.health();
+  return apiJson(source.settings().hasFileInfo ? report : { ...report, hotDirectories: [] });
+}
+
 const live = (status: MasterStatus) => status.workers.filter(({ state }) => state === "live");
 
 function capacityOf(status: MasterStatus) {
@@ -433,6 +438,7 @@ class MasterApi {
       // The status fails while a checkpoint replaces the metadata.
       if (path === "/healthz") return health(source.status());
       if (path === "/leader") return leaderReply(source.status().leader);
+      if (path === "/api/v1/rockpool/health") return await healthReport(source);
       const leading = this.#leading(request);
       if (leading !== null) return this.#ofLeader(leading);
       const own = request.method === "GET" ? this.#own(request) : null;

@@ -5,6 +5,7 @@
  */
 import type { Readable } from "node:stream";
 import type { ConfigurationEntry } from "../conf/configuration.ts";
+import type { HealthWithHistory } from "../telemetry/health_report.ts";
 import type { LevelControl } from "../telemetry/logger.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
 import type {
@@ -86,6 +87,7 @@ export type CommonSource = {
 
 export type MasterSource = CommonSource & {
   readonly status: () => MasterStatus;
+  readonly health: () => Promise<HealthWithHistory>;
   readonly files: FileBrowser;
   /** Transfers the leadership to the member with that journal address. */
   readonly elect: (address: string) => Promise<void>;

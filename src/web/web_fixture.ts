@@ -245,6 +245,14 @@ export function masterSource(
     status: () => ({ ...MASTER, ...status }),
     files: new OneFile(),
     elect: async (address) => void elected.push(address),
+    health: async () => ({
+      problems: [],
+      cache: { hitBytes: 0, missBytes: 0, savedRequests: 0 },
+      backlog: { fileCount: 0, bytes: 0, oldestAgeMs: 0 },
+      stores: [],
+      hotDirectories: [],
+      history: [],
+    }),
     configCheck: () => ({ configCheckStatus: "WARN" }),
     ...change,
   };

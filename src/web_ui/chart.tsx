@@ -94,6 +94,7 @@ export function Chart(props: {
             label: line.label,
             stroke: colour(line.colour),
             width: 2,
+            spanGaps: true,
             points: { show: false },
             value: (_plot: uPlot, value: number | null) => (value === null ? "–" : format(value)),
           })),
@@ -124,7 +125,7 @@ export function Chart(props: {
   return (
     <figure class="chart">
       <figcaption>{title}</figcaption>
-      <div ref={host} role="img" aria-label={`${title}, the last ten minutes`} />
+      <div ref={host} role="img" aria-label={`${title}, over time`} />
     </figure>
   );
 }

@@ -131,11 +131,11 @@ describe("what operators look at", () => {
     assert.match(report, /Cluster\.BytesWrittenRemote\s+\(Type: COUNTER, Value: /);
   });
 
-  test("every metric of the Grafana dashboard exists in a live scrape", async () => {
+  test("every metric of the Grafana dashboard and the alerts exists in a live scrape", async () => {
     const served = new Set(
       [await scrape("master", leader), await scrape("worker", 1)]
         .flatMap((text) => text.split("\n"))
-        .flatMap((line) => /^([A-Za-z_:][\w:]*)/.exec(line)?.[1] ?? []),
+        .flatMap((line) => /^(?:# TYPE )?([A-Za-z_:][\w:]*)/.exec(line)?.[1] ?? []),
     );
     const text = readFileSync("conf/grafana-dashboard.json", "utf8");
     const dashboard = JSON.parse(text) as {
@@ -145,7 +145,7 @@ describe("what operators look at", () => {
       targets.map(({ expr }) => expr),
     );
     assert.ok(expressions.length > 20);
-    const names = expressions.flatMap(
+    const names = [...expressions, readFileSync("conf/alerts.yml", "utf8")].flatMap(
       (expr) => expr.match(/\b(Master|Cluster|Worker|Rockpool|process|nodejs)_\w+/g) ?? [],
     );
     for (const name of new Set(names)) assert.ok(served.has(name), `${name} is served`);

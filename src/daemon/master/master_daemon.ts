@@ -19,6 +19,7 @@ import { STORE_SCHEMA_VERSION } from "../../master/model/inode.ts";
 import type { RpcServer } from "../../rpc/service.ts";
 import type { Reading } from "../../telemetry/metrics.ts";
 import { KnownDisks } from "../../ufs/known_disks.ts";
+import { StoreMeters } from "../../ufs/store_meter.ts";
 import { TEMPORARIES_FOLDER, TemporaryFiles } from "../../ufs/temporary_files.ts";
 import type { WebServer } from "../../web/server.ts";
 import { makeFolder } from "../../world/folders.ts";
@@ -34,6 +35,7 @@ import { UnderStores } from "../stores/under_stores.ts";
 import { groupMapping } from "../users.ts";
 import { ExpiredObjects } from "./expired_objects.ts";
 import { FirstBackup } from "./first_backup.ts";
+import { healthFamilies } from "./health_metrics.ts";
 import { masterReadings } from "./metrics.ts";
 import { isFolderInUse, MountDisks, storeNotes } from "./mount_disks.ts";
 import { MasterObservers } from "./observers.ts";
@@ -161,7 +163,18 @@ class MasterDaemon implements Daemon {
     // If the system does not answer, the root gets a group with the user's name, so that the master
     // can start.
     const [rootGroup = user] = await groups.groupsOf(user).catch((): readonly string[] => []);
-    const parts = createParts(this.#context, { place, store, stores, backup, groups, rootGroup });
+    const storeMeters = new StoreMeters(world.clock, (uri, properties) =>
+      stores.at(uri, properties),
+    );
+    const parts = createParts(this.#context, {
+      place,
+      store,
+      stores,
+      storeMeters,
+      backup,
+      groups,
+      rootGroup,
+    });
     this.#parts = parts;
     disks.expectWhere((folder) => isFolderInUse(parts.state.view, folder));
     const note = storeNotes(
@@ -193,6 +206,8 @@ class MasterDaemon implements Daemon {
       ...{ context: this.#context, parts, watch, rootSpace, startedMs },
     }))
       serve(reading);
+    for (const family of healthFamilies(watch.health, this.#context))
+      telemetry.metrics.serveFamily(family);
     const web = await startMasterWeb(this.#context, parts, page, watch, serve);
     this.#web = web;
     const rpc = await masterRpcServer(this.#context, parts, page, readings, watch);
@@ -204,6 +219,7 @@ class MasterDaemon implements Daemon {
     await startJournal(parts.journal);
     parts.admin.watch();
     watch.census.start();
+    watch.health.start();
     parts.backups.startDaily();
     parts.configuration.start();
     this.#warnOfLoopback();

@@ -6,10 +6,12 @@
 import type { WorkerInfo } from "../../master/model/api.ts";
 import type { MetricReading } from "../../master/services/ports.ts";
 import type { SummedCounter } from "../../master/workers/worker_metrics.ts";
+import { hitRateOf } from "../../telemetry/health_report.ts";
 import type { Reading } from "../../telemetry/metrics.ts";
 import type { TimerReading } from "../../telemetry/timer.ts";
 import type { Space } from "../../web/api_types.ts";
 import type { DaemonContext } from "../daemon.ts";
+import { healthReadings } from "./health_metrics.ts";
 import type { MasterObservers } from "./observers.ts";
 import type { MasterParts } from "./parts.ts";
 
@@ -58,6 +60,11 @@ type Parts = {
   readonly startedMs: number;
 };
 
+const shortCircuitBytes = ({ workerMetrics, health }: MasterObservers) =>
+  workerMetrics.total("BytesReadLocal") + health.clientBytes;
+const savedBytes = (watch: MasterObservers) =>
+  watch.workerMetrics.total("BytesReadCache") + shortCircuitBytes(watch);
+
 function clusterGauges({ parts, watch, rootSpace }: Parts): readonly Value[] {
   const { blocks, journal } = parts;
   const live = () => blocks.workers().filter(({ isLive }) => isLive);
@@ -67,11 +74,8 @@ function clusterGauges({ parts, watch, rootSpace }: Parts): readonly Value[] {
     tiers.reduce((sum, tier) => sum + tier.capacityBytes, 0);
   const used = ({ tiers }: WorkerInfo) => tiers.reduce((sum, tier) => sum + tier.usedBytes, 0);
   const sums = watch.workerMetrics;
-  const hitRate = () => {
-    const cache = sums.total("BytesReadCache");
-    const all = cache + sums.total("BytesReadUfsAll");
-    return all === 0 ? 0 : cache / all;
-  };
+  const hitRate = () =>
+    hitRateOf({ hitBytes: savedBytes(watch), missBytes: sums.total("BytesReadUfsAll") }) ?? 0;
   const space = (read: (space: { capacityBytes: number; usedBytes: number }) => number) => () => {
     const known = rootSpace();
     return known === null ? -1 : read(known);
@@ -278,6 +282,17 @@ function counters({ context, parts, watch }: Parts): readonly Value[] {
     ...TRAFFIC.map(
       ([name, , help]): Value => [`Cluster.${name}`, help, () => watch.workerMetrics.total(name)],
     ),
+    [
+      "Cluster.BytesReadLocal",
+      "Bytes that clients read by short circuit",
+      () => shortCircuitBytes(watch),
+    ],
+    ["Rockpool.BytesSaved", "Bytes read from the cache, in any way", () => savedBytes(watch)],
+    [
+      "Rockpool.RequestsSaved",
+      "Reads of blocks that needed no under store",
+      () => watch.workerMetrics.total("ReadsCached"),
+    ],
     ["Master.FilesPersisted", "Files brought to the under store in the background", persisted],
     ["Master.AsyncPersistSuccess", "The same", persisted],
     [
@@ -365,6 +380,7 @@ export function masterReadings(given: Parts): readonly Reading[] {
       kind: "counter" as const,
       read,
     })),
+    ...healthReadings(given.watch.health),
     ...timers(given).map(([name, help, read]) => ({ name, help, kind: "timer" as const, read })),
     {
       name: "Cluster.LeaderId",

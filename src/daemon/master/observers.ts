@@ -19,6 +19,7 @@ import { UserTurns } from "../../master/services/user_turns.ts";
 import { WorkerMetrics } from "../../master/workers/worker_metrics.ts";
 import { AuditLog, type AuditLogEvent } from "../../telemetry/audit_log.ts";
 import { type DaemonContext, processUser } from "../daemon.ts";
+import { MasterHealth } from "./health.ts";
 import type { MasterParts } from "./parts.ts";
 
 const AUDIT_FILE = "master_audit.log";
@@ -38,6 +39,7 @@ export class MasterObservers {
   readonly audit: AuditLog | null;
   readonly workerMetrics: WorkerMetrics;
   readonly census: Census;
+  readonly health: MasterHealth;
   readonly turns: UserTurns;
   readonly #context: DaemonContext;
   readonly #parts: MasterParts;
@@ -51,6 +53,7 @@ export class MasterObservers {
     this.audit = openAudit(context);
     this.#slowMs = configuration.get(CommonKeys.slowOperationThreshold);
     this.workerMetrics = new WorkerMetrics(world.clock);
+    this.health = new MasterHealth(world, parts);
     this.turns = new UserTurns({
       world,
       perSecond: () => context.live.get(MasterKeys.userCallsPerSecond),
@@ -98,6 +101,7 @@ export class MasterObservers {
 
   async close(): Promise<void> {
     this.census.stop();
+    this.health.stop();
     await this.audit?.close();
   }
 

@@ -37,6 +37,7 @@ import {
   type SoftBlockMaster,
 } from "../../master/workers/block_master.ts";
 import { WorkerControlClient } from "../../master/workers/worker_control.ts";
+import type { StoreMeters } from "../../ufs/store_meter.ts";
 import { type DaemonContext, machineName, processCredentials, processUser } from "../daemon.ts";
 import { JournalCondition, MasterJournal } from "../journal/journal_admin.ts";
 import { JournalTimes } from "../journal/journal_times.ts";
@@ -56,6 +57,7 @@ const COPY_PER_WORKER = 4;
 const COPY_CONCURRENCY = 64;
 export type MasterParts = {
   readonly store: KeyValueStore;
+  readonly storeMeters: StoreMeters;
   readonly state: MasterState;
   readonly journal: ReplicatedJournal<ApplyResult>;
   readonly namespace: NamespaceServices;
@@ -135,6 +137,7 @@ export type PartsOptions = {
   readonly place: JournalPlace;
   readonly store: KeyValueStore;
   readonly stores: UnderStores;
+  readonly storeMeters: StoreMeters;
   readonly backup: FirstBackup;
   readonly groups: OsGroupMapping;
   /** Group of the root directory in a new namespace. */
@@ -146,7 +149,7 @@ type LateParts = { blocks: SoftBlockMaster | null; copies: ReplicationKeeper | n
 
 function createNamespace(
   { configuration, live, telemetry, world }: DaemonContext,
-  { stores, rootGroup }: PartsOptions,
+  { storeMeters, rootGroup }: PartsOptions,
   journal: ReplicatedJournal<ApplyResult>,
   state: MasterState,
   late: LateParts,
@@ -155,7 +158,7 @@ function createNamespace(
   return createFileSystemMaster({
     journal,
     state,
-    openUfs: (rootUri, properties) => stores.at(rootUri, properties),
+    openUfs: storeMeters.open,
     blocks: {
       locationsOf: (blockId) => late.blocks?.locationsOf(blockId) ?? [],
       blocksRemoved: (blockIds) => late.blocks?.blocksRemoved(blockIds),
@@ -290,7 +293,9 @@ export function createParts(context: DaemonContext, options: PartsOptions): Mast
   return {
     ...{ store, state, journal, namespace, blocks, persists, copies, control, loadJobs, rules },
     ...{ tokens, quotas, principals, groups, admin, condition, backups, restore, isServing },
-    ...{ configuration: reported, journalTimes },
+    configuration: reported,
+    journalTimes,
+    storeMeters: options.storeMeters,
   };
 }
 

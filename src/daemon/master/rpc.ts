@@ -68,6 +68,8 @@ function masterFacts(
 
 /** Files that `fsadmin report changes` lists at most. */
 const UNPERSISTED_MAX = 1000;
+/** How long a health report waits for stores; well within the time limit of `info report`. */
+const HEALTH_WAIT_MS = 2000;
 
 function servicePorts(
   context: DaemonContext,
@@ -112,6 +114,17 @@ function servicePorts(
     metrics: () => new Map(readings.map((reading) => [reading.name, since(reading)])),
     secrets: mountSecrets(context.configuration),
     workerMetrics: watch.workerMetrics,
+    health: {
+      noteWorker: (workerId, metrics) => watch.health.noteWorker(workerId, metrics),
+      noteClient: (metrics) => watch.health.noteClient(metrics),
+      async report() {
+        const { census, health } = watch;
+        // A census from before the workers registered takes their files for lost.
+        const recount = census.result.lostFileCount > 0 ? census.fresh(HEALTH_WAIT_MS) : null;
+        await Promise.all([health.refresh(HEALTH_WAIT_MS), recount]);
+        return health.report(page.status());
+      },
+    },
     clearMetrics: () => {
       for (const reading of readings) {
         const { kind, value } = metricReading(reading);

@@ -19,6 +19,9 @@ import type { MasterParts } from "./parts.ts";
 import type { MasterStatusPage } from "./status.ts";
 import { WebFiles } from "./web_files.ts";
 
+/** Short, since the page soon asks again. */
+const HEALTH_WAIT_MS = 200;
+
 /**
  * Alluxio's report on inconsistent configurations, from the reports of all processes to this
  * master.
@@ -88,6 +91,10 @@ export async function startMasterWeb(
           ...new Set([...common.peers(), ...page.status().members.map(({ web }) => web)]),
         ],
         status: () => page.status(),
+        async health() {
+          await watch.health.refresh(HEALTH_WAIT_MS);
+          return { ...watch.health.report(page.status()), history: watch.health.activity.history };
+        },
         files: new WebFiles(
           { fileSystem: namespace.fileSystem, census: watch.census, quotas: parts.quotas },
           client,

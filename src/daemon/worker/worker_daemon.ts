@@ -19,6 +19,7 @@ import { openKernels } from "../../kernels/load.ts";
 import { arenaBytesOf } from "../../kernels/slot_pool.ts";
 import type { RpcServerEvent } from "../../rpc/call_runner.ts";
 import { KnownDisks } from "../../ufs/known_disks.ts";
+import { StoreMeters } from "../../ufs/store_meter.ts";
 import {
   TEMPORARIES_FOLDER,
   TemporaryFiles,
@@ -208,11 +209,13 @@ class WorkerDaemon implements Daemon {
       forget: (key) => this.#temporaries?.forget(key),
     };
     const stores = UnderStores.of(configuration, notes, "worker", disks);
+    const meters = new StoreMeters(world.clock, (uri, properties) => stores.at(uri, properties));
     this.#worker = createWorker(this.#options, {
       kernels: openKernels({ flavour, arenaBytes: arenaBytesOf(SLOT_COUNT + REQUEST_SLOTS) }),
       world,
       disk: withModeLimit(this.#disks.disk, folderMode(configuration)),
-      ufs: (rootUri, properties) => stores.at(rootUri, properties),
+      ufs: meters.open,
+      storeMetrics: () => meters.metrics(),
       onCallEnd: (path, status, tookMs) => telemetry.metrics.countCall(path, status, tookMs),
       onEvent: (event) => {
         log(event);

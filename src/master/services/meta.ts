@@ -133,8 +133,10 @@ export function metricsService(ports: MasterServicePorts): ServiceTable {
     name,
     isAuthenticated: true,
     methods: [
-      // Metrics of clients are ignored.
-      leaderUnary(ports, methods.MetricsHeartbeat, () => ({})),
+      leaderUnary(ports, methods.MetricsHeartbeat, ({ options }) => {
+        for (const { metrics } of options?.clientMetrics ?? []) ports.health?.noteClient(metrics);
+        return {};
+      }),
       leaderUnary(ports, methods.GetMetrics, () => ({
         metrics: new Map(
           [...ports.metrics()].map(([key, reading]) => [

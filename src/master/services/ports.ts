@@ -16,7 +16,9 @@ import {
   type UnaryHandler,
   unary,
 } from "../../rpc/service.ts";
+import type { HealthReport } from "../../telemetry/health_report.ts";
 import type { BackupJobs } from "../backup/backup_jobs.ts";
+import type { Reported } from "../health/activity.ts";
 import type { LoadJobs } from "../leader/load_jobs.ts";
 import type { LoginTokens } from "../leader/login_tokens.ts";
 import type { Quotas } from "../leader/quotas.ts";
@@ -98,6 +100,12 @@ export type MasterServicePorts = {
   };
   /** Receives the workers' metrics; left out when they are not needed. */
   readonly workerMetrics?: Pick<WorkerMetrics, "report">;
+  /** Left out: the master makes no health report. */
+  readonly health?: {
+    noteWorker(workerId: WorkerId, metrics: readonly Reported[]): void;
+    noteClient(metrics: readonly Reported[]): void;
+    report(): Promise<HealthReport>;
+  };
   readonly metrics: () => ReadonlyMap<string, MetricReading>;
   readonly clearMetrics: () => void;
   /**

@@ -28,6 +28,10 @@ export function underStoreAdminService(ports: MasterServicePorts): ServiceTable 
           unfinishedExamples: [...unfinished.examples],
         };
       }),
+      leaderUnary(ports, methods.GetHealth, async (_request, context) => {
+        await requireSuperuser(ports, context, "see the health report");
+        return { json: JSON.stringify((await ports.health?.report()) ?? null) };
+      }),
       leaderUnary(ports, methods.GetStoreChanges, async (_request, context) => {
         await requireSuperuser(ports, context, "see what under stores refused");
         return {

@@ -12,11 +12,13 @@ import type { Clock } from "../../world/ports.ts";
 /** Counters that are summed, by the worker's name for them. */
 export const SUMMED_COUNTERS = [
   "BytesReadCache",
+  "BytesReadLocal",
   "BytesReadRemote",
   "BytesReadUfsAll",
   "BytesWrittenLocal",
   "BytesWrittenRemote",
   "BytesWrittenUfsAll",
+  "ReadsCached",
 ] as const;
 /** Gauges that are summed. */
 export const SUMMED_GAUGES = ["ActiveRpcReadCount", "ActiveRpcWriteCount"] as const;

@@ -1,6 +1,6 @@
 /**
  * `fsadmin doctor`, `info doctor`: shows differences between the configurations of the processes,
- * with edits that fix them, and failed storage of workers.
+ * with edits that fix them, failed storage of workers, and the problems of the health report.
  *
  * The first lines are those of Alluxio 2.9.4; the edits after them are an addition.
  * @module
@@ -23,6 +23,7 @@ import { UsageError } from "../core/arguments.ts";
 import type { Command, CommandTable } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
 import type { Session } from "../core/session.ts";
+import { healthIfOffered, problemLines } from "./health.ts";
 
 const TITLES = {
   error: "Server-side configuration errors (those properties are required to be identical): ",
@@ -148,6 +149,15 @@ async function storage(session: Session): Promise<void> {
   }
 }
 
+async function problems(session: Session): Promise<void> {
+  const health = await healthIfOffered(await session.files());
+  const lines =
+    health === null
+      ? ["Under stores were not checked: the masters give this user no health report."]
+      : problemLines(health);
+  if (lines.length > 0) await say(session.console, lines.join("\n"));
+}
+
 const doctor: Command = {
   usage: "[configuration|storage]",
   summary:
@@ -160,7 +170,10 @@ const doctor: Command = {
     if (!["all", "configuration", "storage"].includes(category))
       throw new UsageError(`doctor knows configuration and storage, not "${category}"`);
     if (category !== "storage") await configuration(session);
-    if (category !== "configuration") await storage(session);
+    if (category !== "configuration") {
+      await storage(session);
+      await problems(session);
+    }
     return EXIT_OK;
   },
 };

@@ -11,6 +11,7 @@ import { type Command, type CommandTable, notSupported } from "../core/command.t
 import { EXIT_FAILED, EXIT_OK, sayError } from "../core/console.ts";
 import { FORMAT, print } from "../core/output.ts";
 import type { Session } from "../core/session.ts";
+import { healthIfOffered, healthLines } from "./health.ts";
 import {
   capacityJson,
   capacityLines,
@@ -81,7 +82,7 @@ async function capacity(session: Session, given: ParsedArguments): Promise<void>
 
 async function summary(session: Session, given: ParsedArguments): Promise<void> {
   const files = await session.files();
-  const [info, workers, unfinished] = await Promise.all([
+  const [info, workers, unfinished, health] = await Promise.all([
     files.clusterInfo(),
     files.workerReport(),
     files.admin.unfinishedInStores().catch((error: unknown) => {
@@ -89,12 +90,17 @@ async function summary(session: Session, given: ParsedArguments): Promise<void> 
       if (isRockpoolError(error)) return { changes: [], files: [] };
       throw error;
     }),
+    healthIfOffered(files),
   ]);
   await print(
     session,
     given,
-    () => [...summaryLines(info, workers), ...unfinishedSummary(unfinished)],
-    () => summaryJson(info, workers, unfinished),
+    () => [
+      ...summaryLines(info, workers),
+      ...unfinishedSummary(unfinished),
+      ...(health === null ? [] : healthLines(health)),
+    ],
+    () => ({ ...summaryJson(info, workers, unfinished), health }),
   );
 }
 

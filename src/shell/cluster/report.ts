@@ -182,7 +182,7 @@ export function summaryJson(
   info: ClusterInfo,
   workers: readonly WorkerStatus[],
   { files, pendingCount }: GetStoreChangesResponse,
-): Json {
+): Readonly<Record<string, Json>> {
   const live = workers.filter((worker) => worker.isLive);
   const tiers = (of: (worker: WorkerStatus) => ReadonlyMap<string, number>) =>
     Object.fromEntries(sumOnTiers(live, of));

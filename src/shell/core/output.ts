@@ -7,7 +7,13 @@ import { visibleLines } from "../../common/visible.ts";
 import type { FlagSpec, ParsedArguments } from "./arguments.ts";
 import type { Session } from "./session.ts";
 
-export type Json = string | number | boolean | readonly Json[] | { readonly [key: string]: Json };
+export type Json =
+  | null
+  | string
+  | number
+  | boolean
+  | readonly Json[]
+  | { readonly [key: string]: Json };
 
 export const FORMAT: FlagSpec = {
   names: ["format"],
@@ -22,7 +28,7 @@ export function toYaml(value: Json, indent = ""): string {
     const items = value.map((item: Json) => `${indent}-${toYaml(item, `${indent}  `)}`);
     return `\n${items.join("\n")}`;
   }
-  if (typeof value === "object") {
+  if (typeof value === "object" && value !== null) {
     const fields = Object.entries(value);
     if (fields.length === 0) return " {}";
     return `\n${fields.map(([key, item]) => `${indent}${yamlKey(key)}:${toYaml(item, `${indent}  `)}`).join("\n")}`;

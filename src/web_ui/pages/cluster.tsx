@@ -5,6 +5,7 @@
 import type { MasterStatus, MemberStatus, WorkerSummary } from "../../web/api_types.ts";
 import { Badge, Card, type Column, Parts, Table, Usage, WebLink } from "../components.tsx";
 import { count, duration, plural } from "../format.ts";
+import { Problems, StoreBadge, useHealth } from "./health.tsx";
 import { sum } from "./overview.tsx";
 
 const WORKER_COLUMNS: readonly Column<WorkerSummary>[] = [
@@ -109,8 +110,11 @@ export function MastersPage({ master }: { readonly master: MasterStatus }) {
 }
 
 export function MountsPage({ master }: { readonly master: MasterStatus }) {
+  const { stores = [], problems = [] } = useHealth().value ?? {};
+  const stateOf = (mount: string) => stores.find(({ path }) => path === mount)?.state ?? "unknown";
   return (
     <Card title={`Mount table (${master.mounts.length})`}>
+      <Problems problems={problems} />
       <Table
         label="Mounts"
         rows={master.mounts}
@@ -119,6 +123,7 @@ export function MountsPage({ master }: { readonly master: MasterStatus }) {
           { head: "Path", isLong: true, cell: ({ path }) => <Parts text={path} /> },
           { head: "Under store", isLong: true, cell: ({ ufsUri }) => <Parts text={ufsUri} /> },
           { head: "Type", cell: ({ type }) => type },
+          { head: "State", cell: ({ path }) => <StoreBadge state={stateOf(path)} /> },
           {
             head: "Space",
             cell: (mount) => <Usage {...mount} />,

@@ -19,6 +19,7 @@ import { count, duration, milliseconds, rate, size, time } from "../format.ts";
 import { hrefOf } from "../router.ts";
 import type { Live, Sample } from "../store.ts";
 import { useAnswer } from "../use_answer.ts";
+import { Health } from "./health.tsx";
 
 export const sum = (tiers: readonly TierStatus[], field: "capacityBytes" | "usedBytes") =>
   tiers.reduce((total, tier) => total + tier[field], 0);
@@ -104,7 +105,7 @@ function MasterTiles({
   const reads = ratesOf(history, "Cluster.BytesReadRemote");
   const writes = ratesOf(history, "Cluster.BytesWrittenRemote");
   const available = master.members.filter(({ isAvailable }) => isAvailable).length;
-  const { census } = master;
+  const { census, failover } = master;
   return (
     <div class="tiles">
       <Tile
@@ -136,17 +137,14 @@ function MasterTiles({
       />
       <Tile name="Read" value={rate(reads.at(-1) ?? 0)} note="from workers" spark={reads} />
       <Tile name="Written" value={rate(writes.at(-1) ?? 0)} note="to workers" spark={writes} />
-      <Tile
-        name="Last fail-over"
-        value={master.failover === null ? "none" : milliseconds(master.failover.totalMs)}
-        note={
-          master.failover === null ? (
-            "since this master started"
-          ) : (
-            <a href={hrefOf("raft")}>term {master.failover.term}, details</a>
-          )
-        }
-      />
+      {/* The first election has no former leader. */}
+      {failover === null || failover.fromAddress === null ? null : (
+        <Tile
+          name="Last fail-over"
+          value={milliseconds(failover.totalMs)}
+          note={<a href={hrefOf("raft")}>term {failover.term}, details</a>}
+        />
+      )}
     </div>
   );
 }
@@ -158,24 +156,14 @@ export function MasterOverview({
   readonly live: Live;
   readonly master: MasterStatus;
 }) {
-  const { census, rootSpace } = master;
+  const { rootSpace } = master;
   const tiers = master.workers
     .filter(({ state }) => state === "live")
     .flatMap((worker) => worker.tiers);
   const aliases = [...new Set(tiers.map(({ alias }) => alias))];
   return (
     <>
-      {master.journalWarnings.map((warning) => (
-        <Notice key={warning} mood="bad">
-          {warning}
-        </Notice>
-      ))}
-      {census.lostFileCount > 0 ? (
-        <Notice mood="bad">
-          {count(census.lostFileCount)} files have {count(census.lostBlockCount)} blocks that
-          neither a worker nor an under store has.
-        </Notice>
-      ) : null}
+      <Health />
       <MasterTiles master={master} history={live.history} />
       <div class="columns">
         <Card title="This master">

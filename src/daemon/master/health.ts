@@ -1,0 +1,204 @@
+/**
+ * Gathers the health report from the parts of a master.
+ *
+ * Stores are judged by the requests that they get anyway, since buckets bill each one. The leader
+ * probes a store only while it is down or persists fail, and while somebody asks for the report.
+ * @module
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { BoundedMap } from "../../common/bounded_map.ts";
+import { isRockpoolError } from "../../common/errors.ts";
+import type { WorkerId } from "../../common/ids.ts";
+import { Activity, INTERVAL_MS, type Reported } from "../../master/health/activity.ts";
+import { BacklogCount, countBacklog } from "../../master/health/backlog.ts";
+import { problemsOf } from "../../master/health/problems.ts";
+import type { MountRow } from "../../master/model/inode.ts";
+import { propertiesOf } from "../../master/model/mount_table.ts";
+import type {
+  Backlog,
+  HealthReport,
+  HotDirectory,
+  StoreHealth,
+} from "../../telemetry/health_report.ts";
+import type { MasterStatus } from "../../web/api_types.ts";
+import type { Timer, World } from "../../world/ports.ts";
+import type { MasterParts } from "./parts.ts";
+
+const HOT_DIRECTORIES_MAX = 10;
+const PROBE_EVERY_MS = 5000;
+const PROBES_MAX = 1024;
+const COUNT_PAUSE_MS = 20;
+/** Workers that started this shortly before a master belong to the same start of the cluster. */
+const SAME_START_MS = 60_000;
+
+/** Reads rows, which are away while a checkpoint replaces them. */
+function readOr<T>(fallback: T, read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    if (isRockpoolError(error)) return fallback;
+    throw error;
+  }
+}
+
+export class MasterHealth {
+  readonly activity: Activity;
+  readonly #world: World;
+  readonly #parts: MasterParts;
+  readonly #startedMs: number;
+  /** When each store may be probed again; never while its probe runs. */
+  readonly #probeDueMs = new BoundedMap<string, number>(PROBES_MAX);
+  #backlog = new BacklogCount();
+  #counting: Promise<void> | null = null;
+  #clientBytes = 0;
+  /** Null unless started. */
+  #timer: Timer | null = null;
+
+  constructor(world: World, parts: MasterParts) {
+    this.#world = world;
+    this.#parts = parts;
+    this.#startedMs = world.clock.wallMs();
+    this.activity = new Activity(world, (id) =>
+      readOr(null, () => parts.state.view.inode(id)?.parentId ?? null),
+    );
+  }
+
+  start(): void {
+    this.#timer = this.#world.timers.after(INTERVAL_MS, () => {
+      this.#noteOwnRequests();
+      this.activity.endInterval(this.#backlog.fileCount);
+      void this.#countBacklog();
+      for (const mount of this.mounts()) if (this.#isInDoubt(mount)) void this.#probe(mount);
+      this.start();
+    });
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  noteWorker(workerId: WorkerId, metrics: readonly Reported[]): void {
+    const hasPast = () =>
+      this.#parts.blocks
+        .workers()
+        .some(
+          ({ id, startedMs }) => id === workerId && startedMs < this.#startedMs - SAME_START_MS,
+        );
+    this.activity.report(String(workerId), metrics, hasPast);
+  }
+
+  /** Alluxio's clients report to the leader how their counters grew since their last report. */
+  noteClient(metrics: readonly Reported[]): void {
+    for (const { name, value = 0 } of metrics) {
+      if (name !== "BytesReadLocal" || !Number.isSafeInteger(value) || value < 0) continue;
+      this.#clientBytes += value;
+      this.activity.addShortCircuit(value);
+    }
+  }
+
+  /** Bytes of short-circuit reads that Alluxio's clients have reported to this master. */
+  get clientBytes(): number {
+    return this.#clientBytes;
+  }
+
+  mounts(): readonly MountRow[] {
+    const { view } = this.#parts.state;
+    return readOr([], () => (view.isInitialized() ? view.mounts().rows : []));
+  }
+
+  backlog(): Backlog {
+    const { fileCount, bytes, oldestMs } = this.#backlog;
+    return { fileCount, bytes, oldestAgeMs: Math.max(0, this.#world.clock.wallMs() - oldestMs) };
+  }
+
+  hotDirectories(): readonly HotDirectory[] {
+    const found: HotDirectory[] = [];
+    for (const [id, bytes] of this.activity.hottest()) {
+      const path = readOr(null, () => this.#parts.state.view.pathOf(id));
+      if (path !== null) found.push({ path, readBytes: Math.round(bytes) });
+      if (found.length === HOT_DIRECTORIES_MAX) break;
+    }
+    return found;
+  }
+
+  /** Counts the backlog and probes the stores. Work that takes longer goes on in the background. */
+  async refresh(waitMs: number): Promise<void> {
+    const work = [this.#countBacklog(), ...this.mounts().map((mount) => this.#probe(mount))];
+    await Promise.race([Promise.all(work), delay(waitMs, undefined, { ref: false })]);
+    this.#noteOwnRequests();
+  }
+
+  report({ workers, members, census, journalWarnings, isServing }: MasterStatus): HealthReport {
+    const { persists, namespace } = this.#parts;
+    const stores = this.mounts().map((mount) => this.#healthOf(mount));
+    const backlog = this.backlog();
+    const problems = problemsOf({
+      stores,
+      backlog,
+      journalWarnings,
+      hasFailedPersists: persists.failures(1).length > 0,
+      failedChangeCount: isServing ? namespace.storeChanges.list().length : 0,
+      lostFileCount: census.lostFileCount,
+      liveWorkerCount: workers.filter(({ state }) => state === "live").length,
+      lostWorkers: workers.filter(({ state }) => state === "lost").map(({ rpc }) => rpc),
+      // Only the leader hears from all masters.
+      lostMasters: members
+        .filter(({ isAvailable }) => isServing && !isAvailable)
+        .map(({ rpc }) => rpc),
+    });
+    return {
+      problems,
+      cache: this.activity.cacheUse(),
+      backlog,
+      stores,
+      hotDirectories: this.hotDirectories(),
+    };
+  }
+
+  #isInDoubt({ path, ufsUri }: MountRow): boolean {
+    const hasFailedPersists =
+      this.#backlog.byMount.has(path) && this.#parts.persists.failures(1).length > 0;
+    return hasFailedPersists || this.activity.stateOf(ufsUri).state === "down";
+  }
+
+  #healthOf({ path, ufsUri }: MountRow): StoreHealth {
+    const backlogFileCount = this.#backlog.byMount.get(path) ?? 0;
+    return {
+      path,
+      ufsUri,
+      ...this.activity.stateOf(ufsUri),
+      ...this.activity.trafficOf(ufsUri),
+      backlogFileCount,
+    };
+  }
+
+  #noteOwnRequests(): void {
+    this.activity.report("this master", this.#parts.storeMeters.metrics(), () => false);
+  }
+
+  async #probe(mount: MountRow): Promise<void> {
+    const { clock } = this.#world;
+    const { ufsUri } = mount;
+    if (!this.#parts.isServing() || clock.monotonicMs() < (this.#probeDueMs.get(ufsUri) ?? 0))
+      return;
+    this.#probeDueMs.set(ufsUri, Number.POSITIVE_INFINITY);
+    await this.#parts.storeMeters.probe(ufsUri, propertiesOf(mount));
+    this.#probeDueMs.set(ufsUri, clock.monotonicMs() + PROBE_EVERY_MS);
+  }
+
+  #countBacklog(): Promise<void> {
+    const pause = () => delay(COUNT_PAUSE_MS).then(() => this.#timer !== null);
+    this.#counting ??= countBacklog(this.#parts.state.view, pause)
+      .then((count) => {
+        this.#backlog = count;
+      })
+      .catch((error: unknown) => {
+        if (!isRockpoolError(error)) throw error; // else the rows are being replaced
+      })
+      .finally(() => {
+        this.#counting = null;
+      });
+    return this.#counting;
+  }
+}

@@ -1,0 +1,99 @@
+/**
+ * The health report as metrics.
+ * @module
+ */
+import { CommonKeys } from "../../conf/common_keys.ts";
+import { SecurityKeys } from "../../conf/security_keys.ts";
+import type { Family, Reading } from "../../telemetry/metrics.ts";
+import type { DaemonContext } from "../daemon.ts";
+import type { MasterHealth } from "./health.ts";
+
+export function healthReadings(health: MasterHealth): readonly Reading[] {
+  const gauge = (name: string, help: string, read: () => number): Reading => ({
+    name,
+    help,
+    kind: "gauge",
+    read,
+  });
+  const down = () =>
+    health.mounts().filter(({ ufsUri }) => health.activity.stateOf(ufsUri).state === "down");
+  return [
+    gauge(
+      "Master.FilesToBePersisted",
+      "Files that wait to be persisted",
+      () => health.backlog().fileCount,
+    ),
+    gauge(
+      "Rockpool.PersistBacklogBytes",
+      "Bytes that wait to be persisted",
+      () => health.backlog().bytes,
+    ),
+    gauge(
+      "Rockpool.PersistBacklogAgeSeconds",
+      "Age of the oldest file that waits to be persisted",
+      () => health.backlog().oldestAgeMs / 1000,
+    ),
+    gauge("Rockpool.StoresDown", "Under stores whose latest request failed", () => down().length),
+  ];
+}
+
+export function healthFamilies(health: MasterHealth, { live }: DaemonContext): readonly Family[] {
+  const { activity } = health;
+  const byMount = (
+    kind: Family["kind"],
+    name: string,
+    help: string,
+    read: (uri: string) => number,
+  ): Family => ({
+    name,
+    help,
+    kind,
+    label: "mount",
+    read: () => health.mounts().map(({ path, ufsUri }) => [path, read(ufsUri)]),
+  });
+  // Metrics need no login, so they name directories only where the pages need none either.
+  const arePathsPublic = () =>
+    live.get(CommonKeys.webFileInfoEnabled) && !live.get(SecurityKeys.webLoginEnabled);
+  return [
+    byMount(
+      "gauge",
+      "Rockpool.StoreUp",
+      "0 while the latest request to the store has failed",
+      (uri) => Number(activity.stateOf(uri).state !== "down"),
+    ),
+    byMount(
+      "counter",
+      "Rockpool.StoreRequests",
+      "Requests of this master and all workers",
+      (uri) => activity.totalsOf(uri).requests,
+    ),
+    byMount(
+      "counter",
+      "Rockpool.StoreErrors",
+      "Requests that failed or stalled",
+      (uri) => activity.totalsOf(uri).errors,
+    ),
+    byMount(
+      "counter",
+      "Rockpool.StoreTimedRequests",
+      "Look-ups and first reads that were answered",
+      (uri) => activity.totalsOf(uri).timedRequests,
+    ),
+    byMount(
+      "counter",
+      "Rockpool.StoreTimedSeconds",
+      "Time that look-ups and first reads took",
+      (uri) => activity.totalsOf(uri).timedMs / 1000,
+    ),
+    {
+      name: "Rockpool.HotDirectoryBytes",
+      help: "Bytes read in the last hour, for the hottest directories",
+      kind: "gauge",
+      label: "path",
+      read: () =>
+        arePathsPublic()
+          ? health.hotDirectories().map(({ path, readBytes }) => [path, readBytes])
+          : [],
+    },
+  ];
+}

@@ -1,0 +1,67 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { InodeId } from "../../common/ids.ts";
+import { Activity, INTERVAL_MS, type Reported } from "./activity.ts";
+
+const metric = (name: string, value: number, tags: Record<string, string> = {}) => ({
+  name,
+  value,
+  tags: new Map(Object.entries(tags)),
+});
+
+function setUp() {
+  let nowMs = 0;
+  const clock = { monotonicMs: () => nowMs, wallMs: () => nowMs };
+  const activity = new Activity(
+    { clock, random: { uint32: () => 0 } },
+    (id) => (id / 10n) as InodeId,
+  );
+  return {
+    activity,
+    report: (source: string, ...metrics: readonly Reported[]) =>
+      activity.report(source, metrics, () => source === "old"),
+    pass(ms: number) {
+      for (const endMs = nowMs + ms; nowMs < endMs; activity.endInterval(0)) nowMs += INTERVAL_MS;
+    },
+  };
+}
+
+test("increases count for an hour, over a worker's restart, and without its past", () => {
+  const { activity, report, pass } = setUp();
+  for (const bytes of [100, 150, 20]) report("new", metric("BytesReadCache", bytes));
+  for (const bytes of [9000, 9005]) report("old", metric("BytesReadCache", bytes));
+  pass(3_600_000);
+  assert.equal(activity.cacheUse().hitBytes, 175);
+  pass(INTERVAL_MS);
+  assert.equal(activity.cacheUse().hitBytes, 0);
+  assert.equal(activity.history.length, 360);
+});
+
+test("a window of file reads counts once, by directory", () => {
+  const { activity, report, pass } = setUp();
+  const read = (file: string, bytes: number) =>
+    metric("FileBytesRead", bytes, { file, window: "1" });
+  for (const source of ["a", "a", "b"]) report(source, read("21", 5), read("11", 3), read("12", 4));
+  pass(INTERVAL_MS);
+  assert.deepEqual(activity.hottest(), [
+    [1n, 14],
+    [2n, 10],
+  ]);
+});
+
+test("a store is down until any process reaches it, and degraded for a minute", () => {
+  const { activity, report, pass } = setUp();
+  const store = "s3://lake";
+  const failed = [
+    metric("StoreRequests", 1, { store, failure: "refused" }),
+    metric("StoreErrors", 1, { store }),
+  ];
+  assert.equal(activity.stateOf(store).state, "unknown");
+  report("a", ...failed);
+  assert.deepEqual(activity.stateOf(store), { state: "down", failure: "refused" });
+  report("b", metric("StoreRequests", 1, { store, failure: "" }));
+  report("a", ...failed);
+  assert.equal(activity.stateOf(store).state, "degraded");
+  pass(60_000);
+  assert.deepEqual(activity.stateOf(store), { state: "up", failure: null });
+});

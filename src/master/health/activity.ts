@@ -1,0 +1,212 @@
+/**
+ * The last hour of reads and store requests in the cluster, from the metrics in heartbeats.
+ *
+ * Workers send counts since their start to every master. Each master books the increases, so a new
+ * leader has the history, too. It is kept in memory only.
+ * @module
+ */
+import { BoundedMap } from "../../common/bounded_map.ts";
+import type { InodeId } from "../../common/ids.ts";
+import type { Metric } from "../../proto/gen/common.ts";
+import type { CacheUse, HistoryPoint, StoreHealth } from "../../telemetry/health_report.ts";
+import { Heat } from "../../world/heat.ts";
+import type { World } from "../../world/ports.ts";
+
+export const INTERVAL_MS = 10_000;
+const RECENT_MS = 60_000;
+const INTERVALS_MAX = 3_600_000 / INTERVAL_MS;
+const SOURCES_MAX = 10_000;
+const STORES_MAX = 1024;
+/** Files that are sampled during an interval, and those whose directories are kept of it. */
+const FILES = { max: 4096, kept: 128 };
+
+export type Reported = Pick<Metric, "name" | "value" | "tags">;
+
+const CACHE_COUNTERS: ReadonlyMap<string, keyof CacheUse> = new Map([
+  ["BytesReadCache", "hitBytes"],
+  ["BytesReadLocal", "hitBytes"],
+  ["BytesReadUfsAll", "missBytes"],
+  ["ReadsCached", "savedRequests"],
+]);
+const STORE_COUNTERS: ReadonlyMap<string, keyof StoreCounts> = new Map([
+  ["StoreRequests", "requests"],
+  ["StoreErrors", "errors"],
+  ["StoreTimedRequests", "timedRequests"],
+  ["StoreTimedMs", "timedMs"],
+]);
+
+export class StoreCounts {
+  requests = 0;
+  errors = 0;
+  timedRequests = 0;
+  timedMs = 0;
+}
+
+class Interval {
+  readonly cache = { hitBytes: 0, missBytes: 0, savedRequests: 0 };
+  readonly stores = new Map<string, StoreCounts>();
+  readonly bytesByDirectory = new Map<InodeId, number>();
+}
+
+class Store {
+  readonly totals = new StoreCounts();
+  isDown = false;
+  failure: string | null = null;
+  failedMs = Number.NEGATIVE_INFINITY;
+}
+
+/** The previous report of a process. */
+type Source = { readonly counts: Map<string, number>; window: string | undefined };
+
+function addTo<K>(sums: Map<K, number>, key: K, amount: number): void {
+  sums.set(key, (sums.get(key) ?? 0) + amount);
+}
+
+export class Activity {
+  readonly #clock: World["clock"];
+  readonly #directoryOf: (fileId: InodeId) => InodeId | null;
+  readonly #sources = new BoundedMap<string, Source>(SOURCES_MAX);
+  readonly #stores = new BoundedMap<string, Store>(STORES_MAX);
+  readonly #files: Heat<InodeId>;
+  #current = new Interval();
+  #begunMs: number;
+  /** Oldest first; the last one is the current one. */
+  #intervals = [this.#current];
+  #history: readonly HistoryPoint[] = [];
+  /** Computed on demand, once for each interval. */
+  #hottest: readonly (readonly [InodeId, number])[] | null = null;
+
+  constructor(
+    { clock, random }: Pick<World, "clock" | "random">,
+    directoryOf: (fileId: InodeId) => InodeId | null,
+  ) {
+    this.#clock = clock;
+    this.#directoryOf = directoryOf;
+    this.#files = new Heat(FILES.max, random);
+    this.#begunMs = clock.monotonicMs();
+  }
+
+  /** @param hasPast whether the first report of this process has counts from before the history */
+  report(sourceId: string, metrics: readonly Reported[], hasPast: () => boolean): void {
+    const known = this.#sources.get(sourceId);
+    const source = known ?? { counts: new Map(), window: undefined };
+    const isBaseline = known === undefined && hasPast();
+    this.#sources.set(sourceId, source);
+    this.#bookFiles(
+      source,
+      metrics.filter(({ tags }) => tags.has("file")),
+    );
+    for (const { name = "", value = 0, tags } of metrics) {
+      if (tags.has("file") || !Number.isFinite(value)) continue;
+      const key = `${name} ${tags.get("store")}`;
+      const before = source.counts.get(key) ?? 0;
+      source.counts.set(key, value);
+      // A count falls when its process restarts.
+      const increase = value < before ? value : value - before;
+      if (increase > 0 && !isBaseline) this.#book(name, tags, increase);
+    }
+  }
+
+  /** Books bytes that a client has read from block files by itself. */
+  addShortCircuit(bytes: number): void {
+    this.#current.cache.hitBytes += bytes;
+  }
+
+  /** Must be called every {@link INTERVAL_MS}. */
+  endInterval(backlogFileCount: number): void {
+    const { cache, stores, bytesByDirectory } = this.#current;
+    for (const [fileId, bytes] of this.#files.drain(FILES.kept)) {
+      const directory = this.#directoryOf(fileId);
+      if (directory !== null) addTo(bytesByDirectory, directory, bytes);
+    }
+    const latencyMs = Object.fromEntries(
+      [...stores]
+        .filter(([, counts]) => counts.timedRequests > 0)
+        .map(([uri, counts]) => [uri, counts.timedMs / counts.timedRequests]),
+    );
+    const durationMs = this.#clock.monotonicMs() - this.#begunMs;
+    const point = { ...cache, atMs: this.#clock.wallMs(), durationMs, backlogFileCount, latencyMs };
+    this.#history = [...this.#history, point].slice(-INTERVALS_MAX);
+    this.#begunMs += durationMs;
+    this.#current = new Interval();
+    this.#intervals = [...this.#intervals.slice(-INTERVALS_MAX), this.#current];
+    this.#hottest = null;
+  }
+
+  get history(): readonly HistoryPoint[] {
+    return this.#history;
+  }
+
+  cacheUse(): CacheUse {
+    const sum = (field: keyof CacheUse) =>
+      this.#intervals.reduce((total, { cache }) => total + cache[field], 0);
+    return {
+      hitBytes: sum("hitBytes"),
+      missBytes: sum("missBytes"),
+      savedRequests: sum("savedRequests"),
+    };
+  }
+
+  /** Directories with the bytes read of their files, hottest first. */
+  hottest(): readonly (readonly [InodeId, number])[] {
+    if (this.#hottest !== null) return this.#hottest;
+    const sums = new Map<InodeId, number>();
+    for (const { bytesByDirectory } of this.#intervals)
+      for (const [id, bytes] of bytesByDirectory) addTo(sums, id, bytes);
+    this.#hottest = [...sums].sort(([, one], [, other]) => other - one);
+    return this.#hottest;
+  }
+
+  /** Counts since this master's start. */
+  totalsOf(uri: string): Readonly<StoreCounts> {
+    return this.#stores.get(uri)?.totals ?? new StoreCounts();
+  }
+
+  stateOf(uri: string): Pick<StoreHealth, "state" | "failure"> {
+    const store = this.#stores.get(uri);
+    if (store === undefined) return { state: "unknown", failure: null };
+    const { isDown, failure, failedMs } = store;
+    if (isDown) return { state: "down", failure };
+    const isDegraded = this.#clock.monotonicMs() - failedMs < RECENT_MS;
+    return isDegraded ? { state: "degraded", failure } : { state: "up", failure: null };
+  }
+
+  trafficOf(uri: string): Pick<StoreHealth, "requests" | "errors" | "latencyMs"> {
+    const sum = (field: keyof StoreCounts, intervals = this.#intervals) =>
+      intervals.reduce((total, { stores }) => total + (stores.get(uri)?.[field] ?? 0), 0);
+    const recent = this.#intervals.slice(-RECENT_MS / INTERVAL_MS);
+    const timed = sum("timedRequests", recent);
+    const latencyMs = timed === 0 ? null : sum("timedMs", recent) / timed;
+    return { requests: sum("requests"), errors: sum("errors"), latencyMs };
+  }
+
+  /** Heartbeats repeat a window of file reads until the next one is complete. */
+  #bookFiles(source: Source, files: readonly Reported[]): void {
+    const window = files[0]?.tags.get("window");
+    if (window === source.window) return;
+    source.window = window;
+    for (const { value = 0, tags } of files) {
+      const id = tags.get("file") ?? "";
+      if (/^\d{1,19}$/.test(id) && Number.isFinite(value))
+        this.#files.add(BigInt(id) as InodeId, value); // looked up later
+    }
+  }
+
+  #book(name: string, tags: Reported["tags"], increase: number): void {
+    const ofCache = CACHE_COUNTERS.get(name);
+    if (ofCache !== undefined) this.#current.cache[ofCache] += increase;
+    const [field, uri] = [STORE_COUNTERS.get(name), tags.get("store")];
+    if (field === undefined || uri === undefined) return;
+    const store = this.#stores.get(uri) ?? new Store();
+    const counts = this.#current.stores.get(uri) ?? new StoreCounts();
+    this.#stores.set(uri, store);
+    this.#current.stores.set(uri, counts);
+    store.totals[field] += increase;
+    counts[field] += increase;
+    if (field === "errors") store.failedMs = this.#clock.monotonicMs();
+    if (field !== "requests") return;
+    const failure = tags.get("failure") ?? "";
+    store.isDown = failure !== "";
+    if (store.isDown) store.failure = failure;
+  }
+}

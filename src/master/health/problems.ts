@@ -1,0 +1,87 @@
+/**
+ * Decides which states of a cluster need an operator.
+ * @module
+ */
+import { formatSize } from "../../common/units.ts";
+import type { Backlog, Problem, StoreHealth } from "../../telemetry/health_report.ts";
+
+/** The same as in conf/alerts.yml. */
+const BACKLOG_AGE_MAX_MS = 600_000;
+const SEE_CHANGES = "`fsadmin report changes` lists them, with the reasons";
+
+export type ClusterCondition = {
+  readonly stores: readonly StoreHealth[];
+  readonly backlog: Backlog;
+  readonly hasFailedPersists: boolean;
+  readonly failedChangeCount: number;
+  readonly lostFileCount: number;
+  readonly liveWorkerCount: number;
+  /** Addresses. */
+  readonly lostWorkers: readonly string[];
+  readonly lostMasters: readonly string[];
+  readonly journalWarnings: readonly string[];
+};
+
+const error = (text: string, remedy: string): Problem => ({ severity: "error", text, remedy });
+const warning = (text: string, remedy: string): Problem => ({ severity: "warning", text, remedy });
+const filesAre = (count: number) => (count === 1 ? "1 file is" : `${count} files are`);
+
+function* storeProblems({ path, ufsUri, state, failure, backlogFileCount }: StoreHealth) {
+  const store = `The under store of ${path} (${ufsUri})`;
+  const reason = failure === null ? "" : `: ${failure}`;
+  const remedy = "Check the store, its credentials, and the network from masters and workers";
+  if (state === "degraded") yield warning(`${store} failed in the last minute${reason}`, remedy);
+  if (state !== "down") return;
+  yield error(`${store} is down${reason}`, remedy);
+  if (backlogFileCount > 0)
+    yield error(
+      `${filesAre(backlogFileCount)} only in the cache until the under store of ${path} is back`,
+      "Keep the workers running until then",
+    );
+}
+
+function* dataProblems({
+  backlog,
+  hasFailedPersists,
+  failedChangeCount,
+  lostFileCount,
+}: ClusterCondition) {
+  const { fileCount, bytes, oldestAgeMs } = backlog;
+  if (lostFileCount > 0)
+    yield error(
+      `${filesAre(lostFileCount)} missing blocks that neither a live worker nor an under store has`,
+      "Start the workers that had them",
+    );
+  if (hasFailedPersists)
+    yield warning("Some files could not be persisted, and are retried", SEE_CHANGES);
+  if (oldestAgeMs > BACKLOG_AGE_MAX_MS)
+    yield warning(
+      `${filesAre(fileCount)} not persisted (${formatSize(bytes)}), the oldest for ${Math.floor(oldestAgeMs / 60_000)} min`,
+      "Check that the under stores keep up with the writers",
+    );
+  if (failedChangeCount > 0)
+    yield warning(`Changes that under stores have not made: ${failedChangeCount}`, SEE_CHANGES);
+}
+
+function* processProblems({
+  liveWorkerCount,
+  lostWorkers,
+  lostMasters,
+  journalWarnings,
+}: ClusterCondition) {
+  const remedy = "See their logs, and start them again";
+  for (const text of journalWarnings) yield error(text, "Check the disk of this master");
+  if (liveWorkerCount === 0)
+    yield error("No worker is live", "Start one: reads and writes need it");
+  if (lostWorkers.length > 0) yield warning(`Lost workers: ${lostWorkers.join(", ")}`, remedy);
+  if (lostMasters.length > 0) yield warning(`Lost masters: ${lostMasters.join(", ")}`, remedy);
+}
+
+/** Errors first. */
+export function problemsOf(condition: ClusterCondition): readonly Problem[] {
+  return [
+    ...condition.stores.flatMap((store) => [...storeProblems(store)]),
+    ...dataProblems(condition),
+    ...processProblems(condition),
+  ].sort((one, other) => Number(other.severity === "error") - Number(one.severity === "error"));
+}

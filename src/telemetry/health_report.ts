@@ -1,0 +1,76 @@
+/**
+ * A master's report on whether the cache helps and whether data is at risk. The overview page,
+ * `info report`, `doctor` and the metrics all show this one document.
+ * @module
+ */
+
+export type Problem = {
+  readonly severity: "error" | "warning";
+  readonly text: string;
+  readonly remedy: string;
+};
+
+export type CacheUse = {
+  /** Bytes that clients read from the cache, and so not from an under store. */
+  readonly hitBytes: number;
+  readonly missBytes: number;
+  /** Reads of cached blocks. Without the cache, each takes at least one request to a store. */
+  readonly savedRequests: number;
+};
+
+/** Complete files that wait to be persisted. */
+export type Backlog = {
+  readonly fileCount: number;
+  readonly bytes: number;
+  /** Time since the oldest of them was written; 0 when there is none. */
+  readonly oldestAgeMs: number;
+};
+
+/**
+ * "down": the latest request failed. "degraded": another one did, in the last minute. "unknown":
+ * this master has heard of no request.
+ */
+export type StoreState = "up" | "degraded" | "down" | "unknown";
+
+export type StoreHealth = {
+  /** The mount point. */
+  readonly path: string;
+  readonly ufsUri: string;
+  readonly state: StoreState;
+  /** The latest error, while the store is down or degraded. */
+  readonly failure: string | null;
+  readonly requests: number;
+  readonly errors: number;
+  /** Mean duration of look-ups and first reads in the last minute; null without any. */
+  readonly latencyMs: number | null;
+  readonly backlogFileCount: number;
+};
+
+export type HotDirectory = { readonly path: string; readonly readBytes: number };
+
+/** Sums cover the last hour, or the time since this master's start. */
+export type HealthReport = {
+  /** Errors first. */
+  readonly problems: readonly Problem[];
+  readonly cache: CacheUse;
+  readonly backlog: Backlog;
+  readonly stores: readonly StoreHealth[];
+  /** Hottest first. Estimated from a sample. */
+  readonly hotDirectories: readonly HotDirectory[];
+};
+
+/** The activity since the point before. */
+export type HistoryPoint = CacheUse & {
+  readonly atMs: number;
+  readonly durationMs: number;
+  readonly backlogFileCount: number;
+  /** By the URI of each store that had requests. */
+  readonly latencyMs: Readonly<Record<string, number>>;
+};
+
+export type HealthWithHistory = HealthReport & { readonly history: readonly HistoryPoint[] };
+
+/** From 0 to 1; null when nothing was read. */
+export function hitRateOf({ hitBytes, missBytes }: Omit<CacheUse, "savedRequests">): number | null {
+  return hitBytes + missBytes === 0 ? null : hitBytes / (hitBytes + missBytes);
+}

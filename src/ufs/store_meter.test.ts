@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { LocalUnderFileSystem } from "./local_ufs.ts";
+import { STALL_MS, StoreMeters } from "./store_meter.ts";
+
+const root = mkdtempSync(join(tmpdir(), "store-meter-"));
+after(() => rmSync(root, { recursive: true }));
+
+function setUp() {
+  const time = { nowMs: 0 };
+  const plain = new LocalUnderFileSystem(root);
+  const meters = new StoreMeters({ monotonicMs: () => time.nowMs }, () => plain);
+  const read = (name: string) => meters.metrics().find((metric) => metric.name === name);
+  return { time, store: meters.open(root, null), read };
+}
+
+test("a stream is one request, and a missing file is no error", async () => {
+  const { store, read } = setUp();
+  writeFileSync(join(root, "file"), "abcdef");
+  const reader = await store.open(join(root, "file"));
+  const before = read("StoreRequests")?.value ?? 0;
+  for (const position of [0, 2, 4]) await reader.read(new Uint8Array(2), position);
+  await reader.close();
+  assert.equal(read("StoreRequests")?.value, before + 1);
+  await assert.rejects(store.open(join(root, "none")), { status: "NOT_FOUND" });
+  assert.equal(read("StoreErrors")?.value, 0);
+  assert.equal(store.listTree, undefined);
+});
+
+test("a look-up without an answer is an error while it lasts", async () => {
+  const { time, store, read } = setUp();
+  const pending = store.status(root);
+  time.nowMs = STALL_MS;
+  assert.equal(read("StoreRequests")?.tags.get("failure"), "No answer for 10 s");
+  await pending;
+  assert.equal(read("StoreRequests")?.tags.get("failure"), "");
+  assert.deepEqual([read("StoreErrors")?.value, read("StoreTimedMs")?.value], [1, STALL_MS]);
+});

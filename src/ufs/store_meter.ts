@@ -1,0 +1,206 @@
+/**
+ * Measures the requests, errors and latency of under stores, whatever their driver.
+ *
+ * A request is a call of the driver, which may retry or page by itself. One that is cancelled, or
+ * refused for its arguments, says nothing about the health of the store, and is not counted.
+ * @module
+ */
+
+import { posix } from "node:path";
+import { BoundedMap } from "../common/bounded_map.ts";
+import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../common/errors.ts";
+import { MetricType } from "../proto/gen/common.ts";
+import type { Clock } from "../world/ports.ts";
+import { isFinal } from "./store_error.ts";
+import { type MountedUfs, pathWithinStore } from "./ufs_uri.ts";
+import type { UfsReader, UfsWriter, UnderFileSystem } from "./under_file_system.ts";
+
+/** A look-up or read without an answer counts as one error for each such period. */
+export const STALL_MS = 10_000;
+const STORES_MAX = 1024;
+const REASON_CHARS_MAX = 300;
+/** Drivers of buckets may answer for the root itself without a request. */
+const PROBED_NAME = ".rockpool-probe";
+const OF_THE_CALLER: readonly StatusName[] = ["ABORTED", "CANCELLED", "OUT_OF_RANGE"];
+
+type Measure = {
+  /** False for a call that continues a stream. It may end in a buffer, so only failures count. */
+  readonly isRequest: boolean;
+  /** False where the duration depends on the amount of data, or on the caller. */
+  readonly isTimed: boolean;
+};
+const LOOKUP: Measure = { isRequest: true, isTimed: true };
+const BULK: Measure = { isRequest: true, isTimed: false };
+const NEXT_READ: Measure = { isRequest: false, isTimed: true };
+const WRITE: Measure = { isRequest: false, isTimed: false };
+
+const BULK_METHODS: readonly (keyof UnderFileSystem)[] = [
+  "list",
+  "listInPieces",
+  "listTree",
+  "createDirectory",
+  "rename",
+  "remove",
+  "removeKnown",
+  "findUnknown",
+];
+
+function isStoreFailure(error: unknown): boolean {
+  return !isFinal(error) && !OF_THE_CALLER.some((status) => isRockpoolError(error, status));
+}
+
+class StoreMeter {
+  readonly #clock: Pick<Clock, "monotonicMs">;
+  readonly #counts = { StoreRequests: 0, StoreErrors: 0, StoreTimedRequests: 0, StoreTimedMs: 0 };
+  /** The reason why the latest request failed; empty when it got an answer. */
+  #failure = "";
+  readonly #pending = new Set<{ readonly begunMs: number; stallsMs: number }>();
+
+  constructor(clock: Pick<Clock, "monotonicMs">) {
+    this.#clock = clock;
+  }
+
+  /** @returns `call` itself */
+  measure<T>(
+    call: Promise<T>,
+    { isRequest, isTimed }: Measure,
+    isFailure = isStoreFailure,
+  ): Promise<T> {
+    const begunMs = this.#clock.monotonicMs();
+    const pending = { begunMs, stallsMs: begunMs + STALL_MS };
+    if (isTimed) this.#pending.add(pending);
+    call.then(
+      () => {
+        this.#pending.delete(pending);
+        if (isRequest) this.#succeed(isTimed ? this.#clock.monotonicMs() - begunMs : null);
+      },
+      (error: unknown) => {
+        this.#pending.delete(pending);
+        if (isFailure(error)) this.#fail(messageOf(error));
+      },
+    );
+    return call;
+  }
+
+  read() {
+    const nowMs = this.#clock.monotonicMs();
+    for (const call of this.#pending) {
+      if (nowMs < call.stallsMs) continue;
+      call.stallsMs = nowMs + STALL_MS;
+      this.#fail(`No answer for ${Math.round((nowMs - call.begunMs) / 1000)} s`);
+    }
+    return { counts: this.#counts, failure: this.#failure };
+  }
+
+  #succeed(tookMs: number | null): void {
+    this.#counts.StoreRequests++;
+    this.#failure = "";
+    if (tookMs === null) return;
+    this.#counts.StoreTimedRequests++;
+    this.#counts.StoreTimedMs += tookMs;
+  }
+
+  #fail(reason: string): void {
+    this.#counts.StoreRequests++;
+    this.#counts.StoreErrors++;
+    this.#failure = reason.slice(0, REASON_CHARS_MAX);
+  }
+}
+
+/** The target with some methods replaced. Optional methods that it lacks stay missing. */
+function decorated<T extends object>(target: T, methods: Partial<T>): T {
+  return new Proxy(target, {
+    get(_, name) {
+      const own: unknown = Reflect.get(target, name);
+      if (typeof own !== "function") return own;
+      return Object.hasOwn(methods, name) ? Reflect.get(methods, name) : own.bind(target);
+    },
+  });
+}
+
+function meteredReader(reader: UfsReader, meter: StoreMeter): UfsReader {
+  let nextBytes = -1;
+  return decorated(reader, {
+    read(into, positionBytes, ...rest) {
+      const measure = positionBytes === nextBytes ? NEXT_READ : LOOKUP;
+      nextBytes = positionBytes + into.length;
+      return meter.measure(reader.read(into, positionBytes, ...rest), measure);
+    },
+  });
+}
+
+function meteredWriter(writer: UfsWriter, meter: StoreMeter): UfsWriter {
+  return decorated(writer, {
+    write: (...args) => meter.measure(writer.write(...args), WRITE),
+    commit: (...args) => meter.measure(writer.commit(...args), BULK),
+  });
+}
+
+function meteredStore(store: UnderFileSystem, meter: StoreMeter): UnderFileSystem {
+  const bulk =
+    (name: string) =>
+    (...args: readonly unknown[]) =>
+      meter.measure(Reflect.get(store, name).apply(store, args), BULK);
+  return decorated<UnderFileSystem>(store, {
+    ...Object.fromEntries(BULK_METHODS.map((name) => [name, bulk(name)])),
+    status: (...args) => meter.measure(store.status(...args), LOOKUP),
+    open: async (...args) => meteredReader(await meter.measure(store.open(...args), LOOKUP), meter),
+    create: async (...args) =>
+      meteredWriter(await meter.measure(store.create(...args), WRITE), meter),
+  });
+}
+
+/** The meters of one process, by the URI of each mount. */
+export class StoreMeters {
+  readonly #clock: Pick<Clock, "monotonicMs">;
+  readonly #open: MountedUfs;
+  readonly #meters = new BoundedMap<string, StoreMeter>(STORES_MAX);
+  readonly #metered = new WeakMap<UnderFileSystem, { uri: string; store: UnderFileSystem }>();
+
+  constructor(clock: Pick<Clock, "monotonicMs">, open: MountedUfs) {
+    this.#clock = clock;
+    this.#open = open;
+  }
+
+  readonly open: MountedUfs = (uri, properties) => {
+    const plain = this.#open(uri, properties);
+    const known = this.#metered.get(plain);
+    if (known?.uri === uri) return known.store;
+    const store = meteredStore(plain, this.#meterOf(uri));
+    this.#metered.set(plain, { uri, store });
+    return store;
+  };
+
+  /** Looks up one name. Any error counts against the store, also one of credentials. */
+  async probe(...[uri, properties]: Parameters<MountedUfs>): Promise<void> {
+    const ask = async () => {
+      const store = this.#open(uri, properties);
+      const root = pathWithinStore(uri);
+      if (store.requireFolder === undefined)
+        return void (await store.status(posix.join(root, PROBED_NAME)));
+      await store.requireFolder();
+      // The folder of the root mount, which has no properties, is made by the first write.
+      const isThere = (await store.status(root))?.isDirectory ?? properties === null;
+      if (!isThere) throw new RockpoolError("UNAVAILABLE", "Its folder is not there");
+    };
+    await Promise.allSettled([this.#meterOf(uri).measure(ask(), LOOKUP, () => true)]);
+  }
+
+  /** Counts since the start, as heartbeats carry them. */
+  metrics() {
+    return [...this.#meters.entries()].flatMap(([uri, meter]) => {
+      const { counts, failure } = meter.read();
+      return Object.entries(counts).map(([name, value]) => {
+        const tags = new Map([["store", uri]]);
+        if (name === "StoreRequests") tags.set("failure", failure);
+        return { name, value, metricType: MetricType.COUNTER, tags };
+      });
+    });
+  }
+
+  #meterOf(uri: string): StoreMeter {
+    const meter = this.#meters.get(uri) ?? new StoreMeter(this.#clock);
+    this.#meters.set(uri, meter);
+    return meter;
+  }
+}

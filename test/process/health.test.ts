@@ -1,0 +1,114 @@
+/**
+ * An operator sees whether the cache helps, and whether data is at risk.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { FileSystem } from "../../src/client/file_system.ts";
+import { LocalBlocks } from "../../src/daemon/local_blocks.ts";
+import { MetricType } from "../../src/proto/gen/common.ts";
+import { MetricsMasterClientService } from "../../src/proto/gen/metric_master.ts";
+import { openChannel } from "../../src/rpc/channel.ts";
+import type { HealthWithHistory } from "../../src/telemetry/health_report.ts";
+import { LocalCluster } from "./local_cluster.ts";
+
+const FILE_BYTES = 2 * 1024 * 1024;
+let cluster: LocalCluster;
+let files: FileSystem;
+let store = "";
+
+const get = (path: string) => fetch(`http://localhost:${cluster.node("master", 1).webPort}${path}`);
+const health = async () =>
+  (await (await get("/api/v1/rockpool/health")).json()) as HealthWithHistory;
+const scrape = async () => (await get("/metrics/prometheus/")).text();
+
+before(async () => {
+  cluster = await LocalCluster.start({ masters: 1, workers: 1 });
+  files = await FileSystem.connect({ masters: cluster.masters, localBlocks: new LocalBlocks() });
+  store = join(cluster.dir, "store");
+  mkdirSync(join(store, "hot"), { recursive: true });
+  writeFileSync(join(store, "hot", "file"), Buffer.alloc(FILE_BYTES));
+  await files.mount("/lake", store);
+});
+after(async () => {
+  await files?.close();
+  await cluster?.stop();
+});
+
+test("the hit rate counts short-circuit reads of both kinds of client", async () => {
+  const path = "/lake/hot/file";
+  await files.readFile(path);
+  await cluster.until(
+    "the file is cached",
+    async () => (await files.getStatus(path)).blocks[0]?.locations.length === 1,
+  );
+  for (let reads = 0; reads < 3; reads++) await files.readFile(path);
+  const channel = openChannel({
+    host: "localhost",
+    port: cluster.node("master", 1).rpcPort,
+    auth: { kind: "simple", user: cluster.user },
+  });
+  // As Alluxio's client reports six reads.
+  const metrics = [
+    {
+      instance: "Client",
+      name: "BytesReadLocal",
+      value: 6 * FILE_BYTES,
+      metricType: MetricType.COUNTER,
+    },
+  ];
+  await channel.unary(MetricsMasterClientService.methods.MetricsHeartbeat, {
+    options: { clientMetrics: [{ metrics }] },
+  });
+  channel.close();
+  await cluster.until(
+    "the worker has reported",
+    async () => (await health()).cache.savedRequests >= 3,
+  );
+  const { cache, problems } = await health();
+  assert.deepEqual(cache, { hitBytes: 9 * FILE_BYTES, missBytes: FILE_BYTES, savedRequests: 3 });
+  assert.deepEqual(problems, []);
+  assert.match(await scrape(), /^Cluster_CacheHitRate 0.9$/m);
+  assert.match((await cluster.cli("info", "report")).stdout, /Cache Hit Rate: 90.0%/);
+});
+
+test("a store that is down, and the files that wait for it, show until it is back", async () => {
+  await cluster.cli("fs", "ls", "/lake");
+  renameSync(store, `${store}.away`);
+  writeFileSync(store, "");
+  for (const name of ["a", "b", "c"])
+    await files.writeFile(`/lake/${name}`, "xy", { writeType: "ASYNC_THROUGH" });
+  const lake = async () => (await health()).stores.find(({ path }) => path === "/lake");
+  await cluster.until("the store is down", async () => (await lake())?.state === "down");
+  const { stdout } = await cluster.cli("info", "doctor");
+  assert.match(stdout, /ERROR: The under store of \/lake .* is down/);
+  assert.match(stdout, /ERROR: 3 files are only in the cache/);
+  assert.match(
+    (await cluster.cli("info", "report")).stdout,
+    /Persist Backlog: 3 files, 6B, oldest \d+ s/,
+  );
+  const lines = (await scrape()).split("\n");
+  for (const line of [
+    "Master_FilesToBePersisted 3",
+    'Rockpool_StoreUp{mount="/lake"} 0',
+    'Rockpool_StoreUp{mount="/"} 1',
+  ])
+    assert.ok(lines.includes(line), line);
+  rmSync(store);
+  renameSync(`${store}.away`, store);
+  await cluster.cli("fsadmin", "retryChanges", "--all");
+  await cluster.until("all is persisted", async () => (await health()).backlog.fileCount === 0);
+  await cluster.until("the store is back", async () => (await lake())?.state !== "down");
+});
+
+test("the master keeps a history, with the hottest directories", async () => {
+  await cluster.until("a directory is hot", async () => (await health()).hotDirectories.length > 0);
+  const { history, hotDirectories } = await health();
+  assert.deepEqual(
+    hotDirectories.map(({ path }) => path),
+    ["/lake/hot"],
+  );
+  assert.ok(history.some(({ missBytes }) => missBytes > 0));
+});
