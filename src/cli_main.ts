@@ -155,6 +155,12 @@ const parts: ShellParts = {
       ...(await localParts()),
       cliScript,
       ...localDir(),
+      async checkStore(store, master) {
+        const { checkStore } = await import("./daemon/stores/store_diagnosis.ts");
+        const { loadConfiguration } = await import("./conf/load.ts");
+        const { configuration } = loadConfiguration({ ...master, kind: "master", variables: {} });
+        await checkStore(configuration, store);
+      },
       say: (line) => void console.out(`${asCalled(line, command)}\n`), // need not be awaited
       sayError: (line) => sayError(console, asCalled(line, command)),
     });

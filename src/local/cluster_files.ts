@@ -4,6 +4,7 @@
  *     local.json               shape, ports and configuration folders; written after formatting
  *     local.json.making        exists while the cluster is created
  *     conf/                    site file of clients; security settings and keys of all processes
+ *     conf/s3.env              shell variables for S3 clients; written for --store
  *     master-1/ worker-1/ …    home of one process: conf/, journal/, metastore/ or cache/
  *     logs/master-1.log …      logs of the processes
  *     run/master-1.json …      process id and start time of each started process

@@ -41,9 +41,22 @@ import {
 import { rollingRestart } from "./rolling.ts";
 import { runCluster, welcome } from "./run.ts";
 import { saveSecurity, secureDefinitions, unsavedSettings } from "./security.ts";
+import { requireFuse, startServing } from "./serving.ts";
+import {
+  DEFAULT_REFRESH,
+  planServing,
+  SERVING_OPTIONS,
+  type ServedStore,
+  type ServingPlan,
+} from "./serving_plan.ts";
 
 export type LocalContext = LocalParts & {
   readonly cliScript: string;
+  /** Tries a store with the settings of a master. @throws RockpoolError that says what is wrong */
+  readonly checkStore: (
+    store: ServedStore,
+    master: { readonly home: string; readonly definitions: readonly string[] },
+  ) => Promise<void>;
   /** The folder of a cluster when no --dir is given. */
   readonly defaultDir: string;
   /** Whether that folder belongs to the installation, and the command is run in another folder. */
@@ -66,6 +79,11 @@ export const LOCAL_USAGE = `Usage: rockpool local COMMAND [options]
   status                       say what runs
 
 Options
+  --store URI        run, start: serve s3://bucket/prefix, another store or a folder, also by S3
+  --endpoint URL     its S3 server, if not Amazon's; keys and region come from the AWS settings
+  --readonly         refuse changes to that store
+  --refresh T        how soon changes of others in that store show (${DEFAULT_REFRESH}); -1: never
+  --mount FOLDER     run, start: show that store, or else the cluster, in a folder; needs root
   --dir D            folder of the cluster (./data)
   --masters N        for a new cluster (3)
   --workers N        (2)
@@ -103,6 +121,7 @@ function parseLocal(words: readonly string[]) {
       args: joinNegative(words.filter((word) => !/^-D./.test(word))),
       allowPositionals: true,
       options: {
+        ...SERVING_OPTIONS,
         dir: { type: "string" },
         masters: { type: "string" },
         workers: { type: "string" },
@@ -192,6 +211,7 @@ async function start(
   words: readonly string[],
   open: OpenOptions,
   context: LocalContext,
+  serving: ServingPlan | null = null,
 ): Promise<number> {
   if (words.length > 0) {
     requireOwnPlace(resolve(open.dir), open.definitions);
@@ -210,7 +230,8 @@ async function start(
     started.length === 0 ? "Everything runs already" : `Started ${started.length} processes`,
   );
   const where = open.dir === join(process.cwd(), "data") ? "" : ` --dir ${cluster.dir}`;
-  context.say(welcome(cluster, leader, `bin/rockpool local stop${where} ends all of it.`));
+  const steps = serving && (await startServing(cluster, context.cliScript, serving));
+  context.say(welcome(cluster, leader, `bin/rockpool local stop${where} ends all of it.`, steps));
   return 0;
 }
 
@@ -442,6 +463,23 @@ function requireNamed(command: string | undefined, dir: string): void {
   );
 }
 
+/** Finds mistakes in `--store` and `--mount` before anything is made or started. */
+async function checkedServing(
+  { values, positionals, definitions }: ReturnType<typeof parseLocal>,
+  dir: string,
+  context: LocalContext,
+): Promise<ServingPlan | null> {
+  const clusterDir = resolve(dir);
+  const plan = planServing(values, { cwd: process.cwd(), clusterDir, variables: process.env });
+  if (plan === null) return null;
+  if (!["run", "start"].includes(positionals.join(" ")))
+    throw usageError("--store and --mount are for run and start of the whole cluster");
+  if (plan.folder !== null) requireFuse();
+  if (plan.store !== null)
+    await context.checkStore(plan.store, { home: join(clusterDir, "master-1"), definitions });
+  return plan;
+}
+
 async function dispatch(words: readonly string[], context: LocalContext): Promise<number> {
   const { values, positionals, definitions } = parseLocal(words);
   const [command, ...rest] = positionals;
@@ -459,17 +497,19 @@ async function dispatch(words: readonly string[], context: LocalContext): Promis
   };
   if (!["start", "stop", "add", "restart"].includes(command ?? "") && rest.length > 0)
     throw usageError(`What is "${rest.join(" ")}"?`);
+  const serving = await checkedServing({ values, positionals, definitions }, dir, context);
   switch (command) {
     case "run":
       return runCluster(context, {
         ...open,
         cliScript: context.cliScript,
+        serving,
         isTested: values["no-test"] !== true,
         say: context.say,
         sayError: context.sayError,
       });
     case "start":
-      return start(rest, open, context);
+      return start(rest, open, context, serving);
     case "stop":
       return stop(rest, dir, values.force === true, context);
     case "add":

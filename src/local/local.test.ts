@@ -66,6 +66,7 @@ function context(): LocalContext {
   return {
     mainScript: join(folder, "daemon.mjs"),
     cliScript: join(folder, "none"),
+    checkStore: () => assert.fail("no store is given"),
     defaultDir: join(folder, "default"),
     format: async ({ home }) => void formatted.push(home),
     say: (line) => void lines.push(line),

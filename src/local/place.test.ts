@@ -55,6 +55,7 @@ test("a copy of a local cluster does not start beside the original", async () =>
     const lines: string[] = [];
     const exitCode = await runLocal([...command.split(" "), "--dir", other], {
       ...{ mainScript: "none", cliScript: "none", defaultDir: made },
+      checkStore: () => assert.fail("no store is given"),
       format: () => Promise.reject(new Error("nothing is formatted")),
       say: () => assert.fail("an error belongs on standard error"),
       sayError: (line) => void lines.push(line),
@@ -119,6 +120,7 @@ test("a new local cluster formats no journal or cache that is in use outside of 
     const lines: string[] = [];
     const exitCode = await runLocal(["start", "--port-offset", String(portOffset), ...words], {
       ...{ mainScript: "none", cliScript: "none", defaultDir: dir ?? "" },
+      checkStore: () => assert.fail("no store is given"),
       format: () => Promise.reject(new Error("nothing is formatted")),
       say: () => assert.fail("an error belongs on standard error"),
       sayError: (line) => void lines.push(line),

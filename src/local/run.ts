@@ -2,7 +2,6 @@
  * `local run`: runs a cluster in the foreground and prints events, until Ctrl-C.
  * @module
  */
-import { spawn } from "node:child_process";
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import { MasterKeys } from "../conf/master_keys.ts";
 import { isFoundFrom, type WebUrlOf, webUrls } from "./client_configuration.ts";
@@ -14,16 +13,20 @@ import {
   startDown,
   waitUntilServing,
 } from "./cluster.ts";
+import { runClusterCommand } from "./cluster_command.ts";
 import { clientConfDir, readShape } from "./cluster_files.ts";
 import { stopGateways } from "./gateways.ts";
 import { Narrator } from "./narrator.ts";
 import { HOST, type LocalNode } from "./plan.ts";
 import { type LocalCluster, runningIdentity, stopNodes } from "./processes.ts";
 import { saveSecurity } from "./security.ts";
+import { startServing } from "./serving.ts";
+import type { ServingPlan } from "./serving_plan.ts";
 
 export type RunOptions = OpenOptions & {
   /** Entry point of the command line, dist/cli.cjs, which runs the first test of the cluster. */
   readonly cliScript: string;
+  readonly serving: ServingPlan | null;
   readonly isTested: boolean;
   readonly say: (line: string) => void;
   readonly sayError: (line: string) => void;
@@ -33,31 +36,17 @@ export type RunOptions = OpenOptions & {
 const TEST_LINES = 12;
 
 /** Runs basicIOTest, which writes and reads files in every way, through the command line. */
-function runBasicTest(cluster: LocalCluster, cliScript: string): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [cliScript, "exec", "basicIOTest", "--clean"], {
-      env: { ...process.env, ALLUXIO_CONF_DIR: clientConfDir(cluster.dir) },
-      stdio: ["ignore", "pipe", "pipe"],
-    });
-    let output = "";
-    for (const stream of [child.stdout, child.stderr])
-      stream.on("data", (chunk: Buffer) => {
-        output = (output + chunk.toString("utf8")).slice(-100_000);
-      });
-    child.on("error", reject);
-    child.on("close", (code) => {
-      const passed = output.split("Passed the test!").length - 1;
-      if (code === 0) return resolve(`${passed} kinds of write and read work`);
-      const end = output.trimEnd().split("\n").slice(-TEST_LINES).join("\n");
-      return reject(
-        new RockpoolError(
-          "INTERNAL",
-          `basicIOTest failed with exit code ${code}:\n${end}`,
-          `See the logs in ${cluster.dir}/logs`,
-        ),
-      );
-    });
-  });
+async function runBasicTest(cluster: LocalCluster, cliScript: string): Promise<string> {
+  const words = ["exec", "basicIOTest", "--clean"];
+  const { exitCode, output } = await runClusterCommand(cluster, cliScript, words);
+  const passed = output.split("Passed the test!").length - 1;
+  if (exitCode === 0) return `${passed} kinds of write and read work`;
+  const end = output.trimEnd().split("\n").slice(-TEST_LINES).join("\n");
+  throw new RockpoolError(
+    "INTERNAL",
+    `basicIOTest failed with exit code ${exitCode}:\n${end}`,
+    `See the logs in ${cluster.dir}/logs`,
+  );
 }
 
 /** Resolves with the first signal that should end this process. */
@@ -99,11 +88,27 @@ function restoreWarning({ definitions }: LocalCluster): string[] {
   ];
 }
 
-/** Instructions that are shown after the start. */
-export function welcome(cluster: LocalCluster, leader: LocalNode, lastLine: string): string {
+/** Commands to try in a cluster that serves no store. */
+function firstSteps(cluster: LocalCluster, leader: LocalNode): string[] {
   const pid = runningIdentity(cluster, leader)?.pid ?? "PID";
-  const urlOf = webUrls(cluster);
   const hasStandby = cluster.nodes.filter(({ kind }) => kind === "master").length > 1;
+  return [
+    "  bin/alluxio fs mkdir /books",
+    "  bin/alluxio fs copyFromLocal README.md /books/readme",
+    hasStandby
+      ? `  kill -9 ${pid}    # the leader: see here how long it takes until the next one leads`
+      : "  bin/alluxio fs ls /books",
+  ];
+}
+
+/** Instructions that are shown after the start. */
+export function welcome(
+  cluster: LocalCluster,
+  leader: LocalNode,
+  lastLine: string,
+  steps: readonly string[] | null = null,
+): string {
+  const urlOf = webUrls(cluster);
   return [
     ...cluster.nodes.map((node) => processLine(cluster, node, urlOf)),
     `master ${leader.number} leads: ${urlOf(leader)}`,
@@ -111,11 +116,7 @@ export function welcome(cluster: LocalCluster, leader: LocalNode, lastLine: stri
     ...restoreWarning(cluster),
     `Data and logs are in ${cluster.dir}. Try, in another terminal:`,
     ...findIt(cluster),
-    "  bin/alluxio fs mkdir /books",
-    "  bin/alluxio fs copyFromLocal README.md /books/readme",
-    hasStandby
-      ? `  kill -9 ${pid}    # the leader: see here how long it takes until the next one leads`
-      : "  bin/alluxio fs ls /books",
+    ...(steps ?? firstSteps(cluster, leader)),
     lastLine,
   ].join("\n");
 }
@@ -133,7 +134,10 @@ async function serve(
   const narrator = new Narrator({ cluster, say: options.say, leader });
   for (const { node, child } of started) narrator.adopt(node, child);
   if (options.isTested && !isOver()) options.say(await runBasicTest(cluster, options.cliScript));
-  options.say(welcome(cluster, leader, "Ctrl-C ends all of it."));
+  if (isOver()) return null;
+  const steps =
+    options.serving && (await startServing(cluster, options.cliScript, options.serving));
+  if (!isOver()) options.say(welcome(cluster, leader, "Ctrl-C ends all of it.", steps));
   return narrator;
 }
 
@@ -157,8 +161,10 @@ export async function runCluster(parts: LocalParts, options: RunOptions): Promis
     options.sayError(`${messageOf(error)}\n${remedy}`.trimEnd());
     exitCode = 1;
   }
-  served.catch(() => {}); // reported above, or no longer relevant
+  const settled = served.catch(() => {}); // reported above, or no longer relevant
   options.say("Stopping …");
+  // A proxy or mount that is being started would outlive the cluster.
+  if (options.serving !== null) await settled;
   await stopGateways(cluster.dir, options.say);
   const troubles = await stopNodes(cluster, cluster.nodes);
   for (const trouble of troubles) options.sayError(trouble);

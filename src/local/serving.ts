@@ -1,0 +1,149 @@
+/**
+ * Serves a store from a running local cluster: as a directory, by the S3 API, and as a folder.
+ *
+ * Each step is a command that a user could type, and may be repeated. The store gets a directory of
+ * its own instead of the root, so that the cluster's first test never writes to it.
+ * @module
+ */
+import { existsSync, readFileSync, realpathSync } from "node:fs";
+import { userInfo } from "node:os";
+import { join } from "node:path";
+import { RockpoolError } from "../common/errors.ts";
+import { quote } from "../common/quote.ts";
+import { canonicalLocation, isLocationWithin } from "../common/store_location.ts";
+import { parseDurationMs } from "../common/units.ts";
+import { S3Keys } from "../conf/s3_keys.ts";
+import { dialTls, SecurityKeys } from "../conf/security_keys.ts";
+import { UserKeys } from "../conf/user_keys.ts";
+import { CA_FILE } from "../tls/certificates.ts";
+import { readMounts } from "../world/mount_table.ts";
+import { replaceFile } from "../world/replace_file.ts";
+import { clientConfiguration, webUrls } from "./client_configuration.ts";
+import { runClusterCommand } from "./cluster_command.ts";
+import { clientConfDir } from "./cluster_files.ts";
+import { runningGateways } from "./gateways.ts";
+import type { LocalCluster } from "./processes.ts";
+import { directoryNameOf, type ServedStore, type ServingPlan } from "./serving_plan.ts";
+
+/** Runs a command against the cluster. @returns its standard output */
+type Run = (...words: readonly string[]) => Promise<string>;
+type MountRow = { readonly path: string; readonly ufsUri: string };
+
+const KEY_ID = "local-cluster";
+
+/** Called before anything is started. */
+export function requireFuse(): void {
+  if (process.getuid?.() === 0 && existsSync("/dev/fuse")) return;
+  throw new RockpoolError(
+    "FAILED_PRECONDITION",
+    "--mount needs root and /dev/fuse: run it with sudo -E, or leave --mount out and read by S3",
+    "",
+  );
+}
+
+/** @returns instructions for the user */
+export async function startServing(
+  cluster: LocalCluster,
+  cliScript: string,
+  { store, folder }: ServingPlan,
+): Promise<readonly string[]> {
+  const run = runnerFor(cluster, cliScript);
+  const path = store === null ? "/" : await mountStore(run, store);
+  if (folder !== null && !isMounted(cluster, path, folder)) await run("mount", path, folder);
+  if (store === null) return [`  ls ${quote(folder ?? "")}    # the whole cluster`];
+  const settings = quote(await startProxy(run, cluster));
+  const byMount =
+    folder === null ? `bin/rockpool mount ${path} FOLDER    # as root` : `ls ${quote(folder)}`;
+  return [
+    `  Mount   ${byMount}`,
+    `  Shell   bin/rockpool fs ls ${path}`,
+    `  S3      . ${settings} && aws s3 ls s3:/${path}/`,
+    `  Python  . ${settings} && python3 -c 'import boto3; print(boto3.client("s3").list_objects_v2(Bucket="${path.split("/")[1]}", MaxKeys=5))'`,
+    `${store.uri} is served as ${path}${store.isReadOnly ? ", read-only" : "; writes and removals reach it"}.`,
+    freshnessLine(store, path),
+  ];
+}
+
+function runnerFor(cluster: LocalCluster, cliScript: string): Run {
+  const definitions = cluster.definitions.map((definition) => `-D${definition}`);
+  return async (...words) => {
+    // Ctrl-C must not end a command before the daemon that it starts has joined the cluster.
+    const result = await runClusterCommand(cluster, cliScript, [...words, ...definitions], {
+      detached: true,
+    });
+    if (result.exitCode === 0) return result.stdout;
+    throw new RockpoolError("FAILED_PRECONDITION", result.output.trimEnd(), "");
+  };
+}
+
+function freshnessLine({ refresh }: ServedStore, path: string): string {
+  const refreshMs = parseDurationMs(refresh) ?? -1;
+  const start = "Changes that others make there show";
+  const command = `bin/rockpool fs ls -R -f ${path}`;
+  if (refreshMs < 0) return `${start} after: ${command}`;
+  if (refreshMs === 0) return `${start} at once.`;
+  return `${start} within ${refresh} (--refresh), or at once after: ${command}`;
+}
+
+function isSameLocation(oneUri: string, otherUri: string): boolean {
+  const [one, other] = [canonicalLocation(oneUri), canonicalLocation(otherUri)];
+  return isLocationWithin(one, other) && isLocationWithin(other, one);
+}
+
+function freePath(name: string, mounts: readonly MountRow[]): string {
+  for (let count = 1; ; count++) {
+    const path = count === 1 ? `/${name}` : `/${name}-${count}`;
+    if (!mounts.some((mount) => mount.path === path)) return path;
+  }
+}
+
+/** A store that is mounted already keeps its path and cache, and gets the new options. */
+async function mountStore(run: Run, store: ServedStore): Promise<string> {
+  const mounts: readonly MountRow[] = JSON.parse(await run("fs", "mount", "--format", "json"));
+  const known = mounts.find(({ ufsUri }) => isSameLocation(ufsUri, store.uri));
+  const path = known?.path ?? freePath(directoryNameOf(store.uri), mounts);
+  const options = [...store.properties].flatMap(([key, value]) => ["--option", `${key}=${value}`]);
+  if (store.isReadOnly) options.push("--readonly");
+  if (known === undefined) await run("fs", "mount", ...options, path, store.uri);
+  else await run("fs", "updateMount", ...options, path);
+  const interval = `${UserKeys.metadataSyncInterval.key}=${store.refresh}`;
+  await run("fsadmin", "pathConf", "add", "--property", interval, path);
+  return path;
+}
+
+function isMounted({ dir }: LocalCluster, path: string, folder: string): boolean {
+  if (!runningGateways(dir).some(({ kind }) => kind === "mount") || !existsSync(folder))
+    return false;
+  const real = realpathSync(folder);
+  return readMounts().some((mount) => mount.folder === real && mount.source === `rockpool:${path}`);
+}
+
+/** @returns the file of shell variables that point S3 clients at the proxy */
+async function startProxy(run: Run, cluster: LocalCluster): Promise<string> {
+  const file = join(clientConfDir(cluster.dir), "s3.env");
+  const configuration = clientConfiguration(cluster);
+  const endpoint = webUrls(cluster)({ webPort: configuration.get(S3Keys.proxyPort) });
+  const ca = join(configuration.get(SecurityKeys.securityDir), CA_FILE);
+  const lines = [
+    ...(await keyVariables(run, file)),
+    `AWS_ENDPOINT_URL=${endpoint}`,
+    `AWS_DEFAULT_REGION=${configuration.get(S3Keys.s3Region) ?? "us-east-1"}`,
+    ...(dialTls(configuration) === undefined ? [] : [`AWS_CA_BUNDLE=${quote(ca)}`]),
+  ].map((variable) => `export ${variable}\n`);
+  replaceFile(
+    file,
+    `unset AWS_PROFILE AWS_SESSION_TOKEN AWS_ENDPOINT_URL_S3\n${lines.join("")}`,
+    0o600,
+  );
+  await run("process", "start", "-N", "proxy");
+  return file;
+}
+
+/** The access key of an earlier start, or a new one if that or its secret is gone. */
+async function keyVariables(run: Run, file: string): Promise<readonly string[]> {
+  const keyIn = (text: string) => text.match(/AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY)=\S+/g) ?? [];
+  const isKnown = (await run("s3", "key", "list")).includes(`\n${KEY_ID}\t`);
+  if (isKnown && existsSync(file)) return keyIn(readFileSync(file, "utf8"));
+  if (isKnown) await run("s3", "key", "remove", KEY_ID);
+  return keyIn(await run("s3", "key", "add", userInfo().username, "--id", KEY_ID));
+}

@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { directoryNameOf, planServing } from "./serving_plan.ts";
+
+const PLACE = { cwd: "/home/ann", clusterDir: "/home/ann/data", variables: {} };
+
+test("planServing() takes the endpoint from the option, else from the AWS variables", () => {
+  const place = { ...PLACE, variables: { AWS_ENDPOINT_URL: "http://variable" } };
+  const endpointOf = (store: string, endpoint?: string) =>
+    planServing({ store, endpoint }, place)?.store?.properties.get("alluxio.underfs.s3.endpoint");
+  assert.equal(endpointOf("s3://b", "http://option"), "http://option");
+  assert.equal(endpointOf("s3://b"), "http://variable");
+  assert.equal(endpointOf("photos"), undefined);
+});
+
+test("planServing() refuses options that cannot work together", () => {
+  for (const [given, message] of [
+    [{ store: "" }, /needs a value/],
+    [{ readonly: true }, /--readonly needs --store/],
+    [{ store: "s3://b", endpoint: "localhost:9000" }, /Wrong endpoint/],
+    [{ store: "photos", endpoint: "http://h" }, /is for stores at s3/],
+    [{ store: "s3://b", refresh: "soon" }, /--refresh takes a time/],
+    [{ store: "." }, /overlaps the cluster's own folder/],
+    [{ store: "photos", mount: "photos/view" }, /overlaps the store/],
+  ] as const)
+    assert.throws(() => planServing(given, PLACE), message);
+});
+
+test("directoryNameOf() gives the name of a bucket", () => {
+  const uris = ["s3://lake", "s3://lake/sales/", "/srv/My Photos_2", "s3://lake/v1", "/srv/照片"];
+  assert.deepEqual(uris.map(directoryNameOf), [
+    "lake",
+    "sales",
+    "my-photos-2",
+    "store-v1",
+    "store",
+  ]);
+});
