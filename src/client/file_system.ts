@@ -251,8 +251,13 @@ export class FileSystem {
    * They are fetched while they are read, so a large directory needs little memory.
    */
   async *listStatus(path: string, options: ListOptions = {}): AsyncGenerator<FileStatus> {
-    const { isRecursive = false, loadMetadata = "ONCE", startAfter } = options;
-    const wanted = { isRecursive, loadMetadata, startAfter };
+    const {
+      isRecursive = false,
+      isStrict = isRecursive,
+      loadMetadata = "ONCE",
+      startAfter,
+    } = options;
+    const wanted = { isRecursive, isStrict, loadMetadata, startAfter };
     yield* this.#context.master.listStatus(parsePath(path), wanted, signalOf(options));
   }
 

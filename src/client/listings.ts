@@ -22,6 +22,7 @@ export type Synced = { readonly syncIntervalMs?: number | undefined };
 
 export type ListWish = Synced & {
   readonly isRecursive: boolean;
+  readonly isStrict?: boolean;
   readonly loadMetadata: LoadMetadata;
   /** Fetch a directory in pages, from the name after this one; "": from the first. */
   readonly startAfter?: string | undefined;
@@ -39,11 +40,12 @@ export type PagesWish = Synced & {
 export async function* listStatus(
   port: MasterPort,
   path: string,
-  { isRecursive, loadMetadata, startAfter, syncIntervalMs }: ListWish,
+  { isRecursive, isStrict, loadMetadata, startAfter, syncIntervalMs }: ListWish,
   signal: Signal,
 ): AsyncGenerator<FileStatus> {
   const options = {
     recursive: isRecursive,
+    isStrict,
     loadMetadataType: LoadMetadataPType[loadMetadata],
     commonOptions: { syncIntervalMs },
   };

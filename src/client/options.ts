@@ -149,6 +149,12 @@ export type CreateFileOptions = CallOptions & {
 export type ListOptions = CallOptions & {
   readonly isRecursive?: boolean;
   /**
+   * Throws after the last entry if something was left out: PERMISSION_DENIED for directories that
+   * the user may not list, FAILED_PRECONDITION for entries of an under store that no path can name.
+   * Default: as `isRecursive`. Listings in pages (`startAfter`) are not checked.
+   */
+  readonly isStrict?: boolean;
+  /**
    * Begin with the name after this one. The directory is fetched in pages as it is read, also with
    * "", which begins with the first name. After a name, the listing counts as continued: the
    * sync interval does not compare the directory with its under store again. With `isRecursive`,
@@ -158,7 +164,7 @@ export type ListOptions = CallOptions & {
   readonly loadMetadata?: LoadMetadata;
 };
 
-export type ListPagesOptions = Omit<ListOptions, "isRecursive"> &
+export type ListPagesOptions = Omit<ListOptions, "isRecursive" | "isStrict"> &
   Pick<StatusOptions, "syncIntervalMs"> & {
     /** Most entries of a page. Default: 1000. */
     readonly pageEntries?: number;

@@ -39,7 +39,8 @@ export class CopiedTrees {
   async #list(node: Node, caller: Caller): Promise<void> {
     const path = this.#view.nodes.pathOf(node);
     await this.#view.as(caller, async (files) => {
-      for await (const _ of files.listStatus(path, { isRecursive: true, loadMetadata: "ALWAYS" }));
+      const options = { isRecursive: true, isStrict: false, loadMetadata: "ALWAYS" } as const;
+      for await (const _ of files.listStatus(path, options));
     });
     this.#view.changed(node);
   }

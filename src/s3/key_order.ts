@@ -12,6 +12,7 @@
  * @module
  */
 import type { FileStatus } from "../client/file_status.ts";
+import { isRockpoolError } from "../common/errors.ts";
 import { HIDDEN, parentOf } from "./names.ts";
 
 /** Implied directories that are searched for an object at the same time. */
@@ -23,7 +24,8 @@ const SEARCHED_MAX = 64;
 export type Tree = {
   /**
    * The children of a directory after a name, sorted by name. An empty directory has an empty page.
-   * There is no page if it is no directory, or the user may not list it.
+   * There is no page if it is no directory.
+   * @throws RockpoolError PERMISSION_DENIED when the user may not list it
    */
   readonly children: (path: string, startAfter: string) => AsyncIterable<readonly FileStatus[]>;
   /** The children that are known without asking the under store, in small pages. */
@@ -199,13 +201,18 @@ class Walk {
 
   async #isEmpty(path: string): Promise<boolean> {
     const { knownChildren, children } = this.#tree;
-    if (await this.#mayHaveObject(path, knownChildren)) return false;
-    return !(await this.#mayHaveObject(path, (at) => children(at, "")));
+    try {
+      if (await this.#mayHaveObject(path, knownChildren)) return false;
+      return !(await this.#mayHaveObject(path, (at) => children(at, "")));
+    } catch (error) {
+      // The prefix of a closed directory is shown, and nothing in it was asked for.
+      if (isRockpoolError(error, "PERMISSION_DENIED")) return false;
+      throw error;
+    }
   }
 
   /**
-   * Also true when there are too many directories, or one is closed to the user, or gone: it may
-   * have another name now.
+   * Also true when there are too many directories, or one is gone: it may have another name now.
    */
   async #mayHaveObject(
     path: string,

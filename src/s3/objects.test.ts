@@ -89,7 +89,7 @@ test("a removal with a condition, or of a free object, does not take what came m
   assert.deepEqual([replaced.id, locked.id], [2n, 1n]);
 });
 
-test("a listing fails where the store refuses it, and leaves out what the user may not see", async () => {
+test("a listing fails where the store refuses it, or the user may not list a directory", async () => {
   const refusal = new RockpoolError("PERMISSION_DENIED", "Refused");
   const invalid = new RockpoolError("INVALID_ARGUMENT", "HTTP 400");
   const missing = new RockpoolError("NOT_FOUND", "Not known");
@@ -100,7 +100,7 @@ test("a listing fails where the store refuses it, and leaves out what the user m
         throw error;
       },
       getStatus: async (asked: string, options: StatusOptions) => {
-        const unasked = { loadMetadata: "NEVER", syncIntervalMs: -1, accessBits: 4 };
+        const unasked = { loadMetadata: "NEVER", syncIntervalMs: -1 };
         assert.deepEqual([asked, options], [path, unasked]);
         if (typeof known !== "boolean") throw known;
         return { isDirectory: known };
@@ -118,7 +118,7 @@ test("a listing fails where the store refuses it, and leaves out what the user m
   await assert.rejects(listing("/b/new", refusal, missing), refused);
   await assert.rejects(listing("/b", refusal, refusal), refused);
   await assert.rejects(listing("/b/d", invalid, isDirectory), { status: "INVALID_ARGUMENT" });
-  assert.deepEqual(await listing("/b/private", refusal, refusal), []);
+  await assert.rejects(listing("/b/private", refusal, refusal), refused);
   assert.deepEqual(await listing("/b/a:b", invalid, missing), []);
   assert.deepEqual(await listing("/b/gone", missing, missing), []);
 });

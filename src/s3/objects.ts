@@ -91,9 +91,6 @@ export function objectOf(
   };
 }
 
-/** Bit of a mode, as `accessBits` has it. */
-const READ = 4;
-
 const isMissing = (error: unknown) =>
   isRockpoolError(error, "NOT_FOUND") || isRockpoolError(error, "INVALID_ARGUMENT");
 
@@ -539,19 +536,17 @@ export class Objects {
   }
 
   /**
-   * Whether a directory that cannot be listed counts as empty: it is none, or, as in a listing of
-   * the whole tree, the user may not see it. When its store refuses the listing, clients must not
-   * take its objects for removed.
+   * Whether a path that cannot be listed is no directory. Any other refusal fails the listing, or
+   * clients would take the directory's objects for removed.
    */
   async #isLeftOut(root: string, path: string, error: unknown): Promise<boolean> {
     const isRefused = isRockpoolError(error, "PERMISSION_DENIED");
     if (!isMissing(error) && (!isRefused || path === root)) return false;
     if (isRockpoolError(error, "NOT_FOUND")) return true;
     try {
-      const known = await this.files.getStatus(path, { ...AS_KNOWN, accessBits: READ });
+      const known = await this.files.getStatus(path, AS_KNOWN);
       return !known.isDirectory;
     } catch (reason) {
-      if (isRockpoolError(reason, "PERMISSION_DENIED")) return path !== root;
       if (isMissing(reason)) return !isRefused;
       throw reason;
     }

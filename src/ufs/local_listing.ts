@@ -3,7 +3,7 @@
  * @module
  */
 import { opendir, stat } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import { nullIfNowhere } from "./local_errors.ts";
 import { SortedNames } from "./sorted_names.ts";
@@ -45,6 +45,24 @@ async function namesIn(store: ListedStore, folder: string): Promise<SortedNames 
   return names;
 }
 
+/**
+ * Node shows bytes that are not UTF-8 as U+FFFD, and finds nothing by such a name. It is listed all
+ * the same, as buckets list it, so that the masters can report it.
+ */
+function garbledStatus(name: string): UfsStatus | null {
+  if (!name.includes("\ufffd")) return null;
+  return {
+    name,
+    isDirectory: false,
+    lengthBytes: 0,
+    lastModifiedMs: 0,
+    owner: "",
+    group: "",
+    mode: 0,
+    fingerprint: "",
+  };
+}
+
 /** Leaves out files that were removed since the names were read. */
 async function statusesIn(
   { inTurn, statusOf }: ListedStore,
@@ -55,7 +73,10 @@ async function statusesIn(
   for (let at = 0; at < names.length; at += STATUS_BATCH) {
     const paths = names.slice(at, at + STATUS_BATCH).map((name) => join(folder, name));
     const statuses = await Promise.all(
-      paths.map((path) => inTurn("look at", path, () => statusOf(path))),
+      paths.map(
+        async (path) =>
+          (await inTurn("look at", path, () => statusOf(path))) ?? garbledStatus(basename(path)),
+      ),
     );
     for (const status of statuses) if (status !== null) found.push(status);
   }

@@ -47,15 +47,15 @@ describe("S3 listings", () => {
     );
   });
 
-  test("a prefix in a closed directory is refused, not empty", async () => {
+  test("a listing that reaches into a closed directory is refused", async () => {
     await put("closed/a");
     assert.equal((await cluster.cli("fs", "chmod", "700", `/${Bucket}/closed`)).exit, 0);
-    const statuses = ["closed/", "closed/a", "missing/", ""].map(async (prefix) => {
+    const statuses = ["closed/", "closed/a", "missing/", "", "&delimiter=/"].map(async (prefix) => {
       const answer = await fetch(`${proxy.endpoint}/${Bucket}?prefix=${prefix}`);
       await answer.text();
       return answer.status;
     });
-    assert.deepEqual(await Promise.all(statuses), [403, 403, 200, 200]);
+    assert.deepEqual(await Promise.all(statuses), [403, 403, 200, 403, 200]);
   });
 
   test("pages of uploads go on after a common prefix", async () => {

@@ -90,7 +90,9 @@ describe("changes in the under store", () => {
     writeFileSync(`${store}/odd/e\ufffd`, "of others");
     for (const path of paths) await files.getStatus(path, { syncIntervalMs: 0 });
     const listed = ["a", "b", "e"].map((name) => `/odd/${name}\ufffd`);
-    assert.deepEqual(namesIn(await run("ls", "-f", "/odd")), listed);
+    const { stdout, stderr } = await cluster.cli("fs", "ls", "-f", "/odd");
+    assert.deepEqual(namesIn(stdout), listed);
+    assert.match(stderr, /incomplete.*"d\ufffd"/s);
     await assert.rejects(files.delete("/odd", { isRecursive: true }), /not in sync/);
     for (const path of paths) assert.equal(await run("cat", path), "kept");
   });

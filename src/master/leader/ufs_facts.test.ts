@@ -41,5 +41,5 @@ test("a listed name with U+FFFD counts once, and as the store finds it", async (
     (name) => skipped.push(name),
   );
   assert.deepEqual(found, [real, FILE]);
-  assert.deepEqual(skipped, ["b\ufffd"]);
+  assert.deepEqual(skipped, ["a\ufffd", "b\ufffd"]);
 });

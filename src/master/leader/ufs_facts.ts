@@ -55,7 +55,8 @@ export async function reachable(
   for (const child of listed) {
     const { name } = child;
     const status = isDoubtful(child) ? await store.status(childOf(directory as Path, name)) : child;
-    if (status === null) onSkipped(name);
+    const isTwin = found.get(name)?.isDirectory === child.isDirectory;
+    if (status === null || isTwin) onSkipped(name);
     // An object is listed before the folder of its name, which it hides.
     else if (!found.has(name)) found.set(name, { ...status, name });
   }

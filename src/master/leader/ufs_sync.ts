@@ -21,7 +21,7 @@ import type { InodeId } from "../../common/ids.ts";
 import { LIST_BATCH } from "../../common/limits.ts";
 import { childOf, isWithin, type Path, ROOT_PATH } from "../../common/path.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
-import type { TakePiece, UfsStatus } from "../../ufs/under_file_system.ts";
+import { type TakePiece, TEMPORARY_PREFIX, type UfsStatus } from "../../ufs/under_file_system.ts";
 import type { World } from "../../world/ports.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { hasRoomFor } from "../commands/tree_moves.ts";
@@ -30,11 +30,12 @@ import type { DirectoryInode, Inode } from "../model/inode.ts";
 import { lastOf } from "../model/inode_tree.ts";
 import type { Prepared } from "../model/listing.ts";
 import { isUfsWithin, type MountedPath, trimUfsUri } from "../model/mount_table.ts";
+import { SkippedNames } from "../model/skipped_names.ts";
 import { followLoads, ListingProgress, limitOf } from "./listing_progress.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { MovedObjects } from "./moved_objects.ts";
 import type { PlaceChanges } from "./place_changes.ts";
-import type { Proposer } from "./proposer.ts";
+import { type Proposer, SYSTEM } from "./proposer.ts";
 import { RunningQuestions } from "./running_questions.ts";
 import type { AskedStore, StorePatience } from "./store_patience.ts";
 import { type Prefetched, type TreeWalk, TreeWalks } from "./tree_walks.ts";
@@ -358,10 +359,13 @@ export class UfsSync {
       const settling = settlingOf(target);
       let hasPieces = false;
       let promised = "";
+      const skipped = new SkippedNames();
+      const skip = (name: string) => {
+        if (!name.startsWith(TEMPORARY_PREFIX)) skipped.add(name);
+        this.#skip(directory, place, name);
+      };
       const take: TakePiece = async (listed, before) => {
-        const children = await reachable(store, within, listed, (name) =>
-          this.#skip(directory, place, name),
-        );
+        const children = await reachable(store, within, listed, skip);
         if (watch.isMoved) throw OUTDATED;
         hasPieces ||= listed.length > 0;
         const inodeOf = (name: string) => {
@@ -371,7 +375,7 @@ export class UfsSync {
         if (children.some(({ name }) => name < promised && isUsableName(name)))
           progress.noteDisorder();
         const found = await this.#moved.recognizeAll(store, within, children, inodeOf);
-        await this.#add(settling, this.#differences(directory, known, found, place));
+        await this.#add(settling, this.#differences(directory, known, found, place, skip));
         if (before === undefined || directory.isListed) return;
         // A known child that the store has not shown is removed at the end, so readers wait there.
         const [unseen = before] = known.keys();
@@ -400,6 +404,10 @@ export class UfsSync {
       else if (!hasPieces && !directory.isListed)
         await (isThere ? this.#requireDisk(place) : this.#requireStore(place));
       await this.#add(settling, this.#missing(known));
+      // Before the directory counts as listed, so that no reader takes it for complete.
+      const note = skipped.commandFor(directory);
+      const isInPlace = !watch.isMoved && view.chainOf(directoryId) !== null;
+      if (note !== null && isInPlace) await this.#parts.proposer.propose(SYSTEM, note);
       if (!(await this.#finish(settling)) || watch.isMoved) return false;
       this.#listedMs.note(directoryId, prefetched?.askedMs ?? begunMs);
       return true;
@@ -517,6 +525,7 @@ export class UfsSync {
     known: Map<string, InodeId>,
     children: readonly UfsStatus[],
     place: Place,
+    skip: (name: string) => void,
   ): Generator<Difference | null> {
     const { mount, store } = place;
     const { view } = this.#parts.state;
@@ -525,7 +534,7 @@ export class UfsSync {
     for (const child of children) {
       const fact = this.#factOf(child, mount);
       if (fact === null || !hasRoomFor(path, fact.name)) {
-        this.#skip(directory, place, child.name);
+        skip(child.name);
         yield null;
         continue;
       }

@@ -241,7 +241,12 @@ export type SetAclOptions = {
   readonly entries: readonly AclEntry[];
 };
 
-export type ListOptions = { readonly isRecursive: boolean; readonly loadMetadata: LoadMetadata };
+export type ListOptions = {
+  readonly isRecursive: boolean;
+  readonly loadMetadata: LoadMetadata;
+  /** Whether a listing in one stream ends with an error when it has left something out. */
+  readonly isStrict?: boolean;
+};
 
 /** Where a page of a listing starts. */
 export type ListOffset =

@@ -55,6 +55,7 @@ import {
 import { SetAsideError } from "../model/set_aside_error.ts";
 import { BlockPlaces } from "./block_places.ts";
 import { type BlockFinder, fileInfoOf } from "./file_info.ts";
+import { ListingGaps } from "./listing_gaps.ts";
 import { ListingRefusals } from "./listing_refusals.ts";
 
 /** Timeout for the free space of a store; a working store answers sooner. */
@@ -156,7 +157,7 @@ export class NamespaceReader {
   async *listStatus(
     call: Call,
     path: Path,
-    { isRecursive, loadMetadata }: ListOptions,
+    { isRecursive, loadMetadata, isStrict = false }: ListOptions,
   ): AsyncGenerator<readonly FileInfo[]> {
     const inode = await this.beginListing(call, path, loadMetadata);
     if (inode.kind === "file") {
@@ -173,13 +174,15 @@ export class NamespaceReader {
     const prepareOrNote = (id: InodeId) =>
       id === inode.id ? prepare(id) : refusals.prepare(id, () => prepare(id));
     const parts = { ...listing, prepare: prepareOrNote, onRemoved };
+    const gaps = new ListingGaps(this.#state.view);
     try {
-      for await (const batch of walkTree(parts, frames, options))
+      for await (const batch of walkTree(isStrict ? gaps.watch(parts) : parts, frames, options))
         yield this.#places.addTo(this.#infosOf(batch));
     } finally {
       running.end();
     }
     refusals.end();
+    gaps.end(path);
   }
 
   async beginListing(call: Call, path: Path, loadMetadata: LoadMetadata): Promise<Inode> {

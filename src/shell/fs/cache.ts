@@ -207,7 +207,11 @@ async function loadOne(
   options: ListOptions,
   late: LateNames,
 ) {
-  const listing = files.listStatus(path, { ...options, signal: session.console.signal });
+  const listing = files.listStatus(path, {
+    ...options,
+    isStrict: true,
+    signal: session.console.signal,
+  });
   // Listing the directory loads its metadata.
   for await (const _ of late.list(path, listing));
 }

@@ -15,6 +15,7 @@ import { expand, expandToRemove, statusOf, type Target } from "../core/paths.ts"
 import { isSameCluster } from "../core/same_cluster.ts";
 import type { Session } from "../core/session.ts";
 import { type ModeChange, parseMode, permissionsAfter } from "./modes.ts";
+import { Omissions } from "./omissions.ts";
 import { persist } from "./persist.ts";
 
 const ANY = Number.POSITIVE_INFINITY;
@@ -174,13 +175,16 @@ async function changeModes(
     return mode;
   };
   const status = await statusOf({ files, path });
+  const omissions = new Omissions();
   if (isRecursive && status.isDirectory)
-    for await (const one of files.listStatus(path, { isRecursive, signal }))
+    for await (const one of omissions.of(files.listStatus(path, { isRecursive, signal })))
       await changeOne(one).catch((error: unknown) => {
         // It may have been removed since it was listed.
         if (!isRockpoolError(error, "NOT_FOUND")) throw error;
       });
-  return changeOne(status);
+  const mode = await changeOne(status);
+  omissions.requireNone();
+  return mode;
 }
 
 const chmod: Command = {

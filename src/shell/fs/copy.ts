@@ -23,6 +23,7 @@ import { sourceMeant, targetMeant } from "./copy_escapes.ts";
 import { refuseOverlap } from "./copy_overlap.ts";
 import { type Place, STANDARD } from "./copy_places.ts";
 import { TreeCopy } from "./copy_tree.ts";
+import { StoreWaits } from "./store_waits.ts";
 
 const THREADS = 8;
 const THREADS_MAX = 256;
@@ -35,12 +36,14 @@ async function show(
   rangeIn: (fileBytes: number) => Pick<ReadRange, "startBytes" | "lengthBytes">,
 ): Promise<void> {
   const { console } = session;
-  await fileStatusOf(target);
+  const waits = new StoreWaits(console);
+  await waits.during(target, fileStatusOf(target));
   const { signal } = console;
   let hasPrinted = false;
   const print = async () => {
     const file = await target.files.openFile(target.path, { signal });
-    for await (const bytes of file.chunks({ ...rangeIn(file.lengthBytes), signal })) {
+    const chunks = file.chunks({ ...rangeIn(file.lengthBytes), signal });
+    for await (const bytes of waits.each(target, chunks)) {
       hasPrinted = true;
       await console.out(bytes);
     }
@@ -108,11 +111,12 @@ const checksum: Command = {
   async run(session, given) {
     const { signal } = session.console;
     const targets = await expand(session, given.positional[0] ?? "");
+    const waits = new StoreWaits(session.console);
     await forEachOf(targets, async (target) => {
-      await fileStatusOf(target);
+      await waits.during(target, fileStatusOf(target));
       const hash = createHash("md5");
       const file = await target.files.openFile(target.path, { signal });
-      for await (const bytes of file.chunks({ signal })) hash.update(bytes);
+      for await (const bytes of waits.each(target, file.chunks({ signal }))) hash.update(bytes);
       await say(session.console, `md5sum: ${hash.digest("hex")}`);
     });
     return EXIT_OK;

@@ -144,7 +144,7 @@ export async function* childrenOf(
 ): AsyncGenerator<{ readonly name: string; readonly entry: Entry | Error | null }> {
   if (place.kind === "standard") return;
   if (place.kind === "cluster") {
-    for await (const status of place.files.listStatus(place.path, { signal }))
+    for await (const status of place.files.listStatus(place.path, { isStrict: true, signal }))
       yield { name: status.name, entry: entryOfStatus(status) };
     return;
   }

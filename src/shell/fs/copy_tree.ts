@@ -41,6 +41,7 @@ import {
   quoted,
   shown,
 } from "./copy_places.ts";
+import { StoreWaits } from "./store_waits.ts";
 
 const WALK_AHEAD_MAX = 256;
 const TRIES = 3;
@@ -166,6 +167,7 @@ export class TreeCopy {
   readonly #console: Console;
   readonly #progress: Progress;
   readonly #options: CopyOptions;
+  readonly #waits: StoreWaits;
   /** What this command has copied into existing folders. */
   readonly #made = new Set<string>();
   readonly #madeFiles = new MadeFiles();
@@ -176,6 +178,11 @@ export class TreeCopy {
     this.#console = console;
     this.#progress = progress;
     this.#options = options;
+    const err = (text: string) => {
+      progress.clear();
+      console.err(text);
+    };
+    this.#waits = new StoreWaits({ err, signal: console.signal });
   }
 
   /**
@@ -214,7 +221,12 @@ export class TreeCopy {
   }
 
   #entryOf(place: Place): Promise<Entry | null> {
-    return entryOf(place, this.#console.signal);
+    const entry = entryOf(place, this.#console.signal);
+    return place.kind === "cluster" ? this.#waits.during(place, entry) : entry;
+  }
+
+  #watched<T>(from: Place, items: AsyncIterable<T>): AsyncIterable<T> {
+    return from.kind === "cluster" ? this.#waits.each(from, items) : items;
   }
 
   /** The target of a file; in an existing directory, the file keeps its name. */
@@ -358,7 +370,7 @@ export class TreeCopy {
     const { signal } = this.#console;
     filling.begin();
     try {
-      for await (const { name, entry } of childrenOf(from, signal)) {
+      for await (const { name, entry } of this.#watched(from, childrenOf(from, signal))) {
         signal.throwIfAborted();
         const [source, target] = [child(from, name), child(to, name)];
         if (entry === null) {
@@ -456,8 +468,8 @@ export class TreeCopy {
     const source = await this.#source(from, entry);
     source.on("error", () => {}); // it may fail before its pipeline begins, which then reports it
     if (to.kind === "cluster") return this.#upload(source, { from, to, entry });
-    if (to.kind === "standard") return this.#print(source);
-    const fill = (sink: Writable) => pipeline(source, this.#counted(entry), sink, { signal });
+    if (to.kind === "standard") return this.#print(from, source);
+    const fill = (sink: Writable) => pipeline(source, this.#counted(from, entry), sink, { signal });
     try {
       const mode = this.#options.isPreserving ? entry.mode : null;
       await writeLocal(to.path, mode, fill, this.#madeFiles);
@@ -466,10 +478,10 @@ export class TreeCopy {
     }
   }
 
-  async #print(source: Readable): Promise<void> {
+  async #print(from: Place, source: Readable): Promise<void> {
     const { signal, out } = this.#console;
     const print = async (chunks: AsyncIterable<Uint8Array>) => {
-      for await (const chunk of chunks) await out(chunk);
+      for await (const chunk of this.#watched(from, chunks)) await out(chunk);
     };
     await pipeline(source, print, { signal });
   }
@@ -499,7 +511,7 @@ export class TreeCopy {
 
   async #fill(
     source: Readable,
-    { to, entry }: Job & { readonly to: ClusterPlace },
+    { from, to, entry }: Job & { readonly to: ClusterPlace },
     isOverwrite: boolean,
     replacedMode?: number,
   ): Promise<void> {
@@ -517,7 +529,7 @@ export class TreeCopy {
       throw there?.isWhole === false ? alreadyExists(to, there) : error;
     }
     try {
-      await pipeline(source, this.#counted(entry), sink, { signal });
+      await pipeline(source, this.#counted(from, entry), sink, { signal });
     } catch (error) {
       if (!sink.closed) await once(sink, "close");
       if (signal.aborted && sink.fate === "unknown") throw leftBehind(to, error);
@@ -539,11 +551,12 @@ export class TreeCopy {
     throw new RockpoolError("INVALID_ARGUMENT", "There is no standard input", "Name a file");
   }
 
-  #counted({ isStream }: Entry) {
+  #counted(from: Place, { isStream }: Entry) {
+    const watched = (chunks: AsyncIterable<Uint8Array>) => this.#watched(from, chunks);
     const progress = this.#progress;
     const { signal } = this.#console;
     return async function* (chunks: AsyncIterable<Uint8Array>) {
-      for await (const chunk of chunks) {
+      for await (const chunk of watched(chunks)) {
         yield chunk;
         progress.add(chunk.length);
       }

@@ -33,6 +33,7 @@ import { FORMAT, formatOf, toYaml } from "../core/output.ts";
 import { expand, expandAll, fileStatusOf, statusOf, type Target } from "../core/paths.ts";
 import type { Session } from "../core/session.ts";
 import { LateNames } from "./late_names.ts";
+import { Omissions } from "./omissions.ts";
 import { statusJson, wholeStatusJson } from "./status_json.ts";
 
 /** Lines are written in chunks of about this size. */
@@ -125,6 +126,7 @@ async function listOne(
   if (given.has("d") || !status.isDirectory) return printed.add(status, options);
   const found = target.files.listStatus(target.path, {
     isRecursive: given.has("R"),
+    isStrict: true,
     loadMetadata,
     signal: session.console.signal,
   });
@@ -134,17 +136,11 @@ async function listOne(
     for await (const child of listing) if (isShown(child)) await printed.add(child, options);
   } else {
     const children: FileStatus[] = [];
-    let refusal: unknown = null;
-    try {
-      for await (const child of listing) if (isShown(child)) children.push(child);
-    } catch (error) {
-      // Of an under store, after all that others have.
-      if (!isRockpoolError(error, "PERMISSION_DENIED")) throw error;
-      refusal = error;
-    }
+    const omissions = new Omissions();
+    for await (const child of omissions.of(listing)) if (isShown(child)) children.push(child);
     for (const child of sortListing(children, sort, given.has("r")))
       await printed.add(child, options);
-    if (refusal !== null) throw refusal;
+    omissions.requireNone();
   }
 }
 
@@ -305,11 +301,15 @@ function unitOf(given: ParsedArguments): SizeUnit {
 }
 
 /** All files at and below a path. */
-async function* filesBelow(session: Session, target: Target): AsyncGenerator<FileStatus> {
+async function* filesBelow(
+  session: Session,
+  target: Target,
+  omissions: Omissions,
+): AsyncGenerator<FileStatus> {
   const { signal } = session.console;
   await statusOf(target);
-  for await (const status of target.files.listStatus(target.path, { isRecursive: true, signal }))
-    if (!status.isDirectory) yield status;
+  const below = target.files.listStatus(target.path, { isRecursive: true, signal });
+  for await (const status of omissions.of(below)) if (!status.isDirectory) yield status;
 }
 
 const du: Command = {
@@ -328,10 +328,11 @@ const du: Command = {
     const withMemory = given.has("m");
     const targets = await expand(session, given.positional[0] ?? "");
     const lines = new Lines(session);
+    const omissions = new Omissions();
     await lines.add(duHeader(withMemory));
     await forEachOf(targets, async (target) => {
       let total: Usage = { path: target.path, sizeBytes: 0, inAlluxioBytes: 0, inMemoryBytes: 0 };
-      for await (const status of filesBelow(session, target)) {
+      for await (const status of filesBelow(session, target, omissions)) {
         const usage = usageOf(status);
         if (!given.has("s")) await lines.add(duLine(usage, unit, withMemory));
         total = {
@@ -344,6 +345,7 @@ const du: Command = {
       if (given.has("s")) await lines.add(duLine(total, unit, withMemory));
     });
     await lines.flush();
+    omissions.requireNone();
     return EXIT_OK;
   },
 };
@@ -356,6 +358,7 @@ const count: Command = {
   argumentsMax: 1,
   async run(session, given) {
     const { signal } = session.console;
+    const omissions = new Omissions();
     let files = 0;
     let folders = 0;
     let sizeBytes = 0;
@@ -367,7 +370,7 @@ const count: Command = {
         continue;
       }
       const below = target.files.listStatus(target.path, { isRecursive: true, signal });
-      for await (const child of below) {
+      for await (const child of omissions.of(below)) {
         if (child.isDirectory) folders += 1;
         else {
           files += 1;
@@ -378,6 +381,7 @@ const count: Command = {
     await say(session.console, COUNT_HEADER);
     const size = given.has("h") ? formatSize(sizeBytes) : String(sizeBytes);
     await say(session.console, countLine({ files, folders, size }));
+    omissions.requireNone();
     return EXIT_OK;
   },
 };

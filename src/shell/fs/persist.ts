@@ -24,9 +24,9 @@ type Found = { readonly targets: Target[]; readonly refusals: string[] };
 async function search(target: Target, found: Found): Promise<void> {
   const status = await statusOf(target);
   const entries = status.isDirectory
-    ? target.files.listStatus(target.path, { isRecursive: true })
+    ? target.files.listStatus(target.path, { isRecursive: true, isStrict: false })
     : [status];
-  // A recursive listing passes over such directories without an error.
+  // This listing passes over such directories, and over names that only a store has.
   const unentered = new Set<string>();
   for await (const { path, isDirectory, isPersisted, lengthBytes } of entries) {
     unentered.delete(dirname(path));

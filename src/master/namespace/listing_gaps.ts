@@ -1,0 +1,71 @@
+/**
+ * Collects the directories and names that a listing leaves out. A strict listing ends with an error
+ * that names them, so that nobody takes its entries for all.
+ * @module
+ */
+import { RockpoolError } from "../../common/errors.ts";
+import type { InodeId } from "../../common/ids.ts";
+import { visible } from "../../common/visible.ts";
+import type { ListingParts } from "../model/listing.ts";
+import { SkippedNames } from "../model/skipped_names.ts";
+
+const NAMED_MAX = 10;
+
+export class ListingGaps {
+  readonly #view: ListingParts["view"];
+  readonly #lines: string[] = [];
+  #closedCount = 0;
+  #skippedCount = 0;
+
+  constructor(view: ListingParts["view"]) {
+    this.#view = view;
+  }
+
+  /** The same parts, which also note the gaps of their walk. */
+  watch(parts: ListingParts): ListingParts {
+    return {
+      ...parts,
+      mayEnter: (directory) => {
+        if (parts.mayEnter(directory)) return true;
+        this.#closedCount++;
+        this.#name(directory.id, "permission denied");
+        return false;
+      },
+      onLeft: (id) => {
+        parts.onLeft?.(id);
+        const { count, names } = SkippedNames.of(this.#view.inode(id) ?? { xattr: {} });
+        this.#skippedCount += count;
+        for (const name of names)
+          this.#name(id, `"${name}" in its under store is not UTF-8, no valid name, or too large`);
+      },
+    };
+  }
+
+  /** @throws RockpoolError PERMISSION_DENIED for closed directories, else FAILED_PRECONDITION */
+  end(top: string): void {
+    const count = this.#closedCount + this.#skippedCount;
+    if (count === 0) return;
+    const more = count > this.#lines.length ? [`… and ${count - this.#lines.length} more`] : [];
+    const message = [
+      `The listing of ${visible(top)} is incomplete. Left out:`,
+      ...this.#lines,
+      ...more,
+    ].join("\n  ");
+    throw this.#closedCount > 0
+      ? new RockpoolError(
+          "PERMISSION_DENIED",
+          message,
+          "Ask the owners for read and execute permission",
+        )
+      : new RockpoolError(
+          "FAILED_PRECONDITION",
+          message,
+          "Rename or remove them in the under store, then run `fs ls -f`",
+        );
+  }
+
+  #name(directoryId: InodeId, reason: string): void {
+    if (this.#lines.length < NAMED_MAX)
+      this.#lines.push(visible(`${this.#view.pathOf(directoryId)}: ${reason}`));
+  }
+}
