@@ -1,77 +1,63 @@
 /**
- * Measures the interruption that a client sees when the leading master is killed with -9. One
- * client writes small files continuously. The result is the longest time between two
- * acknowledgements after each kill. Any failed write fails the bench.
+ * Measures how long clients wait when a process is killed, or goes silent (SIGSTOP).
  *
- * `node scripts/bench.mjs gap [--kills=20] [--busy=MINUTES]`; the Java client's gap, beside
- * Alluxio's, is part of `anchors`.
- *
- * With `--busy`, all cores are taken, and the kills follow so many minutes in which nothing dies. An
- * election in these minutes fails the bench.
+ * `npm run bench -- gap [--only=kills,rockpool,alluxio]` has three parts:
+ * - `kills [--kills=20] [--busy=MINUTES]`: one writer alone; see gap/kills.ts. `--busy` runs only
+ *   this part.
+ * - `rockpool` and `alluxio`: fault × client, `[--trials=5] [--faults=a,b] [--java=no]`. A freeze
+ *   ends when all clients are served again, or after `[--cap=25]` seconds.
  * @module
  */
-import { mkdirSync, writeFileSync } from "node:fs";
-import { longestGapMs } from "../test/process/gaps.ts";
-import { LocalCluster } from "../test/process/local_cluster.ts";
-import { OwnWriter } from "../test/process/own_writer.ts";
-import { takeAllCores, watchElections } from "./busy_cores.ts";
-import { machineFacts, numberFlag, percentile } from "./harness.ts";
+import { javaToolchain } from "../test/interop/java_client.ts";
+import { measureKills } from "./gap/kills.ts";
+import { withAlluxio, withRockpool } from "./gap/systems.ts";
+import { printTable, saveCells } from "./gap/table.ts";
+import { FAULTS, type Fault, measureFault, type System } from "./gap/trials.ts";
+import { numberFlag, textFlag } from "./harness.ts";
 
-const BUSY_MINUTES = numberFlag("busy", 0);
-const IS_BUSY = BUSY_MINUTES > 0;
-const TARGET_MS = IS_BUSY ? 300 : 150;
-/** Number of acknowledgements to wait for before and after each kill. */
-const PROGRESS = 20;
-const KILLS = numberFlag("kills", 20);
+const PARTS = ["kills", "rockpool", "alluxio"] as const;
+const ALLUXIO_BASE_PORT = 9400;
 
-async function measure(cluster: LocalCluster): Promise<number[]> {
-  const writer = await OwnWriter.start(cluster, "/gap");
-  const progress = async () => {
-    const target = writer.acknowledged.length + PROGRESS;
-    await cluster.until("the writer goes on", () => writer.acknowledged.length >= target);
-  };
-  const gapsMs: number[] = [];
-  try {
-    for (let round = 0; round < KILLS; round++) {
-      await progress();
-      const leader = await cluster.leader();
-      const killedMs = Date.now();
-      cluster.kill("master", leader, "SIGKILL");
-      await progress();
-      gapsMs.push(longestGapMs(writer.acknowledged, killedMs));
-      await cluster.startProcess("master", leader);
-      await cluster.untilHealthy();
-    }
-  } finally {
-    await writer.stop();
-  }
-  if (writer.failures.length > 0)
-    throw new Error(`Writes failed at the client: ${writer.failures.join("; ")}`);
-  return gapsMs;
+function chosen<T extends string>(flag: string, all: readonly T[]): T[] {
+  const names = textFlag(flag, all.join()).split(",");
+  const found = all.filter((name) => names.includes(name));
+  if (found.length < names.length) throw new Error(`--${flag} takes some of ${all.join()}`);
+  return found;
 }
 
-async function keepBusy(cluster: LocalCluster) {
-  takeAllCores();
-  const busy = await watchElections(cluster, BUSY_MINUTES);
-  console.log(`${busy.elections} elections in ${busy.minutes} min at load ${busy.load.median}`);
-  if (busy.elections > 0) process.exitCode = 1;
-  return busy;
+function javaClasspath(): string | null {
+  if (textFlag("java", "yes") === "no") return null;
+  const java = javaToolchain();
+  if (java.kind === "ready") return java.classpath;
+  console.log(`Java clients and Alluxio are left out: ${java.why}`);
+  return null;
 }
 
-const cluster = await LocalCluster.start({ masters: 3, workers: 2 });
-try {
-  const busy = IS_BUSY ? await keepBusy(cluster) : undefined;
-  const gapsMs = await measure(cluster);
-  const p50Ms = percentile(gapsMs, 0.5);
-  console.log(`gaps: ${[...gapsMs].sort((a, b) => a - b).join(" ")} ms`);
-  console.log(`p50 ${p50Ms} ms, max ${Math.max(...gapsMs)} ms`);
-  console.log(`${p50Ms <= TARGET_MS ? "reached" : "MISSED"}: p50 at most ${TARGET_MS} ms`);
-  if (p50Ms > TARGET_MS) process.exitCode = 1;
-  mkdirSync("bench/results", { recursive: true });
-  const measuredAt = new Date().toISOString();
-  const name = IS_BUSY ? "gap_busy" : "gap";
-  const result = { name, measuredAt, machine: machineFacts(), busy, gapsMs, targetMs: TARGET_MS };
-  writeFileSync(`bench/results/${name}.json`, `${JSON.stringify(result, null, 2)}\n`);
-} finally {
-  await cluster.stop();
+async function measure(system: System, fault: Fault): Promise<void> {
+  saveCells(
+    await measureFault(system, fault, numberFlag("trials", 5), 1000 * numberFlag("cap", 25)),
+  );
+}
+
+/** Alluxio's trials are long and mostly idle, so each fault has a cluster, and they overlap. */
+async function measureAlluxio(classpath: string, faults: readonly Fault[]): Promise<void> {
+  const runs = faults.map((fault, at) =>
+    withAlluxio(classpath, ALLUXIO_BASE_PORT + 40 * at, (system) => measure(system, fault)),
+  );
+  // Every cluster is stopped before an error ends this process.
+  await Promise.allSettled(runs);
+  await Promise.all(runs);
+}
+
+const parts = numberFlag("busy", 0) > 0 ? ["kills"] : chosen("only", PARTS);
+const faults = chosen("faults", FAULTS);
+if (parts.includes("kills")) await measureKills();
+if (parts.some((part) => part !== "kills")) {
+  const classpath = javaClasspath();
+  if (parts.includes("rockpool"))
+    await withRockpool(classpath, async (system) => {
+      for (const fault of faults) await measure(system, fault);
+    });
+  if (parts.includes("alluxio") && classpath !== null) await measureAlluxio(classpath, faults);
+  printTable();
 }

@@ -1,6 +1,6 @@
 /**
  * A real Alluxio 2.9.4 cluster on this host, from Maven: three masters with the embedded journal,
- * and one worker. It uses the default settings and the JVM flags of production. Benches compare
+ * and workers. It uses the default settings and the JVM flags of production. Benches compare
  * Rockpool with it.
  * @module
  */
@@ -9,6 +9,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { FileSystem } from "../../src/client/file_system.ts";
 import { fetchJars } from "../../test/interop/java_client.ts";
 
 const MASTERS = [0, 1, 2] as const;
@@ -40,7 +41,7 @@ export class AlluxioCluster {
   readonly #flags: readonly string[];
   readonly #basePort: number;
   readonly #masters: ChildProcess[] = [];
-  #worker: ChildProcess | null = null;
+  readonly #workers: ChildProcess[] = [];
 
   /** @param basePort first port; the cluster uses 40 ports */
   constructor(folder: string, basePort: number) {
@@ -48,8 +49,7 @@ export class AlluxioCluster {
     this.#basePort = basePort;
     const jars = fetchJars(resolve("bench/anchors/pom.xml"), "alluxio-servers");
     const conf = join(folder, "conf");
-    for (const name of ["conf", "ufs", "worker"])
-      mkdirSync(join(folder, name), { recursive: true });
+    for (const name of ["conf", "ufs"]) mkdirSync(join(folder, name), { recursive: true });
     writeFileSync(join(conf, "log4j.properties"), "log4j.rootLogger=OFF\n");
     this.#classpath = `${conf}:${jars}/*`;
     const journal = MASTERS.map((i) => `localhost:${basePort + 20 + i}`).join(",");
@@ -98,7 +98,7 @@ export class AlluxioCluster {
     );
   }
 
-  async start(): Promise<void> {
+  async start(workerCount = 1): Promise<void> {
     for (const i of MASTERS) {
       const format = [
         ...this.#masterFlags(i),
@@ -112,8 +112,14 @@ export class AlluxioCluster {
     for (const i of MASTERS) this.startMaster(i);
     for (const [i, master] of this.#masters.entries())
       await whenListening(this.#basePort + i * 2, master);
-    const workerPort = this.#basePort + 30;
-    this.#worker = this.#spawn(
+    await Promise.all(Array.from({ length: workerCount }, (_, i) => this.#startWorker(i)));
+  }
+
+  async #startWorker(i: number): Promise<void> {
+    const workerPort = this.#basePort + 30 + 2 * i;
+    const folder = join(this.#folder, `worker${i}`);
+    mkdirSync(folder, { recursive: true });
+    const worker = this.#spawn(
       [
         "-Xmx1g",
         "-XX:MaxDirectMemorySize=2g",
@@ -123,16 +129,46 @@ export class AlluxioCluster {
         `-Dalluxio.worker.web.port=${workerPort + 1}`,
         "-Dalluxio.worker.ramdisk.size=4GB",
         "-Dalluxio.worker.tieredstore.level0.alias=SSD",
-        `-Dalluxio.worker.tieredstore.level0.dirs.path=${join(this.#folder, "worker")}`,
+        `-Dalluxio.worker.tieredstore.level0.dirs.path=${folder}`,
       ],
       "alluxio.worker.AlluxioWorker",
     );
-    await whenListening(workerPort, this.#worker);
+    this.#workers[i] = worker;
+    await whenListening(workerPort, worker);
   }
 
-  /** Process ids of the masters and the worker. */
+  /** Waits until the leader knows all workers. @returns its number */
+  async untilServing(): Promise<number> {
+    const files = await FileSystem.connect({
+      masters: this.addresses(),
+      user: "root",
+      callTimeoutMs: 300_000,
+    });
+    try {
+      while ((await files.workers()).length < this.#workers.length) await delay(200);
+      return this.addresses()
+        .split(",")
+        .indexOf(files.leaderAddress() ?? "");
+    } finally {
+      await files.close();
+    }
+  }
+
+  signal(kind: "master" | "worker", i: number, signal: NodeJS.Signals): void {
+    (kind === "master" ? this.#masters : this.#workers)[i]?.kill(signal);
+  }
+
+  /** Starts the masters that have ended, and waits until all listen. */
+  async revive(): Promise<void> {
+    for (const [i, { exitCode, signalCode }] of this.#masters.entries())
+      if (exitCode !== null || signalCode !== null) this.startMaster(i);
+    for (const [i, master] of this.#masters.entries())
+      await whenListening(this.#basePort + i * 2, master);
+  }
+
+  /** Process ids of the masters and workers. */
   pids(): readonly number[] {
-    return [...this.#masters, this.#worker].flatMap((process) => process?.pid ?? []);
+    return [...this.#masters, ...this.#workers].flatMap((process) => process?.pid ?? []);
   }
 
   /** Number of the leading master, according to the admin shell. */
@@ -159,6 +195,6 @@ export class AlluxioCluster {
   }
 
   stop(): void {
-    for (const process of [...this.#masters, this.#worker]) process?.kill("SIGKILL");
+    for (const process of [...this.#masters, ...this.#workers]) process?.kill("SIGKILL");
   }
 }

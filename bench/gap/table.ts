@@ -1,0 +1,49 @@
+/**
+ * The table of fault × client. A run replaces only the cells that it has measured.
+ * @module
+ */
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { machineFacts, percentile } from "../harness.ts";
+import { type Cell, FAULTS } from "./trials.ts";
+
+const FILE = "bench/results/gap_faults.json";
+
+const rowOf = ({ system, client }: Cell) => `${system}: ${client}`;
+
+function savedCells(): readonly Cell[] {
+  return existsSync(FILE) ? JSON.parse(readFileSync(FILE, "utf8")).cells : [];
+}
+
+export function saveCells(measured: readonly Cell[]): void {
+  const byKey = new Map([...savedCells(), ...measured].map((one) => [rowOf(one) + one.fault, one]));
+  const result = { name: "gap_faults", machine: machineFacts(), cells: [...byKey.values()] };
+  writeFileSync(FILE, `${JSON.stringify(result, null, 2)}\n`);
+}
+
+function textOf({ trials, capMs }: Cell): string {
+  const waitsMs = trials.map(({ longestMs }) => longestMs ?? Infinity);
+  const [median, longest] = [0.5, 1]
+    .map((share) => percentile(waitsMs, share))
+    .map((ms) => (ms === Infinity ? `>${capMs / 1000}` : (ms / 1000).toFixed(2)));
+  const failed = trials.flatMap(({ failures }) => failures).length;
+  return `${median} / ${longest} (${trials.length})${failed > 0 ? `, ${failed} failed` : ""}`;
+}
+
+export function printTable(): void {
+  const cells = savedCells();
+  const print = (...texts: string[]) =>
+    console.log(
+      texts
+        .map((text) => text.padEnd(28))
+        .join(" ")
+        .trimEnd(),
+    );
+  console.log("\nLongest wait of a call in seconds: median / worst (trials)");
+  print("", ...FAULTS);
+  for (const row of new Set(cells.map(rowOf))) {
+    const found = FAULTS.map((fault) =>
+      cells.find((one) => rowOf(one) === row && one.fault === fault),
+    );
+    print(row, ...found.map((cell) => (cell === undefined ? "-" : textOf(cell))));
+  }
+}
