@@ -9,6 +9,7 @@ import * as blockMaster from "../../src/proto/gen/block_master.ts";
 import * as blockWorker from "../../src/proto/gen/block_worker.ts";
 import * as fileSystemMaster from "../../src/proto/gen/file_system_master.ts";
 import * as journalMaster from "../../src/proto/gen/journal_master.ts";
+import * as masterRole from "../../src/proto/gen/master_role.ts";
 import * as metaMaster from "../../src/proto/gen/meta_master.ts";
 import * as metricMaster from "../../src/proto/gen/metric_master.ts";
 import * as internal from "../../src/proto/gen/rockpool_internal.ts";
@@ -23,7 +24,7 @@ type Service = { readonly name: string; readonly methods: Readonly<Record<string
 
 const MODULES = [
   ...[blockMaster, blockWorker, fileSystemMaster, journalMaster, metaMaster, metricMaster],
-  ...[internal, sasl, version],
+  ...[internal, masterRole, sasl, version],
 ];
 /** The login itself is tested elsewhere. */
 const LOGIN = "SaslAuthenticationService/authenticate";
