@@ -43,15 +43,22 @@ export class AlluxioCluster {
   readonly #masters: ChildProcess[] = [];
   readonly #workers: ChildProcess[] = [];
 
-  /** @param basePort first port; the cluster uses 40 ports */
-  constructor(folder: string, basePort: number) {
+  /**
+   * @param basePort first port; the cluster uses 40 ports
+   * @param more settings for all processes, and a folder of jars for the end of the class path
+   */
+  constructor(
+    folder: string,
+    basePort: number,
+    more: { settings?: Record<string, string>; jars?: string } = {},
+  ) {
     this.#folder = folder;
     this.#basePort = basePort;
     const jars = fetchJars(resolve("bench/anchors/pom.xml"), "alluxio-servers");
     const conf = join(folder, "conf");
     for (const name of ["conf", "ufs"]) mkdirSync(join(folder, name), { recursive: true });
     writeFileSync(join(conf, "log4j.properties"), "log4j.rootLogger=OFF\n");
-    this.#classpath = `${conf}:${jars}/*`;
+    this.#classpath = `${conf}:${jars}/*${more.jars === undefined ? "" : `:${more.jars}/*`}`;
     const journal = MASTERS.map((i) => `localhost:${basePort + 20 + i}`).join(",");
     const settings = {
       "alluxio.home": folder,
@@ -64,6 +71,7 @@ export class AlluxioCluster {
       "alluxio.master.mount.table.root.ufs": join(folder, "ufs"),
       "alluxio.security.login.username": "root",
       "alluxio.master.update.check.enabled": "false",
+      ...more.settings,
     };
     this.#flags = [
       ...Object.entries(settings).map(([key, value]) => `-D${key}=${value}`),
