@@ -37,7 +37,7 @@ test("a site file of Alluxio with three masters and two tiers starts as it is", 
     edit: `${folder}/alluxio-site.properties:8: the line may be taken out`,
   });
   assert.equal(
-    found(/election\.timeout\.min is not set: its default is 1s here, and 10s/).edit,
+    found(/election\.timeout\.min is not set: its default is 800ms here, and 10s/).edit,
     "to keep Alluxio's, add the line alluxio.master.embedded.journal.election.timeout.min=10s",
   );
   assert.ok(!check().some(({ text }) => text.includes("ramdisk.size")));
