@@ -10,7 +10,6 @@ import type { Assignment } from "./configuration.ts";
 import { EdgeKeys } from "./edge_keys.ts";
 import { type KeySpec, PORT } from "./key_spec.ts";
 import { LdapKeys } from "./ldap_keys.ts";
-import { MountKeys } from "./mount_keys.ts";
 import { RestKeys } from "./rest_keys.ts";
 import { S3Keys } from "./s3_keys.ts";
 import { SecurityKeys } from "./security_keys.ts";
@@ -62,7 +61,6 @@ export function localDefaults({ dir, portOffset, isNode }: LocalMembership): Ass
     ...ports,
     assign(EdgeKeys.edgeTokensPath, `${dir}/conf/tokens`),
     assign(SecurityKeys.securityDir, `${dir}/conf/security`),
-    assign(CommonKeys.logsDir, `${dir}/logs`),
-    assign(MountKeys.spoolPath, `${dir}/spool`),
+    assign(CommonKeys.workDir, dir),
   ];
 }

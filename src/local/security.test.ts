@@ -60,11 +60,14 @@ test("anonymous edge reads end once logins are required", (context) => {
   assert.equal(anonymousUser(), null);
 });
 
-test("each cluster has its own S3 keys and proxy port", (context) => {
-  const { cluster, get } = setUp(context);
+test("each cluster has its own S3 keys, proxy port and logs", (context) => {
+  const { cluster, get, set } = setUp(context);
   for (const node of [".", "worker-1"]) {
     assert.equal(get(node, "rockpool.s3.keys.path"), join(cluster.dir, "conf/s3-keys"));
     assert.equal(get(node, "rockpool.s3.bind.host"), "127.0.0.1");
   }
   assert.equal(get(".", "alluxio.proxy.web.port"), "40006");
+  assert.equal(get(".", "alluxio.logs.dir"), join(cluster.dir, "logs"));
+  set(".", "alluxio.work.dir=/srv");
+  assert.equal(get(".", "alluxio.logs.dir"), "/srv/logs");
 });
