@@ -40,7 +40,7 @@ const quick = {
   "types of the web UI": () => check(bin("tsc"), "-p", "tsconfig.web_ui.json"),
   "types of the edge client": () => check(bin("tsc"), "-p", "workers-runtime/tsconfig.json"),
   lint: () => check(bin("biome"), "check"),
-  "unit tests": () => suite("scripts/unit.mjs"),
+  "unit tests": () => suite("scripts/unit.mjs", "--short"),
 };
 const all = {
   ...quick,

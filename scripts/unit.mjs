@@ -2,6 +2,7 @@
  * Runs unit tests: all, or those whose path begins with one of the arguments, as in `node
  * scripts/unit.mjs src/raft test/tidy`. The tests are bundled into a few files per core, because
  * one bundle per test file would start much more slowly. `--verbose` prints every test.
+ * `--short` leaves out the slow files, and `--slow` runs only those.
  */
 import { readdirSync, rmSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -13,32 +14,51 @@ import "./help.mjs";
 /** Each process takes about 1 GB. */
 const PROCESSES_MAX = 4;
 /** Number of bundles per process. There are several because some take far longer than others. */
-const SHARDS_EACH = 4;
+const SHARDS_EACH = 3;
 /** A bundle that has not ended by then hangs. The slowest takes two minutes on two free cores. */
 const TIMEOUT_MS = 600_000;
 /** Tests that start other programs have scripts of their own. */
 const SUITES =
   /^test\/(process|interop|failover|browser|hosts|services|edge|engines|alluxio|long|network|smoke)\//;
 
+/** Files that sweep all fault points, run hundreds of seeds, or wait out real backoffs. */
+const SLOW = [
+  "src/edge/gateway",
+  "src/journal/checkpoints/checkpoint_faults",
+  "src/journal/log/wal_damage",
+  "src/journal/log/wal_faults",
+  "src/journal/log/wal_random",
+  "src/master/backup/restorer",
+  "src/master/leader/entry_times",
+  "src/master/leader/takeover",
+  "src/raft/random",
+  "src/ufs/hdfs_router",
+  "src/ufs/s3_copy_notes",
+  "src/ufs/s3_dialect",
+  "test/sim/sim",
+].map((path) => `${path}.test.ts`);
+
 /** A suite is run only by an argument that names its folder. */
 const selects = (word, path) =>
   path.startsWith(word) && (!SUITES.test(path) || SUITES.test(`${word}/`));
 
 const wanted = process.argv.slice(2).filter((argument) => !argument.startsWith("--"));
-const flags = process.argv.slice(2).filter((argument) => argument.startsWith("--"));
+const flags = process.argv.slice(2).filter((argument) => /^--(?!short$|slow$)/.test(argument));
 const found = ["src", "workers-runtime", "test"]
   .flatMap((folder) =>
     readdirSync(folder, { recursive: true, encoding: "utf8" }).map((path) => `${folder}/${path}`),
   )
   .filter((path) => path.endsWith(".test.ts"))
   .filter((path) => (wanted.length === 0 ? [""] : wanted).some((word) => selects(word, path)))
+  .filter((path) => !process.argv.includes(SLOW.includes(path) ? "--short" : "--slow"))
   .sort();
 if (found.length === 0) {
   console.error(`No test matches ${wanted.join(" ")}`);
   process.exit(1);
 }
 const folder = `dist/tests/unit-${process.pid}`;
-const processCount = Math.min(availableParallelism(), PROCESSES_MAX);
+// More than there are cores, since many tests wait for timers and disks.
+const processCount = Math.min(2 * availableParallelism(), PROCESSES_MAX);
 const shardCount = Math.min(SHARDS_EACH * processCount, found.length);
 const outfiles = Array.from(
   { length: shardCount },

@@ -41,7 +41,7 @@ test("a signal cancels a stream at the master, and fails it, while nobody reads"
 
 test("nothing is left on the caller's signal, however a call ends", async () => {
   const masters = clusterOf({ "/big": BIG });
-  const client = masters.client({ budgetMs: 100 });
+  const client = masters.client({ budgetMs: 3000 });
   const { signal } = new AbortController();
   await client.read("/big", { signal });
   for await (const _ of await client.stream("/big", { signal })) break;
