@@ -20,7 +20,13 @@ function address(host: string, dataPort = 29_999): WorkerNetAddress {
 }
 
 function worker(host: string, capacityBytes = 1024 * MB, isLive = true): WorkerView {
-  return { id: 1n, address: address(host), isLive, capacityBytes, usedBytes: 0 };
+  return {
+    id: BigInt(host.charCodeAt(0)),
+    address: address(host),
+    isLive,
+    capacityBytes,
+    usedBytes: 0,
+  };
 }
 
 function chosen(workers: WorkerView[], here: string[], failed: string[] = []): string | undefined {
@@ -41,9 +47,15 @@ test("workerForWrite() prefers a local worker and skips those without room for a
   assert.equal(chosen([], ["a"]), undefined);
 });
 
-test("readSources() puts local holders first, then holders, then workers that read the under store", () => {
+test("readSources() puts local holders first, then holders, then the owner, even if it is not local", () => {
   const block = { id: 7n, holders: [address("a"), address("b")] };
-  const workers = [worker("a"), worker("b"), worker("c"), worker("d"), worker("e", MB, false)];
+  const workers = [
+    worker("a"),
+    worker("b"),
+    worker("c", 2 ** 50),
+    worker("d"),
+    worker("e", MB, false),
+  ];
   const found = readSources(block, {
     workers,
     here: new Set(["b", "d"]),
@@ -55,8 +67,8 @@ test("readSources() puts local holders first, then holders, then workers that re
     [
       ["b", true, true],
       ["a", true, false],
-      ["d", false, true],
       ["c", false, false],
+      ["d", false, true],
     ],
   );
 });
@@ -75,10 +87,10 @@ test("readSources() names holders alone when the under store has nothing", () =>
   );
 });
 
-test("readSources() sends every client without a local worker to the same one, and blocks to many", () => {
+test("readSources() sends every client to the same one, and blocks to many", () => {
   const workers = ["a", "b", "c", "d"].map((host) => worker(host));
   const heads = new Set<string>();
-  for (let id = 0n; id < 64n; id++) {
+  for (let id = 0n; id < 512n; id += 8n) {
     const ask = (list: WorkerView[]) =>
       readSources(
         { id, holders: [] },

@@ -1,12 +1,12 @@
 /**
  * Chooses the worker for a new block, and the order of workers to read a block from.
- * Pure: randomness is an argument. The rules are Alluxio's LocalFirstPolicy. For under store reads
- * without a local worker, the block's id selects the worker, so that all clients share one cached
- * copy.
+ * Pure: randomness is an argument. The rules are Alluxio's LocalFirstPolicy. A block that no worker
+ * has is read through its owner, so that all clients share one fetch.
  * @module
  */
 
 import type { WorkerNetAddress } from "../common/file_facts.ts";
+import { byOwnership } from "../common/placement.ts";
 import type { Random } from "../world/ports.ts";
 
 export type WorkerView = {
@@ -86,8 +86,7 @@ export type ReadSource = {
 
 /**
  * Workers to read a block from, best first: local holders, then other holders in random order. If
- * the under store has the bytes, workers that can fetch them follow: local ones, then the others,
- * starting with the one that the block's id selects.
+ * the under store has the bytes, workers that can fetch them follow: its owner first.
  */
 export function readSources(
   block: { readonly id: bigint; readonly holders: readonly WorkerNetAddress[] },
@@ -110,23 +109,14 @@ export function readSources(
   ];
   if (!choice.isInUfs) return sources;
   const held = new Set(sources.map((source) => addressKey(source.address)));
-  const others = choice.workers
-    .filter((worker) => worker.isLive && !held.has(addressKey(worker.address)))
-    .map(({ address }) => ({ address, isHolder: false, isLocal: isLocal(address, here) }))
-    .sort((a, b) => (addressKey(a.address) < addressKey(b.address) ? -1 : 1));
-  const remote = others.filter((one) => !isHere(one));
-  const first = remote.length === 0 ? 0 : Number(mixBits(block.id) % BigInt(remote.length));
-  return [...sources, ...others.filter(isHere), ...remote.slice(first), ...remote.slice(0, first)];
+  const others = choice.workers.filter(
+    (worker) => worker.isLive && !held.has(addressKey(worker.address)),
+  );
+  for (const { address } of byOwnership(block.id, others))
+    sources.push({ address, isHolder: false, isLocal: isLocal(address, here) });
+  return sources;
 }
 
 function isHere(source: ReadSource): boolean {
   return source.isLocal;
-}
-
-/** Mixes the bits, so that neighbouring ids differ widely (SplitMix64's finaliser). */
-function mixBits(value: bigint): bigint {
-  let bits = BigInt.asUintN(64, value);
-  bits = BigInt.asUintN(64, (bits ^ (bits >> 30n)) * 0xbf58476d1ce4e5b9n);
-  bits = BigInt.asUintN(64, (bits ^ (bits >> 27n)) * 0x94d049bb133111ebn);
-  return bits ^ (bits >> 31n);
 }

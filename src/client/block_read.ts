@@ -447,15 +447,11 @@ export class BlockReader {
     );
   }
 
-  /**
-   * Passive caching: asks the local worker, or else the one that read the under store, to keep a
-   * copy.
-   */
+  /** Passive caching: asks the local worker to copy a block that another host has served. */
   #askToCache(source: ReadSource, sources: readonly ReadSource[]): void {
-    if (this.#readType === "NO_CACHE" || (source.isHolder && source.isLocal)) return;
-    const local = this.#context.liveness.responsive(sources).find((one) => one.isLocal);
-    const target = local ?? (source.isHolder ? null : source);
-    if (target === null || (target.isHolder && keyOf(target) !== keyOf(source))) return;
+    if (this.#readType === "NO_CACHE" || source.isLocal) return;
+    const target = this.#context.liveness.responsive(sources).find((one) => one.isLocal);
+    if (target === undefined || target.isHolder) return;
     const { id, blockLengthBytes } = this.#range;
     this.#context.inBackground(
       this.#context.workerPort.unary(

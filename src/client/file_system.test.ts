@@ -221,14 +221,15 @@ test("reading goes on from the under store when the only holder dies", async () 
   assert.ok(bytes.equals(await files.readFile("/f")));
 });
 
-test("a file that only the under store has is read, and its blocks are asked to be cached", async () => {
+test("a file that only the under store has is read, and the worker decides what to cache", async () => {
   const { cluster, files } = await setUp({ workers: ["w1"] });
   const bytes = randomBytes(MB);
   cluster.addUfsFile("/cold", bytes, 256 * KB);
   assert.ok(bytes.equals(await files.readFile("/cold", { readType: "NO_CACHE" })));
   assert.equal(cluster.worker("w1").cached.length, 0);
   assert.ok(bytes.equals(await files.readFile("/cold")));
-  await until(() => cluster.worker("w1").cached.length === 4);
+  const cacheable = cluster.worker("w1").reads.filter((read) => !read.openUfsBlockOptions?.noCache);
+  assert.deepEqual([cacheable.length, cluster.worker("w1").cached.length], [4, 0]);
   assert.ok(
     cluster.worker("w1").reads.every((read) => read.openUfsBlockOptions?.ufsPath === "/ufs/cold"),
   );

@@ -64,3 +64,29 @@ export function sequenceOf(id: BlockId): number {
 export function usableContainerId(counter: bigint): bigint {
   return (counter & SEQUENCE_MASK) === SEQUENCE_MASK ? counter + 1n : counter;
 }
+
+/** Files have at most a million blocks, so the two highest bits of a sequence are free. */
+const KIND_BITS = 0xc0_0000n;
+const PARTIAL_BIT = 0x80_0000n;
+
+/**
+ * The id under which a worker keeps and reports some pages of a block. Masters free it together
+ * with the block, and never offer it to readers.
+ */
+export function partialIdOf(id: BlockId): BlockId {
+  return (id | PARTIAL_BIT) as BlockId;
+}
+
+/** False for numbers that no file has as the id of a block. */
+export function hasPartialId(id: BlockId): boolean {
+  return id >= 0n && (id & KIND_BITS) === 0n;
+}
+
+export function isPartialId(id: BlockId): boolean {
+  return (id & KIND_BITS) === PARTIAL_BIT;
+}
+
+/** The block that an id stands for, whole or in part. */
+export function wholeIdOf(id: BlockId): BlockId {
+  return isPartialId(id) ? ((id ^ PARTIAL_BIT) as BlockId) : id;
+}

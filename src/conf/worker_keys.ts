@@ -20,6 +20,15 @@ import {
   type ValueType,
 } from "./key_spec.ts";
 
+const FETCH_MEMORY: ValueType<number> = {
+  ...DATASIZE,
+  expected: "a size of at least 4MB",
+  parse: (text) => {
+    const bytes = DATASIZE.parse(text);
+    return bytes !== null && bytes >= 4 * 1024 * 1024 ? bytes : null;
+  },
+};
+
 /** Nine letters of permissions, as in the output of `ls`. */
 const POSIX_MODE: ValueType<number> = {
   name: "STRING",
@@ -82,13 +91,34 @@ export const WorkerKeys = {
   ),
   annotator: keySpec(
     "alluxio.worker.block.annotator.class",
-    classOf(["LRUAnnotator", "LRFUAnnotator"]),
-    "alluxio.worker.block.annotator.LRUAnnotator",
+    classOf(["LIRSAnnotator", "LRUAnnotator", "LRFUAnnotator"]),
+    "LIRSAnnotator",
     {
       scope: "WORKER",
-      doc: "Which blocks are evicted first: the least recently used, or by recency and frequency",
+      doc: "Which blocks are evicted first: those read only once (LIRS), the least recently used, or by recency and frequency",
     },
   ),
+  fetchMemory: keySpec("rockpool.worker.fetch.memory", FETCH_MEMORY, "256MB", {
+    scope: "WORKER",
+    doc: "Memory for all ranges that are being read from under stores; half of it may be read-ahead",
+  }),
+  fetchConcurrency: keySpec(
+    "rockpool.worker.fetch.concurrency",
+    integer({ min: 1, max: 4096 }),
+    "48",
+    {
+      scope: "WORKER",
+      doc: "Ranged reads of one mount at a time; throttling lowers it for a while",
+    },
+  ),
+  fillsBlocks: keySpec("rockpool.worker.fetch.whole.blocks", BOOLEAN, "false", {
+    scope: "WORKER",
+    doc: "Whether a read of a part of a block has the rest fetched, as in Alluxio",
+  }),
+  isRelayed: keySpec("rockpool.worker.fetch.relay.enabled", BOOLEAN, "true", {
+    scope: "WORKER",
+    doc: "Whether cold reads of Java clients are relayed to the one worker that owns their block",
+  }),
   lrfuStep: keySpec(
     "alluxio.worker.block.annotator.lrfu.step.factor",
     decimal({ min: 0, max: 1 }),

@@ -28,6 +28,7 @@ import {
   type S3Page,
 } from "./s3_listing.ts";
 import { confirmed, type Loaded, load } from "./s3_loading.ts";
+import { type Pin, pinnedBody } from "./s3_pinned_read.ts";
 import { withReason } from "./s3_reason.ts";
 import { removeOneVersion } from "./s3_removal.ts";
 import { confirmOfCopy, copyOfVersion, requireOriginal, requireVersion } from "./s3_repeats.ts";
@@ -154,11 +155,13 @@ export class S3Bucket {
    * Reads an object as a stream.
    * @param range first and last byte, both included; null for all
    * @param etag fails with FAILED_PRECONDITION when the object no longer has this etag
+   * @param pin for a read that no HEAD has preceded
    */
   async get(
     key: string,
     range: { readonly first: number; readonly last: number } | null = null,
     etag: string | null = null,
+    pin: Pin | null = null,
   ): Promise<Readable> {
     return this.#call(`read ${this.#at(key)}`, async ({ sdk, client }) => {
       const command = new sdk.GetObjectCommand({
@@ -166,7 +169,8 @@ export class S3Bucket {
         ...(range === null ? {} : { Range: `bytes=${range.first}-${range.last}` }),
         ...(etag === null ? {} : { IfMatch: `"${etag}"` }),
       });
-      let answer = await client.send(command);
+      let answer = await client.send(command, pin?.signal ? { abortSignal: pin.signal } : {});
+      if (pin !== null) return pinnedBody(answer, { range, etag }, pin, this.#at(key));
       // Some stores ignore the condition. A proxy may change an etag, so the store is asked again.
       if (etag !== null && answer.ETag?.includes(etag) === false) {
         // First: readers that each hold a connection and wait for a second one may never get it.

@@ -23,6 +23,7 @@ import {
 } from "./s3_client.ts";
 import { S3Copier } from "./s3_copy.ts";
 import { S3DirectoryRename } from "./s3_directory_rename.ts";
+import { isThrottling } from "./s3_errors.ts";
 import {
   exists,
   IN_THE_WAY,
@@ -41,6 +42,7 @@ import { S3Remover } from "./s3_remover.ts";
 import { type Children, S3TreeLister } from "./s3_tree_listing.ts";
 import { S3Writer } from "./s3_upload.ts";
 import { SequentialReader } from "./sequential_reader.ts";
+import type { PinnedVersion } from "./under_file_system.ts";
 import {
   directoryStays,
   isDisposable,
@@ -366,6 +368,25 @@ export class S3UnderFileSystem implements UnderFileSystem {
       open: (first, end) => this.#bucket.get(key, { first, last: end - 1 }, object.etag),
       errorOf: (error) => this.#bucket.readError(key, error),
     });
+  }
+
+  async openVersion(
+    path: string,
+    { fingerprint, lengthBytes }: PinnedVersion,
+    onThrottled: () => void,
+  ): Promise<UfsReader> {
+    const key = this.#check(path);
+    const open = async (first: number, end: number, signal?: AbortSignal) => {
+      try {
+        const pin = { lengthBytes, signal, onRetried: onThrottled };
+        return await this.#bucket.get(key, { first, last: end - 1 }, fingerprint, pin);
+      } catch (error) {
+        if (isThrottling(error)) onThrottled();
+        throw error;
+      }
+    };
+    const errorOf = (error: unknown) => this.#bucket.readError(key, error);
+    return new SequentialReader({ lengthBytes, fingerprint, open, errorOf });
   }
 
   async rename(from: string, to: string, options: UfsMoving = {}): Promise<void> {

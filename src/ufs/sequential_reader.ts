@@ -3,7 +3,7 @@
  *
  * Consecutive reads use one stream. A stream that breaks or ends early is opened again at that
  * position. Each stream requests a window of bytes, and is dropped when the reader jumps elsewhere.
- * So windows begin small, and grow while reads are consecutive.
+ * So a first window is as long as its read, and they grow while reads are consecutive.
  *
  * Where a stream may go on with another version, bytes are held back until the store has confirmed
  * the version after they arrived.
@@ -11,13 +11,12 @@
  */
 import { open, rm } from "node:fs/promises";
 import type { Readable } from "node:stream";
-import { isRockpoolError, type RockpoolError } from "../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { pauseAfter } from "./attempts.ts";
 import type { UfsReader, UfsVersion } from "./under_file_system.ts";
 
 const ATTEMPTS_MAX = 4;
 const PAUSE_MIN_MS = 20;
-const WINDOW_MIN_BYTES = 256 * 1024;
 const WINDOW_MAX_BYTES = 64 * 1024 * 1024;
 const WINDOW_GROWTH = 8;
 const PIECE_BYTES = 1024 * 1024;
@@ -34,7 +33,7 @@ export type StreamSource = {
    * Opens a stream of the bytes from `first` to `end`, which is not included. It may go on beyond
    * `end`.
    */
-  readonly open: (first: number, end: number) => Promise<Readable>;
+  readonly open: (first: number, end: number, signal?: AbortSignal) => Promise<Readable>;
   /** Rejects when the file has changed. Left out by stores whose streams keep to one version. */
   readonly confirm?: () => Promise<void>;
   /** Called when a stream fails at a position. Rejects when another one would fail there, too. */
@@ -55,7 +54,7 @@ type Stream = {
 export class SequentialReader implements UfsReader {
   readonly #source: StreamSource;
   #stream: Stream | null = null;
-  #windowBytes = WINDOW_MIN_BYTES;
+  #windowBytes = 0;
   /** End of the last read, to recognise consecutive reads. */
   #endedBytes = 0;
 
@@ -71,13 +70,27 @@ export class SequentialReader implements UfsReader {
     };
   }
 
-  async read(into: Uint8Array, positionBytes: number): Promise<number> {
+  async read(into: Uint8Array, positionBytes: number, signal?: AbortSignal): Promise<number> {
+    const drop = () => this.#drop();
+    signal?.addEventListener("abort", drop);
+    try {
+      return await this.#read(into, positionBytes, signal);
+    } finally {
+      signal?.removeEventListener("abort", drop);
+    }
+  }
+
+  async #read(into: Uint8Array, positionBytes: number, signal?: AbortSignal): Promise<number> {
     const { lengthBytes, errorOf } = this.#source;
     const wanted = Math.max(0, Math.min(into.length, lengthBytes - positionBytes));
+    const follows = positionBytes === this.#endedBytes;
+    const grownBytes = follows ? Math.min(WINDOW_MAX_BYTES, this.#windowBytes * WINDOW_GROWTH) : 0;
+    const endBytes = Math.min(lengthBytes, positionBytes + Math.max(wanted, grownBytes));
     let at = 0;
     for (let attempt = 0; at < wanted; )
       try {
-        const stream = await this.#streamAt(positionBytes + at, wanted - at);
+        const stream = await this.#streamAt(positionBytes + at, endBytes, signal);
+        signal?.throwIfAborted();
         if (stream.ready.length === 0) stream.ready = await this.#receive(stream);
         const count = take(stream, into.subarray(at, wanted));
         if (count === 0)
@@ -87,6 +100,7 @@ export class SequentialReader implements UfsReader {
         attempt = 0;
       } catch (error) {
         this.#drop();
+        if (signal?.aborted) throw new RockpoolError("CANCELLED", "The read is no longer needed");
         attempt += 1;
         const isFinal = isRockpoolError(error) && error.status !== "UNAVAILABLE";
         if (!isFinal) await this.#source.diagnose?.(positionBytes + at);
@@ -96,18 +110,13 @@ export class SequentialReader implements UfsReader {
     return at;
   }
 
-  async #streamAt(positionBytes: number, wantedBytes: number): Promise<Stream> {
+  async #streamAt(positionBytes: number, endBytes: number, signal?: AbortSignal): Promise<Stream> {
     const current = this.#stream;
     if (current?.positionBytes === positionBytes && positionBytes < current.endBytes)
       return current;
     this.#drop();
-    const follows = positionBytes === this.#endedBytes && positionBytes > 0;
-    this.#windowBytes = follows
-      ? Math.min(WINDOW_MAX_BYTES, this.#windowBytes * WINDOW_GROWTH)
-      : WINDOW_MIN_BYTES;
-    const windowBytes = Math.max(this.#windowBytes, wantedBytes);
-    const endBytes = Math.min(this.#source.lengthBytes, positionBytes + windowBytes);
-    const readable = await this.#source.open(positionBytes, endBytes);
+    this.#windowBytes = endBytes - positionBytes;
+    const readable = await this.#source.open(positionBytes, endBytes, signal);
     readable.on("error", () => {}); // the next read finds it broken
     this.#stream = { readable, positionBytes, endBytes, ready: [] };
     return this.#stream;

@@ -141,7 +141,11 @@ function meteredStore(store: UnderFileSystem, meter: StoreMeter): UnderFileSyste
     (name: string) =>
     (...args: readonly unknown[]) =>
       meter.measure(Reflect.get(store, name).apply(store, args), BULK);
+  const openVersion = store.openVersion?.bind(store);
   return decorated<UnderFileSystem>(store, {
+    ...(openVersion && {
+      openVersion: async (...args) => meteredReader(await openVersion(...args), meter),
+    }),
     ...Object.fromEntries(BULK_METHODS.map((name) => [name, bulk(name)])),
     status: (...args) => meter.measure(store.status(...args), LOOKUP),
     open: async (...args) => meteredReader(await meter.measure(store.open(...args), LOOKUP), meter),

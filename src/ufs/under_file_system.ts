@@ -154,6 +154,8 @@ export type UfsVersion = {
   readonly lastModifiedMs?: number;
 };
 
+export type PinnedVersion = Pick<UfsVersion, "fingerprint" | "lengthBytes">;
+
 /**
  * The error for a removal that met a file which others have put there.
  * @param rest what became of the other files
@@ -193,8 +195,9 @@ export interface UfsReader {
   /**
    * Reads at a position, until `into` is full or the file ends.
    * @returns bytes read; fewer than asked only at the end of the file
+   * @param signal ends a read that waits for the network
    */
-  read(into: Uint8Array, positionBytes: number): Promise<number>;
+  read(into: Uint8Array, positionBytes: number, signal?: AbortSignal): Promise<number>;
   close(): Promise<void>;
 }
 
@@ -292,6 +295,12 @@ export interface UnderFileSystem {
     options: UfsCreateOptions & UfsReplacing & UfsEmptying & UfsFounding & UfsConfirming,
   ): Promise<UfsWriter>;
   open(path: string): Promise<UfsReader>;
+  /**
+   * Like `open`, without a request: each read has the version as its condition, and fails unless
+   * the answer confirms it. Missing in stores without conditional reads.
+   * @param onThrottled called when the store asks for fewer requests
+   */
+  openVersion?(path: string, version: PinnedVersion, onThrottled: () => void): Promise<UfsReader>;
   /**
    * Renames a file or directory, and makes the parents of `to`. A file appears at `to` in one step.
    * Fails with ALREADY_EXISTS when `to` exists; with `replaces` a file may replace a file. A rename

@@ -69,6 +69,8 @@ export class FakeMaster {
   onGetCluster: () => void = () => {};
   pinned: bigint[] = [];
   pinPolls = 0;
+  /** The workers that this master lists. */
+  workerPorts: number[] = [];
   command: CommandInit | null = null;
   /**
    * Called before a commit is accepted. A test can let it throw an error for the worker, or delay
@@ -260,6 +262,12 @@ export class FakeMaster {
       name: BlockMasterClientService.name,
       isAuthenticated: true,
       methods: [
+        unary(BlockMasterClientService.methods.GetWorkerInfoList, () => ({
+          workerInfos: this.workerPorts.map((dataPort) => ({
+            id: BigInt(dataPort),
+            address: { host: "127.0.0.1", dataPort },
+          })),
+        })),
         unary(BlockMasterClientService.methods.GetBlockInfo, ({ blockId = 0n }) => ({
           blockInfo: {
             blockId,
@@ -279,6 +287,12 @@ export class FakeMaster {
 }
 
 export const SLOT_COUNT = 4;
+const FETCH = {
+  memoryBytes: 256 * SLOT_BYTES,
+  concurrency: 48,
+  fillsBlocks: false,
+  isRelayed: true,
+};
 
 export type Fixture = {
   readonly folder: string;
@@ -327,6 +341,7 @@ export async function withWorker(
     /** Finds the masters, instead of a fixed list. */
     readonly follow?: NonNullable<WorkerOptions["follow"]>;
     readonly ufs?: MountedUfs;
+    readonly fetch?: Partial<WorkerOptions["fetch"]>;
   } = {},
 ): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), "rockpool-worker-"));
@@ -344,6 +359,7 @@ export async function withWorker(
     const worker = createWorker(
       {
         ...optionsFor(join(folder, name), masters, settings),
+        fetch: { ...FETCH, ...settings.fetch },
         heartbeatIntervalMs: settings.heartbeatIntervalMs ?? 10,
         ...(settings.follow === undefined ? {} : { masters: [], follow: settings.follow }),
       },
@@ -396,7 +412,7 @@ function optionsFor(
   folder: string,
   masters: readonly FakeMaster[],
   settings: { readonly quotaBytes?: number; readonly hasSsd?: boolean },
-): WorkerOptions {
+): Omit<WorkerOptions, "fetch"> {
   const { quotaBytes = 64 * SLOT_BYTES, hasSsd = false } = settings;
   const tier = (alias: string, name: string) => ({
     alias,

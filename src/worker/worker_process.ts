@@ -1,14 +1,14 @@
 /**
  * A worker process: joins the block store, the RPC services and the links to the masters.
  *
- * At the start the worker checks the blocks on disk, opens its port, and then registers with the
+ * At the start the worker opens its port, lists the blocks on disk, and then registers with the
  * masters. At a stop it tells the masters that it leaves, gives running calls a moment to finish,
  * and closes its files. It does not wait for masters that do not answer.
  * @module
  */
 
 import { RockpoolError } from "../common/errors.ts";
-import type { BlockId } from "../common/ids.ts";
+import { type BlockId, isPartialId } from "../common/ids.ts";
 import { invariant } from "../common/invariant.ts";
 import { CHUNK_BYTES_MAX, SLOT_BYTES } from "../common/limits.ts";
 import type { ReportEntry } from "../conf/report.ts";
@@ -31,6 +31,8 @@ import type { World } from "../world/ports.ts";
 import { ReadMeter } from "./api/read_meter.ts";
 import type { WorkerEvent } from "./api/worker_api.ts";
 import { WorkerCounters } from "./api/worker_api.ts";
+import { Fetcher } from "./fetch/fetcher.ts";
+import type { FetchLimits } from "./fetch/range_scheduler.ts";
 import { lockFolders } from "./folder_locks.ts";
 import { Committer } from "./masters/committer.ts";
 import { FoundBlockCheck } from "./masters/found_block_check.ts";
@@ -46,6 +48,7 @@ import type { BlockStoreOptions, TierOptions, TierStatus } from "./store/block_s
 import { type Disk, nodeDisk } from "./store/disk.ts";
 import { FileStates } from "./store/file_states.ts";
 import { openVerifiedBlock, type VerifiedBlock } from "./store/verified_pieces.ts";
+import { BlockOwners } from "./streams/block_owners.ts";
 import { CacheJobs } from "./streams/cache_jobs.ts";
 import { FramePool } from "./streams/chunk_codec.ts";
 import { CheckedAccess, OPEN_ACCESS } from "./streams/data_access.ts";
@@ -79,6 +82,12 @@ export type WorkerOptions = {
   readonly localityTiers: readonly { readonly name: string; readonly value: string }[];
   /** Tiers and directories of the blocks, and the order in which they are evicted. */
   readonly storage: BlockStoreOptions;
+  readonly fetch: FetchLimits & {
+    /** Whether a read of a part of a block has the rest fetched, too. */
+    readonly fillsBlocks: boolean;
+    /** Whether cold reads of Alluxio's clients are relayed to the owner of their block. */
+    readonly isRelayed: boolean;
+  };
   readonly masters: readonly MasterAddress[];
   /**
    * Finds the masters when `masters` are not known beforehand. Calls back with the whole list, and
@@ -192,6 +201,10 @@ export function createWorker(options: WorkerOptions, deps: WorkerDeps): WorkerPr
   const onEvent = (event: WorkerEvent) => {
     if (event.kind === "blocksEvicted") counters.blocksEvicted += event.blockIds.length;
     if (event.kind === "blockQuarantined") counters.blocksQuarantined++;
+    if (event.kind === "blockCached") {
+      counters.blocksCached++;
+      counters.bytesCached += event.lengthBytes;
+    }
     deps.onEvent(event);
   };
   let running: Running | null = null;
@@ -306,17 +319,40 @@ async function open(
     localWrites: new LocalWrites(timers),
   };
   const holders = new KnownHolders(leaderCalls, world);
-  const jobs = new CacheJobs(shared);
+  const fetcher = new Fetcher({
+    store,
+    clock,
+    timers,
+    onEvent,
+    limits: options.fetch,
+    files: storeFiles,
+    commit: (blockId, lengthBytes) => committer.commitCached(blockId, lengthBytes),
+  });
+  const jobs = new CacheJobs({ ...shared, fetcher, fillsBlocks: options.fetch.fillsBlocks });
   const persister = new Persister({ ...shared, leader, files });
   const isOwn = (other: { readonly host: string; readonly port: number }) =>
     other.port === address.dataPort &&
     (other.host === address.host || other.host === address.containerHost);
+  const owners = options.fetch.isRelayed
+    ? new BlockOwners({ calls: leaderCalls, clock, timers, isOwn })
+    : null;
   const server = await openServer(options, deps, requestMemory);
   // grpc-js does not tell when it has dropped a message.
   const frames = new FramePool(options.rpcServer === "h2" ? slots : null);
   const workerId = () => leader.ownId();
   server.addService(
-    blockWorkerTable({ ...shared, leader, frames, jobs, timers, persister, isOwn, workerId }),
+    blockWorkerTable({
+      ...shared,
+      leader,
+      frames,
+      fetcher,
+      owners,
+      jobs,
+      timers,
+      persister,
+      isOwn,
+      workerId,
+    }),
   );
   server.addService(heldBlocksTable((id) => canOpen(store, id)));
   const joiner = new CrcJoiner();
@@ -340,12 +376,16 @@ async function open(
     { leader, store, home, world, onEvent },
     address,
   );
-  sync.start();
+  // A registration replaces what the masters know, so it needs the whole list.
+  void store.recovery.listed.then(() => sync.start());
   const foundBlocks = new FoundBlockCheck({
     ...{ store, calls: leaderCalls, files: ownFiles, timers, onEvent },
   });
-  foundBlocks.start();
-  store.missing.start();
+  // A failure of the last directory ends the process, as it would have ended the start.
+  void store.recovery.done.then(() => {
+    foundBlocks.start();
+    store.missing.start();
+  });
   masters.listen(sync);
   return {
     rpcPort,
@@ -368,7 +408,11 @@ async function open(
       };
       return openVerifiedBlock(blockId, { store, slots, kernels, joiner, onRead });
     },
-    blocks: () => store.blockIds().map((id) => ({ id, lengthBytes: store.lengthOf(id) ?? 0 })),
+    blocks: () =>
+      store
+        .blockIds()
+        .filter((id) => !isPartialId(id))
+        .map((id) => ({ id, lengthBytes: store.lengthOf(id) ?? 0 })),
     async stop() {
       // The masters are told first, so that they send clients to other workers while running calls
       // finish here.
@@ -379,7 +423,7 @@ async function open(
       await server.close(STOP_GRACE_MS);
       leaderCalls.close();
       peers.close();
-      await jobs.stop();
+      await Promise.all([jobs.stop(), fetcher.stop()]);
       await sync.stop();
       await store.close();
     },

@@ -19,6 +19,7 @@ import {
   stateRow,
 } from "../../src/master/model/inode.ts";
 import { decodePageChecksums, encodePageChecksums } from "../../src/worker/store/page_checksums.ts";
+import { decodePageTable } from "../../src/worker/store/partial_files.ts";
 import type { FuzzTarget } from "./fuzzer.ts";
 import { mustEqual } from "./round_trip.ts";
 
@@ -82,6 +83,18 @@ const rows: readonly FuzzTarget[] = Object.entries(ROWS).map(([name, decode]) =>
   },
 }));
 
+const pageTable: FuzzTarget = {
+  name: "page-table",
+  seeds: () => [new Uint8Array(readFileSync("test/fixtures/worker/page_table_v1.bin"))],
+  run: (bytes) => `${Math.sign(decodePageTable(bytes, kernels).pages.bytes)} cached`,
+  repair(bytes) {
+    if (bytes.length < 32) return bytes;
+    const out = bytes.slice();
+    new DataView(out.buffer).setUint32(28, kernels.crc32c(out.subarray(0, 28)), true);
+    return out;
+  },
+};
+
 const CHECKSUM_BYTES = 4;
 const checksums: FuzzTarget = {
   name: "page-checksums",
@@ -101,4 +114,4 @@ const checksums: FuzzTarget = {
   },
 };
 
-export const ROW_TARGETS: readonly FuzzTarget[] = [commands, ...rows, checksums];
+export const ROW_TARGETS: readonly FuzzTarget[] = [commands, ...rows, checksums, pageTable];

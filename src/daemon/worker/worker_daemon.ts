@@ -65,6 +65,15 @@ const STREAM_WINDOW_BYTES = 4 * 1024 * 1024;
 const PIN_INTERVAL_MS = 1000;
 export const BUILD_REVISION = "rockpool";
 
+function evictionOrder(configuration: Configuration): NonNullable<BlockStoreOptions["eviction"]> {
+  const annotator = configuration.get(WorkerKeys.annotator);
+  if (annotator !== "LRFUAnnotator") return annotator === "LRUAnnotator" ? "lru" : "lirs";
+  return {
+    step: configuration.get(WorkerKeys.lrfuStep),
+    attenuation: configuration.get(WorkerKeys.lrfuAttenuation),
+  };
+}
+
 function storageOptions(configuration: Configuration): BlockStoreOptions {
   const folder = configuration.get(WorkerKeys.dataFolder);
   return {
@@ -76,13 +85,7 @@ function storageOptions(configuration: Configuration): BlockStoreOptions {
       })),
     })),
     isSynced: configuration.get(WorkerKeys.isSynced),
-    lrfu:
-      configuration.get(WorkerKeys.annotator) === "LRFUAnnotator"
-        ? {
-            step: configuration.get(WorkerKeys.lrfuStep),
-            attenuation: configuration.get(WorkerKeys.lrfuAttenuation),
-          }
-        : undefined,
+    eviction: evictionOrder(configuration),
     promotion: {
       isPromoted: configuration.get(WorkerKeys.isPromoted),
       promoteRatio: configuration.get(WorkerKeys.promotePercent) / 100,
@@ -104,6 +107,12 @@ function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOption
     webPort: configuration.get(WorkerKeys.webPort),
     localityTiers: [],
     storage: storageOptions(configuration),
+    fetch: {
+      memoryBytes: configuration.get(WorkerKeys.fetchMemory),
+      concurrency: configuration.get(WorkerKeys.fetchConcurrency),
+      fillsBlocks: configuration.get(WorkerKeys.fillsBlocks),
+      isRelayed: configuration.get(WorkerKeys.isRelayed),
+    },
     masters: masterRpcAddresses(configuration),
     ...(configuration.get(MasterKeys.zookeeperEnabled)
       ? { follow: (onMasters) => followMasters(configuration, world, onMasters) }

@@ -14,7 +14,14 @@
  */
 import { RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import { type BlockId, containerIdOf, type WorkerId } from "../../common/ids.ts";
+import {
+  type BlockId,
+  containerIdOf,
+  isPartialId,
+  partialIdOf,
+  type WorkerId,
+  wholeIdOf,
+} from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import type { Clock } from "../../world/ports.ts";
 import type {
@@ -257,7 +264,8 @@ class BlockMasterOfReports implements SoftBlockMaster {
     for (let part = 0; part < PART_COUNT; part++) {
       // The worker may register again meanwhile.
       const holding = this.#holdings.get(workerId);
-      if (holding !== undefined) yield this.#blocks.blocksOf(holding.holder, part);
+      if (holding !== undefined)
+        yield this.#blocks.blocksOf(holding.holder, part).filter((id) => !isPartialId(id));
     }
   }
 
@@ -397,7 +405,10 @@ class BlockMasterOfReports implements SoftBlockMaster {
   }
 
   blocksRemoved(blockIds: readonly BlockId[]): void {
-    for (const blockId of blockIds) this.#free(blockId);
+    for (const blockId of blockIds) {
+      this.#free(blockId);
+      this.#free(partialIdOf(blockId));
+    }
   }
 
   #free(blockId: BlockId): void {
@@ -418,7 +429,7 @@ class BlockMasterOfReports implements SoftBlockMaster {
       if (now - sinceMs < this.#options.orphanGraceMs || looked === FREES_PER_REPLY) break;
       looked++;
       this.#suspects.delete(blockId);
-      if (!this.#namespace.mayHave(blockId)) orphans.push(blockId);
+      if (!this.#namespace.mayHave(wholeIdOf(blockId))) orphans.push(blockId);
     }
     if (orphans.length > 0) this.#namespace.whenCurrent(() => this.#freeOrphans(orphans));
     const slots = Math.min(PATROL_SLOTS_MAX, (now - this.#patrolledMs) * PATROL_SLOTS_PER_MS);
@@ -427,12 +438,12 @@ class BlockMasterOfReports implements SoftBlockMaster {
     this.#blocks.patrol(Math.floor(slots), (blockId, holder) => {
       if (this.#suspects.size >= SUSPECTS_MAX || this.#suspects.has(blockId)) return;
       if (this.#byHolder.get(holder)?.pendingFrees.has(blockId)) return;
-      if (!this.#namespace.mayHave(blockId)) this.#suspects.set(blockId, now);
+      if (!this.#namespace.mayHave(wholeIdOf(blockId))) this.#suspects.set(blockId, now);
     });
   }
 
   #freeOrphans(suspects: readonly BlockId[]): void {
-    const orphans = suspects.filter((blockId) => !this.#namespace.mayHave(blockId));
+    const orphans = suspects.filter((blockId) => !this.#namespace.mayHave(wholeIdOf(blockId)));
     for (const blockId of orphans) this.#free(blockId);
     if (orphans.length > 0) this.#onEvent({ kind: "orphansFound", blockCount: orphans.length });
   }

@@ -93,6 +93,12 @@ export interface OverflowStores {
 }
 
 export type BlockStoreEvent =
+  /** Progress of a start with many blocks, during which the worker already serves. */
+  | {
+      readonly kind: "blockRecovery";
+      readonly phase: "listing" | "inspecting" | "done";
+      readonly blockCount: number;
+    }
   /** The cache had no room for a block, which lies in the under store. */
   | { readonly kind: "blockOverflowed"; readonly blockId: BlockId; readonly path: string }
   | { readonly kind: "blockFileDropped"; readonly path: string; readonly reason: string }

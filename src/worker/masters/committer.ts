@@ -75,6 +75,7 @@ export class Committer {
    * given a wrong length, and readers would take the copy for the whole block.
    */
   async commitCached(blockId: BlockId, lengthBytes: number): Promise<void> {
+    this.#onEvent({ kind: "blockCached", blockId, lengthBytes });
     const hold = this.#store.hold(blockId);
     if (hold === null) return;
     let isWanted = true;

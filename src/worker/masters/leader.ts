@@ -13,6 +13,13 @@ import { FileSystemMasterWorkerService } from "../../proto/gen/file_system_maste
 import type { BlockAddress, LeaderCalls, LeaderPort, MountFacts } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
 
+/** Where a worker serves blocks; empty for an incomplete address. */
+export function blockAddressOf(address: WorkerNetAddress | undefined): BlockAddress[] {
+  const host = address?.containerHost || address?.host;
+  const port = address?.dataPort ?? address?.rpcPort;
+  return host === undefined || port === undefined ? [] : [{ host, port }];
+}
+
 export class Leader implements LeaderPort {
   readonly #calls: LeaderCalls;
   readonly #store: BlockStore;
@@ -96,11 +103,9 @@ export class Leader implements LeaderPort {
     const { blockInfo } = await this.#calls.unary(BlockMasterClientService.methods.GetBlockInfo, {
       blockId,
     });
-    return (blockInfo?.locations ?? []).flatMap(({ workerAddress: address }) => {
-      const host = address?.containerHost || address?.host;
-      const port = address?.dataPort ?? address?.rpcPort;
-      return host === undefined || port === undefined ? [] : [{ host, port }];
-    });
+    return (blockInfo?.locations ?? []).flatMap(({ workerAddress }) =>
+      blockAddressOf(workerAddress),
+    );
   }
 
   async pinnedFiles(): Promise<ReadonlySet<InodeId>> {

@@ -13,6 +13,7 @@
 import { join } from "node:path";
 import { isRockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
+import { blockIdNamed } from "./block_names.ts";
 import type { Disk } from "./disk.ts";
 
 /** Marks that are made at a time. */
@@ -55,14 +56,12 @@ export class AdoptedFiles {
   }
 
   /** Reads the marks, and removes those without a block file. */
-  async load(ids: readonly BlockId[]): Promise<void> {
-    const names = await filesIn(this.#disk, this.#folder);
-    if (names === null || names.length === 0) return;
-    const known = new Map(ids.map((id) => [id.toString(), id]));
-    for (const name of names) {
-      const id = known.get(name);
-      if (id === undefined) await this.#disk.remove(join(this.#folder, name));
-      else this.#marked.add(id);
+  async load(): Promise<void> {
+    for (const name of (await filesIn(this.#disk, this.#folder)) ?? []) {
+      const id = blockIdNamed(name);
+      if (id !== null && this.#disk.lengthNow(join(this.#folder, "..", name)) !== null)
+        this.#marked.add(id);
+      else await this.#disk.remove(join(this.#folder, name));
     }
   }
 

@@ -4,53 +4,156 @@
  */
 import type { BlockId } from "../../common/ids.ts";
 
-export type BlockEntry = {
+const LISTED = 1 << 0;
+const MOVING = 1 << 1;
+const EXPOSED = 1 << 2;
+const INSPECTED = 1 << 3;
+const VERIFIED = 1 << 4;
+const EXPENDABLE = 1 << 5;
+const NEEDED = 1 << 6;
+const PROBATION = 1 << 7;
+const FLAG_BITS = 8;
+
+export type BlockFacts = {
   readonly id: BlockId;
-  /** Index of the directory that has the block. Changes when the block moves. */
-  directory: number;
+  readonly directory: number;
   readonly lengthBytes: number;
-  /** Number of open readers and locks. */
-  users: number;
-  /** Uses since the block came to its directory. */
-  uses: number;
-  /** Whether the block is being copied to another directory. It is not evicted meanwhile. */
-  isMoving: boolean;
-  /** False once the block is removed. The entry then only counts its last users. */
-  isListed: boolean;
-  /**
-   * Not evicted before this time, because the master's list of pinned files may not contain the
-   * file yet. 0: not protected.
-   */
-  protectedUntilMs: number;
+};
+
+/** Keeps a block from eviction while the master's list of pinned files may lack its file. */
+export type Protection = {
+  readonly untilMs: number;
   /**
    * When this worker learned that the file is in the under store. A list of pinned files that was
    * requested later can be trusted for this block. Infinity: not learned.
    */
-  persistedAtMs: number;
-  /**
-   * Whether a client process was given the file's path. Such a file is never reused for another
-   * block.
-   */
-  isExposed: boolean;
-  /** False for a block found at start-up, until a check of all its pages (short_circuit.ts). */
-  isVerified: boolean;
-  /**
-   * The block's bytes are in the under store, or its file was deleted. Once true, this never
-   * changes.
-   */
-  isExpendable: boolean;
-  /** When the answer was last that the block is not expendable. -Infinity: nobody has asked. */
-  neededAtMs: number;
-  /** Whether that answer was that the file is complete, and that nobody is about to persist it. */
-  isNeeded: boolean;
-  /**
-   * Number of the latest list of pinned files that was found not to contain this file. Saves
-   * looking it up again in each search.
-   */
-  unpinnedInList: number;
-  /** Mark of the page cache when the block was written; undefined for blocks found at start-up. */
-  cacheMark?: number | undefined;
+  readonly persistedAtMs: number;
 };
+
+/**
+ * A worker may have millions of these. Each field costs 8 bytes, and a number that is not a small
+ * integer 16 more. So flags share one field, and times are null while they do not matter.
+ */
+export class BlockEntry {
+  readonly id: BlockId;
+  /** Grows for a partial block, while it is in use. */
+  lengthBytes: number;
+  /** Number of open readers and locks. */
+  users = 0;
+  /** Uses since the block came to its directory. */
+  uses = 0;
+  /** Bytes that were read from it while on probation. */
+  servedBytes = 0;
+  protection: Protection | null = null;
+  /** When the master last said that the block is not expendable. */
+  neededAtMs: number | null = null;
+  /** Mark of the page cache when the block was written; undefined for blocks found at start-up. */
+  cacheMark: number | undefined = undefined;
+  /** Neighbours in an `LruOrder`, and the logical time of the last use. */
+  older: BlockEntry | null = null;
+  newer: BlockEntry | null = null;
+  usedAt = 0;
+  #bits = LISTED | INSPECTED | VERIFIED;
+
+  constructor({ id, directory, lengthBytes }: BlockFacts) {
+    this.id = id;
+    this.lengthBytes = lengthBytes;
+    this.directory = directory;
+  }
+
+  /** Index of the directory that has the block. Changes when the block moves. */
+  get directory(): number {
+    return this.#bits >> FLAG_BITS;
+  }
+  set directory(index: number) {
+    this.#bits = (index << FLAG_BITS) | (this.#bits % (1 << FLAG_BITS));
+  }
+
+  noteServed(bytes: number): void {
+    if (this.isOnProbation) this.servedBytes += bytes;
+  }
+
+  isProtected(nowMs: number): boolean {
+    return this.protection !== null && this.protection.untilMs > nowMs;
+  }
+
+  /** Whether the master's last answer is recent enough. Always true for -Infinity. */
+  isAnsweredSince(timeMs: number): boolean {
+    return (this.neededAtMs ?? -Infinity) >= timeMs;
+  }
+
+  /** False once the block is removed. The entry then only counts its last users. */
+  get isListed(): boolean {
+    return this.#has(LISTED);
+  }
+  set isListed(isSet: boolean) {
+    this.#set(LISTED, isSet);
+  }
+
+  /** Being copied to another directory. It is not evicted meanwhile. */
+  get isMoving(): boolean {
+    return this.#has(MOVING);
+  }
+  set isMoving(isSet: boolean) {
+    this.#set(MOVING, isSet);
+  }
+
+  /** Others may have its file open, so that is never reused for another block. */
+  get isExposed(): boolean {
+    return this.#has(EXPOSED);
+  }
+  set isExposed(isSet: boolean) {
+    this.#set(EXPOSED, isSet);
+  }
+
+  /** False for a block found at start-up, until its side file was read (recovery.ts). */
+  get isInspected(): boolean {
+    return this.#has(INSPECTED);
+  }
+  set isInspected(isSet: boolean) {
+    this.#set(INSPECTED, isSet);
+  }
+
+  /** False for a block found at start-up, until a check of all its pages (short_circuit.ts). */
+  get isVerified(): boolean {
+    return this.#has(VERIFIED);
+  }
+  set isVerified(isSet: boolean) {
+    this.#set(VERIFIED, isSet);
+  }
+
+  /** Its bytes are in the under store, or its file was deleted. Never becomes false again. */
+  get isExpendable(): boolean {
+    return this.#has(EXPENDABLE);
+  }
+  set isExpendable(isSet: boolean) {
+    this.#set(EXPENDABLE, isSet);
+  }
+
+  /** The master last said that the file is complete, and that nobody is about to persist it. */
+  get isNeeded(): boolean {
+    return this.#has(NEEDED);
+  }
+  set isNeeded(isSet: boolean) {
+    this.#set(NEEDED, isSet);
+  }
+
+  /** Cached as a side effect of a read, and not reused since (lirs_order.ts). */
+  get isOnProbation(): boolean {
+    return this.#has(PROBATION);
+  }
+  set isOnProbation(isSet: boolean) {
+    this.#set(PROBATION, isSet);
+  }
+
+  #has(flag: number): boolean {
+    return (this.#bits & flag) !== 0;
+  }
+
+  #set(flag: number, isSet: boolean): void {
+    this.#bits = isSet ? this.#bits | flag : this.#bits & ~flag;
+  }
+}
 
 /** Room was charged in this directory. The caller deletes the victims' files before it writes. */
 export type Placement = {

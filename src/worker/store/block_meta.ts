@@ -5,6 +5,7 @@
  *     <directory>/           e.g. /mnt/ramdisk/alluxioworker
  *       <block id>          the block's bytes exactly as written: client processes read this file themselves
  *       checksums/<id>      its side file (page_checksums.ts)
+ *       partial/<id>        some pages of a block; its side file is a page table (partial_files.ts)
  *       temp/               blocks and side files being written; emptied at start-up
  *       spare/              files of freed blocks, to be written over: their pages are warm; emptied at start-up
  *       adopted/            marks of Alluxio's blocks without checksums (adopted_files.ts)
@@ -20,9 +21,10 @@
 import { basename, dirname, join } from "node:path";
 import { DecodeError } from "../../common/bytes.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
+import { type BlockId, isPartialId } from "../../common/ids.ts";
 import type { Kernels } from "../../kernels/kernels.ts";
-import { AdoptedFiles, filesIn } from "./adopted_files.ts";
+import { AdoptedFiles } from "./adopted_files.ts";
+import { sortedIds } from "./block_names.ts";
 import { type Disk, type DiskFile, unlessOfDisk } from "./disk.ts";
 import type { PageChecksums } from "./page_checksums.ts";
 import {
@@ -31,23 +33,13 @@ import {
   sideFileBytes,
   unknownChecksums,
 } from "./page_checksums.ts";
+import { PartialFiles } from "./partial_files.ts";
 import { PromisedRoom } from "./promised_room.ts";
 
 /** Spare files kept for reuse: about as many as there are writers at a time. */
 const SPARES_MAX = 16;
 /** Damaged blocks kept to study a fault. They take disk space outside the quota. */
 const QUARANTINED_MAX = 4;
-/**
- * Side files read at a time at start-up: enough to keep an SSD busy, without using up file
- * descriptors.
- */
-const RECOVERY_PARALLEL = 16;
-/**
- * File names as `dataPath` makes them. Another spelling of the same number, such as 007, would be a
- * second file for the block.
- */
-const BLOCK_NAME = /^(0|[1-9][0-9]{0,18})$/;
-const BLOCK_ID_MAX = 2n ** 63n - 1n;
 
 /** Why a block has no checksums. */
 export type NoChecksums =
@@ -77,26 +69,10 @@ export type TempFile = {
 
 type Spare = { readonly path: string; readonly lengthBytes: number };
 
-/** @returns the blocks in the order of their ids */
-async function recoverEach(
-  ids: readonly BlockId[],
-  recover: (id: BlockId) => Promise<RecoveredBlock | null>,
-): Promise<readonly RecoveredBlock[]> {
-  const found = new Map<BlockId, RecoveredBlock>();
-  const queue = ids.values();
-  const check = async () => {
-    for (const id of queue) {
-      const block = await recover(id);
-      if (block !== null) found.set(id, block);
-    }
-  };
-  await Promise.all(Array.from({ length: RECOVERY_PARALLEL }, check));
-  return ids.flatMap((id) => found.get(id) ?? []);
-}
-
 export class BlockDirectory {
   readonly root: string;
   readonly promised: PromisedRoom;
+  readonly #prefix: string;
   readonly #disk: Disk;
   readonly #kernels: Kernels;
   readonly #isSynced: boolean;
@@ -117,6 +93,7 @@ export class BlockDirectory {
     readonly isSynced: boolean;
   }) {
     this.root = options.path;
+    this.#prefix = join(options.path, "/");
     this.promised = new PromisedRoom(options.disk);
     this.#disk = options.disk;
     this.#kernels = options.kernels;
@@ -129,60 +106,81 @@ export class BlockDirectory {
     return this.#adopted.ids();
   }
 
+  noteLostChecksums(id: BlockId): void {
+    this.#adopted.addUnmarked(id);
+  }
+
   /** Bytes that spare files take on disk. They belong to no block. */
   get spareBytes(): number {
     return this.#spareBytes;
   }
 
   dataPath(id: BlockId): string {
-    return join(this.root, id.toString());
+    return `${this.#prefix}${isPartialId(id) ? "partial/" : ""}${id}`;
   }
 
   #sidePath(id: BlockId): string {
-    return join(this.root, "checksums", id.toString());
+    return `${this.#prefix}checksums/${id}`;
   }
 
   #newPath(folder: string, id: BlockId): string {
     return join(this.root, folder, `${id}-${this.#nextName++}`);
   }
 
-  /**
-   * Makes the folders, and drops files that a crash left unfinished. @returns the blocks, smallest
-   * ids first
-   */
-  async recover(onDropped: (dropped: DroppedFile) => void): Promise<readonly RecoveredBlock[]> {
+  /** Makes the folders, and drops files that a crash left unfinished. */
+  async prepare(): Promise<void> {
     const disk = this.#disk;
     // Client processes of any user open blocks by path; only the worker's user may change the
     // folders.
     await disk.makeDirectory(this.root, 0o755);
-    const ids = await this.#ids();
     // The second folder tells a directory of Rockpool's whose checksums somebody removed.
     const isOfAlluxio =
-      (await filesIn(disk, join(this.root, "checksums"))) === null &&
-      (await filesIn(disk, join(this.root, "temp"))) === null;
-    if (isOfAlluxio) await this.#adopted.begin(ids);
-    await this.#adopted.load(ids);
-    for (const folder of ["checksums", "temp", "spare", "quarantine"])
+      (await disk.modifiedMsOf(join(this.root, "checksums"))) === null &&
+      (await disk.modifiedMsOf(join(this.root, "temp"))) === null;
+    if (isOfAlluxio) await this.#adopted.begin([...(await this.wholeIds())]);
+    await this.#adopted.load();
+    for (const folder of ["checksums", "partial", "temp", "spare", "quarantine"])
       await disk.makeDirectory(join(this.root, folder), folder === "temp" ? 0o755 : 0o700);
     for (const folder of ["temp", "spare"])
       for (const name of await disk.files(join(this.root, folder)))
         await disk.remove(join(this.root, folder, name));
     const quarantined = await disk.files(join(this.root, "quarantine"));
-    this.#quarantined.push(...quarantined.map((name) => join(this.root, "quarantine", name)));
-
-    const known = new Set(ids.map(String));
-    for (const name of await disk.files(join(this.root, "checksums")))
-      if (!known.has(name)) await disk.remove(join(this.root, "checksums", name));
-
-    return recoverEach(ids, (id) => this.#recoverBlock(id, onDropped));
+    this.#quarantined.push(
+      ...quarantined.toSorted().map((name) => join(this.root, "quarantine", name)),
+    );
   }
 
-  /** Like `recover`, for a directory that fails: changes nothing, and skips what cannot be read. */
-  async readableBlocks(): Promise<readonly RecoveredBlock[]> {
-    return recoverEach((await this.#ids().catch(unlessOfDisk)) ?? [], async (id) => {
-      const lengthBytes = await this.wholeLengthOf(id);
-      return lengthBytes === null ? null : { id, lengthBytes, without: null };
-    });
+  /** Ids of the files of whole blocks, the smallest first. */
+  async wholeIds(): Promise<Iterable<BlockId>> {
+    return sortedIds(await this.#disk.files(this.root), (id) => !isPartialId(id));
+  }
+
+  async partialIds(): Promise<Iterable<BlockId>> {
+    return sortedIds(await this.#disk.files(join(this.root, "partial")), isPartialId);
+  }
+
+  async sideFileIds(): Promise<Iterable<BlockId>> {
+    return sortedIds(await this.#disk.files(join(this.root, "checksums")), () => true);
+  }
+
+  /** Removes a side file that a crash has left without its block. */
+  async dropOrphan(id: BlockId): Promise<void> {
+    if ((await this.lengthOf(id)) === null) await this.#disk.remove(this.#sidePath(id));
+  }
+
+  /** Length of a block's file; null when it cannot be had, or the block is one of Alluxio's. */
+  ownLengthNow(id: BlockId): number | null {
+    try {
+      return this.#adopted.has(id) ? null : this.#disk.lengthNow(this.dataPath(id));
+    } catch (error) {
+      return unlessOfDisk(error);
+    }
+  }
+
+  /** The files of a partial block. */
+  partial(id: BlockId): PartialFiles {
+    const paths = { data: this.dataPath(id), table: this.#sidePath(id) };
+    return new PartialFiles(id, paths, this.#disk, this.#kernels);
   }
 
   /** Length of a block whose file and side file agree; null when they do not, or the disk fails. */
@@ -195,22 +193,17 @@ export class BlockDirectory {
     }
   }
 
-  /** Ids of all block files, the smallest first. */
-  async #ids(): Promise<readonly BlockId[]> {
-    return (await this.#disk.files(this.root))
-      .filter((name) => BLOCK_NAME.test(name))
-      .map((name) => BigInt(name) as BlockId) // names that match BLOCK_NAME are block ids
-      .filter((id) => id <= BLOCK_ID_MAX)
-      .sort((a, b) => (a < b ? -1 : 1));
-  }
-
-  /** @returns null for a file without any bytes, which is removed */
-  async #recoverBlock(
+  /**
+   * Compares a block's file with its side file.
+   * @returns null when there is no file, or one without any bytes, which is removed
+   */
+  async inspect(
     id: BlockId,
     onDropped: (dropped: DroppedFile) => void,
   ): Promise<RecoveredBlock | null> {
     const path = this.dataPath(id);
-    const actual = (await this.#disk.lengthOf(path)) ?? 0;
+    const actual = await this.#disk.lengthOf(path);
+    if (actual === null) return null;
     let reason: string;
     let isCut = true;
     try {
@@ -227,10 +220,7 @@ export class BlockDirectory {
       isCut = sideBytes !== null && sideBytes < sideFileBytes(actual);
     }
     if (this.#adopted.has(id)) return { id, lengthBytes: actual, without: { kind: "alluxio" } };
-    if (actual > 0) {
-      this.#adopted.addUnmarked(id);
-      return { id, lengthBytes: actual, without: { kind: "lost", isCut, reason } };
-    }
+    if (actual > 0) return { id, lengthBytes: actual, without: { kind: "lost", isCut, reason } };
     onDropped({ path, reason });
     await this.#disk.remove(path);
     await this.#disk.remove(this.#sidePath(id));

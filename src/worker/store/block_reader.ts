@@ -33,7 +33,7 @@ const NOW_BYTES_MAX = 4 * PAGE_BYTES;
 export interface ReaderHost {
   /** Takes the block out of service, because it is damaged or its device fails. */
   damaged(reason: string): Promise<void>;
-  closed(): Promise<void>;
+  closed(servedBytes: number): Promise<void>;
 }
 
 export class BlockReader {
@@ -44,6 +44,7 @@ export class BlockReader {
   readonly #host: ReaderHost;
   /** Computed checksums of the pages in a slot. */
   readonly #scratch = new Uint32Array(SLOT_BYTES / PAGE_BYTES);
+  #servedBytes = 0;
   #isClosed = false;
 
   constructor(options: {
@@ -97,6 +98,7 @@ export class BlockReader {
       this.#scratch,
     );
     if (page >= 0) throw await this.#damage(`page ${page} does not match its checksum`);
+    this.#servedBytes += Math.min(end, wanted) - positionBytes;
     return slot.bytes.subarray(positionBytes - start, Math.min(end, wanted) - start);
   }
 
@@ -148,7 +150,7 @@ export class BlockReader {
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    await this.#host.closed();
+    await this.#host.closed(this.#servedBytes);
   }
 }
 

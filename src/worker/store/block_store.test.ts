@@ -218,8 +218,8 @@ test("start-up after a crash: whole blocks are read, damaged ones wait for the m
           );
           const waiting = damaged.filter(([, fate]) => fate !== "cutData" || !isEmpty);
           assert.deepEqual(
-            after.found.all().map(({ id }) => id),
-            waiting.map(([n]) => id(n + 1)),
+            new Set(after.found.all().map(({ id }) => id)),
+            new Set(waiting.map(([n]) => id(n + 1))),
           );
           assert.deepEqual(
             folder.events.map(({ kind }) => kind),

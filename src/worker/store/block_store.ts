@@ -9,22 +9,22 @@
  * @module
  */
 
-import { isRockpoolError, messageOf, type RockpoolError } from "../../common/errors.ts";
-import type { BlockId, InodeId } from "../../common/ids.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
+import { type BlockId, type InodeId, isPartialId, partialIdOf } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import type { BlockChange } from "../api/worker_api.ts";
 import type { BlockEntry } from "./block_entry.ts";
-import type { BlockDirectory, RecoveredBlock } from "./block_meta.ts";
+import type { BlockDirectory } from "./block_meta.ts";
 import { BlockMover } from "./block_mover.ts";
 import { BlockReader } from "./block_reader.ts";
-import type { BlockStoreDeps, TierStatus } from "./block_store_options.ts";
+import type { BlockStoreDeps, BlockStoreOptions, TierStatus } from "./block_store_options.ts";
 import { NO_WATERMARKS, PROMOTION } from "./block_store_options.ts";
 import { BlockWriter, type WriterOptions } from "./block_writer.ts";
 import { Directories, directorySpecs, type StoragePlace } from "./directories.ts";
-import { type Recovered, TWICE, withoutOlderCopies } from "./double_blocks.ts";
-import { LrfuOrder, LruOrder } from "./eviction_order.ts";
+import { type EvictionOrder, LrfuOrder, LruOrder } from "./eviction_order.ts";
 import { FileRemovals } from "./file_removals.ts";
 import { FoundBlocks } from "./found_blocks.ts";
+import { LirsOrder } from "./lirs_order.ts";
 import { LocalBlock, type LocalWriterHost } from "./local_write.ts";
 import { RoomMaker } from "./make_room.ts";
 import { MissingBlocks } from "./missing_blocks.ts";
@@ -33,6 +33,8 @@ import { moveToMedium } from "./move_to_medium.ts";
 import { OpenBlocks } from "./open_blocks.ts";
 import { OVERFLOW_PLACE, OverflowBlocks } from "./overflow_blocks.ts";
 import { PageChecksumBuilder } from "./page_checksums.ts";
+import { type Pages, PartialBlocks } from "./partial_blocks.ts";
+import { Recovery } from "./recovery.ts";
 import { type Reservation, Reservations } from "./reservations.ts";
 import { type BlockHold, lend } from "./short_circuit.ts";
 import { StorageTiers } from "./storage_tiers.ts";
@@ -52,13 +54,14 @@ export class BlockStore {
   /** Blocks in under stores. They count as this worker's, but have no file on its disks. */
   readonly overflow: OverflowBlocks;
   readonly missing: MissingBlocks;
+  readonly partial: PartialBlocks;
+  readonly recovery: Recovery;
   readonly #listeners = new Set<(change: BlockChange) => void>();
 
   private constructor(deps: BlockStoreDeps) {
     const { options, clock, onEvent } = deps;
     this.#deps = deps;
-    const order = options.lrfu === undefined ? new LruOrder() : new LrfuOrder(options.lrfu);
-    const tiers = new StorageTiers(directorySpecs(options), order);
+    const tiers = new StorageTiers(directorySpecs(options), this.#orderOf(options));
     this.#tiers = tiers;
     const onFailing = (index: number, error: RockpoolError) => void this.#lose(index, error);
     const directories = new Directories({ ...deps, quotas: tiers.quotas, onFailing });
@@ -86,8 +89,7 @@ export class BlockStore {
     this.found = new FoundBlocks({ tiers, directories, removals, onEvent, onListed });
     this.missing = new MissingBlocks({
       ...{ ...deps, tiers, directories, onListed, unlist: (entry) => this.#unlist(entry) },
-      isTaken: (id) =>
-        this.has(id) || this.isBeingWritten(id) || !!(removals.of(id) ?? this.#mover.of(id)),
+      isTaken: (id) => this.#isTaken(id),
     });
     this.overflow = new OverflowBlocks({
       ...deps,
@@ -99,6 +101,7 @@ export class BlockStore {
       ...{ tiers, clock, evict, room: this.#room, isSynced: options.isSynced },
       has: (id) => this.has(id),
       whenGone: (id) =>
+        this.recovery.pending(id) ??
         removals.of(id) ??
         this.#mover.of(id) ??
         (this.found.has(id)
@@ -108,54 +111,65 @@ export class BlockStore {
       trim: (directory, allowedBytes) => this.#trim(directory, allowedBytes),
       spareBytes: (directory) => directories.at(directory).spareBytes,
     });
+    this.partial = new PartialBlocks({
+      tiers,
+      directories,
+      removals,
+      reservations: this.#reservations,
+      open: this.#open,
+      isSynced: options.isSynced,
+      openReader: (id) => this.#openEntry(id),
+      remove: (id) => this.remove(id),
+      unlist: (entry) => this.#unlist(entry),
+      leave: (entry) => this.#leave(entry),
+      commit: (reservation, lengthBytes) => this.#commit(reservation, lengthBytes),
+    });
+    this.recovery = new Recovery({
+      tiers,
+      directories,
+      removals,
+      onEvent,
+      onListed,
+      timers: deps.timers,
+      found: this.found,
+      partial: this.partial,
+      isTaken: (id) => this.#isTaken(id),
+      unlist: (entry) => this.#unlist(entry),
+      lose: (index, error) => this.#lose(index, error),
+      onDone: () => {
+        if (tiers.quotas.hasClosed) this.#nudge();
+      },
+    });
   }
 
-  /** Opens all directories, and takes over the blocks there that have checksums. */
+  /** Whether a block of this id is listed, or its files are being written, moved or removed. */
+  #isTaken(id: BlockId): boolean {
+    return (
+      this.has(id) || this.isBeingWritten(id) || !!(this.#removals.of(id) ?? this.#mover.of(id))
+    );
+  }
+
+  /**
+   * Opens all directories, and begins to take over their blocks. With many blocks, that goes on in
+   * the background (recovery.ts).
+   */
   static async open(deps: BlockStoreDeps): Promise<BlockStore> {
     const store = new BlockStore(deps);
-    await store.#recover();
+    await store.recovery.start();
     await store.overflow.recover();
-    if (store.#tiers.quotas.hasClosed) store.#nudge();
     return store;
   }
 
-  async #recover(): Promise<void> {
-    const all: Recovered[] = [];
-    for (const [index, directory] of this.#directories.entries())
-      all.push({ index, directory, blocks: await this.#recoverFrom(index, directory) });
-    const found = await withoutOlderCopies(all, this.#deps.onEvent);
-    await this.#directories.findCached();
-    // Blocks of lower tiers come first, since they are the colder ones.
-    for (const { index: directory, blocks } of found.reverse())
-      for (const { id, lengthBytes, without } of blocks) {
-        const block = { id, directory, lengthBytes };
-        if (without === null) this.#tiers.adopt(block);
-        else {
-          await this.found.setAside(id, TWICE);
-          this.found.add({ ...block, without });
-        }
-      }
-    for (const { id } of this.found.all())
-      if (this.#tiers.get(id) !== undefined) await this.found.setAside(id, TWICE);
-  }
-
-  async #recoverFrom(index: number, directory: BlockDirectory): Promise<readonly RecoveredBlock[]> {
-    try {
-      return await directory.recover(({ path, reason }) =>
-        this.#deps.onEvent({ kind: "blockFileDropped", path, reason }),
-      );
-    } catch (error) {
-      // The next start tries the directory again.
-      if (!this.#directories.canDoWithout(index, error)) throw error;
-      await this.#lose(index, error);
-      return directory.readableBlocks();
-    }
+  #orderOf({ eviction = "lirs" }: BlockStoreOptions): EvictionOrder {
+    if (eviction === "lirs") return new LirsOrder(() => this.#tiers);
+    return eviction === "lru" ? new LruOrder() : new LrfuOrder(eviction);
   }
 
   /** Closes all open files. The store must not be used after that. */
   async close(): Promise<void> {
     this.overflow.close();
     this.missing.close();
+    await this.recovery.close();
     await this.#mover.close();
     await this.#open.close();
     await this.#removals.close();
@@ -163,6 +177,10 @@ export class BlockStore {
 
   get usedBytes(): number {
     return this.#tiers.quotas.usageOf().usedBytes;
+  }
+
+  get capacityBytes(): number {
+    return this.#tiers.quotas.usageOf().capacityBytes;
   }
 
   get blockCount(): number {
@@ -293,6 +311,11 @@ export class BlockStore {
 
   /** Opens a block for verified reads. Null when it is not here. */
   async openReader(blockId: BlockId): Promise<BlockReader | null> {
+    return isPartialId(blockId) ? null : this.#openEntry(blockId);
+  }
+
+  async #openEntry(blockId: BlockId): Promise<BlockReader | null> {
+    if (!this.recovery.isDone) await this.recovery.inspect(blockId);
     const entry = this.#tiers.get(blockId);
     if (entry === undefined) return this.overflow.openReader(blockId);
     this.#tiers.use(entry);
@@ -304,11 +327,12 @@ export class BlockStore {
       if (isRockpoolError(error, "DATA_LOSS") || isRockpoolError(error, "NOT_FOUND"))
         await this.#quarantine(entry, messageOf(error));
       this.#leave(entry);
-      if (wasRemoved) return this.openReader(blockId);
+      if (wasRemoved) return this.#openEntry(blockId);
       throw error;
     }
     const { open, handle } = opened;
-    const closed = async () => {
+    const closed = async (servedBytes = 0) => {
+      entry.noteServed(servedBytes);
       try {
         await this.#open.release(handle);
       } finally {
@@ -319,7 +343,7 @@ export class BlockStore {
       // The block was removed while its files were being opened: data and checksums may be of
       // different blocks now.
       await closed();
-      return this.openReader(blockId);
+      return this.#openEntry(blockId);
     }
     const damaged = (reason: string) => this.#quarantine(entry, reason);
     return new BlockReader({
@@ -352,8 +376,15 @@ export class BlockStore {
   }
 
   /** Like `hold`, for a client process that reads the block's file by itself. */
-  lockLocal(blockId: BlockId, signal: AbortSignal): Promise<BlockHold | null> {
+  async lockLocal(blockId: BlockId, signal: AbortSignal): Promise<BlockHold | null> {
+    if (isPartialId(blockId)) return null;
+    await this.recovery.inspect(blockId);
     return lend({ store: this, tiers: this.#tiers, slots: this.#deps.slots }, blockId, signal);
+  }
+
+  /** Counts bytes of a block that a reader got from memory, while they were being cached. */
+  noteServed(blockId: BlockId, bytes: number): void {
+    (this.#tiers.get(blockId) ?? this.#tiers.get(partialIdOf(blockId)))?.noteServed(bytes);
   }
 
   // --- Writing
@@ -364,7 +395,7 @@ export class BlockStore {
    * @throws RockpoolError ALREADY_EXISTS, RESOURCE_EXHAUSTED
    */
   async createWriter(blockId: BlockId, options: WriterOptions): Promise<BlockWriter> {
-    const reservation = await this.#reservations.open(blockId, options);
+    const reservation = await this.#reserve(blockId, options);
     const directory = this.#directoryOf(reservation.directory);
     try {
       const temp = await this.#reservations.fit(reservation, 0, () =>
@@ -387,6 +418,40 @@ export class BlockStore {
     }
   }
 
+  /**
+   * Caches pages from the under store. @returns whether they have completed their block
+   * @throws RockpoolError RESOURCE_EXHAUSTED, ALREADY_EXISTS, or an error of the disk
+   */
+  async cachePages(pages: Pages): Promise<boolean> {
+    const { blockId, blockBytes, bytes, isLoad } = pages;
+    if (!this.recovery.isListed)
+      throw new RockpoolError("RESOURCE_EXHAUSTED", "The worker is still listing its blocks");
+    if (bytes.length < blockBytes) return this.partial.write(pages);
+    const options = {
+      reserveBytes: blockBytes,
+      isPinned: false,
+      isInUfs: true,
+      isOnProbation: !isLoad,
+    };
+    const writer = await this.createWriter(blockId, options);
+    try {
+      await writer.append(bytes);
+      await writer.commit();
+    } finally {
+      await writer.abort();
+    }
+    return true;
+  }
+
+  async #reserve(blockId: BlockId, options: WriterOptions): Promise<Reservation> {
+    if (!isPartialId(blockId)) return this.#reservations.open(blockId, options);
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      `No file has a block ${blockId}`,
+      "Write under the id that the master gave out",
+    );
+  }
+
   #hostOf(reservation: Reservation, path: string): LocalWriterHost {
     const { blockId } = reservation;
     const directory = this.#directoryOf(reservation.directory);
@@ -399,6 +464,7 @@ export class BlockStore {
           directory.publish(blockId, path, checksums),
         );
         this.#commit(reservation, checksums.lengthBytes);
+        await this.partial.drop(blockId);
       },
       openTemp: () => directory.openTemp(path),
       discard: async () => {
@@ -419,7 +485,7 @@ export class BlockStore {
     options: WriterOptions,
     mayOverflow = false,
   ): Promise<LocalBlock> {
-    const reservation = { ...(await this.#reservations.open(blockId, options)), isExposed: true };
+    const reservation = { ...(await this.#reserve(blockId, options)), isExposed: true };
     const { directory: at, bytes } = reservation;
     const directory = this.#directoryOf(at);
     let path: string;
@@ -447,11 +513,13 @@ export class BlockStore {
     return block;
   }
 
-  #commit(reservation: Reservation, lengthBytes: number): void {
+  #commit(reservation: Reservation, lengthBytes: number): BlockEntry {
     if (!reservation.isInUfs) this.#room.noteChange();
-    this.#directories.noteWritten(this.#reservations.commit(reservation, lengthBytes));
+    const entry = this.#reservations.commit(reservation, lengthBytes);
+    this.#directories.noteWritten(entry);
     this.#tell("added", reservation.blockId);
     this.#nudge();
+    return entry;
   }
 
   // --- Moving
@@ -470,7 +538,10 @@ export class BlockStore {
   }
 
   /** See `moveToMedium`. */
-  moveTo(id: BlockId, mediumType: string): Promise<boolean> {
+  async moveTo(id: BlockId, mediumType: string): Promise<boolean> {
+    if (isPartialId(id)) return false;
+    await this.recovery.listed;
+    await this.recovery.inspect(id);
     return moveToMedium(
       { tiers: this.#tiers, mover: this.#mover, room: this.#room, clock: this.#deps.clock },
       id,
@@ -493,6 +564,7 @@ export class BlockStore {
 
   /** Removes a block. Readers that have it open can finish. False when the block was not here. */
   async remove(blockId: BlockId): Promise<boolean> {
+    if (!this.recovery.isListed) await this.recovery.listed;
     const wasInStore = this.overflow.remove(blockId);
     const entry = this.#tiers.get(blockId);
     if (entry === undefined) return wasInStore;
@@ -514,6 +586,7 @@ export class BlockStore {
 
   /** Removes every block that may be evicted. @returns the number of removed blocks */
   async removeAll(): Promise<number> {
+    await this.recovery.listed;
     const search = this.#room.newSearch();
     await search.ask(this.#tiers.undecided(search));
     let count = 0;
@@ -561,6 +634,14 @@ export class BlockStore {
     this.#tell("removed", entry.id);
     await this.#removals.run([entry], async () => {
       const directory = this.#directoryOf(entry.directory);
+      if (isPartialId(entry.id)) {
+        this.#deps.onEvent({
+          kind: "blockFileDropped",
+          path: directory.dataPath(entry.id),
+          reason,
+        });
+        return directory.retire(entry.id, 0, false);
+      }
       // The quarantine keeps only the newest blocks. What may be the only copy is never deleted.
       const [state] = await this.#deps.files.ask([entry.id]);
       const path = await (state === "safe"

@@ -36,8 +36,8 @@ export type BlockStoreOptions = {
    * wrong.
    */
   readonly isSynced: boolean;
-  /** Order of eviction; left out: least recently used first. */
-  readonly lrfu?: LrfuFactors | undefined;
+  /** Order of eviction; left out: "lirs". */
+  readonly eviction?: "lirs" | "lru" | LrfuFactors;
   /** When hot blocks move up; left out: PROMOTION. */
   readonly promotion?: Promotion | undefined;
 };

@@ -31,6 +31,8 @@ export type WriterOptions = {
    * Default: false.
    */
   readonly isInUfs?: boolean;
+  /** Whether the block is cached only as a side effect of a read. Default: false. */
+  readonly isOnProbation?: boolean;
   /**
    * Ends the wait for room. A full tier may get room while its files are being persisted. Left out:
    * the writer does not wait.
@@ -46,7 +48,7 @@ export type WriterOptions = {
    */
   readonly expectedBytes?: number;
   /** Tier and medium that the client wants; the block goes elsewhere when they are full. */
-  readonly place?: Pick<PlacementWish, "level" | "mediumType">;
+  readonly place?: Pick<PlacementWish, "level" | "mediumType" | "expectedBytes">;
 };
 
 /** Functions of the store that a writer calls. */

@@ -3,7 +3,7 @@
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
+import { type BlockId, isPartialId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import type { Kernels } from "../../kernels/kernels.ts";
 import type { Clock } from "../../world/ports.ts";
@@ -82,6 +82,10 @@ export class Directories {
   /** @throws RockpoolError DATA_LOSS when its checksums are not those of the block */
   async open({ id, directory: index, lengthBytes, cacheMark }: BlockEntry): Promise<OpenBlock> {
     const directory = this.at(index);
+    if (isPartialId(id)) {
+      const { checksums } = await directory.partial(id).readTable();
+      return { file: await directory.openData(id), checksums };
+    }
     const checksums = await directory.checksumsOf(id, lengthBytes);
     if (checksums.lengthBytes !== lengthBytes)
       throw new RockpoolError(

@@ -51,6 +51,8 @@ export interface Disk {
   remove(path: string): Promise<boolean>;
   /** Length of a file; null when there is none. */
   lengthOf(path: string): Promise<number | null>;
+  /** The same on this thread, at a fifth of the cost. */
+  lengthNow(path: string): number | null;
   /** When a file was last written; null when there is none. */
   modifiedMsOf(path: string): Promise<number | null>;
   /** Free bytes of the file system that has this path; Infinity when the system does not tell. */
@@ -59,7 +61,7 @@ export interface Disk {
   isInMemory?(path: string): Promise<boolean>;
   /** Bytes of memory that the system could use to cache files. Left out: none. */
   freeMemory?(): number;
-  /** Names of the plain files in a directory. */
+  /** Names of the plain files in a directory, in any order. */
   files(path: string): Promise<readonly string[]>;
   makeDirectory(path: string, mode: number): Promise<void>;
   setMode(path: string, mode: number): Promise<void>;
@@ -269,6 +271,14 @@ function opened(path: string, flags: string, mode: number): Promise<number> {
   });
 }
 
+/** In batches, since a million entries at once would block the event loop for seconds. */
+async function plainFilesIn(path: string): Promise<string[]> {
+  const names: string[] = [];
+  for await (const entry of await fsp.opendir(path, { bufferSize: 1024 }))
+    if (entry.isFile()) names.push(entry.name);
+  return names;
+}
+
 export function nodeDisk(): Disk {
   /** Folders where neither the umask nor a default list of permissions changes new files. */
   const plainFolders = new Set<string>();
@@ -298,6 +308,13 @@ export function nodeDisk(): Disk {
     rename: (from, to) => named("rename", from, () => fsp.rename(from, to)),
     remove: async (path) => (await orNull("remove", path, async () => fsp.unlink(path))) !== null,
     lengthOf: (path) => orNull("stat", path, async () => (await fsp.stat(path)).size),
+    lengthNow(path) {
+      try {
+        return fs.statSync(path, { throwIfNoEntry: false })?.size ?? null;
+      } catch (error) {
+        throw diskError(error, "stat", path);
+      }
+    },
     modifiedMsOf: (path) => orNull("stat", path, async () => (await fsp.stat(path)).mtimeMs),
     freeBytes: async (path) => {
       const stats = await fsp.statfs(path).catch(() => null);
@@ -313,12 +330,7 @@ export function nodeDisk(): Disk {
       const stats = await fsp.statfs(path).catch(() => null);
       return stats !== null && MEMORY_TYPES.has(stats.type);
     },
-    files: (path) =>
-      named("list", path, async () =>
-        (await fsp.readdir(path, { withFileTypes: true }))
-          .filter((entry) => entry.isFile())
-          .map((entry) => entry.name),
-      ),
+    files: (path) => named("list", path, () => plainFilesIn(path)),
     makeDirectory: (path, mode) =>
       named("make directory", path, async () => {
         await fsp.mkdir(path, { recursive: true });

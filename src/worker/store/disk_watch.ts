@@ -74,6 +74,7 @@ export function watchedDisk(disk: Disk, onFault: (error: RockpoolError) => void)
     rename: (from, to) => watch(disk.rename(from, to)),
     remove: (path) => watch(disk.remove(path)),
     lengthOf: (path) => watch(disk.lengthOf(path)),
+    lengthNow: (path) => disk.lengthNow(path),
     modifiedMsOf: (path) => watch(disk.modifiedMsOf(path)),
     freeBytes: (path) => disk.freeBytes(path),
     freeMemory: () => disk.freeMemory?.() ?? 0,

@@ -2,17 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { blockIdOf } from "../../common/ids.ts";
-import type { BlockEntry } from "./block_entry.ts";
+import { BlockEntry } from "./block_entry.ts";
 import { type EvictionOrder, LrfuOrder, LruOrder } from "./eviction_order.ts";
-import { StorageTiers } from "./storage_tiers.ts";
 
 const COUNT = 8;
 
 /** Entries as the tiers make them, outside of any order. */
 function entries(): readonly BlockEntry[] {
-  const tiers = new StorageTiers([{ level: 0, mediumType: "MEM", quotaBytes: COUNT }]);
-  return Array.from({ length: COUNT }, (_, n) =>
-    tiers.adopt({ id: blockIdOf(BigInt(n), 0), directory: 0, lengthBytes: 1 }),
+  return Array.from(
+    { length: COUNT },
+    (_, n) => new BlockEntry({ id: blockIdOf(BigInt(n), 0), directory: 0, lengthBytes: 1 }),
   );
 }
 

@@ -16,25 +16,54 @@ export interface EvictionOrder {
   /** Adds a block that was just used. */
   add(entry: BlockEntry): void;
   delete(entry: BlockEntry): void;
+  noteEvicted?(entry: BlockEntry): void;
   /** Blocks, next to be evicted first. The caller may delete the block that it was just given. */
   [Symbol.iterator](): Iterator<BlockEntry>;
 }
 
-/** Least recently used first. */
+/** Least recently used first: a list through the entries, each of which is in at most one. */
 export class LruOrder implements EvictionOrder {
-  readonly #entries = new Set<BlockEntry>();
+  #oldest: BlockEntry | null = null;
+  #newest: BlockEntry | null = null;
+  #bytes = 0;
+
+  get oldest(): BlockEntry | null {
+    return this.#oldest;
+  }
+
+  /** Total length of the entries. */
+  get bytes(): number {
+    return this.#bytes;
+  }
 
   add(entry: BlockEntry): void {
-    this.#entries.delete(entry);
-    this.#entries.add(entry);
+    this.delete(entry);
+    entry.older = this.#newest;
+    if (this.#newest === null) this.#oldest = entry;
+    else this.#newest.newer = entry;
+    this.#newest = entry;
+    this.#bytes += entry.lengthBytes;
   }
 
   delete(entry: BlockEntry): void {
-    this.#entries.delete(entry);
+    const { older, newer } = entry;
+    if (older === null && this.#oldest !== entry) return;
+    if (older === null) this.#oldest = newer;
+    else older.newer = newer;
+    if (newer === null) this.#newest = older;
+    else newer.older = older;
+    entry.older = null;
+    entry.newer = null;
+    this.#bytes -= entry.lengthBytes;
   }
 
-  [Symbol.iterator](): Iterator<BlockEntry> {
-    return this.#entries.values();
+  *[Symbol.iterator](): Iterator<BlockEntry> {
+    for (let entry = this.#oldest; entry !== null; ) {
+      const { newer } = entry;
+      yield entry;
+      // A nested search may have taken the successor out, or the caller the entry itself.
+      entry = entry.newer ?? newer;
+    }
   }
 }
 

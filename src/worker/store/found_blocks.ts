@@ -39,6 +39,8 @@ export class FoundBlocks {
 
   add(block: FoundBlock): void {
     this.#parts.tiers.quotas.charge(block.directory, block.lengthBytes);
+    if (block.without.kind === "lost")
+      this.#parts.directories.at(block.directory).noteLostChecksums(block.id);
     this.#blocks.set(block.id, block);
   }
 

@@ -3,7 +3,7 @@
  * @module
  */
 import { RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
+import { type BlockId, wholeIdOf } from "../../common/ids.ts";
 import type { Clock } from "../../world/ports.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { WriterOptions } from "./block_writer.ts";
@@ -24,6 +24,7 @@ export type Reservation = {
   bytes: number;
   readonly isPinned: boolean;
   readonly isInUfs: boolean;
+  readonly isOnProbation: boolean;
   /** The disks, for a block that may not go to memory. */
   readonly among: readonly number[] | undefined;
   /** Room reserved for the whole block before its first byte came; 0 if none was. */
@@ -73,13 +74,13 @@ export class Reservations {
     return this.#writing;
   }
 
-  /** Begins a block. @throws RockpoolError ALREADY_EXISTS, RESOURCE_EXHAUSTED */
-  async open(blockId: BlockId, options: WriterOptions): Promise<Reservation> {
-    const { tiers, room, has, whenGone, isFound, evict } = this.#parts;
+  /** Becomes the only writer of a block. @throws RockpoolError ALREADY_EXISTS */
+  async #claim(blockId: BlockId, isInUfs: boolean): Promise<void> {
+    const { has, whenGone, isFound } = this.#parts;
     for (;;) {
       const isHere = has(blockId) || this.#writing.has(blockId);
       // A found block is probably what would be cached. A new block of a client is another one.
-      if (isHere || (options.isInUfs === true && isFound(blockId)))
+      if (isHere || (isInUfs && isFound(blockId)))
         throw new RockpoolError(
           "ALREADY_EXISTS",
           `Block ${blockId} exists or is being written on this worker`,
@@ -90,10 +91,50 @@ export class Reservations {
       await leaving;
     }
     this.#writing.add(blockId);
+  }
+
+  /** An empty reservation, by which a partial block grows. */
+  beside({ id, directory, isOnProbation }: BlockEntry): Reservation {
+    return {
+      blockId: id,
+      directory,
+      isOnProbation,
+      bytes: 0,
+      aheadBytes: 0,
+      isPinned: false,
+      isInUfs: true,
+      isExposed: false,
+      among: undefined,
+      waitSignal: undefined,
+      waitMaxMs: undefined,
+    };
+  }
+
+  /** Begins the block that a full partial one becomes. @throws RockpoolError ALREADY_EXISTS */
+  async succeed(partial: BlockEntry): Promise<Reservation> {
+    const blockId = wholeIdOf(partial.id);
+    await this.#claim(blockId, true);
+    return { ...this.beside(partial), blockId };
+  }
+
+  /** Begins a block. @throws RockpoolError ALREADY_EXISTS, RESOURCE_EXHAUSTED */
+  async open(blockId: BlockId, options: WriterOptions): Promise<Reservation> {
+    const { tiers, room, evict } = this.#parts;
+    await this.#claim(blockId, options.isInUfs === true);
     const { reserveBytes: bytes, isPinned, isInUfs = false, waitSignal, waitMaxMs } = options;
     const among = this.#requiredDisks(options);
-    const rest = { blockId, isPinned, isInUfs, among, waitSignal, waitMaxMs, isExposed: false };
-    const wish = { ...options.place, expectedBytes: options.expectedBytes, among };
+    const { isOnProbation = false } = options;
+    const rest = {
+      blockId,
+      isOnProbation,
+      isPinned,
+      isInUfs,
+      among,
+      waitSignal,
+      waitMaxMs,
+      isExposed: false,
+    };
+    const wish = { expectedBytes: options.expectedBytes, ...options.place, among };
     try {
       const ahead = await this.#openAhead(options, wish);
       if (ahead !== null) return { ...rest, ...ahead };
@@ -183,7 +224,7 @@ export class Reservations {
     const until = reservation.isPinned ? nowMs + PIN_GRACE_MS : 0;
     this.#writing.delete(blockId);
     this.#aheadBytes -= reservation.aheadBytes;
-    const block = { id: blockId, directory, lengthBytes };
+    const block = { id: blockId, directory, lengthBytes, isOnProbation: reservation.isOnProbation };
     const entry = tiers.commit(block, reservation.bytes, until);
     entry.isExposed = reservation.isExposed;
     if (reservation.isInUfs) tiers.noteExpendable(entry, nowMs);

@@ -36,6 +36,7 @@ export async function lend(
   const entry = lender.tiers.get(id);
   if (entry === undefined) return null;
   entry.isExposed = true;
+  entry.noteServed(entry.lengthBytes);
   return lender.store.hold(id);
 }
 

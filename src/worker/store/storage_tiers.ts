@@ -19,7 +19,14 @@
 import type { BlockId, InodeId } from "../../common/ids.ts";
 import { fileIdOfBlock } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
-import type { BlockEntry, Placement, Questions, Usage } from "./block_entry.ts";
+import {
+  BlockEntry,
+  type BlockFacts,
+  type Placement,
+  type Protection,
+  type Questions,
+  type Usage,
+} from "./block_entry.ts";
 import { DirectoryQuotas, type DirectorySpec, type PlacementWish } from "./directory_quotas.ts";
 import { type EvictionOrder, LruOrder } from "./eviction_order.ts";
 
@@ -53,6 +60,8 @@ const HOT_USES = 2;
 /** Hot blocks that wait to be moved up. The next use of a block that was left out adds it again. */
 const HOT_MAX = 1024;
 
+const UNTIL_FIRST_LIST: Protection = { untilMs: Infinity, persistedAtMs: -Infinity };
+
 export class StorageTiers {
   readonly quotas: DirectoryQuotas;
   readonly #entries = new Map<BlockId, BlockEntry>();
@@ -63,11 +72,10 @@ export class StorageTiers {
   /**
    * Idle blocks that a search found pinned. They are set aside so that later searches skip them.
    */
-  readonly #parked = new Map<BlockId, BlockEntry>();
+  readonly #parked = new Set<BlockEntry>();
   readonly #protected = new Set<BlockEntry>();
   #pinnedFiles: ReadonlySet<InodeId> = new Set();
-  /** Number of the current list of pinned files. */
-  #pinList = 0;
+  #parkedBytes = 0;
   #neededBytes = 0;
 
   constructor(directories: readonly DirectorySpec[], order: EvictionOrder = new LruOrder()) {
@@ -78,6 +86,11 @@ export class StorageTiers {
   /** Length of the blocks of complete files that nobody is about to persist, as far as is known. */
   get neededBytes(): number {
     return this.#neededBytes;
+  }
+
+  /** The capacity without the blocks that were found to be pinned. */
+  get evictableCapacityBytes(): number {
+    return this.quotas.usageOf().capacityBytes - this.#parkedBytes;
   }
 
   get blockCount(): number {
@@ -218,7 +231,7 @@ export class StorageTiers {
       // This check comes first, since it is cheap and a full tier may have a hundred thousand such
       // blocks. Protected blocks that are not known to be expendable are asked about, too: another
       // worker may have persisted their files.
-      if (isExpendable ? entry.protectedUntilMs > nowMs : entry.neededAtMs >= askBeforeMs) continue;
+      if (isExpendable ? entry.isProtected(nowMs) : entry.isAnsweredSince(askBeforeMs)) continue;
       const gain = gains.get(entry.directory);
       if (gain === undefined || this.#park(entry)) continue;
       (isExpendable ? gain.victims : gain.questions).push(entry);
@@ -242,7 +255,10 @@ export class StorageTiers {
     if (questions.length >= QUESTIONS_MIN) return { kind: "asking", blocks: questions };
     if (questions.length > 0)
       return { kind: "asking", blocks: this.undecided(times, QUESTIONS_MIN, directory) };
-    for (const victim of victims) this.#unlist(victim);
+    for (const victim of victims) {
+      this.#unlist(victim);
+      this.#idle.noteEvicted?.(victim);
+    }
     const freed = victims.reduce((sum, victim) => sum + victim.lengthBytes, 0);
     this.quotas.release(directory, freed);
     this.quotas.charge(directory, sizeBytes);
@@ -250,18 +266,20 @@ export class StorageTiers {
   }
 
   isPinned(entry: BlockEntry): boolean {
-    if (entry.unpinnedInList === this.#pinList) return false;
-    if (this.#pinnedFiles.has(fileIdOfBlock(entry.id))) return true;
-    entry.unpinnedInList = this.#pinList;
-    return false;
+    return this.#pinnedFiles.size > 0 && this.#pinnedFiles.has(fileIdOfBlock(entry.id));
   }
 
   /** Sets an idle block aside if it is pinned. */
   #park(entry: BlockEntry): boolean {
     if (!this.isPinned(entry)) return false;
     this.#idle.delete(entry);
-    this.#parked.set(entry.id, entry);
+    this.#parked.add(entry);
+    this.#parkedBytes += entry.lengthBytes;
     return true;
+  }
+
+  #unpark(entry: BlockEntry): void {
+    if (this.#parked.delete(entry)) this.#parkedBytes -= entry.lengthBytes;
   }
 
   /**
@@ -275,7 +293,7 @@ export class StorageTiers {
   ): BlockEntry[] {
     const found: BlockEntry[] = [];
     for (const entry of this.#idle) {
-      if (entry.isExpendable || entry.neededAtMs >= times.askBeforeMs) continue;
+      if (entry.isExpendable || entry.isAnsweredSince(times.askBeforeMs)) continue;
       if (directory !== null && entry.directory !== directory) continue;
       if (this.isPinned(entry)) continue;
       found.push(entry);
@@ -294,7 +312,7 @@ export class StorageTiers {
     const others: BlockEntry[] = [];
     for (const entry of this.#entries.values()) {
       if (entry.isExpendable) continue;
-      const isWanted = entry.protectedUntilMs > nowMs || this.isPinned(entry);
+      const isWanted = entry.isProtected(nowMs) || this.isPinned(entry);
       if (!isWanted && others.length === KEPT_MAX) continue;
       if (!except.has(fileIdOfBlock(entry.id))) (isWanted ? kept : others).push(entry);
       if (kept.length === KEPT_MAX) break;
@@ -313,7 +331,7 @@ export class StorageTiers {
   /** Blocks that may be evicted now. */
   evictable(nowMs: number): BlockEntry[] {
     return [...this.#idle].filter(
-      (entry) => entry.isExpendable && entry.protectedUntilMs <= nowMs && !this.isPinned(entry),
+      (entry) => entry.isExpendable && !entry.isProtected(nowMs) && !this.isPinned(entry),
     );
   }
 
@@ -321,13 +339,15 @@ export class StorageTiers {
   noteExpendable(entry: BlockEntry, nowMs: number): void {
     entry.isExpendable = true;
     this.#setNeeded(entry, false);
-    entry.persistedAtMs = Math.min(entry.persistedAtMs, nowMs);
+    entry.neededAtMs = null;
+    if (entry.protection?.persistedAtMs === Infinity)
+      entry.protection = { ...entry.protection, persistedAtMs: nowMs };
   }
 
   /** Whether some blocks only wait for the next list of pinned files to become evictable. */
   isSettling(nowMs: number): boolean {
-    for (const { isExpendable, protectedUntilMs } of this.#protected)
-      if (isExpendable && protectedUntilMs > nowMs) return true;
+    for (const entry of this.#protected)
+      if (entry.isExpendable && entry.isProtected(nowMs)) return true;
     return false;
   }
 
@@ -352,9 +372,8 @@ export class StorageTiers {
     for (const entry of this.#entries.values()) {
       const { isExpendable, neededAtMs, lengthBytes, users } = entry;
       if (!isExpendable)
-        usage[neededAtMs > -Infinity ? "neededBytes" : "undecidedBytes"] += lengthBytes;
-      else if (this.isPinned(entry) || entry.protectedUntilMs > nowMs)
-        usage.pinnedBytes += lengthBytes;
+        usage[neededAtMs !== null ? "neededBytes" : "undecidedBytes"] += lengthBytes;
+      else if (this.isPinned(entry) || entry.isProtected(nowMs)) usage.pinnedBytes += lengthBytes;
       else if (users > 0) usage.usedBytes += lengthBytes;
     }
     return usage;
@@ -366,56 +385,38 @@ export class StorageTiers {
    * files decides about it earlier; 0 for no protection
    */
   commit(
-    block: { readonly id: BlockId; readonly directory: number; readonly lengthBytes: number },
+    block: BlockFacts & { readonly isOnProbation?: boolean },
     reservedBytes: number,
     protectedUntilMs: number,
   ): BlockEntry {
     invariant(block.lengthBytes <= reservedBytes, "a block is not longer than what it reserved");
     this.quotas.release(block.directory, reservedBytes - block.lengthBytes);
-    return this.#list(block, protectedUntilMs);
+    const entry = new BlockEntry(block);
+    entry.isOnProbation = block.isOnProbation === true;
+    if (protectedUntilMs > 0)
+      entry.protection = { untilMs: protectedUntilMs, persistedAtMs: Infinity };
+    return this.#list(entry);
   }
 
   /**
    * Adds a block found at start-up, even beyond the quota: later reservations evict what is too
    * much. It is protected until the first list of pinned files comes.
    */
-  adopt(block: {
-    readonly id: BlockId;
-    readonly directory: number;
-    readonly lengthBytes: number;
-  }): BlockEntry {
+  adopt(block: BlockFacts): BlockEntry {
     this.quotas.charge(block.directory, block.lengthBytes);
-    const entry = this.#list(block, Infinity);
-    entry.persistedAtMs = -Infinity; // the first list of pinned files decides about it
+    const entry = new BlockEntry(block);
+    entry.protection = UNTIL_FIRST_LIST;
     // A client that got the path before the worker was restarted may still have the file mapped.
     entry.isExposed = true;
     entry.isVerified = false;
-    return entry;
+    return this.#list(entry);
   }
 
-  #list(
-    block: { readonly id: BlockId; readonly directory: number; readonly lengthBytes: number },
-    protectedUntilMs: number,
-  ): BlockEntry {
-    invariant(!this.#entries.has(block.id), "a block is listed once");
-    const entry: BlockEntry = {
-      ...block,
-      users: 0,
-      uses: 0,
-      isMoving: false,
-      isListed: true,
-      protectedUntilMs,
-      persistedAtMs: Infinity,
-      isExposed: false,
-      isVerified: true,
-      isExpendable: false,
-      neededAtMs: -Infinity,
-      isNeeded: false,
-      unpinnedInList: -1,
-    };
+  #list(entry: BlockEntry): BlockEntry {
+    invariant(!this.#entries.has(entry.id), "a block is listed once");
     this.#entries.set(entry.id, entry);
     this.#idle.add(entry);
-    if (protectedUntilMs > 0) this.#protected.add(entry);
+    if (entry.protection !== null) this.#protected.add(entry);
     return entry;
   }
 
@@ -425,7 +426,7 @@ export class StorageTiers {
     this.#entries.delete(entry.id);
     this.#idle.delete(entry);
     this.#hot.delete(entry);
-    this.#parked.delete(entry.id);
+    this.#unpark(entry);
     this.#protected.delete(entry);
   }
 
@@ -435,7 +436,7 @@ export class StorageTiers {
     entry.users++;
     entry.uses++;
     this.#idle.delete(entry);
-    this.#parked.delete(entry.id);
+    this.#unpark(entry);
   }
 
   /**
@@ -467,8 +468,8 @@ export class StorageTiers {
   notePersisted(id: BlockId, nowMs: number): void {
     const entry = this.#entries.get(id);
     if (entry === undefined) return;
-    entry.persistedAtMs = nowMs;
-    entry.neededAtMs = -Infinity; // the next search asks the master again
+    entry.protection &&= { ...entry.protection, persistedAtMs: nowMs };
+    entry.neededAtMs = null; // the next search asks the master again
     this.#setNeeded(entry, false);
   }
 
@@ -480,16 +481,15 @@ export class StorageTiers {
    */
   setPinned(files: ReadonlySet<InodeId>, nowMs: number, askedMs: number): void {
     this.#pinnedFiles = files;
-    this.#pinList++;
     for (const entry of this.#protected) {
-      const isDecided = files.has(fileIdOfBlock(entry.id)) || entry.persistedAtMs < askedMs;
-      if (!isDecided && entry.protectedUntilMs > nowMs) continue;
-      entry.protectedUntilMs = 0;
+      const isDecided = (entry.protection?.persistedAtMs ?? 0) < askedMs || this.isPinned(entry);
+      if (!isDecided && entry.isProtected(nowMs)) continue;
+      entry.protection = null;
       this.#protected.delete(entry);
     }
     for (const entry of this.#parked.values()) {
       if (files.has(fileIdOfBlock(entry.id))) continue;
-      this.#parked.delete(entry.id);
+      this.#unpark(entry);
       this.#idle.add(entry);
     }
   }

@@ -40,7 +40,14 @@ export async function inFolder(work: (folder: Folder) => Promise<void>): Promise
   }
 }
 
-export function open(
+/** Opens a store, and waits for the end of its recovery. */
+export async function open(...parameters: Parameters<typeof start>): Promise<BlockStore> {
+  const store = await start(...parameters);
+  await store.recovery.done;
+  return store;
+}
+
+export function start(
   folder: Folder,
   disk: Disk = nodeDisk(),
   quota = quotaBytes,

@@ -10,6 +10,7 @@
  * leaves the disks for memory only from a directory that fails.
  * @module
  */
+import { isPartialId } from "../../common/ids.ts";
 import type { BlockEntry, Placement, Questions } from "./block_entry.ts";
 import type { SearchTimes, StorageTiers } from "./storage_tiers.ts";
 
@@ -69,6 +70,8 @@ export class TierMoves {
   #canMove(entry: BlockEntry, nowMs: number): boolean {
     return (
       entry.isListed &&
+      entry.isInspected &&
+      !isPartialId(entry.id) &&
       entry.users === 0 &&
       !entry.isMoving &&
       (this.#restingBlocks.get(entry) ?? 0) <= nowMs
@@ -76,9 +79,7 @@ export class TierMoves {
   }
 
   #canLeaveTier(entry: BlockEntry, nowMs: number): boolean {
-    return (
-      this.#canMove(entry, nowMs) && entry.protectedUntilMs <= nowMs && !this.#tiers.isPinned(entry)
-    );
+    return this.#canMove(entry, nowMs) && !entry.isProtected(nowMs) && !this.#tiers.isPinned(entry);
   }
 
   /** Open directories of the levels that are wanted, from the highest tier to the lowest. */
@@ -147,7 +148,7 @@ export class TierMoves {
     const hot = this.#tiers.hot();
     const blocks = hot.filter(
       (entry) =>
-        entry.neededAtMs < times.askBeforeMs &&
+        !entry.isAnsweredSince(times.askBeforeMs) &&
         this.#tiers.quotas.all.some((to) => this.#endangers(entry, to)),
     );
     if (blocks.length > 0) return { kind: "asking", blocks };

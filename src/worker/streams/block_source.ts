@@ -8,29 +8,29 @@ import type { SlotPool } from "../../kernels/slot_pool.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import type { Timers } from "../../world/ports.ts";
 import type { DataEvent, WorkerCounters } from "../api/worker_api.ts";
+import type { Fetcher } from "../fetch/fetcher.ts";
 import type { Committer } from "../masters/committer.ts";
 import type { BlockReader } from "../store/block_reader.ts";
 import type { BlockStore } from "../store/block_store.ts";
+import type { BlockOwners } from "./block_owners.ts";
 import type { CacheJobs } from "./cache_jobs.ts";
 import { isInUfs } from "./cache_jobs.ts";
+import { readCached } from "./cached_batch.ts";
 import type { FramePool } from "./chunk_codec.ts";
+import { ColdSource } from "./cold_source.ts";
 import type { DataAccess } from "./data_access.ts";
+import type { Peers } from "./peers.ts";
 import type { StoreFiles } from "./store_files.ts";
-import { UfsBlock } from "./ufs_block.ts";
-
-/** After caching a block, the end of the stream waits this long for the master to learn of it. */
-const COMMIT_WAIT_MS = 500;
-/**
- * Messages in one batch. Clients may ask for chunks of one byte, so bounding a batch's bytes is not
- * enough.
- */
-const BATCH_MESSAGES_MAX = 64;
 
 export type ReadDeps = {
   readonly store: BlockStore;
   readonly slots: SlotPool;
   readonly frames: FramePool;
   readonly storeFiles: StoreFiles;
+  readonly fetcher: Fetcher;
+  /** Null: no read is relayed. */
+  readonly owners: BlockOwners | null;
+  readonly peers: Peers;
   readonly jobs: CacheJobs;
   readonly committer: Committer;
   readonly counters: WorkerCounters;
@@ -45,6 +45,8 @@ export type BlockRange = {
   readonly endBytes: number;
   readonly chunkBytes: number;
   readonly ufs: OpenUfsBlockOptions | null;
+  /** Alluxio's client acknowledges each chunk, and does not know the owners of blocks. */
+  readonly isOfAlluxio: boolean;
 };
 
 /** Messages ready to be sent, and how many bytes of the block they carry. */
@@ -55,6 +57,7 @@ export type Batch = {
     /** To be called once the transport has sent the message. Null: nothing to release. */
     readonly release: (() => void) | null;
   }[];
+  readonly isHit: boolean;
   readonly lengthBytes: number;
 };
 
@@ -109,82 +112,21 @@ export function isSomewhereElse(error: unknown, range: BlockRange): error is Roc
 }
 
 function localSource(reader: BlockReader, range: BlockRange, deps: ReadDeps): BlockSource {
-  const { slots, frames, counters } = deps;
   const endBytes = Math.min(range.endBytes, reader.lengthBytes);
   return {
     kind: "local",
     endBytes,
-    async read(positionBytes) {
-      if (reader.isFar) await reader.fetch(positionBytes);
-      const slot = slots.take() ?? (await slots.whenFree());
-      let isKept = false;
-      try {
-        const wanted = Math.min(endBytes - positionBytes, range.chunkBytes * BATCH_MESSAGES_MAX);
-        const verified = await reader.read(slot, positionBytes, wanted);
-        counters.bytesReadLocal += verified.length;
-        const { length: lengthBytes } = verified;
-        const whole = lengthBytes <= range.chunkBytes ? frames.inSlot(slot, verified) : null;
-        isKept = whole !== null;
-        if (whole !== null) return { messages: [{ ...whole, lengthBytes }], lengthBytes };
-        const messages: Batch["messages"][number][] = [];
-        for (let at = 0; at < verified.length; at += range.chunkBytes) {
-          const data = verified.subarray(at, at + range.chunkBytes);
-          messages.push({ ...frames.framed(data), lengthBytes: data.length });
-        }
-        return { messages, lengthBytes };
-      } finally {
-        if (!isKept) slots.release(slot);
-      }
-    },
+    read: (startBytes) => readCached(reader, range, { startBytes, endBytes }, deps),
     close: () => reader.close(),
   };
 }
 
-/**
- * Reads a block from the under store. When the client reads the whole block, it is cached on the
- * way; when only a part, the block is fetched in the background afterwards.
- */
 async function openUfsSource(
   range: BlockRange,
   ufs: OpenUfsBlockOptions,
   deps: ReadDeps,
 ): Promise<BlockSource> {
-  const { blockId } = range;
-  const blockBytes = ufs.blockSize ?? range.endBytes;
-  const endBytes = Math.min(range.endBytes, blockBytes);
-  // Without the block's length, a part from its beginning would count as the whole.
-  const isKept = ufs.noCache !== true && ufs.blockSize !== undefined;
-  const isWhole = range.startBytes === 0 && endBytes === blockBytes;
-  const block = await UfsBlock.open(deps, blockId, ufs, isKept && isWhole ? blockBytes : null);
-  let isHere = false;
-  return {
-    kind: "ufs",
-    endBytes,
-    async read(positionBytes) {
-      const wanted = Math.min(range.chunkBytes, endBytes - positionBytes);
-      const read = await block.read(positionBytes, wanted);
-      if (read === null) return null;
-      deps.counters.bytesReadUfs += read.lengthBytes;
-      if (positionBytes + read.lengthBytes === blockBytes)
-        isHere = await block.keepIfWhole(blockBytes);
-      return { messages: [read], lengthBytes: read.lengthBytes };
-    },
-    async close() {
-      await block.close();
-      if (isHere) await tellOfCached(blockId, blockBytes, deps);
-      else if (isKept && !deps.store.has(blockId) && !deps.store.isBeingWritten(blockId))
-        deps.jobs.cacheSoon({ blockId, lengthBytes: blockBytes, source: null, ufs });
-    },
-  };
-}
-
-async function tellOfCached(blockId: BlockId, lengthBytes: number, deps: ReadDeps): Promise<void> {
-  deps.counters.blocksCached++;
-  deps.counters.bytesCached += lengthBytes;
-  deps.onEvent({ kind: "blockCached", blockId, lengthBytes });
-  const committed = deps.committer.commitCached(blockId, lengthBytes);
-  await new Promise<void>((resolve, reject) => {
-    const timer = deps.timers.after(COMMIT_WAIT_MS, resolve);
-    committed.then(resolve, reject).finally(() => timer.cancel());
-  });
+  const isRelayed = range.isOfAlluxio && ufs.noCache !== true;
+  const owner = isRelayed ? await deps.owners?.of(range.blockId) : null;
+  return new ColdSource(range, ufs, owner ?? null, deps);
 }

@@ -9,13 +9,12 @@
  */
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
-import { CHUNK_BYTES_MAX } from "../../common/limits.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
-import type { BlockAddress, DataEvent, PeerPort, WorkerCounters } from "../api/worker_api.ts";
+import type { BlockAddress, DataEvent, PeerPort } from "../api/worker_api.ts";
+import { coldBlockOf } from "../fetch/cold_block.ts";
+import type { Fetcher } from "../fetch/fetcher.ts";
 import type { Committer } from "../masters/committer.ts";
 import type { BlockStore } from "../store/block_store.ts";
-import type { BlockWriter } from "../store/block_writer.ts";
-import type { StoreFiles } from "./store_files.ts";
 
 /**
  * Limits of a mount: Alluxio's `alluxio.worker.network.async.cache.manager.threads.max` and
@@ -30,6 +29,8 @@ export type CacheWish = {
   /** Another worker that has the block; null if none is known. */
   readonly source: BlockAddress | null;
   readonly ufs: OpenUfsBlockOptions | null;
+  /** Whether it follows a read, instead of a request to load. Default: false. */
+  readonly isPassive?: boolean;
 };
 
 /** The jobs of a mount. */
@@ -53,9 +54,9 @@ function stopping(blockId: BlockId): RockpoolError {
 export class CacheJobs {
   readonly #store: BlockStore;
   readonly #committer: Committer;
-  readonly #storeFiles: StoreFiles;
+  readonly #fetcher: Fetcher;
   readonly #peers: PeerPort;
-  readonly #counters: WorkerCounters;
+  readonly #fillsBlocks: boolean;
   readonly #onEvent: (event: DataEvent) => void;
   readonly #jobs = new Map<BlockId, Job>();
   readonly #lines = new Map<bigint | null, Line>();
@@ -64,16 +65,17 @@ export class CacheJobs {
   constructor(deps: {
     readonly store: BlockStore;
     readonly committer: Committer;
-    readonly storeFiles: StoreFiles;
+    readonly fetcher: Fetcher;
     readonly peers: PeerPort;
-    readonly counters: WorkerCounters;
+    /** Whether a read of a part of a block has the rest fetched, too. */
+    readonly fillsBlocks: boolean;
     readonly onEvent: (event: DataEvent) => void;
   }) {
     this.#store = deps.store;
     this.#committer = deps.committer;
-    this.#storeFiles = deps.storeFiles;
+    this.#fetcher = deps.fetcher;
     this.#peers = deps.peers;
-    this.#counters = deps.counters;
+    this.#fillsBlocks = deps.fillsBlocks;
     this.#onEvent = deps.onEvent;
   }
 
@@ -94,6 +96,8 @@ export class CacheJobs {
         ),
       );
     const known = this.#jobs.get(blockId);
+    // A passive job may fail where this one would go to the under store.
+    if (known?.wish.isPassive && !wish.isPassive) return known.done.catch(() => this.cache(wish));
     if (known !== undefined) return known.done;
     const mountId = wish.ufs?.mountId ?? null;
     const line = this.#lines.get(mountId) ?? { runningCount: 0, queue: [] };
@@ -124,12 +128,18 @@ export class CacheJobs {
     return job.done;
   }
 
-  /** Like `cache`, without waiting. A failure is reported as an event. */
+  /**
+   * Passive caching after a read, without waiting: copies from another worker, and from the under
+   * store only with `fillsBlocks`. A failure is reported as an event.
+   */
   cacheSoon(wish: CacheWish): void {
-    this.cache(wish).catch((error: unknown) => {
-      const reason = messageOf(error);
-      this.#onEvent({ kind: "blockNotCached", blockId: wish.blockId, reason });
-    });
+    if (wish.source === null && !this.#fillsBlocks) return;
+    this.cache({ ...wish, ufs: this.#fillsBlocks ? wish.ufs : null, isPassive: true }).catch(
+      (error: unknown) => {
+        const reason = messageOf(error);
+        this.#onEvent({ kind: "blockNotCached", blockId: wish.blockId, reason });
+      },
+    );
   }
 
   /** Fails the waiting jobs, and resolves when the running ones have ended. */
@@ -166,11 +176,7 @@ export class CacheJobs {
       throw new RockpoolError("NOT_FOUND", `No source to cache block ${blockId} from`);
     if (source !== null) {
       try {
-        await this.#fill(wish, false, (writer) =>
-          this.#peers.readBlock(source, { ...wish, offsetBytes: 0 }, (bytes) =>
-            writer.append(bytes),
-          ),
-        );
+        await this.#copyFrom(source, wish);
         return;
       } catch (error) {
         if (!isInUfs(ufs) || !isRockpoolError(error)) throw error;
@@ -179,20 +185,23 @@ export class CacheJobs {
         if (error.status === "RESOURCE_EXHAUSTED" || error.status === "ALREADY_EXISTS") throw error;
       }
     }
-    if (isInUfs(ufs))
-      await this.#fill(wish, true, (writer) => this.#copyFromUfs(ufs, wish, writer));
+    if (!isInUfs(ufs)) return;
+    const whole = { ...ufs, blockSize: wish.lengthBytes, noCache: false };
+    await this.#fetcher.load(coldBlockOf(blockId, whole, wish.lengthBytes));
   }
 
-  async #fill(
-    wish: CacheWish,
-    isInUfs: boolean,
-    copy: (writer: BlockWriter) => Promise<void>,
+  async #copyFrom(
+    source: BlockAddress,
+    { blockId, lengthBytes, isPassive = false }: CacheWish,
   ): Promise<void> {
-    const { blockId, lengthBytes } = wish;
-    const options = { reserveBytes: lengthBytes, isPinned: false, isInUfs };
+    const options = { reserveBytes: lengthBytes, isPinned: false, isOnProbation: isPassive };
+    // The source may have only some pages. That must show before blocks are evicted for the copy.
+    const lastByte = { blockId, lengthBytes, offsetBytes: lengthBytes - 1 };
+    if (isPassive) await this.#peers.readBlock(source, lastByte, async () => {});
     const writer = await this.#store.createWriter(blockId, options);
     try {
-      await copy(writer);
+      const block = { blockId, lengthBytes, offsetBytes: 0 };
+      await this.#peers.readBlock(source, block, (bytes) => writer.append(bytes));
       if (writer.lengthBytes !== lengthBytes)
         throw new RockpoolError(
           "DATA_LOSS",
@@ -203,30 +212,6 @@ export class CacheJobs {
     } finally {
       await writer.abort();
     }
-    this.#counters.blocksCached++;
-    this.#counters.bytesCached += lengthBytes;
-    this.#onEvent({ kind: "blockCached", blockId, lengthBytes });
     await this.#committer.commitCached(blockId, lengthBytes);
-  }
-
-  async #copyFromUfs(
-    options: OpenUfsBlockOptions,
-    wish: CacheWish,
-    writer: BlockWriter,
-  ): Promise<void> {
-    const reader = await this.#storeFiles.open(wish.blockId, options);
-    try {
-      const offset = options.offsetInFile ?? 0;
-      const buffer = Buffer.allocUnsafe(Math.max(1, Math.min(CHUNK_BYTES_MAX, wish.lengthBytes)));
-      while (writer.lengthBytes < wish.lengthBytes) {
-        if (this.#isStopped) throw stopping(wish.blockId);
-        const wanted = Math.min(buffer.length, wish.lengthBytes - writer.lengthBytes);
-        const got = await reader.read(buffer.subarray(0, wanted), offset + writer.lengthBytes);
-        if (got === 0) return;
-        await writer.append(buffer.subarray(0, got));
-      }
-    } finally {
-      await reader.close();
-    }
   }
 }

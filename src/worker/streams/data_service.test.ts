@@ -337,12 +337,13 @@ test("a damaged block is never delivered: the UFS gives the rest, or the client 
     assert.equal(events.filter(({ kind }) => kind === "blockQuarantined").length, 2);
     await until(() => !master.blocks.has(id(1)));
     assert.equal(readdirSync(`${fixture.blocksFolder}.set-aside`).length, 2);
-    // The damaged block is fetched again from the under store.
+    // The next read fetches the rest of the damaged block.
+    assert.deepEqual(await read(channel, request), bytes);
     await until(() => master.commits.filter(({ blockId }) => blockId === id(2)).length === 2);
     assert.deepEqual(await read(channel, whole(id(2), bytes.length)), bytes);
   }));
 
-test("ReadBlock from the UFS caches a block, also after reading a part of it, but not with no_cache", () =>
+test("ReadBlock from the UFS caches a block, or the pages of a part, but not with no_cache", () =>
   withWorker(async (fixture) => {
     const { channel, master, worker } = fixture;
     const bytes = pattern(5 * SLOT_BYTES + 99, 4);
@@ -364,7 +365,7 @@ test("ReadBlock from the UFS caches a block, also after reading a part of it, bu
 
     const part = { blockId: id(1, 1), offset: 100, length: 50, ...options(1) };
     assert.deepEqual(await read(channel, part), bytes.subarray(blockSize + 100, blockSize + 150));
-    await until(() => master.commits.length === 2);
+    assert.equal(master.commits.length, 1);
     assert.equal(worker.status().blockCount, 2);
 
     const tail = bytes.length - 2 * blockSize;
@@ -421,7 +422,7 @@ test("ReadBlock from the UFS without room passes the bytes on; a file that becam
       assert.deepEqual(await read(channel, request), bytes.subarray(0, 1000));
       assert.equal(worker.status().blockCount, 0);
     },
-    { quotaBytes: SLOT_BYTES },
+    { quotaBytes: 10_000 },
   ));
 
 test("WriteBlock UFS_FILE writes below the mount's root only, and visibly only when complete", () =>

@@ -26,7 +26,10 @@ const LEADER_WAIT_MS = 1000;
 const MOUNTS_MAX = 1024;
 
 /** The functions of an under store that a worker uses. */
-type BlockSourceStore = Pick<UnderFileSystem, "type" | "open" | "create" | "remove" | "sync">;
+type BlockSourceStore = Pick<
+  UnderFileSystem,
+  "type" | "open" | "openVersion" | "create" | "remove" | "sync"
+>;
 
 export type UfsLocation = { readonly ufs: BlockSourceStore; readonly path: string };
 

@@ -4,7 +4,7 @@
  */
 import { SLOT_BYTES } from "../../common/limits.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
-import { blockChunks } from "../../rpc/block_chunks.ts";
+import { blockChunks, type ChunksOptions } from "../../rpc/block_chunks.ts";
 import type { Credentials, RpcChannel } from "../../rpc/channel.ts";
 import { openChannel } from "../../rpc/channel.ts";
 import type { Timers } from "../../world/ports.ts";
@@ -37,10 +37,28 @@ export class Peers implements PeerPort {
     block: RestOfBlock,
     onPiece: (bytes: Uint8Array) => Promise<void>,
   ): Promise<void> {
+    const { blockId, offsetBytes: offset, lengthBytes } = block;
+    if (offset >= lengthBytes) return;
+    const request = { blockId, offset, length: lengthBytes - offset, chunkSize: SLOT_BYTES };
+    for await (const bytes of this.chunks(source, request, SILENCE_MS)) await onPiece(bytes);
+  }
+
+  /** The bytes of a request in order. Fails when the other worker is silent for `timeoutMs`. */
+  async *chunks(
+    source: BlockAddress,
+    request: ChunksOptions["request"],
+    timeoutMs: number,
+  ): AsyncGenerator<Uint8Array, void> {
     const entry = this.#channelTo(source);
+    const { channel } = entry;
     entry.users++;
     try {
-      await this.#read(entry.channel, block, onPiece);
+      const call = await channel.bidi(BlockWorker.methods.ReadBlock);
+      const patiently = async <T>(answer: Promise<T>): Promise<T> => {
+        const watch = this.#timers.after(timeoutMs, call.cancel);
+        return answer.finally(() => watch.cancel());
+      };
+      yield* blockChunks(call, { request, from: channel.address, patiently });
     } finally {
       entry.users--;
     }
@@ -62,23 +80,5 @@ export class Peers implements PeerPort {
       channel.close();
     }
     return entry;
-  }
-
-  async #read(
-    channel: RpcChannel,
-    block: RestOfBlock,
-    onPiece: (bytes: Uint8Array) => Promise<void>,
-  ): Promise<void> {
-    const { blockId, offsetBytes, lengthBytes } = block;
-    if (offsetBytes >= lengthBytes) return;
-    const call = await channel.bidi(BlockWorker.methods.ReadBlock);
-    const length = lengthBytes - offsetBytes;
-    const request = { blockId, offset: offsetBytes, length, chunkSize: SLOT_BYTES };
-    const patiently = async <T>(answer: Promise<T>): Promise<T> => {
-      const watch = this.#timers.after(SILENCE_MS, call.cancel);
-      return answer.finally(() => watch.cancel());
-    };
-    const options = { request, from: channel.address, patiently };
-    for await (const bytes of blockChunks(call, options)) await onPiece(bytes);
   }
 }

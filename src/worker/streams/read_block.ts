@@ -36,6 +36,7 @@ function parse(request: ReadRequest): BlockRange {
     endBytes: offset + length,
     chunkBytes: Math.max(1, Math.min(chunkSize ?? SLOT_BYTES, SLOT_BYTES)),
     ufs: request.openUfsBlockOptions ?? null,
+    isOfAlluxio: request.positionShort !== undefined, // no other client sends this field
   };
 }
 
@@ -111,6 +112,8 @@ class BlockRead {
   readonly #deps: ReadDeps;
   #source: BlockSource | null = null;
   #position: number;
+  /** Whether all bytes so far came from the cache. */
+  isHit = true;
   /** The batch after the one being sent. */
   #ahead: Promise<Batch | null> | null = null;
 
@@ -131,15 +134,14 @@ class BlockRead {
     return this.#position - this.#range.startBytes;
   }
 
-  get isHit(): boolean {
-    return this.#source?.kind !== "ufs";
-  }
-
   async run(): Promise<void> {
     this.#source = await openSource(this.#range, this.#deps);
     for (;;) {
+      if (this.#position >= this.#source.endBytes) return;
+      const { isOfAlluxio, startBytes } = this.#range;
+      if (isOfAlluxio && this.#source.kind === "ufs") this.#progress.startSlowly(startBytes);
       await this.#progress.allows(this.#position);
-      if (this.#progress.isEnough || this.#position >= this.#source.endBytes) return;
+      if (this.#progress.isEnough) return;
       const batch = await this.#next();
       if (batch === null) return; // The file is shorter than its metadata says: the client notices that, and reloads the metadata.
       await this.#send(batch);
@@ -169,7 +171,8 @@ class BlockRead {
 
   async #send(batch: Batch): Promise<void> {
     const next = this.#position + batch.lengthBytes;
-    if (this.#source !== null && next < this.#source.endBytes) {
+    this.isHit &&= batch.isHit;
+    if (this.#source?.kind === "local" && next < this.#source.endBytes) {
       this.#ahead = this.#source.read(next);
       this.#ahead.catch(() => {}); // thrown where the batch is awaited
     }

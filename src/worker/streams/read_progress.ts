@@ -11,6 +11,8 @@ export class ReadProgress {
    * Position up to which the client has acknowledged bytes; null before its first acknowledgement.
    */
   #receivedBytes: number | null = null;
+  /** Start of a read whose window grows; null for a fixed window. */
+  #slowStartBytes: number | null = null;
   #failure: unknown = null;
   #isEnough = false;
   #wake: (() => void) | null = null;
@@ -65,7 +67,19 @@ export class ReadProgress {
       });
   }
 
+  /**
+   * Lets the window grow with the bytes that the client has acknowledged, since it may want only a
+   * few, and each further chunk costs a request to the under store.
+   */
+  startSlowly(startBytes: number): void {
+    this.#slowStartBytes = startBytes;
+    this.#receivedBytes ??= startBytes;
+  }
+
   #isInWindow(positionBytes: number): boolean {
-    return this.#receivedBytes === null || positionBytes - this.#receivedBytes < READ_WINDOW_BYTES;
+    if (this.#receivedBytes === null) return true;
+    const earnedBytes = (this.#receivedBytes - (this.#slowStartBytes ?? -Infinity)) / 4;
+    const aheadBytes = positionBytes - this.#receivedBytes;
+    return aheadBytes <= earnedBytes && aheadBytes < READ_WINDOW_BYTES;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Opens files of the under stores to read blocks from them, and refuses a file whose version is not
- * the one that the masters know.
+ * Reads ranges of blocks from their files in the under stores, and refuses a file whose version is
+ * not the one that the masters know.
  *
  * When another program changes a file in its store, the masters give the file a new id as soon as
  * they notice, and a block's id contains its file's id. So readers never mix two versions, as long
@@ -16,14 +16,20 @@ import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
 import { FileSystemMasterWorkerService } from "../../proto/gen/file_system_master.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
-import type { UfsReader, UfsVersion } from "../../ufs/under_file_system.ts";
+import { isFinal } from "../../ufs/store_error.ts";
+import type { PinnedVersion, UfsReader, UfsVersion } from "../../ufs/under_file_system.ts";
 import type { LeaderCalls } from "../api/worker_api.ts";
+import type {
+  ColdBlock,
+  FileLayout,
+  StorePlace as Place,
+  StoreReads,
+} from "../fetch/cold_block.ts";
+import type { Attempt } from "../fetch/range_scheduler.ts";
 import type { Mounts } from "./mounts.ts";
 
 /** Remembered fingerprints. Only bounds memory: for a forgotten one the masters are asked again. */
 const KNOWN_MAX = 10_000;
-
-type Place = Pick<OpenUfsBlockOptions, "mountId" | "ufsPath">;
 
 /**
  * The version of a file that the masters know. `fingerprint` is "" when they know only the length.
@@ -31,39 +37,58 @@ type Place = Pick<OpenUfsBlockOptions, "mountId" | "ufsPath">;
 type Known = {
   readonly fingerprint: string;
   readonly lengthBytes: number | undefined;
+  readonly blockBytes: number;
   /** Whether the file still has the path that was opened. */
   readonly isInPlace: boolean;
 };
 
-export class StoreFiles {
+/** Facts about a file id, whose version never changes. */
+type Memo = {
+  /** The first answer of the masters, and the path about which they were asked. */
+  readonly told: Known;
+  readonly toldPath: string;
+  readonly layout: FileLayout | null;
+  /** The condition of reads; null: each needs the file's status. */
+  pinned: PinnedVersion | null;
+  /** Length and fingerprint, as this machine sees them, that match the masters' version. */
+  verified: PinnedVersion | null;
+};
+
+type Range = {
+  readonly into: Uint8Array;
+  readonly positionBytes: number;
+  readonly attempt: Attempt;
+};
+
+export class StoreFiles implements StoreReads {
   readonly #mounts: Pick<Mounts, "locate">;
   readonly #calls: Pick<LeaderCalls, "unary">;
-  /**
-   * Lengths and fingerprints, as this machine sees them, that matched the masters' version. The
-   * version of an id never changes.
-   */
-  readonly #right = new BoundedMap<InodeId, string>(KNOWN_MAX);
+  readonly #known = new BoundedMap<InodeId, Memo>(KNOWN_MAX);
+  readonly #asking = new Map<InodeId, Promise<Memo>>();
 
   constructor(mounts: Pick<Mounts, "locate">, calls: Pick<LeaderCalls, "unary">) {
     this.#mounts = mounts;
     this.#calls = calls;
   }
 
-  /**
-   * Opens the file that a block is part of.
-   * @throws RockpoolError OUT_OF_RANGE, now or when it is read, when the store has another version
-   * than the block's
-   */
-  async open(blockId: BlockId, place: Place): Promise<UfsReader> {
+  /** @throws RockpoolError OUT_OF_RANGE when the store has another version than the block's */
+  async read(
+    block: ColdBlock,
+    into: Uint8Array,
+    positionBytes: number,
+    attempt: Attempt,
+  ): Promise<number> {
+    const { id: blockId, place } = block;
+    const range = { into, positionBytes: block.offsetBytes + positionBytes, attempt };
     try {
-      return await this.#openAt(blockId, place);
+      return await this.#readAt(blockId, place, range);
     } catch (error) {
       const mayBeElsewhere =
         isRockpoolError(error, "NOT_FOUND") || isRockpoolError(error, "UNAVAILABLE");
       if (!mayBeElsewhere) throw error;
       const now = await this.placeOf(blockId).catch(() => place);
       if (now.ufsPath === undefined || now.ufsPath === place.ufsPath) throw error;
-      return this.#openAt(blockId, now);
+      return this.#readAt(blockId, now, range);
     }
   }
 
@@ -89,35 +114,71 @@ export class StoreFiles {
     return { mountId, ufsPath, offsetInFile, blockSize };
   }
 
-  async #openAt(blockId: BlockId, { mountId, ufsPath }: Place): Promise<UfsReader> {
+  layoutOf(blockId: BlockId): FileLayout | null {
+    return this.#known.get(fileIdOfBlock(blockId))?.layout ?? null;
+  }
+
+  async #readAt(blockId: BlockId, { mountId, ufsPath }: Place, range: Range): Promise<number> {
     const { ufs, path } = await this.#mounts.locate(mountId, ufsPath, "read");
     const file = { id: fileIdOfBlock(blockId), ufsPath: ufsPath ?? path };
-    const asked = this.#right.get(file.id) === undefined ? this.#ask(file, false) : null;
-    asked?.catch(() => {}); // thrown below by `#check`, unless `open` fails first
+    const remembered = this.#known.get(file.id);
+    const memo = remembered ?? (await this.#learn(file));
+    const { onThrottled } = range.attempt;
+    const { pinned } = memo;
+    if (pinned !== null && ufs.openVersion !== undefined)
+      try {
+        return await readAndClose(await ufs.openVersion(path, pinned, onThrottled), range);
+      } catch (error) {
+        if (!isFinal(error)) throw error;
+        // The file's status tells why. It may only have been copied, and have a new fingerprint.
+      }
     const open = () => this.#honest(file, () => ufs.open(path));
     const reader = await open();
     try {
-      await this.#check(file, reader.version, asked, open);
+      const isJustTold =
+        remembered === undefined &&
+        memo.toldPath === file.ufsPath &&
+        isVersion(memo.told, reader.version);
+      if (!isJustTold) await this.#check(file, memo, reader.version, open);
+      memo.verified = reader.version;
     } catch (error) {
       await reader.close();
       throw error;
     }
-    return {
-      version: reader.version,
-      read: (into, positionBytes) => this.#honest(file, () => reader.read(into, positionBytes)),
-      close: () => reader.close(),
+    const count = await this.#honest(file, () => readAndClose(reader, range));
+    // A store that has refused the right version is not asked in that way again.
+    if (pinned !== null) memo.pinned = isSame(pinned, reader.version) ? null : reader.version;
+    return count;
+  }
+
+  /** The parallel first reads of a file share one request to the leader. */
+  #learn(file: File): Promise<Memo> {
+    const known = this.#asking.get(file.id);
+    if (known !== undefined) return known;
+    const remember = (told: Known): Memo => {
+      const { fingerprint, lengthBytes, blockBytes } = told;
+      const hasLength = lengthBytes !== undefined;
+      const layout = hasLength && blockBytes > 0 ? { lengthBytes, blockBytes } : null;
+      const pinned = hasLength && fingerprint !== "" ? { fingerprint, lengthBytes } : null;
+      const memo = { told, toldPath: file.ufsPath, layout, pinned, verified: pinned };
+      this.#known.set(file.id, memo);
+      return memo;
     };
+    const asking = this.#ask(file, false)
+      .then(remember)
+      .finally(() => this.#asking.delete(file.id));
+    this.#asking.set(file.id, asking);
+    return asking;
   }
 
   async #check(
     file: File,
+    memo: Memo,
     version: UfsVersion,
-    asked: Promise<Known> | null,
     open: () => Promise<UfsReader>,
   ): Promise<void> {
-    const seen = `${version.lengthBytes} ${version.fingerprint}`;
-    if (this.#right.get(file.id) === seen) return;
-    if (!isVersion(await (asked ?? this.#ask(file, false)), version)) {
+    if (memo.verified !== null && isSame(memo.verified, version)) return;
+    if (!isVersion(await this.#ask(file, false), version)) {
       const compared = await this.#ask(file, true);
       if (!isVersion(compared, version) && !(await isSameButNumber(compared, version, open)))
         throw new RockpoolError(
@@ -126,7 +187,6 @@ export class StoreFiles {
           "Read it again when it is written",
         );
     }
-    this.#right.set(file.id, seen);
   }
 
   async #infoOf(fileId: InodeId, isCompared: boolean) {
@@ -142,10 +202,15 @@ export class StoreFiles {
     try {
       const info = await this.#infoOf(id, isCompared);
       const isInPlace = (info?.ufsPath ?? ufsPath) === ufsPath;
-      return { fingerprint: info?.ufsFingerprint ?? "", lengthBytes: info?.length, isInPlace };
+      return {
+        fingerprint: info?.ufsFingerprint ?? "",
+        lengthBytes: info?.length,
+        blockBytes: info?.blockSizeBytes ?? 0,
+        isInPlace,
+      };
     } catch (error) {
       if (!isRockpoolError(error, "NOT_FOUND")) throw error;
-      this.#right.delete(id);
+      this.#known.delete(id);
       throw versionGone(ufsPath, error);
     }
   }
@@ -166,6 +231,17 @@ export class StoreFiles {
 }
 
 type File = { readonly id: InodeId; readonly ufsPath: string };
+
+const isSame = (a: PinnedVersion, b: PinnedVersion) =>
+  a.fingerprint === b.fingerprint && a.lengthBytes === b.lengthBytes;
+
+async function readAndClose(reader: UfsReader, { into, positionBytes, attempt }: Range) {
+  try {
+    return await reader.read(into, positionBytes, attempt.signal);
+  } finally {
+    await reader.close();
+  }
+}
 
 function versionGone(name: string, cause: unknown): RockpoolError {
   const remedy = "Open the file again to read what is there now";

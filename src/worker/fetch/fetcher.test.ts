@@ -1,0 +1,232 @@
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import fc from "fast-check";
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { blockIdOf } from "../../common/ids.ts";
+import { SLOT_BYTES as MiB, PAGE_BYTES } from "../../common/limits.ts";
+import { byOwnership } from "../../common/placement.ts";
+import { BlockWorker } from "../../proto/gen/block_worker.ts";
+import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
+import type { UfsReader } from "../../ufs/under_file_system.ts";
+import { type Fixture, until, withWorker } from "../worker_fixture.ts";
+
+const { methods } = BlockWorker;
+const BLOCK_BYTES = 4 * MiB + 1000;
+const FILE = randomBytes(3 * BLOCK_BYTES);
+
+/** Each path has the bytes of FILE. */
+class CountingStore extends LocalUnderFileSystem {
+  readonly ranges: { start: number; end: number }[] = [];
+  /** May delay or fail a read. */
+  gate: (start: number) => unknown = () => {};
+
+  get fetchedBytes(): number {
+    return this.ranges.reduce((sum, { start, end }) => sum + end - start, 0);
+  }
+
+  override async open(): Promise<UfsReader> {
+    return {
+      version: { fingerprint: "v", stem: "v", formerFingerprints: [], lengthBytes: FILE.length },
+      read: async (into, start) => {
+        this.ranges.push({ start, end: start + into.length });
+        await this.gate(start);
+        return FILE.copy(into, 0, start);
+      },
+      close: async () => {},
+    };
+  }
+}
+
+type Part = { file?: number; block?: number; offset?: number; length?: number; noCache?: boolean };
+
+function clientOf(fixture: Fixture) {
+  const requestOf = ({ file = 1, block = 0, offset = 0, length = BLOCK_BYTES, noCache }: Part) => ({
+    blockId: blockIdOf(BigInt(file), block),
+    offset,
+    length: Math.min(length, BLOCK_BYTES - offset),
+    openUfsBlockOptions: {
+      ufsPath: `file://${fixture.ufsFolder}/f`,
+      mountId: 1n,
+      offsetInFile: block * BLOCK_BYTES,
+      blockSize: BLOCK_BYTES,
+      noCache,
+    },
+  });
+  return {
+    requestOf,
+    load: (part: Part) =>
+      fixture.channel.unary(methods.Cache, {
+        ...requestOf(part),
+        length: BLOCK_BYTES,
+        async: false,
+      }),
+    /** Reads, and compares the bytes. */
+    async read(part: Part, more = {}) {
+      const request = requestOf(part);
+      const call = await fixture.channel.bidi(methods.ReadBlock);
+      call.send({ ...request, ...more });
+      const first = request.openUfsBlockOptions.offsetInFile + request.offset;
+      let at = first;
+      for await (const { chunk } of call.responses) {
+        const data = chunk?.data ?? assert.fail();
+        assert.ok(FILE.subarray(at, at + data.length).equals(data), `bytes at ${at}`);
+        at += data.length;
+      }
+      assert.equal(at - first, request.length);
+    },
+  };
+}
+
+function withStore(
+  work: (
+    parts: ReturnType<typeof clientOf> & { store: CountingStore; fixture: Fixture },
+  ) => Promise<void>,
+  settings: Parameters<typeof withWorker>[1] = {},
+) {
+  const store = new CountingStore("/");
+  return withWorker(
+    (fixture) => {
+      fixture.master.placeOf = () => ({ length: FILE.length, blockSizeBytes: BLOCK_BYTES });
+      fixture.master.fingerprintOf = () => "v";
+      return work({ ...clientOf(fixture), store, fixture });
+    },
+    { quotaBytes: 1024 * MiB, ...settings, ufs: () => store },
+  );
+}
+
+const usedBytes = ({ worker }: Fixture) => worker.status().tiers[0]?.usedBytes;
+
+test("a part costs its pages, once; a load fetches the rest, and makes an ordinary block", () =>
+  withStore(async ({ read, load, store, fixture, requestOf }) => {
+    const part = { offset: PAGE_BYTES + 10, length: PAGE_BYTES };
+    await read(part);
+    await fixture.channel.unary(methods.Cache, { ...requestOf({}), async: true });
+    await fixture.worker.stop();
+    await fixture.startWorker();
+    await read(part);
+    assert.deepEqual(store.ranges, [{ start: PAGE_BYTES, end: 3 * PAGE_BYTES }]);
+    assert.equal(usedBytes(fixture), 2 * PAGE_BYTES);
+    const local = await fixture.channel.bidi(methods.OpenLocalBlock);
+    local.send(requestOf({}));
+    await assert.rejects(local.responses.next(), { status: "NOT_FOUND" });
+
+    await load({});
+    await read({});
+    assert.deepEqual([store.fetchedBytes, usedBytes(fixture)], [BLOCK_BYTES, BLOCK_BYTES]);
+    assert.equal(fixture.master.commits.length, 1);
+    assert.deepEqual(readdirSync(join(fixture.blocksFolder, "partial")), []);
+  }));
+
+test("with fillsBlocks, a part brings the whole block", () =>
+  withStore(
+    async ({ read, store, fixture }) => {
+      await read({ offset: 5, length: 5 });
+      await until(() => fixture.master.commits.length === 1);
+      assert.equal(store.fetchedBytes, BLOCK_BYTES);
+    },
+    { fetch: { fillsBlocks: true } },
+  ));
+
+test("read-ahead runs in parallel and into the next block, and a seek has none", () =>
+  withStore(async ({ read, store }) => {
+    for (const offset of [2 * MiB, 0, 3 * MiB]) await read({ file: 2, offset, length: MiB / 2 });
+    assert.equal(store.ranges.splice(0).length, 3);
+    // Each range waits until its reader has caught up with it and asked for later ones.
+    store.gate = (start) =>
+      start < 3 * MiB || until(() => store.ranges.some(({ end }) => end > BLOCK_BYTES));
+    await read({});
+    assert.ok(store.fetchedBytes > BLOCK_BYTES);
+  }));
+
+test("a damaged page is fetched again", () =>
+  withStore(async ({ read, store, fixture }) => {
+    await read({ length: 10 });
+    const folder = join(fixture.blocksFolder, "partial");
+    for (const name of readdirSync(folder))
+      writeFileSync(join(folder, name), "rot", { flag: "r+" });
+    await read({ length: 10 });
+    await read({ length: 10 });
+    assert.deepEqual([store.ranges.length, usedBytes(fixture)], [2, PAGE_BYTES]);
+  }));
+
+test("a cold read of Alluxio's client is relayed to the owner, or served here if that is gone", () =>
+  withStore(async ({ read, fixture }) => {
+    const peer = await fixture.startPeer();
+    fixture.master.workerPorts = [fixture.port, peer.port];
+    const workers = [peer.port, fixture.port].map((port) => ({
+      id: BigInt(port),
+      capacityBytes: 0,
+    }));
+    let file = 1;
+    while (byOwnership(blockIdOf(BigInt(file), 0), workers)[0] !== workers[0]) file++;
+    await read({ file, length: 10 }, { positionShort: false });
+    await until(() => peer.worker.status().tiers[0]?.usedBytes === PAGE_BYTES);
+    assert.equal(usedBytes(fixture), 0);
+    await peer.worker.stop();
+    await read({ file, length: 10 }, { positionShort: false });
+    assert.equal(usedBytes(fixture), PAGE_BYTES);
+  }));
+
+const steps = fc.array(
+  fc.record({
+    kind: fc.constantFrom("read", "read", "read", "uncached", "load", "free"),
+    block: fc.nat(2),
+    offset: fc.oneof(fc.constant(0), fc.nat(BLOCK_BYTES - 1)),
+    length: fc.constantFrom(1, 100_000, MiB, BLOCK_BYTES),
+  }),
+  { minLength: 6, maxLength: 16 },
+);
+const numRuns = Number(process.env["ROCKPOOL_FETCH_RUNS"] ?? 6);
+
+test("concurrent reads and loads of any ranges fetch each byte once", () =>
+  withStore(async ({ read, load, store }) => {
+    let file = 0;
+    const property = fc.asyncProperty(steps, async (all) => {
+      file++;
+      await Promise.all(all.map((step) => (step.kind === "load" ? load : read)({ ...step, file })));
+      for (const block of [0, 1, 2]) await load({ file, block });
+      // A hedge repeats its range exactly.
+      const distinct = new Map(
+        store.ranges.splice(0).map(({ start, end }) => [`${start}-${end}`, end - start]),
+      );
+      assert.equal(
+        [...distinct.values()].reduce((sum, bytes) => sum + bytes),
+        FILE.length,
+      );
+    });
+    await fc.assert(property, { numRuns, endOnFailure: true });
+  }));
+
+test("with failing ranges, little memory and eviction, bytes are right and no space leaks", () =>
+  withStore(
+    async ({ read, load, store, fixture }) => {
+      store.gate = () => {
+        if (store.ranges.length % 29 === 0) throw new RockpoolError("UNAVAILABLE", "It broke off");
+      };
+      const free = () => fixture.channel.unary(methods.FreeWorker, {});
+      const actions = {
+        read,
+        load,
+        free,
+        uncached: (part: Part) => read({ ...part, noCache: true }),
+      };
+      const property = fc.asyncProperty(steps, async (all) => {
+        const run = (step: (typeof all)[number]) =>
+          actions[step.kind](step).catch((error: unknown) => {
+            const isFull = step.kind === "load" && isRockpoolError(error, "RESOURCE_EXHAUSTED");
+            if (!isFull && !isRockpoolError(error, "UNAVAILABLE")) throw error;
+          });
+        await Promise.all(all.map(run));
+        assert.ok((usedBytes(fixture) ?? 0) <= 7 * MiB);
+      });
+      await fc.assert(property, { numRuns, endOnFailure: true });
+      await fixture.worker.stop();
+      const chargedBytes = usedBytes(fixture);
+      await fixture.startWorker();
+      assert.equal(usedBytes(fixture), chargedBytes);
+    },
+    { quotaBytes: 7 * MiB, fetch: { memoryBytes: 4 * MiB } },
+  ));

@@ -1,0 +1,260 @@
+/**
+ * The one way by which a worker reads blocks from under stores: for readers, ahead of them, and for
+ * loads. It requests only pages that are neither cached nor already on their way.
+ * @module
+ */
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { type BlockId, fileIdOfBlock } from "../../common/ids.ts";
+import { PAGE_BYTES } from "../../common/limits.ts";
+import type { World } from "../../world/ports.ts";
+import type { DataEvent } from "../api/worker_api.ts";
+import type { BlockStore } from "../store/block_store.ts";
+import type { Pages } from "../store/partial_blocks.ts";
+import { type ColdBlock, nextBlockOf, type StoreReads } from "./cold_block.ts";
+import { type Extent, Extents, type Span } from "./extents.ts";
+import { bufferBytesOf } from "./range_memory.ts";
+import type { FetchLimits } from "./range_scheduler.ts";
+import { ReadAhead, type Run } from "./read_ahead.ts";
+
+const MiB = 1024 * 1024;
+/** Long enough to hide the time to the first byte. */
+const RANGE_BYTES_MAX = 8 * MiB;
+/** A window is cut into so many ranges, as far as their sizes allow. */
+const RANGES_PER_WINDOW = 16;
+const RANGES_PER_LOAD = 8;
+/** Read-ahead must fit into the part of the cache that is on probation, or it evicts itself. */
+const CACHE_SHARE = 0.1;
+/** The end of a read waits this long for the leader to learn of a block that it has completed. */
+const COMMIT_WAIT_MS = 500;
+
+export type FetcherDeps = Pick<World, "clock" | "timers"> & {
+  readonly limits: FetchLimits;
+  readonly store: BlockStore;
+  readonly files: StoreReads;
+  /** Reports a block that has become whole to the leader. */
+  readonly commit: (blockId: BlockId, lengthBytes: number) => Promise<void>;
+  readonly onEvent: (event: DataEvent) => void;
+};
+
+/** The next bytes that a reader wants. */
+export type Demand = Span & {
+  /** End of its request, if it will read all of that; else 0. */
+  readonly promisedBytes: number;
+  /** Start of its request. */
+  readonly firstBytes: number;
+};
+
+/** Ranges begin before `untilBytes` and end by `limitBytes`, which are positions of the file. */
+type Plan = {
+  readonly untilBytes: number;
+  readonly limitBytes: number;
+  readonly rangeBytes: number;
+};
+
+const pageStart = (positionBytes: number) => positionBytes - (positionBytes % PAGE_BYTES);
+const pageEnd = (positionBytes: number) => pageStart(positionBytes + PAGE_BYTES - 1);
+
+export class Fetcher {
+  readonly #deps: FetcherDeps;
+  readonly #extents: Extents;
+  readonly #readAhead = new ReadAhead();
+  readonly #rangeBytesMax: number;
+
+  constructor(deps: FetcherDeps) {
+    this.#deps = deps;
+    this.#extents = new Extents({ ...deps, cache: (pages) => this.#cache(pages) });
+    this.#rangeBytesMax = Math.min(RANGE_BYTES_MAX, pageEnd(deps.limits.memoryBytes / 16));
+  }
+
+  /** End of the cached bytes at the start of a span; its start when there are none. */
+  cachedEnd({ id, lengthBytes }: ColdBlock, { startBytes, endBytes }: Span): number {
+    const { store } = this.#deps;
+    if (store.has(id)) return endBytes;
+    const pages = store.partial.pagesOf(id, lengthBytes);
+    return pages?.endOf("cached", startBytes, endBytes) ?? startBytes;
+  }
+
+  /**
+   * Reads the first bytes of a demand from the under store.
+   * @param take gets them, valid until it returns; none at the end of the file
+   */
+  read<T>(block: ColdBlock, demand: Demand, take: (bytes: Uint8Array) => T): Promise<T> {
+    const { startBytes } = demand;
+    const position = block.offsetBytes + startBytes;
+    const run =
+      this.#readAhead.take(fileIdOfBlock(block.id), position) ?? this.#readAhead.begin(position);
+    const extent =
+      this.#extentAt(block, startBytes) ??
+      this.#extents.start(block, this.#gapAt(block, startBytes, demand.endBytes), "demand");
+    // One request for a part of a block, however long, does not show that its reader will go on.
+    const isPart = demand.promisedBytes > 0 && demand.promisedBytes < block.lengthBytes;
+    const shownBytes = isPart ? block.offsetBytes + demand.firstBytes : position;
+    if (extent.range === null) this.#readAhead.noteStall(run, shownBytes - run.startBytes);
+    const served = { ...demand, endBytes: Math.min(demand.endBytes, extent.endBytes) };
+    const reading = this.#extents.read(extent, served, take);
+    this.#follow(run, block, served);
+    const noteServed = () => this.#deps.store.noteServed(block.id, served.endBytes - startBytes);
+    if (block.isCached) void extent.settled.then(noteServed);
+    return reading;
+  }
+
+  /**
+   * Keeps the read-ahead going while its reader gets cached bytes.
+   * @returns whether they were fetched for this reader, and so are no hit
+   */
+  noteCachedRead(block: ColdBlock, served: Demand): boolean {
+    const position = block.offsetBytes + served.startBytes;
+    const run = this.#readAhead.take(fileIdOfBlock(block.id), position);
+    if (run === null) return false;
+    const isFetched = position < run.fetchedBytes;
+    this.#follow(run, block, served);
+    return isFetched;
+  }
+
+  /** Resolves when those bytes of a block that have arrived are cached, or cannot be. */
+  async settled(block: ColdBlock): Promise<void> {
+    const arrived = this.#extents.of(block).filter(({ range }) => range !== null);
+    await Promise.all(arrived.map(({ settled }) => settled));
+  }
+
+  /** Fetches the missing pages of a block. @throws RockpoolError of the store or the cache */
+  async load(block: ColdBlock): Promise<void> {
+    if (!block.isCached)
+      throw new RockpoolError(
+        "INVALID_ARGUMENT",
+        `No file has a block ${block.id} of ${block.lengthBytes} B`,
+      );
+    const { store } = this.#deps;
+    await store.recovery.listed;
+    // The second pass is for pages that were evicted during the first.
+    for (let pass = 0; pass < 2; pass++) {
+      this.#extents.dropIdle(block);
+      await this.#loadOnce(block);
+      if (store.has(block.id) || store.partial.pagesOf(block.id, block.lengthBytes) === null)
+        return;
+    }
+    throw new RockpoolError(
+      "RESOURCE_EXHAUSTED",
+      `Block ${block.id} was evicted while it was loaded`,
+      "Load fewer files at a time, or raise the quota of the tier",
+    );
+  }
+
+  stop(): Promise<void> {
+    return this.#extents.stop();
+  }
+
+  async #loadOnce(block: ColdBlock): Promise<void> {
+    const running: Extent[] = [];
+    const finishOldest = async () => {
+      const error = await running.shift()?.settled;
+      if (!error) return;
+      await Promise.all(running.map(({ settled }) => settled));
+      throw error;
+    };
+    for (let at = 0; ; ) {
+      at = this.cachedEnd(block, { startBytes: at, endBytes: block.lengthBytes });
+      if (at >= block.lengthBytes) break;
+      const extent =
+        this.#extentAt(block, at) ??
+        this.#extents.start(block, this.#gapAt(block, at, block.lengthBytes), "load");
+      at = extent.endBytes;
+      if (running.push(extent) === RANGES_PER_LOAD) await finishOldest();
+    }
+    while (running.length > 0) await finishOldest();
+    await this.settled(block);
+  }
+
+  #extentAt(block: ColdBlock, at: number): Extent | undefined {
+    return this.#extents
+      .of(block)
+      .find(({ startBytes, endBytes }) => startBytes <= at && at < endBytes);
+  }
+
+  /** The range to request for a position: its page, and further ones that nobody has or fetches. */
+  #gapAt(block: ColdBlock, positionBytes: number, wantedBytes: number): Span {
+    const startBytes = pageStart(positionBytes);
+    let endBytes = Math.min(
+      pageEnd(wantedBytes),
+      block.lengthBytes,
+      startBytes + this.#rangeBytesMax,
+    );
+    for (const other of this.#extents.of(block))
+      if (other.startBytes > startBytes) endBytes = Math.min(endBytes, other.startBytes);
+    const pages = this.#deps.store.partial.pagesOf(block.id, block.lengthBytes);
+    const missingBytes = pages?.endOf("missing", startBytes + PAGE_BYTES, endBytes) ?? endBytes;
+    return { startBytes, endBytes: Math.min(endBytes, missingBytes) };
+  }
+
+  /** Moves a run past a read, and tops up its window. */
+  #follow(run: Run, block: ColdBlock, { endBytes, promisedBytes }: Demand): void {
+    const { limits, store, files, clock } = this.#deps;
+    const fileId = fileIdOfBlock(block.id);
+    this.#readAhead.advance(fileId, run, block.offsetBytes + endBytes);
+    const wantedBytes = Math.max(run.windowBytes, promisedBytes - endBytes);
+    if (wantedBytes <= 0) return;
+    const cacheBytes = block.isCached ? CACHE_SHARE * store.capacityBytes : Infinity;
+    const totalBytes = Math.min(limits.memoryBytes / 2, cacheBytes);
+    const windowBytes = this.#readAhead.shareOf(
+      fileId,
+      wantedBytes,
+      totalBytes,
+      clock.monotonicMs(),
+    );
+    const plan = {
+      untilBytes: run.nextBytes + windowBytes,
+      limitBytes: run.windowBytes > 0 ? Infinity : run.nextBytes + wantedBytes,
+      rangeBytes: rangeBytesOf(Math.min(wantedBytes, totalBytes)),
+    };
+    run.plannedBytes = Math.max(run.plannedBytes, run.nextBytes);
+    let next: ColdBlock | null = block;
+    while (next !== null && this.#prefetch(run, next, plan))
+      next = nextBlockOf(next, files.layoutOf(next.id));
+  }
+
+  /** @returns whether the plan goes on in the next block */
+  #prefetch(run: Run, block: ColdBlock, { untilBytes, limitBytes, rangeBytes }: Plan): boolean {
+    const { offsetBytes, lengthBytes } = block;
+    while (run.plannedBytes < untilBytes) {
+      const at = Math.max(0, run.plannedBytes - offsetBytes);
+      if (at >= lengthBytes) return true;
+      let end =
+        this.#extentAt(block, at)?.endBytes ??
+        this.cachedEnd(block, { startBytes: at, endBytes: lengthBytes });
+      if (end === at) {
+        const gap = this.#gapAt(block, at, Math.min(at + rangeBytes, limitBytes - offsetBytes));
+        if (!this.#extents.admitsReadAhead(block, gap.endBytes - gap.startBytes)) return false;
+        end = this.#extents.start(block, gap, "readAhead").endBytes;
+        run.fetchedBytes = offsetBytes + end;
+      }
+      run.plannedBytes = offsetBytes + end;
+    }
+    return false;
+  }
+
+  #commit({ blockId, blockBytes, isLoad }: Pages): Promise<void> {
+    const committed = this.#deps.commit(blockId, blockBytes);
+    if (isLoad) return committed;
+    return new Promise((resolve, reject) => {
+      const timer = this.#deps.timers.after(COMMIT_WAIT_MS, resolve);
+      committed.then(resolve, reject).finally(() => timer.cancel());
+    });
+  }
+
+  async #cache(pages: Pages): Promise<void> {
+    const { store, onEvent } = this.#deps;
+    const { blockId } = pages;
+    try {
+      if (await store.cachePages(pages)) await this.#commit(pages);
+    } catch (error) {
+      if (isRockpoolError(error) && error.status !== "ALREADY_EXISTS")
+        onEvent({ kind: "blockNotCached", blockId, reason: error.message });
+      throw error;
+    }
+  }
+}
+
+/** Many short ranges for a short window, since each connection is slow. */
+function rangeBytesOf(windowBytes: number): number {
+  return Math.max(Math.min(windowBytes, MiB), bufferBytesOf(windowBytes / RANGES_PER_WINDOW));
+}

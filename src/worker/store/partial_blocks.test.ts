@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { partialIdOf } from "../../common/ids.ts";
+import { PAGE_BYTES } from "../../common/limits.ts";
+import type { BlockStore } from "./block_store.ts";
+import { unlessOfDisk } from "./disk.ts";
+import { decodePageTable } from "./partial_files.ts";
+import {
+  id,
+  inFolder,
+  kernels,
+  killedAfter,
+  listing,
+  open,
+  pattern,
+  read,
+  sideFile,
+} from "./store_fixture.ts";
+
+const BLOCK = pattern(2 * PAGE_BYTES + 100, 7);
+const FIXTURE = "test/fixtures/worker/page_table_v1.bin";
+
+function cachePage(store: BlockStore, page: number) {
+  const startBytes = page * PAGE_BYTES;
+  const bytes = BLOCK.subarray(startBytes, startBytes + PAGE_BYTES);
+  return store.cachePages({
+    blockId: id(1),
+    blockBytes: BLOCK.length,
+    startBytes,
+    bytes,
+    isLoad: false,
+  });
+}
+
+test("kill -9 at any step of a fill leaves only right pages, and the block can be completed", async () => {
+  for (let changes = 0, isKilled = true; isKilled; changes++)
+    await inFolder(async (folder) => {
+      const { disk, isOver } = killedAfter(changes);
+      const killed = await open(folder, disk).catch(unlessOfDisk);
+      if (killed === null) return;
+      for (const page of [2, 0, 1]) await cachePage(killed, page).catch(unlessOfDisk);
+      await killed.close();
+      isKilled = isOver();
+
+      const store = await open(folder);
+      for (const page of [0, 1, 2])
+        if (!store.partial.pagesOf(id(1), BLOCK.length)?.has(page)) await cachePage(store, page);
+      assert.ok(BLOCK.equals(await read(store, id(1))), `after ${changes} changes`);
+      assert.equal(store.usedBytes, BLOCK.length);
+      assert.deepEqual(
+        [...listing(folder, "partial"), ...listing(folder, "checksums")],
+        [`${id(1)}`],
+      );
+      await store.close();
+    });
+});
+
+test("the page table of version 1 is written and read as in its fixture", () =>
+  inFolder(async (folder) => {
+    const store = await open(folder);
+    for (const page of [0, 2]) await cachePage(store, page);
+    await store.close();
+    assert.deepEqual(readFileSync(sideFile(folder, partialIdOf(id(1)))), readFileSync(FIXTURE));
+    const { pages } = decodePageTable(readFileSync(FIXTURE), kernels);
+    assert.deepEqual([pages.has(0), pages.has(1), pages.bytes], [true, false, PAGE_BYTES + 100]);
+  }));
+
+test("clients can neither read nor write under the id of a partial block", () =>
+  inFolder(async (folder) => {
+    const store = await open(folder);
+    await cachePage(store, 0);
+    assert.equal(await store.openReader(partialIdOf(id(1))), null);
+    assert.equal(await store.lockLocal(partialIdOf(id(1)), new AbortController().signal), null);
+    const writing = store.createWriter(partialIdOf(id(2)), { reserveBytes: 1, isPinned: false });
+    await assert.rejects(writing, { status: "INVALID_ARGUMENT" });
+    await store.close();
+  }));

@@ -1,0 +1,203 @@
+/**
+ * Blocks of which only some pages are cached.
+ *
+ * A partial block is an entry of the tiers under `partialIdOf` its block, as long as its pages are.
+ * So it is charged, evicted, reported and freed like any other. Its bytes are in the under store:
+ * after any fault it is simply dropped. With its last page it is renamed to an ordinary block.
+ * @module
+ */
+import { isRockpoolError } from "../../common/errors.ts";
+import { type BlockId, hasPartialId, partialIdOf, wholeIdOf } from "../../common/ids.ts";
+import { invariant } from "../../common/invariant.ts";
+import { PAGE_BYTES } from "../../common/limits.ts";
+import type { BlockEntry } from "./block_entry.ts";
+import type { BlockReader } from "./block_reader.ts";
+import type { Directories } from "./directories.ts";
+import { unlessOfDisk } from "./disk.ts";
+import type { FileRemovals } from "./file_removals.ts";
+import type { OpenBlocks } from "./open_blocks.ts";
+import type { PageChecksums } from "./page_checksums.ts";
+import { PageSet } from "./partial_files.ts";
+import type { Reservation, Reservations } from "./reservations.ts";
+import type { StorageTiers } from "./storage_tiers.ts";
+
+/** Consecutive whole pages of a block. */
+export type Pages = {
+  readonly blockId: BlockId;
+  readonly blockBytes: number;
+  readonly startBytes: number;
+  readonly bytes: Uint8Array;
+  /** Whether the whole block is being loaded on request. */
+  readonly isLoad: boolean;
+};
+
+export type PartialParts = {
+  readonly tiers: StorageTiers;
+  readonly directories: Directories;
+  readonly reservations: Reservations;
+  readonly removals: FileRemovals;
+  readonly open: OpenBlocks;
+  readonly isSynced: boolean;
+  readonly openReader: (id: BlockId) => Promise<BlockReader | null>;
+  readonly remove: (id: BlockId) => Promise<boolean>;
+  readonly unlist: (entry: BlockEntry) => Promise<void>;
+  readonly leave: (entry: BlockEntry) => void;
+  readonly commit: (reservation: Reservation, lengthBytes: number) => BlockEntry;
+};
+
+export class PartialBlocks {
+  readonly #parts: PartialParts;
+  readonly #pages = new WeakMap<BlockEntry, PageSet>();
+  /** The end of the last write of each block. Its writes run one after the other. */
+  readonly #writes = new Map<BlockId, Promise<unknown>>();
+
+  constructor(parts: PartialParts) {
+    this.#parts = parts;
+  }
+
+  /** Null when no page of a block of this length is here. */
+  pagesOf(blockId: BlockId, blockBytes: number): PageSet | null {
+    const entry = this.#parts.tiers.get(partialIdOf(blockId));
+    const pages = entry && this.#pages.get(entry);
+    return pages?.blockBytes === blockBytes ? pages : null;
+  }
+
+  /** Opens the pages that `pagesOf` names. A read of other pages fails with DATA_LOSS. */
+  openReader(blockId: BlockId): Promise<BlockReader | null> {
+    return this.#parts.openReader(partialIdOf(blockId));
+  }
+
+  async drop(blockId: BlockId): Promise<void> {
+    if (hasPartialId(blockId)) await this.#parts.remove(partialIdOf(blockId));
+  }
+
+  /** Lists a partial block that was found at start-up, or removes it. */
+  async recover(id: BlockId, directory: number): Promise<void> {
+    const { tiers, directories } = this.#parts;
+    const files = directories.at(directory);
+    const pages = (await files.partial(id).readTable().catch(unlessOfDisk))?.pages;
+    const isRedundant = (tiers.get(id) ?? tiers.get(wholeIdOf(id))) !== undefined;
+    // A full one was about to be renamed, and no further write would do that.
+    if (pages === undefined || isRedundant || pages.bytes % pages.blockBytes === 0)
+      return files.retire(id, 0, false);
+    const entry = tiers.adopt({ id, directory, lengthBytes: pages.bytes });
+    entry.isExpendable = true;
+    this.#pages.set(entry, pages);
+  }
+
+  /**
+   * Caches pages. @returns whether they have completed their block
+   * @throws RockpoolError RESOURCE_EXHAUSTED, ALREADY_EXISTS, or an error of the disk
+   */
+  write(pages: Pages): Promise<boolean> {
+    const { blockId, blockBytes, startBytes, bytes } = pages;
+    const endBytes = startBytes + bytes.length;
+    invariant(startBytes % PAGE_BYTES === 0, "cached bytes begin with a page");
+    invariant(endBytes % PAGE_BYTES === 0 || endBytes === blockBytes, "cached pages are whole");
+    const written = Promise.resolve(this.#writes.get(blockId)).then(() => this.#write(pages));
+    const ended = Promise.allSettled([written]).then(() => {
+      if (this.#writes.get(blockId) === ended) this.#writes.delete(blockId);
+    });
+    this.#writes.set(blockId, ended);
+    return written;
+  }
+
+  async #write(pages: Pages): Promise<boolean> {
+    const { tiers, open, leave } = this.#parts;
+    if (tiers.get(pages.blockId) !== undefined) return false;
+    const entry = await this.#use(pages);
+    try {
+      if (!entry.isListed) return false;
+      if (pages.isLoad) entry.isOnProbation = false;
+      // Readers share this open file, so none looks for it by its name while it is renamed.
+      const { handle, open: block } = await open.acquire(entry);
+      return await this.#fill(entry, block.checksums, pages).finally(() => open.release(handle));
+    } catch (error) {
+      const isIntact =
+        isRockpoolError(error, "RESOURCE_EXHAUSTED") && entry.lengthBytes % pages.blockBytes > 0;
+      if (!isIntact) await this.drop(pages.blockId);
+      throw error;
+    } finally {
+      leave(entry);
+    }
+  }
+
+  /** Finds or creates the entry, and becomes a user of it. */
+  async #use({ blockId, blockBytes, bytes, isLoad }: Pages): Promise<BlockEntry> {
+    const { tiers, directories, reservations, commit } = this.#parts;
+    const id = partialIdOf(blockId);
+    if (this.pagesOf(blockId, blockBytes) === null) await this.drop(blockId);
+    let entry = tiers.get(id);
+    if (entry === undefined) {
+      const reservation = await reservations.open(id, {
+        reserveBytes: isLoad ? blockBytes : bytes.length,
+        place: { expectedBytes: blockBytes },
+        isPinned: false,
+        isInUfs: true,
+        isOnProbation: true,
+      });
+      const files = directories.at(reservation.directory);
+      try {
+        await reservations.fit(reservation, 0, () => files.partial(id).create(blockBytes));
+      } catch (error) {
+        await files.retire(id, 0, false).catch(unlessOfDisk);
+        reservations.cancel(reservation);
+        throw error;
+      }
+      // A sparse file would be of no use as a spare one.
+      entry = commit({ ...reservation, isExposed: true }, 0);
+      this.#pages.set(entry, new PageSet(blockBytes));
+    }
+    tiers.use(entry);
+    return entry;
+  }
+
+  async #fill(entry: BlockEntry, checksums: PageChecksums, { startBytes, bytes }: Pages) {
+    const { tiers, directories, reservations } = this.#parts;
+    const cached = this.#pages.get(entry);
+    invariant(cached !== undefined, "a partial block has a set of pages");
+    const files = directories.at(entry.directory).partial(entry.id);
+    const firstPage = startBytes / PAGE_BYTES;
+    const growth = reservations.beside(entry);
+    try {
+      await reservations.extend(growth, bytes.length);
+      const crcs = await reservations.fit(growth, bytes.length, () =>
+        files.write(firstPage, bytes),
+      );
+      checksums.crcs.set(crcs, firstPage);
+      for (const at of crcs.keys()) cached.add(firstPage + at);
+      growth.bytes -= cached.bytes - entry.lengthBytes;
+      entry.lengthBytes = cached.bytes;
+    } finally {
+      tiers.quotas.release(entry.directory, growth.bytes);
+    }
+    if (cached.bytes < cached.blockBytes || !entry.isListed) return false;
+    await this.#complete(entry, checksums);
+    return true;
+  }
+
+  async #complete(partial: BlockEntry, checksums: PageChecksums): Promise<void> {
+    const { directories, reservations, removals, isSynced, commit, unlist } = this.#parts;
+    const files = directories.at(partial.directory);
+    const reservation = await reservations.succeed(partial);
+    const { blockId } = reservation;
+    try {
+      if (isSynced) await files.partial(partial.id).sync();
+      await reservations.fit(reservation, 0, () =>
+        files.publish(blockId, files.dataPath(partial.id), { ...checksums, blockId }),
+      );
+    } catch (error) {
+      reservations.cancel(reservation);
+      throw error;
+    }
+    // The block takes over the charge, and the file, which readers may still have open.
+    const { lengthBytes: bytes, users } = partial;
+    partial.lengthBytes = 0;
+    const whole = commit({ ...reservation, bytes, isExposed: users > 1 }, bytes);
+    whole.isVerified = partial.isVerified;
+    whole.servedBytes = partial.servedBytes;
+    whole.cacheMark = partial.cacheMark;
+    if (partial.isListed) await unlist(partial);
+    await removals.run([partial], () => files.retire(partial.id, 0, false));
+  }
+}

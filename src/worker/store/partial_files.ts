@@ -1,0 +1,159 @@
+/**
+ * The files of a partial block: a sparse data file with each page at its place, and a page table.
+ * The table, little-endian:
+ *
+ *     offset  size  what
+ *     0       8     magic "RPPARTS1"
+ *     8       8     id of the partial block
+ *     16      8     length of the whole block in bytes
+ *     24      4     page size in bytes, 65536
+ *     28      4     CRC-32C of all bytes before
+ *     32+8i   4     CRC-32C of page i
+ *     36+8i   4     its complement; anything else, such as zeros, means that the page is missing
+ *
+ * A page's entry is written after its bytes, so kill -9 leaves no entry without them. Nothing is
+ * synced: after a power cut an entry may lack its bytes, which the check of each read finds.
+ * @module
+ */
+import { DecodeError } from "../../common/bytes.ts";
+import { RockpoolError } from "../../common/errors.ts";
+import type { BlockId } from "../../common/ids.ts";
+import { PAGE_BYTES } from "../../common/limits.ts";
+import type { Kernels } from "../../kernels/kernels.ts";
+import type { Disk, DiskFile, OpenMode } from "./disk.ts";
+import { type PageChecksums, pageCountOf } from "./page_checksums.ts";
+
+const MAGIC = "RPPARTS1";
+const HEADER_BYTES = 32;
+const ENTRY_BYTES = 8;
+
+/** The cached pages of a block. */
+export class PageSet {
+  readonly blockBytes: number;
+  readonly #bits: Uint8Array;
+  #bytes = 0;
+
+  constructor(blockBytes: number) {
+    this.blockBytes = blockBytes;
+    this.#bits = new Uint8Array(Math.ceil(pageCountOf(blockBytes) / 8));
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  has(page: number): boolean {
+    return ((this.#bits[page >> 3] ?? 0) & (1 << (page & 7))) !== 0;
+  }
+
+  add(page: number): void {
+    if (this.has(page)) return;
+    this.#bits[page >> 3] = (this.#bits[page >> 3] ?? 0) | (1 << (page & 7));
+    this.#bytes += Math.min(PAGE_BYTES, this.blockBytes - page * PAGE_BYTES);
+  }
+
+  /** End of the cached or missing bytes from a position on, at most `limitBytes`. */
+  endOf(kind: "cached" | "missing", positionBytes: number, limitBytes: number): number {
+    let page = Math.floor(positionBytes / PAGE_BYTES);
+    while (page * PAGE_BYTES < limitBytes && this.has(page) === (kind === "cached")) page++;
+    return Math.max(positionBytes, Math.min(limitBytes, page * PAGE_BYTES));
+  }
+}
+
+export type PageTable = { readonly checksums: PageChecksums; readonly pages: PageSet };
+
+function emptyTable(id: BlockId, blockBytes: number, kernels: Kernels): Buffer {
+  const table = Buffer.alloc(HEADER_BYTES + ENTRY_BYTES * pageCountOf(blockBytes));
+  table.write(MAGIC, "latin1");
+  table.writeBigUInt64LE(id, 8);
+  table.writeBigUInt64LE(BigInt(blockBytes), 16);
+  table.writeUInt32LE(PAGE_BYTES, 24);
+  table.writeUInt32LE(kernels.crc32c(table.subarray(0, 28)), 28);
+  return table;
+}
+
+function encodeEntries(crcs: Uint32Array): Buffer {
+  const entries = Buffer.alloc(ENTRY_BYTES * crcs.length);
+  for (const [at, crc] of crcs.entries()) {
+    entries.writeUInt32LE(crc, ENTRY_BYTES * at);
+    entries.writeInt32LE(~crc, ENTRY_BYTES * at + 4);
+  }
+  return entries;
+}
+
+/** @throws DecodeError when the header is damaged, or the table has another length */
+export function decodePageTable(bytes: Uint8Array, kernels: Kernels): PageTable {
+  const table = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  if (table.length < HEADER_BYTES || table.toString("latin1", 0, 8) !== MAGIC)
+    throw new DecodeError("Not a page table");
+  if (kernels.crc32c(table.subarray(0, 28)) !== table.readUInt32LE(28))
+    throw new DecodeError("A page table does not match its own checksum");
+  const lengthBytes = Number(table.readBigUInt64LE(16));
+  const count = pageCountOf(lengthBytes);
+  if (table.readUInt32LE(24) !== PAGE_BYTES || table.length !== HEADER_BYTES + ENTRY_BYTES * count)
+    throw new DecodeError(`A page table has ${table.length} B for a block of ${lengthBytes} B`);
+  const pages = new PageSet(lengthBytes);
+  const crcs = new Uint32Array(count);
+  for (let page = 0, at = HEADER_BYTES; page < count; page++, at += ENTRY_BYTES) {
+    crcs[page] = table.readUInt32LE(at);
+    if (table.readInt32LE(at) === ~table.readInt32LE(at + 4)) pages.add(page);
+  }
+  return { pages, checksums: { blockId: table.readBigUInt64LE(8), lengthBytes, crcs } };
+}
+
+type Paths = { readonly data: string; readonly table: string };
+
+export class PartialFiles {
+  readonly #id: BlockId;
+  readonly #paths: Paths;
+  readonly #disk: Disk;
+  readonly #kernels: Kernels;
+
+  constructor(id: BlockId, paths: Paths, disk: Disk, kernels: Kernels) {
+    this.#id = id;
+    this.#paths = paths;
+    this.#disk = disk;
+    this.#kernels = kernels;
+  }
+
+  async create(blockBytes: number): Promise<void> {
+    const table = emptyTable(this.#id, blockBytes, this.#kernels);
+    await this.#disk.writeAll(this.#paths.table, table, false);
+    await this.#using(this.#paths.data, "create", (file) => file.truncate(blockBytes));
+  }
+
+  /** Writes whole pages. @returns their checksums */
+  async write(firstPage: number, bytes: Uint8Array): Promise<Uint32Array> {
+    const crcs = new Uint32Array(pageCountOf(bytes.length)).map((_, page) =>
+      this.#kernels.crc32c(bytes.subarray(page * PAGE_BYTES, (page + 1) * PAGE_BYTES)),
+    );
+    const { data, table } = this.#paths;
+    await this.#using(data, "reuse", (file) => file.write(bytes, firstPage * PAGE_BYTES));
+    await this.#using(table, "reuse", (file) =>
+      file.write(encodeEntries(crcs), HEADER_BYTES + ENTRY_BYTES * firstPage),
+    );
+    return crcs;
+  }
+
+  sync(): Promise<void> {
+    return this.#using(this.#paths.data, "reuse", (file) => file.sync());
+  }
+
+  /** @throws RockpoolError DATA_LOSS when the table is damaged, NOT_FOUND when there is none */
+  async readTable(): Promise<PageTable> {
+    try {
+      const table = decodePageTable(await this.#disk.readAll(this.#paths.table), this.#kernels);
+      if (table.checksums.blockId !== this.#id) throw new DecodeError("It is of another block");
+      return table;
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+      const text = `The page table ${this.#paths.table} is damaged: ${error.message}`;
+      throw new RockpoolError("DATA_LOSS", text, "Its pages are fetched again", { cause: error });
+    }
+  }
+
+  async #using(path: string, mode: OpenMode, work: (file: DiskFile) => Promise<void>) {
+    const file = await this.#disk.open(path, mode);
+    await work(file).finally(() => file.close());
+  }
+}
