@@ -1,0 +1,127 @@
+/**
+ * Reads of a distant bucket, cold and then warm: Rockpool beside Alluxio with the Java client, its
+ * mount beside rclone's, and PyArrow without a cache. The store is a real S3 server behind a proxy
+ * with 30 ms to the first byte and 50 MB/s a connection. Each answer is checked.
+ *
+ * Each system first runs all work without the delay, to warm its code. Figures are medians.
+ * `--rounds=N` (3); `--systems=A,B` and `--work=A,B` select, and then no result is stored.
+ * Needs root, FUSE, a JDK, Maven, Go, Python, and rclone or micromamba.
+ * @module
+ */
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { BUCKET, ColdData, MiB, type Reader, type Workload } from "../test/services/cold_data.ts";
+import { DistantStore, FAR, NEAR } from "../test/services/distant_store.ts";
+import { S3Server } from "../test/services/s3_servers.ts";
+import { python, READS, type Site, SYSTEMS } from "./cold/systems.ts";
+import { machineFacts, numberFlag, percentile, textFlag } from "./harness.ts";
+
+const ROUNDS = numberFlag("rounds", 3);
+const OF_PYTHON = ["parquet", "safetensors"];
+const isSelected = (flag: string, name: string) => textFlag(flag, name).split(",").includes(name);
+
+async function withCleanUp<T>(work: (folder: string, defer: Site["defer"]) => Promise<T>) {
+  const folder = mkdtempSync(join(tmpdir(), "rockpool-cold-"));
+  const deferred: (() => unknown)[] = [() => rmSync(folder, { recursive: true, maxRetries: 5 })];
+  try {
+    return await work(folder, (cleanUp) => deferred.unshift(cleanUp));
+  } finally {
+    for (const cleanUp of deferred) await cleanUp();
+  }
+}
+
+async function workloadsOf(data: ColdData, folder: string): Promise<Record<string, Workload>> {
+  const sums = execFileSync(python(), [READS, "--make", folder], { encoding: "utf8" }).split(" ");
+  const made = async (work: string, count: number, share: number) => {
+    const content = readFileSync(join(folder, work));
+    const expected = count * Number(sums[OF_PYTHON.indexOf(work)]);
+    const fresh = await data.copies(content, count);
+    return { work, count, expected, bytes: count * share * content.length, fresh };
+  };
+  const large = await data.oneFile(512 * MiB);
+  return {
+    large: large(1),
+    shared: large(8),
+    footers: await data.footers(),
+    tree: await data.tree(),
+    small: await data.smallFiles(1000),
+    parquet: await made("parquet", 8, 2 / 16),
+    safetensors: await made("safetensors", 1, 1),
+  };
+}
+
+async function measure(store: DistantStore, reader: Reader, workload: Workload, paths: string[]) {
+  const pass = async (path: string) => {
+    const begunMs = performance.now();
+    await reader.run(workload, path);
+    const seconds = (performance.now() - begunMs) / 1000;
+    const { requests, bytes } = await store.takeCounts();
+    return { seconds, requests, fetchedPerRead: workload.bytes && bytes / workload.bytes };
+  };
+  type Pass = Awaited<ReturnType<typeof pass>>;
+  const mediansOf = (passes: Pass[]) => {
+    const median = (name: keyof Pass) =>
+      Number(
+        percentile(
+          passes.map((one) => one[name]),
+          0.5,
+        ).toFixed(2),
+      );
+    return {
+      seconds: median("seconds"),
+      requests: median("requests"),
+      fetchedPerRead: median("fetchedPerRead"),
+    };
+  };
+  const [cold, warm]: [Pass[], Pass[]] = [[], []];
+  for (const path of paths) {
+    cold.push(await pass(path));
+    warm.push(await pass(path));
+  }
+  return { cold: mediansOf(cold), warm: mediansOf(warm) };
+}
+
+const machine = machineFacts();
+const rows: object[] = [];
+await withCleanUp(async (scratch, deferToEnd) => {
+  const server = await S3Server.start(BUCKET);
+  deferToEnd(() => server.stop());
+  const store = await DistantStore.start(server.port);
+  deferToEnd(() => store.stop());
+  // All systems read the same copies, which exist before any of them lists the bucket.
+  const all = Object.entries(await workloadsOf(new ColdData(server), scratch))
+    .filter(([work]) => isSelected("work", work))
+    .map(([work, workload]) => ({
+      work,
+      workload,
+      warmUp: workload.fresh(),
+      paths: Array.from({ length: ROUNDS }, workload.fresh),
+    }));
+  for (const [system, start] of Object.entries(SYSTEMS)) {
+    if (!isSelected("systems", system)) continue;
+    const plan = all.filter(({ work }) => !(system.endsWith("java") && OF_PYTHON.includes(work)));
+    await withCleanUp(async (folder, defer) => {
+      store.distance = NEAR;
+      const reader = await start({ endpoint: store.endpoint, folder, defer });
+      defer(() => reader.stop());
+      for (const { workload, warmUp } of plan) await reader.run(workload, warmUp);
+      await store.takeCounts();
+      store.distance = FAR;
+      for (const { work, workload, paths } of plan) {
+        const passes = await measure(store, reader, workload, paths);
+        rows.push({ system, work, ...passes });
+        const cells = Object.entries(passes).map(([name, { seconds, requests, fetchedPerRead }]) =>
+          `${name}: ${seconds} s, ${requests} requests, fetches ${fetchedPerRead} x`.padEnd(48),
+        );
+        console.log(system.padEnd(15), work.padEnd(12), ...cells);
+      }
+    });
+  }
+});
+if (textFlag("systems", "") + textFlag("work", "") === "")
+  writeFileSync(
+    "bench/results/cold.json",
+    `${JSON.stringify({ machine, rounds: ROUNDS, rows }, null, 2)}\n`,
+  );
