@@ -56,7 +56,7 @@ export function coldBlockOf(id: BlockId, ufs: OpenUfsBlockOptions, endBytes: num
   };
 }
 
-/** The block after this one; null at the end of the file, or of the stripe that this worker owns. */
+/** The block after this one; null at the end of the file or of the stripe. */
 export function nextBlockOf(block: ColdBlock, layout: FileLayout | null): ColdBlock | null {
   const id = (block.id + 1n) as BlockId;
   if (layout === null || !isSameStripe(block.id, id)) return null;
