@@ -9,7 +9,7 @@
  * ends. Invariant: an extent enters the cache only if all its bytes have arrived.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import type { Timer, World } from "../../world/ports.ts";
 import type { Pages } from "../store/partial_blocks.ts";
 import type { ColdBlock, StoreReads } from "./cold_block.ts";
@@ -84,8 +84,10 @@ export class Extents {
     const settled = fetched
       .then((range) => this.#cache(block, extent, range, purpose))
       .catch((error: unknown) => {
-        if (!isRockpoolError(error)) throw error;
-        return error;
+        if (isRockpoolError(error)) return error;
+        // A driver's unexpected error fails its readers. One of the cache is a bug.
+        if (extent.range !== null) throw error;
+        return new RockpoolError("INTERNAL", messageOf(error), "", { cause: error });
       })
       .finally(() => this.#leave(extent));
     const key = keyOf(block);

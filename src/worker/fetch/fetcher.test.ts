@@ -20,6 +20,7 @@ const FILE = randomBytes(3 * BLOCK_BYTES);
 /** Each path has the bytes of FILE. */
 class CountingStore extends LocalUnderFileSystem {
   readonly ranges: { start: number; end: number }[] = [];
+  fingerprint = "v";
   /** May delay or fail a read. */
   gate: (start: number) => unknown = () => {};
 
@@ -29,7 +30,12 @@ class CountingStore extends LocalUnderFileSystem {
 
   override async open(): Promise<UfsReader> {
     return {
-      version: { fingerprint: "v", stem: "v", formerFingerprints: [], lengthBytes: FILE.length },
+      version: {
+        fingerprint: this.fingerprint,
+        stem: "v",
+        formerFingerprints: [],
+        lengthBytes: FILE.length,
+      },
       read: async (into, start) => {
         this.ranges.push({ start, end: start + into.length });
         await this.gate(start);
@@ -61,7 +67,6 @@ function clientOf(fixture: Fixture) {
       fixture.channel.unary(methods.Cache, {
         ...requestOf(part),
         length: BLOCK_BYTES,
-        async: false,
       }),
     /** Reads, and compares the bytes. */
     async read(part: Part, more = {}) {
@@ -139,6 +144,14 @@ test("read-ahead runs in parallel and into the next block, and a seek has none",
       start < 3 * MiB || until(() => store.ranges.some(({ end }) => end > BLOCK_BYTES));
     await read({});
     assert.ok(store.fetchedBytes > BLOCK_BYTES);
+  }));
+
+test("pages of two versions are not mixed, even if the masters know only the length", () =>
+  withStore(async ({ read, store, fixture }) => {
+    fixture.master.fingerprintOf = () => "";
+    await read({ length: 10 });
+    store.fingerprint = "w";
+    await assert.rejects(read({ offset: MiB, length: 10 }), { status: "OUT_OF_RANGE" });
   }));
 
 test("a damaged page is fetched again", () =>

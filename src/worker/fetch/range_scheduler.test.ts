@@ -13,11 +13,20 @@ function setUp(memoryBytes: number, concurrency: number) {
     { clock: time.clock, timers: time },
     () => false,
   );
-  const running: (Attempt & { name: string; finish(byte?: number): void })[] = [];
+  const running: (Attempt & {
+    name: string;
+    finish(byte?: number): void;
+    fail(error: Error): void;
+  })[] = [];
   const fetch = async (name: string, isDemand = true, mountId = 1n) => {
     const read = (into: Uint8Array, attempt: Attempt) =>
-      new Promise<number>((resolve) => {
-        running.push({ ...attempt, name, finish: (byte = 0) => resolve(into.fill(byte).length) });
+      new Promise<number>((resolve, fail) => {
+        running.push({
+          ...attempt,
+          name,
+          fail,
+          finish: (byte = 0) => resolve(into.fill(byte).length),
+        });
       });
     const { bytes, release } = await scheduler.fetch({ mountId, lengthBytes: MiB, isDemand, read });
     const [first] = bytes;
@@ -31,7 +40,7 @@ test("any number of readers stay within the budget, and a hanging mount leaves m
   const { running, fetch, time } = setUp(16 * MiB, 1000);
   const all = Array.from({ length: 100 }, () => fetch("hangs"));
   assert.equal(running.length, 12);
-  all.push(fetch("other", true, 2n));
+  all.push(fetch("other", false, 2n));
   assert.equal(running.at(-1)?.name, "other");
   while (running.length > 0) {
     assert.ok(running.length <= 16);
@@ -79,4 +88,14 @@ test("throttling halves the concurrency once for each round, and successes resto
     counts.push(running.length);
   }
   assert.deepEqual([counts[0], counts.at(-1)], [9, 16]);
+});
+
+test("a hedge that fails leaves the first attempt running", async () => {
+  const { running, fetch, time } = setUp(64 * MiB, 4);
+  const fetched = fetch("slow");
+  await time.pass(60_000);
+  running[1]?.fail(new Error("throttled"));
+  await time.pass(1);
+  running[0]?.finish(1);
+  assert.equal(await fetched, 1);
 });

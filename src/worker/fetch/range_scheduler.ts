@@ -76,9 +76,10 @@ export class RangeScheduler {
   admits({ mountId, lengthBytes, isDemand }: RangeCost): boolean {
     const { runningCount, runningBytes, limit } = this.#loadOf(mountId);
     if (runningCount >= (isDemand ? limit : limit / 2)) return false;
-    const reserveBytes = isDemand
-      ? runningBytes / SHARE.demand
-      : Math.max(runningBytes / SHARE.background, this.#memory.budgetBytes / 4);
+    const reserveBytes =
+      isDemand || runningCount === 0
+        ? runningBytes / SHARE.demand
+        : Math.max(runningBytes / SHARE.background, this.#memory.budgetBytes / 4);
     while (this.#memory.freeBytes < reserveBytes + bufferBytesOf(lengthBytes))
       if (!this.#reclaim(isDemand ? 0 : ABANDONED_MS)) return false;
     return true;
@@ -125,7 +126,7 @@ export class RangeScheduler {
     });
   }
 
-  /** The first attempt that ends decides, since each has retried by itself. */
+  /** The first success ends the job, or else the last failure. */
   async #attempt(job: Job): Promise<void> {
     const { request } = job;
     const aborter = new AbortController();
@@ -153,7 +154,8 @@ export class RangeScheduler {
       this.#end(job).resolve({ bytes: buffer.subarray(0, count), release });
     } catch (error) {
       release();
-      this.#end(job).reject(error);
+      job.attempts.delete(aborter);
+      if (job.attempts.size === 0) this.#end(job).reject(error);
     } finally {
       load.runningCount--;
       load.runningBytes -= buffer.length;

@@ -315,7 +315,7 @@ export class BlockStore {
   }
 
   async #openEntry(blockId: BlockId): Promise<BlockReader | null> {
-    if (!this.recovery.isDone) await this.recovery.inspect(blockId);
+    if (this.#tiers.get(blockId)?.isInspected !== true) await this.recovery.inspect(blockId);
     const entry = this.#tiers.get(blockId);
     if (entry === undefined) return this.overflow.openReader(blockId);
     this.#tiers.use(entry);

@@ -79,7 +79,7 @@ export class Recovery {
     return this.#phase === "done";
   }
 
-  /** Rejects when the last directory has failed. */
+  /** Rejects when the last directory cannot be listed. */
   get done(): Promise<void> {
     return this.#done;
   }
@@ -139,14 +139,15 @@ export class Recovery {
     const forget = (id: BlockId) => () => void this.#inspections.delete(id);
     for (const [id, inspection] of this.#inspections) inspection.then(forget(id), forget(id));
     this.#listed.open();
-    await this.#each([...tiers.ids()], (id) => this.inspect(id));
-    for (const index of all) await this.#tolerating(index, () => this.#dropOrphans(index));
+    // After an error, such as too many open files, the first reader of a block inspects it.
+    await this.#each([...tiers.ids()], (id) => this.inspect(id).catch(unlessOfDisk));
+    for (const index of all) await this.#dropOrphans(index).catch(unlessOfDisk);
     if (this.#isClosed) return;
     this.#phase = "done";
     onDone();
   }
 
-  async #each(ids: Iterable<BlockId>, work: (id: BlockId) => Promise<void>): Promise<void> {
+  async #each(ids: Iterable<BlockId>, work: (id: BlockId) => Promise<unknown>): Promise<void> {
     const queue = ids[Symbol.iterator]();
     const drain = async () => {
       for (let next = queue.next(); next.done !== true && !this.#isClosed; next = queue.next())

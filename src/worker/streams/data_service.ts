@@ -112,7 +112,7 @@ export function blockWorkerTable(deps: DataServiceDeps): ServiceTable {
       bidi(methods.CreateLocalBlock, createLocalBlockHandler(deps)),
       unary(methods.Cache, async (request, context) => {
         const wish = await allowed(wishOf(request, deps), context);
-        if (request.async === false) await jobs.cache(wish);
+        if (request.async !== true) await jobs.cache(wish);
         else jobs.cacheSoon(wish);
         return {};
       }),

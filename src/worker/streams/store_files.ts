@@ -137,6 +137,7 @@ export class StoreFiles implements StoreReads {
     try {
       const isJustTold =
         remembered === undefined &&
+        memo.verified === null &&
         memo.toldPath === file.ufsPath &&
         isVersion(memo.told, reader.version);
       if (!isJustTold) await this.#check(file, memo, reader.version, open);
@@ -178,7 +179,16 @@ export class StoreFiles implements StoreReads {
     open: () => Promise<UfsReader>,
   ): Promise<void> {
     if (memo.verified !== null && isSame(memo.verified, version)) return;
-    if (!isVersion(await this.#ask(file, false), version)) {
+    const known = await this.#ask(file, false);
+    // Where the masters know only the length, the version that was read first counts.
+    if (
+      known.fingerprint === "" &&
+      known.lengthBytes === version.lengthBytes &&
+      memo.verified !== null &&
+      !version.formerFingerprints.includes(memo.verified.fingerprint)
+    )
+      throw changedUnnoticed(file.ufsPath);
+    if (!isVersion(known, version)) {
       const compared = await this.#ask(file, true);
       if (!isVersion(compared, version) && !(await isSameButNumber(compared, version, open)))
         throw new RockpoolError(
@@ -241,6 +251,12 @@ async function readAndClose(reader: UfsReader, { into, positionBytes, attempt }:
   } finally {
     await reader.close();
   }
+}
+
+function changedUnnoticed(ufsPath: string): RockpoolError {
+  const remedy = "Evict its metadata with `fs rm --alluxioOnly`, and open it again";
+  const message = `${ufsPath} was changed in the under store after a part of it was read. ${remedy}`;
+  return new RockpoolError("OUT_OF_RANGE", message, remedy);
 }
 
 function versionGone(name: string, cause: unknown): RockpoolError {
