@@ -45,6 +45,9 @@ async function requireInNamespace(
   } catch (error) {
     if (!isRockpoolError(error)) throw error;
     if (error.status === "NOT_FOUND") throw notTheWrittenFile(ufsPath);
+    // Rockpool's clients leave a worker that is cut off, and may have removed the file since.
+    const isCutOff = error.status === "UNAVAILABLE" || error.status === "DEADLINE_EXCEEDED";
+    if (isCutOff && fileId !== undefined) throw error;
     return undefined;
   }
 }
