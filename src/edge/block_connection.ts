@@ -13,8 +13,8 @@ import { formatHostPort } from "../conf/key_spec.ts";
 import { dial } from "../tls/dial.ts";
 import { ChecksummedChunkReader, type Memory, type Stretch } from "./stretches.ts";
 
-/** A worker that is silent for this long is left. Edge clients wait twice as long by default. */
-export const SILENCE_MAX_MS = 5000;
+/** A worker that is silent for this long is left to the client library, which hedges its reads. */
+const SILENCE_MAX_MS = 800;
 /** Room for the head of an answer, and for the first bytes of its body. */
 const WINDOW_BYTES = 16 * 1024;
 /** Complete stretches that may wait to be read, while the next one arrives. */

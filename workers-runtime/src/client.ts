@@ -341,6 +341,7 @@ export class RockpoolClient {
     const late = unavailable("Too late");
     const current = silent && this.#leader;
     const running = new Set<string>();
+    const repeatUntilMs = Date.now() + stallMs;
     let tried = new Set([current]);
     let isOver = false;
     let timer: ReturnType<typeof setTimeout> | undefined;
@@ -377,7 +378,7 @@ export class RockpoolClient {
       };
       const next = (error?: EdgeError, best?: string) => {
         clearTimeout(timer);
-        const isFinal = error && !RETRIED.test(error.status);
+        const isFinal = silent?.failure || (error && !RETRIED.test(error.status));
         const url =
           !isFinal && [best, this.#leader, ...this.#masters].find((one) => one && !tried.has(one));
         if (url) {
@@ -390,7 +391,7 @@ export class RockpoolClient {
           reject(error ?? late);
         } else {
           // Masters that have refused may elect a leader while a silent one is awaited.
-          tried = new Set([current, ...running]);
+          if (Date.now() < repeatUntilMs) tried = new Set([current, ...running]);
           timer = setTimeout(next, this.#hedgeMs);
         }
       };

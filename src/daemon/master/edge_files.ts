@@ -12,7 +12,6 @@ import { isWithin, parsePath } from "../../common/path.ts";
 import type { Configuration } from "../../conf/configuration.ts";
 import { formatHostPort } from "../../conf/key_spec.ts";
 import { dialTls } from "../../conf/security_keys.ts";
-import { SILENCE_MAX_MS } from "../../edge/block_connection.ts";
 import { BlockFetcher } from "../../edge/block_fetch.ts";
 import type {
   EdgeAttempt,
@@ -42,7 +41,7 @@ const WRITERS_MAX = 64;
 const READ_BIT = 4;
 const VIA = "edge";
 /** Another worker must take over before the edge client gives up. */
-const patience = { workerSilenceMs: SILENCE_MAX_MS };
+const patience = { workerSilenceMs: 5000 };
 
 type Writer = { readonly client: LazyClient; uses: number };
 
