@@ -26,6 +26,7 @@ import {
   type ReportOptions,
   reportOf,
 } from "../model/load_job.ts";
+import { preferResponsive } from "../model/offered_locations.ts";
 import { LEADS_NO_MORE } from "./leader_error.ts";
 import { LeadershipSignal } from "./leadership_signal.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
@@ -421,10 +422,11 @@ export class LoadJobs {
     this.#waiting.wake();
   }
 
-  #takers(lengthBytes: number): WorkerInfo[] {
-    return this.#parts.blocks
+  #takers(lengthBytes: number): readonly WorkerInfo[] {
+    const able = this.#parts.blocks
       .workers()
       .filter((one) => one.isLive && !one.isDecommissioned && capacityOf(one) >= lengthBytes);
+    return preferResponsive(able);
   }
 
   /**

@@ -16,6 +16,7 @@ import {
 } from "../../proto/gen/block_master.ts";
 import type { ServiceTable } from "../../rpc/service.ts";
 import type { TierUsage, WorkerInfo } from "../model/api.ts";
+import { preferResponsive } from "../model/offered_locations.ts";
 import { leaderChange, leaderUnary, type MasterServicePorts, requireSuperuser } from "./ports.ts";
 import {
   addressToWire,
@@ -47,7 +48,7 @@ export function blockClientService(ports: MasterServicePorts): ServiceTable {
         blockMasterInfo: clusterInfo(blocks.workers(), filters),
       })),
       leaderUnary(ports, methods.GetWorkerInfoList, () => ({
-        workerInfos: offered(blocks.workers()).map((worker) =>
+        workerInfos: preferResponsive(blocks.workers().filter(isInUse)).map((worker) =>
           workerInfoToWire(worker, ports.nowMs()),
         ),
       })),
@@ -81,13 +82,6 @@ export function blockClientService(ports: MasterServicePorts): ServiceTable {
       }),
     ],
   };
-}
-
-/** The workers that clients should use: silent ones only when there are no others. */
-function offered(workers: readonly WorkerInfo[]): readonly WorkerInfo[] {
-  const inUse = workers.filter(isInUse);
-  const responsive = inUse.filter(({ isSilent }) => isSilent !== true);
-  return responsive.length > 0 ? responsive : inUse;
 }
 
 /** Whether new blocks may be placed on the worker, and its capacity counts. */

@@ -34,7 +34,7 @@ import type {
   WorkerInfo,
   WorkerRegistration,
 } from "../model/api.ts";
-import { offeredLocations } from "../model/offered_locations.ts";
+import { silentLast } from "../model/offered_locations.ts";
 import { BlockMap, type Holder, PART_COUNT, TIER_MAX } from "./block_map.ts";
 import { type Worker, WorkerRegistry } from "./worker_registry.ts";
 
@@ -385,7 +385,7 @@ class BlockMasterOfReports implements SoftBlockMaster {
         "Its file was removed or never completed: ask for the file's status again",
       );
     }
-    return { blockId, lengthBytes, locations: offeredLocations(this.locationsOf(blockId), false) };
+    return { blockId, lengthBytes, locations: silentLast(this.locationsOf(blockId)) };
   }
 
   locationsOf(blockId: BlockId): readonly BlockLocation[] {

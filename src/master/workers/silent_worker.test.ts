@@ -43,9 +43,9 @@ test("silence is measured in a worker's own heartbeats, and only while others ar
   const slow = scene.master.workerIdOf(address("slow"));
   scene.master.beginRegistration(slow, { ...FACTS, heartbeatIntervalMs: 2000 }).finish();
   const well = register(scene.master, "well");
-  scene.pass(5000);
+  scene.pass(2500); // the master stands still
   assert.deepEqual(silentHosts(scene), []);
-  scene.pass(1000, well);
+  scene.pass(7000, well);
   assert.deepEqual(silentHosts(scene), []);
   scene.pass(1000, well);
   assert.deepEqual(silentHosts(scene), ["slow"]);

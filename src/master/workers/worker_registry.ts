@@ -88,6 +88,8 @@ export class WorkerRegistry {
   readonly #options: RegistryOptions;
   /** When any worker was heard last. */
   #lastHeardMs = 0;
+  /** End of the last time in which no worker was heard: this master may have been the cause. */
+  #resumedMs = 0;
 
   constructor(clock: Clock, options: RegistryOptions) {
     this.#clock = clock;
@@ -160,13 +162,14 @@ export class WorkerRegistry {
     worker.lastContactMs = this.#clock.wallMs();
     worker.heardAtMs = this.#clock.monotonicMs();
     worker.suspectedAtMs = null;
+    if (worker.heardAtMs - this.#lastHeardMs > 2 * worker.heartbeatIntervalMs)
+      this.#resumedMs = worker.heardAtMs;
     this.#lastHeardMs = worker.heardAtMs;
   }
 
   isSilent({ state, heardAtMs, heartbeatIntervalMs }: Worker): boolean {
-    return (
-      state === "live" && this.#lastHeardMs - heardAtMs > MISSED_HEARTBEATS * heartbeatIntervalMs
-    );
+    const silentMs = this.#lastHeardMs - Math.max(heardAtMs, this.#resumedMs);
+    return state === "live" && silentMs > MISSED_HEARTBEATS * heartbeatIntervalMs;
   }
 
   /** Updates the usage of tiers from a report; tiers that it does not contain are unchanged. */
