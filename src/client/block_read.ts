@@ -165,8 +165,10 @@ export class BlockReader {
   #doneBytes = 0;
   #progressMs = 0;
   #hasHedgedSlow = false;
-  /** When the masters were last asked for an alternative to silent workers. */
-  #refreshedMs = Number.NEGATIVE_INFINITY;
+  #known: readonly ReadSource[] = [];
+  /** False while `#known` is that of the file's status, which leaves out silent holders. */
+  #isRefreshed = false;
+  #lookAgainMs = 0;
 
   constructor(
     context: ClientContext,
@@ -186,16 +188,16 @@ export class BlockReader {
   async *read(): AsyncGenerator<Uint8Array, void, undefined> {
     let pauseMs = ROUND_PAUSE_MIN_MS;
     this.#progressMs = performance.now();
-    let sources = await this.#sources(false);
+    this.#known = await this.#sources(false);
     while (!this.#isDone) {
       const doneBefore = this.#doneBytes;
-      yield* this.#round(sources);
+      yield* this.#round();
       if (this.#isDone) return;
       if (this.#doneBytes > doneBefore) pauseMs = ROUND_PAUSE_MIN_MS;
-      await this.#beforeNextRound(sources.length, pauseMs);
+      await this.#beforeNextRound(this.#known.length, pauseMs);
       pauseMs = Math.min(pauseMs * 2, ROUND_PAUSE_MAX_MS);
       this.#failed.clear();
-      sources = await this.#sources(true).catch(async (error: unknown) => {
+      await this.#refresh().catch(async (error: unknown) => {
         throw isRockpoolError(error, "NOT_FOUND") ? await this.#explained(error) : error;
       });
     }
@@ -206,17 +208,16 @@ export class BlockReader {
   }
 
   /** Reads until the range is complete, or every source has failed. */
-  async *#round(given: readonly ReadSource[]): AsyncGenerator<Uint8Array, void, undefined> {
+  async *#round(): AsyncGenerator<Uint8Array, void, undefined> {
     const streams = new HedgedRead<OpenedSource>(this.#signal);
-    let sources = given;
     try {
       while (!this.#isDone || streams.sources.length > 0) {
         throwIfAborted(this.#signal);
-        if (streams.sources.length === 0 && !this.#open(streams, sources)) return;
+        if (streams.sources.length === 0 && !this.#open(streams, this.#known)) return;
         const event = await streams.next(CHECK_MS);
-        if (event === null) sources = await this.#hedge(streams, sources);
-        else if (event.kind === "end") this.#askToCache(event.source, sources);
-        else if (event.kind === "failed") this.#leave(event.source, event.error);
+        if (event === null) this.#hedge(streams);
+        else if (event.kind === "end") this.#askToCache(event.source, this.#known);
+        else if (event.kind === "failed") this.#leave(event.source, event.error, streams.sources);
         else {
           this.#doneBytes += event.bytes.length;
           yield event.bytes;
@@ -244,27 +245,39 @@ export class BlockReader {
     return true;
   }
 
-  /**
-   * Opens one more stream if the open ones are unlikely to deliver soon.
-   * @returns the sources, with those that the masters have learnt of since, if none was left
-   */
-  async #hedge(streams: HedgedRead<OpenedSource>, sources: readonly ReadSource[]) {
+  /** Opens one more stream if the open ones are unlikely to deliver soon. */
+  #hedge(streams: HedgedRead<OpenedSource>): void {
     const { liveness } = this.#context;
     const areSilent = streams.sources.every(({ address }) => liveness.check(address));
-    if (!areSilent) {
-      if (!this.#isDone && !this.#hasHedgedSlow && performance.now() - this.#progressMs > SLOW_MS)
-        this.#hasHedgedSlow = this.#open(
-          streams,
-          sources.filter(({ isHolder }) => isHolder),
-        );
-    } else if (this.#isDone) streams.close();
-    else if (!this.#open(streams, sources) && performance.now() - this.#refreshedMs > SLOW_MS) {
-      this.#refreshedMs = performance.now();
-      await this.#isPersistedByNow();
-      // The open streams may still deliver, whatever the masters say.
-      return this.#sources(true).catch(() => sources);
+    if (this.#isDone) {
+      if (areSilent) streams.close();
+    } else if (areSilent) {
+      if (!this.#open(streams, this.#known)) void this.#lookForMore();
+    } else if (!this.#hasHedgedSlow && performance.now() - this.#progressMs > SLOW_MS) {
+      const holders = this.#known.filter(({ isHolder }) => isHolder);
+      this.#hasHedgedSlow = this.#open(streams, holders);
     }
-    return sources;
+  }
+
+  /** Renews the sources while only silent ones are left. Their streams go on meanwhile. */
+  async #lookForMore(): Promise<void> {
+    if (performance.now() < this.#lookAgainMs) return;
+    this.#lookAgainMs = Number.POSITIVE_INFINITY;
+    try {
+      await this.#isPersistedByNow();
+      await this.#refresh();
+      // Not the silent ones, or two of them would keep this round going for ever.
+      for (const source of this.#context.liveness.responsive(this.#known))
+        this.#failed.delete(keyOf(source));
+    } catch {
+      // The next round asks again, and reports the error.
+    }
+    this.#lookAgainMs = performance.now() + SLOW_MS;
+  }
+
+  async #refresh(): Promise<void> {
+    this.#known = await this.#sources(true);
+    this.#isRefreshed = true;
   }
 
   /** Pauses after all sources have failed. @throws RockpoolError when the search is over */
@@ -274,7 +287,8 @@ export class BlockReader {
       return;
     }
     const leftMs = this.#progressMs + (await this.#patienceMs(sourceCount)) - performance.now();
-    if (leftMs < 0) throw await this.#explained(this.#unreadable());
+    const mayBeHidden = this.#isLost && !this.#isRefreshed;
+    if (leftMs < 0 && !mayBeHidden) throw await this.#explained(this.#unreadable());
     if (this.#hasHope) this.#context.onRetry?.(this.#lastFailure, Date.now() + leftMs);
     await pause(pauseMs, this.#signal);
   }
@@ -309,7 +323,8 @@ export class BlockReader {
     );
   }
 
-  #leave(source: OpenedSource, error: unknown): void {
+  /** @param open the sources whose streams go on */
+  #leave(source: OpenedSource, error: unknown, open: readonly ReadSource[]): void {
     throwIfAborted(this.#signal);
     if (source.isFromDisk) {
       // The worker itself reads the file now. It sees what is wrong, and takes a damaged block out
@@ -317,8 +332,9 @@ export class BlockReader {
       this.#canReadHere = false;
       return;
     }
-    const isFinal = !(error instanceof RockpoolError) || FINAL.has(error.status);
-    if (isFinal) throw error;
+    if (!(error instanceof RockpoolError)) throw error;
+    // A cached copy may still come, whatever has become of the file in the under store.
+    if (FINAL.has(error.status) && !open.some(({ isHolder }) => isHolder)) throw error;
     this.#lastFailure = error;
     if (error.status !== "DATA_LOSS" && error.status !== "NOT_FOUND") this.#hasHope = true;
     this.#failed.add(addressKey(source.address));

@@ -508,9 +508,9 @@ export class FileSystem {
     return this.#context.master.mountPoints(signalOf(options));
   }
 
-  /** Live workers. */
+  /** Live workers, also those that are silent at the moment. */
   async workers(options: CallOptions = {}): Promise<readonly WorkerStatus[]> {
-    return this.#context.master.workers(signalOf(options));
+    return (await this.workerReport(options)).filter(({ isLive }) => isLive);
   }
 
   /** Live and lost workers; only live ones when the masters support no report. */
@@ -519,7 +519,7 @@ export class FileSystem {
       return await this.#context.master.workerReport(signalOf(options));
     } catch (error) {
       if (!isRockpoolError(error, "UNIMPLEMENTED")) throw error;
-      return this.workers(options);
+      return this.#context.master.workers(signalOf(options));
     }
   }
 

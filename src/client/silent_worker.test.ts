@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { FakeCluster, type FakeWorker, until } from "../../test/fake_cluster.ts";
+import { RockpoolError } from "../common/errors.ts";
 import { FileSystem } from "./file_system.ts";
 
 /** Longer than any test, so that only hedging ends a wait. */
@@ -83,4 +84,15 @@ test("writes move from a silent worker to another", async (t) => {
   for (const path of ["/first", "/second"]) await files.writeFile(path, path);
   assert.equal(far.blocks.size, 2);
   assert.equal(await read("/first"), "/first");
+});
+
+test("a hedge that the under store refuses is repeated, and does not end the read", async (t) => {
+  const { far, files, freeze, read } = await start(t);
+  await files.writeFile("/stored", "stored", { writeType: "CACHE_THROUGH" });
+  far.readFailure = new RockpoolError("OUT_OF_RANGE", "The file has changed");
+  freeze(true);
+  const reading = read("/stored");
+  await until(() => far.reads.length >= 2);
+  freeze(false);
+  assert.equal(await reading, "stored");
 });

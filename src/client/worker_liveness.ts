@@ -6,6 +6,7 @@
  * Silence only changes the order of workers. It never fails a call that has nowhere else to go.
  * @module
  */
+import { RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
 import { addressKey } from "./block_policy.ts";
 
@@ -55,6 +56,26 @@ export class WorkerLiveness {
 
   responsive<T extends { readonly address: WorkerNetAddress }>(workers: readonly T[]): T[] {
     return workers.filter(({ address }) => !this.isSilent(address));
+  }
+
+  /**
+   * Settles like `work`, which itself goes on.
+   * @param mayLeave asked at each check that finds the worker silent; must not reject
+   * @throws RockpoolError UNAVAILABLE when the worker is left
+   */
+  unlessSilent<T>(
+    address: WorkerNetAddress,
+    work: Promise<T>,
+    mayLeave: () => boolean | Promise<boolean> = () => true,
+  ): Promise<T> {
+    let timer: NodeJS.Timeout | undefined;
+    return new Promise<T>((resolve, reject) => {
+      timer = setInterval(async () => {
+        if (this.check(address) && (await mayLeave()))
+          reject(new RockpoolError("UNAVAILABLE", `Worker ${addressKey(address)} does not answer`));
+      }, CHECK_MS);
+      work.then(resolve, reject);
+    }).finally(() => clearInterval(timer));
   }
 
   async #probe(address: WorkerNetAddress, suspect: Suspect): Promise<void> {

@@ -334,16 +334,9 @@ export class PlacedWrite {
     if (address === null) return step;
     // For so long a worker commits without asking whether the file is still wanted.
     const trustedUntilMs = performance.now() + TRUSTED_MS + CHECK_MS / 2;
-    let timer: NodeJS.Timeout | undefined;
-    return new Promise<T>((resolve, reject) => {
-      timer = setInterval(async () => {
-        if (!this.#context.liveness.check(address) || performance.now() < trustedUntilMs) return;
-        // Without an answer of the masters, the write stays where it is.
-        if (await this.#canMove().catch(() => false))
-          reject(new RockpoolError("UNAVAILABLE", `Worker ${addressKey(address)} does not answer`));
-      }, CHECK_MS);
-      step.then(resolve, reject);
-    }).finally(() => clearInterval(timer));
+    // Without an answer of the masters, the write stays where it is.
+    const mayLeave = () => performance.now() > trustedUntilMs && this.#canMove().catch(() => false);
+    return this.#context.liveness.unlessSilent(address, step, mayLeave);
   }
 
   /**

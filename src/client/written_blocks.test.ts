@@ -6,6 +6,7 @@ import { RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
 import type { ClientContext } from "./context.ts";
 import { FileSystem } from "./file_system.ts";
+import { WorkerLiveness } from "./worker_liveness.ts";
 import { WrittenBlocks } from "./written_blocks.ts";
 
 const BLOCK = 64 * 1024;
@@ -87,6 +88,7 @@ test("a worker is asked again after another one was waited for", async () => {
   const written = new WrittenBlocks({
     master: { blockInfo: async () => ({ locations: [] }) },
     workerPort: { unary },
+    liveness: new WorkerLiveness(async () => {}),
     patience: { workerSearchMs: Infinity },
     onRetry: () => {
       hasWaited = true;

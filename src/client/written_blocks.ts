@@ -20,7 +20,7 @@ const ASKED_MAX = 100;
 /** Pause before a worker that did not answer is asked again. */
 const AGAIN_MS = 200;
 
-type Context = Pick<ClientContext, "master" | "workerPort" | "patience" | "onRetry">;
+type Context = Pick<ClientContext, "master" | "workerPort" | "liveness" | "patience" | "onRetry">;
 type Holder = { readonly address: WorkerNetAddress; readonly blockIds: bigint[] };
 
 export class WrittenBlocks {
@@ -90,8 +90,9 @@ export class WrittenBlocks {
   async #missingAt(address: WorkerNetAddress, blockIds: readonly bigint[]) {
     const { FindMissing } = HeldBlocks.methods;
     try {
-      const { workerPort } = this.#context;
-      return (await workerPort.unary(address, FindMissing, { blockIds }, ANSWER_MS)).blockIds;
+      const { workerPort, liveness } = this.#context;
+      const answer = workerPort.unary(address, FindMissing, { blockIds }, ANSWER_MS);
+      return (await liveness.unlessSilent(address, answer)).blockIds;
     } catch (error) {
       if (isRockpoolError(error, "UNIMPLEMENTED")) return [];
       throw error;

@@ -27,6 +27,7 @@ export class KnownMaster {
   readonly channel: RpcChannel;
   readonly calls: OverdueCalls;
   readonly #options: KnownMasterOptions;
+  #requiredClusterId: string | undefined;
   #term = 0;
   #refreshing: Promise<unknown> | null = null;
 
@@ -34,6 +35,12 @@ export class KnownMaster {
     this.channel = options.channel;
     this.calls = new OverdueCalls(OVERDUE_MS, options.onOverdue);
     this.#options = options;
+    this.#requiredClusterId = options.clusterId;
+  }
+
+  /** The client's own configuration has named it, too, so it need not prove its cluster. */
+  trust(): void {
+    this.#requiredClusterId = undefined;
   }
 
   /** The term that it has told last; 0 before that. */
@@ -65,7 +72,7 @@ export class KnownMaster {
 
   /** @returns null from masters without this method: Alluxio's, and earlier releases */
   async #askRole(signal: AbortSignal | undefined): Promise<GetRoleResponse | null> {
-    const { clusterId, onRole } = this.#options;
+    const clusterId = this.#requiredClusterId;
     const role = await this.channel
       .unary(MasterRole.methods.GetRole, {}, { ...PROBE, signal })
       .catch((error: unknown) => {
@@ -79,7 +86,7 @@ export class KnownMaster {
       );
     if (role === null) return null;
     this.#term = role.term ?? 0;
-    onRole(role);
+    this.#options.onRole(role);
     return role;
   }
 }

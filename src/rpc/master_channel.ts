@@ -301,7 +301,10 @@ export class MasterChannel {
     const known = this.#masters.findIndex(
       ({ channel }) => channel.address === authorityOf(address),
     );
-    if (known >= 0) return known;
+    if (known >= 0) {
+      if (clusterId === undefined) this.#masterAt(known).trust();
+      return known;
+    }
     const index = this.#masters.length;
     const master: KnownMaster = new KnownMaster({
       channel: this.#open(address),
