@@ -99,3 +99,10 @@ test("a hedge that fails leaves the first attempt running", async () => {
   running[0]?.finish(1);
   assert.equal(await fetched, 1);
 });
+
+test("when all ranges are slow, only a few are hedged", async () => {
+  const { running, fetch, time } = setUp(256 * MiB, 100);
+  for (let count = 0; count < 40; count++) void fetch("slow");
+  await time.pass(10_000);
+  assert.equal(running.length, 48);
+});

@@ -120,8 +120,10 @@ export class RangeScheduler {
 
   #hedgeLater(job: Job): Timer {
     const { mountId, lengthBytes } = job.request;
-    return this.#world.timers.after(this.#loadOf(mountId).hedgeAfterMs(lengthBytes), () => {
-      this.#queued.add(job);
+    const load = this.#loadOf(mountId);
+    return this.#world.timers.after(load.hedgeAfterMs(lengthBytes), () => {
+      if (load.takeHedge(lengthBytes)) this.#queued.add(job);
+      else job.hedge = this.#hedgeLater(job);
       this.dispatch();
     });
   }

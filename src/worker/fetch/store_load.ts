@@ -10,6 +10,9 @@ const MiB = 1024 * 1024;
 const SLOW_FACTOR = 4;
 /** Pauses of a busy host are shorter than this. */
 const HEDGE_MIN_MS = 1000;
+/** Hedges add at most this share of bytes, so that they do not slow down a busy store further. */
+const HEDGE_SHARE = 0.03;
+const HEDGE_BURST_BYTES = 8 * MiB;
 const AVERAGE_WEIGHT = 0.1;
 
 /** The first byte takes about as long as one MiB. */
@@ -22,6 +25,7 @@ export class StoreLoad {
   #limit: number;
   #loweredAtMs = -Infinity;
   #msPerCost = 250;
+  #hedgeCreditBytes = HEDGE_BURST_BYTES;
 
   constructor(limitMax: number) {
     this.#limitMax = limitMax;
@@ -36,7 +40,16 @@ export class StoreLoad {
     return Math.max(HEDGE_MIN_MS, SLOW_FACTOR * this.#msPerCost * costOf(lengthBytes));
   }
 
+  /** Pays for a hedge. False when there have been too many. */
+  takeHedge(lengthBytes: number): boolean {
+    if (lengthBytes > this.#hedgeCreditBytes) return false;
+    this.#hedgeCreditBytes -= lengthBytes;
+    return true;
+  }
+
   noteSuccess(lengthBytes: number, tookMs: number): void {
+    const creditBytes = this.#hedgeCreditBytes + HEDGE_SHARE * lengthBytes;
+    this.#hedgeCreditBytes = Math.min(HEDGE_BURST_BYTES, creditBytes);
     this.#limit = Math.min(this.#limitMax, this.#limit + 1 / this.#limit);
     this.#msPerCost += AVERAGE_WEIGHT * (tookMs / costOf(lengthBytes) - this.#msPerCost);
   }

@@ -12,8 +12,8 @@ import { type ColdBlock, coldBlockOf } from "../fetch/cold_block.ts";
 import type { Batch, BlockRange, BlockSource, ReadDeps } from "./block_source.ts";
 import { demandOf, readCached } from "./cached_batch.ts";
 
-/** An owner that sends nothing for this long is bypassed. */
-const OWNER_TIMEOUT_MS = 3000;
+/** An owner that sends nothing for this long is bypassed. By then the masters name another one. */
+const OWNER_TIMEOUT_MS = 6000;
 
 /** The bytes that a call to the owner has yet to bring. */
 type Relay = {
