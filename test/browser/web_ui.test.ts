@@ -296,6 +296,21 @@ test("light and dark follow the system until the user chooses, and the choice st
   await tab.close();
 });
 
+test("the overview shows the cluster's health, and no fail-over before one", { skip }, async () => {
+  const tab = await Tab.open(browser, {});
+  const web = await leaderWeb();
+  await tab.show(web, "overview", "Overview");
+  for (const text of ["Hit rate", "Persist backlog", "Hottest directories", "up"])
+    await tab.page.getByText(text, { exact: true }).first().waitFor();
+  const shownCount = await tab.page.getByText("Last fail-over").count();
+  // A busy machine may have caused a real one.
+  const hadFailover = /"fromAddress": ?"/.test(
+    await (await fetch(`${web}/api/v1/rockpool/status`)).text(),
+  );
+  assert.ok(shownCount === 0 || hadFailover);
+  await tab.close();
+});
+
 test("every page of a worker shows its data, and nothing complains", { skip }, async () => {
   for (const colorScheme of ["light", "dark"] as const) {
     const tab = await Tab.open(browser, { colorScheme });

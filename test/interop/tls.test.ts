@@ -1,6 +1,6 @@
 /**
  * The unmodified Alluxio 2.9.4 client over TLS, with the class in hadoop/ that reads the
- * certificates.
+ * certificates, and logs it in.
  * @module
  */
 import assert from "node:assert/strict";
@@ -40,7 +40,11 @@ describe("the Java client over TLS", { skip: java.kind === "missing" }, () => {
     cluster = await LocalCluster.start({
       masters: 1,
       workers: 1,
-      definitions: ["alluxio.network.tls.enabled=true", `rockpool.security.dir=${own}`],
+      definitions: [
+        "alluxio.network.tls.enabled=true",
+        "alluxio.security.authentication.type=CUSTOM",
+        `rockpool.security.dir=${own}`,
+      ],
     });
   });
   after(async () => {
@@ -49,8 +53,11 @@ describe("the Java client over TLS", { skip: java.kind === "missing" }, () => {
     rmSync(folder, { recursive: true });
   });
 
-  test("writes and reads", async () => {
+  test("Hadoop's shell writes and reads as the user of an exported login", async () => {
     assert.ok(java.kind === "ready");
+    const login = join(folder, "login");
+    assert.equal((await cluster.cli("login", "ann", "--export", login)).exit, 0);
+    assert.equal((await cluster.cli("fs", "chmod", "777", "/")).exit, 0);
     const local = join(folder, "bytes");
     const bytes = Buffer.alloc(3_000_000, "some bytes ");
     writeFileSync(local, bytes);
@@ -58,7 +65,7 @@ describe("the Java client over TLS", { skip: java.kind === "missing" }, () => {
     const options = [
       "alluxio.network.tls.enabled=true",
       "alluxio.network.tls.ssl.context.provider.classname=rockpool.tls.PemSslContextProvider",
-      `rockpool.security.dir=${made.folder(null)}`,
+      `rockpool.security.dir=${login}`,
     ];
     const before = process.env["JAVA_TOOL_OPTIONS"];
     process.env["JAVA_TOOL_OPTIONS"] = options.map((option) => `-D${option}`).join(" ");
@@ -72,6 +79,7 @@ describe("the Java client over TLS", { skip: java.kind === "missing" }, () => {
       const read = await shell.fs("-cat", uri);
       assert.equal(read.exit, 0, read.stderr);
       assert.ok(read.stdout.equals(bytes));
+      assert.equal((await cluster.cli("fs", "stat", "-f", "%u", "/file")).stdout.trim(), "ann");
     } finally {
       await shell.close();
     }
