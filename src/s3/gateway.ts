@@ -31,7 +31,7 @@ import { withQueryHeaders } from "./query_headers.ts";
 import { receivedBody } from "./received_body.ts";
 import { headersOfBody, parseRequest, type S3Request } from "./request.ts";
 import { checkSignature, isSigned, type SignatureRules, type Signer } from "./signature.ts";
-import { checkSignatureV2, isSignedV2 } from "./signature_v2.ts";
+import { checkSignatureV2, isSignedV2, withSignedHeaders } from "./signature_v2.ts";
 import { SmallObjects } from "./small_objects.ts";
 import { Uploads } from "./uploads.ts";
 import { XML_HEAD, xmlError } from "./xml.ts";
@@ -296,8 +296,9 @@ export class S3Gateway {
 
   #authenticate(sent: S3Request, source: AsyncIterable<Uint8Array>): Authenticated {
     const signer = this.#signerOf(sent);
-    const request = withQueryHeaders(sent);
-    const body = new Body(headersOfBody(sent), signer, source, this.#options.hashLarge);
+    const signed = isSignedV2(sent) ? withSignedHeaders(sent) : sent;
+    const request = withQueryHeaders(signed);
+    const body = new Body(headersOfBody(signed), signer, source, this.#options.hashLarge);
     return { accessKey: signer?.key ?? null, request, body, handler: handlerOf(request) };
   }
 

@@ -27,7 +27,7 @@ import type { Tree } from "./key_order.ts";
 import type { KnownLocks } from "./known_locks.ts";
 import { type BucketLocks, lockState, newLock, ttlOutlasting } from "./locks.ts";
 import { bucketPath, HIDDEN, isDirectoryKey, keyPath } from "./names.ts";
-import { directoryMode } from "./protection.ts";
+import { isPrivateMode } from "./protection.ts";
 import {
   CHANGED_TRIES,
   CREATE_TRIES,
@@ -317,6 +317,7 @@ export class Objects {
     }: { readonly original?: FileStatus | undefined; readonly isPrivate?: boolean } = {},
   ): Promise<void> {
     const path = keyPath(bucket, key);
+    if (isPrivate === true) await this.#requirePrivate(bucket, key);
     const xattr = this.#encodeNew(await this.locksOf(bucket), attributes);
     if (condition.kind === "matches" || original !== undefined) {
       const look = () => this.#matching(bucket, key, condition, original);
@@ -325,12 +326,7 @@ export class Objects {
     for (let tries = 1; ; tries++)
       try {
         await makeParents(this.files, bucketPath(bucket), path);
-        return await this.#makeDirectory(
-          bucket,
-          key,
-          { xattr, ...directoryMode(isPrivate) },
-          condition,
-        );
+        return await this.#makeDirectory(bucket, key, xattr, condition);
       } catch (error) {
         if (!isRockpoolError(error, "NOT_FOUND")) throw error;
         await this.bucket(bucket);
@@ -338,16 +334,26 @@ export class Objects {
       }
   }
 
+  /** In S3, the ACL of a directory key covers no object below it. A mode would cover them all. */
+  async #requirePrivate(bucket: string, key: string): Promise<void> {
+    const found = [await this.bucket(bucket), (await this.find(bucket, key))?.status];
+    if (found.some((status) => status !== undefined && isPrivateMode(status.mode))) return;
+    throw new S3Error(
+      "AccessControlListNotSupported",
+      "A directory key can be private only in a private bucket. Send no ACL, or close the directory with `rockpool fs chmod 700`.",
+    );
+  }
+
   /** @throws RockpoolError NOT_FOUND when others have just removed it or its parent */
   async #makeDirectory(
     bucket: string,
     key: string,
-    described: { readonly xattr: Xattr; readonly mode?: number },
+    xattr: Xattr,
     condition: WriteCondition,
   ): Promise<void> {
     const path = keyPath(bucket, key);
     try {
-      await this.files.createDirectory(path, { ...STAYS, isRecursive: false, ...described });
+      await this.files.createDirectory(path, { ...STAYS, isRecursive: false, xattr });
     } catch (error) {
       if (!isRockpoolError(error, "ALREADY_EXISTS")) throw error;
       const look = () => this.files.getStatus(path);
@@ -356,7 +362,7 @@ export class Objects {
         const object = objectOf(key, status);
         checkWrite(condition, object.attributes.isImplied ? null : object);
         await this.#requireUnlocked(bucket, status);
-        return described.xattr;
+        return xattr;
       });
     }
   }

@@ -10,6 +10,7 @@ test("a write is refused when it asks for a protection that is not given", () =>
     ["x-amz-server-side-encryption", "aws:kms", "NotImplemented"],
     ["x-amz-server-side-encryption-customer-key", "a2V5", "NotImplemented"],
     ["x-amz-grant-read", "id=bob", "AccessControlListNotSupported"],
+    ["x-amz-acl", "authenticated-read", "AccessControlListNotSupported"],
     ["x-amz-acl", "Private", "InvalidArgument"],
   ] as const) {
     for (const method of ["PUT", "POST"])

@@ -2,20 +2,18 @@
  * Protections that a write may ask for. Each is either given or refused, never ignored.
  *
  * The ACL `private` becomes a file mode, so it binds every client of the cluster. The other canned
- * ACLs only add rights, and leave the default mode.
+ * ACLs that are accepted leave the default mode.
  * @module
  */
 import { invalidArgument, S3Error } from "./errors.ts";
 import type { S3Request } from "./request.ts";
 
-const CANNED_ACLS = [
-  "private",
-  "public-read",
-  "public-read-write",
+const CANNED_ACLS = ["private", "public-read", "public-read-write", "bucket-owner-full-control"];
+/** These admit one more party to a private object, which no file mode expresses. */
+const GRANTING_ACLS = [
   "authenticated-read",
   "aws-exec-read",
   "bucket-owner-read",
-  "bucket-owner-full-control",
   "log-delivery-write",
 ];
 const ENCRYPTION = /^x-amz-server-side-encryption(?!-bucket-key-enabled$)/;
@@ -43,7 +41,7 @@ export function checkProtections(request: S3Request, checksPermissions: boolean)
         "This service does not encrypt objects. Encrypt them in the client, or leave out the header.",
         { Header: name },
       );
-    if (name.startsWith("x-amz-grant-"))
+    if (name.startsWith("x-amz-grant-") || (name === "x-amz-acl" && GRANTING_ACLS.includes(value)))
       throw new S3Error(
         "AccessControlListNotSupported",
         "Grants are not supported. Use the ACL private, and add users with `rockpool fs setfacl`.",

@@ -67,6 +67,11 @@ function amzHeaders({ query, headers }: S3Request): ReadonlyMap<string, string> 
   return new Map(all.filter(([name]) => name.startsWith("x-amz-")).sort(byName));
 }
 
+/** This signature does not tell a header from a parameter, so both bind the body. */
+export function withSignedHeaders(request: S3Request): S3Request {
+  return { ...request, headers: new Map([...request.headers, ...amzHeaders(request)]) };
+}
+
 function headerLine([name, value]: Pair): string {
   const line = `${name}:${value.trim()}`;
   checkHeaderValue(name, line); // a line break would let one header pass for two
@@ -107,6 +112,6 @@ export function checkSignatureV2(request: S3Request, rules: SignatureRules): Sig
   const isRight = (path: string) =>
     isSame(signV2(key, `${head}\n${path}${signedQuery(request)}`), signature);
   if (!signedPaths(request).some(isRight)) throw wrongSignature(key, signature);
-  const payloadHash = headers.get("x-amz-content-sha256") ?? UNSIGNED_PAYLOAD;
+  const payloadHash = amz.get("x-amz-content-sha256") ?? UNSIGNED_PAYLOAD;
   return { key, payloadHash, chunks: null };
 }

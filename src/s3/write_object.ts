@@ -235,9 +235,9 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<Written>> {
     throw new S3Error("DirectoryObjectContainsData");
   const original = isSame(source) ? source.status : undefined;
   // A change of metadata must not open a private object.
-  const isPrivate = headers.has("x-amz-acl")
-    ? asksPrivate(request)
-    : original !== undefined && isPrivateMode(original.mode);
+  const asksPublic = headers.get("x-amz-acl")?.startsWith("public-") === true;
+  const wasPrivate = original !== undefined && isPrivateMode(original.mode);
+  const isPrivate = asksPrivate(request) || (wasPrivate && !asksPublic);
   return async () => {
     if (isDirectoryKey(key)) {
       await objects.putDirectory(bucket, key, digests(), condition, { original, isPrivate });

@@ -3,7 +3,7 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
+import { createHash, createHmac, randomBytes } from "node:crypto";
 import { after, before, describe, test } from "node:test";
 import {
   CompleteMultipartUploadCommand,
@@ -65,6 +65,7 @@ describe("access to the S3 API", () => {
         Bucket,
         Key: "self",
         CopySource: "open/self",
+        ACL: "bucket-owner-full-control",
         MetadataDirective: "REPLACE",
       }),
     );
@@ -81,6 +82,31 @@ describe("access to the S3 API", () => {
     for (const key of ["small", "large", "replaced", "copy", "self", "parts"])
       assert.equal((await asGuest(`open/${key}`)).status, 403, key);
     assert.equal((await asGuest("closed")).status, 403);
+  });
+
+  test("a private directory key is refused, unless its bucket is private", async () => {
+    const put = (Bucket: string) =>
+      client.send(new PutObjectCommand({ Bucket, Key: "folder/", Body: "", ACL }));
+    await assert.rejects(put(Bucket), { name: "AccessControlListNotSupported" });
+    await put("closed");
+  });
+
+  test("a URL of signature version 2 takes only the body of its signed checksum", async () => {
+    const name = "x-amz-checksum-sha256";
+    const checksum = createHash("sha256").update("right").digest("base64");
+    const Expires = "9999999999";
+    const signed = `PUT\n\n\n${Expires}\n${name}:${checksum}\n/open/summed`;
+    const Signature = createHmac("sha1", proxy.secret).update(signed).digest("base64");
+    const query = new URLSearchParams({
+      AWSAccessKeyId: cluster.user,
+      Expires,
+      Signature,
+      [name]: checksum,
+    });
+    const put = (text: string) =>
+      asGuest(`open/summed?${query}`, { method: "PUT", body: Buffer.from(text) });
+    assert.equal((await put("wrong")).status, 400);
+    assert.equal((await put("right")).status, 200);
   });
 
   test("CORS rules answer preflights and mark errors, until they are deleted", async () => {
