@@ -10,18 +10,28 @@ export type AccessToken = { readonly text: string; readonly expiresMs: number };
 export const LOGIN_TIMEOUT_MS = 15_000;
 /** Below the five minutes before expiry at which providers stop returning their cached token. */
 const RENEWAL_MARGIN_MS = 180_000;
+/** A token must outlast its request, and some clock skew. */
+const USABLE_MIN_MS = 30_000;
 
 /** @returns a source of tokens. Concurrent callers share one login; failures are not cached. */
 export function cachedTokens(login: () => Promise<AccessToken>): () => Promise<string> {
   let token: AccessToken | null = null;
   let renewal: Promise<AccessToken> | null = null;
-  return async () => {
-    if (token === null || Date.now() > token.expiresMs - RENEWAL_MARGIN_MS) {
-      renewal ??= withTimeout(login()).finally(() => {
+  const renew = () => {
+    renewal ??= withTimeout(login())
+      .then((renewed) => {
+        token = renewed;
+        return renewed;
+      })
+      .finally(() => {
         renewal = null;
       });
-      token = await renewal;
-    }
+    return renewal;
+  };
+  return async () => {
+    const leftMs = (token?.expiresMs ?? 0) - Date.now();
+    if (token === null || leftMs < USABLE_MIN_MS) return (await renew()).text;
+    if (leftMs < RENEWAL_MARGIN_MS) renew().catch(() => {}); // a later call tries again
     return token.text;
   };
 }

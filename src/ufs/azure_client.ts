@@ -12,7 +12,8 @@ import { cachedTokens } from "./access_tokens.ts";
 import { pauseAfter } from "./attempts.ts";
 import { type AzureIdentity, azureLogin } from "./azure_login.ts";
 import { type AzureLimits, azureTransport } from "./azure_transport.ts";
-import { s3Error } from "./s3_errors.ts";
+import { isThrottling, s3Error } from "./s3_errors.ts";
+import { despiteThrottling } from "./s3_throttling.ts";
 import type { Confirm } from "./under_file_system.ts";
 
 export type AzureCredentials =
@@ -84,11 +85,14 @@ export class AzureClient {
     for (let attempt = 1; ; attempt++)
       try {
         const { container, pipeline } = await this.#loaded;
-        await confirm?.();
-        return await send(container, pipeline);
+        return await despiteThrottling(async () => {
+          await confirm?.();
+          return send(container, pipeline);
+        });
       } catch (error) {
         const found = this.error(what, error);
-        if (!isRockpoolError(found, "UNAVAILABLE") || isOnce || attempt >= attemptsMax) throw found;
+        const isLast = isOnce || attempt >= attemptsMax || isThrottling(error);
+        if (!isRockpoolError(found, "UNAVAILABLE") || isLast) throw found;
         await pauseAfter(attempt, PAUSE_MIN_MS);
       }
   }

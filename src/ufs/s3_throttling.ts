@@ -12,21 +12,24 @@ const THROTTLED_MAX_MS = 12_000;
 const PAUSE_MIN_MS = 100;
 const PAUSE_MAX_MS = 1000;
 
+/** A throttled request was not carried out, so any request may be repeated. */
+export async function despiteThrottling<T>(send: () => Promise<T>): Promise<T> {
+  const deadlineMs = performance.now() + THROTTLED_MAX_MS;
+  for (let attempt = 1; ; attempt++)
+    try {
+      return await send();
+    } catch (error) {
+      if (!isThrottling(error) || performance.now() > deadlineMs) throw error;
+      await pauseAfter(attempt, PAUSE_MIN_MS, PAUSE_MAX_MS);
+    }
+}
+
 /** Reads of objects are left out: their callers react by lowering their concurrency. */
 export function retryWhileThrottled(client: S3Client): void {
   client.middlewareStack.add(
     (next, { commandName = "" }) =>
-      async (args) => {
-        if (commandName.startsWith("GetObject")) return next(args);
-        const deadlineMs = performance.now() + THROTTLED_MAX_MS;
-        for (let attempt = 1; ; attempt++)
-          try {
-            return await next(args);
-          } catch (error) {
-            if (!isThrottling(error) || performance.now() > deadlineMs) throw error;
-            await pauseAfter(attempt, PAUSE_MIN_MS, PAUSE_MAX_MS);
-          }
-      },
+      (args) =>
+        commandName.startsWith("GetObject") ? next(args) : despiteThrottling(() => next(args)),
     { step: "initialize", name: "throttlingRetrier" },
   );
 }
