@@ -130,8 +130,12 @@ export function MountsPage({ master }: { readonly master: MasterStatus }) {
           },
           {
             head: "Access",
-            cell: ({ isReadOnly, isShared }) =>
-              `${isReadOnly ? "read only" : "read and write"}, ${isShared ? "shared" : "not shared"}`,
+            cell: ({ isReadOnly, isShared }) => (
+              <>
+                <div>{isReadOnly ? "read only" : "read and write"},</div>
+                <div>{isShared ? "shared" : "not shared"}</div>
+              </>
+            ),
           },
           {
             head: "Options",

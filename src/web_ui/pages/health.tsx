@@ -101,7 +101,7 @@ function History({ history, stores }: HealthWithHistory) {
     .map(({ path, ufsUri }, at) => line(path, ufsUri, at + 1));
   return (
     <Card title="The last hour">
-      <div class="charts">
+      <div class="charts compact">
         <Chart title="Read from" history={samples} lines={READS} format={rate} />
         <Chart
           title="Waiting to be persisted"
