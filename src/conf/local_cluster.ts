@@ -13,6 +13,7 @@ import { LdapKeys } from "./ldap_keys.ts";
 import { RestKeys } from "./rest_keys.ts";
 import { S3Keys } from "./s3_keys.ts";
 import { SecurityKeys } from "./security_keys.ts";
+import { WorkerKeys } from "./worker_keys.ts";
 
 /** The local cluster to which a site file belongs. */
 export type LocalMembership = {
@@ -29,6 +30,10 @@ export const LOOPBACK = "127.0.0.1";
 const SECURITY_SETTINGS: ReadonlySet<string> = new Set(
   [
     CommonKeys.authenticationType,
+    CommonKeys.groupMapping,
+    RestKeys.restUser,
+    S3Keys.s3AnonymousUser,
+    WorkerKeys.dataFolderMode,
     EdgeKeys.edgeAnonymousUser,
     EdgeKeys.edgeSecretPath,
     EdgeKeys.edgeTokensPath,
@@ -36,9 +41,10 @@ const SECURITY_SETTINGS: ReadonlySet<string> = new Set(
     ...Object.values(SecurityKeys).filter(({ scope }) => scope !== "CLIENT"),
   ].map(({ key }) => key),
 );
+const SECURITY_PREFIX = /^alluxio\.(security\.authorization|master\.security\.impersonation)\./;
 
 export function isSecuritySetting({ name }: Pick<Assignment, "name">): boolean {
-  return SECURITY_SETTINGS.has(name);
+  return SECURITY_SETTINGS.has(name) || SECURITY_PREFIX.test(name);
 }
 
 /** Defaults that keep the files and ports of one local cluster apart from those of others. */

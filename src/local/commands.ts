@@ -41,7 +41,7 @@ import {
 import { rollingRestart } from "./rolling.ts";
 import { runCluster, welcome } from "./run.ts";
 import { saveSecurity, secureDefinitions, unsavedSettings } from "./security.ts";
-import { requireFuse, startServing } from "./serving.ts";
+import { requireFuse, requireOwnCredentials, startServing } from "./serving.ts";
 import {
   DEFAULT_REFRESH,
   planServing,
@@ -391,6 +391,7 @@ function ensureCertificates(cluster: LocalCluster, { cliScript }: LocalContext):
 async function secure(open: OpenOptions, context: LocalContext): Promise<number> {
   const { cluster } = await openCluster(context, open);
   ensureCertificates(cluster, context);
+  const hadGateways = runningGateways(cluster.dir).length > 0;
   const wasRunning = cluster.nodes.some((node) => runningIdentity(cluster, node) !== null);
   if ((await stop([], cluster.dir, false, context)) !== 0) return 1;
   const definitions = [...secureDefinitions(cluster), ...open.definitions];
@@ -400,6 +401,10 @@ async function secure(open: OpenOptions, context: LocalContext): Promise<number>
     "The cluster requires TLS and logins from now on. Your own commands use its certificate.",
   );
   context.say("Browsers and other users need a token: bin/rockpool token add USER");
+  if (hadGateways)
+    context.say(
+      "Warning: its proxies and mounts have ended, so files written to their folders stay on this disk. Repeat the command that started them: bin/rockpool local start --store … --mount …, process start proxy, or mount",
+    );
   return 0;
 }
 
@@ -475,8 +480,13 @@ async function checkedServing(
   if (!["run", "start"].includes(positionals.join(" ")))
     throw usageError("--store and --mount are for run and start of the whole cluster");
   if (plan.folder !== null) requireFuse();
-  if (plan.store !== null)
-    await context.checkStore(plan.store, { home: join(clusterDir, "master-1"), definitions });
+  const { store } = plan;
+  if (store === null) return plan;
+  const checkStore = () =>
+    context.checkStore(store, { home: join(clusterDir, "master-1"), definitions });
+  // An existing cluster may have the store mounted with options that only its journal knows.
+  if (isLocalCluster(clusterDir)) return { ...plan, checkStore };
+  await checkStore();
   return plan;
 }
 
@@ -497,6 +507,7 @@ async function dispatch(words: readonly string[], context: LocalContext): Promis
   };
   if (!["start", "stop", "add", "restart"].includes(command ?? "") && rest.length > 0)
     throw usageError(`What is "${rest.join(" ")}"?`);
+  if (command !== "stop" && command !== "status") requireOwnCredentials(process.env);
   const serving = await checkedServing({ values, positionals, definitions }, dir, context);
   switch (command) {
     case "run":

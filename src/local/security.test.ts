@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { loadConfiguration, SITE_FILE } from "../conf/load.ts";
 import { prepareFolders, writeShape } from "./cluster_files.ts";
 import { DEFAULT_SHAPE, planNodes } from "./plan.ts";
-import { endTrialAccess, saveSecurity } from "./security.ts";
+import { endTrialAccess, saveSecurity, secureDefinitions } from "./security.ts";
 
 const TLS = "alluxio.network.tls.enabled";
 
@@ -70,4 +70,14 @@ test("each cluster has its own S3 keys, proxy port and logs", (context) => {
   assert.equal(get(".", "alluxio.logs.dir"), join(cluster.dir, "logs"));
   set(".", "alluxio.work.dir=/srv");
   assert.equal(get(".", "alluxio.logs.dir"), "/srv/logs");
+});
+
+test("securing ends every anonymous user, and saves settings of authorization", (context) => {
+  const { cluster, set, get } = setUp(context);
+  const users = ["rockpool.rest.user", "rockpool.s3.anonymous.user"];
+  const umask = "alluxio.security.authorization.permission.umask";
+  for (const name of users) set(".", `${name}=guest`);
+  saveSecurity({ ...cluster, definitions: [...secureDefinitions(cluster), `${umask}=077`] });
+  for (const name of users) assert.equal(get(".", name), "");
+  assert.equal(get("master-1", umask), "077");
 });

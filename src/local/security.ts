@@ -2,7 +2,7 @@
  * Keeps the security settings of a local cluster in its site files, so that no restart drops them.
  * @module
  */
-import { readFileSync, realpathSync, statSync } from "node:fs";
+import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { isRockpoolError } from "../common/errors.ts";
 import { CommonKeys } from "../conf/common_keys.ts";
@@ -13,7 +13,10 @@ import { parseDefinition } from "../conf/environment.ts";
 import { loadConfiguration, SITE_FILE } from "../conf/load.ts";
 import { isSecuritySetting } from "../conf/local_cluster.ts";
 import { formatProperty, type Property, parseProperties } from "../conf/properties_file.ts";
+import { RestKeys } from "../conf/rest_keys.ts";
+import { S3Keys } from "../conf/s3_keys.ts";
 import { areLoginsRequired, SecurityKeys } from "../conf/security_keys.ts";
+import { makePrivate } from "../world/folders.ts";
 import { replaceFile } from "../world/replace_file.ts";
 import { clientConfiguration } from "./client_configuration.ts";
 import { clientConfDir, nodeConfDir, nodeDir } from "./cluster_files.ts";
@@ -79,7 +82,7 @@ export function saveSecurity(cluster: LocalCluster, only?: LocalNode): readonly 
   ];
 }
 
-/** Takes the anonymous edge user of a new cluster away from a master that requires logins. */
+/** Once logins are required, ends anonymous edge reads and closes the cluster's own under store. */
 export function endTrialAccess({ dir, definitions }: LocalCluster, master: LocalNode): void {
   try {
     if (!areLoginsRequired(nodeConfiguration(dir, master, definitions))) return;
@@ -87,6 +90,8 @@ export function endTrialAccess({ dir, definitions }: LocalCluster, master: Local
     if (isRockpoolError(error, "INVALID_ARGUMENT")) return; // the master will refuse to start
     throw error;
   }
+  const store = join(dir, "underFSStorage");
+  if (existsSync(store)) makePrivate(store);
   editSiteFile(
     nodeConfDir(dir, master),
     ({ key, value }) => key === EdgeKeys.edgeAnonymousUser.key && value === TRIAL_USER,
@@ -104,6 +109,8 @@ export function secureDefinitions(cluster: LocalCluster): readonly string[] {
     `${CommonKeys.authenticationType.key}=CUSTOM`,
     `${webLoginEnabled.key}=true`,
     `${workerPermissions.key}=true`,
-    `${EdgeKeys.edgeAnonymousUser.key}=`,
+    ...[EdgeKeys.edgeAnonymousUser, S3Keys.s3AnonymousUser, RestKeys.restUser].map(
+      ({ key }) => `${key}=`,
+    ),
   ];
 }

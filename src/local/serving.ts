@@ -12,6 +12,7 @@ import { RockpoolError } from "../common/errors.ts";
 import { quote } from "../common/quote.ts";
 import { canonicalLocation, isLocationWithin } from "../common/store_location.ts";
 import { parseDurationMs } from "../common/units.ts";
+import type { Variables } from "../conf/environment.ts";
 import { S3Keys } from "../conf/s3_keys.ts";
 import { dialTls, SecurityKeys } from "../conf/security_keys.ts";
 import { UserKeys } from "../conf/user_keys.ts";
@@ -23,13 +24,28 @@ import { runClusterCommand } from "./cluster_command.ts";
 import { clientConfDir } from "./cluster_files.ts";
 import { runningGateways } from "./gateways.ts";
 import type { LocalCluster } from "./processes.ts";
-import { directoryNameOf, type ServedStore, type ServingPlan } from "./serving_plan.ts";
+import {
+  directoryNameOf,
+  type MountRow,
+  mountOptions,
+  type ServedStore,
+  type ServingPlan,
+} from "./serving_plan.ts";
 
 /** Runs a command against the cluster. @returns its standard output */
 type Run = (...words: readonly string[]) => Promise<string>;
-type MountRow = { readonly path: string; readonly ufsUri: string };
 
 const KEY_ID = "local-cluster";
+
+/** Daemons inherit the environment, and would send the proxy's key to their under stores. */
+export function requireOwnCredentials(variables: Variables): void {
+  if (variables["AWS_ACCESS_KEY_ID"] !== KEY_ID) return;
+  throw new RockpoolError(
+    "FAILED_PRECONDITION",
+    "This shell has the AWS settings of a local cluster's s3.env, and not those of its stores",
+    "Start the cluster from another shell",
+  );
+}
 
 /** Called before anything is started. */
 export function requireFuse(): void {
@@ -45,10 +61,11 @@ export function requireFuse(): void {
 export async function startServing(
   cluster: LocalCluster,
   cliScript: string,
-  { store, folder }: ServingPlan,
+  { store, folder, checkStore }: ServingPlan,
 ): Promise<readonly string[]> {
   const run = runnerFor(cluster, cliScript);
-  const path = store === null ? "/" : await mountStore(run, store);
+  const { path, isReadOnly } =
+    store === null ? { path: "/", isReadOnly: false } : await mountStore(run, store, checkStore);
   if (folder !== null && !isMounted(cluster, path, folder)) await run("mount", path, folder);
   if (store === null) return [`  ls ${quote(folder ?? "")}    # the whole cluster`];
   const settings = quote(await startProxy(run, cluster));
@@ -57,9 +74,9 @@ export async function startServing(
   return [
     `  Mount   ${byMount}`,
     `  Shell   bin/rockpool fs ls ${path}`,
-    `  S3      . ${settings} && aws s3 ls s3:/${path}/`,
-    `  Python  . ${settings} && python3 -c 'import boto3; print(boto3.client("s3").list_objects_v2(Bucket="${path.split("/")[1]}", MaxKeys=5))'`,
-    `${store.uri} is served as ${path}${store.isReadOnly ? ", read-only" : "; writes and removals reach it"}.`,
+    `  S3      (. ${settings} && aws s3 ls s3:/${path}/)`,
+    `  Python  (. ${settings} && python3 -c 'import boto3; print(boto3.client("s3").list_objects_v2(Bucket="${path.split("/")[1]}", MaxKeys=5))')`,
+    `${store.uri} is served as ${path}${isReadOnly ? ", read-only" : "; writes and removals reach it"}.`,
     freshnessLine(store, path),
   ];
 }
@@ -97,18 +114,27 @@ function freePath(name: string, mounts: readonly MountRow[]): string {
   }
 }
 
-/** A store that is mounted already keeps its path and cache, and gets the new options. */
-async function mountStore(run: Run, store: ServedStore): Promise<string> {
+/** A store that is mounted already keeps its path, cache and protections. */
+async function mountStore(
+  run: Run,
+  store: ServedStore,
+  check: ServingPlan["checkStore"],
+): Promise<Pick<MountRow, "path" | "isReadOnly">> {
   const mounts: readonly MountRow[] = JSON.parse(await run("fs", "mount", "--format", "json"));
   const known = mounts.find(({ ufsUri }) => isSameLocation(ufsUri, store.uri));
   const path = known?.path ?? freePath(directoryNameOf(store.uri), mounts);
-  const options = [...store.properties].flatMap(([key, value]) => ["--option", `${key}=${value}`]);
-  if (store.isReadOnly) options.push("--readonly");
-  if (known === undefined) await run("fs", "mount", ...options, path, store.uri);
-  else await run("fs", "updateMount", ...options, path);
+  const options = mountOptions(store, known);
+  if (known === undefined) await check?.();
+  if (options !== null)
+    await run(
+      "fs",
+      ...(known === undefined
+        ? ["mount", ...options, path, store.uri]
+        : ["updateMount", ...options, path]),
+    );
   const interval = `${UserKeys.metadataSyncInterval.key}=${store.refresh}`;
   await run("fsadmin", "pathConf", "add", "--property", interval, path);
-  return path;
+  return { path, isReadOnly: store.isReadOnly || known?.isReadOnly === true };
 }
 
 function isMounted({ dir }: LocalCluster, path: string, folder: string): boolean {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { directoryNameOf, planServing } from "./serving_plan.ts";
+import { directoryNameOf, mountOptions, planServing } from "./serving_plan.ts";
 
 const PLACE = { cwd: "/home/ann", clusterDir: "/home/ann/data", variables: {} };
 
@@ -34,5 +34,26 @@ test("directoryNameOf() gives the name of a bucket", () => {
     "my-photos-2",
     "store-v1",
     "store",
+  ]);
+});
+
+test("serving a store again takes no protection from its mount", () => {
+  const store = { uri: "s3://lake", properties: new Map(), isReadOnly: false, refresh: "1min" };
+  const moved = { ...store, properties: new Map([["endpoint", "new"]]) };
+  const known = {
+    path: "/lake",
+    ufsUri: store.uri,
+    isReadOnly: true,
+    isShared: true,
+    properties: {},
+  };
+  const withKey = { ...known, properties: { "s3a.secretKey": "******" } };
+  assert.equal(mountOptions(store, withKey), null);
+  assert.throws(() => mountOptions(moved, withKey), /would lose its options s3a.secretKey/);
+  assert.deepEqual(mountOptions(moved, known), [
+    "--option",
+    "endpoint=new",
+    "--readonly",
+    "--shared",
   ]);
 });

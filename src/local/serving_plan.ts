@@ -40,6 +40,17 @@ export type ServingPlan = {
   readonly store: ServedStore | null;
   /** Absolute path at which the store is mounted, or without a store the whole cluster. */
   readonly folder: string | null;
+  /** A check that is still due, unless the store turns out to be mounted already. */
+  readonly checkStore?: () => Promise<void>;
+};
+
+/** As `fs mount --format json` prints it, with masked secrets. */
+export type MountRow = {
+  readonly path: string;
+  readonly ufsUri: string;
+  readonly isReadOnly: boolean;
+  readonly isShared: boolean;
+  readonly properties: Readonly<Record<string, string>>;
 };
 
 type Place = { readonly cwd: string; readonly clusterDir: string; readonly variables: Variables };
@@ -105,4 +116,27 @@ export function directoryNameOf(uri: string): string {
       .toLowerCase()
       .match(/[a-z0-9]+/g) ?? [];
   return (words.join("-").length < 3 ? ["store", ...words] : words).join("-");
+}
+
+/**
+ * The options for `fs mount` or `fs updateMount`; null when the known mount has them all.
+ * @throws RockpoolError INVALID_ARGUMENT when the update, which replaces all options, drops one
+ */
+export function mountOptions(store: ServedStore, known?: MountRow): readonly string[] | null {
+  const properties = [...store.properties];
+  const isReadOnly = store.isReadOnly || known?.isReadOnly === true;
+  if (known !== undefined) {
+    const hasAll = properties.every(([key, value]) => known.properties[key] === value);
+    if (hasAll && isReadOnly === known.isReadOnly) return null;
+    const dropped = Object.keys(known.properties).filter((key) => !store.properties.has(key));
+    if (dropped.length > 0)
+      throw invalid(
+        `${known.path} would lose its options ${dropped.join(", ")}: change it with \`fs updateMount\``,
+      );
+  }
+  return [
+    ...properties.flatMap(([key, value]) => ["--option", `${key}=${value}`]),
+    ...(isReadOnly ? ["--readonly"] : []),
+    ...(known?.isShared === true ? ["--shared"] : []),
+  ];
 }

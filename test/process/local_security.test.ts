@@ -103,6 +103,7 @@ test("`local secure` keeps out accounts of the host that have no login", async (
   for (const path of [
     "worker-1/cache/alluxioworker",
     "master-1/journal",
+    "underFSStorage",
     "master-1/metastore",
     "guest/rockpool-login",
   ])
