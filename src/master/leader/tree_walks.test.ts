@@ -3,9 +3,16 @@ import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
 import { FakeS3 } from "../../ufs/s3_fixture.ts";
 import { S3UnderFileSystem } from "../../ufs/s3_ufs.ts";
-import { at, createMasterFixture, LIST, STATUS } from "../namespace/master_fixture.ts";
+import type { Call, ListOptions } from "../model/api.ts";
+import {
+  at,
+  createMasterFixture,
+  LIST,
+  type MasterFixture,
+  STATUS,
+} from "../namespace/master_fixture.ts";
 import { STEP_MAX_MS, WINDOW_TTL_MS } from "./tree_walks.ts";
-import { list, REMOVE, root } from "./ufs_fixture.ts";
+import { REMOVE, root } from "./ufs_fixture.ts";
 
 const s3 = new FakeS3();
 before(() => s3.start());
@@ -13,6 +20,21 @@ after(() => s3.stop());
 beforeEach(() => s3.reset());
 
 const range = (count: number) => Array.from({ length: count }, (_, index) => index);
+
+const newClient = (): Call => ({ ...root, client: { leftMs: null } });
+const walker = newClient();
+
+async function list(
+  { fileSystem }: MasterFixture,
+  path: string,
+  options: Partial<ListOptions> = {},
+  call = walker,
+) {
+  const paths: string[] = [];
+  for await (const batch of fileSystem.listStatus(call, at(path), { ...LIST, ...options }))
+    paths.push(...batch.map((info) => info.path));
+  return paths;
+}
 
 /** A master of a bucket with the files /t/dN/fM. */
 function createMaster(folderCount: number, fileCount: number) {
@@ -92,9 +114,29 @@ test("calls that want current answers, and those after a pause, use no earlier w
   for (const folder of [13, 14, 15, 16]) s3.put(`t/d${folder}/new`, "x");
   assert.equal((await list(master, "/t/d13", { loadMetadata: "always" })).length, 2);
   assert.equal((await list(master, "/t/d14", { isRecursive: true })).length, 2);
-  const call = { ...root, syncIntervalMs: WINDOW_TTL_MS - 1 };
-  for await (const batch of master.fileSystem.listStatus(call, at("/t/d15"), LIST))
-    assert.equal(batch.length, 2);
+  const call = { ...walker, syncIntervalMs: WINDOW_TTL_MS - 1 };
+  assert.equal((await list(master, "/t/d15", {}, call)).length, 2);
   master.world.pass(STEP_MAX_MS + 1);
   assert.equal((await list(master, "/t/d16")).length, 2);
 });
+
+test("the window of one client does not answer another", async () => {
+  const master = await walkingMaster();
+  s3.put("t/d13/new", "x");
+  assert.deepEqual(await list(master, "/t/d13", {}, newClient()), ["/t/d13/f0", "/t/d13/new"]);
+});
+
+for (const trouble of ["refused", "slow"])
+  test(`a walk makes no more flat listings after a ${trouble} one`, async () => {
+    const master = createMaster(5, 1);
+    let flatCount = 0;
+    s3.gate = (_, { searchParams }) => {
+      if (searchParams.get("max-keys") !== "1000" || searchParams.has("delimiter")) return null;
+      flatCount += 1;
+      if (trouble === "refused") return { status: 403, code: "AccessDenied" };
+      master.world.pass(WINDOW_TTL_MS + 1);
+      return null;
+    };
+    assert.equal((await list(master, "/t", { isRecursive: true })).length, 10);
+    assert.equal(flatCount, 1);
+  });

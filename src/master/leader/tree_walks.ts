@@ -1,7 +1,7 @@
 /**
  * Lists directories of a bucket ahead of a tree walk, which would cost a round trip for each.
  *
- * A walk is a recursive call, or a client such as `find` that has just needed several listings
+ * A walk is a recursive call, or one client such as `find` that has just needed several listings
  * within one tree. It fetches a *window*: a bounded part of a flat listing, from the directory that
  * it enters. Windows stay in memory, and a directory is journaled only when the walk reaches it. So
  * listing ahead adds nothing to the namespace that nobody asked for.
@@ -16,12 +16,15 @@ import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type { UfsStatus, UfsTree } from "../../ufs/under_file_system.ts";
 import type { Timer, World } from "../../world/ports.ts";
 import type { MasterState } from "../commands/state_machine.ts";
+import type { Call } from "../model/api.ts";
 import { isChangedAround, noteAt, type PlaceChanges } from "./place_changes.ts";
 import type { AskedStore } from "./store_patience.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
 
 /** How long a window is used, and so how old its answer for a directory may be. */
 export const WINDOW_TTL_MS = 10_000;
+/** A window that takes longer expires before the walk has gained much from it. */
+const FETCH_MAX_MS = WINDOW_TTL_MS / 2;
 /** Windows of all walks together. Each takes a megabyte or two. */
 const WINDOWS_MAX = 32;
 /** Listings that are further apart are those of a person, who expects current answers. */
@@ -30,10 +33,15 @@ export const STEP_MAX_MS = 1000;
 const SINGLE_LISTINGS = 4;
 const DETECTED_MAX = 64;
 
+/** Identifies a connection. Its windows serve no other, whose listing may follow a new file. */
+export type Client = NonNullable<Call["client"]>;
+
 export type TreeWalk = {
   top: Path;
-  /** False for a recursive call, which is sure to need the whole tree. */
-  readonly isDetected: boolean;
+  /** Null for a recursive call, which is sure to need the whole tree. */
+  readonly client: Client | null;
+  /** False once the store has refused a window, or was too slow for one to be of use. */
+  listsAhead: boolean;
   /** Directories that were listed singly since the last window. */
   singleCount: number;
   /** Settles when the window that is being fetched is there. */
@@ -43,7 +51,7 @@ export type TreeWalk = {
 
 /** The walk of one recursive call. All its windows are newer than the call. */
 export function recursiveWalk(top: Path): TreeWalk {
-  return { top, isDetected: false, singleCount: 0, fetching: null, lastStepMs: 0 };
+  return { top, client: null, listsAhead: true, singleCount: 0, fetching: null, lastStepMs: 0 };
 }
 
 /** All children of a directory, and when the store was asked. */
@@ -87,13 +95,15 @@ export class TreeWalks {
   }
 
   /** The walk that the listing of a single directory continues, or begins. */
-  detect(path: Path): TreeWalk {
+  detect(client: Client, path: Path): TreeWalk {
     const nowMs = this.#nowMs();
     this.#detected = this.#detected
       .filter(({ lastStepMs, fetching }) => fetching !== null || nowMs - lastStepMs <= STEP_MAX_MS)
       .slice(-DETECTED_MAX);
-    const known = this.#detected.find(({ top }) => isWithin(top, path) || areSiblings(top, path));
-    const walk = known ?? { ...recursiveWalk(path), isDetected: true };
+    const known = this.#detected
+      .filter((one) => one.client === client)
+      .find(({ top }) => isWithin(top, path) || areSiblings(top, path));
+    const walk = known ?? { ...recursiveWalk(path), client };
     if (known === undefined) this.#detected.push(walk);
     if (!isWithin(walk.top, path)) walk.top = parentOf(path);
     walk.lastStepMs = nowMs;
@@ -104,8 +114,9 @@ export class TreeWalks {
   async enter(walk: TreeWalk, path: Path, listTree: ListTree): Promise<Prefetched | null> {
     while (walk.fetching !== null && this.#windowWith(walk, path) === null) await walk.fetching;
     if (this.#windowWith(walk, path) === null) {
+      if (!walk.listsAhead) return null;
       walk.singleCount += 1;
-      if (walk.isDetected && walk.singleCount <= SINGLE_LISTINGS) return null;
+      if (walk.client !== null && walk.singleCount <= SINGLE_LISTINGS) return null;
       walk.singleCount = 0;
       const fetched = this.#fetch(walk, path, listTree).finally(() => {
         walk.fetching = null;
@@ -158,7 +169,9 @@ export class TreeWalks {
     const window = this.#open(walk, mount.mountId, topUfsPath);
     try {
       window.tree = await listTree({ top: pathInTree(topUfsPath), first: pathInTree(ufsPath) });
+      walk.listsAhead = this.#windows.has(window) && this.#nowMs() - window.askedMs <= FETCH_MAX_MS;
     } catch (error) {
+      walk.listsAhead = false;
       // A policy may allow only listings of single directories.
       if (!isFinal(error)) throw error;
     } finally {

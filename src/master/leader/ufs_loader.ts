@@ -42,16 +42,17 @@ export type Freshness = {
   readonly load: LoadMetadata;
   /** See Call. */
   readonly syncIntervalMs: number | undefined;
+  readonly client?: Call["client"];
   /** Set by a recursive call. */
   readonly walk?: TreeWalk | undefined;
 };
 
 export function freshnessFor(
-  { syncIntervalMs }: Pick<Call, "syncIntervalMs">,
+  { syncIntervalMs, client }: Pick<Call, "syncIntervalMs" | "client">,
   load: LoadMetadata = "once",
   walk?: TreeWalk,
 ): Freshness {
-  return { load, syncIntervalMs, walk };
+  return { load, syncIntervalMs, client, walk };
 }
 
 /** Whether the call must not query any store. */
@@ -284,9 +285,10 @@ export class UfsLoader {
 
   /** Windows of earlier calls serve only a call that accepts answers of their age. */
   #walkAt(path: Path, freshness: Freshness): WalkHint {
-    if (freshness.walk !== undefined) return freshness.walk;
+    const { walk = null, client } = freshness;
+    if (walk !== null || client === undefined) return walk;
     const intervalMs = freshness.load === "always" ? 0 : this.#intervalAt(path, freshness);
-    return intervalMs < 0 || intervalMs >= WINDOW_TTL_MS ? "detected" : null;
+    return intervalMs < 0 || intervalMs >= WINDOW_TTL_MS ? { detectFor: client } : null;
   }
 
   /** Called before a tree is compared with its store: a directory may be listed, and not loaded. */

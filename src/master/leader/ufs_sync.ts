@@ -38,7 +38,7 @@ import type { PlaceChanges } from "./place_changes.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import { RunningQuestions } from "./running_questions.ts";
 import type { AskedStore, StorePatience } from "./store_patience.ts";
-import { type Prefetched, type TreeWalk, TreeWalks } from "./tree_walks.ts";
+import { type Client, type Prefetched, type TreeWalk, TreeWalks } from "./tree_walks.ts";
 import {
   ATTEMPTS_MAX,
   changesTooFast,
@@ -100,10 +100,10 @@ type Place = MountedPath & {
 };
 
 /**
- * The walk whose windows may answer a listing. "detected": whichever walk it seems to continue.
+ * The walk whose windows may answer a listing, or the client whose walk it may continue.
  * Null: the store is asked.
  */
-export type WalkHint = TreeWalk | "detected" | null;
+export type WalkHint = TreeWalk | { readonly detectFor: Client } | null;
 
 export type UfsSyncParts = {
   readonly state: MasterState;
@@ -318,7 +318,7 @@ export class UfsSync {
     const { view } = this.#parts.state;
     const path = view.pathOf(directory.id);
     if (hint === null || path === null || store.listTree === undefined) return null;
-    const walk = hint === "detected" ? this.#walks.detect(path) : hint;
+    const walk = "detectFor" in hint ? this.#walks.detect(hint.detectFor, path) : hint;
     const found = await this.#walks.enter(walk, path, store.listTree);
     if (found === null || (directory.isListed && found.children.length !== known.size)) return null;
     const confirmed = found.children.filter((child) => {
