@@ -46,8 +46,8 @@ function failover(begin: (scene: Scene) => void): Fault["run"] {
   return async (scene) => {
     const { files, directory } = scene;
     const before = files.leaderAddress();
-    begin(scene);
     const begunMs = performance.now();
+    begin(scene);
     let count = 0;
     await until("the client has another leader", async () => {
       await files.writeFile(`${directory}/${count++}`, "written");

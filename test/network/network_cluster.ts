@@ -5,10 +5,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, mkdirSync, mkdtempSync, openSync, writeFileSync } from "node:fs";
-import { connect, createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { pipeline } from "node:stream";
 import { formatProperty } from "../../src/conf/properties_file.ts";
 import type { NodeKind } from "../../src/local/plan.ts";
 import { askHealth } from "../../src/processes/probe.ts";
@@ -18,7 +16,6 @@ import { type Host, type Network, onHost } from "./network.ts";
 
 export const SESSION_MS = 4000;
 const WEB_PORTS = { master: 19999, worker: 30000 };
-const ZOOKEEPER_PORT = 2181;
 const ASK_TIMEOUT_MS = 1000;
 
 export type Hosts = {
@@ -46,7 +43,7 @@ export class NetworkCluster {
   readonly masterAddresses: readonly string[];
   readonly #hosts: Hosts;
   readonly #daemons: Daemon[] = [];
-  #zookeeper: { readonly servers: ZooKeeperServers; readonly front: Server } | null = null;
+  #zookeeper: ZooKeeperServers | null = null;
 
   constructor(hosts: Hosts) {
     this.#hosts = hosts;
@@ -55,7 +52,7 @@ export class NetworkCluster {
   }
 
   async start(mainScript: string, hasZooKeeper: boolean): Promise<void> {
-    if (hasZooKeeper) await this.#startZooKeeper();
+    if (hasZooKeeper) this.#zookeeper = await ZooKeeperServers.start(1, "0.0.0.0");
     const nodes = [
       ...this.#hosts.masters.map((host) => ["master", host] as const),
       ...this.#hosts.workers.map((host) => ["worker", host] as const),
@@ -63,17 +60,6 @@ export class NetworkCluster {
     for (const [kind, host] of nodes) await this.#prepare(kind, host);
     for (const [kind, host] of nodes) this.#spawn(mainScript, kind, host);
     await this.untilHealthy();
-  }
-
-  /** The server listens on the loopback address, so its host's port forwards to it. */
-  async #startZooKeeper(): Promise<void> {
-    const servers = await ZooKeeperServers.start(1);
-    const port = Number(servers.connectString.split(":")[1]);
-    const front = createServer({ noDelay: true }, (socket) =>
-      pipeline(socket, connect({ host: "127.0.0.1", port, noDelay: true }), socket, () => {}),
-    );
-    this.#zookeeper = { servers, front };
-    await once(front.listen(ZOOKEEPER_PORT, this.#hosts.zookeeper.address), "listening");
   }
 
   #journalProperties(): Record<string, string> {
@@ -86,7 +72,10 @@ export class NetworkCluster {
       };
     return {
       "alluxio.zookeeper.enabled": "true",
-      "alluxio.zookeeper.address": `${zookeeper.address}:${ZOOKEEPER_PORT}`,
+      "alluxio.zookeeper.address": this.#zookeeper.connectString.replace(
+        "127.0.0.1",
+        zookeeper.address,
+      ),
       "alluxio.zookeeper.session.timeout": `${SESSION_MS}ms`,
       "alluxio.master.journal.folder": join(this.dir, "shared-journal"),
     };
@@ -134,7 +123,6 @@ export class NetworkCluster {
     const running = this.#daemons.filter((daemon) => !hasEnded(daemon));
     for (const { child } of running) child.kill("SIGKILL");
     await Promise.all(running.map(({ child }) => once(child, "exit")));
-    this.#zookeeper?.front.close();
-    await this.#zookeeper?.servers.stop();
+    await this.#zookeeper?.stop();
   }
 }

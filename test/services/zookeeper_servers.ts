@@ -67,17 +67,17 @@ export class ZooKeeperServers {
     return java.kind === "missing" ? java.why : null;
   }
 
-  static async start(count: number): Promise<ZooKeeperServers> {
+  static async start(count: number, bindHost = "127.0.0.1"): Promise<ZooKeeperServers> {
     for (let tries = 1; ; tries++)
       try {
-        return await ZooKeeperServers.#startOnce(count);
+        return await ZooKeeperServers.#startOnce(count, bindHost);
       } catch (error) {
         // A server needs seconds to open its ports, in which another test may take one.
         if (!String(error).includes("BindException") || tries === START_TRIES) throw error;
       }
   }
 
-  static async #startOnce(count: number): Promise<ZooKeeperServers> {
+  static async #startOnce(count: number, bindHost: string): Promise<ZooKeeperServers> {
     const jars = fetchJars(join(JAVA, "zookeeper.pom.xml"), "zookeeper");
     const dir = mkdtempSync(join(tmpdir(), "zookeeper-"));
     const ports = await freePorts(count * 3);
@@ -94,7 +94,7 @@ export class ZooKeeperServers {
       ({ number }, at) =>
         `server.${number}=127.0.0.1:${ports[count + at]}:${ports[2 * count + at]}`,
     );
-    for (const member of members) writeFiles(member, count > 1 ? ensemble : []);
+    for (const member of members) writeFiles(member, bindHost, count > 1 ? ensemble : []);
     const servers = new ZooKeeperServers(jars, dir, members);
     for (const { number } of members) servers.#spawn(number);
     try {
@@ -209,7 +209,11 @@ export class ZooKeeperServers {
   }
 }
 
-function writeFiles({ number, dir, port }: Member, ensemble: readonly string[]): void {
+function writeFiles(
+  { number, dir, port }: Member,
+  bindHost: string,
+  ensemble: readonly string[],
+): void {
   mkdirSync(join(dir, "data"), { recursive: true });
   writeFileSync(join(dir, "data", "myid"), `${number}\n`);
   const lines = [
@@ -226,7 +230,7 @@ function writeFiles({ number, dir, port }: Member, ensemble: readonly string[]):
     "preAllocSize=1024",
     `dataDir=${join(dir, "data")}`,
     `clientPort=${port}`,
-    "clientPortAddress=127.0.0.1",
+    `clientPortAddress=${bindHost}`,
     ...ensemble,
   ];
   writeFileSync(join(dir, "zoo.cfg"), `${lines.join("\n")}\n`);
