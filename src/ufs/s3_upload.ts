@@ -6,6 +6,7 @@
  * store that would cost money.
  * @module
  */
+import { setMaxListeners } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { RockpoolError } from "../common/errors.ts";
 import { isUnknownCall, type ObjectBucket, type Original, type S3Part } from "./s3_client.ts";
@@ -86,6 +87,8 @@ export class S3Writer implements UfsWriter {
     this.#key = key;
     this.#budget = budget;
     this.#finish = finish;
+    // Each part in flight listens, which is no leak.
+    setMaxListeners(0, this.#cut.signal);
   }
 
   get #partBytes(): number {

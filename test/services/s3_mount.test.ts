@@ -50,7 +50,7 @@ describe("a bucket that is mounted", { skip: why === null ? false : `NOT RUN: ${
     const [port] = await freePorts(1);
     for (const [uri, options, message] of [
       ["s3://none/x", {}, /NoSuchBucket/],
-      ["s3://one/data", { secret: "wrong" }, /Cannot look at s3:.*: HTTP 403/],
+      ["s3://one/data", { secret: "wrong" }, /Cannot list s3:.*: SignatureDoesNotMatch/],
       ["s3://one/data", { endpoint: `http://127.0.0.1:${port}` }, /cannot be reached: .*REFUSED/],
       ["s4://one/data", {}, /No under store is known for s4:\/\/one\/data/],
     ] as const) {
@@ -95,7 +95,7 @@ describe("a bucket that is mounted", { skip: why === null ? false : `NOT RUN: ${
   test("it is followed when its options change, or another bucket takes its place", async () => {
     await assert.rejects(
       files.updateMount("/s3", { properties: propertiesOf({ secret: "wrong" }) }),
-      /Cannot look at s3:.*: HTTP 403/,
+      /Cannot list s3:.*: SignatureDoesNotMatch/,
     );
     assert.equal(await read("/s3/old"), "was there");
     await files.updateMount("/s3", { properties: propertiesOf(), isReadOnly: true });
