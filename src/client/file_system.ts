@@ -518,7 +518,9 @@ export class FileSystem {
     try {
       return await this.#context.master.workerReport(signalOf(options));
     } catch (error) {
-      if (!isRockpoolError(error, "UNIMPLEMENTED")) throw error;
+      // Alluxio's masters answer this request with INTERNAL.
+      const hasNone = isRockpoolError(error, "UNIMPLEMENTED") || isRockpoolError(error, "INTERNAL");
+      if (!hasNone) throw error;
       return this.#context.master.workers(signalOf(options));
     }
   }
