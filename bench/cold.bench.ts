@@ -9,10 +9,12 @@
  * @module
  */
 import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { S3UnderFileSystem } from "../src/ufs/s3_ufs.ts";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BUCKET, ColdData, MiB, type Reader, type Workload } from "../test/services/cold_data.ts";
+import { BUCKET, bucketOptions, ColdData, MiB, type Reader, type Workload } from "../test/services/cold_data.ts";
 import { DistantStore, FAR, NEAR } from "../test/services/distant_store.ts";
 import { S3Server } from "../test/services/s3_servers.ts";
 import { python, READS, type Site, SYSTEMS } from "./cold/systems.ts";
@@ -83,6 +85,22 @@ async function measure(store: DistantStore, reader: Reader, workload: Workload, 
   return { cold: mediansOf(cold), warm: mediansOf(warm) };
 }
 
+/** MB/s of one object of 512 MiB through the store's driver. */
+async function uploadRate(store: DistantStore): Promise<number> {
+  const ufs = new S3UnderFileSystem("/", bucketOptions(store.endpoint));
+  const piece = randomBytes(MiB);
+  const rates: number[] = [];
+  store.distance = FAR;
+  for (let round = 0; round < ROUNDS; round++) {
+    const begunMs = performance.now();
+    const writer = await ufs.create(`/uploads/${round}`, { owner: "", group: "", mode: 0o644 });
+    for (let count = 0; count < 512; count++) await writer.write(piece);
+    const { lengthBytes } = await writer.commit();
+    rates.push(lengthBytes / 1000 / (performance.now() - begunMs));
+  }
+  return Math.round(percentile(rates, 0.5));
+}
+
 const machine = machineFacts();
 const rows: object[] = [];
 await withCleanUp(async (scratch, deferToEnd) => {
@@ -90,6 +108,10 @@ await withCleanUp(async (scratch, deferToEnd) => {
   deferToEnd(() => server.stop());
   const store = await DistantStore.start(server.port);
   deferToEnd(() => store.stop());
+  if (isSelected("work", "upload")) {
+    rows.push({ system: "rockpool", work: "upload", megabytesPerSecond: await uploadRate(store) });
+    console.log(rows[0]);
+  }
   // All systems read the same copies, which exist before any of them lists the bucket.
   const all = Object.entries(await workloadsOf(new ColdData(server), scratch))
     .filter(([work]) => isSelected("work", work))

@@ -4,7 +4,8 @@
  * one bundle per test file would start much more slowly. `--verbose` prints every test.
  * `--short` leaves out the slow files, and `--slow` runs only those.
  */
-import { readdirSync, rmSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { build } from "esbuild";
 import { nodeTarget } from "../build.mjs";
@@ -44,7 +45,7 @@ const selects = (word, path) =>
 
 const wanted = process.argv.slice(2).filter((argument) => !argument.startsWith("--"));
 const flags = process.argv.slice(2).filter((argument) => /^--(?!short$|slow$)/.test(argument));
-const found = ["src", "workers-runtime", "test"]
+const selected = ["src", "workers-runtime", "test"]
   .flatMap((folder) =>
     readdirSync(folder, { recursive: true, encoding: "utf8" }).map((path) => `${folder}/${path}`),
   )
@@ -52,6 +53,12 @@ const found = ["src", "workers-runtime", "test"]
   .filter((path) => (wanted.length === 0 ? [""] : wanted).some((word) => selects(word, path)))
   .filter((path) => !process.argv.includes(SLOW.includes(path) ? "--short" : "--slow"))
   .sort();
+const hasOpenssl = spawnSync("openssl", ["version"]).status === 0;
+const found = selected.filter((path) => {
+  if (hasOpenssl || !readFileSync(path, "utf8").includes("certificate_fixture.ts")) return true;
+  console.log(`SKIPPED ${path}: it needs openssl`);
+  return false;
+});
 if (found.length === 0) {
   console.error(`No test matches ${wanted.join(" ")}`);
   process.exit(1);

@@ -29,6 +29,11 @@ export type Workload = {
   fresh(): string;
 };
 
+export function bucketOptions(endpoint: string) {
+  const credentials = { accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY };
+  return { bucket: BUCKET, endpoint, region: "us-east-1", isPathStyle: true, credentials };
+}
+
 export class ColdData {
   readonly #folder: string;
   readonly #bucket: S3Bucket;
@@ -36,14 +41,7 @@ export class ColdData {
 
   constructor(server: S3Server) {
     this.#folder = server.folder(BUCKET);
-    const credentials = { accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY };
-    this.#bucket = new S3Bucket({
-      bucket: BUCKET,
-      endpoint: server.endpoint,
-      region: "us-east-1",
-      isPathStyle: true,
-      credentials,
-    });
+    this.#bucket = new S3Bucket(bucketOptions(server.endpoint));
   }
 
   /** Uploads bytes once. Copies are hard links in the server's folder, which keep the etag. */
