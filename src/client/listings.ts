@@ -76,7 +76,7 @@ export async function* listStatus(
       !isRecursive &&
       error instanceof RockpoolError &&
       (error.status === "UNAVAILABLE" || error.status === "CANCELLED") &&
-      !/ was replaced while it was listed$/.test(error.message) &&
+      error.reason !== "DIRECTORY_REPLACED" &&
       signal?.aborted !== true;
     if (!canResume) throw error;
   }

@@ -1,21 +1,20 @@
 /**
  * The refusal of a rename between two mounted under stores.
  *
- * It shares its status with names that a store refuses, so Alluxio's words tell it apart. Pure.
+ * It shares its status with names that a store refuses. The message is Alluxio's. Pure.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "./errors.ts";
-
-const WORDS = " is a cross mount operation";
+import { hasReason, RockpoolError } from "./errors.ts";
 
 export function crossMount(from: string, to: string): RockpoolError {
   return new RockpoolError(
     "INVALID_ARGUMENT",
-    `Renaming ${from} to ${to}${WORDS}`,
+    `Renaming ${from} to ${to} is a cross mount operation`,
     "Copy it, then remove the original",
+    { reason: "CROSS_MOUNT" },
   );
 }
 
 export function isCrossMount(error: unknown): boolean {
-  return isRockpoolError(error, "INVALID_ARGUMENT") && error.message.includes(WORDS);
+  return hasReason(error, "CROSS_MOUNT");
 }

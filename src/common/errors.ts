@@ -41,19 +41,39 @@ export function statusName(code: number): StatusName {
   return NAMES.get(code) ?? "UNKNOWN";
 }
 
+/** Failures that callers must tell from others with the same status. The names are on the wire. */
+export const ERROR_REASONS = [
+  "QUOTA_EXCEEDED",
+  "STORE_FULL",
+  "STORE_DAMAGED",
+  "CROSS_MOUNT",
+  "PARENT_IS_FILE",
+  "DIRECTORY_REPLACED",
+  "NO_LEADER",
+] as const;
+export type ErrorReason = (typeof ERROR_REASONS)[number];
+
+export type RockpoolErrorOptions = ErrorOptions & {
+  /** Defaults to the reason of a cause with the same status, so rewording an error keeps it. */
+  readonly reason?: ErrorReason | null;
+};
+
 /**
  * An expected failure. `message` is sent to clients and shown to users unchanged. `remedy` says
- * what to do; Rockpool's own tools log and show it.
+ * what to do; Rockpool's own tools log and show it. Code never parses either.
  */
 export class RockpoolError extends Error {
   override readonly name = "RockpoolError";
   readonly status: StatusName;
   readonly remedy: string;
+  readonly reason: ErrorReason | null;
 
-  constructor(status: StatusName, message: string, remedy = "", options?: ErrorOptions) {
+  constructor(status: StatusName, message: string, remedy = "", options?: RockpoolErrorOptions) {
     super(message, options);
     this.status = status;
     this.remedy = remedy;
+    const { cause, reason = isRockpoolError(cause, status) ? cause.reason : null } = options ?? {};
+    this.reason = reason;
   }
 
   /** Whether it goes back to the answer of an under store's server. */
@@ -65,6 +85,10 @@ export class RockpoolError extends Error {
 /** True for a RockpoolError; if `status` is given, only with that status. */
 export function isRockpoolError(error: unknown, status?: StatusName): error is RockpoolError {
   return error instanceof RockpoolError && (status === undefined || error.status === status);
+}
+
+export function hasReason(error: unknown, reason: ErrorReason): boolean {
+  return isRockpoolError(error) && error.reason === reason;
 }
 
 /** The message of any thrown value. */

@@ -1,20 +1,23 @@
 /**
  * The refusal of a write for which an under store has no room.
  *
- * It shares its status with full and busy workers, after which clients try others, so the text
- * begins with a fixed prefix. Pure.
+ * It shares its status with full and busy workers, after which clients try others. Clients of
+ * 46ce0a8 recognize it by its prefix. Pure.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "./errors.ts";
+import { hasReason, isRockpoolError, RockpoolError } from "./errors.ts";
 
 const PREFIX = "The under store has no room: ";
 
 /** Throws an error of an under store again, marked if it tells that the store is full. */
 export function markFullStore(error: unknown): never {
   if (!isRockpoolError(error, "RESOURCE_EXHAUSTED")) throw error;
-  throw new RockpoolError(error.status, PREFIX + error.message, error.remedy, { cause: error });
+  throw new RockpoolError(error.status, PREFIX + error.message, error.remedy, {
+    cause: error,
+    reason: "STORE_FULL",
+  });
 }
 
 export function isFullStore(error: unknown): boolean {
-  return isRockpoolError(error, "RESOURCE_EXHAUSTED") && error.message.startsWith(PREFIX);
+  return hasReason(error, "STORE_FULL");
 }

@@ -9,6 +9,7 @@ export function replacedWhileListed(path: string): RockpoolError {
     "UNAVAILABLE",
     `${path} was replaced while it was listed`,
     "List it again",
+    { reason: "DIRECTORY_REPLACED" },
   );
 }
 

@@ -1,11 +1,11 @@
 /**
  * The refusal of a change for which a quota has no room.
  *
- * Alluxio's protocol carries a status and a text. Quotas share their status with full workers and
- * busy masters, on which clients wait and try again, so the text begins with a fixed prefix. Pure.
+ * It shares its status with full workers and busy masters, on which clients wait and try again.
+ * Clients of 46ce0a8 recognize it by its prefix. Pure.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "./errors.ts";
+import { hasReason, RockpoolError } from "./errors.ts";
 
 const PREFIX = "Quota exceeded: ";
 
@@ -15,14 +15,17 @@ export function quotaExceeded(what: string): RockpoolError {
     "RESOURCE_EXHAUSTED",
     `${PREFIX}${what}`,
     "Remove files, or let an administrator raise the limit with `rockpool fs quota set`",
+    { reason: "QUOTA_EXCEEDED" },
   );
 }
 
 /** The same for a quota of an under store. */
 export function storeQuotaExceeded(what: string, remedy: string): RockpoolError {
-  return new RockpoolError("RESOURCE_EXHAUSTED", `${PREFIX}${what}`, remedy);
+  return new RockpoolError("RESOURCE_EXHAUSTED", `${PREFIX}${what}`, remedy, {
+    reason: "QUOTA_EXCEEDED",
+  });
 }
 
 export function isQuotaExceeded(error: unknown): boolean {
-  return isRockpoolError(error, "RESOURCE_EXHAUSTED") && error.message.startsWith(PREFIX);
+  return hasReason(error, "QUOTA_EXCEEDED");
 }

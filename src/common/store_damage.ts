@@ -1,18 +1,18 @@
 /**
  * The failure of a read whose bytes are damaged in the under store.
  *
- * It shares its status with a worker's damaged copy, which the store can replace. Alluxio's
- * protocol carries only a status and a text, so the text begins with a fixed prefix. Pure.
+ * It shares its status with a worker's damaged copy, which the store can replace. Clients of
+ * 46ce0a8 recognize it by its prefix. Pure.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "./errors.ts";
+import { hasReason, RockpoolError } from "./errors.ts";
 
 const PREFIX = "Damaged in the under store: ";
 
 export function damagedInStore(what: string, remedy: string): RockpoolError {
-  return new RockpoolError("DATA_LOSS", `${PREFIX}${what}`, remedy);
+  return new RockpoolError("DATA_LOSS", `${PREFIX}${what}`, remedy, { reason: "STORE_DAMAGED" });
 }
 
 export function isDamagedInStore(error: unknown): boolean {
-  return isRockpoolError(error, "DATA_LOSS") && error.message.startsWith(PREFIX);
+  return hasReason(error, "STORE_DAMAGED");
 }

@@ -330,6 +330,7 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
         ? `Master ${this.#options.address} leads and is not ready to serve yet`
         : `Master ${this.#options.address} does not lead: ${who}`,
       "Try again; clients with the list of all masters find the leader by themselves",
+      { reason: "NO_LEADER" },
     );
   }
 

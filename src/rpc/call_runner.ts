@@ -9,7 +9,7 @@
  */
 import { performance } from "node:perf_hooks";
 import { DecodeError } from "../common/bytes.ts";
-import { RockpoolError, STATUS_CODES } from "../common/errors.ts";
+import { type ErrorReason, RockpoolError, STATUS_CODES } from "../common/errors.ts";
 import { visible } from "../common/visible.ts";
 import { PLAIN_REFUSAL, type ServerTls, type Standing } from "../tls/door.ts";
 import type { MessageMemory } from "./message_assembler.ts";
@@ -64,7 +64,12 @@ export interface TransportCall {
   isAwaited(): Promise<boolean>;
 }
 
-export type Status = { readonly code: number; readonly details: string; readonly remedy?: string };
+export type Status = {
+  readonly code: number;
+  readonly details: string;
+  readonly remedy?: string;
+  readonly reason?: ErrorReason | null;
+};
 
 /**
  * Maximum length of a status message. Java clients refuse trailers above 8 KiB, and one character
@@ -227,7 +232,11 @@ export class CallRunner {
 }
 
 function statusFor(error: RockpoolError): Status {
-  const status = { code: STATUS_CODES[error.status], details: printable(error.message) };
+  const status = {
+    code: STATUS_CODES[error.status],
+    details: printable(error.message),
+    reason: error.reason,
+  };
   // Commands print other errors letter for letter as those of Alluxio do.
   if (!error.isOfStore || error.message.includes(error.remedy)) return status;
   const remedy = printable(error.remedy);

@@ -3,6 +3,7 @@
  * cancellation, and the outcome.
  * @module
  */
+
 import { RockpoolError, STATUS_CODES, type StatusName, statusName } from "../common/errors.ts";
 import { TIMER_MS_MAX } from "../common/limits.ts";
 import type { Http2Connection } from "../h2/connection.ts";
@@ -11,6 +12,7 @@ import { ErrorCode } from "../h2/frame.ts";
 import { encodeFields } from "../h2/hpack.ts";
 import type { Field } from "../h2/static_table.ts";
 import type { Http2Stream, StreamHandler } from "../h2/stream.ts";
+import { REASON, reasonFromWire } from "./error_reason.ts";
 import { Inbox } from "./inbox.ts";
 import { prefixOf } from "./message_assembler.ts";
 import type { MessageSink, MessageSource } from "./message_stream.ts";
@@ -144,7 +146,9 @@ export class ClientCall implements StreamHandler, MessageSource, MessageSink {
     const details = percentDecode(fieldOf(this.#last, "grpc-message") ?? "");
     if (Number(status) !== STATUS_CODES.OK) {
       const remedy = percentDecode(fieldOf(this.#last, REMEDY) ?? "");
-      return new RockpoolError(statusName(Number(status)), details, remedy);
+      const name = statusName(Number(status));
+      const reason = reasonFromWire(fieldOf(this.#last, REASON) ?? null, name, details);
+      return new RockpoolError(name, details, remedy, { reason });
     }
     if (this.#inbox.isBetween) return null;
     return new RockpoolError("INTERNAL", `${address} cut off a message`);

@@ -5,6 +5,7 @@
  * causes an event and an INVALID_ARGUMENT.
  * @module
  */
+
 import type { Http2Server, Http2Session, ServerHttp2Stream, Settings } from "node:http2";
 import { performance } from "node:perf_hooks";
 import * as grpc from "@grpc/grpc-js";
@@ -21,6 +22,7 @@ import {
   type TransportCall,
   within,
 } from "./call_runner.ts";
+import { NO_REASON, REASON } from "./error_reason.ts";
 import { asBuffer, cancelledBy, isAbort, MessagePull, MessagePush } from "./message_stream.ts";
 import {
   type BidiHandler,
@@ -251,9 +253,10 @@ export class GrpcServer implements RpcServer {
   }
 }
 
-function withTrailers({ code, details, remedy }: Status): grpc.StatusObject {
+function withTrailers({ code, details, remedy, reason }: Status): grpc.StatusObject {
   const metadata = new grpc.Metadata();
   if (remedy !== undefined) metadata.set(REMEDY, encodeURI(remedy));
+  metadata.set(REASON, reason ?? NO_REASON);
   return { code, details, metadata };
 }
 

@@ -3,6 +3,7 @@
  * cancellation.
  * @module
  */
+
 import { RockpoolError, STATUS_CODES } from "../common/errors.ts";
 import { TIMER_MS_MAX } from "../common/limits.ts";
 import { fieldOf } from "../h2/fields.ts";
@@ -12,6 +13,7 @@ import type { Field } from "../h2/static_table.ts";
 import type { Http2Stream, StreamHandler } from "../h2/stream.ts";
 import type { Standing } from "../tls/door.ts";
 import type { Status, TransportCall } from "./call_runner.ts";
+import { NO_REASON, REASON } from "./error_reason.ts";
 import { Inbox } from "./inbox.ts";
 import { type MessageMemory, prefixOf } from "./message_assembler.ts";
 import {
@@ -189,6 +191,7 @@ export class H2Call implements StreamHandler, TransportCall, MessageSink {
       { name: "grpc-status", value: `${code}` },
       ...(details === "" ? [] : [{ name: "grpc-message", value: percentEncode(details) }]),
       ...(remedy === undefined ? [] : [{ name: REMEDY, value: percentEncode(remedy) }]),
+      ...(code === STATUS_CODES.OK ? [] : [{ name: REASON, value: told?.reason ?? NO_REASON }]),
     ];
     // If nothing was sent before, the trailers are sent together with the headers.
     const block = this.#hasAnswered ? trailers : [...HEADERS, ...trailers];

@@ -67,7 +67,9 @@ export class KnownMaster {
         { ...PROBE, signal },
       );
     else if (role.isServing !== true)
-      throw new RockpoolError("UNAVAILABLE", "This master is a standby and does not serve");
+      throw new RockpoolError("UNAVAILABLE", "This master is a standby and does not serve", "", {
+        reason: "NO_LEADER",
+      });
   }
 
   /** @returns null from masters without this method: Alluxio's, and earlier releases */

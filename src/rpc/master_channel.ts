@@ -391,7 +391,7 @@ export class MasterChannel {
       "UNAVAILABLE",
       `No master leads: ${this.#masterAt(index).channel.address}: ${messageOf(cause)}`,
       "Check that the masters run, and that their hosts and RPC ports are right",
-      { cause },
+      { cause, reason: "NO_LEADER" },
     );
   }
 }

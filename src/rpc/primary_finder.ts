@@ -119,6 +119,7 @@ export class PrimaryFinder {
         "UNAVAILABLE",
         `None of the masters ${this.#addresses.join(", ")} leads: ${messageOf(search.lastError)}`,
         "Check that a majority of the masters runs and reaches each other",
+        { reason: "NO_LEADER" },
       );
     } finally {
       patience.abort();

@@ -17,7 +17,7 @@ import type { FileOutStream } from "../client/file_out_stream.ts";
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem, SeenPath } from "../client/file_system.ts";
 import { AS_KNOWN, STAYS } from "../client/options.ts";
-import { isRockpoolError } from "../common/errors.ts";
+import { hasReason, isRockpoolError } from "../common/errors.ts";
 import { ATTRIBUTE, decodeAttributes, encodeAttributes, type Xattr } from "./attributes.ts";
 import { preconditionFailed } from "./conditions.ts";
 import { S3Error } from "./errors.ts";
@@ -85,7 +85,7 @@ export async function makeParents(files: FileSystem, root: string, path: string)
 
 /** What it means for S3 that a path cannot be created. */
 function refusalOf(error: unknown): unknown {
-  const isBelowFile = isRockpoolError(error, "INVALID_ARGUMENT") && /is a file/.test(error.message);
+  const isBelowFile = hasReason(error, "PARENT_IS_FILE");
   const isFile = isRockpoolError(error, "ALREADY_EXISTS");
   return isBelowFile || isFile ? new S3Error("ObjectParentIsFile", null, {}, error) : error;
 }

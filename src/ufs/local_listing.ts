@@ -108,6 +108,7 @@ export async function listFolder(
         "UNAVAILABLE",
         `The folder ${folder} of the under store was unmounted, or was replaced while it was listed`,
         "List it again",
+        { reason: "DIRECTORY_REPLACED" },
       );
     await take(found, before);
     return true;

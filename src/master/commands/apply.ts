@@ -6,7 +6,7 @@
  * the dedupe table.
  * @module
  */
-import { isRockpoolError, type StatusName } from "../../common/errors.ts";
+import { type ErrorReason, isRockpoolError, type StatusName } from "../../common/errors.ts";
 import { unreachable } from "../../common/invariant.ts";
 import type { KeyValueReader } from "../../kv/kv.ts";
 import type { OperationId } from "../model/api.ts";
@@ -100,6 +100,7 @@ export type ApplyResult =
       readonly status: StatusName;
       readonly message: string;
       readonly remedy: string;
+      readonly reason: ErrorReason | null;
     };
 
 /**
@@ -334,7 +335,8 @@ export function applyEntry(
     carryOut = check({ view: editor.view, mounts: editor.mounts(), principal }, command);
   } catch (error) {
     if (!isRockpoolError(error)) throw error;
-    return { isOk: false, status: error.status, message: error.message, remedy: error.remedy };
+    const { status, message, remedy, reason } = error;
+    return { isOk: false, status, message, remedy, reason };
   }
   const outcome = carryOut({ editor, principal, timeMs });
   // adoptRules can be applied during a restore, and must leave the namespace equal to its backup.

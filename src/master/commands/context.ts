@@ -69,9 +69,11 @@ export function checkParentOfMissing(
   const depth = walk.names.length - walk.missing.length;
   const name = walk.missing[0] ?? "";
   if (parent.kind === "file")
-    throw invalid(
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
       `Traversal failed for path ${walk.path}. Component ${depth}(${parent.name}) is a file, not a directory.`,
       "Choose a path whose parents are directories",
+      { reason: "PARENT_IS_FILE" },
     );
   if (walk.missing.length > 1 && !isRecursive)
     throw new RockpoolError(

@@ -235,7 +235,10 @@ export class Proposer {
     const result = await this.proof
       .during(() => this.#journal.propose(payload, times))
       .catch(failAsLeader);
-    if (!result.isOk) throw new RockpoolError(result.status, result.message, result.remedy);
+    if (!result.isOk)
+      throw new RockpoolError(result.status, result.message, result.remedy, {
+        reason: result.reason,
+      });
     return { value: result.value, intentIds: result.intentIds };
   }
 }

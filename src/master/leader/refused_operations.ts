@@ -25,7 +25,7 @@ const FINAL: readonly StatusName[] = [
   "PERMISSION_DENIED",
 ];
 
-type Refusal = Pick<RockpoolError, "status" | "message" | "remedy"> & {
+type Refusal = Pick<RockpoolError, "status" | "message" | "remedy" | "reason"> & {
   readonly peer: string | null;
 };
 
@@ -60,8 +60,8 @@ export class RefusedOperations {
     const key = keyOf(call, command);
     if (key === null || !isRockpoolError(error) || !FINAL.includes(error.status)) return;
     if (this.#refusals.get(key) !== undefined) return;
-    const { status, message, remedy } = error;
-    this.#refusals.set(key, { status, message, remedy, peer: call.peer ?? null });
+    const { status, message, remedy, reason } = error;
+    this.#refusals.set(key, { status, message, remedy, reason, peer: call.peer ?? null });
   }
 
   /** @throws RockpoolError the refusal of a try on another connection */
@@ -69,6 +69,8 @@ export class RefusedOperations {
     const key = keyOf(call, command);
     const refusal = key === null ? undefined : this.#refusals.get(key);
     if (refusal !== undefined && refusal.peer !== call.peer)
-      throw new RockpoolError(refusal.status, refusal.message, refusal.remedy);
+      throw new RockpoolError(refusal.status, refusal.message, refusal.remedy, {
+        reason: refusal.reason,
+      });
   }
 }

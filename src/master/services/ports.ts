@@ -133,6 +133,7 @@ export function requireServing(ports: Pick<MasterServicePorts, "isServing">): vo
       "UNAVAILABLE",
       "This master is a standby and does not serve",
       "Ask the leading master; clients with the addresses of all masters find it themselves",
+      { reason: "NO_LEADER" },
     );
 }
 

@@ -26,7 +26,9 @@ const CONSOLE: Console = {
 };
 
 test("explained() names ALLUXIO_CONF_DIR when no masters are configured and localhost does not lead", () => {
-  const error = new RockpoolError("UNAVAILABLE", "No master leads: localhost:19998: …", "Look");
+  const error = new RockpoolError("UNAVAILABLE", "No master leads: localhost:19998: …", "Look", {
+    reason: "NO_LEADER",
+  });
   const remedyIn = (definitions: readonly string[], thrown = error) => {
     const explained = new Session(CONSOLE, definitions).explained(thrown);
     assert.ok(explained instanceof RockpoolError);

@@ -325,9 +325,7 @@ export class Session {
 
   /** Adds to an error about masters that do not lead that none are configured. */
   explained(error: unknown): unknown {
-    const isAboutLeaders =
-      isRockpoolError(error, "UNAVAILABLE") &&
-      /no master leads|none of the masters|is a standby/i.test(error.message);
+    const isAboutLeaders = isRockpoolError(error) && error.reason === "NO_LEADER";
     if (!isAboutLeaders || !this.#isGuess()) return error;
     const { status, message } = error;
     return new RockpoolError(status, message, `${NO_MASTERS}. Or: ${error.remedy}`, {

@@ -93,7 +93,7 @@ export class OverflowingWrite implements Sink {
         error.status,
         `The cache has no room for block ${this.#blockId}, and it cannot be written to the under store: ${messageOf(error)}`,
         error.remedy,
-        { cause: error },
+        { cause: error, reason: null }, // another worker may have space in its cache
       );
     }
   }
