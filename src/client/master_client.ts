@@ -183,6 +183,7 @@ export class MasterClient {
           loadMetadataType: LoadMetadataPType[options.loadMetadata],
           commonOptions: { syncIntervalMs: options.syncIntervalMs ?? this.#syncIntervalMs },
           accessMode: options.accessBits === undefined ? undefined : bitsToWire(options.accessBits),
+          awaitsPersist: options.awaitsPersist,
         },
       },
       signal,

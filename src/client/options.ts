@@ -86,6 +86,11 @@ export type StatusOptions = CallOptions & {
   /** What the user must be allowed to do with it: 4 read, 2 write, 1 execute. */
   readonly accessBits?: number;
   /**
+   * A file that is to be persisted goes ahead of the queue, and the answer waits for it. Older
+   * masters ignore this, so check `persistence`.
+   */
+  readonly awaitsPersist?: boolean;
+  /**
    * How old the masters' knowledge of the under store may be; 0: they compare the file. If the
    * store does not answer, what they know counts.
    */

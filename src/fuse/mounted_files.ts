@@ -110,7 +110,7 @@ export class MountedFiles {
         await this.#files.flush(operation.handle, request);
         return done(unique);
       case "fsync":
-        await this.#files.sync(operation.handle);
+        await this.#files.fsync(operation.handle);
         return done(unique);
       case "release":
         await this.#release(operation.handle);

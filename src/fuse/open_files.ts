@@ -2,6 +2,7 @@
  * Open files: reads from the cluster, and writes into drafts.
  * @module
  */
+
 import type { FileOutStream } from "../client/file_out_stream.ts";
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
@@ -11,6 +12,7 @@ import { orNull } from "../common/or_null.ts";
 import { nameOf, type Path } from "../common/path.ts";
 import { type Access, isAllowedByMode, READ, WRITE } from "./access.ts";
 import { COMPARED, Draft } from "./draft.ts";
+import { untilDurable } from "./durability.ts";
 import { Emptyings } from "./emptyings.ts";
 import { answering, FuseError } from "./errno.ts";
 import { type Handle, isPending, isSameProcess, mayMap } from "./handle.ts";
@@ -408,6 +410,16 @@ export class OpenFiles {
     await this.#yielding(found.node, found.node.draft?.prepare() ?? Promise.resolve());
   }
 
+  /** Commits the file, and waits until it is durable, whichever descriptor has written it. */
+  async fsync(handle: number): Promise<void> {
+    const { node, client } = this.#get(handle);
+    await this.sync(handle);
+    const wait = () => untilDurable(node, client.files, this.#view.places);
+    // Later commits would replace the version before it is persisted, perhaps again and again.
+    await (node.draft?.inTurn(wait) ?? wait());
+  }
+
+  /** Commits the file, which is then as durable as its write type makes it. */
   async sync(handle: number): Promise<void> {
     const found = this.#get(handle);
     found.hasChanged = false;

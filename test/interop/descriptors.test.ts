@@ -112,6 +112,7 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.file.CompleteFilePOptions 1005 written_length optional int64 -",
   "field alluxio.grpc.block.OpenLocalBlockRequest 1000 length optional int64 -",
   "field alluxio.grpc.block.WriteResponse 1000 last_block_worker_id optional int64 -",
+  "field alluxio.grpc.file.GetStatusPOptions 1000 awaits_persist optional bool -",
   "field alluxio.grpc.file.ListStatusPOptions 1000 without_blocks optional bool -",
   "field alluxio.grpc.file.ListStatusPOptions 1001 is_strict optional bool -",
   "field alluxio.grpc.file.ListStatusPResponse 1000 directory_id optional int64 -",

@@ -7,6 +7,7 @@
  * for pending changes to the store, and searches for files that only the cache has.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { LIST_BATCH } from "../../common/limits.ts";
 import { type Path, parentOf } from "../../common/path.ts";
@@ -24,6 +25,7 @@ import { targetOf } from "../model/inode_tree.ts";
 import { walkTree } from "../model/listing.ts";
 import { modeUnder } from "../model/mount_table.ts";
 import { checkSuperuser } from "../model/permissions.ts";
+import { checkEvictable } from "./durability/object_metadata.ts";
 import { inTime } from "./in_time.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { checkNoAlias } from "./mount_aliases.ts";
@@ -126,7 +128,10 @@ export class Mounter {
     const isGivenUp = removal?.isUnchecked === true && state.view.mounts().at(path)?.isReadOnly;
     if (removal === null) await this.#changeKept(call, command);
     else if (removal.isAlluxioOnly && isGivenUp !== true)
-      await this.#changeKept(call, command, () => checkPersisted(state, path, pause));
+      await this.#changeKept(call, command, async () => {
+        await checkPersisted(state, path, pause);
+        if (removal.isUnchecked !== true) await checkEvictable(state.view, path, pause);
+      });
     else {
       await this.#whenSettled(path);
       await this.#parts.change(call, command);
@@ -242,7 +247,7 @@ export class Mounter {
     });
   }
 
-  /** @throws RockpoolError FAILED_PRECONDITION for a file that only the cache has */
+  /** @throws RockpoolError FAILED_PRECONDITION for a file or metadata that only the cluster has */
   async #checkKeeps(path: Path): Promise<void> {
     const { state, pause } = this.#parts;
     const { view } = state;
@@ -258,5 +263,6 @@ export class Mounter {
             `Cannot unmount ${path}: ${file} is not persisted, and would be lost`,
             `Persist it first, with \`rockpool fs persist ${path}\`; \`rockpool fs rm -R -m ${path}\` unmounts and deletes such files`,
           );
+    await checkEvictable(view, path, pause);
   }
 }

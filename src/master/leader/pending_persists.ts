@@ -13,31 +13,37 @@ import { waitPages } from "../model/persist_wait_index.ts";
 
 type State = Pick<MasterState, "view" | "store">;
 
-/** Complete files that are to be persisted, in pages: those that are delayed, and queued ones. */
-async function* pendingFiles(
-  { view, store }: State,
-  pause: () => Promise<void>,
-  withQueued = true,
-): AsyncGenerator<readonly FileInode[]> {
-  const filesOf = (rows: readonly { readonly fileId: InodeId }[]): FileInode[] =>
-    rows.flatMap(({ fileId }) => {
-      const file = view.inodeInPassing(view.currentId(fileId));
-      const isPending =
-        file?.kind === "file" && file.isCompleted && file.persistence !== "PERSISTED";
-      return isPending ? [file] : [];
-    });
-  // First, since a file is queued when its delay ends.
+type Pages = AsyncGenerator<readonly FileInode[]>;
+
+function filesOf(view: NamespaceView, rows: readonly { readonly fileId: InodeId }[]): FileInode[] {
+  return rows.flatMap(({ fileId }) => {
+    const file = view.inodeInPassing(view.currentId(fileId));
+    const isPending = file?.kind === "file" && file.isCompleted && file.persistence !== "PERSISTED";
+    return isPending ? [file] : [];
+  });
+}
+
+/** Complete files with a persist delay. Read them before the queue, which they enter later. */
+export async function* delayedFiles({ view, store }: State, pause: () => Promise<void>): Pages {
   for (const waits of waitPages(store)) {
-    yield filesOf(waits);
+    yield filesOf(view, waits);
     await pause();
   }
-  for (let after: InodeId | null = null; withQueued; ) {
+}
+
+export async function* queuedFiles({ view }: State, pause: () => Promise<void>): Pages {
+  for (let after: InodeId | null = null; ; ) {
     const rows: readonly { readonly fileId: InodeId }[] = view.persistRows(after, LIST_BATCH);
+    yield filesOf(view, rows);
+    if (rows.length < LIST_BATCH) return;
     after = rows.at(-1)?.fileId ?? null;
-    if (after === null) break;
-    yield filesOf(rows);
     await pause();
   }
+}
+
+async function* pendingFiles(state: State, pause: () => Promise<void>, withQueued = true): Pages {
+  yield* delayedFiles(state, pause);
+  if (withQueued) yield* queuedFiles(state, pause);
 }
 
 function isWithin(view: NamespaceView, file: Inode, above: InodeId): boolean {

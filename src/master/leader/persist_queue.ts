@@ -13,6 +13,7 @@ import { blockIdsOf, lengthAt } from "../model/file_blocks.ts";
 import {
   mayBeAway,
   type PersistQueue,
+  type PersistScheduler,
   type PersistTask,
   type WaitingFile,
 } from "./persist_scheduler.ts";
@@ -32,6 +33,8 @@ export class JournaledPersistQueue implements PersistQueue {
   readonly #places: TemporaryPlaces;
   /** Temporary files that a worker may have written although its answer was lost. */
   readonly #unanswered = new BoundedMap<InodeId, string>(UNANSWERED_MAX);
+  /** Null while nothing works through the queue. */
+  scheduler: Pick<PersistScheduler, "expedite"> | null = null;
 
   constructor(parts: {
     readonly state: MasterState;
@@ -42,6 +45,10 @@ export class JournaledPersistQueue implements PersistQueue {
     this.#proposer = parts.proposer;
     this.#intents = parts.intents;
     this.#places = new TemporaryPlaces(parts.state.view);
+  }
+
+  attach(scheduler: Pick<PersistScheduler, "expedite">): void {
+    this.scheduler = scheduler;
   }
 
   *waiting(afterFileId: InodeId | null): Iterable<WaitingFile> {

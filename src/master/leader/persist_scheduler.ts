@@ -69,7 +69,11 @@ export interface PersistQueue {
   notWritten?(task: PersistTask, error: unknown): void;
   /** Called when a file is no longer in the queue although its last attempt failed. */
   gone?(fileId: InodeId): void;
+  /** Called once, by the scheduler that works through this queue. */
+  attach?(scheduler: Pick<PersistScheduler, "expedite">): void;
 }
+
+export type FailedAttempt = { readonly fileId: InodeId; readonly error: unknown };
 
 /** A file that could not be persisted, and is retried. */
 export type PersistFailure = { readonly fileId: InodeId; readonly reason: string };
@@ -125,6 +129,12 @@ const REASON_MAX = 1000;
 /** A store counts as away when it has not taken a file for so long, although it was given some. */
 const SILENCE_MAX_MS = 10_000;
 
+const NO_HOLDER = new RockpoolError("UNAVAILABLE", "No reachable worker has one of its blocks");
+const NOT_RENAMED = new RockpoolError(
+  "UNAVAILABLE",
+  "The under store has yet to move it into place",
+);
+
 type Running = {
   readonly workerId: WorkerId;
   readonly mountId: bigint;
@@ -132,6 +142,12 @@ type Running = {
   readonly abort: AbortController;
   /** Whether the worker has not answered yet. */
   isWriting: boolean;
+};
+/** A call of `expedite` that has not returned. */
+type Waiter = {
+  readonly fileIds: readonly InodeId[];
+  readonly resolve: (failed: FailedAttempt | null) => void;
+  readonly reject: (error: Error) => void;
 };
 type FreeSlots = { there: number; away: number };
 type Retry = {
@@ -155,6 +171,7 @@ export class PersistScheduler {
   readonly #leadership = new LeadershipSignal();
   readonly #running = new Map<InodeId, Running>();
   readonly #retries = new Map<InodeId, Retry>();
+  readonly #waiters = new Set<Waiter>();
   /**
    * Mounts whose store may be away: a file could not be written, or takes long, and none was
    * written since.
@@ -189,6 +206,7 @@ export class PersistScheduler {
     this.#world = parts.world;
     this.#options = parts.options;
     this.#onEvent = parts.onEvent;
+    parts.queue.attach?.(this);
   }
 
   get runningCount(): number {
@@ -240,6 +258,42 @@ export class PersistScheduler {
     this.#persistedMs.clear();
     this.#unreached.clear();
     for (const { abort } of running) abort.abort(LEADS_NO_MORE);
+    for (const { reject } of this.#waiters) reject(LEADS_NO_MORE);
+    this.#waiters.clear();
+  }
+
+  /**
+   * Starts queued files ahead of all others and despite their backoff, and waits for one step: the
+   * end of any task, or the next scan. Callers repeat it while files are left.
+   * @returns the failure of one of them; null does not mean that they are persisted
+   */
+  async expedite(fileIds: readonly InodeId[]): Promise<FailedAttempt | null> {
+    if (!this.#leadership.isHeld) throw LEADS_NO_MORE;
+    const live = this.#askableWorkers();
+    const failed = this.#startEarly(fileIds, live, this.#freeSlots(live));
+    return (
+      failed ?? new Promise((resolve, reject) => this.#waiters.add({ fileIds, resolve, reject }))
+    );
+  }
+
+  /** @returns a file that lacks more than a free slot */
+  #startEarly(
+    fileIds: readonly InodeId[],
+    live: ReadonlyMap<WorkerId, WorkerNetAddress>,
+    free: FreeSlots,
+  ): FailedAttempt | null {
+    let failed: FailedAttempt | null = null;
+    for (const fileId of fileIds) {
+      if (this.#running.has(fileId)) continue;
+      const task = this.#find(fileId)?.read() ?? null;
+      if (task === null || this.#heldBytes(task, live) === null) {
+        failed ??= { fileId, error: task === null ? NOT_RENAMED : NO_HOLDER };
+        continue;
+      }
+      const state = this.#stateOf(task.mountId);
+      if (free[state] > 0 && this.#start(task, live)) free[state] -= 1;
+    }
+    return failed;
   }
 
   /**
@@ -261,6 +315,9 @@ export class PersistScheduler {
     this.#noteSilentStores();
     const live = this.#askableWorkers();
     const free = this.#freeSlots(live);
+    for (const { fileIds, resolve } of this.#waiters)
+      resolve(this.#startEarly(fileIds, live, free));
+    this.#waiters.clear();
     const hasEnded = this.#scan(live, free);
     if (hasEnded) this.#endRound();
     // Without a free slot, the next task that ends calls #pump().
@@ -471,12 +528,20 @@ export class PersistScheduler {
   }
 
   #failed({ fileId, mountId }: PersistTask, error: unknown): void {
-    if (isRockpoolError(error, "NOT_FOUND") && this.#isGone(fileId)) {
+    // NOT_FOUND of the worker may also mean that it lost a block.
+    if (isRockpoolError(error, "NOT_FOUND") && this.#find(fileId) === null) {
       this.#forget(fileId);
       this.#onEvent({ kind: "persistObsolete", fileId });
       return;
     }
-    const attempts = (this.#retries.get(fileId)?.attempts ?? 0) + 1;
+    for (const waiter of this.#waiters) {
+      if (!waiter.fileIds.includes(fileId)) continue;
+      this.#waiters.delete(waiter);
+      waiter.resolve({ fileId, error });
+    }
+    const last = this.#retries.get(fileId);
+    const wasEarly = last !== undefined && last.dueMs > this.#world.clock.monotonicMs();
+    const attempts = (last?.attempts ?? 0) + (wasEarly ? 0 : 1);
     const retryInMs = backoffMs(attempts, RETRY);
     const reason = messageOf(error).slice(0, REASON_MAX);
     if (this.#retries.has(fileId) || this.#retries.size < RETRIES_MAX) {
@@ -496,14 +561,10 @@ export class PersistScheduler {
     this.#onEvent({ kind: "persistFailed", fileId, attempts, retryInMs, reason });
   }
 
-  /**
-   * Whether the task is no longer in the queue. A NOT_FOUND of the worker may also mean that it
-   * lost a block.
-   */
-  #isGone(fileId: InodeId): boolean {
+  #find(fileId: InodeId): WaitingFile | null {
     const before = (fileId - 1n) as InodeId; // need not be the id of a file
-    for (const next of this.#queue.waiting(before)) return next.fileId !== fileId;
-    return true;
+    for (const next of this.#queue.waiting(before)) return next.fileId === fileId ? next : null;
+    return null;
   }
 }
 

@@ -25,6 +25,7 @@ import type { DirectoryInode } from "../model/inode.ts";
 import { type Listed, walkTree } from "../model/listing.ts";
 import { hasPersistWaits } from "../model/persist_wait_index.ts";
 import { type TtlEnd, ttlEndOf, ttlEnds } from "../model/ttl_index.ts";
+import { unevictableWithin } from "./durability/object_metadata.ts";
 import { LeadershipSignal } from "./leadership_signal.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { pendingPersists } from "./pending_persists.ts";
@@ -313,8 +314,27 @@ export class TtlChecker {
       }
       return this.#propose(some, action, throughMs);
     };
-    await (action === "DELETE_ALLUXIO" ? listings.spare(listed, propose) : propose(listed));
+    await (action === "DELETE_ALLUXIO"
+      ? listings.spare(await this.#evictable(listed), propose)
+      : propose(listed));
     reclaimer.wake();
+  }
+
+  /** Leaves out paths with the only copy of an object's metadata, whose action becomes FREE. */
+  async #evictable(listed: readonly Listed[]): Promise<readonly Listed[]> {
+    const { state, proposer, world } = this.#parts;
+    const { pause } = new Turns(world);
+    const ids: InodeId[] = [];
+    for (const { path, inode } of listed)
+      if ((await unevictableWithin(state.view, path, pause)) !== null) ids.push(inode.id);
+    if (ids.length > 0)
+      await proposer.propose(SYSTEM, {
+        kind: "setAttribute",
+        ids,
+        ...NO_ATTRIBUTES,
+        ttlAction: "FREE",
+      });
+    return listed.filter(({ inode }) => !ids.includes(inode.id));
   }
 
   async #propose(listed: readonly Listed[], action: TtlAction, throughMs: number): Promise<void> {

@@ -184,6 +184,13 @@ export type CompleteFileOptions = {
   readonly writtenBytes?: number;
 };
 
+export type StatusOptions = {
+  readonly loadMetadata: LoadMetadata;
+  readonly accessBits: number;
+  /** Answers only when a file that is to be persisted is in its under store. */
+  readonly awaitsPersist?: boolean;
+};
+
 export type RemoveOptions = {
   readonly isRecursive: boolean;
   /** Remove it from Alluxio only, not from the under store. */
@@ -304,11 +311,7 @@ export interface FileSystemMaster {
    * @param accessBits 0, or the bits (4 read, 2 write, 1 execute) that the principal must have on
    * the path
    */
-  getStatus(
-    call: Call,
-    path: Path,
-    options: { readonly loadMetadata: LoadMetadata; readonly accessBits: number },
-  ): Promise<FileInfo>;
+  getStatus(call: Call, path: Path, options: StatusOptions): Promise<FileInfo>;
   exists(
     call: Call,
     path: Path,

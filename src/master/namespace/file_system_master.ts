@@ -7,6 +7,7 @@
  * proposer.ts, ufs_loader.ts, ufs_intents.ts.
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
 import { nameOf, type Path } from "../../common/path.ts";
@@ -18,6 +19,7 @@ import { type ApplyResult, firstResult } from "../commands/apply.ts";
 import { unpinning } from "../commands/change.ts";
 import { ifUnchanged } from "../commands/if_unchanged.ts";
 import type { MasterState } from "../commands/state_machine.ts";
+import { PersistBarrier } from "../leader/durability/persist_barrier.ts";
 import { blockOfFirstTry, FirstBlocks } from "../leader/first_blocks.ts";
 import { ForgottenIds } from "../leader/forgotten_ids.ts";
 import { allAnswered } from "../leader/intent_answers.ts";
@@ -65,6 +67,7 @@ import type {
   RenameOptions,
   SetAclOptions,
   SetAttributeOptions,
+  StatusOptions,
 } from "../model/api.ts";
 import type { Command } from "../model/command.ts";
 import type { DedupeRow, DirectoryInode } from "../model/inode.ts";
@@ -141,6 +144,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
   readonly #written: WrittenFiles;
   readonly #reclaimer: Reclaimer;
   readonly #duties: LeaderDuties;
+  readonly #barrier: PersistBarrier;
   readonly #waits: PersistWaits;
   readonly #attributes: AttributeChanger;
   readonly #renames: Renames;
@@ -192,7 +196,9 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       hold: (path, work) => proposer.hold([path], work),
       pause: () => journal.readBarrier(),
     });
-    this.persistQueue = new JournaledPersistQueue({ state, proposer, intents });
+    const queue = new JournaledPersistQueue({ state, proposer, intents });
+    this.persistQueue = queue;
+    this.#barrier = new PersistBarrier({ state, proposer, queue, pause: this.#pause });
     this.#waits = new PersistWaits({ state, proposer, world });
     this.ttl = new TtlChecker({
       ...{ state, proposer, intents, reclaimer, world, onEvent, writers },
@@ -265,12 +271,12 @@ class JournaledFileSystemMaster implements FileSystemMaster {
 
   // Reads: see namespace_reader.ts
 
-  getStatus(
-    call: Call,
-    path: Path,
-    options: { readonly loadMetadata: LoadMetadata; readonly accessBits: number },
-  ): Promise<FileInfo> {
-    return this.#reader.getStatus(call, path, options);
+  getStatus(call: Call, path: Path, options: StatusOptions): Promise<FileInfo> {
+    const read = () => this.#reader.getStatus(call, path, options);
+    if (options.awaitsPersist !== true) return read();
+    return read()
+      .then(({ id }) => this.#barrier.forFile(call, id))
+      .then(read);
   }
 
   exists(
@@ -435,6 +441,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const parts = {
       ...{ state: this.#state, loader: this.#loader, unseen: this.#unseen, pause: this.#pause },
       ...{ proposer: this.#proposer, intents: this.#intents },
+      barrier: this.#barrier,
       mayRemoveTree: this.#checkMayRemoveTree.bind(this),
     };
     const change = (prepare: Prepare) => this.#change(call, command, prepare);

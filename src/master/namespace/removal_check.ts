@@ -3,9 +3,12 @@
  * knows, directories that the user may not change, and files whose only copies the cluster has.
  * @module
  */
+import { isRockpoolError } from "../../common/errors.ts";
 import type { Path } from "../../common/path.ts";
 import { ifUnchanged } from "../commands/if_unchanged.ts";
 import type { MasterState } from "../commands/state_machine.ts";
+import { checkEvictable } from "../leader/durability/object_metadata.ts";
+import type { PersistBarrier } from "../leader/durability/persist_barrier.ts";
 import { checkPersisted } from "../leader/pending_persists.ts";
 import type { Prepare, Proposer } from "../leader/proposer.ts";
 import { freshnessFor, type UfsLoader } from "../leader/ufs_loader.ts";
@@ -24,6 +27,7 @@ export type RemovalParts = {
   readonly unseen: Pick<UnseenFiles, "checkClosed" | "checkNone" | "noteFolderOf" | "discardLeft">;
   readonly proposer: Pick<Proposer, "hold" | "check">;
   readonly intents: PendingActions;
+  readonly barrier: Pick<PersistBarrier, "beforeDelete">;
   readonly mayRemoveTree: (
     call: Call,
     directory: DirectoryInode,
@@ -48,6 +52,8 @@ export async function removeChecked(
       release = resolve;
     });
   const prepare = async () => {
+    await parts.loader.ensureLoaded(path, freshnessFor(call));
+    if (isOrdered(parts, { call, path, options })) await parts.barrier.beforeDelete(call, path);
     if (!(await checkTaken(parts, { call, path, options }))) return;
     // No file is completed there, or moved there, between the search and the removal.
     await new Promise<void>((onHeld) => {
@@ -58,8 +64,22 @@ export async function removeChecked(
     });
     checkNoRenameWaits(state.view, intents, path);
     await checkPersisted(state, path, pause);
+    if (options.isUnchecked !== true) await checkEvictable(state.view, path, pause);
   };
   await remove(prepare).finally(() => release());
+}
+
+/** Whether a removal waits for earlier writes. One that is going to be refused does not. */
+function isOrdered({ proposer }: RemovalParts, { call, path, options }: Removal): boolean {
+  const { isRecursive, isAlluxioOnly, isUnchecked = false } = options;
+  if (isAlluxioOnly || isUnchecked) return false;
+  try {
+    proposer.check(call.principal, { kind: "remove", path, isRecursive, isAlluxioOnly });
+    return true;
+  } catch (error) {
+    if (isRockpoolError(error)) return false;
+    throw error;
+  }
 }
 
 /** @returns whether files that are on their way to the under store must be searched for */
@@ -67,7 +87,6 @@ async function checkTaken(
   { state, loader, unseen, proposer, mayRemoveTree }: RemovalParts,
   { call, path, options: { isRecursive, isAlluxioOnly, isUnchecked = false } }: Removal,
 ): Promise<boolean> {
-  await loader.ensureLoaded(path, freshnessFor(call));
   const { view } = state;
   const target = targetOf(view.walk(path));
   const parent = target === null ? null : view.inode(target.parentId);

@@ -97,12 +97,15 @@ function reads(ports: MasterServicePorts) {
       ports,
       withEncodedAnswers(methods.GetStatus),
       async ({ path, options }, context) => {
+        const call = await callOf(ports, context, options?.commonOptions);
+        const awaitsPersist = options?.awaitsPersist === true;
         const info = await fileSystem.getStatus(
-          await callOf(ports, context, options?.commonOptions),
+          awaitsPersist ? { ...call, givenUp: context.signal } : call,
           pathOf(path),
           {
             loadMetadata: loadMetadataFromWire(options?.loadMetadataType),
             accessBits: options?.accessMode === undefined ? 0 : bitsFromWire(options.accessMode),
+            ...(awaitsPersist ? { awaitsPersist } : {}),
           },
         );
         return encodeInfos([info]);

@@ -103,7 +103,10 @@ const rm: Command = {
   summary: "Removes the specified file.",
   flags: [
     RECURSIVE,
-    { names: ["U", "skip-ufs-check"], help: "do not ask whether the under store has more in it" },
+    {
+      names: ["U", "skip-ufs-check"],
+      help: "skip the checks for unlisted files, pending writes and S3 metadata",
+    },
     {
       names: ["alluxioOnly", "alluxio-only"],
       help: "leave the under store as it is. With -U also for a file that waits to replace one there",

@@ -1,0 +1,77 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { at, NO_CHANGE, STATUS, until } from "../../namespace/master_fixture.ts";
+import { createMaster, newFolder, rejects, root } from "../ufs_fixture.ts";
+
+const EVICT = { isRecursive: true, isAlluxioOnly: true };
+const ENCRYPTED = '{"v":1,"meta":{"x-amz-key-v2":"c2VjcmV0"}}';
+const REFUSAL = /only the masters have the S3 metadata of \/b\/object\./;
+
+async function withObject(json: string, { isMounted = false } = {}) {
+  const fixture = createMaster();
+  const { fileSystem } = fixture;
+  const ufsUri = newFolder();
+  const options = { ufsUri, isReadOnly: false, isShared: false, properties: new Map() };
+  const mount = (isRemount: boolean) => fileSystem.mount(root, at("/b"), { ...options, isRemount });
+  if (isMounted) {
+    writeFileSync(join(ufsUri, "object"), "x");
+    await mount(false);
+  } else fixture.put("b/object");
+  const xattr = { strategy: "UNION_REPLACE", xattr: { "rockpool.s3": Buffer.from(json) } } as const;
+  await fileSystem.setAttribute(root, at("/b/object"), { ...NO_CHANGE, xattr });
+  const metadata = async () => {
+    const status = await fileSystem.getStatus(root, at("/b/object"), STATUS);
+    return Buffer.from(
+      fixture.state.view.existing(status.id).xattr["rockpool.s3"] ?? [],
+    ).toString();
+  };
+  return { ...fixture, mount, metadata };
+}
+
+for (const path of [at("/b"), at("/b/object")]) {
+  test(`evicting ${path} discards an object's metadata only when unchecked`, async () => {
+    const { fileSystem, metadata } = await withObject(ENCRYPTED);
+    await rejects(fileSystem.remove(root, path, EVICT), "FAILED_PRECONDITION", REFUSAL);
+    assert.equal(await metadata(), ENCRYPTED);
+    await fileSystem.remove(root, path, { ...EVICT, isUnchecked: true });
+    assert.equal(await metadata(), "");
+  });
+
+  test(`the TTL action DELETE_ALLUXIO on ${path} frees blocks and keeps the metadata`, async () => {
+    const { fileSystem, world, removedBlocks, metadata } = await withObject(ENCRYPTED);
+    await fileSystem.setAttribute(root, path, {
+      ...NO_CHANGE,
+      ttlMs: 1,
+      ttlAction: "DELETE_ALLUXIO",
+    });
+    world.pass(Date.now() - world.clock.wallMs()); // the store dates the file
+    await until(() => {
+      world.pass(1000);
+      return removedBlocks.length > 0;
+    });
+    assert.equal(await metadata(), ENCRYPTED);
+  });
+}
+
+test("a store with such an object is unmounted only when unchecked", async () => {
+  const { fileSystem, mount, metadata } = await withObject(ENCRYPTED, { isMounted: true });
+  const removal = { ...EVICT, unmounts: true };
+  await rejects(fileSystem.unmount(root, at("/b")), "FAILED_PRECONDITION", REFUSAL);
+  await rejects(mount(true), "FAILED_PRECONDITION", REFUSAL);
+  await rejects(fileSystem.remove(root, at("/b"), removal), "FAILED_PRECONDITION", REFUSAL);
+  assert.equal(await metadata(), ENCRYPTED);
+  await fileSystem.remove(root, at("/b"), { ...removal, isUnchecked: true });
+  assert.equal((await fileSystem.mountPoints(root)).length, 1);
+});
+
+test("tags, locks and encodings are kept; digests, types and damaged attributes are not", async () => {
+  const kept = ['"tags":{"a":"b"}', '"hold":true', '"headers":{"content-encoding":"gzip"}'];
+  const evicted = ['"etag":"00","headers":{"content-type":"text/plain"}', '"hold":false', '"me'];
+  for (const fields of [...kept, ...evicted]) {
+    const { fileSystem } = await withObject(`{"v":1,${fields}}`);
+    const eviction = fileSystem.remove(root, at("/b"), EVICT);
+    await (kept.includes(fields) ? rejects(eviction, "FAILED_PRECONDITION") : eviction);
+  }
+});

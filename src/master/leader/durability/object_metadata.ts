@@ -1,0 +1,59 @@
+/**
+ * Keeps metadata eviction from dropping the only copy of an S3 object's metadata.
+ *
+ * The under store has only the object's bytes, which are useless without a client-side encryption
+ * key or a content encoding. Like an unpersisted file, such an inode cannot be reloaded.
+ * src/s3/attributes.ts has the format.
+ * @module
+ */
+import { RockpoolError } from "../../../common/errors.ts";
+import type { Path } from "../../../common/path.ts";
+import { type Inode, isStored } from "../../model/inode.ts";
+import type { NamespaceView } from "../../model/inode_tree.ts";
+import { subtree } from "./subtree.ts";
+
+const ATTRIBUTE = "rockpool.s3";
+const DECODER = new TextDecoder();
+
+/** Digests and the content type do not count: every object has them, and can be read without. */
+function hasObjectMetadata({ xattr }: Inode): boolean {
+  const bytes = xattr[ATTRIBUTE];
+  if (bytes === undefined) return false;
+  try {
+    const { meta, tags, retain, hold, locks, headers } = Object(JSON.parse(DECODER.decode(bytes)));
+    return [meta, tags, retain, hold, locks, headers?.["content-encoding"]].some(Boolean);
+  } catch (error) {
+    if (error instanceof SyntaxError) return false; // the S3 API ignores it, too
+    throw error;
+  }
+}
+
+/** An object at or below a path that would be loaded again without its metadata, or null. */
+export async function unevictableWithin(
+  view: NamespaceView,
+  path: Path,
+  pause: () => Promise<void>,
+): Promise<Path | null> {
+  for await (const batch of subtree(view, path, pause)) {
+    const found = batch.find(({ inode }) => isStored(inode) && hasObjectMetadata(inode));
+    if (found !== undefined) return found.path;
+  }
+  return null;
+}
+
+/** @throws RockpoolError FAILED_PRECONDITION */
+export async function checkEvictable(
+  view: NamespaceView,
+  path: Path,
+  pause: () => Promise<void>,
+): Promise<void> {
+  const object = path === "/" ? null : await unevictableWithin(view, path, pause);
+  if (object === null) return;
+  const flags = view.mounts().isMountPoint(path) ? "-R -m" : "-R";
+  const remedy = `Use \`rockpool fs free\` to reclaim space, or discard the metadata with \`rockpool fs rm --alluxioOnly -U ${flags} ${path}\``;
+  throw new RockpoolError(
+    "FAILED_PRECONDITION",
+    `Cannot evict ${path}: only the masters have the S3 metadata of ${object}. ${remedy}`,
+    remedy,
+  );
+}

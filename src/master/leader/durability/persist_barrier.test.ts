@@ -1,0 +1,166 @@
+import assert from "node:assert/strict";
+import { existsSync, utimesSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { RockpoolError } from "../../../common/errors.ts";
+import { LIST_BATCH } from "../../../common/limits.ts";
+import type { BlockMaster } from "../../model/api.ts";
+import { at, CREATE_FILE, STATUS, until } from "../../namespace/master_fixture.ts";
+import { PersistScheduler, type WorkerControl } from "../persist_scheduler.ts";
+import { COMPLETE, createMaster, REMOVE, rejects, root, writeAsync } from "../ufs_fixture.ts";
+import { datasetOf, successorsOf } from "./successors.ts";
+
+const OLD = at("/db/t/data/day=1/old");
+const NEW = at("/db/t/data/day=2/new");
+
+/** A master with a stored file, and a worker with one slot. The scheduler never polls. */
+function setUp() {
+  const fixture = createMaster();
+  const { fileSystem, world, state } = fixture;
+  fixture.put(OLD);
+  utimesSync(join(fixture.root, OLD), 1, 1);
+  const worker = { hasBlocks: true, asked: [] as (string | null)[], before: async () => {} };
+  const control: WorkerControl = {
+    async persistFile(_, { fileId, tempUfsPath }) {
+      worker.asked.push(state.view.pathOf(fileId));
+      await worker.before();
+      writeFileSync(tempUfsPath, "x");
+      const stored = await fixture.ufs.status(tempUfsPath);
+      return { lengthBytes: 1, ufsFingerprint: stored?.fingerprint ?? "" };
+    },
+  };
+  const blocks = {
+    workers: () => [{ id: 1n, isLive: true, address: {} }],
+    locationsOf: () => (worker.hasBlocks ? [{ workerId: 1n }] : []),
+  } as unknown as BlockMaster;
+  const retries: number[] = [];
+  const scheduler = new PersistScheduler({
+    queue: fixture.persistQueue,
+    blocks,
+    control,
+    world,
+    options: { concurrencyMax: 1, perWorkerMax: 1, pollMs: Infinity },
+    onEvent: (event) => event.kind === "persistFailed" && retries.push(event.retryInMs),
+  });
+  scheduler.start();
+  return {
+    ...fixture,
+    worker,
+    scheduler,
+    retries,
+    write: (path: string) => writeAsync(fixture, path, [1]),
+    isStored: (path: string) => existsSync(join(fixture.root, path)),
+    remove: (path: string, isUnchecked = false) =>
+      fileSystem.remove(root, at(path), { ...REMOVE, isUnchecked }),
+    sync: (path: string) =>
+      fileSystem.getStatus(root, at(path), { ...STATUS, awaitsPersist: true }),
+  };
+}
+
+const forever = () => new Promise<void>(() => {});
+
+test("a dataset begins two directories above a path, without partitions", () => {
+  assert.equal(datasetOf(at("/db/t/data/y=1/m=2/f")), "/db/t");
+  assert.equal(datasetOf(at("/db/t/metadata/f")), "/db/t");
+  for (const path of ["/f", "/d/f", "/k=v/f"]) assert.equal(datasetOf(at(path)), "/");
+});
+
+for (const path of [OLD, "/db/t/data/day=1"])
+  test(`${path} stays in the store until the files that replace it are there`, async () => {
+    const { write, remove, sync, worker, isStored } = setUp();
+    await sync(OLD);
+    const written = [NEW, "/db/t/metadata/v2"];
+    for (const one of written) await write(one);
+    const hadOld: boolean[] = [];
+    worker.before = async () => void hadOld.push(isStored(OLD));
+    await remove(path);
+    assert.deepEqual(hadOld, [true, true]);
+    assert.deepEqual([OLD, ...written].map(isStored), [false, true, true]);
+  });
+
+test("a delete waits for no other dataset, no older file, and nothing that it removes", async () => {
+  const { write, remove, sync, worker, put } = setUp();
+  await sync(OLD);
+  for (const path of ["/db/u/data/f", "/db/u/data/cached", NEW]) await write(path);
+  put("/db/t/data/newest");
+  await remove("/db/t/data/newest");
+  await remove("/db/u/data/cached");
+  await remove(NEW);
+  await write("/db/t/data/day=1/inside");
+  await remove("/db/t/data/day=1");
+  assert.deepEqual(worker.asked, []);
+});
+
+test("a rejected successor fails the delete, unless it is unchecked", async () => {
+  const { write, remove, worker, isStored, retries } = setUp();
+  await write(NEW);
+  worker.before = () => Promise.reject(new RockpoolError("INVALID_ARGUMENT", "Bad name"));
+  await rejects(remove(OLD), "FAILED_PRECONDITION", /newer file .*new is persisted: Bad name/);
+  assert.ok(isStored(OLD));
+  assert.deepEqual(retries, [1000, 1000, 1000], "early attempts do not lengthen the backoff");
+  await remove(OLD, true);
+  assert.ok(!isStored(OLD));
+});
+
+test("a full store fails a sync, and lets deletes through", async () => {
+  const { write, remove, sync, worker, isStored } = setUp();
+  await write(NEW);
+  worker.before = () => Promise.reject(new RockpoolError("RESOURCE_EXHAUSTED", "Full"));
+  await rejects(sync(NEW), "RESOURCE_EXHAUSTED");
+  await remove(OLD);
+  assert.ok(!isStored(OLD));
+  worker.before = async () => {};
+  assert.equal((await sync(NEW)).persistence, "PERSISTED");
+});
+
+test("the old data stays when the successor's worker or the leader is lost", async () => {
+  const { write, remove, worker, scheduler, isStored } = setUp();
+  await write(NEW);
+  worker.hasBlocks = false;
+  await rejects(remove(OLD), "UNAVAILABLE", /No reachable worker/);
+  worker.hasBlocks = true;
+  worker.before = forever;
+  const failed = rejects(remove(OLD), "UNAVAILABLE", /leads no more/);
+  await until(() => worker.asked.length > 0);
+  scheduler.stop();
+  await failed;
+  assert.ok(isStored(OLD));
+});
+
+test("synced files go ahead of the queue", async () => {
+  const { write, sync, worker } = setUp();
+  for (const path of ["/a", "/b", "/c"]) await write(path);
+  worker.before = async () => (worker.asked.at(-1) === "/a" ? forever() : undefined);
+  for (const { persistence } of await Promise.all([sync("/b"), sync("/c")]))
+    assert.equal(persistence, "PERSISTED");
+  assert.deepEqual(worker.asked, ["/b", "/c", "/a"]);
+});
+
+for (const isAsyncPersist of [true, false])
+  for (const barrier of ["sync", "delete"])
+    test(`a ${barrier} ${isAsyncPersist ? "ends a persist delay" : "leaves a cache-only file"}`, async () => {
+      const { fileSystem, blockNamespace, sync, remove, isStored } = setUp();
+      await fileSystem.createFile(root, NEW, CREATE_FILE);
+      await blockNamespace.commitBlock(await fileSystem.newBlockId(root, NEW), 1);
+      await fileSystem.completeFile(root, NEW, {
+        ...COMPLETE,
+        isAsyncPersist,
+        persistWaitMs: 60_000,
+      });
+      await (barrier === "sync" ? sync(NEW) : remove(OLD));
+      assert.equal(isStored(NEW), isAsyncPersist);
+    });
+
+test("the search for successors does not read all of another dataset's backlog", async () => {
+  const { write, sync, state } = setUp();
+  await sync(OLD);
+  for (let i = 0; i < 4 * LIST_BATCH; i++) await write(`/other/${i}`);
+  await write(NEW);
+  let pages = 0;
+  const found = await successorsOf(state, OLD, async () => void pages++);
+  assert.deepEqual(
+    found.map((id) => state.view.pathOf(id)),
+    [NEW],
+  );
+  assert.equal(pages, 2);
+});

@@ -1,0 +1,113 @@
+/**
+ * Waits until files that are persisted in the background are in their under store.
+ *
+ * `fsync` waits for one file. A delete waits for the files that may replace what it removes
+ * (successors.ts), before it is journaled. So a barrier has no replicated state: after a failover
+ * the client's retry waits again.
+ * @module
+ */
+import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
+import type { InodeId } from "../../../common/ids.ts";
+import type { Path } from "../../../common/path.ts";
+import type { MasterState } from "../../commands/state_machine.ts";
+import type { Call } from "../../model/api.ts";
+import { pendingPersistWithin } from "../pending_persists.ts";
+import type { JournaledPersistQueue } from "../persist_queue.ts";
+import { type FailedAttempt, mayBeAway } from "../persist_scheduler.ts";
+import { type Proposer, SYSTEM } from "../proposer.ts";
+import { successorsOf } from "./successors.ts";
+
+/** Files of one barrier that are ahead of the queue at a time. */
+const WINDOW = 16;
+/** A failure can make the next attempt use another temporary directory, so it is not final. */
+const ATTEMPTS_MAX = 3;
+
+type Parts = {
+  readonly state: Pick<MasterState, "view" | "store">;
+  readonly proposer: Pick<Proposer, "propose">;
+  readonly queue: Pick<JournaledPersistQueue, "scheduler">;
+  /** Lets other work run. */
+  readonly pause: () => Promise<void>;
+};
+
+export class PersistBarrier {
+  readonly #parts: Parts;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Waits for one file. Returns at once unless it is queued or has a persist delay.
+   * @throws RockpoolError UNAVAILABLE when a retry may succeed; otherwise FAILED_PRECONDITION, or
+   * RESOURCE_EXHAUSTED for a full store
+   */
+  async forFile(call: Call, fileId: InodeId): Promise<void> {
+    const { state, pause } = this.#parts;
+    const file = state.view.inode(fileId);
+    const path = file?.kind === "file" ? await pendingPersistWithin(state, file, pause) : null;
+    if (path === null) return;
+    const failed = await this.#persist(call, [fileId]);
+    if (failed === null) return;
+    const remedy = "It is tried again; see `rockpool fsadmin report changes`";
+    throw errorOf(failed, `Cannot persist ${path}`, remedy);
+  }
+
+  /** Waits for the successors of a path that is about to be deleted. Throws like `forFile`. */
+  async beforeDelete(call: Call, path: Path): Promise<void> {
+    const { state, queue, pause } = this.#parts;
+    if (queue.scheduler === null) return;
+    const failed = await this.#persist(call, await successorsOf(state, path, pause));
+    // Only deletes can make space in a full store.
+    if (failed === null || isFull(failed.error)) return;
+    const successor = state.view.pathOf(failed.fileId);
+    throw errorOf(
+      failed,
+      `Cannot remove ${path} before the newer file ${successor} is persisted`,
+      `Remove ${successor} first, or skip this check with \`rockpool fs rm -U\``,
+    );
+  }
+
+  /** @returns null when each file is persisted or removed */
+  async #persist({ givenUp }: Call, fileIds: readonly InodeId[]): Promise<FailedAttempt | null> {
+    const { scheduler } = this.#parts.queue;
+    const failures = new Map<InodeId, number>();
+    for (let start = 0; scheduler !== null && start < fileIds.length; start += WINDOW) {
+      const window = fileIds.slice(start, start + WINDOW);
+      await Promise.all(window.map((fileId) => this.#endDelay(fileId)));
+      for (let left = this.#queued(window); left.length > 0; left = this.#queued(left)) {
+        if (givenUp?.aborted === true) throw new RockpoolError("CANCELLED", "Cancelled");
+        const failed = await scheduler.expedite(left);
+        if (failed === null || this.#queued([failed.fileId]).length === 0) continue;
+        const count = (failures.get(failed.fileId) ?? 0) + 1;
+        if (count === ATTEMPTS_MAX || mayBeAway(failed.error)) return failed;
+        failures.set(failed.fileId, count);
+      }
+    }
+    return null;
+  }
+
+  #queued(fileIds: readonly InodeId[]): readonly InodeId[] {
+    const { view } = this.#parts.state;
+    return fileIds.filter((id) => view.persistRow(id) !== null && view.pathOf(id) !== null);
+  }
+
+  /** The row of the delay stays until its time, and has no effect then. */
+  async #endDelay(fileId: InodeId): Promise<void> {
+    const { state, proposer } = this.#parts;
+    if (state.view.inode(fileId)?.persistence === "NOT_PERSISTED")
+      await proposer.propose(SYSTEM, { kind: "persistLater", fileId, fromMs: 0, isDue: true });
+  }
+}
+
+const isFull = (error: unknown) => isRockpoolError(error, "RESOURCE_EXHAUSTED");
+
+/** The store's own status, such as NOT_FOUND, would be taken for that of the caller's path. */
+function errorOf({ error }: FailedAttempt, what: string, remedy: string): RockpoolError {
+  const final = isFull(error) ? "RESOURCE_EXHAUSTED" : "FAILED_PRECONDITION";
+  const status = mayBeAway(error) ? "UNAVAILABLE" : final;
+  // Clients receive no separate remedy for errors of the masters.
+  return new RockpoolError(status, `${what}: ${messageOf(error)}. ${remedy}`, remedy, {
+    cause: error,
+  });
+}

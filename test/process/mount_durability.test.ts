@@ -1,0 +1,54 @@
+/**
+ * With the default write type, the under store has a file when `fsync` returns, and has new files
+ * before a delete takes older ones.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { mkdir, readdir, readFile, rm, unlink, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { describe, test } from "node:test";
+import { useMount } from "./mounted_cluster.ts";
+import { reasonNotToMount } from "./this_host.ts";
+
+describe("durability on a mount", { skip: reasonNotToMount() }, () => {
+  const mounted = useMount();
+  const { at, open } = mounted;
+  const inStore = async (path: string) => join((await mounted.files.getStatus("/")).ufsPath, path);
+  const stored = async (path: string) => readFile(await inStore(path), "utf8");
+
+  test("fsync and fdatasync store each version", async () => {
+    const log = await open(at("/log"), "a");
+    for (let lines = 1; lines <= 6; lines++) {
+      await log.write("line\n");
+      await (lines % 2 === 0 ? log.sync() : log.datasync());
+      assert.equal(await stored("/log"), "line\n".repeat(lines));
+    }
+  });
+
+  test("fsync stores what another descriptor has closed", async () => {
+    await writeFile(at("/closed"), "bytes", { mode: 0o444 });
+    await (await open(at("/closed"), "r")).sync();
+    assert.equal(await stored("/closed"), "bytes");
+  });
+
+  test("fsync fails as long as the store rejects the file", async () => {
+    const file = await open(at("/taken"), "w");
+    await file.write("ours");
+    await writeFile(await inStore("/taken"), "of an external writer");
+    await assert.rejects(file.sync(), { code: "EIO" });
+    await assert.rejects(file.sync(), { code: "EIO" });
+    await rm(await inStore("/taken"));
+    await file.sync();
+    assert.equal(await stored("/taken"), "ours");
+  });
+
+  test("a compaction never leaves the store without data", async () => {
+    await mkdir(at("/table"));
+    await mounted.files.writeFile("/table/0", "rows", { writeType: "CACHE_THROUGH" });
+    for (let version = 1; version <= 5; version++) {
+      await writeFile(at(`/table/${version}`), "rows");
+      await unlink(at(`/table/${version - 1}`));
+      assert.deepEqual(await readdir(await inStore("/table")), [`${version}`]);
+    }
+  });
+});
