@@ -3,57 +3,28 @@
  * Promises under test: no client sees an error; while masters of two builds run, both come to the
  * same namespace from the same entries; what the older one cannot read is refused until it is gone,
  * and works then; after that, the older one cannot take part again.
- *
- * The release is built from the repository's history, once: `ROCKPOOL_CACHE` keeps it.
  * @module
  */
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
-import { resolve } from "node:path";
+import { spawnSync } from "node:child_process";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { OwnWriter } from "./own_writer.ts";
+import { buildRelease, hasRelease } from "./released_build.ts";
 import { listOf } from "./whole_listing.ts";
 
 const RELEASE = "62bc5f7";
-const BUILDS = resolve(process.env["ROCKPOOL_CACHE"] ?? ".cache", "builds");
 /** Files of the writer, which does not stop for a comparison. */
 const WRITTEN = /^\/files(\/|$)/;
 
-const hasRelease =
-  spawnSync("git", ["cat-file", "-e", `${RELEASE}^{commit}`], { stdio: "ignore" }).status === 0;
-if (!hasRelease)
-  console.log(
-    `\n!!! SKIPPED: the update from ${RELEASE}, which the history of this clone does not reach. Fetch all of it !!!\n`,
-  );
-
-/** @returns the release's command line */
-function buildRelease(): string {
-  const folder = resolve(BUILDS, RELEASE);
-  if (!existsSync(folder)) {
-    const temporary = `${folder}.${process.pid}`;
-    mkdirSync(temporary, { recursive: true });
-    const sources = execFileSync("git", ["archive", RELEASE], { maxBuffer: 1024 ** 3 });
-    execFileSync("tar", ["x", "-C", temporary], { input: sources });
-    symlinkSync(resolve("node_modules"), resolve(temporary, "node_modules"));
-    execFileSync(process.execPath, ["build.mjs"], { cwd: temporary, stdio: "inherit" });
-    renameSync(temporary, folder);
-  }
-  // Another clone may have made it, whose packages are gone.
-  rmSync(resolve(folder, "node_modules"), { force: true });
-  symlinkSync(resolve("node_modules"), resolve(folder, "node_modules"));
-  return resolve(folder, "dist/cli.cjs");
-}
-
-describe(`an update from ${RELEASE}`, { skip: !hasRelease }, () => {
+describe(`an update from ${RELEASE}`, { skip: !hasRelease(RELEASE) }, () => {
   let cluster: LocalCluster;
   let files: FileSystem;
   let writer: OwnWriter;
 
   before(async () => {
-    cluster = await LocalCluster.start({ masters: 3, workers: 1, cli: buildRelease() });
+    cluster = await LocalCluster.start({ masters: 3, workers: 1, cli: buildRelease(RELEASE) });
     files = await FileSystem.connect({ masters: cluster.masters, writeType: "CACHE_THROUGH" });
     writer = await OwnWriter.start(cluster, "/files");
     await writer.ready;
@@ -139,7 +110,7 @@ describe(`an update from ${RELEASE}`, { skip: !hasRelease }, () => {
     const master = ["master", String(number), "--dir", cluster.dir];
     assert.equal((await cluster.cli("local", "stop", ...master)).exit, 0);
     // The command fails if the master ends before it has been seen running.
-    spawnSync(process.execPath, [buildRelease(), "local", "start", ...master]);
+    spawnSync(process.execPath, [buildRelease(RELEASE), "local", "start", ...master]);
     await cluster.until("it has ended", () => !cluster.isRunning("master", number));
     assert.match(cluster.log("master", number), /could not be applied/);
     assert.match(cluster.log("master", leader), /ERROR rules olderBuild/);

@@ -1,0 +1,162 @@
+/**
+ * Every master and worker of a 46ce0a8 cluster is upgraded in turn, while clients of both builds
+ * write, rename, read and delete. No client sees an error, errors keep their reasons at each stage,
+ * and in the end the namespace and the under store hold exactly what was acknowledged.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { pathToFileURL } from "node:url";
+import type { WriteType } from "../../src/client/file_status.ts";
+import { FileSystem } from "../../src/client/file_system.ts";
+import { LocalCluster } from "./local_cluster.ts";
+import { buildRelease, hasRelease } from "./released_build.ts";
+import { listOf } from "./whole_listing.ts";
+
+const RELEASE = "46ce0a8";
+const UNDER_LOAD = /^\/load(\/|$)/;
+
+const contentOf = (path: string) => path.repeat(100);
+const textAt = async (files: FileSystem, path: string) =>
+  Buffer.from(await files.readFile(path)).toString();
+
+/** A client that changes its own directory until it is stopped or sees an error. */
+class Load {
+  readonly directory: string;
+  /** The files that must exist. */
+  readonly names = new Set<string>();
+  rounds = 0;
+  failure: unknown = null;
+  readonly #done: Promise<void>;
+  #isStopped = false;
+
+  constructor(files: FileSystem, directory: string, writeType: WriteType) {
+    this.directory = directory;
+    this.#done = this.#run(files, writeType).catch((error: unknown) => {
+      this.failure = error;
+    });
+  }
+
+  async #run(files: FileSystem, writeType: WriteType): Promise<void> {
+    for (; !this.#isStopped; this.rounds++) {
+      const path = `${this.directory}/${this.rounds}`;
+      await files.writeFile(`${path}.new`, contentOf(path), { writeType });
+      await files.rename(`${path}.new`, path);
+      this.names.add(`${this.rounds}`);
+      assert.equal(await textAt(files, path), contentOf(path));
+      const old = `${this.rounds - 3}`;
+      if (this.rounds % 4 !== 0 && this.names.delete(old))
+        await files.delete(`${this.directory}/${old}`);
+    }
+  }
+
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    return this.#done;
+  }
+}
+
+describe(`a rolling upgrade from ${RELEASE}`, { skip: !hasRelease(RELEASE) }, () => {
+  let cluster: LocalCluster;
+  let files: FileSystem;
+  let oldFiles: FileSystem;
+  let untouched: readonly string[];
+  const loads: Load[] = [];
+
+  before(async () => {
+    const cli = buildRelease(RELEASE);
+    cluster = await LocalCluster.start({ masters: 3, workers: 2, cli });
+    const { masters } = cluster;
+    const old = await import(pathToFileURL(join(dirname(cli), "client.js")).href);
+    oldFiles = await old.FileSystem.connect({ masters });
+    files = await FileSystem.connect({ masters });
+    for (const writeType of ["MUST_CACHE", "CACHE_THROUGH", "THROUGH"] as const)
+      await oldFiles.writeFile(`/before/${writeType}`, writeType.repeat(50_000), { writeType });
+    const xattr = new Map([["user.colour", Buffer.from("blue")]]);
+    await oldFiles.setAttribute("/before/CACHE_THROUGH", { mode: 0o640, isPinned: true, xattr });
+    await run("fs", "quota", "set", "--files", "1", "/before");
+    untouched = await listOf(files);
+    for (const [build, client] of Object.entries({ old: oldFiles, new: files }))
+      for (const writeType of ["ASYNC_THROUGH", "CACHE_THROUGH"] as const)
+        loads.push(new Load(client, `/load/${build}-${writeType}`, writeType));
+  });
+  after(async () => {
+    await Promise.all(loads.map((load) => load.stop()));
+    await files?.close();
+    await oldFiles?.close();
+    await cluster?.stop();
+  });
+
+  async function run(...words: readonly string[]): Promise<void> {
+    const { exit, stdout, stderr } = await cluster.cli(...words);
+    assert.equal(exit, 0, `${words.join(" ")}: ${stdout}${stderr}`);
+  }
+
+  /** Every client makes progress with the present mix of builds, and old data is intact. */
+  async function expectService(): Promise<void> {
+    const goals = loads.map((load) => ({ load, rounds: load.rounds + 4 }));
+    await cluster.until("all clients make progress", () =>
+      goals.every(({ load, rounds }) => load.failure !== null || load.rounds >= rounds),
+    );
+    for (const { failure } of loads) assert.ifError(failure);
+    assert.deepEqual(await listOf(files, UNDER_LOAD), untouched);
+    await assert.rejects(files.createDirectory("/before/more"), { reason: "QUOTA_EXCEEDED" });
+    await assert.rejects(files.createDirectory("/before/THROUGH/d"), { reason: "PARENT_IS_FILE" });
+  }
+
+  async function upgrade(kind: "master" | "worker", number: number): Promise<void> {
+    await run("local", "stop", kind, String(number), "--dir", cluster.dir);
+    await cluster.startProcess(kind, number);
+    await expectService();
+  }
+
+  async function elect(number: number): Promise<void> {
+    if ((await cluster.leader()) !== number)
+      await run(
+        "fsadmin",
+        "journal",
+        "quorum",
+        "elect",
+        "-address",
+        cluster.journalAddress(number),
+      );
+    await expectService();
+  }
+
+  test("leaders of both builds serve with workers and clients of both", async () => {
+    await expectService();
+    const leader = await cluster.leader();
+    const [first = 0, second = 0] = [1, 2, 3].filter((number) => number !== leader);
+    await upgrade("master", first);
+    await upgrade("worker", 1);
+    await elect(first);
+    await elect(leader); // it has applied the new leader's entries
+    await upgrade("master", second);
+    await upgrade("master", leader);
+    await upgrade("worker", 2);
+  });
+
+  test("the namespace and the under store hold exactly what was acknowledged", async (context) => {
+    await Promise.all(loads.map((load) => load.stop()));
+    for (const { directory, names, rounds, failure } of loads) {
+      assert.ifError(failure);
+      context.diagnostic(`${directory}: ${rounds} rounds`);
+      const listed = new Set<string>();
+      for await (const { name, path } of files.listStatus(directory)) {
+        listed.add(name);
+        const { ufsPath } = await files.getStatus(path, { awaitsPersist: true });
+        assert.equal(await textAt(files, path), contentOf(path));
+        assert.equal(readFileSync(ufsPath, "utf8"), contentOf(path));
+      }
+      assert.deepEqual(listed, names);
+      assert.deepEqual(new Set(storedIn((await files.getStatus(directory)).ufsPath)), names);
+    }
+  });
+});
+
+/** Without temporary files, which a stopped worker may leave. */
+function storedIn(folder: string): readonly string[] {
+  return readdirSync(folder).filter((name) => !name.startsWith(".rockpool."));
+}
