@@ -23,6 +23,7 @@ import type { BlockId, InodeId, WorkerId } from "../../common/ids.ts";
 import { InvariantError, invariant } from "../../common/invariant.ts";
 import type { Timer, World } from "../../world/ports.ts";
 import type { BlockMaster } from "../model/api.ts";
+import { preferResponsive } from "../model/offered_locations.ts";
 import { LEADS_NO_MORE } from "./leader_error.ts";
 import { LeadershipSignal } from "./leadership_signal.ts";
 
@@ -449,13 +450,10 @@ export class PersistScheduler {
     if (blocks.length === 0) return new Map([...live.keys()].map((id) => [id, 0]));
     const held = new Map<WorkerId, number>();
     for (const { blockId, lengthBytes } of blocks) {
-      let isSomewhere = false;
-      for (const { workerId } of this.#blocks.locationsOf(blockId)) {
-        if (!live.has(workerId)) continue;
-        isSomewhere = true;
+      const holders = this.#blocks.locationsOf(blockId).filter((at) => live.has(at.workerId));
+      if (holders.length === 0) return null;
+      for (const { workerId } of preferResponsive(holders))
         held.set(workerId, (held.get(workerId) ?? 0) + lengthBytes);
-      }
-      if (!isSomewhere) return null;
     }
     return held;
   }
