@@ -154,7 +154,9 @@ describe("Alluxio's administrator's shell", { skip: java.kind === "missing" }, (
           .replace(/\d\d-\d\d-\d{4} [\d:]+/g, "DATE"),
       );
     }
-    assert.equal(told[1], told[0]);
+    const ownWarning = /^warning: \/m is no longer shared .*\n/m;
+    assert.match(told[1] ?? "", ownWarning);
+    assert.equal(told[1]?.replace(ownWarning, ""), told[0]);
     assert.match(told[0] ?? "", / {2}on {2}\/m {2}\(local, .*not read-only, shared/);
   });
 });
