@@ -9,7 +9,7 @@
  */
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { homedir } from "node:os";
-import { join, resolve, sep } from "node:path";
+import { basename, join, resolve, sep } from "node:path";
 import { codeOf, messageOf, RockpoolError } from "../common/errors.ts";
 import {
   type Assignment,
@@ -64,6 +64,20 @@ function membershipOf(siteFile: string): LocalMembership | null {
   // Not parsed as JSON: a damaged file is for `rockpool local` to report.
   const [, offset = 0] = /"portOffset":\s*(-?\d+)/.exec(state.toString("utf8")) ?? [];
   return { dir, portOffset: Number(offset), isNode: node !== undefined };
+}
+
+/**
+ * Older builds kept S3 keys in each process's configuration folder, by default the `conf` beside
+ * `data`. Such a file stays in use: a copy would keep keys that are revoked in the original.
+ */
+function s3KeysFileOf({ dir }: LocalMembership, confDir: string): string {
+  const own = join(dir, "conf");
+  const beside = resolve(dir, "../conf");
+  // With a site file, that folder belongs to another cluster.
+  const isDefault = basename(dir) === "data" && !existsSync(join(beside, SITE_FILE));
+  const folders = isDefault ? [confDir, own, beside] : [confDir, own];
+  const fileIn = (folder: string) => join(folder, "s3-keys");
+  return folders.map(fileIn).find(existsSync) ?? fileIn(own);
 }
 
 function siteAssignments({ properties }: PropertiesFile, path: string | undefined): Assignment[] {
@@ -264,7 +278,9 @@ export function loadConfiguration(options: LoadOptions): Loaded {
       assignments: [
         { name: "alluxio.home", value: home, origin: "where this was started" },
         { name: "alluxio.conf.dir", value: confDir, origin: "where this was started" },
-        ...(membership === null ? [] : localDefaults(membership)),
+        ...(membership === null
+          ? []
+          : localDefaults(membership, s3KeysFileOf(membership, confDir))),
       ],
     },
   ];

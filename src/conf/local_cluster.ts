@@ -48,16 +48,16 @@ export function isSecuritySetting({ name }: Pick<Assignment, "name">): boolean {
 }
 
 /** Defaults that keep the files and ports of one local cluster apart from those of others. */
-export function localDefaults({ dir, portOffset, isNode }: LocalMembership): Assignment[] {
+export function localDefaults(
+  { dir, portOffset, isNode }: LocalMembership,
+  s3KeysFile: string,
+): Assignment[] {
   const assign = ({ key }: KeySpec<unknown>, value: string) => ({
     name: key,
     value,
     origin: "the local cluster",
   });
-  const s3 = [
-    assign(S3Keys.s3KeysPath, `${dir}/conf/s3-keys`),
-    assign(S3Keys.proxyBindHost, LOOPBACK),
-  ];
+  const s3 = [assign(S3Keys.s3KeysPath, s3KeysFile), assign(S3Keys.proxyBindHost, LOOPBACK)];
   if (isNode) return s3;
   const ports = [S3Keys.proxyPort, RestKeys.pythonPort]
     .map((spec) => assign(spec, String(Number(spec.defaultText) + portOffset)))

@@ -60,3 +60,37 @@ test("commands that find a local cluster keep tokens and certificates in its fol
   writeSite("conf", "");
   assert.deepEqual(places(), ["./conf/tokens", "./conf/security"]);
 });
+
+test("S3 keys stay in use where older builds wrote them", (t) => {
+  const home = mkdtempSync(join(tmpdir(), "local-keys-"));
+  t.after(() => rmSync(home, { recursive: true }));
+  const write = (folder: string, name: string) => {
+    mkdirSync(join(home, folder), { recursive: true });
+    writeFileSync(join(home, folder, name), "");
+  };
+  const keysOf = (folder: string, ...definitions: string[]) =>
+    loadConfiguration({
+      kind: "proxy",
+      definitions,
+      variables: {},
+      home,
+      confDir: join(home, folder),
+      moreConfDirs: localConfDirs([home]),
+    })
+      .configuration.text("rockpool.s3.keys.path")
+      ?.replace(home, ".");
+  const worker = "data/worker-1/conf";
+  for (const folder of ["data", "other"]) write(folder, "local.json");
+  for (const folder of ["data/conf", "other/conf", worker])
+    write(folder, "alluxio-site.properties");
+  assert.equal(keysOf("conf"), "./data/conf/s3-keys");
+  assert.equal(keysOf("conf", `alluxio.site.conf.dir=${home}/other/conf`), "./other/conf/s3-keys");
+  write("conf", "s3-keys");
+  for (const folder of ["conf", "data/conf", worker])
+    assert.equal(keysOf(folder), "./conf/s3-keys");
+  assert.equal(keysOf("other/conf"), "./other/conf/s3-keys");
+  write(worker, "s3-keys");
+  assert.equal(keysOf(worker), `./${worker}/s3-keys`);
+  write("conf", "alluxio-site.properties");
+  assert.equal(keysOf("data/conf"), "./data/conf/s3-keys");
+});

@@ -79,6 +79,8 @@ export class HostDaemon {
   readonly #session: Session;
   readonly #configuration: Configuration;
   readonly #confDir: string;
+  /** Names the local cluster that this command found, since the daemon runs in another folder. */
+  readonly #siteDefinitions: readonly string[];
   readonly #logs: string;
   readonly #pidFile: PidFile;
   #toldProgress = "";
@@ -91,10 +93,10 @@ export class HostDaemon {
     const { home, cwd } = session.console;
     const loaded = session.loadFor(kind, kind === "proxy" ? localConfDirs([home, cwd]) : []);
     this.#configuration = loaded.configuration;
-    this.#confDir =
-      loaded.localDir === null || loaded.siteFile === null
-        ? loaded.confDir
-        : dirname(loaded.siteFile);
+    this.#confDir = loaded.confDir;
+    const siteDir = dirname(loaded.siteFile ?? "");
+    const isElsewhere = loaded.localDir !== null && siteDir !== loaded.confDir;
+    this.#siteDefinitions = isElsewhere ? [`alluxio.site.conf.dir=${siteDir}`] : [];
     this.#logs = loaded.configuration.get(CommonKeys.logsDir);
     const isOurs = (command: string) => isDaemonOf(kind, command);
     this.#pidFile = new PidFile(join(this.#logs, `${kind}.pid`), isOurs);
@@ -165,7 +167,7 @@ export class HostDaemon {
       mainScript,
       kind: this.kind,
       confDir: this.#confDir,
-      definitions: [...this.#session.definitions, ...restore],
+      definitions: [...this.#session.definitions, ...this.#siteDefinitions, ...restore],
       cwd: this.#console.home,
       env: { ...process.env, ...this.#console.env },
       logFile: this.logFile,
