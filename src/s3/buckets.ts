@@ -19,10 +19,10 @@ import {
 import { invalidArgument, S3Error } from "./errors.ts";
 import { compareKeys, type Listed, listKeys } from "./key_order.ts";
 import { forgottenByAll } from "./known_locks.ts";
-import { bucketPath, isBucketName, parentOf } from "./names.ts";
+import { bucketPath, isBucketName, isDirectoryKey, parentOf } from "./names.ts";
 import { objectOf } from "./objects.ts";
 import { keyOfToken, tokenOf } from "./page_token.ts";
-import { asksPrivate, directoryMode } from "./protection.ts";
+import { asksPrivate, directoryMode, isPrivateMode } from "./protection.ts";
 import { parameter } from "./request.ts";
 import { uriEncode } from "./signature.ts";
 import { BUCKET_TAGS_MAX, tagSet, tagsOfDocument, tagsOfSet } from "./tags.ts";
@@ -161,16 +161,23 @@ export const getOwnership: Handler = async ({ objects, bucket }) => {
   return xmlReply("OwnershipControls", { Rule: { ObjectOwnership: ENFORCED } });
 };
 
-/** Permissions are those of the file system; S3's lists show the owner only. */
+const USERS_READ = `<Grant>${GRANTEE.replace("CanonicalUser", "Group")}<URI>http://acs.amazonaws.com/groups/global/AuthenticatedUsers</URI></Grantee><Permission>READ</Permission></Grant>`;
+
+/**
+ * Permissions are those of the file system; S3's lists show the owner only. A directory key also
+ * shows other readers, since the ACL `private` does not keep them out.
+ */
 export const getAcl: Handler = async ({ objects, bucket, key }) => {
-  const { owner } =
+  const { owner, mode } =
     key === "" ? await objects.bucket(bucket) : (await objects.get(bucket, key)).status;
+  const isOpen =
+    isDirectoryKey(key) && ![mode, (await objects.bucket(bucket)).mode].some(isPrivateMode);
   const id = `<ID>${xmlText(owner)}</ID>`;
   const grant = `<Grant>${GRANTEE}${id}</Grantee><Permission>FULL_CONTROL</Permission></Grant>`;
   return {
     status: 200,
     headers: { "content-type": "application/xml" },
-    body: `${XML_HEAD}<AccessControlPolicy ${NAMESPACE}><Owner>${id}</Owner><AccessControlList>${grant}</AccessControlList></AccessControlPolicy>`,
+    body: `${XML_HEAD}<AccessControlPolicy ${NAMESPACE}><Owner>${id}</Owner><AccessControlList>${grant}${isOpen ? USERS_READ : ""}</AccessControlList></AccessControlPolicy>`,
   };
 };
 

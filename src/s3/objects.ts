@@ -27,7 +27,6 @@ import type { Tree } from "./key_order.ts";
 import type { KnownLocks } from "./known_locks.ts";
 import { type BucketLocks, lockState, newLock, ttlOutlasting } from "./locks.ts";
 import { bucketPath, HIDDEN, isDirectoryKey, keyPath } from "./names.ts";
-import { isPrivateMode } from "./protection.ts";
 import {
   CHANGED_TRIES,
   CREATE_TRIES,
@@ -311,13 +310,9 @@ export class Objects {
     key: string,
     attributes: Partial<ObjectAttributes>,
     condition: WriteCondition,
-    {
-      original,
-      isPrivate,
-    }: { readonly original?: FileStatus | undefined; readonly isPrivate?: boolean } = {},
+    original?: FileStatus,
   ): Promise<void> {
     const path = keyPath(bucket, key);
-    if (isPrivate === true) await this.#requirePrivate(bucket, key);
     const xattr = this.#encodeNew(await this.locksOf(bucket), attributes);
     if (condition.kind === "matches" || original !== undefined) {
       const look = () => this.#matching(bucket, key, condition, original);
@@ -332,16 +327,6 @@ export class Objects {
         await this.bucket(bucket);
         if (tries === CREATE_TRIES) throw error;
       }
-  }
-
-  /** In S3, the ACL of a directory key covers no object below it. A mode would cover them all. */
-  async #requirePrivate(bucket: string, key: string): Promise<void> {
-    const found = [await this.bucket(bucket), (await this.find(bucket, key))?.status];
-    if (found.some((status) => status !== undefined && isPrivateMode(status.mode))) return;
-    throw new S3Error(
-      "AccessControlListNotSupported",
-      "A directory key can be private only in a private bucket. Send no ACL, or close the directory with `rockpool fs chmod 700`.",
-    );
   }
 
   /** @throws RockpoolError NOT_FOUND when others have just removed it or its parent */

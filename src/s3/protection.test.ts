@@ -22,6 +22,7 @@ test("a write is refused when it asks for a protection that is not given", () =>
 test("the ACL private needs a cluster that checks permissions", () => {
   const write = request("PUT", "x-amz-acl", "private");
   checkProtections(write, true);
+  checkProtections({ ...write, key: "folder/" }, false);
   assert.throws(() => checkProtections(write, false), /checks no permissions/);
   checkProtections(request("PUT", "x-amz-acl", "bucket-owner-full-control"), false);
 });

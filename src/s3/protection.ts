@@ -3,9 +3,13 @@
  *
  * The ACL `private` becomes a file mode, so it binds every client of the cluster. The other canned
  * ACLs that are accepted leave the default mode.
+ *
+ * On a directory key, `private` sets no mode. In S3 it covers only the empty marker,
+ * while a mode would close all keys below it. GetObjectAcl shows that the marker is readable.
  * @module
  */
 import { invalidArgument, S3Error } from "./errors.ts";
+import { isDirectoryKey } from "./names.ts";
 import type { S3Request } from "./request.ts";
 
 const CANNED_ACLS = ["private", "public-read", "public-read-write", "bucket-owner-full-control"];
@@ -49,7 +53,7 @@ export function checkProtections(request: S3Request, checksPermissions: boolean)
     if (name === "x-amz-acl" && !CANNED_ACLS.includes(value))
       throw invalidArgument(name, value, `The ACL must be one of: ${CANNED_ACLS.join(", ")}`);
   }
-  if (asksPrivate(request) && !checksPermissions)
+  if (asksPrivate(request) && !checksPermissions && !isDirectoryKey(request.key ?? ""))
     throw new S3Error(
       "AccessControlListNotSupported",
       "This cluster checks no permissions, so nothing in it is private. Send no ACL, or bucket-owner-full-control.",

@@ -85,7 +85,7 @@ export const putObject: Handler = async (call) => {
   if (isDirectoryKey(key)) {
     if ((body.lengthBytes ?? 0) > 0) throw new S3Error("DirectoryObjectContainsData");
     await body.text(0);
-    await objects.putDirectory(bucket, key, attributes(), condition, { isPrivate });
+    await objects.putDirectory(bucket, key, attributes(), condition);
   } else {
     // Refused early, and checked again when the object takes its place.
     if (condition.kind !== "none") checkWrite(condition, await objects.find(bucket, key));
@@ -240,7 +240,7 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<Written>> {
   const isPrivate = asksPrivate(request) || (wasPrivate && !asksPublic);
   return async () => {
     if (isDirectoryKey(key)) {
-      await objects.putDirectory(bucket, key, digests(), condition, { original, isPrivate });
+      await objects.putDirectory(bucket, key, digests(), condition, original);
       return digests();
     }
     await objects.put(bucket, key, {

@@ -12,6 +12,7 @@ import {
   CreateMultipartUploadCommand,
   DeleteBucketCorsCommand,
   GetBucketCorsCommand,
+  GetObjectAclCommand,
   ListObjectsV2Command,
   PutBucketCorsCommand,
   PutObjectCommand,
@@ -84,11 +85,16 @@ describe("access to the S3 API", () => {
     assert.equal((await asGuest("closed")).status, 403);
   });
 
-  test("a private directory key is refused, unless its bucket is private", async () => {
-    const put = (Bucket: string) =>
-      client.send(new PutObjectCommand({ Bucket, Key: "folder/", Body: "", ACL }));
-    await assert.rejects(put(Bucket), { name: "AccessControlListNotSupported" });
-    await put("closed");
+  test("a private directory key closes nothing, and its ACL says so", async () => {
+    const grantsIn = async (Bucket: string) => {
+      await client.send(new PutObjectCommand({ Bucket, Key: "folder/", Body: "", ACL }));
+      const { Grants } = await client.send(new GetObjectAclCommand({ Bucket, Key: "folder/" }));
+      return Grants?.map(({ Permission }) => Permission);
+    };
+    assert.deepEqual(await grantsIn(Bucket), ["FULL_CONTROL", "READ"]);
+    assert.deepEqual(await grantsIn("closed"), ["FULL_CONTROL"]);
+    await client.send(new PutObjectCommand({ Bucket, Key: "folder/file", Body: "shared" }));
+    assert.equal(await (await asGuest("open/folder/file")).text(), "shared");
   });
 
   test("a URL of signature version 2 takes only the body of its signed checksum", async () => {
