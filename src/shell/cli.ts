@@ -31,6 +31,7 @@ import {
 } from "./core/console.ts";
 import { type AskZooKeeper, Session } from "./core/session.ts";
 import { requireUtf8 } from "./core/typed_words.ts";
+import { requireNoWildcardGaps } from "./core/wildcard_gaps.ts";
 
 /** Functions that the main program provides, since commands must not import them. */
 export type ShellParts = {
@@ -337,10 +338,12 @@ async function runCommand(
   );
   if (command.makesFiles === true) console.catchTermination?.();
   try {
-    return await Promise.race([
+    const exitCode = await Promise.race([
       command.run(session, parseArguments(name, given, command)),
       givenUp(console, command.makesFiles === true),
     ]);
+    if (!console.signal.aborted) requireNoWildcardGaps(session);
+    return exitCode;
   } catch (error) {
     if (console.signal.aborted || !(error instanceof UsageError)) throw session.explained(error);
     const { usageText } = await import("./help.ts");

@@ -37,6 +37,10 @@ async function incomplete(named: RegExp, ...words: readonly string[]): Promise<s
 test("a name that is not UTF-8 is named, also by the next leader, until it is gone", async () => {
   const named = /\/lake\/odd: "caf\ufffd" in its under store is not UTF-8/;
   assert.match(await incomplete(named, "ls", "/lake/odd"), /\/lake\/odd\/file/);
+  assert.equal(await incomplete(named, "cat", "/lake/odd/*"), "12345");
+  await incomplete(named, "cat", "/lake/odd/caf*");
+  assert.equal((await cluster.cli("fs", "cat", "/lake/odd/f*")).exit, 0);
+  assert.match(await incomplete(named, "load", "/lake/odd"), /\/lake\/odd\/file/);
   const copy = join(cluster.dir, "copy");
   await incomplete(named, "copyToLocal", "/lake/odd", copy);
   assert.deepEqual(readdirSync(copy), ["file"]);

@@ -185,6 +185,7 @@ function createNamespace(
       rootUfsDiffers: "warn",
       intentDelayed: "warn",
       restoreInterrupted: "warn",
+      listingIncomplete: "warn",
       syncFailed: "warn",
       ttlExpired: "debug",
       ttlRefused: "warn",

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
@@ -399,4 +399,16 @@ test("a job whose store hangs does not hold up one of another store", async () =
   await ended("/d");
   assert.match(jobs.progress(root, at("/d"), TEXT), /SUCCEEDED/);
   jobs.stop();
+});
+
+test("a job loads the rest, and names a closed directory once", async () => {
+  const { master, jobs, ended } = setUp();
+  for (const name of ["d/closed/a", "d/open"]) master.put(name);
+  chmodSync(join(master.root, "d/closed"), 0o700);
+  await jobs.submit(callBy(ALICE), wish("/d", { isVerified: true }));
+  await ended("/d");
+  assert.match(
+    jobs.progress(root, at("/d"), TEXT),
+    /SUCCEEDED.*Loaded: 1B.*Files Failed: 1\n.*\/d\/closed: permission denied/s,
+  );
 });

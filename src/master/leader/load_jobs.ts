@@ -14,6 +14,7 @@ import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.t
 import type { WorkerId } from "../../common/ids.ts";
 import { InvariantError } from "../../common/invariant.ts";
 import type { Path } from "../../common/path.ts";
+import { namesOmissions } from "../../common/skipped_entries.ts";
 import type { KeyValueReader } from "../../kv/kv.ts";
 import type { World } from "../../world/ports.ts";
 import { Pauses } from "../../world/waiting.ts";
@@ -270,7 +271,9 @@ export class LoadJobs {
   async #loadAll(run: Run): Promise<void> {
     for (let missing = Infinity; ; ) {
       const before = run.job.counts.blocks;
-      await this.#pass(run);
+      const gaps = await this.#pass(run);
+      const isFirst = missing === Infinity;
+      if (gaps !== null && isFirst) this.#countFailedFile(run, run.job.path, gaps);
       const found = run.job.counts.blocks - before;
       if (!run.job.isVerified || found === 0 || found >= missing) return;
       missing = found;
@@ -278,11 +281,16 @@ export class LoadJobs {
     }
   }
 
-  async #pass(run: Run): Promise<void> {
+  /** @returns the entries that the listing left out, as one line; null for none */
+  async #pass(run: Run): Promise<string | null> {
     const { signal } = run.abort;
     const { user, groups, isSuperuser, path } = run.job;
     const call: Call = { principal: { user, groups, isSuperuser }, operationId: null };
-    const options = { isRecursive: true, loadMetadata: "once" } as const;
+    let gaps: string | null = null;
+    const onIncomplete = (error: Error) => {
+      gaps = shortReason(error).replaceAll("\n", "");
+    };
+    const options = { isRecursive: true, loadMetadata: "once", isStrict: true } as const;
     const { counts } = run.job;
     /** Mounts whose files were left out, since their stores hung; null: all are to be loaded. */
     let left = null as ReadonlySet<bigint> | null;
@@ -291,7 +299,7 @@ export class LoadJobs {
       const hanging = new Set<bigint>();
       try {
         const found = this.#parts.fileSystem.listStatus(call, path as Path, options); // checked when it was submitted
-        for await (const batch of found)
+        for await (const batch of tolerateGaps(found, onIncomplete))
           for (const file of batch) {
             signal.throwIfAborted();
             const { mountId } = file;
@@ -302,7 +310,7 @@ export class LoadJobs {
           }
         await Promise.all(loading);
         signal.throwIfAborted();
-        if (hanging.size === 0) return;
+        if (hanging.size === 0) return gaps;
         left = hanging;
       } catch (error) {
         await Promise.all(loading);
@@ -477,6 +485,18 @@ export class LoadJobs {
       const isFull = takers.length > 0 && free.length === 0;
       if (isFull && run.standstill.hangs(mountId)) onHang();
     }
+  }
+}
+
+async function* tolerateGaps<T>(
+  listing: AsyncIterable<T>,
+  onIncomplete: (error: Error) => void,
+): AsyncGenerator<T> {
+  try {
+    yield* listing;
+  } catch (error) {
+    if (!namesOmissions(error)) throw error;
+    onIncomplete(error);
   }
 }
 

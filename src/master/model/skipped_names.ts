@@ -8,10 +8,10 @@
  * Pure.
  * @module
  */
+import { parseSkipped, SKIPPED_ATTRIBUTE } from "../../common/skipped_entries.ts";
 import type { CommandOf } from "./command.ts";
 import type { DirectoryInode } from "./inode.ts";
 
-const ATTRIBUTE = "rockpool.skipped.1";
 const NAMES_MAX = 10;
 const NAME_CHARS_MAX = 256;
 
@@ -19,14 +19,11 @@ export class SkippedNames {
   count = 0;
   readonly names: string[] = [];
 
-  /** Users can write any value, so one that is not understood counts as none. */
   static of({ xattr }: Pick<DirectoryInode, "xattr">): SkippedNames {
     const skipped = new SkippedNames();
-    if (xattr[ATTRIBUTE] === undefined) return skipped;
-    const [count = "", ...names] = new TextDecoder().decode(xattr[ATTRIBUTE]).split("\0");
-    if (!/^\d{1,15}$/.test(count)) return skipped;
+    const { count, names } = parseSkipped(xattr[SKIPPED_ATTRIBUTE]);
     for (const name of names) skipped.add(name);
-    skipped.count = Math.max(skipped.count, Number(count));
+    skipped.count = Math.max(skipped.count, count);
     return skipped;
   }
 
@@ -45,7 +42,7 @@ export class SkippedNames {
       kind: "setXattr",
       ids: [directory.id],
       strategy,
-      xattr: { [ATTRIBUTE]: new TextEncoder().encode(text) },
+      xattr: { [SKIPPED_ATTRIBUTE]: new TextEncoder().encode(text) },
     };
   }
 

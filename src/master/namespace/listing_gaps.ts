@@ -1,10 +1,11 @@
 /**
  * Collects the directories and names that a listing leaves out. A strict listing ends with an error
- * that names them, so that nobody takes its entries for all.
+ * that names them, so that nobody takes its entries for all. Other listings are logged.
  * @module
  */
 import { RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
+import { INCOMPLETE } from "../../common/skipped_entries.ts";
 import { visible } from "../../common/visible.ts";
 import type { ListingParts } from "../model/listing.ts";
 import { SkippedNames } from "../model/skipped_names.ts";
@@ -41,17 +42,15 @@ export class ListingGaps {
     };
   }
 
-  /** @throws RockpoolError PERMISSION_DENIED for closed directories, else FAILED_PRECONDITION */
-  end(top: string): void {
+  /** PERMISSION_DENIED for closed directories, else FAILED_PRECONDITION; null without gaps. */
+  errorOf(top: string): RockpoolError | null {
     const count = this.#closedCount + this.#skippedCount;
-    if (count === 0) return;
+    if (count === 0) return null;
     const more = count > this.#lines.length ? [`… and ${count - this.#lines.length} more`] : [];
-    const message = [
-      `The listing of ${visible(top)} is incomplete. Left out:`,
-      ...this.#lines,
-      ...more,
-    ].join("\n  ");
-    throw this.#closedCount > 0
+    const message = [`The listing of ${visible(top)} ${INCOMPLETE}`, ...this.#lines, ...more].join(
+      "\n  ",
+    );
+    return this.#closedCount > 0
       ? new RockpoolError(
           "PERMISSION_DENIED",
           message,

@@ -6,6 +6,7 @@
  * walks trees in the same way.
  * @module
  */
+import { BoundedMap } from "../../common/bounded_map.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { LIST_BATCH } from "../../common/limits.ts";
@@ -18,6 +19,7 @@ import type { Timers, World } from "../../world/ports.ts";
 import type { ApplyResult } from "../commands/apply.ts";
 import { type CheckContext, notFound, walkToExisting } from "../commands/context.ts";
 import type { MasterState } from "../commands/state_machine.ts";
+import type { NamespaceEvent } from "../leader/master_event.ts";
 import { storeIfUsable } from "../leader/mounted_stores.ts";
 import { type RunningListing, RunningListings } from "../leader/running_listings.ts";
 import { recursiveWalk, type TreeWalk } from "../leader/tree_walks.ts";
@@ -62,6 +64,9 @@ import { ListingRefusals } from "./listing_refusals.ts";
 const SPACE_WAIT_MS = 3000;
 /** Directories that may be replaced during one listing. */
 const REPLACED_MAX = 100;
+/** Clients repeat their listings, so the same gaps are logged only once in this time. */
+const GAPS_LOG_INTERVAL_MS = 600_000;
+const LOGGED_GAPS_MAX = 1000;
 const NOWHERE: BlockFinder = { locationsOf: () => [] };
 
 type NamespaceReaderParts = {
@@ -75,6 +80,7 @@ type NamespaceReaderParts = {
   readonly localHost: string | null;
   /** Called first in every operation; throws unless this master serves. */
   readonly begin: () => Promise<void>;
+  readonly onEvent: (event: NamespaceEvent) => void;
 };
 
 export class NamespaceReader {
@@ -87,6 +93,9 @@ export class NamespaceReader {
   readonly #timers: Timers;
   readonly #places: BlockPlaces;
   readonly #beginCall: () => Promise<void>;
+  readonly #clock: World["clock"];
+  readonly #onEvent: NamespaceReaderParts["onEvent"];
+  readonly #gapsLoggedMs = new BoundedMap<string, number>(LOGGED_GAPS_MAX);
 
   constructor(parts: NamespaceReaderParts) {
     const { journal, state, ufs, blocks, loader, world, begin, localHost } = parts;
@@ -98,6 +107,8 @@ export class NamespaceReader {
     this.#timers = world.timers;
     this.#places = new BlockPlaces({ ufs, mounts: () => state.view.mounts(), world, localHost });
     this.#beginCall = begin;
+    this.#clock = world.clock;
+    this.#onEvent = parts.onEvent;
   }
 
   async #begin(): Promise<void> {
@@ -176,13 +187,24 @@ export class NamespaceReader {
     const parts = { ...listing, prepare: prepareOrNote, onRemoved };
     const gaps = new ListingGaps(this.#state.view);
     try {
-      for await (const batch of walkTree(isStrict ? gaps.watch(parts) : parts, frames, options))
+      for await (const batch of walkTree(gaps.watch(parts), frames, options))
         yield this.#places.addTo(this.#infosOf(batch));
     } finally {
       running.end();
     }
     refusals.end();
-    gaps.end(path);
+    const incomplete = gaps.errorOf(path);
+    if (incomplete === null) return;
+    if (isStrict) throw incomplete;
+    this.#logGaps(call, incomplete);
+  }
+
+  #logGaps({ principal: { user } }: Call, { message }: RockpoolError): void {
+    const key = `${user}\0${message}`;
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - (this.#gapsLoggedMs.get(key) ?? -Infinity) < GAPS_LOG_INTERVAL_MS) return;
+    this.#gapsLoggedMs.set(key, nowMs);
+    this.#onEvent({ kind: "listingIncomplete", user, message });
   }
 
   async beginListing(call: Call, path: Path, loadMetadata: LoadMetadata): Promise<Inode> {
@@ -289,14 +311,15 @@ export class NamespaceReader {
     const { prepare: prepareNew } = isCounted
       ? { prepare }
       : this.#followingParts(caller, options.loadMetadata, running, walk);
-    const parts = {
+    const gaps = new ListingGaps(this.#state.view);
+    const parts = gaps.watch({
       ...listing,
       onRemoved: this.#replacements(call, path, loadMetadata),
       prepare: (id: InodeId) => {
         if (id === inode.id) return Promise.resolve(loading ?? undefined);
         return begun.has(id) ? prepare(id) : prepareNew(id);
       },
-    };
+    });
     const namesFrom = path === "/" ? 1 : path.length + 1;
     for await (const batch of walkTree(parts, frames, { isRecursive, batchSize: LIST_BATCH })) {
       for (const entry of batch) {
@@ -308,6 +331,8 @@ export class NamespaceReader {
       }
       if (found.length > batchSize) break;
     }
+    const incomplete = gaps.errorOf(path);
+    if (incomplete !== null) this.#logGaps(call, incomplete);
     const now = this.#state.view.inode(inode.id);
     const page = found.slice(0, batchSize);
     const isKnown = now?.kind === "directory" && (loading === undefined || now.isListed);

@@ -7,8 +7,10 @@ import type { CallOptions, FileSystem, LoadMetadata } from "../../client/file_sy
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { orNull } from "../../common/or_null.ts";
 import { parsePath } from "../../common/path.ts";
+import { namesOmissions, parseSkipped, SKIPPED_ATTRIBUTE } from "../../common/skipped_entries.ts";
 import { visible } from "../../common/visible.ts";
 import type { Session } from "./session.ts";
+import { noteWildcardGap, requireNoWildcardGaps } from "./wildcard_gaps.ts";
 
 /** A path that an argument refers to, and the client for its cluster. */
 export type Target = { readonly files: FileSystem; readonly path: string };
@@ -61,16 +63,21 @@ async function matches(
   directory: string,
   pattern: string,
   options: LookOptions,
+  session: Session,
 ): Promise<string[]> {
   const fits = matcher(pattern);
   const found: string[] = [];
   try {
     const status = await files.getStatus(directory, options);
     if (!status.isDirectory) return [];
-    for await (const child of files.listStatus(directory, options))
+    for await (const child of files.listStatus(directory, { ...options, isStrict: true }))
       if (fits(child.name)) found.push(child.path);
   } catch (error) {
-    if (!isRockpoolError(error, "NOT_FOUND")) throw error;
+    if (namesOmissions(error)) {
+      const { xattr } = await files.getStatus(directory, options);
+      const { count, names } = parseSkipped(xattr.get(SKIPPED_ATTRIBUTE));
+      if (count > names.length || names.some(fits)) noteWildcardGap(session, error);
+    } else if (!isRockpoolError(error, "NOT_FOUND")) throw error;
   }
   return found.sort();
 }
@@ -80,11 +87,12 @@ async function matchesIn(
   directories: readonly string[],
   pattern: string,
   options: LookOptions,
+  session: Session,
 ): Promise<string[]> {
   const found: string[] = [];
   for (let at = 0; at < directories.length; at += LISTS_AT_ONCE) {
     const some = directories.slice(at, at + LISTS_AT_ONCE);
-    const lists = some.map((directory) => matches(files, directory, pattern, options));
+    const lists = some.map((directory) => matches(files, directory, pattern, options, session));
     for (const path of (await Promise.all(lists)).flat()) found.push(path);
   }
   return found;
@@ -109,12 +117,13 @@ export async function expand(
     const name = literal(component);
     const below = (parent: string) => (parent === "/" ? `/${name}` : `${parent}/${name}`);
     if (!hasWildcard(component)) found = found.map(below);
-    else found = await matchesIn(files, found, component, options);
+    else found = await matchesIn(files, found, component, options, session);
   }
   // A component without wildcards, after one with them, may not exist in every match.
   if (!hasWildcard(components.at(-1) ?? "")) found = await existing(files, found, options);
-  if (found.length === 0) throw missing(path);
-  return found.map((one) => ({ files, path: one }));
+  if (found.length > 0) return found.map((one) => ({ files, path: one }));
+  requireNoWildcardGaps(session);
+  throw missing(path);
 }
 
 async function exists(files: FileSystem, path: string, options: LookOptions): Promise<boolean> {

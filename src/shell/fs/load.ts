@@ -18,6 +18,7 @@ import {
 import { type Console, EXIT_OK, say, sayNames } from "../core/console.ts";
 import { expand, statusOf, type Target } from "../core/paths.ts";
 import type { Session } from "../core/session.ts";
+import { Omissions } from "./omissions.ts";
 
 /**
  * Number of files that are loaded at the same time, so that small ones do not need a round trip
@@ -45,14 +46,16 @@ async function* entriesOf(
   files: FileSystem,
   entry: Entry,
   signal: AbortSignal,
+  omissions: Omissions,
 ): AsyncGenerator<Entry> {
   if (entry.isDirectory) {
     // The directory is listed completely first: loading is slow, and a listing does not survive a
     // change of leaders.
     const children: Entry[] = [];
-    for await (const { path, isDirectory } of files.listStatus(entry.path, { signal }))
+    const listing = files.listStatus(entry.path, { isStrict: true, signal });
+    for await (const { path, isDirectory } of omissions.of(listing))
       children.push({ path, isDirectory });
-    for (const child of children) yield* entriesOf(files, child, signal);
+    for (const child of children) yield* entriesOf(files, child, signal, omissions);
   }
   yield entry;
 }
@@ -112,8 +115,9 @@ export async function loadTree(console: Console, target: Target, isLocal: boolea
   const { signal } = console;
   const { isDirectory } = await statusOf(target);
   const teller = new OrderedOutput(console);
+  const omissions = new Omissions();
   const underWay: (() => Promise<void>)[] = [];
-  for await (const entry of entriesOf(files, { path, isDirectory }, signal)) {
+  for await (const entry of entriesOf(files, { path, isDirectory }, signal, omissions)) {
     if (underWay.length >= FILES_AT_ONCE) await underWay.shift()?.();
     if (entry.isDirectory) {
       underWay.push(() => teller.directory(entry.path));
@@ -125,6 +129,7 @@ export async function loadTree(console: Console, target: Target, isLocal: boolea
   }
   for (const tell of underWay) await tell();
   teller.end();
+  omissions.requireNone();
 }
 
 async function submit({ console }: Session, { files, path }: Target, given: ParsedArguments) {

@@ -3,6 +3,7 @@
  * @module
  */
 import { isIncompleteListing } from "../../common/listing_error.ts";
+import { namesOmissions } from "../../common/skipped_entries.ts";
 import { errorText, PartialFailure } from "../core/command.ts";
 
 export class Omissions {
@@ -16,7 +17,7 @@ export class Omissions {
         yield entry;
       }
     } catch (error) {
-      if (!hasEntries || !isIncompleteListing(error)) throw error;
+      if (!(hasEntries ? isIncompleteListing(error) : namesOmissions(error))) throw error;
       this.#errors.push(errorText(error));
     }
   }

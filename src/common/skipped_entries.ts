@@ -1,0 +1,27 @@
+/**
+ * Tells which entries a listing has left out, by its error or by the directory's attribute,
+ * whose format is drawn in the master's skipped_names.ts.
+ * @module
+ */
+import type { RockpoolError } from "./errors.ts";
+import { isIncompleteListing } from "./listing_error.ts";
+
+export const SKIPPED_ATTRIBUTE = "rockpool.skipped.1";
+
+type Skipped = { readonly count: number; readonly names: readonly string[] };
+
+const NONE: Skipped = { count: 0, names: [] };
+
+/** Users can write any value, so one that is not understood counts as none. */
+export function parseSkipped(value: Uint8Array | undefined): Skipped {
+  if (value === undefined) return NONE;
+  const [count = "", ...names] = new TextDecoder().decode(value).split("\0");
+  return /^\d{1,15}$/.test(count) ? { count: Number(count), names } : NONE;
+}
+
+export const INCOMPLETE = "is incomplete. Left out:";
+
+/** Whether this error of a strict listing names the entries that were left out. */
+export function namesOmissions(error: unknown): error is RockpoolError {
+  return isIncompleteListing(error) && error.message.includes(INCOMPLETE);
+}
