@@ -66,6 +66,15 @@ test("a store with such an object is unmounted only when unchecked", async () =>
   assert.equal((await fileSystem.mountPoints(root)).length, 1);
 });
 
+test("the time that a copy tool attaches prevents no unmount, unlike a key beside it", async () => {
+  const unmount = async (meta: object) => {
+    const { fileSystem } = await withObject(JSON.stringify({ v: 1, meta }), { isMounted: true });
+    await fileSystem.unmount(root, at("/b"));
+  };
+  await unmount({ mtime: "1700000000.5" });
+  await rejects(unmount({ mtime: "1", "x-amz-key-v2": "a2V5" }), "FAILED_PRECONDITION", REFUSAL);
+});
+
 test("tags, locks and encodings are kept; digests, types and damaged attributes are not", async () => {
   const kept = ['"tags":{"a":"b"}', '"hold":true', '"headers":{"content-encoding":"gzip"}'];
   const evicted = ['"etag":"00","headers":{"content-type":"text/plain"}', '"hold":false', '"me'];

@@ -14,6 +14,8 @@ import { subtree } from "./subtree.ts";
 
 const ATTRIBUTE = "rockpool.s3";
 const DECODER = new TextDecoder();
+/** Times, modes and digests of the source file, which rclone and s3cmd attach by default. */
+const INCIDENTAL_KEYS: ReadonlySet<string> = new Set(["mtime", "md5chksum", "s3cmd-attrs"]);
 
 /** Digests and the content type do not count: every object has them, and can be read without. */
 function hasObjectMetadata({ xattr }: Inode): boolean {
@@ -21,7 +23,8 @@ function hasObjectMetadata({ xattr }: Inode): boolean {
   if (bytes === undefined) return false;
   try {
     const { meta, tags, retain, hold, locks, headers } = Object(JSON.parse(DECODER.decode(bytes)));
-    return [meta, tags, retain, hold, locks, headers?.["content-encoding"]].some(Boolean);
+    const hasMeta = Object.keys(meta ?? {}).some((key) => !INCIDENTAL_KEYS.has(key));
+    return [hasMeta, tags, retain, hold, locks, headers?.["content-encoding"]].some(Boolean);
   } catch (error) {
     if (error instanceof SyntaxError) return false; // the S3 API ignores it, too
     throw error;

@@ -62,7 +62,8 @@ const forever = () => new Promise<void>(() => {});
 test("a dataset begins two directories above a path, without partitions", () => {
   assert.equal(datasetOf(at("/db/t/data/y=1/m=2/f")), "/db/t");
   assert.equal(datasetOf(at("/db/t/metadata/f")), "/db/t");
-  for (const path of ["/f", "/d/f", "/k=v/f"]) assert.equal(datasetOf(at(path)), "/");
+  for (const path of ["/d/f", "/d/k=v/f", "/d/e/f"]) assert.equal(datasetOf(at(path)), "/d");
+  for (const path of ["/f", "/k=v/f"]) assert.equal(datasetOf(at(path)), "/");
 });
 
 for (const path of [OLD, "/db/t/data/day=1"])

@@ -21,11 +21,12 @@ type Pause = () => Promise<void>;
 /**
  * The directory two levels above a path; partitions (`key=value`) do not count. It spans `data/`
  * and `metadata/` of an Iceberg table, Hive's `base_N/` and `delta_N/`, and Git's `objects/`.
+ * It never leaves a top-level directory, so a stuck file blocks no delete in another S3 bucket.
  */
 export function datasetOf(path: Path): Path {
   let directory = parentOf(path);
   while (directory !== "/" && nameOf(directory).includes("=")) directory = parentOf(directory);
-  return directory === "/" ? directory : parentOf(directory);
+  return directory === "/" || parentOf(directory) === "/" ? directory : parentOf(directory);
 }
 
 export async function successorsOf(state: State, path: Path, pause: Pause): Promise<InodeId[]> {
