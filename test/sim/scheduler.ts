@@ -8,6 +8,7 @@
  * - All events go into one hash, in order. So two different runs of a seed have different hashes.
  * @module
  */
+import { setImmediate } from "node:timers"; // the global one may be virtual
 import { hashText } from "./random.ts";
 
 /** A machine, which survives its processes. */

@@ -1,0 +1,207 @@
+/**
+ * Simulates whole clusters and checks them against docs/semantics.md.
+ *
+ *   node scripts/sim_system.mjs --seeds 100 [--from 1] [--jobs 2]
+ *   node scripts/sim_system.mjs --seed 42 [--trace] [--shrink]    several: --seed 7,42
+ *   node scripts/sim_system.mjs --planted all|NAME,NAME           reverts fixes, one at a time
+ *
+ *   --without NAME,NAME    withdraws exceptions of the model (test/sim/system/contract/exceptions.ts)
+ *   --plant NAME           runs the seeds with one fix reverted
+ *   --coverage             reports the line coverage of the code that changes namespace or store
+ */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, resolve } from "node:path";
+import { createInterface } from "node:readline";
+import { parseArgs } from "node:util";
+import { build } from "esbuild";
+import { nodeTarget } from "../build.mjs";
+import { plant } from "./plant.mjs";
+import { PLANTED_BUGS } from "./planted_system_bugs.mjs";
+import { reportCoverage } from "./sim_coverage.mjs";
+import "./help.mjs";
+
+const SUBSTITUTES = resolve("test/sim/system/substitutes");
+
+const text = { type: "string" };
+const flag = { type: "boolean", default: false };
+const { values: options } = parseArgs({
+  options: {
+    seeds: { ...text, default: "100" },
+    from: { ...text, default: "1" },
+    jobs: { ...text, default: "2" },
+    seed: text,
+    without: text,
+    plant: text,
+    planted: text,
+    trace: flag,
+    shrink: flag,
+    coverage: flag,
+  },
+});
+
+/** A file among the substitutes replaces the product's module of the same name. */
+const substitutes = {
+  name: "substitutes",
+  setup({ onResolve }) {
+    const filter = new RegExp(`/(${readdirSync(SUBSTITUTES).join("|")})$`);
+    onResolve({ filter }, ({ path, importer }) =>
+      importer.startsWith(SUBSTITUTES) ? undefined : { path: `${SUBSTITUTES}/${basename(path)}` },
+    );
+  },
+};
+
+function refuse(message) {
+  console.error(message);
+  process.exit(2);
+}
+
+function numberOf(given) {
+  return /^[1-9]\d*$/.test(given) ? Number(given) : refuse(`"${given}" is not a positive integer`);
+}
+
+function bugNamed(name) {
+  const names = PLANTED_BUGS.map((bug) => bug.name);
+  return (
+    PLANTED_BUGS[names.indexOf(name)] ??
+    refuse(`No bug "${name}". Choose from: ${names.join(", ")}`)
+  );
+}
+
+async function bundle(bug) {
+  const outfile = `${folder}/${bug?.name ?? "system"}.mjs`;
+  const plugins = bug === undefined ? [substitutes] : [substitutes, plant(bug)];
+  const entryPoints = ["test/sim/system/main.ts"];
+  await build({ ...nodeTarget, entryPoints, outfile, plugins, sourcemap: false });
+  return outfile;
+}
+
+/** Runs seeds in one process. Leaving the loop early ends it. */
+async function* simulate(script, seeds) {
+  const order = {
+    seeds,
+    folder: scratch,
+    without: options.without?.split(",") ?? [],
+    isTraced: options.trace,
+    shrinks: options.shrink,
+  };
+  const flags = [
+    `--stack-trace-limit=${options.seed === undefined ? 0 : 12}`,
+    "--max-semi-space-size=64",
+    "--no-warnings",
+  ];
+  const env = options.coverage ? { NODE_V8_COVERAGE: `${folder}/coverage` } : {};
+  const child = spawn(process.execPath, [...flags, script, JSON.stringify(order)], {
+    env,
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  const closed = once(child, "close");
+  let count = 0;
+  try {
+    for await (const line of createInterface({ input: child.stdout })) {
+      count += 1;
+      yield JSON.parse(line);
+    }
+    await closed;
+    if (count < seeds.length) throw new Error(`The simulator has died in seed ${seeds[count]}`);
+  } finally {
+    child.kill();
+    await closed;
+  }
+}
+
+function showFailure({ seed, setup, rounds, failure, scenario }) {
+  console.log(
+    `\nSeed ${seed} FAILS in round ${rounds}: ${failure.message}\n  ${JSON.stringify(setup)}`,
+  );
+  if (scenario === undefined)
+    console.log(`  For a minimal example add: --seed ${seed} --shrink --trace`);
+  for (const [at, { steps, faults }] of scenario?.rounds.entries() ?? [])
+    for (const item of [...steps, ...faults])
+      console.log(`  round ${at + 1}: ${JSON.stringify(item)}`);
+}
+
+function summarize(results) {
+  const sum = (of) => results.reduce((total, result) => total + (of(result) ?? 0), 0);
+  console.log(
+    `${results.length} seeds, ${sum((one) => one.rounds)} rounds, ${sum((one) => one.eventCount)} events, ` +
+      `${Math.round(sum((one) => one.virtualMs) / 60_000)} virtual min, ${Math.round(sum((one) => one.cpuMs) / results.length)} CPU-ms a seed`,
+  );
+  const keys = [...new Set(results.flatMap(({ counts }) => Object.keys(counts)))].sort();
+  for (const group of ["calls", "faults", "exceptions"]) {
+    const counted = keys
+      .filter((key) => key.startsWith(group))
+      .map((key) => `${key.slice(group.length)} ${sum((one) => one.counts[key])}`);
+    console.log(`${group}:${counted.join()}`);
+  }
+}
+
+async function runSeeds(seeds) {
+  const script = await bundle(options.plant && bugNamed(options.plant));
+  const jobs = Math.min(numberOf(options.jobs), seeds.length);
+  const results = new Map();
+  let isOk = true;
+  const work = async (_, job) => {
+    const own = seeds.filter((_seed, at) => at % jobs === job);
+    // The first seed runs again at the end, where it must take the same course.
+    if (job === 0 && options.seed === undefined) own.push(own[0]);
+    for await (const result of simulate(script, own)) {
+      if ((results.get(result.seed) ?? result).hash !== result.hash)
+        result.failure = { message: "two runs of this seed differ" };
+      if (!results.has(result.seed)) results.set(result.seed, result);
+      if (result.failure !== null) showFailure(result);
+      isOk &&= result.failure === null;
+    }
+  };
+  await Promise.all(Array.from({ length: jobs }, work));
+  summarize([...results.values()]);
+  if (options.coverage) reportCoverage(script, `${folder}/coverage`);
+  return isOk;
+}
+
+/** The first seed that fails with the bug and passes without it. */
+async function findBug(bug, passes, seeds) {
+  for await (const result of simulate(await bundle(bug), [bug.seed, ...seeds]))
+    if (result.failure !== null && (await passes(result.seed))) return result;
+  return null;
+}
+
+async function runPlanted(bugs, seeds) {
+  const cleanScript = await bundle();
+  const verdicts = new Map();
+  const passes = async (seed) => {
+    const open = new Set(
+      [seed, ...bugs.map((bug) => bug.seed)].filter((one) => !verdicts.has(one)),
+    );
+    if (open.size > 0)
+      for await (const result of simulate(cleanScript, [...open]))
+        verdicts.set(result.seed, result.failure === null);
+    return verdicts.get(seed);
+  };
+  let foundCount = 0;
+  for (const bug of bugs) {
+    const found = await findBug(bug, passes, seeds);
+    if (found !== null) foundCount += 1;
+    const how =
+      found === null ? "NOT FOUND" : `seed ${found.seed}  ${found.failure.message.split("\n")[0]}`;
+    console.log(`${bug.name.padEnd(30)} ${how}`);
+  }
+  console.log(`${foundCount} of ${bugs.length} planted bugs were found`);
+  return foundCount === bugs.length;
+}
+
+mkdirSync("dist/sim", { recursive: true });
+const folder = resolve(mkdtempSync("dist/sim/system-"));
+const scratch = mkdtempSync(`${existsSync("/dev/shm") ? "/dev/shm" : tmpdir()}/rockpool-sim-`);
+process.on("exit", () => {
+  for (const path of [folder, scratch]) rmSync(path, { recursive: true, maxRetries: 3 });
+});
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
+
+const seeds =
+  options.seed?.split(",").map(numberOf) ??
+  Array.from({ length: numberOf(options.seeds) }, (_, at) => numberOf(options.from) + at);
+const bugs = options.planted === "all" ? PLANTED_BUGS : options.planted?.split(",").map(bugNamed);
+process.exitCode = (await (bugs === undefined ? runSeeds(seeds) : runPlanted(bugs, seeds))) ? 0 : 1;

@@ -1,0 +1,159 @@
+/**
+ * A bucket with contents and selectable capabilities. It takes the inputs of the AWS SDK's commands.
+ * @module
+ */
+import { createHash } from "node:crypto";
+import { Readable } from "node:stream";
+import { ABSENT, bytesOf, type Content, contentOf } from "./contract/history.ts";
+import type { Store } from "./driver.ts";
+import type { Setup } from "./scenario.ts";
+
+type Metadata = Readonly<Record<string, string>>;
+type Stored = {
+  readonly bytes: Buffer;
+  readonly ETag: string;
+  readonly LastModified: Date;
+  readonly Metadata: Metadata;
+};
+type Text =
+  | "Key"
+  | "IfMatch"
+  | "IfNoneMatch"
+  | "Range"
+  | "CopySource"
+  | "CopySourceIfMatch"
+  | "Prefix"
+  | "Delimiter"
+  | "StartAfter"
+  | "ContinuationToken";
+export type Input = { readonly [name in Text]?: string | undefined } & {
+  readonly Body?: Uint8Array;
+  readonly Metadata?: Metadata;
+  readonly MaxKeys?: number;
+  readonly Delete?: { readonly Objects: readonly { Key: string; ETag?: string }[] };
+};
+
+export function s3Failure(httpStatusCode: number, name: string): Error {
+  return Object.assign(new Error(name), { name, $metadata: { httpStatusCode } });
+}
+
+export class Bucket implements Store {
+  readonly isConditional: boolean;
+  readonly changesEtags: boolean;
+  readonly #setup: Setup;
+  readonly #objects = new Map<string, Stored>();
+  #puts = 0;
+
+  constructor(setup: Setup) {
+    this.#setup = setup;
+    this.isConditional = setup.isConditional;
+    this.changesEtags = !setup.hasDigestEtags;
+  }
+
+  get(path: string): Content {
+    const object = this.#objects.get(path.slice(1));
+    return object === undefined ? ABSENT : contentOf(object.bytes);
+  }
+
+  set(path: string, content: Content): void {
+    if (content === ABSENT) this.#objects.delete(path.slice(1));
+    else this.#put({ Key: path.slice(1), Body: bytesOf(content) });
+  }
+
+  execute(command: string, input: Input): object {
+    switch (command) {
+      case "HeadObject":
+      case "GetObject":
+        return this.#read(input, command === "GetObject");
+      case "PutObject":
+        return this.#put(input);
+      case "CopyObject": {
+        const from = decodeURIComponent(input.CopySource ?? "").replace(/^[^/]*\//, "");
+        const { bytes, Metadata } = this.#existing(from, input.CopySourceIfMatch);
+        return { CopyObjectResult: this.#put({ Metadata, ...input, Body: bytes }) };
+      }
+      case "DeleteObject":
+        if (!this.#delete(input.Key ?? "", input.IfMatch))
+          throw s3Failure(412, "PreconditionFailed");
+        return {};
+      case "DeleteObjects": {
+        if (!this.#setup.removesInBulk) throw s3Failure(501, "NotImplemented");
+        const kept = input.Delete?.Objects.filter(({ Key, ETag }) => !this.#delete(Key, ETag));
+        return { Errors: kept?.map(({ Key }) => ({ Key, Code: "PreconditionFailed" })) };
+      }
+      case "ListObjectsV2":
+        return this.#list(input);
+      default:
+        throw s3Failure(501, "NotImplemented"); // files are too small for multipart uploads
+    }
+  }
+
+  #existing(key: string, etag: string | undefined): Stored {
+    const object = this.#objects.get(key);
+    if (object === undefined) throw s3Failure(404, "NoSuchKey");
+    if (etag !== undefined && etag !== object.ETag) throw s3Failure(412, "PreconditionFailed");
+    return object;
+  }
+
+  #read({ Key = "", IfMatch, Range }: Input, hasBody: boolean): object {
+    const { bytes, ...object } = this.#existing(Key, IfMatch);
+    if (!hasBody) return { ...object, ContentLength: bytes.length };
+    const [first = 0, last = bytes.length] = Range?.match(/\d+/g)?.map(Number) ?? [];
+    if (Range !== undefined && first >= bytes.length) throw s3Failure(416, "InvalidRange");
+    const part = Buffer.from(bytes.subarray(first, last + 1));
+    return {
+      ...object,
+      ContentLength: part.length,
+      ContentRange: Range && `bytes ${first}-${first + part.length - 1}/${bytes.length}`,
+      Body: Readable.from([part], { objectMode: false }),
+      $metadata: { httpStatusCode: Range === undefined ? 200 : 206 },
+    };
+  }
+
+  #put({ Key = "", Body = new Uint8Array(), Metadata = {}, IfMatch, IfNoneMatch }: Input): Stored {
+    if (IfNoneMatch !== undefined && this.#objects.has(Key))
+      throw s3Failure(412, "PreconditionFailed");
+    if (IfMatch !== undefined && this.isConditional) this.#existing(Key, IfMatch);
+    const hashed = this.#setup.hasDigestEtags ? Body : String(++this.#puts);
+    const ETag = `"${createHash("md5").update(hashed).digest("hex")}"`;
+    const LastModified = new Date(Date.now() - (Date.now() % 1000));
+    const object = { bytes: Buffer.from(Body), ETag, LastModified, Metadata };
+    this.#objects.set(Key, object);
+    return object;
+  }
+
+  #delete(key: string, etag: string | undefined): boolean {
+    const isMeant =
+      !this.isConditional || etag === undefined || (this.#objects.get(key)?.ETag ?? etag) === etag;
+    if (isMeant) this.#objects.delete(key);
+    return isMeant;
+  }
+
+  #list({
+    Prefix = "",
+    Delimiter,
+    StartAfter = "",
+    ContinuationToken = "",
+    MaxKeys = 1000,
+  }: Input): object {
+    const slashIn = (key: string) =>
+      Delimiter === undefined ? -1 : key.indexOf("/", Prefix.length);
+    const keys = [...this.#objects.keys()].filter(
+      (key) => key.startsWith(Prefix) && key > StartAfter,
+    );
+    const grouped = keys.map((key) => (slashIn(key) < 0 ? key : key.slice(0, slashIn(key) + 1)));
+    const names = [...new Set(grouped)].filter((name) => name > ContinuationToken).sort();
+    const page = names.slice(0, Math.min(MaxKeys, this.#setup.pageKeys));
+    return {
+      Contents: page
+        .filter((name) => slashIn(name) < 0)
+        .map((Key) => {
+          const { bytes, ETag, LastModified } = this.#existing(Key, undefined);
+          return { Key, Size: bytes.length, ETag, LastModified };
+        }),
+      CommonPrefixes: page.filter((name) => slashIn(name) >= 0).map((name) => ({ Prefix: name })),
+      IsTruncated: page.length < names.length,
+      NextContinuationToken: page.at(-1),
+    };
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Configures and starts the product's own daemons as simulated processes.
+ * @module
+ */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { pathToFileURL } from "node:url";
+import { inspect } from "node:util";
+import { type Configuration, createConfiguration } from "../../../src/conf/configuration.ts";
+import { LiveConfiguration } from "../../../src/conf/live.ts";
+import type { DaemonContext } from "../../../src/daemon/daemon.ts";
+import { createMasterDaemon } from "../../../src/daemon/master/master_daemon.ts";
+import { createWorkerDaemon } from "../../../src/daemon/worker/worker_daemon.ts";
+import { nodeFileSystem } from "../../../src/journal/log/file_system.ts";
+import { formatFolder } from "../../../src/journal/members/journal_folder.ts";
+import { crc32c } from "../../../src/kernels/fallback.ts";
+import { keyLine } from "../../../src/s3/keys.ts";
+import type { Logger } from "../../../src/telemetry/logger.ts";
+import type { Metrics } from "../../../src/telemetry/metrics.ts";
+import { createTelemetry } from "../../../src/telemetry/telemetry.ts";
+import { nodeWorld } from "../../../src/world/node_world.ts";
+import { S3_KEY } from "./front_ends/s3.ts";
+import { machine, type Process } from "./machine/machine.ts";
+import { BLOCK_BYTES } from "./scenario.ts";
+import { SEGMENT_BYTES } from "./substitutes/thread_port.ts";
+
+export const S3_PORT = 39999;
+/** Prometheus's collectors would keep real timers. */
+const NO_METRICS = new Proxy({} as Metrics, { get: () => () => 0 });
+
+export type Site = {
+  readonly folder: string;
+  readonly masters: readonly string[];
+  readonly storeUri: string;
+};
+
+const journalAddress = (host: string) => `${host}:19200`;
+
+function configure(host: string, { folder, masters, storeUri }: Site): Configuration {
+  const properties = {
+    "alluxio.home": `${folder}/${host}`,
+    "alluxio.conf.dir": `${folder}/${host}`,
+    [`alluxio.${masters.includes(host) ? "master" : "worker"}.hostname`]: host,
+    "alluxio.master.embedded.journal.addresses": masters.map(journalAddress).join(),
+    "alluxio.master.embedded.journal.heartbeat.interval": "300ms",
+    "alluxio.master.embedded.journal.election.timeout.min": "1200ms",
+    "alluxio.master.mount.table.root.ufs": storeUri,
+    "alluxio.security.login.username": "sim",
+    "alluxio.security.group.mapping.class": "IdentityUserGroupsMapping",
+    "alluxio.underfs.s3.endpoint": "http://127.0.0.1",
+    "alluxio.user.block.size.bytes.default": String(BLOCK_BYTES),
+    "alluxio.worker.tieredstore.level0.dirs.path": `${folder}/${host}`,
+    "alluxio.worker.tieredstore.level0.dirs.quota": "1GB",
+    "rockpool.s3.port": String(S3_PORT),
+    "s3a.accessKeyId": "-",
+    "s3a.secretKey": "-",
+  };
+  const assignments = Object.entries(properties).map(([name, value]) => ({
+    name,
+    value,
+    origin: "the simulator",
+  }));
+  return createConfiguration([{ source: "SITE_PROPERTY", assignments }]);
+}
+
+export class Daemon {
+  process: Process;
+  /** When this master last became the leader. */
+  electedMs = -1;
+  readonly #site: Site;
+  readonly #configuration: Configuration;
+
+  constructor(host: string, site: Site) {
+    this.process = machine().spawn(host);
+    this.#site = site;
+    this.#configuration = configure(host, site);
+  }
+
+  async format(): Promise<void> {
+    const { folder, masters } = this.#site;
+    const { name } = this.process;
+    mkdirSync(`${folder}/${name}/journal`, { recursive: true });
+    writeFileSync(`${folder}/${name}/s3-keys`, keyLine(S3_KEY), { mode: 0o600 });
+    if (!masters.includes(name)) return;
+    const options = {
+      address: journalAddress(name),
+      addresses: masters.map(journalAddress),
+      crc32c,
+      segmentBytes: SEGMENT_BYTES,
+      nowMs: Date.now(),
+    };
+    await formatFolder(`${folder}/${name}/journal`, options, nodeFileSystem(), machine().entropy);
+  }
+
+  start(): void {
+    const { name } = this.process;
+    const create = this.#site.masters.includes(name) ? createMasterDaemon : createWorkerDaemon;
+    this.process = machine().spawn(name);
+    machine().after(0, "start", () => create(this.#context()).start(), this.process);
+  }
+
+  #context(): DaemonContext {
+    const { scheduler } = machine();
+    const { name } = this.process;
+    const logger: Logger = {
+      log: (_level, part, message, fields) => {
+        if (message === "this master leads") this.electedMs = scheduler.nowMs;
+        // Outside the trace's hash, since fields name real folders.
+        scheduler.onLine?.(
+          `${" ".repeat(14)}${name} ${part}: ${message} ${inspect(fields, { breakLength: Infinity })}`,
+        );
+      },
+      flush() {},
+    };
+    return {
+      configuration: this.#configuration,
+      live: new LiveConfiguration(this.#configuration),
+      telemetry: createTelemetry(logger, NO_METRICS),
+      levels: { levels: () => new Map(), setLevel() {}, register() {} },
+      world: nodeWorld(),
+      fatal: (_code, message, detail) =>
+        scheduler.fail(new Error(`${name} ends: ${message} ${inspect(detail)}`)),
+      scriptFolder: pathToFileURL(`${this.#site.folder}/`),
+    };
+  }
+}

@@ -1,0 +1,102 @@
+/**
+ * Runs unmodified daemons as simulated processes inside this one. The other files of this folder
+ * replace Node's clocks, randomness, sockets and asynchronous file calls with scheduler events.
+ *
+ * Code belongs to the process whose event is running, so processes must never share a promise.
+ * `Machine.call` is the only way from one to another.
+ * @module
+ */
+import { invariant } from "../../../../src/common/invariant.ts";
+import { SimRandom } from "../../random.ts";
+import { Host, Lane, Scheduler, type SimEvent } from "../../scheduler.ts";
+
+export class Process extends Lane {
+  /** Releases sockets and files, as the kernel does when a process ends. */
+  readonly onExit = new Set<() => void>();
+
+  constructor(host: string) {
+    super(host, new Host(host));
+  }
+
+  kill(): void {
+    this.isAlive = false;
+    for (const release of [...this.onExit]) release();
+    this.onExit.clear();
+  }
+}
+
+let active: Machine | null = null;
+
+export function machine(): Machine {
+  invariant(active !== null, "a simulation is running");
+  return active;
+}
+
+export class Machine {
+  readonly scheduler = new Scheduler();
+  readonly processes: Process[] = [];
+  /** The process of the test itself, which no fault hits. */
+  readonly harness = this.spawn("harness");
+  /** Random numbers of the product. */
+  readonly entropy: SimRandom;
+  /** Random latencies. */
+  timing: SimRandom;
+
+  constructor(seed: number) {
+    this.entropy = new SimRandom(seed).fork("entropy");
+    this.timing = new SimRandom(seed).fork("timing");
+    active = this;
+  }
+
+  get current(): Process {
+    const { current } = this.scheduler;
+    return current instanceof Process ? current : this.harness;
+  }
+
+  spawn(host: string): Process {
+    const process = new Process(host);
+    this.processes.push(process);
+    return process;
+  }
+
+  after(delayMs: number, label: string, act: () => void, process = this.current): SimEvent {
+    return this.scheduler.after(delayMs, process, label, act);
+  }
+
+  /** Runs `work` in another process. Rejects if that process is killed first. */
+  call<T>(process: Process, work: () => Promise<T>): Promise<T> {
+    const caller = this.current;
+    return new Promise((resolve, reject) => {
+      const reply = (settle: () => void) => {
+        process.onExit.delete(onKilled);
+        this.after(0, "return", settle, caller);
+      };
+      const onKilled = () => reply(() => reject(new Error(`${process.name} was killed`)));
+      if (!process.isAlive) return onKilled();
+      process.onExit.add(onKilled);
+      const start = () =>
+        work().then(
+          (value) => reply(() => resolve(value)),
+          (error: unknown) => reply(() => reject(error)),
+        );
+      this.after(0, "call", start, process);
+    });
+  }
+
+  /** Runs events until `main` has ended, and then kills all processes. */
+  async run(main: () => Promise<void>): Promise<void> {
+    let isDone = false;
+    this.call(this.harness, main).then(
+      () => {
+        isDone = true;
+      },
+      (error: Error) => this.scheduler.fail(error),
+    );
+    try {
+      await this.scheduler.run(() => isDone);
+    } finally {
+      for (const process of this.processes) process.kill();
+    }
+    if (this.scheduler.failure !== null) throw this.scheduler.failure;
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * TCP and DNS between simulated processes. Nothing reaches a real network. HTTP/2, gRPC, HTTP and
+ * Raft's transport run on top unchanged.
+ * @module
+ */
+import dns from "node:dns/promises";
+import net from "node:net";
+import { Duplex } from "node:stream";
+import { machine, type Process } from "./machine.ts";
+
+type Listener = { readonly server: net.Server; readonly process: Process; readonly port: number };
+
+const listeners = new Map<string, Listener>();
+const sockets = new Set<Socket>();
+
+export const systemError = (code: string) => Object.assign(new Error(code), { code });
+
+class Socket extends Duplex {
+  readonly process: Process;
+  peer: Socket | null = null;
+  remoteAddress = "";
+  remotePort = 0;
+  #lastArrivalMs = 0;
+
+  constructor(process: Process) {
+    super({ allowHalfOpen: false });
+    this.process = process;
+    process.onExit.add(this.#release);
+    sockets.add(this);
+  }
+
+  readonly #release = (): void => {
+    sockets.delete(this);
+    this.process.onExit.delete(this.#release);
+    this.peer?.deliver((peer) => (peer.readableLength > 0 ? peer.push(null) : peer.destroy()));
+  };
+
+  /** Runs `act` in this socket's process after a latency, in the order of the calls. */
+  deliver(act: (socket: Socket) => void): void {
+    const { scheduler, timing } = machine();
+    const latencyMs = timing.skewed(0.05, timing.chance(0.02) ? 30 : 1);
+    this.#lastArrivalMs = Math.max(this.#lastArrivalMs, scheduler.nowMs + latencyMs);
+    scheduler.at(this.#lastArrivalMs, this.process, "packet", () => this.destroyed || act(this));
+  }
+
+  override _read(): void {}
+
+  override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
+    const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk));
+    this.peer?.deliver((peer) => peer.push(bytes));
+    done();
+  }
+
+  override _final(done: () => void): void {
+    this.peer?.deliver((peer) => peer.push(null));
+    done();
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    this.#release();
+    done(error);
+  }
+
+  setTimeout(): this {
+    return this;
+  }
+}
+
+function connect({ host, port }: { host: string; port: number }): Socket {
+  const client = new Socket(machine().current);
+  const listener = listeners.get(`${host}:${port}`);
+  if (listener === undefined) {
+    client.deliver(() => client.destroy(systemError("ECONNREFUSED")));
+    return client;
+  }
+  const accepted = new Socket(listener.process);
+  const remotePort = 1024 + machine().entropy.below(64_000);
+  Object.assign(accepted, { peer: client, remoteAddress: client.process.name, remotePort });
+  Object.assign(client, { peer: accepted, remoteAddress: host, remotePort: port });
+  accepted.deliver(() => listener.server.emit("connection", accepted));
+  client.deliver(() => client.emit("connect"));
+  return client;
+}
+
+/** Resets all connections of a process. Bytes in flight are lost. */
+export function resetConnections(process: Process): void {
+  for (const socket of sockets)
+    if (socket.process === process && socket.listenerCount("error") > 0)
+      machine().after(0, "reset", () => socket.destroy(systemError("ECONNRESET")), process);
+}
+
+const SERVER = {
+  listen(this: net.Server, where: number | { port: number }, ...rest: unknown[]) {
+    const process = machine().current;
+    const port = typeof where === "number" ? where : where.port;
+    const address = `${process.name}:${port}`;
+    listeners.set(address, { server: this, process, port });
+    process.onExit.add(() => listeners.delete(address));
+    const callback = rest.at(-1);
+    if (typeof callback === "function") setImmediate(() => callback());
+    return this;
+  },
+  address(this: net.Server) {
+    return [...listeners.values()].find(({ server }) => server === this) ?? null;
+  },
+  close(this: net.Server, callback?: () => void) {
+    for (const [address, { server }] of listeners) if (server === this) listeners.delete(address);
+    if (callback !== undefined) setImmediate(callback);
+    return this;
+  },
+};
+
+export function virtualizeSockets(): void {
+  Object.assign(net, { connect, createConnection: connect });
+  Object.assign(net.Server.prototype, SERVER);
+  Object.assign(dns, { lookup: async (address: string) => [{ address, family: 4 }] });
+  net.Socket.prototype.connect = () => {
+    throw new Error("A simulated process has tried to open a real connection");
+  };
+}

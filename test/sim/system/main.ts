@@ -1,0 +1,79 @@
+/**
+ * A process of the system simulator. It prints a line of JSON for each seed of its order.
+ * scripts/sim_system.mjs bundles and starts it.
+ * @module
+ */
+import "./machine/install.ts";
+import { mkdtempSync, rmSync } from "node:fs";
+import { SimulatedCluster } from "./cluster.ts";
+import { ContractError, Driver } from "./driver.ts";
+import { Machine, machine } from "./machine/machine.ts";
+import { type Scenario, scenarioOf } from "./scenario.ts";
+import { shrink } from "./shrink.ts";
+
+type Order = {
+  readonly seeds: readonly number[];
+  readonly folder: string;
+  readonly without: readonly string[];
+  readonly isTraced: boolean;
+  readonly shrinks: boolean;
+};
+
+const RUN_MAX_MS = 20 * 60_000;
+const order = JSON.parse(process.argv[2] ?? "{}") as Order;
+
+async function simulate({ seed, setup, rounds }: Scenario, isTraced = false) {
+  const { scheduler } = new Machine(seed);
+  const folder = mkdtempSync(`${order.folder}/`);
+  if (isTraced) scheduler.onLine = (line) => line.includes(" · ") || console.error(line);
+  let driver: Driver | undefined;
+  const failure = await machine()
+    .run(async () => {
+      setTimeout(() => scheduler.fail(new ContractError("live", "a call hangs")), RUN_MAX_MS);
+      driver = new Driver(await SimulatedCluster.start(setup, folder), order.without);
+      await driver.play(rounds);
+    })
+    .then(
+      () => null,
+      (error: Error) =>
+        error instanceof ContractError
+          ? { rule: error.rule, message: error.message }
+          : { rule: "crash", message: error.stack },
+    );
+  rmSync(folder, { recursive: true });
+  const { hash, nowMs: virtualMs, eventCount } = scheduler;
+  return {
+    seed,
+    setup,
+    hash,
+    virtualMs,
+    eventCount,
+    rounds: driver?.playedRounds ?? 0,
+    counts: driver?.counts ?? {},
+    failure,
+  };
+}
+
+async function simulateAndShrink(whole: Scenario) {
+  const result = await simulate(whole);
+  if (result.failure === null) return result;
+  const failing = { ...whole, rounds: whole.rounds.slice(0, result.rounds) };
+  const scenario = await shrink(
+    failing,
+    async (smaller) => (await simulate(smaller)).failure?.rule === result.failure?.rule,
+  );
+  return { ...(await simulate(scenario, order.isTraced)), scenario };
+}
+
+for (const event of ["unhandledRejection", "uncaughtException"])
+  process.on(event, (error: Error) => machine().scheduler.fail(error));
+
+for (const seed of order.seeds) {
+  const began = process.cpuUsage();
+  const scenario = scenarioOf(seed);
+  const result = await (order.shrinks
+    ? simulateAndShrink(scenario)
+    : simulate(scenario, order.isTraced));
+  const { user, system } = process.cpuUsage(began);
+  console.log(JSON.stringify({ ...result, cpuMs: (user + system) / 1000 }));
+}

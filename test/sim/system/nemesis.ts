@@ -1,0 +1,96 @@
+/**
+ * Injects the faults of a round. All requests to the store pass through here, so that a fault can
+ * strike exactly between a change of the store and its reply.
+ * @module
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { machine } from "./machine/machine.ts";
+import type { Fault, FaultKind } from "./scenario.ts";
+
+export type StoreRequest<T> = {
+  readonly label: string;
+  readonly isChange: boolean;
+  readonly apply: () => T;
+  /** The store's error for a missing answer or a missing permission. */
+  readonly error: (kind: "lost" | "denied") => Error;
+};
+
+/** Time for restarts, elections and registrations after the last fault. */
+const RECOVERY_MS = 2500;
+
+export class Nemesis {
+  readonly #hitProcess: (fault: Fault) => void;
+  #armed: readonly Fault[] = [];
+  #struck: FaultKind[] = [];
+  #counts = { request: 0, change: 0 };
+  readonly #untilMs = new Map<FaultKind, number>();
+
+  constructor(hitProcess: (fault: Fault) => void) {
+    this.#hitProcess = hitProcess;
+  }
+
+  arm(faults: readonly Fault[]): void {
+    this.#armed = faults;
+    this.#struck = [];
+    this.#counts = { request: 0, change: 0 };
+    for (const fault of faults)
+      if (fault.on === "ms")
+        setTimeout(() => this.#armed === faults && this.#strike(fault), fault.nth);
+  }
+
+  async heal(): Promise<readonly FaultKind[]> {
+    this.#armed = [];
+    const endsMs = [...this.#untilMs].map(
+      ([kind, untilMs]) => untilMs + (/Leader|Worker|outage/.test(kind) ? RECOVERY_MS : 10),
+    );
+    await sleep(Math.max(0, ...endsMs) - performance.now());
+    return this.#struck;
+  }
+
+  #strike(fault: Fault): void {
+    const { kind, durationMs } = fault;
+    machine().scheduler.note(`FAULT ${kind} for ${durationMs} ms`);
+    this.#struck.push(kind);
+    const untilMs = performance.now() + (kind.startsWith("lost") ? 0 : durationMs);
+    this.#untilMs.set(kind, Math.max(untilMs, this.#untilMs.get(kind) ?? 0));
+    machine().after(0, kind, () => this.#hitProcess(fault), machine().harness);
+  }
+
+  #due(isChange: boolean): Fault[] {
+    const request = ++this.#counts.request;
+    const change = isChange ? ++this.#counts.change : 0;
+    const due = this.#armed.filter(({ on, nth }) => nth === { request, change, ms: 0 }[on]);
+    for (const fault of due) this.#strike(fault);
+    return due;
+  }
+
+  /** Carries a request to the store, where it takes effect even if its sender has died. */
+  send<T>({ label, isChange, apply, error }: StoreRequest<T>): Promise<T> {
+    const { current: sender, harness, timing, scheduler } = machine();
+    const due = this.#due(isChange);
+    const lasting = (kind: FaultKind) => due.find((fault) => fault.kind === kind)?.durationMs ?? 0;
+    const isOn = (kind: FaultKind) => performance.now() < (this.#untilMs.get(kind) ?? 0);
+    return new Promise((resolve, reject) => {
+      const reply = (outcome: string, settle: () => void) => {
+        scheduler.note(`  ${sender.name} ${label}: ${outcome}`);
+        machine().after(timing.skewed(0.2, 5) + lasting("slowReply"), "reply", settle, sender);
+      };
+      const fail = (failure: Error) =>
+        reply(failure.message.split(":")[0] ?? "", () => reject(failure));
+      if (isOn("outage") || lasting("lostRequest") > 0) return fail(error("lost"));
+      if (isOn("rejection") && isChange) return fail(error("denied"));
+      if (lasting("lateRequest") > 0) fail(error("lost"));
+      const arrive = () => {
+        try {
+          const result = apply();
+          if (lasting("lostReply") > 0) throw error("lost");
+          reply("done", () => resolve(result));
+        } catch (failure) {
+          fail(failure as Error);
+        }
+      };
+      const delayMs = timing.skewed(0.2, 5) + lasting("slowRequest") + lasting("lateRequest");
+      machine().after(delayMs, "request", arrive, harness);
+    });
+  }
+}

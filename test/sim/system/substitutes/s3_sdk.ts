@@ -1,0 +1,100 @@
+/**
+ * Replaces src/ufs/s3_sdk.ts: the AWS SDK's retries and middleware, without signing, XML and HTTP.
+ * @module
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { invariant } from "../../../../src/common/invariant.ts";
+import { type Bucket, type Input, s3Failure } from "../bucket.ts";
+import type { Nemesis } from "../nemesis.ts";
+
+type Handler = (args: { input: Input }) => Promise<{ output: object; response: object }>;
+type Middleware = (next: Handler, context: { commandName: string }) => Handler;
+
+let endpoint: { readonly bucket: Bucket; readonly nemesis: Nemesis } | null = null;
+
+export function serveBucket(bucket: Bucket, nemesis: Nemesis): void {
+  endpoint = { bucket, nemesis };
+}
+
+class MiddlewareStack {
+  readonly #added: { middleware: Middleware; step: string }[] = [];
+
+  add(middleware: Middleware, { step }: { step: string }): void {
+    this.#added.push({ middleware, step });
+  }
+
+  around(step: string, commandName: string, handler: Handler): Handler {
+    return this.#added
+      .filter((one) => one.step === step)
+      .reduceRight((next, { middleware }) => middleware(next, { commandName }), handler);
+  }
+}
+
+const commandOf = (name: string) =>
+  class {
+    readonly name = name;
+    readonly middlewareStack = new MiddlewareStack();
+    readonly input: Input;
+
+    constructor(input: Input) {
+      this.input = input;
+    }
+  };
+
+async function transmit(command: string, input: Input) {
+  invariant(endpoint !== null, "a bucket is served");
+  const { bucket, nemesis } = endpoint;
+  const sent = input.Body === undefined ? input : { ...input, Body: Buffer.from(input.Body) };
+  const { CopySource, Key, Prefix, IfMatch, IfNoneMatch, Delete } = input;
+  const words = [
+    command,
+    CopySource,
+    Key,
+    Prefix,
+    Delete?.Objects.map((one) => one.Key),
+    IfMatch && "if-match",
+    IfNoneMatch && "if-absent",
+  ];
+  const output = await nemesis.send({
+    label: words.filter(Boolean).join(" "),
+    isChange: !/^(Get|Head|List)/.test(command),
+    apply: () => bucket.execute(command, sent),
+    error: (kind) =>
+      kind === "lost" ? s3Failure(0, "TimeoutError") : s3Failure(403, "AccessDenied"),
+  });
+  return { output, response: { headers: {} } };
+}
+
+class S3Client {
+  readonly middlewareStack = new MiddlewareStack();
+  readonly config: { readonly maxAttempts: number };
+
+  constructor(config: S3Client["config"]) {
+    this.config = config;
+  }
+
+  async send({ name, input, middlewareStack }: InstanceType<ReturnType<typeof commandOf>>) {
+    const once = middlewareStack.around("deserialize", name, (args) => transmit(name, args.input));
+    const retrying: Handler = async (args) => {
+      for (let attempt = 1; ; attempt++)
+        try {
+          return await once(args);
+        } catch (error) {
+          if ((error as Error).name !== "TimeoutError" || attempt >= this.config.maxAttempts)
+            throw error;
+          await sleep(Math.random() * 50 * 2 ** attempt);
+        }
+    };
+    return (await this.middlewareStack.around("initialize", name, retrying)({ input })).output;
+  }
+}
+
+export const s3 = new Proxy<Record<string, unknown>>(
+  { S3Client },
+  {
+    get(known, name: string) {
+      known[name] ??= commandOf(name.replace(/Command$/, ""));
+      return known[name];
+    },
+  },
+);
