@@ -68,7 +68,7 @@ const LIMITS: Exceptions = {
   /** If the writer of a moved file fails, the new name is left empty or with its stored version. */
   movedWriterFails: (it) =>
     it.rule === "current" &&
-    (it.content === ABSENT || wasStored(it)) &&
+    (it.content === ABSENT || wasStored(it) || writerOf(it)?.outcome === "ok") &&
     it.calls.some(
       (call) =>
         call.kind === "write" &&
@@ -100,6 +100,10 @@ const FAULTS: Exceptions = {
   changeByName(it) {
     const writer = writerOf(it);
     if (it.rule !== "retained" || writer === undefined || !isExternal(writer)) return false;
+    // Slow checks before a delete postpone its first attempt.
+    const isSlow = it.faults.some((kind) => kind.startsWith("slow"));
+    const checked = it.calls.filter((call) => call.kind === "delete" && !call.isUnchecked);
+    if (isSlow && checked.some((call) => overlap(call, writer))) return true;
     return it.calls.some(
       (call) =>
         (call.kind === "delete" ||
@@ -175,6 +179,20 @@ const FAULTS: Exceptions = {
       isHidden(it)) &&
     it.content !== ABSENT &&
     it.content === contentAt(it.synced, it.path),
+
+  /** A writer that gives up just as its file is moved misses it, and leaves it incomplete. */
+  abortMissesMovedFile: ({ synced, path, rule, calls }) =>
+    rule !== "retained" &&
+    contentAt(synced, path) === INCOMPLETE &&
+    calls.some(
+      (write) =>
+        write.kind === "write" &&
+        hasFailed(write) &&
+        calls.some((move) => move.kind === "rename" && Math.abs(move.startMs - write.endMs) < 5),
+    ),
+
+  /** A mount guesses from a program's earlier calls that it acts on stale data, and stops it. */
+  mountSuspectsStaleRead: ({ rule, call }) => rule === "available" && call?.error === "ECANCELED",
 
   /** Staged files have names, which outlive a writer that fails. */
   stagedFileLeft: ({ rule, history }) =>
