@@ -10,11 +10,18 @@
  */
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { S3UnderFileSystem } from "../src/ufs/s3_ufs.ts";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BUCKET, bucketOptions, ColdData, MiB, type Reader, type Workload } from "../test/services/cold_data.ts";
+import { S3UnderFileSystem } from "../src/ufs/s3_ufs.ts";
+import {
+  BUCKET,
+  bucketOptions,
+  ColdData,
+  MiB,
+  type Reader,
+  type Workload,
+} from "../test/services/cold_data.ts";
 import { DistantStore, FAR, NEAR } from "../test/services/distant_store.ts";
 import { S3Server } from "../test/services/s3_servers.ts";
 import { python, READS, type Site, SYSTEMS } from "./cold/systems.ts";
@@ -56,6 +63,7 @@ async function workloadsOf(data: ColdData, folder: string): Promise<Record<strin
 
 async function measure(store: DistantStore, reader: Reader, workload: Workload, paths: string[]) {
   const pass = async (path: string) => {
+    execFileSync("sync"); // or this pass would pay for the writes of earlier ones
     const begunMs = performance.now();
     await reader.run(workload, path);
     const seconds = (performance.now() - begunMs) / 1000;

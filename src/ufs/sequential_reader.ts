@@ -22,6 +22,9 @@ const WINDOW_GROWTH = 8;
 const PIECE_BYTES = 1024 * 1024;
 /** Bytes for each confirmation. The socket's buffers take the next ones meanwhile. */
 const HELD_BYTES = 4 * 1024 * 1024;
+/** Bytes that are taken from a stream between two pauses of it. */
+const BATCH_BYTES = 256 * 1024;
+const ENDINGS = ["end", "error", "close"] as const;
 
 export type StreamSource = {
   readonly lengthBytes: number;
@@ -91,7 +94,7 @@ export class SequentialReader implements UfsReader {
       try {
         const stream = await this.#streamAt(positionBytes + at, endBytes, signal);
         signal?.throwIfAborted();
-        if (stream.ready.length === 0) stream.ready = await this.#receive(stream);
+        if (stream.ready.length === 0) stream.ready = await this.#receive(stream, wanted - at);
         const count = take(stream, into.subarray(at, wanted));
         if (count === 0)
           throw new Error(`it ended at byte ${positionBytes + at} of ${lengthBytes}`);
@@ -123,9 +126,12 @@ export class SequentialReader implements UfsReader {
   }
 
   /** The next chunks; none at the end. @throws Error when the stream breaks */
-  async #receive({ readable, positionBytes, endBytes }: Stream): Promise<Uint8Array[]> {
+  async #receive(
+    { readable, positionBytes, endBytes }: Stream,
+    wantedBytes: number,
+  ): Promise<Uint8Array[]> {
     const { confirm } = this.#source;
-    if (confirm === undefined) return nextChunks(readable, 1);
+    if (confirm === undefined) return nextChunks(readable, Math.min(BATCH_BYTES, wantedBytes));
     const chunks = await nextChunks(readable, Math.min(HELD_BYTES, endBytes - positionBytes));
     await confirm();
     return chunks;
@@ -181,41 +187,28 @@ function take(stream: Stream, into: Uint8Array): number {
   return count;
 }
 
-/** At least so many bytes of a stream, or those before it ends or breaks. */
-async function nextChunks(readable: Readable, leastBytes: number): Promise<Uint8Array[]> {
-  const chunks: Uint8Array[] = [];
-  try {
-    for (let bytes = 0; bytes < leastBytes; ) {
-      const chunk = await nextChunk(readable);
-      if (chunk.length === 0) break;
-      chunks.push(chunk);
+/**
+ * At least so many bytes of a stream, or those before it ends or breaks. They are taken as they
+ * flow, since `read` would copy them into one buffer.
+ */
+function nextChunks(readable: Readable, leastBytes: number): Promise<Uint8Array[]> {
+  return new Promise((resolve, reject) => {
+    const chunks: Uint8Array[] = [];
+    let bytes = 0;
+    const onData = (chunk: Uint8Array) => {
+      if (chunk.length > 0) chunks.push(chunk);
       bytes += chunk.length;
-    }
-  } catch (error) {
-    if (chunks.length === 0) throw error; // otherwise the next call finds it broken
-  }
-  return chunks;
-}
-
-/** The next bytes of a stream; empty at its end. */
-async function nextChunk(readable: Readable): Promise<Uint8Array> {
-  for (;;) {
-    const chunk: Buffer | null = readable.read();
-    if (chunk !== null) return chunk;
-    if (readable.readableEnded) return new Uint8Array();
-    if (readable.destroyed) throw readable.errored ?? new Error("the connection was closed");
-    await new Promise<void>((resolve, reject) => {
-      const done = () => {
-        for (const name of ["readable", "end", "close"] as const) readable.off(name, done);
-        readable.off("error", failed);
-        resolve();
-      };
-      const failed = (error: Error) => {
-        done();
-        reject(error);
-      };
-      for (const name of ["readable", "end", "close"] as const) readable.once(name, done);
-      readable.once("error", failed);
-    });
-  }
+      if (bytes >= leastBytes) settle();
+    };
+    const settle = () => {
+      readable.pause().off("data", onData);
+      for (const name of ENDINGS) readable.off(name, settle);
+      // After some chunks, the next call finds the stream broken.
+      if (chunks.length > 0 || readable.readableEnded) resolve(chunks);
+      else reject(readable.errored ?? new Error("the connection was closed"));
+    };
+    if (readable.readableEnded || readable.destroyed) return settle();
+    for (const name of ENDINGS) readable.on(name, settle);
+    readable.on("data", onData).resume();
+  });
 }

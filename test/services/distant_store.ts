@@ -1,11 +1,10 @@
 /**
  * A proxy that puts an HTTP store as far away as a cloud's bucket, and counts requests and bytes.
+ * It works on TCP, since it shares its cores with the measured programs. Bytes include headers.
  * @module
  */
 import { once } from "node:events";
-import { Agent, createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
-import type { Readable, Writable } from "node:stream";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 
 export type Distance = { readonly firstByteMs: number; readonly bytesPerMs: number };
@@ -15,18 +14,17 @@ export const FAR: Distance = { firstByteMs: 30, bytesPerMs: 50_000 };
 
 /** A connection makes up for so much of the time that it has lost to a busy machine. */
 const BURST_MS = 20;
-const PAUSE_MIN_MS = 5;
+const PAUSE_MIN_MS = 2;
+const QUIET_MS = 250;
+const PIECE_BYTES = 256 * 1024;
+const REQUEST = /^(GET|HEAD|PUT|POST|DELETE) \//;
 
 export class DistantStore {
   distance = NEAR;
-  readonly #server = createServer(
-    { keepAliveTimeout: 60_000 },
-    (from, to) => void this.#forward(from, to),
-  );
-  readonly #agent = new Agent({ keepAlive: true });
+  readonly #server = createServer({ noDelay: true }, (client) => this.#join(client));
+  readonly #clients = new Set<Socket>();
   readonly #port: number;
   #counts = { requests: 0, bytes: 0 };
-  #runningCount = 0;
 
   private constructor(port: number) {
     this.#port = port;
@@ -47,7 +45,7 @@ export class DistantStore {
   async takeCounts(): Promise<{ requests: number; bytes: number }> {
     for (let seen = ""; seen !== JSON.stringify(this.#counts); ) {
       seen = JSON.stringify(this.#counts);
-      await delay(this.#runningCount > 0 ? 500 : 100);
+      await delay(QUIET_MS);
     }
     const counts = this.#counts;
     this.#counts = { requests: 0, bytes: 0 };
@@ -55,39 +53,45 @@ export class DistantStore {
   }
 
   stop(): void {
-    this.#server.close().closeAllConnections();
-    this.#agent.destroy();
+    this.#server.close();
+    for (const client of this.#clients) client.destroy();
   }
 
-  async #forward(from: IncomingMessage, to: ServerResponse): Promise<void> {
-    this.#counts.requests++;
-    this.#runningCount++;
-    to.once("close", () => this.#runningCount--);
-    await delay(this.distance.firstByteMs);
-    if (to.destroyed) return;
-    const { method, url: path, headers } = from;
-    const options = { host: "127.0.0.1", port: this.#port, agent: this.#agent };
-    const onward = request({ ...options, method, path, headers }, (answer) => {
-      this.#pace(answer, to.writeHead(answer.statusCode ?? 502, answer.rawHeaders));
-    });
-    onward.on("error", () => to.destroy());
-    to.once("close", () => to.writableFinished || onward.destroy());
-    this.#pace(from, onward);
-  }
-
-  #pace(from: Readable, to: Writable): void {
-    let dueMs = performance.now();
-    from.on("error", () => to.destroy());
-    from.on("end", () => to.end());
-    from.on("data", (chunk: Buffer) => {
+  #join(client: Socket): void {
+    let dueMs = 0;
+    /** Passes a piece on when it is due. Its sender is paused until then. */
+    const pass = (piece: Uint8Array, from: Socket, to: Socket) => {
       const nowMs = performance.now();
-      this.#counts.bytes += chunk.length;
-      dueMs = Math.max(dueMs, nowMs - BURST_MS) + chunk.length / this.distance.bytesPerMs;
-      from.pause();
-      to.write(chunk, () => {
-        if (dueMs - nowMs < PAUSE_MIN_MS) from.resume();
-        else setTimeout(() => from.resume(), dueMs - nowMs);
-      });
+      this.#counts.bytes += piece.length;
+      dueMs = Math.max(dueMs, nowMs - BURST_MS) + piece.length / this.distance.bytesPerMs;
+      const send = () => to.write(piece, () => from.resume());
+      if (dueMs - nowMs < PAUSE_MIN_MS) send();
+      else setTimeout(send, dueMs - nowMs);
+    };
+    const buffer = Buffer.allocUnsafe(PIECE_BYTES);
+    const callback = (length: number) => {
+      pass(buffer.subarray(0, length), store, client);
+      return false;
+    };
+    const store: Socket = connect({
+      host: "127.0.0.1",
+      port: this.#port,
+      noDelay: true,
+      onread: { buffer, callback },
+    });
+    client.on("data", (piece) => {
+      if (REQUEST.test(piece.toString("latin1", 0, 8))) {
+        this.#counts.requests++;
+        dueMs = performance.now() + this.distance.firstByteMs;
+      }
+      pass(piece, client.pause(), store);
+    });
+    this.#clients.add(client);
+    for (const socket of [client, store]) socket.on("error", () => socket.destroy());
+    store.on("close", () => client.destroy());
+    client.on("close", () => {
+      this.#clients.delete(client);
+      store.destroy();
     });
   }
 }

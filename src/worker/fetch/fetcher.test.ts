@@ -154,6 +154,16 @@ test("pages of two versions are not mixed, even if the masters know only the len
     await assert.rejects(read({ offset: MiB, length: 10 }), { status: "OUT_OF_RANGE" });
   }));
 
+test("pages that are evicted ahead of a reader are read ahead again", () =>
+  withStore(async ({ read, load, store, fixture }) => {
+    for (const at of [0, 1, 2]) await read({ offset: at * MiB, length: MiB });
+    for (const block of [0, 1, 2]) await load({ block });
+    await fixture.channel.unary(methods.FreeWorker, {});
+    store.ranges.length = 0;
+    await read({ offset: 3 * MiB, length: MiB });
+    await until(() => store.ranges.some(({ start }) => start >= BLOCK_BYTES));
+  }));
+
 test("a damaged page is fetched again", () =>
   withStore(async ({ read, store, fixture }) => {
     await read({ length: 10 });

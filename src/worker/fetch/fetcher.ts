@@ -83,8 +83,11 @@ export class Fetcher {
     const position = block.offsetBytes + startBytes;
     const run =
       this.#readAhead.take(fileIdOfBlock(block.id), position) ?? this.#readAhead.begin(position);
+    const planned = this.#extentAt(block, startBytes);
+    // Pages that the plan has counted on were evicted, or their range has failed.
+    if (planned === undefined) run.plannedBytes = position;
     const extent =
-      this.#extentAt(block, startBytes) ??
+      planned ??
       this.#extents.start(block, this.#gapAt(block, startBytes, demand.endBytes), "demand");
     // One request for a part of a block, however long, does not show that its reader will go on.
     const isPart = demand.promisedBytes > 0 && demand.promisedBytes < block.lengthBytes;
