@@ -1,7 +1,7 @@
 /**
  * How fast a worker with many blocks comes back after kill -9: until it serves a cached block, until
  * it has registered with three masters, and the heap that each block takes. `--blocks=N` (a
- * million). The file system's metadata is in memory, as after a restart of the process.
+ * million). The kernel's caches are not dropped.
  * @module
  */
 import { closeSync, ftruncateSync, openSync, writeFileSync } from "node:fs";
