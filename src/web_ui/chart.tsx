@@ -96,7 +96,8 @@ export function Chart(props: {
             width: 2,
             spanGaps: true,
             points: { show: false },
-            value: (_plot: uPlot, value: number | null) => (value === null ? "–" : format(value)),
+            // Undefined while there is no sample yet.
+            value: (_plot: uPlot, value?: number | null) => typeof value === "number" ? format(value) : "–",
           })),
         ],
       },
