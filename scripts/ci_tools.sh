@@ -2,7 +2,7 @@
 # Programs of the system that the slower suites drive: a browser, an SSH server, rsync, an LDAP server, tools of file systems. Debian's packages; needs root.
 # Ends with 0 when all of them are there, and network namespaces can be made.
 set -uo pipefail
-declare -A package=([chromium]=chromium [sshd]=openssh-server [ssh]=openssh-client [rsync]=rsync [ip]=iproute2 [nft]=nftables [openssl]=openssl [slapd]=slapd [xfs_io]=xfsprogs [mkfs.ext4]=e2fsprogs)
+declare -A package=([chromium]=chromium [sshd]=openssh-server [ssh]=openssh-client [rsync]=rsync [curl]=curl [ip]=iproute2 [nft]=nftables [openssl]=openssl [slapd]=slapd [xfs_io]=xfsprogs [mkfs.ext4]=e2fsprogs)
 missing=()
 PATH="$PATH:/usr/sbin:/sbin"
 for program in "${!package[@]}"; do

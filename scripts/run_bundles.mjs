@@ -66,9 +66,10 @@ function detailsOf({ outcome, tap }) {
 /**
  * @param bundles each with a `name` and a `path`
  * @param options `flags` are for Node, except `--verbose`, which prints all output
+ * @param options.skipped files that the caller has left out
  * @returns whether all tests passed
  */
-export async function runBundles(bundles, { concurrency, flags, timeoutMs }) {
+export async function runBundles(bundles, { concurrency, flags, timeoutMs, skipped = 0 }) {
   process.on("exit", () => running.forEach(killGroup));
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit(1));
   const options = { flags: flags.filter((flag) => flag !== "--verbose"), timeoutMs };
@@ -86,7 +87,7 @@ export async function runBundles(bundles, { concurrency, flags, timeoutMs }) {
     }
   };
   await Promise.all(Array.from({ length: concurrency }, work));
-  const total = sumOf(counts);
+  const total = sumOf([...counts, { skipped }]);
   // scripts/test.mjs collects the counts of its steps in this file.
   const tally = process.env.ROCKPOOL_TALLY;
   if (tally === undefined) console.log(countsText(total));

@@ -102,5 +102,6 @@ const bundles = outfiles.map((path, shard) => ({
   name: shardCount === found.length ? found[shard] : `shard ${shard + 1}`,
   path,
 }));
-const options = { concurrency: processCount, flags, timeoutMs: TIMEOUT_MS };
+const skipped = selected.length - found.length;
+const options = { concurrency: processCount, flags, timeoutMs: TIMEOUT_MS, skipped };
 process.exitCode = (await runBundles(bundles, options)) ? 0 : 1;

@@ -3,7 +3,7 @@
  * this machine's programs below /usr, and nothing else of it.
  * @module
  */
-import { spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
@@ -39,6 +39,12 @@ function emptyRoot(root: string): void {
   cpSync("/etc", join(root, "etc"), { recursive: true, verbatimSymlinks: true });
   // Where packages come from is set in the home folder.
   cpSync(join(homedir(), ".npmrc"), join(root, "root/.npmrc"), { force: true });
+}
+
+/** The stages share this machine's /usr, so packages are not installed, but must be there. */
+function requirePackages(command: string): void {
+  const words = /apt-get install ([^&]+)/.exec(command)?.[1]?.trim().split(/\s+/) ?? [];
+  execFileSync("dpkg-query", ["--status", ...words.filter((word) => !word.startsWith("-"))]);
 }
 
 export class Image {
@@ -87,7 +93,8 @@ export class Image {
         this.#copy(stage, rest.split(/\s+/), ignored);
         break;
       case "RUN":
-        this.#require(stage, rest);
+        if (rest.startsWith("apt-get ")) requirePackages(rest);
+        else this.#require(stage, rest);
         break;
       case "ENV":
         for (const [, name = "", value = ""] of rest.matchAll(/(\w+)=(\S+)/g))
