@@ -97,7 +97,8 @@ export function Chart(props: {
             spanGaps: true,
             points: { show: false },
             // Undefined while there is no sample yet.
-            value: (_plot: uPlot, value?: number | null) => typeof value === "number" ? format(value) : "–",
+            value: (_plot: uPlot, value?: number | null) =>
+              typeof value === "number" ? format(value) : "–",
           })),
         ],
       },

@@ -363,8 +363,12 @@ test("ReadBlock from the UFS caches a block, or the pages of a part, but not wit
     const kept = readFileSync(join(fixture.blocksFolder, id(1, 0).toString()));
     assert.deepEqual(kept, bytes.subarray(0, blockSize));
 
-    const part = { blockId: id(1, 1), offset: 100, length: 50, ...options(1) };
-    assert.deepEqual(await read(channel, part), bytes.subarray(blockSize + 100, blockSize + 150));
+    // Far enough from the last read to be a seek, which has no read-ahead.
+    const part = { blockId: id(1, 1), offset: 100_000, length: 50, ...options(1) };
+    assert.deepEqual(
+      await read(channel, part),
+      bytes.subarray(blockSize + 100_000, blockSize + 100_050),
+    );
     assert.equal(master.commits.length, 1);
     assert.equal(worker.status().blockCount, 2);
 
