@@ -48,7 +48,7 @@ export async function mountFake({
   );
   cleanups.push(() => clients.close());
   const root = await clients.use("root", (files) => files.getStatus("/"));
-  const accounts = new Accounts();
+  const accounts = new Accounts({ name: "root", id: CALLER.uid });
   const nodes = new Nodes(ROOT_PATH, root);
   const view = new View({ nodes, accounts, clients, ownUser: "root", validMs: 1000 });
   const unfinished = new Set<bigint>();
