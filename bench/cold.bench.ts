@@ -13,7 +13,7 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { S3UnderFileSystem } from "../src/ufs/s3_ufs.ts";
+import { S3UnderFileSystem } from "../src/ufs/s3/s3_ufs.ts";
 import {
   BUCKET,
   bucketOptions,

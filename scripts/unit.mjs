@@ -31,11 +31,11 @@ const SLOW = [
   "src/journal/log/wal_random",
   "src/master/backup/restorer",
   "src/master/leader/entry_times",
-  "src/master/leader/takeover",
+  "src/master/leader/store_ops/takeover",
   "src/raft/random",
-  "src/ufs/hdfs_router",
-  "src/ufs/s3_copy_notes",
-  "src/ufs/s3_dialect",
+  "src/ufs/hdfs/hdfs_router",
+  "src/ufs/s3/s3_copy_notes",
+  "src/ufs/s3/s3_dialect",
   "test/sim/sim",
 ].map((path) => `${path}.test.ts`);
 

@@ -23,7 +23,7 @@
  */
 import { createHash } from "node:crypto";
 import type { FileStatus } from "../client/file_status.ts";
-import { algorithmOf, type Checksum } from "./digests.ts";
+import { algorithmOf, type Checksum } from "./checksums/digests.ts";
 import { S3Error } from "./errors.ts";
 import { type BucketLocks, lockModeOf, type ObjectLock } from "./locks.ts";
 import type { S3Request } from "./request.ts";

@@ -3,8 +3,22 @@
  * of it while it passes.
  * @module
  */
-import { type BodyHashes, type HashName, hashHere, type OpenHashes } from "./body_hashes.ts";
-import { decodeChunked } from "./chunked.ts";
+
+import {
+  checkPayloadHash,
+  isChunkedPayload,
+  isPayloadHash,
+  SIGNED_CHUNKS,
+  UNSIGNED_PAYLOAD,
+  UNSIGNED_TRAILER,
+} from "./auth/payload_hash.ts";
+import type { Signer } from "./auth/signature.ts";
+import {
+  type BodyHashes,
+  type HashName,
+  hashHere,
+  type OpenHashes,
+} from "./checksums/body_hashes.ts";
 import {
   ALGORITHMS,
   algorithmOf,
@@ -15,18 +29,10 @@ import {
   hashNameOf,
   isChecksumValue,
   wrongChecksum,
-} from "./digests.ts";
+} from "./checksums/digests.ts";
+import { decodeChunked } from "./chunked.ts";
 import { S3Error } from "./errors.ts";
-import {
-  checkPayloadHash,
-  isChunkedPayload,
-  isPayloadHash,
-  SIGNED_CHUNKS,
-  UNSIGNED_PAYLOAD,
-  UNSIGNED_TRAILER,
-} from "./payload_hash.ts";
 import type { S3Request } from "./request.ts";
-import type { Signer } from "./signature.ts";
 
 type Headers = S3Request["headers"];
 

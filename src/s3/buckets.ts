@@ -5,6 +5,7 @@
 import type { FileStatus } from "../client/file_status.ts";
 import { STAYS } from "../client/options.ts";
 import { decodeAttributes, encodeAttributes, NO_ATTRIBUTES } from "./attributes.ts";
+import { uriEncode } from "./auth/signature.ts";
 import {
   checkOwner,
   describeBucket,
@@ -24,7 +25,6 @@ import { objectOf } from "./objects.ts";
 import { keyOfToken, tokenOf } from "./page_token.ts";
 import { asksPrivate, directoryMode, isPrivateMode } from "./protection.ts";
 import { parameter } from "./request.ts";
-import { uriEncode } from "./signature.ts";
 import { BUCKET_TAGS_MAX, tagSet, tagsOfDocument, tagsOfSet } from "./tags.ts";
 import {
   childrenOf,

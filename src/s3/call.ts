@@ -3,12 +3,12 @@
  * @module
  */
 import type { ObjectAttributes } from "./attributes.ts";
+import type { AccessKey } from "./auth/signature.ts";
 import type { Body } from "./body.ts";
-import { type Checksum, checksumHeader } from "./digests.ts";
+import { type Checksum, checksumHeader } from "./checksums/digests.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
 import type { Objects } from "./objects.ts";
 import type { S3Request } from "./request.ts";
-import type { AccessKey } from "./signature.ts";
 import type { SmallObjects } from "./small_objects.ts";
 import type { Uploads } from "./uploads.ts";
 import { type XmlValue, xmlDocument } from "./xml.ts";

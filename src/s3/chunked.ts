@@ -14,8 +14,8 @@
  * @module
  */
 import { createHash, type Hash } from "node:crypto";
+import { type ChunkSigner, isSame, sha256Hex } from "./auth/signature.ts";
 import { S3Error } from "./errors.ts";
-import { type ChunkSigner, isSame, sha256Hex } from "./signature.ts";
 
 /** Longer than a length with its signature, and than any trailing checksum. */
 const LINE_BYTES_MAX = 1024;

@@ -3,7 +3,6 @@
  * @module
  */
 import { checksumClaim } from "./body.ts";
-import { writeCondition } from "./conditions.ts";
 import {
   ALGORITHMS,
   algorithmOf,
@@ -11,7 +10,8 @@ import {
   type ChecksumType,
   checksumHeader,
   isChecksumValue,
-} from "./digests.ts";
+} from "./checksums/digests.ts";
+import { writeCondition } from "./conditions.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
 import type { S3Request } from "./request.ts";
 import type { Completion, Part, Upload, UploadChecksum } from "./uploads.ts";

@@ -8,7 +8,7 @@
 import { createHash, type Hash } from "node:crypto";
 import { type MessagePort, Worker } from "node:worker_threads";
 import { RockpoolError } from "../common/errors.ts";
-import type { BodyHashes, Hashes, HashName } from "./body_hashes.ts";
+import type { BodyHashes, Hashes, HashName } from "./checksums/body_hashes.ts";
 import { freeUsed } from "./used_bytes.ts";
 
 /** So many bytes go to the thread with one message. */

@@ -3,12 +3,13 @@
  * part of a bucket or object.
  * @module
  */
+
+import { UNSIGNED_TRAILER } from "./auth/payload_hash.ts";
 import * as buckets from "./buckets.ts";
 import type { Handler } from "./call.ts";
 import * as cors from "./cors.ts";
 import { S3Error } from "./errors.ts";
 import * as locking from "./lock_handlers.ts";
-import { UNSIGNED_TRAILER } from "./payload_hash.ts";
 import * as reading from "./read_object.ts";
 import { METHODS, parameter, type S3Request, SUBRESOURCES } from "./request.ts";
 import * as uploading from "./upload_handlers.ts";

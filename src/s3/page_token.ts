@@ -7,8 +7,9 @@
  * Pure.
  * @module
  */
+
+import { uriEncode } from "./auth/signature.ts";
 import { invalidArgument } from "./errors.ts";
-import { uriEncode } from "./signature.ts";
 
 const UNSAFE = /[\p{C}\s]/u;
 

@@ -6,10 +6,10 @@ import type { FileSystem } from "../client/file_system.ts";
 import type { CreateFileOptions } from "../client/options.ts";
 import { UserClients } from "../client/user_clients.ts";
 import { decodeAttributes } from "./attributes.ts";
-import { hashHere } from "./body_hashes.ts";
+import { FORMS, KEY, SIGNED_MS } from "./auth/presigned_fixture.ts";
+import { signV2 } from "./auth/signature_v2.ts";
+import { hashHere } from "./checksums/body_hashes.ts";
 import { S3Gateway } from "./gateway.ts";
-import { FORMS, KEY, SIGNED_MS } from "./presigned_fixture.ts";
-import { signV2 } from "./signature_v2.ts";
 
 type Fields = Readonly<Record<string, string>>;
 

@@ -4,13 +4,7 @@
  * @module
  */
 import { KEPT_HEADERS } from "./attributes.ts";
-import { Body } from "./body.ts";
-import type { OpenHashes } from "./body_hashes.ts";
-import { type Authenticated, checkHeaderValue, type Handler, quoted } from "./call.ts";
-import { invalidArgument, S3Error } from "./errors.ts";
-import type { Form, FormFields } from "./form_data.ts";
-import { checkPolicy, withinRange } from "./form_policy.ts";
-import { isHeaderName, type S3Request, SUBRESOURCES } from "./request.ts";
+import { checkPolicy, withinRange } from "./auth/form_policy.ts";
 import {
   type AccessKey,
   isSame,
@@ -19,8 +13,14 @@ import {
   signPolicy,
   uriEncode,
   wrongSignature,
-} from "./signature.ts";
-import { signV2 } from "./signature_v2.ts";
+} from "./auth/signature.ts";
+import { signV2 } from "./auth/signature_v2.ts";
+import { Body } from "./body.ts";
+import { type Authenticated, checkHeaderValue, type Handler, quoted } from "./call.ts";
+import type { OpenHashes } from "./checksums/body_hashes.ts";
+import { invalidArgument, S3Error } from "./errors.ts";
+import type { Form, FormFields } from "./form_data.ts";
+import { isHeaderName, type S3Request, SUBRESOURCES } from "./request.ts";
 import { OBJECT_TAGS_MAX, tagsOfDocument } from "./tags.ts";
 import { putObject } from "./write_object.ts";
 import { elementOf, XML_HEAD } from "./xml.ts";

@@ -17,9 +17,9 @@ import {
   type S3Call,
   xmlReply,
 } from "./call.ts";
+import { ALGORITHMS, type Checksum, DEFAULT_ALGORITHM, type Digest } from "./checksums/digests.ts";
 import { parseCompletion, uploadChecksum } from "./complete_request.ts";
 import { copyRangeOf, preconditionFailed } from "./conditions.ts";
-import { ALGORITHMS, type Checksum, DEFAULT_ALGORITHM, type Digest } from "./digests.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
 import { compareKeys } from "./key_order.ts";
 import { isDirectoryKey } from "./names.ts";

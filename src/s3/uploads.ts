@@ -33,7 +33,6 @@ import {
   PART_RUNS_MAX,
   runsOf,
 } from "./attributes.ts";
-import { checkWrite, type WriteCondition } from "./conditions.ts";
 import {
   ALGORITHMS,
   algorithmOf,
@@ -45,7 +44,8 @@ import {
   type Digest,
   multipartEtag,
   wrongChecksum,
-} from "./digests.ts";
+} from "./checksums/digests.ts";
+import { checkWrite, type WriteCondition } from "./conditions.ts";
 import { S3Error } from "./errors.ts";
 import { bucketPath, HIDDEN, keyPath } from "./names.ts";
 import { COMPARED, type Objects, objectOf, type StoredObject, type Written } from "./objects.ts";

@@ -16,6 +16,7 @@ import {
   type S3Call,
   xmlReply,
 } from "./call.ts";
+import { ALGORITHMS, DEFAULT_ALGORITHM, type Digest } from "./checksums/digests.ts";
 import { requiredAlgorithm } from "./complete_request.ts";
 import {
   checkRemoval,
@@ -25,7 +26,6 @@ import {
   readRefusal,
   writeCondition,
 } from "./conditions.ts";
-import { ALGORITHMS, DEFAULT_ALGORITHM, type Digest } from "./digests.ts";
 import { invalidArgument, S3Error, s3ErrorOf } from "./errors.ts";
 import { lockOfHeaders, type ObjectLock } from "./locks.ts";
 import { isDirectoryKey, namesOfKey } from "./names.ts";

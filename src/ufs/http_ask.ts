@@ -4,7 +4,7 @@
  */
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
-import type { s3Agents } from "./s3_agents.ts";
+import type { s3Agents } from "./s3/s3_agents.ts";
 
 export type HttpQuestion = {
   readonly method: string;

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { LocalLogStore } from "./local_log_store.ts";
+import { LocalLogStore } from "./local/local_log_store.ts";
 
 test("no race of the probe waits for the losers of another", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "rockpool-probe-"));

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { LocalUnderFileSystem } from "./local_ufs.ts";
+import { LocalUnderFileSystem } from "./local/local_ufs.ts";
 import { STALL_MS, StoreMeters } from "./store_meter.ts";
 
 const root = mkdtempSync(join(tmpdir(), "store-meter-"));

@@ -14,7 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { LocalUnderFileSystem } from "./local_ufs.ts";
+import { LocalUnderFileSystem } from "./local/local_ufs.ts";
 import { TemporaryFiles } from "./temporary_files.ts";
 
 const OPTIONS = { owner: "", group: "", mode: 0o600 };

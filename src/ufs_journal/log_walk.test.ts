@@ -7,7 +7,7 @@ import { ENTRY_KINDS } from "../journal/api/journal_protocol.ts";
 import { sealCheckpoint } from "../journal/checkpoints/checkpoint_file.ts";
 import { crc32c } from "../journal/journal_fixture.ts";
 import { nodeFileSystem } from "../journal/log/file_system.ts";
-import { LocalLogStore } from "../ufs/local_log_store.ts";
+import { LocalLogStore } from "../ufs/local/local_log_store.ts";
 import type { LogStore } from "../ufs/log_store.ts";
 import { nodeWorld } from "../world/node_world.ts";
 import { cutBehind } from "./log_cut.ts";

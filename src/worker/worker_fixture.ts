@@ -27,7 +27,7 @@ import { GrpcServer } from "../rpc/grpc_server.ts";
 import { SaslAuthentication } from "../rpc/sasl.ts";
 import type { ServiceTable } from "../rpc/service.ts";
 import { bidi, unary } from "../rpc/service.ts";
-import { LocalUnderFileSystem } from "../ufs/local_ufs.ts";
+import { LocalUnderFileSystem } from "../ufs/local/local_ufs.ts";
 import { type MountedUfs, pathWithinStore } from "../ufs/ufs_uri.ts";
 import { nodeWorld } from "../world/node_world.ts";
 import type { WorkerEvent } from "./api/worker_api.ts";

@@ -46,7 +46,7 @@ import { fileMetrics, workerMetrics } from "./masters/worker_metrics.ts";
 import { BlockStore } from "./store/block_store.ts";
 import type { BlockStoreOptions, TierOptions, TierStatus } from "./store/block_store_options.ts";
 import { type Disk, nodeDisk } from "./store/disk.ts";
-import { FileStates } from "./store/file_states.ts";
+import { FileStates } from "./store/eviction/file_states.ts";
 import { openVerifiedBlock, type VerifiedBlock } from "./store/verified_pieces.ts";
 import { BlockOwners } from "./streams/block_owners.ts";
 import { CacheJobs } from "./streams/cache_jobs.ts";

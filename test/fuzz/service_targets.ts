@@ -4,7 +4,7 @@
  * @module
  */
 import { parseHosts } from "../../src/launch/hosts_file.ts";
-import { nameNodesOf, readHadoopSites } from "../../src/ufs/hadoop_site.ts";
+import { nameNodesOf, readHadoopSites } from "../../src/ufs/hdfs/hadoop_site.ts";
 import { parseConnectString } from "../../src/zookeeper/connect_string.ts";
 import { JuteReader, JuteWriter } from "../../src/zookeeper/jute.ts";
 import { readConnect, readMulti, readStat, readWatch } from "../../src/zookeeper/protocol.ts";

@@ -10,7 +10,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, before, describe, test } from "node:test";
-import { FakeS3 } from "../../src/ufs/s3_fixture.ts";
+import { FakeS3 } from "../../src/ufs/s3/s3_fixture.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { javaToolchain, spawnJava } from "./java_client.ts";
 

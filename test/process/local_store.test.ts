@@ -8,7 +8,7 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { S3Bucket } from "../../src/ufs/s3_client.ts";
+import { S3Bucket } from "../../src/ufs/s3/s3_client.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const canMount = process.getuid?.() === 0 && existsSync("/dev/fuse");

@@ -17,7 +17,7 @@ import { TRUSTED_MS } from "../../src/common/limits.ts";
 import { BlockWorker } from "../../src/proto/gen/block_worker.ts";
 import { openChannel } from "../../src/rpc/channel.ts";
 import { writeBlockShape } from "../../src/rpc/write_messages.ts";
-import { LANES } from "../../src/ufs/store_lanes.ts";
+import { LANES } from "../../src/ufs/local/store_lanes.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const BLOCK_BYTES = 256 * 1024;

@@ -30,7 +30,7 @@ import {
 import type { FileOutStream } from "../../src/client/file_out_stream.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { encodeAttributes } from "../../src/s3/attributes.ts";
-import { ALGORITHMS } from "../../src/s3/digests.ts";
+import { ALGORITHMS } from "../../src/s3/checksums/digests.ts";
 import { Objects } from "../../src/s3/objects.ts";
 import { Uploads, type WantedPart } from "../../src/s3/uploads.ts";
 import { LocalCluster } from "./local_cluster.ts";

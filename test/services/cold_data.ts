@@ -10,7 +10,7 @@ import { linkSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { crc32 } from "node:zlib";
-import { S3Bucket } from "../../src/ufs/s3_client.ts";
+import { S3Bucket } from "../../src/ufs/s3/s3_client.ts";
 import { ACCESS_KEY, type S3Server, SECRET_KEY } from "./s3_servers.ts";
 
 export const BUCKET = "cold";

@@ -6,8 +6,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { HdfsUnderFileSystem } from "../../src/ufs/hdfs_ufs.ts";
-import { KnownDisks } from "../../src/ufs/known_disks.ts";
+import { HdfsUnderFileSystem } from "../../src/ufs/hdfs/hdfs_ufs.ts";
+import { KnownDisks } from "../../src/ufs/local/known_disks.ts";
 import type { UnderFileSystem } from "../../src/ufs/under_file_system.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { HdfsServers } from "./hdfs_servers.ts";

@@ -6,8 +6,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { HdfsUnderFileSystem } from "../../src/ufs/hdfs_ufs.ts";
-import { WebHdfsClient } from "../../src/ufs/webhdfs_client.ts";
+import { HdfsUnderFileSystem } from "../../src/ufs/hdfs/hdfs_ufs.ts";
+import { WebHdfsClient } from "../../src/ufs/hdfs/webhdfs_client.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { HdfsServers } from "./hdfs_servers.ts";
 

@@ -15,10 +15,10 @@ import {
   NO_CHANGE,
   STATUS,
 } from "../../src/master/namespace/master_fixture.ts";
-import { S3Bucket } from "../../src/ufs/s3_client.ts";
-import { S3Error } from "../../src/ufs/s3_errors.ts";
-import { S3Mover } from "../../src/ufs/s3_move.ts";
-import { S3UnderFileSystem } from "../../src/ufs/s3_ufs.ts";
+import { S3Bucket } from "../../src/ufs/s3/s3_client.ts";
+import { S3Error } from "../../src/ufs/s3/s3_errors.ts";
+import { S3Mover } from "../../src/ufs/s3/s3_move.ts";
+import { S3UnderFileSystem } from "../../src/ufs/s3/s3_ufs.ts";
 import { HeldCalls } from "./held_calls.ts";
 import { ACCESS_KEY, S3Server, SECRET_KEY } from "./s3_servers.ts";
 import { testSlowChanges } from "./slow_changes.ts";

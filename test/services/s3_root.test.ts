@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { S3UnderFileSystem } from "../../src/ufs/s3_ufs.ts";
+import { S3UnderFileSystem } from "../../src/ufs/s3/s3_ufs.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { ACCESS_KEY, S3Server, SECRET_KEY } from "./s3_servers.ts";
 

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RockpoolError } from "../../src/common/errors.ts";
 import { fileIdOf } from "../../src/common/ids.ts";
-import { StoreCalls } from "../../src/master/leader/store_calls.ts";
+import { StoreCalls } from "../../src/master/leader/store_ops/store_calls.ts";
 import type { IntentAction } from "../../src/master/model/inode.ts";
 import type { NamespaceView } from "../../src/master/model/inode_tree.ts";
 import type { UnderFileSystem } from "../../src/ufs/under_file_system.ts";

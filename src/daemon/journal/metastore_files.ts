@@ -5,7 +5,7 @@
 import { readdirSync } from "node:fs";
 import { LMDB_LOCK } from "../../kv/lmdb_lock.ts";
 
-/** The file of `src/ufs/known_disks.ts`. */
+/** The file of `src/ufs/local/known_disks.ts`. */
 export const DISKS_FILE = "disks.json";
 
 /** Matches files of the metadata store; other files in its folder are never touched. */

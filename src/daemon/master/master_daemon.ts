@@ -18,7 +18,7 @@ import { journalFolders } from "../../local/state_folders.ts";
 import { STORE_SCHEMA_VERSION } from "../../master/model/inode.ts";
 import type { RpcServer } from "../../rpc/service.ts";
 import type { Reading } from "../../telemetry/metrics.ts";
-import { KnownDisks } from "../../ufs/known_disks.ts";
+import { KnownDisks } from "../../ufs/local/known_disks.ts";
 import { StoreMeters } from "../../ufs/store_meter.ts";
 import { TEMPORARIES_FOLDER, TemporaryFiles } from "../../ufs/temporary_files.ts";
 import type { WebServer } from "../../web/server.ts";

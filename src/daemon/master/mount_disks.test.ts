@@ -7,8 +7,8 @@ import { RockpoolError } from "../../common/errors.ts";
 import { ROOT_INODE_ID } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
 import { INITIALIZE, mountCommand, Replica } from "../../master/commands/state_fixture.ts";
-import { KnownDisks } from "../../ufs/known_disks.ts";
-import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
+import { KnownDisks } from "../../ufs/local/known_disks.ts";
+import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { FakeTime } from "../../world/time_fixture.ts";
 import { isFolderInUse, MountDisks, REST_MS, storeNotes } from "./mount_disks.ts";
 

@@ -15,16 +15,16 @@ import { Backuper } from "../../master/backup/backuper.ts";
 import { Restorer } from "../../master/backup/restorer.ts";
 import type { ApplyResult } from "../../master/commands/apply.ts";
 import { createMasterState, type MasterState } from "../../master/commands/state_machine.ts";
-import { LoadJobs } from "../../master/leader/load_jobs.ts";
+import { PersistScheduler } from "../../master/leader/durability/persist_scheduler.ts";
 import { LoginTokens } from "../../master/leader/login_tokens.ts";
-import { PersistScheduler } from "../../master/leader/persist_scheduler.ts";
 import { Proposer } from "../../master/leader/proposer.ts";
-import { Quotas } from "../../master/leader/quotas.ts";
-import { ReplicationKeeper } from "../../master/leader/replication_keeper.ts";
-import { NamespaceReplicationTargets } from "../../master/leader/replication_targets.ts";
+import { Quotas } from "../../master/leader/quotas/quotas.ts";
+import { LoadJobs } from "../../master/leader/replication/load_jobs.ts";
+import { ReplicationKeeper } from "../../master/leader/replication/replication_keeper.ts";
+import { NamespaceReplicationTargets } from "../../master/leader/replication/replication_targets.ts";
+import { WorkerSlots } from "../../master/leader/replication/worker_slots.ts";
 import { RulesAdoption, type RulesEvent } from "../../master/leader/rules_adoption.ts";
-import { WorkerSlots } from "../../master/leader/worker_slots.ts";
-import { isSeenByWorkers } from "../../master/leader/worker_views.ts";
+import { isSeenByWorkers } from "../../master/leader/writes/worker_views.ts";
 import {
   createFileSystemMaster,
   type NamespaceServices,

@@ -11,7 +11,7 @@ import { aclEntryText, allAclEntries, hasExtendedAcl } from "../../common/acl.ts
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type Path, parsePath } from "../../common/path.ts";
 import { formatHostPort } from "../../conf/key_spec.ts";
-import type { Quotas } from "../../master/leader/quotas.ts";
+import type { Quotas } from "../../master/leader/quotas/quotas.ts";
 import type { FileInfo } from "../../master/model/api.ts";
 import type { Census } from "../../master/namespace/census.ts";
 import { SYSTEM_CALL } from "../../master/services/ports.ts";

@@ -6,7 +6,7 @@
 import { RockpoolError } from "../../common/errors.ts";
 import type { Configuration } from "../../conf/configuration.ts";
 import { UfsKeys } from "../../conf/ufs_keys.ts";
-import { S3Error } from "../../ufs/s3_errors.ts";
+import { S3Error } from "../../ufs/s3/s3_errors.ts";
 import { locate, UnderStores } from "./under_stores.ts";
 
 type Store = {

@@ -8,8 +8,8 @@
  */
 import { resolve } from "node:path";
 import { RockpoolError } from "../../common/errors.ts";
-import { KnownDisks } from "../../ufs/known_disks.ts";
-import { isInside } from "../../ufs/local_places.ts";
+import { KnownDisks } from "../../ufs/local/known_disks.ts";
+import { isInside } from "../../ufs/local/local_places.ts";
 import { type Disk, nodeDisk } from "../../worker/store/disk.ts";
 
 export class BlockDisks {

@@ -18,7 +18,7 @@ import { TIER_KEYS, WorkerKeys } from "../../conf/worker_keys.ts";
 import { openKernels } from "../../kernels/load.ts";
 import { arenaBytesOf } from "../../kernels/slot_pool.ts";
 import type { RpcServerEvent } from "../../rpc/call_runner.ts";
-import { KnownDisks } from "../../ufs/known_disks.ts";
+import { KnownDisks } from "../../ufs/local/known_disks.ts";
 import { StoreMeters } from "../../ufs/store_meter.ts";
 import {
   TEMPORARIES_FOLDER,

@@ -7,7 +7,7 @@ import fc from "fast-check";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type BlockId, containerIdOf } from "../../common/ids.ts";
 import { MemoryKeyValueStore } from "../../kv/memory_kv.ts";
-import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
+import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import {
   checkTtlIndex,
   checkUsage,

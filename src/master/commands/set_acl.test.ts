@@ -11,7 +11,7 @@ import {
   parseAclEntries,
 } from "../../common/acl.ts";
 import { isRockpoolError, type StatusName } from "../../common/errors.ts";
-import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
+import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { backupOf, MemoryFile } from "../backup/backup_fixture.ts";
 import { Restorer } from "../backup/restorer.ts";
 import { COMPLETE } from "../leader/ufs_fixture.ts";

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import { lastOf } from "../model/inode_tree.ts";
 import { at, CREATE_DIRECTORY, CREATE_FILE, until } from "../namespace/master_fixture.ts";
-import { ASK_AGAIN_MS } from "./store_patience.ts";
+import { ASK_AGAIN_MS } from "./sync/store_patience.ts";
 import {
   COMPLETE,
   createMaster,

@@ -9,8 +9,8 @@ import {
   writeFileSync,
 } from "node:fs";
 import { test } from "node:test";
-import { KnownDisks } from "../../ufs/known_disks.ts";
-import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
+import { KnownDisks } from "../../ufs/local/known_disks.ts";
+import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import {
   at,
   CREATE_DIRECTORY,

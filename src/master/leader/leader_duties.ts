@@ -18,11 +18,11 @@ import type { MasterState } from "../commands/state_machine.ts";
 import type { MountRow } from "../model/inode.ts";
 import { RULES } from "../model/rules.ts";
 import type { NamespaceEvent } from "./master_event.ts";
-import { storeIfUsable } from "./mounted_stores.ts";
+import { storeIfUsable } from "./mounts/mounted_stores.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { Reclaimer } from "./reclaimer.ts";
+import type { UfsIntents } from "./store_ops/ufs_intents.ts";
 import type { TtlChecker } from "./ttl_checker.ts";
-import type { UfsIntents } from "./ufs_intents.ts";
 
 /** Settings for the namespace of a new cluster. */
 export type InitialNamespaceOptions = {

@@ -4,8 +4,8 @@ import { RockpoolError } from "../../common/errors.ts";
 import type { Call } from "../model/api.ts";
 import { at, createMasterFixture, LIST, STATUS, until } from "../namespace/master_fixture.ts";
 import { SlowStore } from "./slow_store_fixture.ts";
-import { AWAY_MAX_MS } from "./store_patience.ts";
-import { FACTS_MAX } from "./ufs_facts.ts";
+import { AWAY_MAX_MS } from "./sync/store_patience.ts";
+import { FACTS_MAX } from "./sync/ufs_facts.ts";
 import { root } from "./ufs_fixture.ts";
 
 const now: Call = { ...root, syncIntervalMs: 0 };

@@ -20,11 +20,11 @@ import { type Command, type CommandOf, encodeEntry } from "../model/command.ts";
 import { minimumRules } from "../model/command_rules.ts";
 import type { DedupeRow } from "../model/inode.ts";
 import { EntryTimes } from "./entry_times.ts";
-import { JournalTurns } from "./journal_turns.ts";
 import { failAsLeader } from "./leader_error.ts";
-import { LeadershipProof } from "./leadership_proof.ts";
-import { QuotaChecks } from "./quota_checks.ts";
-import { RefusedOperations } from "./refused_operations.ts";
+import { QuotaChecks } from "./quotas/quota_checks.ts";
+import { LeadershipProof } from "./store_ops/leadership_proof.ts";
+import { RefusedOperations } from "./store_ops/refused_operations.ts";
+import { JournalTurns } from "./sync/journal_turns.ts";
 
 /** The principal of commands that the masters themselves propose. */
 export const SYSTEM: Principal = { user: "", groups: [], isSuperuser: true };

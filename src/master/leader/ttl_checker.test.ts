@@ -18,7 +18,7 @@ import {
   until,
 } from "../namespace/master_fixture.ts";
 import { Proposer, SYSTEM } from "./proposer.ts";
-import { RunningListings } from "./running_listings.ts";
+import { RunningListings } from "./sync/running_listings.ts";
 import { TtlChecker, type TtlCheckerParts } from "./ttl_checker.ts";
 import { COMPLETE, createMaster, list, newFolder, REMOVE, root } from "./ufs_fixture.ts";
 

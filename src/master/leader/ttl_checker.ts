@@ -26,17 +26,17 @@ import { type Listed, walkTree } from "../model/listing.ts";
 import { hasPersistWaits } from "../model/persist_wait_index.ts";
 import { type TtlEnd, ttlEndOf, ttlEnds } from "../model/ttl_index.ts";
 import { unevictableWithin } from "./durability/object_metadata.ts";
+import { pendingPersists } from "./durability/pending_persists.ts";
+import type { PersistWaits } from "./durability/persist_waits.ts";
 import { LeadershipSignal } from "./leadership_signal.ts";
 import type { NamespaceEvent } from "./master_event.ts";
-import { pendingPersists } from "./pending_persists.ts";
-import type { PersistWaits } from "./persist_waits.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { Reclaimer } from "./reclaimer.ts";
-import type { RunningListings } from "./running_listings.ts";
-import type { UfsIntents } from "./ufs_intents.ts";
-import { heldByRenames } from "./waiting_renames.ts";
-import type { Writers } from "./writers.ts";
-import { WrittenBelow } from "./written_below.ts";
+import type { UfsIntents } from "./store_ops/ufs_intents.ts";
+import { heldByRenames } from "./store_ops/waiting_renames.ts";
+import type { RunningListings } from "./sync/running_listings.ts";
+import type { Writers } from "./writes/writers.ts";
+import { WrittenBelow } from "./writes/written_below.ts";
 
 /** Interval of the checks. */
 const CHECK_MS = 1000;

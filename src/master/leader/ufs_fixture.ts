@@ -8,10 +8,10 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after } from "node:test";
 import { isRockpoolError, type StatusName } from "../../common/errors.ts";
-import { Accounts } from "../../ufs/accounts.ts";
-import { KnownDisks } from "../../ufs/known_disks.ts";
 import type { KnownDirectory } from "../../ufs/known_tree.ts";
-import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
+import { Accounts } from "../../ufs/local/accounts.ts";
+import { KnownDisks } from "../../ufs/local/known_disks.ts";
+import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { type MountedUfs, pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type {
   UfsCreateOptions,

@@ -15,8 +15,8 @@ import {
   STATUS,
   until,
 } from "../namespace/master_fixture.ts";
+import { INTENT_WAIT_MS } from "./store_ops/ufs_intents.ts";
 import { COMPLETE, createMaster, list, REMOVE, rejects, root, writeAsync } from "./ufs_fixture.ts";
-import { INTENT_WAIT_MS } from "./ufs_intents.ts";
 
 test("a path that only the under store knows is loaded with its parents", async () => {
   const { put, ...fixture } = createMaster();

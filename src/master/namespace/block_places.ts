@@ -12,7 +12,7 @@ import { isRockpoolError } from "../../common/errors.ts";
 import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { UfsPlace, UnderFileSystem } from "../../ufs/under_file_system.ts";
 import type { World } from "../../world/ports.ts";
-import { storeIfUsable } from "../leader/mounted_stores.ts";
+import { storeIfUsable } from "../leader/mounts/mounted_stores.ts";
 import type { FileInfo } from "../model/api.ts";
 import type { MountRow } from "../model/inode.ts";
 import type { MountTable } from "../model/mount_table.ts";

@@ -12,7 +12,7 @@ import {
   sequenceOf,
   type WorkerId,
 } from "../../common/ids.ts";
-import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
+import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import type { FileInfo } from "../model/api.ts";
 import { type Command, encodeEntry } from "../model/command.ts";
 import {

@@ -21,8 +21,8 @@ import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
 import type { Timer, World } from "../../world/ports.ts";
 import type { ApplyResult } from "../commands/apply.ts";
 import { createMasterState, type MasterState } from "../commands/state_machine.ts";
+import type { PersistQueue, PersistTask } from "../leader/durability/persist_scheduler.ts";
 import type { NamespaceEvent } from "../leader/master_event.ts";
-import type { PersistQueue, PersistTask } from "../leader/persist_scheduler.ts";
 import type { BlockLocation, Call, CreateFileOptions, Principal } from "../model/api.ts";
 import { createFileSystemMaster, type NamespaceServices } from "./file_system_master.ts";
 

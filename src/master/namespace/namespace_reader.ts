@@ -20,10 +20,10 @@ import type { ApplyResult } from "../commands/apply.ts";
 import { type CheckContext, notFound, walkToExisting } from "../commands/context.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import type { NamespaceEvent } from "../leader/master_event.ts";
-import { storeIfUsable } from "../leader/mounted_stores.ts";
-import { type RunningListing, RunningListings } from "../leader/running_listings.ts";
-import { recursiveWalk, type TreeWalk } from "../leader/tree_walks.ts";
-import { type Freshness, freshnessFor, type UfsLoader } from "../leader/ufs_loader.ts";
+import { storeIfUsable } from "../leader/mounts/mounted_stores.ts";
+import { type RunningListing, RunningListings } from "../leader/sync/running_listings.ts";
+import { recursiveWalk, type TreeWalk } from "../leader/sync/tree_walks.ts";
+import { type Freshness, freshnessFor, type UfsLoader } from "../leader/sync/ufs_loader.ts";
 import type {
   BlockLocations,
   Call,

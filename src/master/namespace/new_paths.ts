@@ -4,8 +4,8 @@
  * @module
  */
 import type { Path } from "../../common/path.ts";
-import type { UfsIntents } from "../leader/ufs_intents.ts";
-import { freshnessFor, type UfsLoader } from "../leader/ufs_loader.ts";
+import type { UfsIntents } from "../leader/store_ops/ufs_intents.ts";
+import { freshnessFor, type UfsLoader } from "../leader/sync/ufs_loader.ts";
 import type { Call } from "../model/api.ts";
 import type { Command, CommandOf } from "../model/command.ts";
 import type { Inode } from "../model/inode.ts";

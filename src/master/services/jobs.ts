@@ -16,7 +16,7 @@ import {
   LoadJobPOptions,
 } from "../../proto/gen/file_system_master.ts";
 import { type JavaObject, readJavaObject } from "../../rpc/java_object.ts";
-import type { LoadRequest } from "../leader/load_jobs.ts";
+import type { LoadRequest } from "../leader/replication/load_jobs.ts";
 import { callOf, leaderChange, leaderUnary, type MasterServicePorts } from "./ports.ts";
 
 const { methods } = FileSystemMasterClientService;

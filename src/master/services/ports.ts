@@ -19,10 +19,10 @@ import {
 import type { HealthReport } from "../../telemetry/health_report.ts";
 import type { BackupJobs } from "../backup/backup_jobs.ts";
 import type { Reported } from "../health/activity.ts";
-import type { LoadJobs } from "../leader/load_jobs.ts";
 import type { LoginTokens } from "../leader/login_tokens.ts";
-import type { Quotas } from "../leader/quotas.ts";
-import type { StoreChanges } from "../leader/store_changes.ts";
+import type { Quotas } from "../leader/quotas/quotas.ts";
+import type { LoadJobs } from "../leader/replication/load_jobs.ts";
+import type { StoreChanges } from "../leader/store_ops/store_changes.ts";
 import type { BlockMaster, Call, FileSystemMaster, Principal } from "../model/api.ts";
 import type { OnlyCopies } from "../workers/only_copies.ts";
 import type { WorkerMetrics } from "../workers/worker_metrics.ts";

@@ -6,7 +6,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import { parsePath } from "../../common/path.ts";
 import { type QuotaLimit, Quotas } from "../../proto/gen/rockpool_internal.ts";
 import type { ServiceTable } from "../../rpc/service.ts";
-import type { QuotaList, QuotaOwner } from "../leader/quotas.ts";
+import type { QuotaList, QuotaOwner } from "../leader/quotas/quotas.ts";
 import {
   callOf,
   leaderChange,

@@ -11,9 +11,9 @@ import type { BlockId } from "../../common/ids.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import { WorkerControl as WorkerControlService } from "../../proto/gen/rockpool_internal.ts";
 import { type Credentials, openChannel, type RpcChannel } from "../../rpc/channel.ts";
-import type { PersistTask, WorkerControl } from "../leader/persist_scheduler.ts";
-import type { CopyControl, CopyTask } from "../leader/replication_keeper.ts";
-import type { StoreFile } from "../leader/worker_views.ts";
+import type { PersistTask, WorkerControl } from "../leader/durability/persist_scheduler.ts";
+import type { CopyControl, CopyTask } from "../leader/replication/replication_keeper.ts";
+import type { StoreFile } from "../leader/writes/worker_views.ts";
 
 /** An under store that is slower than this counts as stuck. */
 const BYTES_PER_MS_MIN = 1000;

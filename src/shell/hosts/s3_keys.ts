@@ -1,11 +1,11 @@
 /**
  * `s3 key`: makes, lists and removes access keys of the S3 API in the file that the gateways of
- * this host read (`src/s3/keys.ts`).
+ * this host read (`src/s3/auth/keys.ts`).
  * @module
  */
 import { RockpoolError } from "../../common/errors.ts";
 import { S3Keys } from "../../conf/s3_keys.ts";
-import { createKey, keyLine, parseKeys, withoutKey } from "../../s3/keys.ts";
+import { createKey, keyLine, parseKeys, withoutKey } from "../../s3/auth/keys.ts";
 import { UsageError } from "../core/arguments.ts";
 import type { Command, CommandTable } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";

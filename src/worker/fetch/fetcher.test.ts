@@ -9,7 +9,7 @@ import { blockIdOf } from "../../common/ids.ts";
 import { SLOT_BYTES as MiB, PAGE_BYTES } from "../../common/limits.ts";
 import { byOwnership } from "../../common/placement.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
-import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
+import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import type { UfsReader } from "../../ufs/under_file_system.ts";
 import { type Fixture, until, withWorker } from "../worker_fixture.ts";
 

@@ -14,7 +14,7 @@ import type { Timers } from "../../world/ports.ts";
 import { Pauses } from "../../world/waiting.ts";
 import type { LeaderCalls, MasterEvent } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
-import type { FileStatePort } from "../store/file_states.ts";
+import type { FileStatePort } from "../store/eviction/file_states.ts";
 import type { FoundBlock } from "../store/found_blocks.ts";
 import { decideLostChecksums } from "./lost_checksums_check.ts";
 

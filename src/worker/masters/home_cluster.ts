@@ -22,7 +22,7 @@ import type { CallOptions, RpcChannel } from "../../rpc/channel.ts";
 import type { Timers } from "../../world/ports.ts";
 import { withTimeLimit } from "../../world/waiting.ts";
 import type { LeaderCalls, MasterEvent } from "../api/worker_api.ts";
-import type { FileState, FileStatePort } from "../store/file_states.ts";
+import type { FileState, FileStatePort } from "../store/eviction/file_states.ts";
 
 export const CLUSTER_FILE = "cluster";
 const CALL_DEADLINE_MS = 5_000;

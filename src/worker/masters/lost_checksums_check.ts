@@ -11,7 +11,7 @@ import type { BlockId } from "../../common/ids.ts";
 import { BlockMasterClientService } from "../../proto/gen/block_master.ts";
 import type { LeaderCalls } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
-import type { FileStatePort } from "../store/file_states.ts";
+import type { FileStatePort } from "../store/eviction/file_states.ts";
 import type { FoundBlock } from "../store/found_blocks.ts";
 
 export type LostChecksumsParts = {

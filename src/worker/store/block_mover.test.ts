@@ -10,7 +10,7 @@ import { until } from "../worker_fixture.ts";
 import { BlockStore } from "./block_store.ts";
 import type { WriterOptions } from "./block_writer.ts";
 import { type Disk, nodeDisk } from "./disk.ts";
-import type { FileStatePort } from "./file_states.ts";
+import type { FileStatePort } from "./eviction/file_states.ts";
 import type { Folder } from "./store_fixture.ts";
 import {
   allSafe,

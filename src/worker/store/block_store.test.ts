@@ -13,7 +13,7 @@ import { until } from "../worker_fixture.ts";
 import { BlockStore } from "./block_store.ts";
 import type { Disk, DiskFile } from "./disk.ts";
 import { diskError, nodeDisk } from "./disk.ts";
-import type { FileStatePort } from "./file_states.ts";
+import type { FileStatePort } from "./eviction/file_states.ts";
 import { PIN_GRACE_MS } from "./reservations.ts";
 import type { Folder } from "./store_fixture.ts";
 import {

@@ -7,8 +7,8 @@ import type { SlotPool } from "../../kernels/slot_pool.ts";
 import type { Clock, Timers } from "../../world/ports.ts";
 import type { BlockStoreEvent } from "../api/worker_api.ts";
 import type { Disk } from "./disk.ts";
-import type { LrfuFactors } from "./eviction_order.ts";
-import type { FileStatePort } from "./file_states.ts";
+import type { LrfuFactors } from "./eviction/eviction_order.ts";
+import type { FileStatePort } from "./eviction/file_states.ts";
 import type { Promotion, Watermarks } from "./tier_moves.ts";
 
 export type TierOptions = {

@@ -16,7 +16,7 @@ import type { SlotPool } from "../../kernels/slot_pool.ts";
 import type { TempFile } from "./block_meta.ts";
 import type { PlacementWish } from "./directory_quotas.ts";
 import type { DiskFile } from "./disk.ts";
-import { copyBegun, type OverflowWriter } from "./overflow_file.ts";
+import { copyBegun, type OverflowWriter } from "./overflow/overflow_file.ts";
 import type { PageChecksumBuilder, PageChecksums } from "./page_checksums.ts";
 
 /** Disk writes that run at a time for one block. */

@@ -12,7 +12,7 @@ import type { BlockDirectory } from "./block_meta.ts";
 import type { WriterHost } from "./block_writer.ts";
 import type { DiskFile } from "./disk.ts";
 import { checksumsOfFile } from "./local_checksums.ts";
-import { copyBegun, type OverflowWriter } from "./overflow_file.ts";
+import { copyBegun, type OverflowWriter } from "./overflow/overflow_file.ts";
 import type { PageChecksums } from "./page_checksums.ts";
 
 export interface LocalWriterHost extends WriterHost {

@@ -6,7 +6,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import type { Clock } from "../../world/ports.ts";
 import type { BlockMover } from "./block_mover.ts";
-import type { RoomMaker } from "./make_room.ts";
+import type { RoomMaker } from "./eviction/make_room.ts";
 import type { StorageTiers } from "./storage_tiers.ts";
 
 type Parts = {

@@ -8,7 +8,7 @@ import type { Clock } from "../../world/ports.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { WriterOptions } from "./block_writer.ts";
 import { MEMORY, type PlacementWish } from "./directory_quotas.ts";
-import type { RoomMaker } from "./make_room.ts";
+import type { RoomMaker } from "./eviction/make_room.ts";
 import { untilItFits } from "./retry_when_full.ts";
 import type { StorageTiers } from "./storage_tiers.ts";
 

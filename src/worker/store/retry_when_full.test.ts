@@ -7,7 +7,7 @@ import { SLOT_BYTES } from "../../common/limits.ts";
 import type { BlockStore } from "./block_store.ts";
 import type { Disk, DiskFile } from "./disk.ts";
 import { nodeDisk } from "./disk.ts";
-import type { FileStatePort } from "./file_states.ts";
+import type { FileStatePort } from "./eviction/file_states.ts";
 import { untilItFits } from "./retry_when_full.ts";
 import {
   type Folder,

@@ -28,7 +28,7 @@ import {
   type Usage,
 } from "./block_entry.ts";
 import { DirectoryQuotas, type DirectorySpec, type PlacementWish } from "./directory_quotas.ts";
-import { type EvictionOrder, LruOrder } from "./eviction_order.ts";
+import { type EvictionOrder, LruOrder } from "./eviction/eviction_order.ts";
 
 /** Blocks that a waiting writer asks about each time. */
 const KEPT_MAX = 64;

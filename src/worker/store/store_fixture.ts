@@ -19,7 +19,7 @@ import type { BlockStoreEvent } from "../api/worker_api.ts";
 import { BlockStore } from "./block_store.ts";
 import type { Disk } from "./disk.ts";
 import { nodeDisk } from "./disk.ts";
-import type { FileStatePort } from "./file_states.ts";
+import type { FileStatePort } from "./eviction/file_states.ts";
 
 export const kernels = openKernels({ flavour: "wasm", arenaBytes: arenaBytesOf(3) });
 export const slots = new SlotPool(kernels);

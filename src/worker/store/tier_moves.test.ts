@@ -5,7 +5,7 @@ import type { BlockId } from "../../common/ids.ts";
 import { blockIdOf, fileIdOfBlock } from "../../common/ids.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { DirectorySpec, PlacementWish } from "./directory_quotas.ts";
-import { LrfuOrder, LruOrder } from "./eviction_order.ts";
+import { LrfuOrder, LruOrder } from "./eviction/eviction_order.ts";
 import { StorageTiers } from "./storage_tiers.ts";
 import { type Move, type MovePolicy, TierMoves } from "./tier_moves.ts";
 

@@ -5,7 +5,7 @@
 import { dirname } from "node:path";
 import { orNull } from "../../common/or_null.ts";
 import type { FindFileRequest } from "../../proto/gen/rockpool_internal.ts";
-import { lookAnew } from "../../ufs/local_places.ts";
+import { lookAnew } from "../../ufs/local/local_places.ts";
 import type { Mounts } from "./mounts.ts";
 
 export async function findFile(

@@ -18,8 +18,8 @@ import type {
 } from "../../proto/gen/block_worker.ts";
 import type { BidiHandler } from "../../rpc/service.ts";
 import type { Metered } from "../api/read_meter.ts";
+import { ALLUXIO_WAIT_MAX_MS } from "../store/eviction/make_room.ts";
 import type { LocalBlock } from "../store/local_write.ts";
-import { ALLUXIO_WAIT_MAX_MS } from "../store/make_room.ts";
 import type { BlockHold } from "../store/short_circuit.ts";
 import { forJava } from "./java_errors.ts";
 import { placeOf, type WriteDeps } from "./write_block.ts";

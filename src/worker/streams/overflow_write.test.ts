@@ -9,9 +9,9 @@ import { SLOT_BYTES } from "../../common/limits.ts";
 import { BlockWorker, RequestType } from "../../proto/gen/block_worker.ts";
 import { HeldBlocks, WorkerControl } from "../../proto/gen/rockpool_internal.ts";
 import { writeBlockShape } from "../../rpc/write_messages.ts";
-import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
+import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { type MountedUfs, pathWithinStore } from "../../ufs/ufs_uri.ts";
-import { noteRow } from "../store/overflow_notes.ts";
+import { noteRow } from "../store/overflow/overflow_notes.ts";
 import { type Fixture, SLOT_COUNT, until, withWorker } from "../worker_fixture.ts";
 import { readBlock, writeBlock } from "./block_calls_fixture.ts";
 

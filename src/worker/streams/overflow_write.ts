@@ -9,7 +9,7 @@ import type { BlockId } from "../../common/ids.ts";
 import type { WorkerCounters } from "../api/worker_api.ts";
 import type { Committer } from "../masters/committer.ts";
 import type { BlockStore } from "../store/block_store.ts";
-import type { OverflowWriter } from "../store/overflow_file.ts";
+import type { OverflowWriter } from "../store/overflow/overflow_file.ts";
 import type { Sink } from "./write_ufs_file.ts";
 
 /** A block that was begun in the cache. */

@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import { WorkerControl } from "../../proto/gen/rockpool_internal.ts";
-import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
+import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { StoreError } from "../../ufs/store_error.ts";
 import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import { until, withWorker } from "../worker_fixture.ts";

@@ -15,7 +15,7 @@ import { StoreError } from "../../ufs/store_error.ts";
 import type { UfsWriter } from "../../ufs/under_file_system.ts";
 import type { DataEvent, LeaderPort, PeerPort, WorkerCounters } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
-import type { FileStates } from "../store/file_states.ts";
+import type { FileStates } from "../store/eviction/file_states.ts";
 import type { Mounts } from "./mounts.ts";
 
 /**

@@ -6,8 +6,8 @@ import { blockIdOf, fileIdOfBlock } from "../../common/ids.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import { readBlockCall } from "../../rpc/read_messages.ts";
-import { FakeS3 } from "../../ufs/s3_fixture.ts";
-import { S3UnderFileSystem } from "../../ufs/s3_ufs.ts";
+import { FakeS3 } from "../../ufs/s3/s3_fixture.ts";
+import { S3UnderFileSystem } from "../../ufs/s3/s3_ufs.ts";
 import { type Fixture, withWorker } from "../worker_fixture.ts";
 
 const { methods } = BlockWorker;

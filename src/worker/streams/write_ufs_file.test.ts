@@ -7,7 +7,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import { isFullStore } from "../../common/full_store.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
 import { writeBlockShape } from "../../rpc/write_messages.ts";
-import { LocalUnderFileSystem } from "../../ufs/local_ufs.ts";
+import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { withWorker } from "../worker_fixture.ts";
 import { writeBlock } from "./block_calls_fixture.ts";
 

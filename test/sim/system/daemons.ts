@@ -13,7 +13,7 @@ import { createWorkerDaemon } from "../../../src/daemon/worker/worker_daemon.ts"
 import { nodeFileSystem } from "../../../src/journal/log/file_system.ts";
 import { formatFolder } from "../../../src/journal/members/journal_folder.ts";
 import { crc32c } from "../../../src/kernels/fallback.ts";
-import { keyLine } from "../../../src/s3/keys.ts";
+import { keyLine } from "../../../src/s3/auth/keys.ts";
 import type { Logger } from "../../../src/telemetry/logger.ts";
 import type { Metrics } from "../../../src/telemetry/metrics.ts";
 import { createTelemetry } from "../../../src/telemetry/telemetry.ts";

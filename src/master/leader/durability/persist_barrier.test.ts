@@ -6,8 +6,8 @@ import { RockpoolError } from "../../../common/errors.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
 import type { BlockMaster } from "../../model/api.ts";
 import { at, CREATE_FILE, STATUS, until } from "../../namespace/master_fixture.ts";
-import { PersistScheduler, type WorkerControl } from "../persist_scheduler.ts";
 import { COMPLETE, createMaster, REMOVE, rejects, root, writeAsync } from "../ufs_fixture.ts";
+import { PersistScheduler, type WorkerControl } from "./persist_scheduler.ts";
 import { datasetOf, successorsOf } from "./successors.ts";
 
 const OLD = at("/db/t/data/day=1/old");

@@ -11,10 +11,10 @@ import type { InodeId } from "../../../common/ids.ts";
 import type { Path } from "../../../common/path.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import type { Call } from "../../model/api.ts";
-import { pendingPersistWithin } from "../pending_persists.ts";
-import type { JournaledPersistQueue } from "../persist_queue.ts";
-import { type FailedAttempt, mayBeAway } from "../persist_scheduler.ts";
 import { type Proposer, SYSTEM } from "../proposer.ts";
+import { pendingPersistWithin } from "./pending_persists.ts";
+import type { JournaledPersistQueue } from "./persist_queue.ts";
+import { type FailedAttempt, mayBeAway } from "./persist_scheduler.ts";
 import { successorsOf } from "./successors.ts";
 
 /** Files of one barrier that are ahead of the queue at a time. */

@@ -12,7 +12,7 @@ import { isWithin, nameOf, type Path, parentOf } from "../../../common/path.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import { type Inode, isStored } from "../../model/inode.ts";
 import { hasPersistWaits } from "../../model/persist_wait_index.ts";
-import { delayedFiles, queuedFiles } from "../pending_persists.ts";
+import { delayedFiles, queuedFiles } from "./pending_persists.ts";
 import { subtree } from "./subtree.ts";
 
 type State = Pick<MasterState, "view" | "store">;

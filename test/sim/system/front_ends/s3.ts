@@ -5,7 +5,7 @@
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import { connect } from "node:net";
 import { buffer } from "node:stream/consumers";
-import { signV2 } from "../../../../src/s3/signature_v2.ts";
+import { signV2 } from "../../../../src/s3/auth/signature_v2.ts";
 import {
   ABSENT,
   bytesOf,

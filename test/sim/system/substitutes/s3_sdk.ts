@@ -1,5 +1,5 @@
 /**
- * Replaces src/ufs/s3_sdk.ts: the AWS SDK's retries and middleware, without signing, XML and HTTP.
+ * Replaces src/ufs/s3/s3_sdk.ts: the AWS SDK's retries and middleware, without signing, XML and HTTP.
  * @module
  */
 import { setTimeout as sleep } from "node:timers/promises";

@@ -20,7 +20,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { DecodeError } from "../../../../common/bytes.ts";
 import { MemoryKeyValueStore } from "../../../../kv/memory_kv.ts";
-import { LocalUnderFileSystem } from "../../../../ufs/local_ufs.ts";
+import { LocalUnderFileSystem } from "../../../../ufs/local/local_ufs.ts";
 import { type Inode, inodeRow } from "../../../model/inode.ts";
 import { TABLE } from "../../../model/row_keys.ts";
 import { FakeWorld } from "../../../namespace/master_fixture.ts";

@@ -1,0 +1,140 @@
+/**
+ * The queue of files that workers are to persist.
+ *
+ * The queue is journaled, so a new leader continues it. Workers write to a temporary path
+ * (temporary_places.ts). When a worker reports the end, the file is renamed to its current path.
+ * @module
+ */
+import { BoundedMap } from "../../../common/bounded_map.ts";
+import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import { type InodeId, ROOT_INODE_ID } from "../../../common/ids.ts";
+import type { MasterState } from "../../commands/state_machine.ts";
+import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
+import { type Proposer, SYSTEM } from "../proposer.ts";
+import type { UfsIntents } from "../store_ops/ufs_intents.ts";
+import {
+  mayBeAway,
+  type PersistQueue,
+  type PersistScheduler,
+  type PersistTask,
+  type WaitingFile,
+} from "./persist_scheduler.ts";
+import { isOfPlace, TemporaryPlaces } from "./temporary_places.ts";
+
+/** Files whose worker did not answer; the first ones are forgotten for later ones. */
+const UNANSWERED_MAX = 10_000;
+/** Rows read at once: few at first, since the scheduler often needs only one. */
+const PAGE = { min: 8, max: 256 };
+
+export class JournaledPersistQueue implements PersistQueue {
+  readonly #state: MasterState;
+  readonly #proposer: Proposer;
+  readonly #intents: UfsIntents;
+  readonly #places: TemporaryPlaces;
+  /** Temporary files that a worker may have written although its answer was lost. */
+  readonly #unanswered = new BoundedMap<InodeId, string>(UNANSWERED_MAX);
+  /** Null while nothing works through the queue. */
+  scheduler: Pick<PersistScheduler, "expedite"> | null = null;
+
+  constructor(parts: {
+    readonly state: MasterState;
+    readonly proposer: Proposer;
+    readonly intents: UfsIntents;
+  }) {
+    this.#state = parts.state;
+    this.#proposer = parts.proposer;
+    this.#intents = parts.intents;
+    this.#places = new TemporaryPlaces(parts.state.view);
+  }
+
+  attach(scheduler: Pick<PersistScheduler, "expedite">): void {
+    this.scheduler = scheduler;
+  }
+
+  *waiting(afterFileId: InodeId | null): Iterable<WaitingFile> {
+    const { view } = this.#state;
+    if (view.restoring() !== null) return; // the rows of the files may be missing
+    let after = afterFileId;
+    for (let limit = PAGE.min; ; limit = Math.min(2 * limit, PAGE.max)) {
+      const rows = view.persistRows(after, limit);
+      const mounts = view.mounts();
+      for (const { fileId, row } of rows) {
+        after = fileId;
+        if (row.state !== "waiting") continue;
+        const { tempUfsPath } = row;
+        const mount = mounts.holding(tempUfsPath);
+        const mountId = mount === null ? null : BigInt(mount.mountId);
+        yield { fileId, mountId, read: () => this.#taskOf(fileId, tempUfsPath) };
+      }
+      if (rows.length < limit) return;
+    }
+  }
+
+  #taskOf(fileId: InodeId, givenUfsPath: string): PersistTask | null {
+    const { view } = this.#state;
+    const file = view.inode(fileId);
+    const path = view.pathOf(fileId);
+    // The file is part of a removed tree whose inodes are yet to be deleted.
+    if (file?.kind !== "file" || path === null) return null;
+    const blocks = blockIdsOf(file).map((blockId, index) => ({
+      blockId,
+      lengthBytes: lengthAt(file, index),
+    }));
+    const { owner, group, mode } = file;
+    const tempUfsPath = this.#places.pathFor(fileId, givenUfsPath);
+    const mountId = BigInt(view.mounts().resolve(path).mount.mountId);
+    return { fileId, tempUfsPath, blocks, owner, group, mode, mountId };
+  }
+
+  async persisted(
+    fileId: InodeId,
+    result: Parameters<PersistQueue["persisted"]>[1],
+  ): Promise<void> {
+    this.#unanswered.delete(fileId);
+    const { value, intentIds } = await this.#proposer.propose(SYSTEM, {
+      kind: "filePersisted",
+      fileId,
+      ...result,
+    });
+    try {
+      await this.#intents.wait(intentIds);
+    } catch (error) {
+      const { tempUfsPath } = result;
+      const isElsewhere = isOfPlace(error) && this.#places.refuse(fileId, tempUfsPath);
+      // Since rules 4 the refusal itself removes it.
+      if (isElsewhere && this.#state.view.rules() < 4) await this.#discard(tempUfsPath);
+      if (!isRockpoolError(error, "NOT_FOUND")) throw error;
+      // Its directory may have been renamed since it was written.
+      const movedUfsPath = this.#places.pathFor(fileId, tempUfsPath);
+      if (movedUfsPath === tempUfsPath) throw error;
+      return this.persisted(fileId, { ...result, tempUfsPath: movedUfsPath });
+    }
+    if (value.kind !== "none") return;
+    throw new RockpoolError(
+      "NOT_FOUND",
+      `File ${fileId} was removed, or is persisted already`,
+      "Nothing needs to be done: the temporary file is removed",
+    );
+  }
+
+  notWritten({ fileId, tempUfsPath }: PersistTask, error: unknown): void {
+    if (mayBeAway(error)) this.#unanswered.set(fileId, tempUfsPath);
+    if (isOfPlace(error)) this.#places.refuse(fileId, tempUfsPath);
+    // Others may have removed the directory. From the root, the file gets its name all the same.
+    if (isRockpoolError(error, "NOT_FOUND")) this.#places.leave(fileId, tempUfsPath);
+  }
+
+  gone(fileId: InodeId): void {
+    const tempUfsPath = this.#unanswered.get(fileId);
+    this.#unanswered.delete(fileId);
+    if (tempUfsPath === undefined || this.#state.view.persistRow(fileId) !== null) return;
+    // A leader that is lost at this moment leaves the file there, which is hidden.
+    void this.#discard(tempUfsPath).catch(() => undefined);
+  }
+
+  /** Removes a temporary file that will not get its name, by a report that names no file. */
+  async #discard(tempUfsPath: string): Promise<void> {
+    const nothing = { fileId: ROOT_INODE_ID, lengthBytes: 0, ufsFingerprint: "" };
+    await this.#proposer.propose(SYSTEM, { kind: "filePersisted", ...nothing, tempUfsPath });
+  }
+}

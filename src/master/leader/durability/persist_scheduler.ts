@@ -1,0 +1,590 @@
+/**
+ * Persists files in the background (ASYNC_THROUGH, `fs persist`): the leader's loop over the
+ * journaled queue. The worker that holds most of a file writes it to a temporary path of the under
+ * store, with the blocks that it lacks from other workers (clients spread blocks); the namespace
+ * then moves it into place and journals it.
+ *
+ * The queue is part of the namespace, so a new leader continues it. This class keeps only state
+ * that may be lost: which worker does which task, and when a failed task is retried (1 s after the
+ * first failure, doubling up to 1 h, or as soon as its store answers again). A task with a block
+ * that no live worker holds waits in the queue. A worker that could not be reached gets no tasks
+ * until its next heartbeat; another worker with the blocks is used meanwhile. Files of stores that
+ * may be away have slots of their own, so that they never hold up files of other stores.
+ *
+ * Results are never reported in a later term of leadership: `stop` aborts running tasks and ignores
+ * their answers. So two workers may write the same file to the same temporary path at once: one
+ * that did not notice the abort, and one that the new leader asked. Workers must handle that.
+ * @module
+ */
+import { backoffMs } from "../../../common/backoff.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
+import type { WorkerNetAddress } from "../../../common/file_facts.ts";
+import type { BlockId, InodeId, WorkerId } from "../../../common/ids.ts";
+import { InvariantError, invariant } from "../../../common/invariant.ts";
+import type { Timer, World } from "../../../world/ports.ts";
+import type { BlockMaster } from "../../model/api.ts";
+import { preferResponsive } from "../../model/offered_locations.ts";
+import { LEADS_NO_MORE } from "../leader_error.ts";
+import { LeadershipSignal } from "../leadership_signal.ts";
+
+/** Instructions for the worker that writes a file to the under store. */
+export type PersistTask = {
+  readonly fileId: InodeId;
+  /** Temporary path to write to; the namespace then renames it. */
+  readonly tempUfsPath: string;
+  readonly blocks: readonly { readonly blockId: BlockId; readonly lengthBytes: number }[];
+  readonly owner: string;
+  readonly group: string;
+  readonly mode: number;
+  readonly mountId: bigint;
+};
+
+/** A file in the queue. */
+export type WaitingFile = {
+  readonly fileId: InodeId;
+  /** Null when its store was unmounted. */
+  readonly mountId: bigint | null;
+  /** Reads its task, which costs much more than finding the file; null when it was removed. */
+  readonly read: () => PersistTask | null;
+};
+
+/** The journaled queue of files to persist. Used on the leader only. */
+export interface PersistQueue {
+  /** The files in order of their ids, those after `afterFileId` (null: from the first). */
+  waiting(afterFileId: InodeId | null): Iterable<WaitingFile>;
+  /**
+   * Called when the data is at `tempUfsPath`: renames it to the final path and journals the end of
+   * the task.
+   * @throws RockpoolError NOT_FOUND when the file was removed; its task and the temporary file are
+   * then removed too
+   */
+  persisted(
+    fileId: InodeId,
+    result: {
+      readonly lengthBytes: number;
+      readonly ufsFingerprint: string;
+      readonly tempUfsPath: string;
+    },
+  ): Promise<void>;
+  /** Called when a worker could not write the file, which may then get another temporary path. */
+  notWritten?(task: PersistTask, error: unknown): void;
+  /** Called when a file is no longer in the queue although its last attempt failed. */
+  gone?(fileId: InodeId): void;
+  /** Called once, by the scheduler that works through this queue. */
+  attach?(scheduler: Pick<PersistScheduler, "expedite">): void;
+}
+
+export type FailedAttempt = { readonly fileId: InodeId; readonly error: unknown };
+
+/** A file that could not be persisted, and is retried. */
+export type PersistFailure = { readonly fileId: InodeId; readonly reason: string };
+
+/** `rockpool.internal.WorkerControl` on a worker's RPC port. */
+export interface WorkerControl {
+  /**
+   * Rejects when the worker fails or is lost, and when `signal` aborts; never stays pending for
+   * ever.
+   */
+  persistFile(
+    worker: WorkerNetAddress,
+    task: PersistTask,
+    signal: AbortSignal,
+  ): Promise<{ readonly lengthBytes: number; readonly ufsFingerprint: string }>;
+}
+
+export type PersistEvent =
+  | { readonly kind: "filePersisted"; readonly fileId: InodeId; readonly lengthBytes: number }
+  /** The file was removed while it was being written. */
+  | { readonly kind: "persistObsolete"; readonly fileId: InodeId }
+  | {
+      readonly kind: "persistFailed";
+      readonly fileId: InodeId;
+      readonly attempts: number;
+      readonly retryInMs: number;
+      readonly reason: string;
+    };
+
+export type PersistSchedulerOptions = {
+  /**
+   * Maximum number of files that are written at the same time: in total, and by one worker. Stores
+   * that may be away have as many again together.
+   */
+  readonly concurrencyMax: number;
+  readonly perWorkerMax: number;
+  /** How often the queue is read when nothing else triggers it. */
+  readonly pollMs: number;
+};
+
+const RETRY = { minMs: 1000, maxMs: 3_600_000 };
+/** Files examined in one scan; limits how long the event loop is blocked. */
+const SCAN_MAX = 1024;
+/** Reading a task costs as much as passing over so many files. */
+const READ_COST = 4;
+/** Pause between two scans while the queue has more. */
+const SCAN_PAUSE_MS = 50;
+/** Failed tasks whose retry time is remembered; others are retried in each round of the queue. */
+const RETRIES_MAX = 100_000;
+/** Length to which the reason of a failure is cut. */
+const REASON_MAX = 1000;
+
+/** A store counts as away when it has not taken a file for so long, although it was given some. */
+const SILENCE_MAX_MS = 10_000;
+
+const NO_HOLDER = new RockpoolError("UNAVAILABLE", "No reachable worker has one of its blocks");
+const NOT_RENAMED = new RockpoolError(
+  "UNAVAILABLE",
+  "The under store has yet to move it into place",
+);
+
+type Running = {
+  readonly workerId: WorkerId;
+  readonly mountId: bigint;
+  readonly startedMs: number;
+  readonly abort: AbortController;
+  /** Whether the worker has not answered yet. */
+  isWriting: boolean;
+};
+/** A call of `expedite` that has not returned. */
+type Waiter = {
+  readonly fileIds: readonly InodeId[];
+  readonly resolve: (failed: FailedAttempt | null) => void;
+  readonly reject: (error: Error) => void;
+};
+type FreeSlots = { there: number; away: number };
+type Retry = {
+  readonly attempts: number;
+  dueMs: number;
+  seenInRound: number;
+  /** The worker that failed last. */
+  readonly workerId: WorkerId | undefined;
+  /** The mount whose store may have been away; null when the reason was another one. */
+  readonly awaitedMountId: bigint | null;
+  readonly reason: string;
+};
+
+export class PersistScheduler {
+  readonly #queue: PersistQueue;
+  readonly #blocks: Pick<BlockMaster, "locationsOf" | "workers">;
+  readonly #control: WorkerControl;
+  readonly #world: Pick<World, "clock" | "timers">;
+  readonly #options: PersistSchedulerOptions;
+  readonly #onEvent: (event: PersistEvent) => void;
+  readonly #leadership = new LeadershipSignal();
+  readonly #running = new Map<InodeId, Running>();
+  readonly #retries = new Map<InodeId, Retry>();
+  readonly #waiters = new Set<Waiter>();
+  /**
+   * Mounts whose store may be away: a file could not be written, or takes long, and none was
+   * written since.
+   */
+  readonly #awaitedMounts = new Set<bigint>();
+  /** When the last file was persisted, by mount. */
+  readonly #persistedMs = new Map<bigint, number>();
+  /** Workers that could not be reached, with their state at that time. */
+  readonly #unreached = new Map<
+    WorkerId,
+    { readonly lastContactMs: number; readonly startedMs: number }
+  >();
+  /**
+   * Position in the queue, which is read in rounds, so that tasks that cannot start do not block
+   * later ones.
+   */
+  #cursor: InodeId | null = null;
+  #round = 0;
+  #timer: Timer | null = null;
+
+  constructor(parts: {
+    readonly queue: PersistQueue;
+    readonly blocks: Pick<BlockMaster, "locationsOf" | "workers">;
+    readonly control: WorkerControl;
+    readonly world: Pick<World, "clock" | "timers">;
+    readonly options: PersistSchedulerOptions;
+    readonly onEvent: (event: PersistEvent) => void;
+  }) {
+    this.#queue = parts.queue;
+    this.#blocks = parts.blocks;
+    this.#control = parts.control;
+    this.#world = parts.world;
+    this.#options = parts.options;
+    this.#onEvent = parts.onEvent;
+    parts.queue.attach?.(this);
+  }
+
+  get runningCount(): number {
+    return this.#running.size;
+  }
+
+  /** Files whose last attempt failed, up to `limit`. */
+  failures(limit: number): readonly PersistFailure[] {
+    const found: PersistFailure[] = [];
+    for (const [fileId, { reason }] of this.#retries) {
+      if (found.length >= limit) break;
+      found.push({ fileId, reason });
+    }
+    return found;
+  }
+
+  /** Tries all files again now whose last attempt failed. */
+  retryAll(): void {
+    this.#retryNow(() => true);
+    this.poke();
+  }
+
+  #retryNow(isMeant: (retry: Retry) => boolean): void {
+    const nowMs = this.#world.clock.monotonicMs();
+    for (const retry of this.#retries.values()) if (isMeant(retry)) retry.dueMs = nowMs;
+  }
+
+  /** Called when this master becomes leader: reads the queue from its beginning. */
+  start(): void {
+    invariant(!this.#leadership.isHeld, "leadership is gained once before it is lost");
+    this.#leadership.begin();
+    this.#cursor = null;
+    this.#pump();
+  }
+
+  /**
+   * Called when leadership is lost or the master stops: aborts running tasks. No effect on a
+   * standby.
+   */
+  stop(): void {
+    if (!this.#leadership.isHeld) return;
+    this.#leadership.end();
+    this.#timer?.cancel();
+    this.#timer = null;
+    const running = [...this.#running.values()];
+    this.#running.clear();
+    this.#retries.clear();
+    this.#awaitedMounts.clear();
+    this.#persistedMs.clear();
+    this.#unreached.clear();
+    for (const { abort } of running) abort.abort(LEADS_NO_MORE);
+    for (const { reject } of this.#waiters) reject(LEADS_NO_MORE);
+    this.#waiters.clear();
+  }
+
+  /**
+   * Starts queued files ahead of all others and despite their backoff, and waits for one step: the
+   * end of any task, or the next scan. Callers repeat it while files are left.
+   * @returns the failure of one of them; null does not mean that they are persisted
+   */
+  async expedite(fileIds: readonly InodeId[]): Promise<FailedAttempt | null> {
+    if (!this.#leadership.isHeld) throw LEADS_NO_MORE;
+    const live = this.#askableWorkers();
+    const failed = this.#startEarly(fileIds, live, this.#freeSlots(live));
+    return (
+      failed ?? new Promise((resolve, reject) => this.#waiters.add({ fileIds, resolve, reject }))
+    );
+  }
+
+  /** @returns a file that lacks more than a free slot */
+  #startEarly(
+    fileIds: readonly InodeId[],
+    live: ReadonlyMap<WorkerId, WorkerNetAddress>,
+    free: FreeSlots,
+  ): FailedAttempt | null {
+    let failed: FailedAttempt | null = null;
+    for (const fileId of fileIds) {
+      if (this.#running.has(fileId)) continue;
+      const task = this.#find(fileId)?.read() ?? null;
+      if (task === null || this.#heldBytes(task, live) === null) {
+        failed ??= { fileId, error: task === null ? NOT_RENAMED : NO_HOLDER };
+        continue;
+      }
+      const state = this.#stateOf(task.mountId);
+      if (free[state] > 0 && this.#start(task, live)) free[state] -= 1;
+    }
+    return failed;
+  }
+
+  /**
+   * Called when a task was journaled: reads the queue soon. Cheap, and without effect on a standby.
+   */
+  poke(): void {
+    if (this.#leadership.isHeld) this.#arm(SCAN_PAUSE_MS);
+  }
+
+  #arm(delayMs: number): void {
+    this.#timer?.cancel();
+    this.#timer = this.#world.timers.after(delayMs, () => this.#pump());
+  }
+
+  /** Starts those of the next tasks in the queue that can start. */
+  #pump(): void {
+    if (!this.#leadership.isHeld) return;
+    this.#abortLost();
+    this.#noteSilentStores();
+    const live = this.#askableWorkers();
+    const free = this.#freeSlots(live);
+    for (const { fileIds, resolve } of this.#waiters)
+      resolve(this.#startEarly(fileIds, live, free));
+    this.#waiters.clear();
+    const hasEnded = this.#scan(live, free);
+    if (hasEnded) this.#endRound();
+    // Without a free slot, the next task that ends calls #pump().
+    const hasMore = !hasEnded && free.there > 0;
+    this.#arm(hasMore ? SCAN_PAUSE_MS : this.#options.pollMs);
+  }
+
+  /**
+   * Starts tasks among the next `SCAN_MAX`.
+   * @param free is reduced by those that were started
+   * @returns whether the end of the queue was reached
+   */
+  #scan(live: ReadonlyMap<WorkerId, WorkerNetAddress>, free: FreeSlots): boolean {
+    if (free.there <= 0) return false;
+    let left = SCAN_MAX;
+    for (const { fileId, mountId, read } of this.#queue.waiting(this.#cursor)) {
+      if (free.there <= 0 || left <= 0) return false;
+      this.#cursor = fileId;
+      left -= 1;
+      const state = this.#stateOf(mountId);
+      if (!this.#isDue(fileId) || free[state] <= 0) continue;
+      left -= READ_COST;
+      const task = read();
+      if (task !== null && this.#start(task, live)) free[state] -= 1;
+    }
+    return true;
+  }
+
+  #stateOf(mountId: bigint | null): keyof FreeSlots {
+    return mountId !== null && this.#awaitedMounts.has(mountId) ? "away" : "there";
+  }
+
+  #freeSlots(live: ReadonlyMap<WorkerId, WorkerNetAddress>): FreeSlots {
+    const { concurrencyMax, perWorkerMax } = this.#options;
+    const max = Math.min(concurrencyMax, perWorkerMax * live.size);
+    const free = { there: max, away: max };
+    for (const { mountId } of this.#running.values()) free[this.#stateOf(mountId)] -= 1;
+    return free;
+  }
+
+  #noteSilentStores(): void {
+    const nowMs = this.#world.clock.monotonicMs();
+    for (const { mountId, startedMs } of this.#running.values()) {
+      const sinceMs = Math.max(startedMs, this.#persistedMs.get(mountId) ?? startedMs);
+      if (nowMs - sinceMs > SILENCE_MAX_MS) this.#awaitedMounts.add(mountId);
+    }
+  }
+
+  #liveWorkers() {
+    return this.#blocks.workers().filter(({ isLive }) => isLive);
+  }
+
+  /** Live workers, except those without a heartbeat since they could not be reached. */
+  #askableWorkers(): ReadonlyMap<WorkerId, WorkerNetAddress> {
+    const live = new Map(this.#liveWorkers().map((worker) => [worker.id, worker]));
+    for (const [id, before] of this.#unreached) {
+      const now = live.get(id);
+      if (now?.lastContactMs === before.lastContactMs) {
+        live.delete(id);
+        continue;
+      }
+      this.#unreached.delete(id);
+      // After a restart of the worker.
+      if (now !== undefined && now.startedMs !== before.startedMs)
+        this.#retryNow(({ workerId }) => workerId === id);
+    }
+    return new Map([...live.values()].map(({ id, address }) => [id, address]));
+  }
+
+  #abortLost(): void {
+    if (this.#running.size === 0) return;
+    const live = new Set(this.#liveWorkers().map(({ id }) => id));
+    for (const { workerId, abort } of this.#running.values()) {
+      if (live.has(workerId)) continue;
+      abort.abort(new RockpoolError("UNAVAILABLE", `Worker ${workerId} was lost`));
+    }
+  }
+
+  /** Notes a failure. A worker that did not answer gets no tasks until its next heartbeat. */
+  #noteFailure(fileId: InodeId, error: unknown): void {
+    const workerId = this.#running.get(fileId)?.workerId;
+    if (!isRockpoolError(error, "UNAVAILABLE")) return;
+    const worker = this.#liveWorkers().find(({ id }) => id === workerId);
+    if (worker !== undefined) this.#unreached.set(worker.id, worker);
+  }
+
+  /** Ends a round of the queue, and forgets failures of tasks that were not in it. */
+  #endRound(): void {
+    for (const [fileId, { seenInRound }] of this.#retries) {
+      // The queue leaves a file out while it gets its name, which the store may refuse again.
+      if (seenInRound < this.#round && !this.#running.has(fileId)) this.#forget(fileId);
+    }
+    this.#round++;
+    this.#cursor = null;
+  }
+
+  #forget(fileId: InodeId): void {
+    this.#retries.delete(fileId);
+    this.#queue.gone?.(fileId);
+  }
+
+  #isDue(fileId: InodeId): boolean {
+    const retry = this.#retries.get(fileId);
+    if (retry !== undefined) retry.seenInRound = this.#round;
+    if (this.#running.has(fileId)) return false;
+    return retry === undefined || retry.dueMs <= this.#world.clock.monotonicMs();
+  }
+
+  /** @returns false when no worker can write the file now */
+  #start(task: PersistTask, live: ReadonlyMap<WorkerId, WorkerNetAddress>): boolean {
+    const workerId = this.#pickWorker(task, live);
+    const address = workerId === null ? undefined : live.get(workerId);
+    if (workerId === null || address === undefined) return false;
+    const running: Running = {
+      ...{ workerId, mountId: task.mountId, startedMs: this.#world.clock.monotonicMs() },
+      ...{ abort: new AbortController(), isWriting: true },
+    };
+    this.#running.set(task.fileId, running);
+    // Rejects only on a bug, which must end the process.
+    void this.#run(task, address, running, this.#leadership.signal);
+    return true;
+  }
+
+  /** How many bytes of a file each live worker has; null when no worker has one of its blocks. */
+  #heldBytes(
+    { blocks }: PersistTask,
+    live: ReadonlyMap<WorkerId, WorkerNetAddress>,
+  ): Map<WorkerId, number> | null {
+    if (blocks.length === 0) return new Map([...live.keys()].map((id) => [id, 0]));
+    const held = new Map<WorkerId, number>();
+    for (const { blockId, lengthBytes } of blocks) {
+      const holders = this.#blocks.locationsOf(blockId).filter((at) => live.has(at.workerId));
+      if (holders.length === 0) return null;
+      for (const { workerId } of preferResponsive(holders))
+        held.set(workerId, (held.get(workerId) ?? 0) + lengthBytes);
+    }
+    return held;
+  }
+
+  /**
+   * Of the live workers with a free slot, the one with most of the file; if several, the one with
+   * the fewest tasks.
+   */
+  #pickWorker(task: PersistTask, live: ReadonlyMap<WorkerId, WorkerNetAddress>): WorkerId | null {
+    const held = this.#heldBytes(task, live);
+    if (held === null) return null;
+    const taken = this.#takenSlots(this.#stateOf(task.mountId));
+    let best: { readonly id: WorkerId; readonly bytes: number; readonly count: number } | null =
+      null;
+    for (const [id, bytes] of held) {
+      const count = taken.get(id) ?? 0;
+      if (count >= this.#options.perWorkerMax) continue;
+      const isBetter =
+        best === null || bytes > best.bytes || (bytes === best.bytes && count < best.count);
+      if (isBetter) best = { id, bytes, count };
+    }
+    return best === null ? null : best.id;
+  }
+
+  /** Files that each worker writes to stores in this state. */
+  #takenSlots(state: keyof FreeSlots): ReadonlyMap<WorkerId, number> {
+    const taken = new Map<WorkerId, number>();
+    for (const { workerId, mountId, isWriting } of this.#running.values())
+      if (isWriting && this.#stateOf(mountId) === state)
+        taken.set(workerId, (taken.get(workerId) ?? 0) + 1);
+    return taken;
+  }
+
+  async #run(
+    task: PersistTask,
+    worker: WorkerNetAddress,
+    running: Running,
+    leading: AbortSignal,
+  ): Promise<void> {
+    const { fileId, tempUfsPath } = task;
+    try {
+      const { signal } = running.abort;
+      const written = await untilAborted(this.#control.persistFile(worker, task, signal), signal)
+        .catch((error: unknown) => {
+          if (!leading.aborted) {
+            this.#noteFailure(fileId, error);
+            this.#queue.notWritten?.(task, error);
+          }
+          throw error;
+        })
+        .finally(() => {
+          running.isWriting = false;
+        });
+      if (leading.aborted) return;
+      checkLength(task, written.lengthBytes);
+      await this.#queue.persisted(fileId, { ...written, tempUfsPath });
+      if (leading.aborted) return;
+      this.#retries.delete(fileId);
+      this.#persistedMs.set(task.mountId, this.#world.clock.monotonicMs());
+      if (this.#awaitedMounts.delete(task.mountId))
+        this.#retryNow(({ awaitedMountId }) => awaitedMountId === task.mountId);
+      this.#onEvent({ kind: "filePersisted", fileId, lengthBytes: written.lengthBytes });
+    } catch (error) {
+      if (error instanceof InvariantError) throw error;
+      if (leading.aborted) return;
+      this.#failed(task, error);
+    }
+    this.#running.delete(fileId);
+    this.#pump();
+  }
+
+  #failed({ fileId, mountId }: PersistTask, error: unknown): void {
+    // NOT_FOUND of the worker may also mean that it lost a block.
+    if (isRockpoolError(error, "NOT_FOUND") && this.#find(fileId) === null) {
+      this.#forget(fileId);
+      this.#onEvent({ kind: "persistObsolete", fileId });
+      return;
+    }
+    for (const waiter of this.#waiters) {
+      if (!waiter.fileIds.includes(fileId)) continue;
+      this.#waiters.delete(waiter);
+      waiter.resolve({ fileId, error });
+    }
+    const last = this.#retries.get(fileId);
+    const wasEarly = last !== undefined && last.dueMs > this.#world.clock.monotonicMs();
+    const attempts = (last?.attempts ?? 0) + (wasEarly ? 0 : 1);
+    const retryInMs = backoffMs(attempts, RETRY);
+    const reason = messageOf(error).slice(0, REASON_MAX);
+    if (this.#retries.has(fileId) || this.#retries.size < RETRIES_MAX) {
+      const dueMs = this.#world.clock.monotonicMs() + retryInMs;
+      const workerId = this.#running.get(fileId)?.workerId;
+      const awaitedMountId = mayBeAway(error) ? mountId : null;
+      if (awaitedMountId !== null) this.#awaitedMounts.add(awaitedMountId);
+      this.#retries.set(fileId, {
+        attempts,
+        dueMs,
+        seenInRound: this.#round,
+        workerId,
+        awaitedMountId,
+        reason,
+      });
+    }
+    this.#onEvent({ kind: "persistFailed", fileId, attempts, retryInMs, reason });
+  }
+
+  #find(fileId: InodeId): WaitingFile | null {
+    const before = (fileId - 1n) as InodeId; // need not be the id of a file
+    for (const next of this.#queue.waiting(before)) return next.fileId === fileId ? next : null;
+    return null;
+  }
+}
+
+export function mayBeAway(error: unknown): boolean {
+  return isRockpoolError(error, "UNAVAILABLE") || isRockpoolError(error, "DEADLINE_EXCEEDED");
+}
+
+/** Prevents a truncated file from replacing the whole one in the under store. */
+function checkLength(task: PersistTask, lengthBytes: number): void {
+  const expected = task.blocks.reduce((sum, block) => sum + block.lengthBytes, 0);
+  if (lengthBytes === expected) return;
+  throw new RockpoolError(
+    "DATA_LOSS",
+    `The worker wrote ${lengthBytes} of the ${expected} bytes of file ${task.fileId} to ${task.tempUfsPath}`,
+    "Nothing was moved into place; look at the worker's log if it happens again",
+  );
+}
+
+/** Settles like `work`, or rejects with the signal's reason as soon as it aborts. */
+function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  const aborted = new Promise<never>((_, reject) => {
+    signal.addEventListener("abort", () => reject(signal.reason), { once: true });
+  });
+  return Promise.race([work, aborted]);
+}

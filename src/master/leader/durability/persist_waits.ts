@@ -1,0 +1,90 @@
+/**
+ * Files that are persisted only after a delay (`alluxio.user.file.persistence.initial.wait.time`).
+ * Many are renamed or removed before, which is cheap while only the cache has them.
+ *
+ * The delay is journaled before the file is complete, so that no crash leaves a complete file that
+ * is never persisted. When it ends, the file enters the normal queue as soon as it can, unless it
+ * was removed or persisted meanwhile.
+ * @module
+ */
+import type { InodeId } from "../../../common/ids.ts";
+import type { Clock } from "../../../world/ports.ts";
+import type { MasterState } from "../../commands/state_machine.ts";
+import { isSetAside } from "../../model/inode.ts";
+import { type PersistWait, waitsThrough } from "../../model/persist_wait_index.ts";
+import { type Proposer, SYSTEM } from "../proposer.ts";
+
+/** Limit for times, 142,000 years after 1970. */
+const MOMENT_MAX = 2 ** 52 - 1;
+/**
+ * After a look at all files whose delay has ended, some of which cannot enter the queue yet, the
+ * next one waits for so many times as long, at most for `REST_MAX_MS`.
+ */
+const REST_FACTOR = 20;
+const REST_MAX_MS = 60_000;
+/** Delays that end meanwhile are found by each look, also when they are journaled late. */
+const RECENT_MS = 60_000;
+
+export class PersistWaits {
+  readonly #state: Pick<MasterState, "view" | "store">;
+  readonly #proposer: Pick<Proposer, "propose">;
+  readonly #clock: Clock;
+  /** When all files are looked at again. */
+  #wholeAtMs = Number.NEGATIVE_INFINITY;
+  #lookedThroughMs = 0;
+
+  constructor(parts: {
+    readonly state: Pick<MasterState, "view" | "store">;
+    readonly proposer: Pick<Proposer, "propose">;
+    readonly world: { readonly clock: Clock };
+  }) {
+    this.#state = parts.state;
+    this.#proposer = parts.proposer;
+    this.#clock = parts.world.clock;
+  }
+
+  /** Persists a file after a delay, once it is complete. Returns when this is journaled. */
+  async begin(fileId: InodeId, waitMs: number): Promise<void> {
+    const fromMs = Math.min(this.#clock.wallMs() + waitMs, MOMENT_MAX);
+    await this.#proposer.propose(SYSTEM, { kind: "persistLater", fileId, fromMs, isDue: false });
+  }
+
+  /**
+   * Queues the files whose delay has ended.
+   * @param pause lets other work run: there may be many files that cannot enter the queue yet
+   */
+  async end(throughMs: number, pause: () => Promise<void>): Promise<void> {
+    const { store } = this.#state;
+    const begunMs = this.#clock.monotonicMs();
+    const isWhole = begunMs >= this.#wholeAtMs;
+    const recentMs = Math.max(0, this.#lookedThroughMs - RECENT_MS);
+    let after: PersistWait | null = isWhole ? null : { fromMs: recentMs, fileId: 0n as InodeId };
+    do {
+      const waits: PersistWait[] = waitsThrough(store, throughMs, after);
+      after = waits.at(-1) ?? null;
+      const due = waits.filter(({ fileId }) => !this.#mustWait(fileId));
+      await Promise.all(
+        due.map((wait) =>
+          this.#proposer.propose(SYSTEM, { kind: "persistLater", ...wait, isDue: true }),
+        ),
+      );
+      await pause();
+    } while (after !== null);
+    this.#lookedThroughMs = throughMs;
+    const nowMs = this.#clock.monotonicMs();
+    if (isWhole) this.#wholeAtMs = nowMs + Math.min(REST_MAX_MS, REST_FACTOR * (nowMs - begunMs));
+  }
+
+  /**
+   * Whether a file cannot enter the queue yet: it is being written, or a rename that may still fail
+   * replaces it, or its mount is read-only for now.
+   */
+  #mustWait(fileId: InodeId): boolean {
+    const { view } = this.#state;
+    const file = view.inode(view.currentId(fileId));
+    if (file?.kind !== "file") return false;
+    if (!file.isCompleted || isSetAside(file)) return true;
+    const path = view.pathOf(file.id);
+    return path !== null && view.mounts().resolve(path).mount.isReadOnly;
+  }
+}

@@ -1,0 +1,198 @@
+/**
+ * Computes what a command adds to the quotas of folders and users.
+ * @module
+ */
+import { isRockpoolError } from "../../../common/errors.ts";
+import { checkCompleteFile } from "../../commands/create.ts";
+import { checkFinishFile } from "../../commands/finish.ts";
+import type { Principal } from "../../model/api.ts";
+import type { Command, CommandOf } from "../../model/command.ts";
+import type { Inode } from "../../model/inode.ts";
+import { type NamespaceView, targetOf, type Walk } from "../../model/inode_tree.ts";
+import { folderQuota, type Quota, userQuota } from "../../model/quota.ts";
+import { ownUsage, type Usage, usageBelow, usageOfUser } from "../../model/usage_index.ts";
+
+export type Need = {
+  /** Negative when the change frees more than it takes. */
+  readonly bytes: number;
+  /** Files and directories. */
+  readonly files: number;
+  /** Whether data follows whose length is not known yet. */
+  readonly hasMore: boolean;
+};
+
+/** Bytes and files that a change needs of one quota. */
+export type Claim = Need & {
+  /** The same for all claims on this quota. */
+  readonly key: string;
+  readonly quota: Quota;
+  readonly used: Usage;
+  /** Whose quota it is, as text for users. */
+  readonly whose: string;
+};
+
+const NOTHING: Need = { bytes: 0, files: 0, hasMore: false };
+
+function bytesOf(inode: Inode): number {
+  return Number(ownUsage(inode).bytes);
+}
+
+class Claims {
+  readonly found: Claim[] = [];
+  readonly #view: NamespaceView;
+
+  constructor(view: NamespaceView) {
+    this.#view = view;
+  }
+
+  folders(above: Iterable<Inode>, need: Need): this {
+    const { rows } = this.#view;
+    for (const { id, kind } of above) {
+      const quota = kind === "directory" ? folderQuota(rows, id) : null;
+      if (quota === null) continue;
+      const whose = `Folder ${this.#view.pathOf(id)}`;
+      this.found.push({ ...need, key: `${id}`, quota, used: usageBelow(rows, id), whose });
+    }
+    return this;
+  }
+
+  user(user: string, need: Need): this {
+    const { rows } = this.#view;
+    const quota = userQuota(rows, user);
+    if (quota !== null)
+      this.found.push({
+        ...need,
+        ...{ key: `user ${user}`, quota, used: usageOfUser(rows, user), whose: `User ${user}` },
+      });
+    return this;
+  }
+}
+
+/** The existing directories above a path. */
+function above({ inodes, missing }: Walk): readonly Inode[] {
+  return missing.length > 0 ? inodes : inodes.slice(0, -1);
+}
+
+function onCreation(
+  view: NamespaceView,
+  { user }: Principal,
+  { path, kind }: CommandOf<"createFile" | "replaceFile" | "createDirectory">,
+): Claims {
+  const claims = new Claims(view);
+  const walk = view.walk(path);
+  const there = targetOf(walk);
+  if (kind === "createDirectory") {
+    const need = { ...NOTHING, files: walk.missing.length };
+    return there === null ? claims.folders(above(walk), need).user(user, need) : claims;
+  }
+  const need = { bytes: 0, files: walk.missing.length, hasMore: true };
+  if (there === null) return claims.folders(above(walk), need).user(user, need);
+  const freed = { ...need, bytes: -bytesOf(there) };
+  const isOwn = there.owner === user;
+  return claims.folders(above(walk), freed).user(user, isOwn ? freed : { ...need, files: 1 });
+}
+
+/** @param growthBytes what is added to the length of a file at the same time */
+function onMove(
+  view: NamespaceView,
+  { path, dstPath }: Pick<CommandOf<"rename">, "path" | "dstPath">,
+  growthBytes = 0,
+): Claims {
+  const claims = new Claims(view);
+  const from = view.walk(path);
+  const source = targetOf(from);
+  if (source === null) return claims;
+  const to = view.walk(dstPath);
+  const replaced = path === dstPath ? null : targetOf(to);
+  const isShared = new Set(above(from).map(({ id }) => id));
+  const below = source.kind === "directory" ? usageBelow(view.rows, source.id) : null;
+  const freed = { bytes: replaced === null ? 0 : bytesOf(replaced), files: replaced ? 1 : 0 };
+  const grown = { bytes: growthBytes - freed.bytes, files: -freed.files, hasMore: false };
+  const moved = {
+    bytes: grown.bytes + bytesOf(source) + Number(below?.bytes ?? 0n),
+    files: grown.files + 1 + (below?.files ?? 0) + (below?.directories ?? 0),
+    hasMore: false,
+  };
+  const targets = above(to);
+  return claims
+    .folders(
+      targets.filter(({ id }) => isShared.has(id)),
+      grown,
+    )
+    .folders(
+      targets.filter(({ id }) => !isShared.has(id)),
+      moved,
+    )
+    .user(source.owner, { ...NOTHING, bytes: growthBytes });
+}
+
+/**
+ * A completion, which tells the length. Bytes that the client has written to the under store itself
+ * are there already.
+ */
+function onCompletion(
+  view: NamespaceView,
+  principal: Principal,
+  command: CommandOf<"completeFile" | "finishFile">,
+): Claims {
+  const isFinish = command.kind === "finishFile";
+  const { path, ufsLengthBytes } = isFinish ? command.completion : command;
+  if (ufsLengthBytes !== null) return new Claims(view);
+  const context = { view, mounts: view.mounts(), principal };
+  try {
+    const { file, completion } = isFinish
+      ? checkFinishFile(context, command).done
+      : checkCompleteFile(context, command);
+    const dstPath = isFinish && command.place !== null ? command.place.path : path;
+    return onMove(view, { path, dstPath }, completion.lengthBytes - bytesOf(file));
+  } catch (error) {
+    if (!isRockpoolError(error)) throw error;
+    return new Claims(view); // it is refused when it is applied
+  }
+}
+
+/** Claims of a command; empty also for commands that are never refused. */
+export function claimsOf(
+  view: NamespaceView,
+  principal: Principal,
+  command: Command,
+): readonly Claim[] {
+  switch (command.kind) {
+    case "createWithParents":
+      return claimsOf(view, principal, command.creation);
+    case "byWriter":
+    case "ifUnchanged":
+      return claimsOf(view, principal, command.change);
+    case "createFile":
+    case "replaceFile":
+    case "createDirectory":
+      return onCreation(view, principal, command).found;
+    case "newBlock": {
+      const walk = view.walk(command.path);
+      const file = targetOf(walk);
+      if (file?.kind !== "file") return []; // it is being created, which was checked
+      const bytes = file.blockCount === 0 ? 0 : file.blockSizeBytes;
+      const need = { bytes, files: 0, hasMore: true };
+      return new Claims(view).folders(above(walk), need).user(file.owner, need).found;
+    }
+    case "rename":
+    case "renameToPersist":
+      return onMove(view, command).found;
+    case "completeFile":
+    case "finishFile":
+      return onCompletion(view, principal, command).found;
+    default:
+      return [];
+  }
+}
+
+/** The length up to which quotas have room for a new file; undefined when none limits bytes. */
+export function roomFor(view: NamespaceView, file: Inode): number | undefined {
+  const claims = new Claims(view).folders(view.chainOf(file.id) ?? [], NOTHING);
+  const rooms = claims
+    .user(file.owner, NOTHING)
+    .found.flatMap(({ quota: { bytesMax }, used }) =>
+      bytesMax === null ? [] : [Math.max(0, bytesMax - Number(used.bytes))],
+    );
+  return rooms.length === 0 ? undefined : Math.min(...rooms);
+}

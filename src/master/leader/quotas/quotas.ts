@@ -1,0 +1,153 @@
+/**
+ * Sets quotas, tells what is used of them, and has it counted.
+ * @module
+ */
+import type { Path } from "../../../common/path.ts";
+import type { JournalSystem } from "../../../journal/api/journal_system.ts";
+import type { ApplyResult } from "../../commands/apply.ts";
+import type { MasterState } from "../../commands/state_machine.ts";
+import type { Call, Principal } from "../../model/api.ts";
+import type { CommandOf } from "../../model/command.ts";
+import type { Inode } from "../../model/inode.ts";
+import { checkTraversal, mayTraverse } from "../../model/permissions.ts";
+import { folderQuota, folderQuotas, type Quota, userQuota, userQuotas } from "../../model/quota.ts";
+import { type Usage, usageBelow, usageOfUser } from "../../model/usage_index.ts";
+import type { Proposer } from "../proposer.ts";
+
+/** Inodes that are counted without a pause: some milliseconds. */
+const COUNTED_AT_ONCE = 1000;
+/** After so many inodes, who set the quota gets an answer, and the counting goes on. */
+const WAITED_FOR = 200_000;
+/** Quotas of each kind in one list. */
+const LISTED_MAX = 10_000;
+const BATCH = 1000;
+
+export type QuotaOwner =
+  | { readonly kind: "folder"; readonly path: Path }
+  | { readonly kind: "user"; readonly user: string };
+export type QuotaState = {
+  readonly owner: QuotaOwner;
+  readonly quota: Quota;
+  readonly used: Usage;
+};
+export type QuotaList = {
+  readonly quotas: readonly QuotaState[];
+  /** False while the masters still count, and what is used may be more. */
+  readonly isCounted: boolean;
+};
+
+export class Quotas {
+  readonly #state: MasterState;
+  readonly #proposer: Pick<Proposer, "change">;
+  readonly #journal: Pick<JournalSystem<ApplyResult>, "readBarrier" | "onLeadership">;
+  #counting: Promise<void> | null = null;
+
+  constructor(parts: {
+    readonly state: MasterState;
+    readonly proposer: Pick<Proposer, "change">;
+    readonly journal: Pick<JournalSystem<ApplyResult>, "readBarrier" | "onLeadership">;
+  }) {
+    this.#state = parts.state;
+    this.#proposer = parts.proposer;
+    this.#journal = parts.journal;
+    parts.journal.onLeadership(({ kind }) => {
+      if (kind === "gained") void this.#count();
+    });
+  }
+
+  /** @throws RockpoolError PERMISSION_DENIED for others than administrators; NOT_FOUND */
+  async set(
+    call: Call,
+    owner: QuotaOwner,
+    limits: Pick<CommandOf<"setUserQuota">, "bytes" | "files">,
+  ): Promise<void> {
+    const command =
+      owner.kind === "folder"
+        ? ({ kind: "setFolderQuota", path: owner.path, ...limits } as const)
+        : ({ kind: "setUserQuota", user: owner.user, ...limits } as const);
+    await this.#proposer.change(call, command, () => {});
+    const counting = this.#count();
+    for (let at = 0; at < WAITED_FOR && this.#counting !== null; at += COUNTED_AT_ONCE)
+      await Promise.race([counting, this.#journal.readBarrier()]);
+  }
+
+  /** The quotas that bind changes at a path, from the root on, and that of the caller. */
+  async at({ principal }: Call, path: Path): Promise<QuotaList> {
+    await this.#journal.readBarrier();
+    const { view } = this.#state;
+    const walk = view.walk(path);
+    checkTraversal(principal, walk);
+    return this.#list([
+      ...walk.inodes.flatMap((inode) => this.#ofFolder(inode)),
+      ...this.#ofUser(principal.user),
+    ]);
+  }
+
+  /** All quotas; for others than administrators, those that they may see. */
+  async all({ principal }: Call): Promise<QuotaList> {
+    await this.#journal.readBarrier();
+    const { view } = this.#state;
+    const found: QuotaState[] = [];
+    for (let after: Parameters<typeof folderQuotas>[1] = null; found.length < LISTED_MAX; ) {
+      const rows = folderQuotas(view.rows, after, BATCH);
+      for (const { id } of rows) {
+        const inode = view.inode(id);
+        if (inode !== null && this.#maySee(principal, inode)) found.push(...this.#ofFolder(inode));
+      }
+      if (rows.length < BATCH) break;
+      after = rows[BATCH - 1]?.id ?? null;
+    }
+    const users = principal.isSuperuser
+      ? userQuotas(view.rows, null, LISTED_MAX).map(({ user }) => user)
+      : [principal.user];
+    return this.#list([...found, ...users.flatMap((user) => this.#ofUser(user))]);
+  }
+
+  #maySee(principal: Principal, { id }: Inode): boolean {
+    const { view } = this.#state;
+    const path = view.pathOf(id);
+    return path !== null && mayTraverse(principal, view.walk(path));
+  }
+
+  #ofFolder({ id, kind }: Inode): QuotaState[] {
+    const { view } = this.#state;
+    const quota = kind === "directory" ? folderQuota(view.rows, id) : null;
+    const path = quota === null ? null : view.pathOf(id);
+    if (quota === null || path === null) return [];
+    return [{ owner: { kind: "folder", path }, quota, used: usageBelow(view.rows, id) }];
+  }
+
+  #ofUser(user: string): QuotaState[] {
+    const { rows } = this.#state.view;
+    const quota = userQuota(rows, user);
+    return quota === null
+      ? []
+      : [{ owner: { kind: "user", user }, quota, used: usageOfUser(rows, user) }];
+  }
+
+  #list(quotas: readonly QuotaState[]): QuotaList {
+    const isCounted = this.#state.isUsageCounted();
+    if (!isCounted) void this.#count();
+    return { quotas, isCounted };
+  }
+
+  /** Counts what is used while this master leads; the next leader goes on. Never rejects. */
+  #count(): Promise<void> {
+    this.#counting ??= this.#countAll()
+      .catch(() => {}) // leadership was lost
+      .finally(() => {
+        this.#counting = null;
+      });
+    return this.#counting;
+  }
+
+  async #countAll(): Promise<void> {
+    const { view } = this.#state;
+    do await this.#journal.readBarrier();
+    while (
+      // A restore would have to end first. Then entries and look-ups continue the counting.
+      view.restoring() === null &&
+      !this.#state.extendUsage(COUNTED_AT_ONCE)
+    );
+  }
+}

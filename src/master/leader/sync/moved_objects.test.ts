@@ -1,0 +1,139 @@
+/** Renames in stores of objects, which copy and may give copies other etags. */
+import assert from "node:assert/strict";
+import { after, before, beforeEach, test } from "node:test";
+import { FakeS3 } from "../../../ufs/s3/s3_fixture.ts";
+import { S3UnderFileSystem } from "../../../ufs/s3/s3_ufs.ts";
+import {
+  at,
+  CREATE_FILE,
+  createMasterFixture,
+  NO_CHANGE,
+  STATUS,
+  until,
+} from "../../namespace/master_fixture.ts";
+import { COMPLETE, list, root, writeAsync } from "../ufs_fixture.ts";
+
+const s3 = new FakeS3();
+before(() => s3.start());
+after(() => s3.stop());
+beforeEach(() => s3.reset());
+
+function createMaster() {
+  const ufs = new S3UnderFileSystem("/", { ...s3.options, attemptsMax: 1 });
+  return createMasterFixture({ ufs, rootUfsUri: "s3://bucket" });
+}
+
+test("files in a renamed directory stay the same ones when they have other etags there", async () => {
+  s3.hasEtagsByKey = true;
+  const names = ["/d/f", "/d/sub/g"];
+  for (const name of names) s3.put(name.slice(1), `bytes of ${name}`);
+  const master = createMaster();
+  const { fileSystem } = master;
+  await list(master, "/", { isRecursive: true });
+  const before = new Map<string, bigint>();
+  for (const name of names) {
+    await fileSystem.setAttribute(root, at(name), { ...NO_CHANGE, ttlMs: 1e9 });
+    before.set(name, (await fileSystem.getStatus(root, at(name), STATUS)).id);
+  }
+  await fileSystem.rename(root, at("/d"), at("/e"), { isOverwrite: false });
+  const always = { isRecursive: true, loadMetadata: "always" } as const;
+  for (const round of [1, 2]) {
+    s3.asked = [];
+    assert.deepEqual(await list(master, "/e", always), ["/e/f", "/e/sub", "/e/sub/g"]);
+    const looks = s3.asked.filter((asked) => asked === "HEAD e/f").length;
+    assert.equal(looks, round === 1 ? 1 : 0, "a file is asked for once");
+  }
+  for (const name of names) {
+    const moved = at(name.replace("/d/", "/e/"));
+    const file = await fileSystem.getStatus(root, moved, { ...STATUS, loadMetadata: "always" });
+    assert.deepEqual([file.id, file.ttlMs], [before.get(name), 1e9]);
+  }
+  // One that was written since is another file, even if it has the same length.
+  s3.put("e/f", "BYTES OF /d/f");
+  await list(master, "/e", always);
+  assert.equal((await fileSystem.getStatus(root, at("/e/f"), STATUS)).ttlMs, -1);
+});
+
+test("a renamed file that others had written in the store counts as changed", async () => {
+  const always = { ...STATUS, loadMetadata: "always" } as const;
+  for (const hasEtagsByKey of [false, true]) {
+    s3.reset();
+    s3.hasEtagsByKey = hasEtagsByKey;
+    s3.put("latest", "version 1");
+    s3.put("same", "version 1");
+    const { fileSystem } = createMaster();
+    const { id } = await fileSystem.getStatus(root, at("/latest"), STATUS);
+    const same = await fileSystem.getStatus(root, at("/same"), STATUS);
+    s3.put("latest", "version 2");
+    await fileSystem.rename(root, at("/latest"), at("/best"), { isOverwrite: false });
+    await fileSystem.rename(root, at("/same"), at("/kept"), { isOverwrite: false });
+    assert.notEqual((await fileSystem.getStatus(root, at("/best"), always)).id, id);
+    assert.equal((await fileSystem.getStatus(root, at("/kept"), always)).id, same.id);
+  }
+});
+
+test("a renamed file of which only the time is known stays the same one", async () => {
+  const { fileSystem } = createMaster();
+  await fileSystem.createFile(root, at("/dated"), CREATE_FILE);
+  s3.put("dated", "bytes");
+  const known = { ufsLengthBytes: 5, contentHash: "~0-5" };
+  await fileSystem.completeFile(root, at("/dated"), { ...COMPLETE, ...known });
+  const { id } = await fileSystem.getStatus(root, at("/dated"), STATUS);
+  s3.nowMs = 60_000;
+  await fileSystem.rename(root, at("/dated"), at("/moved"), { isOverwrite: false });
+  const always = { ...STATUS, loadMetadata: "always" } as const;
+  assert.equal((await fileSystem.getStatus(root, at("/moved"), always)).id, id);
+});
+
+test("a directory that is half moved is not taken back, whatever the store says next", async () => {
+  for (const key of ["d/a", "d/b"]) s3.put(key, key);
+  const master = createMaster();
+  await list(master, "/", { isRecursive: true });
+  s3.kept.add("d/a");
+  const renamed = master.fileSystem.rename(root, at("/d"), at("/e"), { isOverwrite: false });
+  const count = (wanted: string) => master.events.filter(({ kind }) => kind === wanted).length;
+  await until(() => count("intentDelayed") + count("intentRefused") === 1);
+  s3.put("e", "theirs"); // a file where the directory is to be
+  master.world.pass(100);
+  await until(() => count("intentDelayed") + count("intentRefused") === 2);
+  assert.equal(count("intentRefused"), 0);
+  assert.match(master.storeChanges.list()[0]?.reason ?? "", /e exists in the under store/);
+  s3.objects.delete("e");
+  s3.kept.clear();
+  master.world.pass(1000);
+  await renamed;
+  assert.deepEqual(s3.texts, { "e/a": "d/a", "e/b": "d/b" });
+});
+
+test("an object that has grown under the same etag counts as changed", async () => {
+  s3.etag = "kept";
+  const master = createMaster();
+  const { fileSystem } = master;
+  s3.put("f", "old");
+  await list(master, "/");
+  s3.put("f", "grown");
+  await list(master, "/", { loadMetadata: "always" });
+  assert.equal((await fileSystem.getStatus(root, at("/f"), STATUS)).lengthBytes, 5);
+});
+
+test("a file is not persisted as an object of others that has its bytes", async () => {
+  const master = createMaster();
+  await writeAsync(master, "/f", [4]);
+  const [{ fileId, tempUfsPath } = assert.fail()] = master.persistQueue.pending(1, null);
+  for (const key of ["f", tempUfsPath.replace("s3://bucket/", "")]) s3.put(key, "same");
+  s3.etag = "same";
+  const report = { lengthBytes: 4, ufsFingerprint: "same", tempUfsPath };
+  await assert.rejects(master.persistQueue.persisted(fileId, report), { status: "ALREADY_EXISTS" });
+  const { persistence } = await master.fileSystem.getStatus(root, at("/f"), STATUS);
+  assert.equal(persistence, "TO_BE_PERSISTED");
+});
+
+test("a directory whose files the store has and does not list is not renamed", async () => {
+  s3.put("d/f", "bytes");
+  const master = createMaster();
+  await list(master, "/", { isRecursive: true });
+  s3.removedCount = Infinity;
+  const renamed = master.fileSystem.rename(root, at("/d"), at("/e"), { isOverwrite: false });
+  await assert.rejects(renamed, { status: "FAILED_PRECONDITION", message: /does not list it/ });
+  assert.deepEqual(await list(master, "/d"), ["/d/f"]);
+});

@@ -1,0 +1,203 @@
+/**
+ * Lists directories of a bucket ahead of a tree walk, which would cost a round trip for each.
+ *
+ * A walk is a recursive call, or one client such as `find` that has just needed several listings
+ * within one tree. It fetches a *window*: a bounded part of a flat listing, from the directory that
+ * it enters. Windows stay in memory, and a directory is journaled only when the walk reaches it. So
+ * listing ahead adds nothing to the namespace that nobody asked for.
+ *
+ * A window is only a shortcut. A directory that it lacks, or at or below which the masters have
+ * changed something since, is listed by itself.
+ * @module
+ */
+import { isWithin, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
+import { isFinal } from "../../../ufs/store_error.ts";
+import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
+import type { UfsStatus, UfsTree } from "../../../ufs/under_file_system.ts";
+import type { Timer, World } from "../../../world/ports.ts";
+import type { MasterState } from "../../commands/state_machine.ts";
+import type { Call } from "../../model/api.ts";
+import type { UfsIntents } from "../store_ops/ufs_intents.ts";
+import { isChangedAround, noteAt, type PlaceChanges } from "./place_changes.ts";
+import type { AskedStore } from "./store_patience.ts";
+
+/** How long a window is used, and so how old its answer for a directory may be. */
+export const WINDOW_TTL_MS = 10_000;
+/** A window that takes longer expires before the walk has gained much from it. */
+const FETCH_MAX_MS = WINDOW_TTL_MS / 2;
+/** Windows of all walks together. Each takes a megabyte or two. */
+const WINDOWS_MAX = 32;
+/** Listings that are further apart are those of a person, who expects current answers. */
+export const STEP_MAX_MS = 1000;
+/** A detected walk lists so many directories singly for each window, which may be of no use. */
+const SINGLE_LISTINGS = 4;
+const DETECTED_MAX = 64;
+
+/** Identifies a connection. Its windows serve no other, whose listing may follow a new file. */
+export type Client = NonNullable<Call["client"]>;
+
+export type TreeWalk = {
+  top: Path;
+  /** Null for a recursive call, which is sure to need the whole tree. */
+  readonly client: Client | null;
+  /** False once the store has refused a window, or was too slow for one to be of use. */
+  listsAhead: boolean;
+  /** Directories that were listed singly since the last window. */
+  singleCount: number;
+  /** Settles when the window that is being fetched is there. */
+  fetching: Promise<unknown> | null;
+  lastStepMs: number;
+};
+
+/** The walk of one recursive call. All its windows are newer than the call. */
+export function recursiveWalk(top: Path): TreeWalk {
+  return { top, client: null, listsAhead: true, singleCount: 0, fetching: null, lastStepMs: 0 };
+}
+
+/** All children of a directory, and when the store was asked. */
+export type Prefetched = { readonly children: readonly UfsStatus[]; readonly askedMs: number };
+
+type Window = {
+  readonly walk: TreeWalk;
+  readonly mountId: number;
+  readonly askedMs: number;
+  readonly watch: PlaceChanges;
+  readonly expiry: Timer;
+  /** Directories that the walk has not reached. */
+  tree: UfsTree;
+};
+
+type TreeWalksParts = {
+  readonly state: MasterState;
+  readonly intents: Pick<UfsIntents, "watch" | "unwatch">;
+  readonly world: Pick<World, "clock" | "timers">;
+};
+
+type ListTree = NonNullable<AskedStore["listTree"]>;
+
+function areSiblings(one: Path, other: Path): boolean {
+  return one !== ROOT_PATH && other !== ROOT_PATH && parentOf(one) === parentOf(other);
+}
+
+/** Locations of stores name a root with a final slash, or without any. */
+function pathInTree(ufsPath: string): string {
+  return pathWithinStore(ufsPath).replace(/\/+$/, "") || "/";
+}
+
+export class TreeWalks {
+  readonly #parts: TreeWalksParts;
+  /** Oldest first. */
+  readonly #windows = new Set<Window>();
+  #detected: TreeWalk[] = [];
+
+  constructor(parts: TreeWalksParts) {
+    this.#parts = parts;
+  }
+
+  /** The walk that the listing of a single directory continues, or begins. */
+  detect(client: Client, path: Path): TreeWalk {
+    const nowMs = this.#nowMs();
+    this.#detected = this.#detected
+      .filter(({ lastStepMs, fetching }) => fetching !== null || nowMs - lastStepMs <= STEP_MAX_MS)
+      .slice(-DETECTED_MAX);
+    const known = this.#detected
+      .filter((one) => one.client === client)
+      .find(({ top }) => isWithin(top, path) || areSiblings(top, path));
+    const walk = known ?? { ...recursiveWalk(path), client };
+    if (known === undefined) this.#detected.push(walk);
+    if (!isWithin(walk.top, path)) walk.top = parentOf(path);
+    walk.lastStepMs = nowMs;
+    return walk;
+  }
+
+  /** The children of a directory that a walk enters; null when it must be listed by itself. */
+  async enter(walk: TreeWalk, path: Path, listTree: ListTree): Promise<Prefetched | null> {
+    while (walk.fetching !== null && this.#windowWith(walk, path) === null) await walk.fetching;
+    if (this.#windowWith(walk, path) === null) {
+      if (!walk.listsAhead) return null;
+      walk.singleCount += 1;
+      if (walk.client !== null && walk.singleCount <= SINGLE_LISTINGS) return null;
+      walk.singleCount = 0;
+      const fetched = this.#fetch(walk, path, listTree).finally(() => {
+        walk.fetching = null;
+        walk.lastStepMs = this.#nowMs();
+      });
+      walk.fetching = Promise.allSettled([fetched]);
+      await fetched;
+    }
+    return this.#take(walk, path);
+  }
+
+  /** Notes that a store may have more in a directory than the windows show. */
+  distrust(path: Path): void {
+    const { ufsPath } = this.#resolve(path);
+    for (const { watch } of this.#windows) noteAt(watch, [ufsPath]);
+  }
+
+  #nowMs(): number {
+    return this.#parts.world.clock.monotonicMs();
+  }
+
+  #resolve(path: Path) {
+    return this.#parts.state.view.mounts().resolve(path);
+  }
+
+  #windowWith(walk: TreeWalk, path: Path): Window | null {
+    const { mount, ufsPath } = this.#resolve(path);
+    const inTree = pathInTree(ufsPath);
+    const hasIt = (window: Window) =>
+      window.walk === walk && window.mountId === mount.mountId && window.tree.has(inTree);
+    return [...this.#windows].findLast(hasIt) ?? null;
+  }
+
+  #take(walk: TreeWalk, path: Path): Prefetched | null {
+    const window = this.#windowWith(walk, path);
+    if (window === null) return null;
+    const { tree, watch, askedMs } = window;
+    const { ufsPath } = this.#resolve(path);
+    const children = tree.get(pathInTree(ufsPath)) ?? null;
+    tree.delete(pathInTree(ufsPath));
+    if (tree.size === 0) this.#close(window);
+    return children === null || isChangedAround(watch, ufsPath) ? null : { children, askedMs };
+  }
+
+  async #fetch(walk: TreeWalk, path: Path, listTree: ListTree): Promise<void> {
+    const { mount, ufsPath } = this.#resolve(path);
+    // A walk may cross into a mount, and its directory may have been moved out of the tree.
+    const top = this.#resolve(isWithin(walk.top, path) ? walk.top : path);
+    const topUfsPath = top.mount.mountId === mount.mountId ? top.ufsPath : mount.ufsUri;
+    const window = this.#open(walk, mount.mountId, topUfsPath);
+    try {
+      window.tree = await listTree({ top: pathInTree(topUfsPath), first: pathInTree(ufsPath) });
+      walk.listsAhead = this.#windows.has(window) && this.#nowMs() - window.askedMs <= FETCH_MAX_MS;
+    } catch (error) {
+      walk.listsAhead = false;
+      // A policy may allow only listings of single directories.
+      if (!isFinal(error)) throw error;
+    } finally {
+      if (window.tree.size === 0) this.#close(window);
+    }
+  }
+
+  #open(walk: TreeWalk, mountId: number, ufsPath: string): Window {
+    const { intents, world } = this.#parts;
+    const [oldest] = this.#windows;
+    if (oldest !== undefined && this.#windows.size === WINDOWS_MAX) this.#close(oldest);
+    const window: Window = {
+      walk,
+      mountId,
+      askedMs: this.#nowMs(),
+      watch: intents.watch(ufsPath, "tree"),
+      expiry: world.timers.after(WINDOW_TTL_MS, () => this.#close(window)),
+      tree: new Map(),
+    };
+    this.#windows.add(window);
+    return window;
+  }
+
+  #close(window: Window): void {
+    window.expiry.cancel();
+    this.#parts.intents.unwatch(window.watch);
+    this.#windows.delete(window);
+  }
+}

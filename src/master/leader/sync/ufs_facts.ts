@@ -1,0 +1,127 @@
+/**
+ * Converts metadata of an under store to the form that the journal uses.
+ * @module
+ */
+import { isOfDate } from "../../../common/dated_version.ts";
+import { RockpoolError } from "../../../common/errors.ts";
+import { FILE_BLOCKS_MAX, NAME_BYTES_MAX } from "../../../common/limits.ts";
+import { childOf, type Path } from "../../../common/path.ts";
+import { TEMPORARY_PREFIX, type UfsStatus } from "../../../ufs/under_file_system.ts";
+import type { CommandOf, UfsFact } from "../../model/command.ts";
+import type { DirectoryInode, Inode, MountRow } from "../../model/inode.ts";
+import { modeUnder } from "../../model/mount_table.ts";
+import type { AskedStore } from "./store_patience.ts";
+
+/** Types of stores that copy objects to rename them, which may give them other fingerprints. */
+export const OF_OBJECTS = /^(s3|gcs|oss|cos|obs|wasb|abfs|web)$/;
+
+/**
+ * Maximum number of facts in one entry. Each takes about 200 B, so the entry is far below
+ * ENTRY_BYTES_MAX; applying it takes about a millisecond.
+ */
+export const FACTS_MAX = 500;
+/** How often loading a directory is retried when it changes meanwhile, before the call fails. */
+export const ATTEMPTS_MAX = 5;
+/**
+ * Maximum length of owners, groups and fingerprints from a store; longer ones are cut to keep
+ * entries small.
+ */
+export const LINE_MAX = 256;
+/** The latest time that a `Date` can have. */
+const TIME_MS_MAX = 8.64e15;
+
+const utf8 = new TextEncoder();
+
+export function isUsableName(name: string): boolean {
+  if (name === "" || name === "." || name === ".." || name.startsWith(TEMPORARY_PREFIX))
+    return false;
+  if (/[/\0]/.test(name)) return false;
+  return utf8.encode(name).length <= NAME_BYTES_MAX;
+}
+
+/**
+ * The listed children that the store finds by their names. Listings show bytes that are not UTF-8
+ * as U+FFFD, which real names have, too.
+ */
+export async function reachable(
+  store: Pick<AskedStore, "status">,
+  directory: string,
+  listed: readonly UfsStatus[],
+  onSkipped: (name: string) => void,
+): Promise<readonly UfsStatus[]> {
+  const isDoubtful = ({ name }: UfsStatus) => name.includes("\ufffd") && isUsableName(name);
+  if (!listed.some(isDoubtful)) return listed;
+  const found = new Map<string, UfsStatus>(); // several names may be shown as one
+  for (const child of listed) {
+    const { name } = child;
+    const status = isDoubtful(child) ? await store.status(childOf(directory as Path, name)) : child;
+    const isTwin = found.get(name)?.isDirectory === child.isDirectory;
+    if (status === null || isTwin) onSkipped(name);
+    // An object is listed before the folder of its name, which it hides.
+    else if (!found.has(name)) found.set(name, { ...status, name });
+  }
+  return [...found.values()];
+}
+
+/**
+ * Null when no path can have the name, or no file the size.
+ * @param nowMs time of what its store gives none: times to live count from it
+ */
+export function factOf(
+  status: UfsStatus,
+  mount: Pick<MountRow, "isShared" | "path">,
+  { blockSizeBytes, nowMs }: { readonly blockSizeBytes: number; readonly nowMs: number },
+): UfsFact | null {
+  const { name, isDirectory, owner, group, fingerprint } = status;
+  const lengthBytes = isDirectory ? 0 : status.lengthBytes;
+  // Programs set times in wrong units, and some stores keep them.
+  const modifiedMs = Math.min(Math.trunc(status.lastModifiedMs), TIME_MS_MAX);
+  const lastModifiedMs = modifiedMs > 0 ? modifiedMs : nowMs;
+  if (!isUsableName(name) || lengthBytes > blockSizeBytes * FILE_BLOCKS_MAX) return null;
+  return {
+    name,
+    isDirectory,
+    lengthBytes,
+    lastModifiedMs,
+    owner: owner.slice(0, LINE_MAX),
+    group: group.slice(0, LINE_MAX),
+    mode: modeUnder(mount, status.mode) & 0o777,
+    fingerprint: fingerprint.slice(0, LINE_MAX),
+  };
+}
+
+export function isSame(inode: Inode, fact: UfsFact): boolean {
+  if (inode.kind === "directory" || fact.isDirectory)
+    return inode.kind === "directory" && fact.isDirectory;
+  if (inode.lengthBytes !== fact.lengthBytes) return false;
+  if (inode.ufsFingerprint === "") return true;
+  return inode.ufsFingerprint === fact.fingerprint || isOfDate(inode.ufsFingerprint, fact);
+}
+
+/**
+ * Stores of objects keep neither owners nor modes, and a renamed file may have a new fingerprint,
+ * so the known values are kept.
+ */
+export function versionOf(inode: Inode, fact: UfsFact, { type }: AskedStore): UfsFact {
+  if (!OF_OBJECTS.test(type) || inode.kind === "directory" || fact.isDirectory) return fact;
+  const { owner, group, mode } = inode;
+  return { ...fact, owner, group, mode };
+}
+
+type Loaded = CommandOf<"loadedFromUfs">;
+
+/** An entry that counts while the children of a directory are as they are now. */
+export function loadedInto(
+  { id, childVersion }: DirectoryInode,
+  found: Pick<Loaded, "facts" | "blockSizeBytes" | "isListed">,
+): Loaded {
+  return { kind: "loadedFromUfs", directoryId: id, childVersion, ...found };
+}
+
+export function changesTooFast(path: string): RockpoolError {
+  return new RockpoolError(
+    "UNAVAILABLE",
+    `Path "${path}" changes too fast to be loaded from its under store`,
+    "Try again",
+  );
+}

@@ -1,0 +1,350 @@
+import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { isRockpoolError } from "../../../common/errors.ts";
+import { ROOT_INODE_ID, sequenceOf } from "../../../common/ids.ts";
+import { LocalUnderFileSystem } from "../../../ufs/local/local_ufs.ts";
+import type { Call } from "../../model/api.ts";
+import {
+  ALICE,
+  at,
+  CREATE_FILE,
+  callBy,
+  createMasterFixture,
+  type FakeWorld,
+  ROOT_USER,
+  STATUS,
+  until,
+} from "../../namespace/master_fixture.ts";
+import { Proposer, SYSTEM } from "../proposer.ts";
+import { createMaster as createWatched } from "../ufs_fixture.ts";
+import { LEFT_MS, MUTE_MS, SILENT_MS } from "./writers.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "rockpool-writers-"));
+after(() => rmSync(folder, { recursive: true, force: true }));
+const COMPLETE = { ufsLengthBytes: null, isAsyncPersist: false, contentHash: "" };
+
+function createMaster(name: string) {
+  const root = join(folder, name);
+  mkdirSync(root);
+  return createMasterFixture({ ufs: new LocalUnderFileSystem(root), rootUfsUri: root });
+}
+
+const isRefused = (error: unknown) => isRockpoolError(error, "ALREADY_EXISTS");
+
+test("the file of a killed client can be replaced after some time, a slowly written one never", async () => {
+  const { fileSystem, world } = createMaster("killed");
+  const writer: { leftMs: number | null } = { leftMs: null };
+  const call = { ...callBy(ROOT_USER), client: writer };
+  const other = { ...callBy(ROOT_USER), client: { leftMs: null } };
+  const create = () => fileSystem.createFile(other, at("/f"), CREATE_FILE);
+  const { id } = await fileSystem.createFile(call, at("/f"), CREATE_FILE);
+  world.pass(10 * SILENT_MS);
+  await assert.rejects(create(), isRefused, "its writer is there");
+  writer.leftMs = world.clock.monotonicMs();
+  world.pass(LEFT_MS - 1);
+  await assert.rejects(create(), isRefused, "it may come back");
+  world.pass(1);
+  const stranger = fileSystem.createFile(callBy(ALICE), at("/f"), CREATE_FILE);
+  await assert.rejects(stranger, (error) => isRockpoolError(error, "PERMISSION_DENIED"));
+  // Of two concurrent calls, one succeeds.
+  const outcomes = await Promise.allSettled([create(), create()]);
+  assert.deepEqual(outcomes.map(({ status }) => status).sort(), ["fulfilled", "rejected"]);
+  assert.notEqual((await fileSystem.getStatus(other, at("/f"), STATUS)).id, id);
+  await fileSystem.completeFile(other, at("/f"), COMPLETE);
+  world.pass(10 * SILENT_MS);
+  await assert.rejects(create(), isRefused, "it is whole");
+});
+
+test("a reconnected client keeps its file, and after a change of leaders it is kept for a day", async () => {
+  const first = createMaster("back");
+  const gone = { leftMs: 0 };
+  const back = { ...callBy(ROOT_USER), client: { leftMs: null } };
+  const other = callBy(ROOT_USER);
+  await first.fileSystem.createFile({ ...callBy(ROOT_USER), client: gone }, at("/f"), CREATE_FILE);
+  await first.fileSystem.newBlockId(back, at("/f"));
+  first.world.pass(SILENT_MS);
+  await assert.rejects(first.fileSystem.createFile(other, at("/f"), CREATE_FILE), isRefused);
+  const second = first.takeOver();
+  second.world.pass(SILENT_MS - 1);
+  await assert.rejects(second.fileSystem.createFile(other, at("/f"), CREATE_FILE), isRefused);
+  const { id } = await second.fileSystem.getStatus(other, at("/f"), STATUS);
+  await second.fileSystem.getStatus({ ...other, writtenFileId: id }, at("/f"), STATUS);
+  second.world.pass(SILENT_MS - 1);
+  await assert.rejects(second.fileSystem.createFile(other, at("/f"), CREATE_FILE), isRefused);
+  second.world.pass(1);
+  await second.fileSystem.createFile(other, at("/f"), CREATE_FILE);
+});
+
+test("a file whose writer comes back while another client replaces it is not lost", async () => {
+  const { fileSystem, world, ufs } = createWatched();
+  const writer = { ...callBy(ROOT_USER), client: { leftMs: 0 } };
+  const { id } = await fileSystem.createFile(writer, at("/f"), CREATE_FILE);
+  world.pass(LEFT_MS);
+  let goOn = () => {};
+  const completed = new Promise<void>((resolve) => {
+    goOn = resolve;
+  });
+  let isAsked = false;
+  ufs.before = () => {
+    isAsked = true;
+    return completed;
+  };
+  const now = { ...callBy(ROOT_USER), syncIntervalMs: 0 };
+  const other = fileSystem.createFile(now, at("/f"), CREATE_FILE);
+  await until(() => isAsked);
+  await fileSystem.completeFile({ ...writer, writtenFileId: id }, at("/f"), COMPLETE);
+  goOn();
+  await assert.rejects(other, isRefused);
+  assert.equal((await fileSystem.getStatus(callBy(ROOT_USER), at("/f"), STATUS)).id, id);
+});
+
+test("only an overwrite takes the place of a killed client's file that hides an older one", async () => {
+  const { fileSystem, world, root: store, put } = createWatched();
+  put("f", "old");
+  const writer = { ...callBy(ROOT_USER), client: { leftMs: 0 } };
+  const options = { ...CREATE_FILE, isOverwrite: true, isAsyncPersist: true };
+  await fileSystem.createFile(writer, at("/f"), options);
+  world.pass(LEFT_MS);
+  const other = callBy(ROOT_USER);
+  await assert.rejects(fileSystem.createFile(other, at("/f"), CREATE_FILE), isRefused);
+  await fileSystem.createFile(other, at("/f"), options);
+  assert.equal(readFileSync(join(store, "f"), "utf8"), "old");
+});
+
+/** Advances the time, and waits for the master's check, at most a second later. */
+async function pass(world: FakeWorld, ms: number): Promise<void> {
+  world.pass(ms - 1000);
+  await until(() => world.timerCount > 0);
+  world.pass(1000);
+  await until(() => world.timerCount > 0);
+}
+
+test("files of killed clients are removed after a day or a week, and those of others never", async () => {
+  const { fileSystem, blockNamespace, world, events, state } = createMaster("swept");
+  const killed: { leftMs: number | null } = { leftMs: null };
+  const writer = { ...callBy(ROOT_USER), client: killed };
+  const slow = { ...callBy(ROOT_USER), client: { leftMs: null } };
+  const create = (call: Call, path: string) => fileSystem.createFile(call, at(path), CREATE_FILE);
+  await create(writer, "/empty");
+  await create(writer, "/begun");
+  await fileSystem.newBlockId(writer, at("/begun"));
+  await create(writer, "/bytes");
+  const blockId = await fileSystem.newBlockId(writer, at("/bytes"));
+  await blockNamespace.commitBlock(blockId, 100);
+  await create(writer, "/whole");
+  await fileSystem.completeFile(writer, at("/whole"), COMPLETE);
+  await create(slow, "/slow");
+  await create(callBy(ROOT_USER), "/unseen");
+  const { id } = await create(writer, "/told");
+  await fileSystem.newBlockId({ ...writer, writtenFileId: id }, at("/told"));
+  const telling = { ...CREATE_FILE, tellsOfWriting: true };
+  await fileSystem.createFile(writer, at("/telling"), telling);
+  const names = () => state.view.children(ROOT_INODE_ID, null, 10).map(({ name }) => name);
+  const told = () =>
+    events.flatMap((event) => (event.kind === "abandonedRemoved" ? event.path : []));
+
+  killed.leftMs = world.clock.monotonicMs();
+  await pass(world, LEFT_MS - 1000);
+  assert.deepEqual(told(), []);
+  await pass(world, LEFT_MS);
+  assert.deepEqual(told(), [], "a client that lost its connection may still write");
+  await pass(world, SILENT_MS);
+  assert.deepEqual(told(), ["/told", "/telling"], "others may fill a block without a call");
+  await pass(world, MUTE_MS);
+  assert.deepEqual(names(), ["slow", "unseen", "whole"]);
+  assert.deepEqual(told().slice(2), ["/empty", "/begun", "/bytes"]);
+  await fileSystem.newBlockId(slow, at("/slow"));
+});
+
+test("a file that is completed or moved before its removal is applied stays", async () => {
+  const { fileSystem, state, journal, world } = createMaster("late");
+  const call = callBy(ROOT_USER);
+  const { id } = await fileSystem.createFile(call, at("/f"), CREATE_FILE);
+  const proposer = new Proposer(journal, state, world.clock);
+  const removal = (path: string) =>
+    proposer.propose(SYSTEM, { kind: "removeAbandoned", ended: [{ id, path: at(path) }] });
+  await removal("/elsewhere");
+  await fileSystem.completeFile(call, at("/f"), COMPLETE);
+  await removal("/f");
+  assert.equal((await fileSystem.getStatus(call, at("/f"), STATUS)).id, id);
+});
+
+for (const isRemoved of [false, true])
+  test(`a client that names its file by path alone does not write that of another one (removed: ${isRemoved})`, async () => {
+    const { fileSystem } = createMaster(`moved-${isRemoved}`);
+    const first = { ...callBy(ROOT_USER), client: { leftMs: null } };
+    const second = { ...callBy(ROOT_USER), client: { leftMs: null } };
+    const path = at("/in/f");
+    await fileSystem.createFile(first, path, CREATE_FILE);
+    await fileSystem.newBlockId(first, path);
+    await fileSystem.rename(second, at("/in"), at("/in.done"), { isOverwrite: false });
+    const removal = { isRecursive: true, isAlluxioOnly: false };
+    if (isRemoved) await fileSystem.remove(second, at("/in.done"), removal);
+    const { id } = await fileSystem.createFile(second, path, CREATE_FILE);
+    const isLost = (error: unknown) => isRockpoolError(error, "NOT_FOUND");
+    await assert.rejects(fileSystem.newBlockId(first, path), isLost);
+    await assert.rejects(fileSystem.completeFile(first, path, COMPLETE), isLost);
+    await fileSystem.completeFile(second, path, COMPLETE);
+    assert.equal((await fileSystem.getStatus(second, path, STATUS)).id, id);
+    // The same connection may write another file there.
+    await fileSystem.createFile(first, path, { ...CREATE_FILE, isOverwrite: true });
+    await fileSystem.newBlockId(first, path);
+  });
+
+for (const namesId of [true, false])
+  test(`only a writer that names its file keeps a part of it cached: ${namesId}`, async () => {
+    const { fileSystem, blockNamespace } = createMaster(`partly-${namesId}`);
+    const connection = { ...callBy(ROOT_USER), client: { leftMs: null } };
+    const path = at("/f");
+    const { id } = await fileSystem.createFile(connection, path, CREATE_FILE);
+    const call = namesId ? { ...connection, writtenFileId: id } : connection;
+    await blockNamespace.commitBlock(await fileSystem.newBlockId(call, path), 100);
+    await fileSystem.newBlockId(call, path);
+    writeFileSync(join(folder, `partly-${namesId}`, "f"), Buffer.alloc(330));
+    await fileSystem.completeFile(call, path, { ...COMPLETE, ufsLengthBytes: 330 });
+    assert.equal((await fileSystem.getStatus(connection, path, STATUS)).id === id, namesId);
+  });
+
+for (const ask of ["newBlockId", "completeFile"] as const)
+  test(`${ask} by path does not reach a file that replaces the caller's at that moment`, async () => {
+    const { fileSystem, journal } = createMaster(`same-moment-${ask}`);
+    const connection = () => ({ ...callBy(ROOT_USER), client: { leftMs: null } });
+    const [first, second] = [connection(), connection()];
+    const path = at("/f");
+    await fileSystem.createFile(first, path, CREATE_FILE);
+    const propose = journal.propose.bind(journal);
+    const asked = new Promise((resolve) => {
+      journal.propose = (...overwrite) => {
+        journal.propose = propose;
+        resolve(fileSystem[ask](first, path, COMPLETE));
+        return propose(...overwrite);
+      };
+    });
+    await Promise.all([
+      assert.rejects(asked, (error) => isRockpoolError(error, "NOT_FOUND")),
+      fileSystem.createFile(second, path, { ...CREATE_FILE, isOverwrite: true }),
+    ]);
+    assert.equal(sequenceOf(await fileSystem.newBlockId(second, path)), 0);
+  });
+
+test("a process may write a new file of an old name by another connection", async () => {
+  const { fileSystem } = createMaster("connections");
+  const [one, other] = [0, 1].map(() => ({ ...callBy(ROOT_USER), client: { leftMs: null } }));
+  assert.ok(one !== undefined && other !== undefined);
+  await fileSystem.createFile(one, at("/f"), CREATE_FILE);
+  await fileSystem.completeFile(other, at("/f"), COMPLETE);
+  await fileSystem.createFile(other, at("/f"), { ...CREATE_FILE, isOverwrite: true });
+  await fileSystem.newBlockId(one, at("/f"));
+});
+
+for (const first of ["moved", "new"] as const)
+  test(`the writer of a moved file does not complete a new one of its connection (${first} one closed first)`, async () => {
+    const { fileSystem, blockNamespace } = createMaster(`rotated-${first}`);
+    const call = { ...callBy(ROOT_USER), client: { leftMs: null } };
+    const path = at("/log");
+    const begin = async (lengthBytes: number) => {
+      await fileSystem.createFile(call, path, CREATE_FILE);
+      const blockId = await fileSystem.newBlockId(call, path);
+      return async () => {
+        await blockNamespace.commitBlock(blockId, lengthBytes);
+        await fileSystem.completeFile(call, path, COMPLETE);
+      };
+    };
+    const closeMoved = await begin(3);
+    await fileSystem.rename(call, path, at("/log.1"), { isOverwrite: false });
+    const closeNew = await begin(5);
+    if (first === "new") await closeNew();
+    await assert.rejects(closeMoved());
+    if (first === "moved") await closeNew();
+    assert.equal((await fileSystem.getStatus(call, path, STATUS)).lengthBytes, 5);
+  });
+
+const TEMPORARY = "/final.alluxio.0x000001A2B3F684C7.tmp";
+
+/** A connection has written a block, and its open file is now /final. */
+async function renamedWhileOpen(
+  name: string,
+  { from = TEMPORARY, isByWriter = true, persists = false } = {},
+) {
+  const master = createMaster(name);
+  const { fileSystem, blockNamespace } = master;
+  const call = { ...callBy(ROOT_USER), client: { leftMs: null } };
+  const [path, final] = [at(from), at("/final")];
+  await fileSystem.createFile(call, path, CREATE_FILE);
+  const blockId = await fileSystem.newBlockId(call, path);
+  const mover = isByWriter ? call : callBy(ROOT_USER);
+  await fileSystem.rename(mover, path, final, { isOverwrite: false, persists });
+  return {
+    ...{ fileSystem, path },
+    commit: () => blockNamespace.commitBlock(blockId, 5),
+    complete: (more = {}) => fileSystem.completeFile(call, path, { ...COMPLETE, ...more }),
+    status: () => fileSystem.getStatus(call, final, STATUS),
+  };
+}
+
+for (const persists of [false, true])
+  test(`a job worker completes the copy that it has renamed (persist on rename: ${persists})`, async () => {
+    const { commit, complete, status } = await renamedWhileOpen(`own-${persists}`, { persists });
+    await assert.rejects(complete(), { status: "NOT_FOUND" }, "its block is still open");
+    await commit();
+    await complete();
+    const { isCompleted, lengthBytes, persistence } = await status();
+    const wanted = persists ? "TO_BE_PERSISTED" : "NOT_PERSISTED";
+    assert.deepEqual([isCompleted, lengthBytes, persistence], [true, 5, wanted]);
+  });
+
+for (const how of ["by others", "in the store", "name taken again", "usual name"] as const)
+  test(`a renamed file is not completed under its first name (${how})`, async () => {
+    const { fileSystem, path, commit, complete, status } = await renamedWhileOpen(how, {
+      from: how === "usual name" ? "/log" : TEMPORARY,
+      isByWriter: how !== "by others",
+    });
+    await commit();
+    if (how === "name taken again")
+      await fileSystem.createFile(callBy(ROOT_USER), path, CREATE_FILE);
+    await assert.rejects(complete(how === "in the store" ? { ufsLengthBytes: 5 } : {}), {
+      status: "NOT_FOUND",
+    });
+    assert.equal((await status()).isCompleted, false);
+  });
+
+/** A file whose client sends its id, and a former writer of its path, new to the leader. */
+async function overwritten(name: string, isNewLeader: boolean) {
+  const { fileSystem, blockNamespace } = createMaster(name);
+  const path = at("/f");
+  // A new leader has not seen who created the file.
+  const how = isNewLeader ? CREATE_FILE : ({ ...CREATE_FILE, tellsOfWriting: true } as const);
+  const { id } = await fileSystem.createFile(callBy(ROOT_USER), path, how);
+  const writer = { ...callBy(ROOT_USER), writtenFileId: id };
+  const former = { ...callBy(ROOT_USER), client: { leftMs: null } };
+  return { fileSystem, blockNamespace, path, writer, former };
+}
+
+for (const isNewLeader of [false, true])
+  test(`calls by path do not reach a file that is written by its id (new leader: ${isNewLeader})`, async () => {
+    const { fileSystem, path, writer, former } = await overwritten(
+      `id-${isNewLeader}`,
+      isNewLeader,
+    );
+    if (isNewLeader) await fileSystem.newBlockId(writer, path);
+    await assert.rejects(fileSystem.newBlockId(former, path), { status: "NOT_FOUND" });
+    await assert.rejects(fileSystem.completeFile(former, path, COMPLETE), { status: "NOT_FOUND" });
+    await fileSystem.completeFile(writer, path, COMPLETE);
+  });
+
+test("a writer does not complete its file with a block that a new leader gave to another", async () => {
+  const { fileSystem, blockNamespace, path, writer, former } = await overwritten("mixed", true);
+  const foreign = await fileSystem.newBlockId(former, path);
+  await blockNamespace.commitBlock(foreign, CREATE_FILE.blockSizeBytes);
+  await blockNamespace.commitBlock(await fileSystem.newBlockId(writer, path), 5);
+  await assert.rejects(fileSystem.completeFile(writer, path, COMPLETE), { status: "ABORTED" });
+});
+
+test("a refused call of another user does not fail a write", async () => {
+  const { fileSystem, path, writer } = await overwritten("refused", true);
+  await assert.rejects(fileSystem.newBlockId(callBy(ALICE), path), { status: "PERMISSION_DENIED" });
+  await fileSystem.completeFile(writer, path, COMPLETE);
+});

@@ -1,0 +1,49 @@
+/**
+ * Finds files that are being written below directories. It reads the namespace, since a master that
+ * has restarted has not heard of their writers.
+ * @module
+ */
+import { BoundedMap } from "../../../common/bounded_map.ts";
+import type { InodeId } from "../../../common/ids.ts";
+import { LIST_BATCH } from "../../../common/limits.ts";
+import type { MasterState } from "../../commands/state_machine.ts";
+import { type Listed, walkTree } from "../../model/listing.ts";
+import type { Writers } from "./writers.ts";
+
+const DIRECTORIES_MAX = 10_000;
+
+export class WrittenBelow {
+  readonly #state: Pick<MasterState, "view">;
+  readonly #writers: Pick<Writers, "isWritten">;
+  /** By directory: the file that the last search has found. */
+  readonly #found = new BoundedMap<InodeId, InodeId>(DIRECTORIES_MAX);
+
+  constructor(state: Pick<MasterState, "view">, writers: Pick<Writers, "isWritten">) {
+    this.#state = state;
+    this.#writers = writers;
+  }
+
+  /** Whether an inode is such a file, or still has the one that was found below it. */
+  isKnown({ path, inode }: Listed): boolean {
+    if (inode.kind === "file") return this.#writers.isWritten(inode);
+    const { view } = this.#state;
+    const id = this.#found.get(inode.id);
+    if (id === undefined || !this.#writers.isWritten(view.inode(id))) return false;
+    return view.pathOf(id)?.startsWith(`${path}/`) === true;
+  }
+
+  /** Searches a directory. @param pause lets other work run */
+  async has({ path, inode: top }: Listed, pause: () => Promise<void>): Promise<boolean> {
+    if (top.kind === "file") return false;
+    const parts = { view: this.#state.view, prepare: () => {}, mayEnter: () => true, pause };
+    const frames = [{ directoryId: top.id, path, afterName: null }];
+    const options = { isRecursive: true, batchSize: LIST_BATCH };
+    for await (const batch of walkTree(parts, frames, options)) {
+      const written = batch.find(({ inode }) => this.#writers.isWritten(inode));
+      if (written === undefined) continue;
+      this.#found.set(top.id, written.inode.id);
+      return true;
+    }
+    return false;
+  }
+}

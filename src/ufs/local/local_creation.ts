@@ -1,0 +1,102 @@
+/**
+ * Makes the file that a local one is until it is complete, and gives files and folders their
+ * owners and modes.
+ * @module
+ */
+import { randomBytes } from "node:crypto";
+import { constants, type Stats } from "node:fs";
+import { chmod, chown, type FileHandle, open } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { codeOf } from "../../common/errors.ts";
+import type { TemporaryNotes } from "../temporary_files.ts";
+import { TEMPORARY_PREFIX, type UfsCreateOptions } from "../under_file_system.ts";
+import type { Accounts } from "./accounts.ts";
+import type { HeldFolder } from "./held_folder.ts";
+import { changeInside } from "./local_places.ts";
+import type { UnfinishedFile } from "./local_writer.ts";
+import type { StepCheck } from "./lost_calls.ts";
+
+const NAME_BYTES_MAX = 255;
+const FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
+const SET_GROUP = 0o2000;
+const SET_GROUP_AND_STICKY = 0o3000;
+const OTHERS_READ = 0o004;
+/** For a file that not all may read, until it has its owner and group. */
+const OWN_MODE = 0o600;
+
+/** @param folder that of the path; it is closed when the file cannot be made */
+export async function makeTemporary(
+  folder: HeldFolder,
+  path: string,
+  mode: number,
+  notes: TemporaryNotes | null,
+  check: StepCheck,
+): Promise<UnfinishedFile> {
+  const name = basename(path);
+  const key = randomBytes(6).toString("hex");
+  const suffix = Buffer.from(name).length > NAME_BYTES_MAX - 32 ? "long" : name;
+  const temporary = join(dirname(path), `${TEMPORARY_PREFIX}${key}.${suffix}`);
+  const forget = () => notes?.forget(key);
+  try {
+    await notes?.note(key, temporary);
+    const firstMode = (mode & OTHERS_READ) === 0 ? OWN_MODE : mode & 0o777;
+    check();
+    const handle = await open(temporary, FLAGS, firstMode);
+    return { handle, temporary, folder, path, forget };
+  } catch (error) {
+    forget();
+    await folder.close();
+    throw error;
+  }
+}
+
+/** Gives a new file its mode and owner. The file system may have done so when it was made. */
+export async function describeFile(
+  file: FileHandle,
+  { mode, owner, group }: UfsCreateOptions,
+  accounts: Accounts,
+): Promise<void> {
+  const made = await file.stat();
+  if ((made.mode & 0o777) !== mode) await file.chmod(mode);
+  const give = async (uid: number, gid: number) => {
+    if ((uid === -1 || uid === made.uid) && (gid === -1 || gid === made.gid)) return;
+    await file.chown(uid, gid);
+  };
+  await accounts.give(give, owner, group);
+}
+
+/** Changes a mode. A folder keeps the bits that the namespace neither shows nor can set again. */
+export function setRights(
+  root: string,
+  path: string,
+  mode: number,
+  check: StepCheck,
+): Promise<void> {
+  const change = (itself: string, before: Stats) =>
+    chmod(itself, mode | (before.isDirectory() ? before.mode & SET_GROUP_AND_STICKY : 0));
+  return changeInside(root, path, change, check);
+}
+
+/** Gives a new folder its owner, and then its mode, which ends the mark of an unfinished one. */
+export async function describeFolder(
+  root: string,
+  path: string,
+  { mode, owner, group }: UfsCreateOptions,
+  accounts: Accounts,
+  check: StepCheck,
+): Promise<void> {
+  const change = (itself: string, made: Stats) => chmod(itself, mode | (made.mode & SET_GROUP));
+  const setMode = () => changeInside(root, path, change, check);
+  const setOwner = (uid: number, gid: number) =>
+    changeInside(root, path, (itself) => chown(itself, uid, gid), check);
+  await accounts.give(setOwner, owner, group);
+  try {
+    await setMode();
+  } catch (error) {
+    if (codeOf(error) !== "EPERM") throw error;
+    // With CAP_CHOWN and without CAP_FOWNER, a process can change the mode only of what it owns.
+    await setOwner(process.geteuid?.() ?? -1, -1);
+    await setMode();
+    await accounts.give(setOwner, owner, group);
+  }
+}

@@ -1,0 +1,610 @@
+/**
+ * Calls to one bucket of S3, or of a store that speaks its protocol.
+ *
+ * - The AWS SDK is loaded with the first bucket. It repeats failed calls where that is safe, after
+ *   growing, random pauses.
+ * - Calls that must not be repeated (`putNew`, `removeMany`, `complete` with a condition) are made
+ *   once. Their callers find out what happened when an answer is lost.
+ * - A `confirm` is called each time that a change is sent.
+ * - Failures are RockpoolErrors (s3_errors.ts) that name the location and never a credential.
+ * @module
+ */
+import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import type { CopyObjectCommandInput, CreateMultipartUploadCommandInput } from "@aws-sdk/client-s3";
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { orNull } from "../../common/or_null.ts";
+import type { Confirm } from "../under_file_system.ts";
+import { etagsIn, type Look, lookAt, notesForCopy, PART_BYTES_MIN } from "./s3_copy_notes.ts";
+import type { S3Dialect } from "./s3_dialect.ts";
+import { errorOfObject, rangeIgnored, S3Error, s3Error } from "./s3_errors.ts";
+import { asListed, isFolderOnly, nullIfUnlisted } from "./s3_heads.ts";
+import {
+  bare,
+  isAfter,
+  type Listed,
+  lastOf,
+  pageOf,
+  type S3ListedObject,
+  type S3Page,
+} from "./s3_listing.ts";
+import { confirmed, type Loaded, load } from "./s3_loading.ts";
+import { type Pin, pinnedBody } from "./s3_pinned_read.ts";
+import { withReason } from "./s3_reason.ts";
+import { removeOneVersion } from "./s3_removal.ts";
+import { confirmOfCopy, copyOfVersion, requireOriginal, requireVersion } from "./s3_repeats.ts";
+
+export type S3Options = {
+  readonly bucket: string;
+  /** How the store differs from Amazon's; null: not at all. */
+  readonly dialect?: S3Dialect | null;
+  /** URL of the store; null for Amazon S3. */
+  readonly endpoint?: string | null;
+  /** Null: taken from the environment. A store that names another region is believed. */
+  readonly region?: string | null;
+  /** Null: found by the AWS chain (environment, files, the machine's role). */
+  readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string } | null;
+  /** URLs are http://endpoint/bucket/key instead of http://bucket.endpoint/key. */
+  readonly isPathStyle?: boolean;
+  /** The endpoint is a custom domain of the bucket: URLs are http://endpoint/key. */
+  readonly isBucketEndpoint?: boolean;
+  readonly isEncrypted?: boolean;
+  /** Encrypts new objects with this key of KMS, whatever `isEncrypted` says. */
+  readonly kmsKeyId?: string | null;
+  /** Accepts the charges of a bucket whose requesters pay. */
+  readonly paysRequests?: boolean;
+  /** Attempts of a call that fails, including the first. */
+  readonly attemptsMax?: number;
+  readonly socketsMax?: number;
+  /** A call fails when the server sends nothing for this long. */
+  readonly silenceMaxMs?: number;
+  /** False for stores that cannot remove many objects in one call. */
+  readonly removesInBulk?: boolean;
+  /** Larger objects are copied in parts of this size; 1 GiB when not given. */
+  readonly copyPartBytes?: number;
+};
+
+export type S3Object = S3ListedObject & {
+  /** The random word that `putNew` or an upload stored with the object, to recognise it. */
+  readonly maker: string | null;
+  /** Etags that the same bytes had before they were moved. Callers must compare lengths, too. */
+  readonly formerEtags: readonly string[];
+  /** Also those that a later write may have outdated. Only for a rename to find its own copies. */
+  readonly notedEtags: readonly string[];
+  /** The hold that forbids its removal, if the store tells it: "a lease", for example. */
+  readonly heldBy?: string | undefined;
+  /** Whether reads give other bytes than those that are stored, such as unpacked ones. */
+  readonly isRecoded?: boolean;
+};
+
+/** The version of an object that is to be copied. */
+export type Original = Pick<S3Object, "etag" | "lengthBytes">;
+
+/**
+ * What a new object may replace: nothing, the object with this etag, or anything. Stores that do
+ * not know the condition replace anything.
+ */
+export type Replaces = "nothing" | "anything" | { readonly etag: string };
+
+export type S3Part = { readonly number: number; readonly etag: string };
+
+/** What under stores need of a bucket. Other stores of objects offer the same. */
+export type ObjectBucket = Omit<S3Bucket, "beginCopy" | "copyPart" | "attemptsMax"> &
+  Partial<Pick<S3Bucket, "attemptsMax">>;
+
+/** An object to remove: in any version when `etag` is null; "" when it was listed without one. */
+export type Removal = { readonly key: string; readonly etag: string | null };
+
+type CopyFields = Partial<CopyObjectCommandInput>;
+
+export const REMOVED_AT_ONCE_MAX = 1000;
+const MAKER = "rockpool-maker";
+const LISTED_AT_ONCE = 1000;
+
+export class S3Bucket {
+  readonly uri: string;
+  readonly #options: S3Options;
+  readonly #loaded: Promise<Loaded>;
+  readonly #secrets: readonly string[];
+  #knowsCopyConditions = true;
+  #knowsRemovalConditions = true;
+  /** False once a copy of the same bytes had another etag. */
+  #areEtagsDigests = true;
+
+  constructor(options: S3Options) {
+    this.#options = options;
+    this.uri = `${options.dialect?.scheme ?? "s3"}://${options.bucket}`;
+    const { accessKeyId = "", secretAccessKey = "" } = options.credentials ?? {};
+    // Only tests have shorter ones. Masking those would make messages unreadable.
+    this.#secrets = [secretAccessKey, accessKeyId].filter(({ length }) => length > 3);
+    this.#loaded = load(options);
+    this.#loaded.catch(() => {}); // thrown by each call
+  }
+
+  /** See S3Options. */
+  get attemptsMax(): number | undefined {
+    return this.#options.attemptsMax;
+  }
+
+  /** Whether an upload in parts can be kept from replacing an object. */
+  get joinsWithConditions(): boolean {
+    return this.#options.dialect?.joinsWithConditions ?? true;
+  }
+
+  /** Data of an object. Null when the object or the bucket is missing: S3 does not say which. */
+  async head(key: string): Promise<S3Object | null> {
+    const head = this.#call(`look at ${this.#at(key)}`, async ({ sdk, client }) => {
+      const found = await client.send(new sdk.HeadObjectCommand(this.#key(key)));
+      const mayBeFolder = found.VersionId === "null" && found.ContentLength === 0;
+      if (mayBeFolder && !key.endsWith("/") && (await isFolderOnly(this, key))) return null;
+      return {
+        lengthBytes: found.ContentLength ?? 0,
+        lastModifiedMs: found.LastModified?.getTime() ?? 0,
+        etag: bare(found.ETag),
+        maker: found.Metadata?.[MAKER] ?? null,
+        isRecoded: found.ContentLength === undefined,
+        ...etagsIn(found),
+      };
+    });
+    const checked = head.catch((error: unknown) => nullIfUnlisted(this, key, error));
+    const object = await orNull(withReason(checked, () => this.list(key, { atOnce: 1 })));
+    return object?.isRecoded === true ? asListed(this, key, object) : object;
+  }
+
+  /**
+   * Reads an object as a stream.
+   * @param range first and last byte, both included; null for all
+   * @param etag fails with FAILED_PRECONDITION when the object no longer has this etag
+   * @param pin for a read that no HEAD has preceded
+   */
+  async get(
+    key: string,
+    range: { readonly first: number; readonly last: number } | null = null,
+    etag: string | null = null,
+    pin: Pin | null = null,
+  ): Promise<Readable> {
+    return this.#call(`read ${this.#at(key)}`, async ({ sdk, client }) => {
+      const command = new sdk.GetObjectCommand({
+        ...this.#key(key),
+        ...(range === null ? {} : { Range: `bytes=${range.first}-${range.last}` }),
+        ...(etag === null ? {} : { IfMatch: `"${etag}"` }),
+      });
+      let answer = await client.send(command, pin?.signal ? { abortSignal: pin.signal } : {});
+      if (pin !== null) return pinnedBody(answer, { range, etag }, pin, this.#at(key));
+      // Some stores ignore the condition. A proxy may change an etag, so the store is asked again.
+      if (etag !== null && answer.ETag?.includes(etag) === false) {
+        // First: readers that each hold a connection and wait for a second one may never get it.
+        if (answer.Body instanceof Readable) answer.Body.destroy();
+        await requireVersion(this, key, etag);
+        answer = await client.send(command);
+      }
+      const { Body, ContentRange, $metadata } = answer;
+      if (!(Body instanceof Readable)) throw new Error("an answer without a body");
+      const isFromStart = ContentRange === undefined && $metadata.httpStatusCode === 200;
+      if (!isFromStart || range === null || range.first === 0) return Body;
+      Body.destroy();
+      throw rangeIgnored(this.#at(key), range.first);
+    });
+  }
+
+  /** The text of a small object; null when there is none. */
+  async readSmall(key: string): Promise<string | null> {
+    const stream = await orNull(this.get(key));
+    if (stream === null) return null;
+    return text(stream).catch((error: unknown) => {
+      throw this.readError(key, error);
+    });
+  }
+
+  async put(
+    key: string,
+    bytes: Uint8Array,
+    confirm?: Confirm,
+    replaces: Replaces = "anything",
+  ): Promise<void> {
+    const input = { ...this.#key(key), ...this.#sealed(), ...conditionOf(replaces) };
+    await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
+      client.send(confirmed(new sdk.PutObjectCommand({ ...input, Body: bodyOf(bytes) }), confirm)),
+    );
+  }
+
+  /**
+   * Makes an object unless the key exists. The call is made only once.
+   * @returns its etag; "" when the store tells none
+   * @throws S3Error 412 when the key exists; 409 when somebody is making it now; UNAVAILABLE when
+   * the object may have been made
+   */
+  async putNew(key: string, bytes: Uint8Array, maker: string): Promise<string> {
+    const { ETag } = await this.#call(`make ${this.#at(key)}`, ({ sdk, once }) =>
+      once.send(
+        new sdk.PutObjectCommand({
+          ...this.#key(key),
+          ...this.#sealed(),
+          Body: bodyOf(bytes),
+          IfNoneMatch: "*",
+          Metadata: { [MAKER]: maker },
+        }),
+      ),
+    );
+    return bare(ETag);
+  }
+
+  /**
+   * Copies an object of up to 5 GiB. Readers of `to` see all of it or nothing.
+   * @returns the copy's etag; "" when the store tells none
+   * @throws S3Error 412 when `to` has another object, perhaps made by this copy when an answer was
+   * lost; 409 when it is being made now; OriginalChanged
+   */
+  async copyWhole(
+    from: string,
+    to: string,
+    original: Original,
+    replaces: Replaces,
+    confirm?: Confirm,
+  ): Promise<string> {
+    const { etag, lengthBytes } = original;
+    const notesBy = (look: Look) =>
+      ({ ...notesForCopy(look, etag), MetadataDirective: "REPLACE" }) as const;
+    const changes = this.#changesEtag(etag);
+    // A large object may be the copy of one in parts, whose former etags need a new time.
+    const look = changes || lengthBytes > PART_BYTES_MIN ? await this.#look(from, etag) : null;
+    const isNoted = look !== null && (changes || etagsIn(look.found).formerEtags.length > 0);
+    const copy = (notes: CopyFields, over: Replaces) => {
+      const confirmEach = confirmOfCopy(this, to, over, confirm);
+      return this.#copyOver(over, (onTarget) =>
+        copyOfVersion(this, { key: from, etag }, (onOriginal) =>
+          this.#copy(from, to, { ...notes, ...onTarget, ...onOriginal }, confirmEach),
+        ),
+      );
+    };
+    const made = await copy(isNoted ? notesBy(look) : {}, replaces);
+    if (isNoted || made === etag || made === "") return made;
+    // Etags here are no digests of the bytes, as with encryption by keys: this copy lacks its note.
+    const again = await this.#look(from, etag);
+    this.#areEtagsDigests = false;
+    return copy(notesBy(again), { etag: made });
+  }
+
+  /** Sends a copy with the condition on its new name, or without where the store refuses that. */
+  async #copyOver(
+    replaces: Replaces,
+    send: (condition: CopyFields) => Promise<string>,
+  ): Promise<string> {
+    if (replaces !== "anything" && this.#knowsCopyConditions)
+      try {
+        return await send(conditionOf(replaces));
+      } catch (error) {
+        if (!isUnknownCall(error)) throw error;
+        const made = await send({});
+        // It was the condition that the store refused. Some know only the one for new objects.
+        if (replaces === "nothing") this.#knowsCopyConditions = false;
+        return made;
+      }
+    return send({});
+  }
+
+  /** Whether a copy of the object gets another etag: the object came in parts, or is encrypted. */
+  #changesEtag(etag: string): boolean {
+    return etag.includes("-") || !this.#areEtagsDigests;
+  }
+
+  async #copy(from: string, to: string, more: CopyFields, confirm?: Confirm): Promise<string> {
+    const input = { ...this.#key(to), ...this.#sealed(), ...more, CopySource: this.#source(from) };
+    const { CopyObjectResult } = await this.#call(
+      `copy ${this.#at(from)} to ${this.#at(to)}`,
+      ({ sdk, client }) => client.send(confirmed(new sdk.CopyObjectCommand(input), confirm)),
+    );
+    return bare(CopyObjectResult?.ETag);
+  }
+
+  /** Looks at the original of a copy. @throws OriginalChanged */
+  async #look(key: string, etag: string): Promise<Look> {
+    const place = this.#at(key);
+    const look = await this.#call(`look at ${place}`, (loaded) => lookAt(loaded, this.#key(key)));
+    requireOriginal(place, etag, bare(look.found.ETag));
+    return look;
+  }
+
+  /** Begins an upload that will be a copy of an object, with its metadata and former etags. */
+  async beginCopy(from: string, etag: string, to: string, maker: string): Promise<string> {
+    return this.begin(to, maker, notesForCopy(await this.#look(from, etag), etag));
+  }
+
+  /**
+   * Copies a range of an object's bytes, `first` and `last` included, into an upload.
+   * @returns the part's etag; "" when the store gives none
+   */
+  async copyPart(
+    from: string,
+    to: string,
+    part: {
+      readonly uploadId: string;
+      readonly number: number;
+      readonly first: number;
+      readonly last: number;
+    },
+  ): Promise<string> {
+    const { CopyPartResult } = await this.#call(
+      `copy ${this.#at(from)} to ${this.#at(to)}`,
+      ({ sdk, client }) =>
+        client.send(
+          new sdk.UploadPartCopyCommand({
+            ...this.#key(to),
+            UploadId: part.uploadId,
+            PartNumber: part.number,
+            CopySource: this.#source(from),
+            CopySourceRange: `bytes=${part.first}-${part.last}`,
+          }),
+        ),
+    );
+    return CopyPartResult?.ETag ?? "";
+  }
+
+  #source(key: string): string {
+    return `${this.#options.bucket}/${key}`.split("/").map(encodeURIComponent).join("/");
+  }
+
+  /** Removes an object. No error when there is none. */
+  async remove(key: string, confirm?: Confirm): Promise<void> {
+    await orNull(
+      this.#call(`remove ${this.#at(key)}`, ({ sdk, client }) =>
+        client.send(confirmed(new sdk.DeleteObjectCommand(this.#key(key)), confirm)),
+      ),
+    );
+  }
+
+  /**
+   * Removes an object if it still has this etag. On stores that do not know the condition, the etag
+   * is only checked just before.
+   * @returns false when the object has another etag
+   */
+  async removeVersion(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
+    const object = await this.head(key);
+    if (object === null) return true;
+    return object.etag === etag && this.removeSeen(key, etag, confirm);
+  }
+
+  /** As `removeVersion`, for an object that the caller has just looked at. */
+  removeSeen(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
+    return removeOneVersion(this, key, etag, () => this.#removeOnce(key, etag, confirm), confirm);
+  }
+
+  async #removeOnce(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
+    const ask = (condition: { readonly IfMatch?: string }) =>
+      orNull(
+        this.#call(`remove ${this.#at(key)}`, ({ sdk, once }) =>
+          once.send(
+            confirmed(new sdk.DeleteObjectCommand({ ...this.#key(key), ...condition }), confirm),
+          ),
+        ),
+      ).then(() => true);
+    if (this.#knowsRemovalConditions && etag !== "")
+      try {
+        return await ask({ IfMatch: `"${etag}"` });
+      } catch (error) {
+        if (error instanceof S3Error && error.http === 412) return false;
+        if (!isUnknownCall(error)) throw error;
+        await ask({});
+        this.#knowsRemovalConditions = false;
+        return true;
+      }
+    return ask({});
+  }
+
+  /**
+   * Removes objects by one call, which is made once; see S3Remover, which repeats it.
+   * @param objects at most REMOVED_AT_ONCE_MAX
+   * @returns keys of objects that stay, since they have another etag
+   */
+  async removeMany(objects: readonly Removal[], confirm?: Confirm): Promise<readonly string[]> {
+    const what = `remove ${objects.length} objects from ${this.#at(objects[0]?.key ?? "")} on`;
+    const Objects = objects.map(({ key: Key, etag }) =>
+      etag === null || etag === "" ? { Key } : { Key, ETag: `"${etag}"` },
+    );
+    const input = { Bucket: this.#options.bucket, Delete: { Objects, Quiet: true } };
+    const { Errors = [] } = await this.#call(what, ({ sdk, once }) =>
+      once.send(confirmed(new sdk.DeleteObjectsCommand(input), confirm)),
+    );
+    const isReplaced = ({ Code }: { readonly Code?: string | undefined }) =>
+      Code === "PreconditionFailed" || Code === "ConditionalRequestConflict";
+    const failed = Errors.find((one) => one.Code !== "NoSuchKey" && !isReplaced(one));
+    if (failed === undefined) return Errors.filter(isReplaced).map(({ Key = "" }) => Key);
+    throw this.#error(`remove ${this.#at(failed.Key ?? "")}`, errorOfObject(failed));
+  }
+
+  /**
+   * Lists keys that begin with a prefix, page by page, in the store's order (byte order).
+   * @param after only keys that come after this one
+   * @param isFlat also lists keys below the next "/"
+   */
+  async *list(
+    prefix: string,
+    {
+      after = "",
+      isFlat = false,
+      atOnce = LISTED_AT_ONCE,
+    }: { readonly after?: string; readonly isFlat?: boolean; readonly atOnce?: number } = {},
+  ): AsyncGenerator<S3Page> {
+    const asked = {
+      Bucket: this.#options.bucket,
+      Prefix: prefix,
+      MaxKeys: atOnce,
+      EncodingType: "url" as const, // XML cannot hold every name
+      ...(isFlat ? {} : { Delimiter: "/" }),
+    };
+    let token: string | undefined;
+    const tokens = new Set<string>();
+    /** Key after which to go on, for stores that know only the first version of this call. */
+    let marker: string | null = null;
+    for (;;) {
+      const page: Listed = await this.#call(`list ${this.#at(prefix)}`, ({ sdk, client }) =>
+        marker === null
+          ? client.send(
+              new sdk.ListObjectsV2Command({
+                ...asked,
+                ...(after === "" ? {} : { StartAfter: after }),
+                ...(token === undefined ? {} : { ContinuationToken: token }),
+              }),
+            )
+          : client.send(new sdk.ListObjectsCommand({ ...asked, Marker: marker })),
+      );
+      const { objects, prefixes } = pageOf(page);
+      // Such stores also ignore StartAfter.
+      const isBehind = (key: string) => after === "" || isAfter(key, after);
+      yield {
+        objects: objects.filter(({ key }) => isBehind(key)),
+        prefixes: prefixes.filter(isBehind),
+      };
+      if (page.IsTruncated !== true) return;
+      token = page.NextContinuationToken;
+      const isCircle = token !== undefined && tokens.has(token);
+      if (token !== undefined) tokens.add(token);
+      if (token !== undefined && marker === null && !isCircle) continue;
+      const last = lastOf([...objects.map(({ key }) => key), ...prefixes]);
+      if (isCircle || last === null || (marker !== null && !isAfter(last, marker)))
+        throw new RockpoolError(
+          "UNIMPLEMENTED",
+          `Cannot list ${this.#at(prefix)} beyond "${last ?? ""}": the store says that there is more, and does not give it`,
+          "Use a store that gives long listings page by page",
+        );
+      marker = last;
+    }
+  }
+
+  // — uploads in parts —
+
+  async begin(
+    key: string,
+    maker: string,
+    notes: Partial<CreateMultipartUploadCommandInput> = {},
+  ): Promise<string> {
+    const { UploadId } = await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
+      client.send(
+        new sdk.CreateMultipartUploadCommand({
+          ...this.#key(key),
+          ...this.#sealed(),
+          ...notes,
+          Metadata: { ...notes.Metadata, [MAKER]: maker },
+        }),
+      ),
+    );
+    if (UploadId !== undefined) return UploadId;
+    throw this.#error(`write ${this.#at(key)}`, new Error("the store gave no upload id"));
+  }
+
+  async uploadPart(
+    key: string,
+    part: { readonly uploadId: string; readonly number: number; readonly bytes: Uint8Array },
+    signal: AbortSignal,
+  ): Promise<S3Part> {
+    const { ETag = "" } = await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
+      client.send(
+        new sdk.UploadPartCommand({
+          ...this.#key(key),
+          UploadId: part.uploadId,
+          PartNumber: part.number,
+          Body: bodyOf(part.bytes),
+        }),
+        { abortSignal: signal },
+      ),
+    );
+    return { number: part.number, etag: ETag };
+  }
+
+  /**
+   * Joins the parts to the object. Succeeds, too, if an earlier call did so and its answer was
+   * lost.
+   * @param upload with a condition in `replaces` the call is made once, with the errors of `putNew`
+   * @returns the object's etag; "" when it is not known
+   */
+  async complete(
+    key: string,
+    upload: {
+      readonly uploadId: string;
+      readonly parts: readonly S3Part[];
+      readonly maker: string;
+      readonly replaces?: Replaces;
+    },
+    confirm?: Confirm,
+  ): Promise<string> {
+    const { uploadId, parts, maker, replaces = "anything" } = upload;
+    try {
+      const { ETag } = await this.#call(`write ${this.#at(key)}`, ({ sdk, client, once }) =>
+        (replaces === "anything" ? client : once).send(
+          confirmed(
+            new sdk.CompleteMultipartUploadCommand({
+              ...this.#key(key),
+              UploadId: uploadId,
+              MultipartUpload: {
+                Parts: parts.map(({ number, etag }) => ({ PartNumber: number, ETag: etag })),
+              },
+              ...conditionOf(replaces),
+            }),
+            confirm,
+          ),
+        ),
+      );
+      return bare(ETag);
+    } catch (error) {
+      if (!(error instanceof S3Error) || error.code !== "NoSuchUpload") throw error;
+      if ((await this.head(key))?.maker !== maker) throw error;
+      return "";
+    }
+  }
+
+  /** Cancels an upload. No error when there is none. */
+  async abandon(key: string, uploadId: string): Promise<void> {
+    await orNull(
+      this.#call(`give up writing ${this.#at(key)}`, ({ sdk, client }) =>
+        client.send(new sdk.AbortMultipartUploadCommand({ ...this.#key(key), UploadId: uploadId })),
+      ),
+    );
+  }
+
+  #key(key: string) {
+    return { Bucket: this.#options.bucket, Key: key };
+  }
+
+  #sealed() {
+    const { isEncrypted = false, kmsKeyId = null } = this.#options;
+    if (kmsKeyId !== null)
+      return { ServerSideEncryption: "aws:kms" as const, SSEKMSKeyId: kmsKeyId };
+    return isEncrypted ? { ServerSideEncryption: "AES256" as const } : {};
+  }
+
+  #at(key: string): string {
+    return `${this.uri}/${key}`;
+  }
+
+  #error(what: string, error: unknown): RockpoolError {
+    return s3Error(what, error, this.#secrets, this.#options.dialect?.settings);
+  }
+
+  /** Turns an error of a stream from `get` into a RockpoolError. */
+  readError(key: string, error: unknown): RockpoolError {
+    return this.#error(`read ${this.#at(key)}`, error);
+  }
+
+  async #call<T>(what: string, work: (loaded: Loaded) => Promise<T>): Promise<T> {
+    try {
+      return await work(await this.#loaded);
+    } catch (error) {
+      throw this.#error(what, error);
+    }
+  }
+}
+
+function conditionOf(replaces: Replaces) {
+  if (replaces === "anything") return {};
+  return replaces === "nothing" ? { IfNoneMatch: "*" } : { IfMatch: `"${replaces.etag}"` };
+}
+
+/** Whether a store does not know a call or a condition. Stores use either status for that. */
+export function isUnknownCall(error: unknown): boolean {
+  return isRockpoolError(error, "UNIMPLEMENTED") || isRockpoolError(error, "INVALID_ARGUMENT");
+}
+
+/** The same bytes as a Buffer. */
+function bodyOf(bytes: Uint8Array): Buffer {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+}

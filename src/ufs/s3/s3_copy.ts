@@ -1,0 +1,213 @@
+/**
+ * Copies an object of any size within a bucket. The new key appears only when the copy is complete.
+ *
+ * - The store copies a large object in parts. If it cannot, this process reads the parts and writes
+ *   them.
+ * - All parts are of one version: the object is checked before the first part and after the last.
+ * - `.rockpool.tmp.copy.<digest of both keys>` beside the new key holds the upload's id, so that
+ *   the next attempt can cancel the upload of a killed process.
+ * @module
+ */
+import { createHash } from "node:crypto";
+import { buffer } from "node:stream/consumers";
+import { RockpoolError } from "../../common/errors.ts";
+import { type Confirm, TEMPORARY_PREFIX } from "../under_file_system.ts";
+import {
+  isUnknownCall,
+  type Original,
+  type Replaces,
+  type S3Bucket,
+  type S3Object,
+  type S3Part,
+} from "./s3_client.ts";
+import { OriginalChanged, requireOriginal } from "./s3_repeats.ts";
+
+/**
+ * Size of the parts that the store copies. S3 allows 5 GiB; but most stores send nothing while they
+ * copy, so larger parts could exceed the time limit of a silent call.
+ */
+const PART_BYTES = 1024 ** 3;
+/**
+ * Size of the parts that this process copies, two at a time in memory. Huge objects have larger
+ * ones, since S3 takes at most 10,000 parts.
+ */
+const READ_PART_BYTES = 32 * 1024 * 1024;
+const PARTS_MAX = 10_000;
+const READ_AT_ONCE = 2;
+/** MD5 of no bytes: the etag of a part when the store has ignored the order to copy into it. */
+const EMPTY_ETAG = "d41d8cd98f00b204e9800998ecf8427e";
+
+type Range = { readonly number: number; readonly first: number; readonly last: number };
+
+function rangesOf(lengthBytes: number, partBytes: number): readonly Range[] {
+  return Array.from({ length: Math.ceil(lengthBytes / partBytes) }, (_, at) => ({
+    number: at + 1,
+    first: at * partBytes,
+    last: Math.min(lengthBytes, (at + 1) * partBytes) - 1,
+  }));
+}
+
+/** Some stores, such as versitygw, read a version out of this key, and copy another object. */
+function isMisread(key: string): boolean {
+  return key.includes("?versionId=");
+}
+
+/** Key of the object that holds the id of a copy's upload. */
+function noteOf(from: string, to: string): string {
+  const digest = createHash("sha256").update(`${from}\0${to}`).digest("hex").slice(0, 32);
+  return `${to.slice(0, to.lastIndexOf("/") + 1)}${TEMPORARY_PREFIX}copy.${digest}`;
+}
+
+export class S3Copier {
+  readonly #bucket: S3Bucket;
+  readonly #partBytes: number;
+  #copiesParts = true;
+
+  /** @param partBytes objects larger than this are copied in parts of this size */
+  constructor(bucket: S3Bucket, partBytes: number = PART_BYTES) {
+    this.#bucket = bucket;
+    this.#partBytes = partBytes;
+  }
+
+  /**
+   * @returns the etag of the copy; "" when the store tells none
+   * @throws RockpoolError NOT_FOUND when `from` does not exist; see S3Bucket.copyWhole
+   */
+  async copy(
+    from: string,
+    to: string,
+    found: Original,
+    replaces: Replaces,
+    confirm?: Confirm,
+  ): Promise<string> {
+    if (found.lengthBytes <= this.#partBytes && !isMisread(from))
+      return this.#bucket.copyWhole(from, to, found, replaces, confirm);
+    const object = await this.#existing(from);
+    const place = `${this.#bucket.uri}/${from}`;
+    requireOriginal(place, found.etag, object.etag);
+    const note = noteOf(from, to);
+    const left = await this.#bucket.readSmall(note);
+    if (left !== null) await this.#bucket.abandon(to, left);
+    const maker = `copy-${object.etag}`;
+    const uploadId = await this.#bucket.beginCopy(from, object.etag, to, maker);
+    let made: string;
+    try {
+      await this.#bucket.put(note, Buffer.from(uploadId));
+      const parts = await this.#copyParts(from, to, uploadId, object);
+      const now = await this.#existing(from);
+      if (now.etag !== object.etag || now.lastModifiedMs !== object.lastModifiedMs)
+        throw new OriginalChanged(place);
+      const upload = { uploadId, parts, maker };
+      made = await this.#bucket
+        .complete(to, { ...upload, replaces }, confirm)
+        .catch((error: unknown) => {
+          if (replaces === "anything" || !isUnknownCall(error)) throw error;
+          return this.#bucket.complete(to, upload, confirm);
+        });
+      await this.#requireShown(from, to, { etag: made, maker });
+    } catch (error) {
+      const undo = this.#bucket.abandon(to, uploadId).then(() => this.#bucket.remove(note));
+      await undo.catch(() => {}); // the first error is the one to report; the note stays for the next attempt
+      throw error;
+    }
+    await this.#bucket.remove(note);
+    return made;
+  }
+
+  /**
+   * With versions suspended, SeaweedFS joins the parts and goes on showing an older version of the
+   * key. The original must stay then.
+   */
+  async #requireShown(
+    from: string,
+    to: string,
+    { etag, maker }: Pick<S3Object, "etag" | "maker">,
+  ): Promise<void> {
+    const there = await this.#bucket.head(to);
+    if (there?.maker === maker || (etag !== "" && there?.etag === etag)) return;
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      `Cannot move ${this.#bucket.uri}/${from}: the store does not show the copy at /${to}`,
+      "Others may have changed that name. If the bucket's versions are suspended, enable them",
+    );
+  }
+
+  async #existing(key: string): Promise<S3Object> {
+    const object = await this.#bucket.head(key);
+    if (object !== null) return object;
+    throw new RockpoolError("NOT_FOUND", `${this.#bucket.uri}/${key} does not exist`, "");
+  }
+
+  async #copyParts(
+    from: string,
+    to: string,
+    uploadId: string,
+    object: S3Object,
+  ): Promise<readonly S3Part[]> {
+    if (this.#copiesParts && !isMisread(from))
+      try {
+        const parts: S3Part[] = [];
+        for (const range of rangesOf(object.lengthBytes, this.#partBytes)) {
+          const etag = await this.#bucket.copyPart(from, to, { uploadId, ...range });
+          if (etag === "" || etag === EMPTY_ETAG)
+            throw new RockpoolError("UNIMPLEMENTED", "It copied nothing", "");
+          parts.push({ number: range.number, etag });
+        }
+        return parts;
+      } catch (error) {
+        // Google Cloud Storage and others do not know this call.
+        if (!isUnknownCall(error)) throw error;
+        this.#copiesParts = false;
+      }
+    return this.#sendParts(from, to, uploadId, object);
+  }
+
+  /** Reads each part of the object's version `etag`, and uploads it with a checksum. */
+  async #sendParts(
+    from: string,
+    to: string,
+    uploadId: string,
+    { lengthBytes, etag }: S3Object,
+  ): Promise<readonly S3Part[]> {
+    const cut = new AbortController();
+    if (lengthBytes === 0) {
+      const part = { uploadId, number: 1, bytes: Buffer.alloc(0) };
+      return [await this.#bucket.uploadPart(to, part, cut.signal)];
+    }
+    const least = Math.ceil(lengthBytes / PARTS_MAX);
+    const rest = [
+      ...rangesOf(lengthBytes, Math.max(least, Math.min(READ_PART_BYTES, this.#partBytes))),
+    ];
+    const parts: S3Part[] = [];
+    const sendNext = async () => {
+      for (let next = rest.shift(); next !== undefined; next = rest.shift())
+        try {
+          const bytes = await readRange(this.#bucket, from, next, etag);
+          const part = { uploadId, number: next.number, bytes };
+          parts.push(await this.#bucket.uploadPart(to, part, cut.signal));
+        } catch (error) {
+          rest.length = 0;
+          cut.abort();
+          throw error;
+        }
+    };
+    const done = await Promise.allSettled(Array.from({ length: READ_AT_ONCE }, sendNext));
+    for (const one of done) if (one.status === "rejected") throw one.reason;
+    return parts.toSorted((left, right) => left.number - right.number);
+  }
+}
+
+/** Reads a range of one version of an object, `first` and `last` included. */
+export async function readRange(
+  bucket: Pick<S3Bucket, "get" | "readError">,
+  key: string,
+  { first, last }: Pick<Range, "first" | "last">,
+  etag: string,
+): Promise<Buffer> {
+  const stream = await bucket.get(key, { first, last }, etag);
+  const bytes = await buffer(stream).catch((error: unknown) => {
+    throw bucket.readError(key, error);
+  });
+  if (bytes.length === last - first + 1) return bytes;
+  throw bucket.readError(key, new Error(`${bytes.length} bytes from ${first} to ${last}`));
+}

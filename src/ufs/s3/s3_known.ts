@@ -1,0 +1,116 @@
+/**
+ * Compares the objects below a key of S3 with what the namespace knows, and removes only what is
+ * known. known_tree.ts explains why.
+ *
+ * One flat listing covers the whole tree, a page of keys at a time.
+ * @module
+ */
+import type { KnownDirectory } from "../known_tree.ts";
+import { isDisposable, type UfsVersion } from "../under_file_system.ts";
+import type { ObjectBucket, S3Object } from "./s3_client.ts";
+import { folderOf } from "./s3_keys.ts";
+import type { ListedKey } from "./s3_listing.ts";
+import type { S3Remover } from "./s3_remover.ts";
+
+/** The version of an object, as readers tell it. */
+export function versionOf({
+  etag,
+  formerEtags,
+  lengthBytes,
+  lastModifiedMs,
+}: Pick<S3Object, "etag" | "formerEtags" | "lengthBytes" | "lastModifiedMs">): UfsVersion {
+  const version = { fingerprint: etag, formerFingerprints: formerEtags, stem: etag };
+  return { ...version, lengthBytes, lastModifiedMs };
+}
+
+/** "directory": the empty object that stands for a directory. Null: not known. */
+type Kind = "file" | "directory" | "temporary" | null;
+
+/** The directory that holds a path, and the path's name in it; null when it is not known. */
+function placeOf(path: string, known: KnownDirectory): [KnownDirectory, string] | null {
+  const names = path.split("/");
+  const last = names.pop() ?? "";
+  let at: KnownDirectory = known;
+  for (const name of names) {
+    const next = at.child(name);
+    if (next === null || next === "file") return null;
+    at = next;
+  }
+  return [at, last];
+}
+
+function kindOf(path: string, known: KnownDirectory): Kind {
+  if (isDisposable(path.slice(path.lastIndexOf("/") + 1))) return "temporary";
+  const [directory, name] = placeOf(path, known) ?? [null, ""];
+  if (directory === null) return null;
+  if (name === "") return "directory";
+  return directory.child(name) === "file" ? "file" : null;
+}
+
+/** The object in the version that is meant; null when there is another one. */
+async function meant(
+  bucket: ObjectBucket,
+  object: ListedKey,
+  isMeant: (version: UfsVersion) => boolean,
+): Promise<ListedKey | null> {
+  if (isMeant(versionOf({ ...object, formerEtags: [] }))) return object;
+  // Listings do not tell the etags that it had before it was moved.
+  const found = await bucket.head(object.key);
+  return found !== null && isMeant(versionOf(found)) ? { ...found, key: object.key } : null;
+}
+
+/** @param prefix ends in "/" @returns an unknown key; null when all are known */
+export async function findUnknownBelow(
+  bucket: ObjectBucket,
+  prefix: string,
+  known: KnownDirectory,
+): Promise<string | null> {
+  for await (const { objects } of bucket.list(prefix, { isFlat: true }))
+    for (const { key } of objects) if (kindOf(key.slice(prefix.length), known) === null) return key;
+  return null;
+}
+
+/**
+ * Removes all known objects below `prefix`. @returns an unknown key, which stays; null when there
+ * was none
+ */
+export async function removeKnownBelow(
+  { bucket, remover }: { readonly bucket: ObjectBucket; readonly remover: S3Remover },
+  prefix: string,
+  known: KnownDirectory,
+): Promise<string | null> {
+  let unknown: string | null = null;
+  /** Directories that must stay, because they contain something unknown. */
+  const kept = new Set<string>();
+  const keep = (key: string) => {
+    unknown ??= key;
+    // Stops at a directory that is in the set: its parents are in it, too.
+    for (let at = folderOf(key); !kept.has(at) && at.length >= prefix.length; at = folderOf(at))
+      kept.add(at);
+  };
+  const last: string[] = [];
+  for await (const { objects } of bucket.list(prefix, { isFlat: true })) {
+    const files: ListedKey[] = [];
+    for (const object of objects) {
+      const { key } = object;
+      const kind = kindOf(key.slice(prefix.length), known);
+      if (kind === null) keep(key);
+      else if (kind !== "file") last.push(key);
+      else {
+        const [{ isMeant }, name] = placeOf(key.slice(prefix.length), known) ?? [known, ""];
+        const file =
+          isMeant === undefined
+            ? object
+            : await meant(bucket, object, (version) => isMeant(name, version));
+        if (file === null) keep(key);
+        else files.push(file);
+      }
+    }
+    // Others have written these since they were listed.
+    for (const key of await remover.removeVersions(files, known.confirm)) keep(key);
+  }
+  // Deepest first: some stores keep real directories.
+  const rest = last.filter((key) => !kept.has(key.endsWith("/") ? key : folderOf(key)));
+  await remover.removeKeys(rest.reverse(), known.confirm);
+  return unknown;
+}

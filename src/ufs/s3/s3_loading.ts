@@ -1,0 +1,154 @@
+/**
+ * Loads the AWS SDK, and sets up its clients and commands.
+ * @module
+ */
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import type { S3ClientConfig } from "@aws-sdk/client-s3";
+import type { Confirm } from "../under_file_system.ts";
+import { s3Agents } from "./s3_agents.ts";
+import type { S3Options } from "./s3_client.ts";
+import { type StoreRequest, speak } from "./s3_dialect.ts";
+import { errorOfAnswer } from "./s3_errors.ts";
+import { BucketRegion, DEFAULT_REGION } from "./s3_region.ts";
+import type { s3 } from "./s3_sdk.ts";
+import { widenListings } from "./s3_short_listings.ts";
+import { retryWhileThrottled } from "./s3_throttling.ts";
+
+type Sdk = typeof s3;
+type Client = InstanceType<Sdk["S3Client"]>;
+/** `client` repeats failed calls, and `once` does not. */
+export type Loaded = { readonly sdk: Sdk; readonly client: Client; readonly once: Client };
+
+type Command = {
+  readonly middlewareStack: {
+    add(
+      middleware: <A, R>(next: (args: A) => Promise<R>) => (args: A) => Promise<R>,
+      place: { readonly step: "deserialize" },
+    ): void;
+  };
+};
+
+type Answer = {
+  readonly statusCode: number;
+  readonly headers: Readonly<Record<string, string>>;
+  body: Readable;
+};
+
+const ATTEMPTS_MAX = 4;
+const SOCKETS_MAX = 64;
+const SILENCE_MAX_MS = 20_000;
+const ANSWERED_IN_XML = /^(Copy|UploadPartCopy|Complete|DeleteObjects|List)/;
+/** The name of the first element of a document. */
+const ROOT = /<(?:\w+:)?(\w+)/;
+const RESULT = /^(Copy|Upload|Complete|Delete|List)/;
+/** Headers of an object, or of a store itself. No store sends all of them. */
+const OF_STORE = /^(etag$|last-modified$|x-(amz|goog|oss|cos|obs)-)/i;
+
+export async function load(options: S3Options): Promise<Loaded> {
+  // Hides the SDK's warning that later versions need a newer Node: its version is fixed here.
+  process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
+  const { s3: sdk } = await import("./s3_sdk.ts");
+  const { endpoint = null, credentials = null, dialect = null } = options;
+  const { isPathStyle = false, isBucketEndpoint = false, attemptsMax = ATTEMPTS_MAX } = options;
+  const region = new BucketRegion(options.region ?? (await regionOfEnvironment(sdk)));
+  const config: S3ClientConfig = {
+    forcePathStyle: isPathStyle || isBucketEndpoint,
+    maxAttempts: attemptsMax,
+    region: region.provider,
+    // Some stores send wrong checksums for ranges. Rockpool checks what it reads by other means.
+    responseChecksumValidation: "WHEN_REQUIRED",
+    requestHandler: {
+      socketTimeout: options.silenceMaxMs ?? SILENCE_MAX_MS,
+      ...s3Agents(options.socketsMax ?? SOCKETS_MAX),
+    },
+    ...(dialect === null ? {} : { requestChecksumCalculation: "WHEN_REQUIRED" as const }),
+    ...(endpoint === null ? {} : { endpoint }),
+    ...(credentials === null ? {} : { credentials }),
+  };
+  const client = new sdk.S3Client(config);
+  const { requestHandler } = client.config;
+  const once = new sdk.S3Client({ ...config, requestHandler, maxAttempts: 1 });
+  for (const one of [client, once]) {
+    noticeErrors(one);
+    if (options.paysRequests === true) beforeSigning(one, acceptCharges);
+    if (isBucketEndpoint) beforeSigning(one, dropBucketFromPath);
+    if (dialect === null) region.followIn(one);
+    else speak(sdk, one, dialect);
+  }
+  widenListings(client);
+  if (attemptsMax > 1) retryWhileThrottled(client);
+  return { sdk, client, once };
+}
+
+/** By the AWS chain: variables, the profile, the machine. */
+function regionOfEnvironment(sdk: Sdk): Promise<string> {
+  return new sdk.S3Client({}).config.region().catch(() => DEFAULT_REGION);
+}
+
+type Unsigned = Pick<StoreRequest, "headers"> & { path: string };
+
+function beforeSigning(client: Client, change: (request: Unsigned) => void): void {
+  client.middlewareStack.add(
+    (next) => (args) => {
+      change(args.request as Unsigned); // as all of the SDK's
+      return next(args);
+    },
+    { step: "build" },
+  );
+}
+
+function acceptCharges({ headers }: Unsigned): void {
+  headers["x-amz-request-payer"] = "requester";
+}
+
+function dropBucketFromPath(request: Unsigned): void {
+  request.path = request.path.replace(/^\/[^/]*\/?/, "/");
+}
+
+function isProxyPage({ headers }: Answer): boolean {
+  const isPage = /^text\/html\b/i.test(headers["content-type"] ?? "");
+  return isPage && !Object.keys(headers).some((name) => OF_STORE.test(name));
+}
+
+/**
+ * Turns an answer with the status 200 into a failure unless its body is a result. A store may send
+ * the status before it begins to work, and a proxy may send a page of its own. The SDK takes any
+ * well-formed document for a success, and an empty body for an empty listing.
+ */
+function noticeErrors(client: Client): void {
+  client.middlewareStack.add(
+    (next, { commandName = "" }) =>
+      async (args) => {
+        const result = await next(args);
+        const response = result.response as Answer; // as in Node
+        if (response.statusCode !== 200) return result;
+        if (!ANSWERED_IN_XML.test(commandName)) {
+          if (!isProxyPage(response)) return result;
+          response.body.destroy();
+          throw errorOfAnswer("");
+        }
+        const bytes = await buffer(response.body);
+        response.body = Readable.from([bytes]);
+        // Some stores say nothing when they have removed all objects.
+        if (bytes.length === 0 && commandName.startsWith("Delete")) return result;
+        const body = bytes.toString();
+        if (!RESULT.test(ROOT.exec(body)?.[1] ?? "")) throw errorOfAnswer(body);
+        return result;
+      },
+    { step: "deserialize", name: "errorNoticer", priority: "low" },
+  );
+}
+
+/** Has `confirm` called each time that a command is sent, also when the SDK repeats it. */
+export function confirmed<T extends Command>(command: T, confirm: Confirm | undefined): T {
+  if (confirm === undefined) return command;
+  command.middlewareStack.add(
+    (next) => async (args) => {
+      await confirm();
+      return next(args);
+    },
+    { step: "deserialize" },
+  );
+  return command;
+}

@@ -1,0 +1,195 @@
+/**
+ * Moves an object within a bucket: copies it, and removes the old one.
+ *
+ * Nothing that others write meanwhile is lost, at either name: the copy replaces no object but an
+ * older copy, and the original is removed only in the version that was copied.
+ * @module
+ */
+import { RockpoolError } from "../../common/errors.ts";
+import { isFinal } from "../store_error.ts";
+import type { Confirm, UfsConfirming } from "../under_file_system.ts";
+import type { ObjectBucket, Replaces, S3Object } from "./s3_client.ts";
+import { readRange, type S3Copier } from "./s3_copy.ts";
+import { S3Error } from "./s3_errors.ts";
+import { exists, IN_THE_WAY } from "./s3_keys.ts";
+import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
+import { OriginalChanged, requireOriginal } from "./s3_repeats.ts";
+
+/** How often a file may be replaced while it is moved, before the rename fails with UNAVAILABLE. */
+export const MOVES_MAX = 5;
+
+const COMPARED_BYTES = 8 * 1024 * 1024;
+
+/** `confirm` is called before each copy and removal: the call before may have taken long. */
+type Move = UfsConfirming & {
+  /** The etag of the copy, if an earlier attempt was cut off before the removal. */
+  readonly copy: string | null;
+  readonly replaces: Replaces;
+};
+
+/** Files that others put into the folder behind a gateway have no etag, or an outdated one. */
+function hasSameEtag(one: S3ListedObject, other: S3ListedObject): boolean {
+  return one.etag !== "" && one.etag === other.etag && one.lengthBytes === other.lengthBytes;
+}
+
+/** Whether the etag or the metadata of an object tell that it is a copy of another one. */
+function seemsCopyOf(copy: S3Object, { lengthBytes, etag, maker }: S3Object): boolean {
+  if (copy.lengthBytes !== lengthBytes) return false;
+  const isMadeAlike = copy.maker !== null && copy.maker === maker;
+  return copy.etag === etag || copy.notedEtags.includes(etag) || isMadeAlike;
+}
+
+function nullIfChanged(error: unknown): null {
+  if (error instanceof OriginalChanged) return null;
+  throw error;
+}
+
+export class S3Mover {
+  readonly #bucket: ObjectBucket;
+  readonly #copier: Pick<S3Copier, "copy">;
+
+  constructor(bucket: ObjectBucket, copier: Pick<S3Copier, "copy">) {
+    this.#bucket = bucket;
+    this.#copier = copier;
+  }
+
+  /**
+   * Moves an object. If somebody writes to the old name meanwhile, the new version is moved, too.
+   * @returns the version that was moved, and the etag of its copy: "" when that is not known
+   */
+  async move(
+    from: string,
+    to: string,
+    object: S3Object,
+    { copy, replaces, confirm }: Move,
+  ): Promise<{ readonly moved: S3Object; readonly made: string }> {
+    let moved = object;
+    let place = replaces;
+    for (let attempts = 0; attempts < MOVES_MAX; attempts++) {
+      this.#requireRemovable(from, moved);
+      const made: string | null =
+        (attempts === 0 ? copy : null) ??
+        (await this.copy(from, to, moved, place, confirm).catch(nullIfChanged));
+      if (made === null) {
+        moved = (await this.#bucket.head(from)) ?? moved;
+        continue;
+      }
+      if (await this.#bucket.removeVersion(from, moved.etag, confirm)) return { moved, made };
+      const there = replaces === "anything" ? null : await this.#bucket.head(to);
+      if (there !== null) {
+        const isOwn = made === "" ? seemsCopyOf(there, moved) : there.etag === made;
+        if (!isOwn) throw exists(`/${to}`, IN_THE_WAY);
+        place = { etag: there.etag };
+      }
+      const now = await this.#bucket.head(from);
+      if (now === null) return { moved, made: "" };
+      moved = now;
+    }
+    throw this.busy(from);
+  }
+
+  /**
+   * Whether an object is a copy of another one. Other programs keep metadata when they copy and
+   * edit objects, and the first copy in a store may lack its note. So the bytes decide where the
+   * etags differ.
+   */
+  async isCopyOf(copy: ListedKey, original: ListedKey): Promise<boolean> {
+    if (copy.lengthBytes !== original.lengthBytes) return false;
+    if (hasSameEtag(copy, original)) return true;
+    try {
+      for (let first = 0; first < copy.lengthBytes; first += COMPARED_BYTES) {
+        const [left, right] = await Promise.all([
+          this.#piece(copy, first),
+          this.#piece(original, first),
+        ]);
+        if (!left.equals(right)) return false;
+      }
+      return true;
+    } catch (error) {
+      if (isFinal(error)) return false; // one of them is gone, replaced or archived
+      throw error;
+    }
+  }
+
+  async #piece({ key, etag, lengthBytes }: ListedKey, first: number): Promise<Buffer> {
+    const last = Math.min(lengthBytes, first + COMPARED_BYTES) - 1;
+    return readRange(this.#bucket, key, { first, last }, etag);
+  }
+
+  /** A copy cannot be taken back once it has replaced an object, so this is asked before. */
+  #requireRemovable(key: string, { heldBy }: S3Object): void {
+    if (heldBy === undefined) return;
+    throw new RockpoolError(
+      "PERMISSION_DENIED",
+      `Cannot move ${this.#bucket.uri}/${key}: it is held by ${heldBy}`,
+      "Try again when that has ended, or copy the file",
+    );
+  }
+
+  /**
+   * @returns the etag of the copy; "" when the store tells none
+   * @throws RockpoolError ALREADY_EXISTS when `to` has an object that is not to be replaced
+   * @throws OriginalChanged when `from` has another version than `object`
+   */
+  async copy(
+    from: string,
+    to: string,
+    object: S3ListedObject,
+    replaces: Replaces,
+    confirm?: Confirm,
+  ): Promise<string> {
+    try {
+      return await this.#copier.copy(from, to, object, replaces, confirm);
+    } catch (error) {
+      if (!(error instanceof S3Error) || !error.isConflict) throw error;
+      const [source, there] = [await this.#original(from, object), await this.#bucket.head(to)];
+      if (there === null) throw this.busy(to);
+      // A store that refuses a condition that holds takes it for one on the original.
+      const holds = typeof replaces === "object" && replaces.etag === there.etag;
+      if (source !== null && holds && error.http === 412)
+        return this.#copier.copy(from, to, object, "anything", confirm);
+      return this.#requireCopy(from, source, { ...there, key: to });
+    }
+  }
+
+  /**
+   * Like `copy`, to a name that must be free. It is looked at first, since some stores ignore that
+   * condition of a copy.
+   */
+  async copyToFree(
+    from: string,
+    to: string,
+    object: S3ListedObject,
+    confirm?: Confirm,
+  ): Promise<string> {
+    const there = await this.#bucket.head(to);
+    if (there === null) return this.copy(from, to, object, "nothing", confirm);
+    return this.#requireCopy(from, await this.#original(from, object), { ...there, key: to });
+  }
+
+  /** Null when it is gone. @throws OriginalChanged */
+  async #original(key: string, { etag }: S3ListedObject): Promise<S3Object | null> {
+    const found = await this.#bucket.head(key);
+    requireOriginal(`${this.#bucket.uri}/${key}`, etag, found?.etag);
+    return found;
+  }
+
+  /**
+   * Accepts an object at the new name if it is the copy, made by a call whose answer was lost.
+   * @returns its etag
+   */
+  async #requireCopy(from: string, source: S3Object | null, there: ListedKey): Promise<string> {
+    // Another leader may be moving the same: it has made the copy, and removed the original.
+    if (source === null) throw new RockpoolError("NOT_FOUND", `/${from} is gone`, "");
+    if (await this.isCopyOf(there, { ...source, key: from })) return there.etag;
+    throw exists(`/${there.key}`, IN_THE_WAY);
+  }
+
+  busy(key: string): RockpoolError {
+    return new RockpoolError(
+      "UNAVAILABLE",
+      `${this.#bucket.uri}/${key} is written all the time while it is moved`,
+      "It is tried again; let its writer pause",
+    );
+  }
+}

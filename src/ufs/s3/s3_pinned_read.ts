@@ -1,0 +1,46 @@
+/**
+ * Checks the answer to a GET that no HEAD has preceded. Some stores ignore its condition or its
+ * range, unpack the object, or keep the etag of a file that has grown.
+ * @module
+ */
+import { Readable } from "node:stream";
+import type { GetObjectCommandOutput } from "@aws-sdk/client-s3";
+import { RockpoolError } from "../../common/errors.ts";
+import { bare } from "./s3_listing.ts";
+
+export type Pin = {
+  /** The length of the whole object. */
+  readonly lengthBytes: number;
+  readonly signal: AbortSignal | undefined;
+  /** Called when the SDK has needed more than one attempt. It does not tell why. */
+  readonly onRetried: () => void;
+};
+
+type Asked = {
+  readonly range: { readonly first: number; readonly last: number } | null;
+  readonly etag: string | null;
+};
+
+/** @throws RockpoolError FAILED_PRECONDITION unless etag, range and length are those asked for */
+export function pinnedBody(
+  answer: GetObjectCommandOutput,
+  { range, etag }: Asked,
+  pin: Pin,
+  name: string,
+): Readable {
+  const { Body, ETag, ContentRange, ContentLength, $metadata } = answer;
+  if (!(Body instanceof Readable)) throw new Error("an answer without a body");
+  if (($metadata.attempts ?? 1) > 1) pin.onRetried();
+  const { first, last } = range ?? { first: 0, last: pin.lengthBytes - 1 };
+  const isRange =
+    ContentRange === undefined
+      ? first === 0 && ContentLength === pin.lengthBytes
+      : ContentRange === `bytes ${first}-${last}/${pin.lengthBytes}`;
+  if (isRange && bare(ETag) === etag) return Body;
+  Body.destroy();
+  throw new RockpoolError(
+    "FAILED_PRECONDITION",
+    `The store has not confirmed the version of ${name}`,
+    "Read it again",
+  );
+}

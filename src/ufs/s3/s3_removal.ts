@@ -1,0 +1,40 @@
+/**
+ * Removes one version of an object, and finds out what happened when an answer is lost.
+ *
+ * A removal must not be repeated blindly: the first one may be done, and the key may be somebody
+ * else's by then. Not every store keeps to the condition that a removal can have.
+ * @module
+ */
+import { isRockpoolError } from "../../common/errors.ts";
+import { pauseAfter } from "../attempts.ts";
+import type { Confirm } from "../under_file_system.ts";
+import type { ObjectBucket } from "./s3_client.ts";
+
+const ATTEMPTS_MAX = 4;
+const PAUSE_MIN_MS = 50;
+
+/**
+ * @param remove asks the store once; resolves to false when it has another version
+ * @param confirm called before each attempt. Its failure ends them, while one within `remove` would
+ * look like a lost answer
+ * @returns false when another version has taken the place of this one, and stays
+ */
+export async function removeOneVersion(
+  bucket: Pick<ObjectBucket, "head">,
+  key: string,
+  etag: string,
+  remove: () => Promise<boolean>,
+  confirm?: Confirm,
+): Promise<boolean> {
+  for (let attempt = 1; ; attempt++) {
+    await confirm?.();
+    try {
+      return (await remove()) || attempt > 1;
+    } catch (error) {
+      if (!isRockpoolError(error, "UNAVAILABLE") || attempt === ATTEMPTS_MAX) throw error;
+      await pauseAfter(attempt, PAUSE_MIN_MS);
+      // What is there by now was made after the removal: it stays.
+      if ((await bucket.head(key))?.etag !== etag) return true;
+    }
+  }
+}

@@ -1,0 +1,561 @@
+/**
+ * An under store in a bucket of S3, or of a store that speaks its protocol (s3_dialect.ts).
+ *
+ * - A directory is an empty object whose key ends in "/", as in Alluxio. A key with objects below
+ *   it is a directory, too, even without such an object; it then vanishes with the last object
+ *   below it.
+ * - A rename copies and then removes. A file appears at its new name in one step. The rename of a
+ *   directory is noted in `.rockpool.tmp.rename.<digest of both names>` beside the new name until
+ *   it is done, so that repeating the call continues it.
+ * - S3 keeps no owners and modes: all files have those of the options. The fingerprint is the etag.
+ * - A reader sees one version of a file, or fails.
+ * @module
+ */
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import type { KnownDirectory } from "../known_tree.ts";
+import { SequentialReader } from "../sequential_reader.ts";
+import type { PinnedVersion } from "../under_file_system.ts";
+import {
+  directoryStays,
+  isDisposable,
+  joinPieces,
+  othersStay,
+  rootStays,
+  type TakePiece,
+  TEMPORARY_PREFIX,
+  type UfsConfirming,
+  type UfsCreateOptions,
+  type UfsEmptying,
+  type UfsMoving,
+  type UfsReader,
+  type UfsRemoval,
+  type UfsReplacing,
+  type UfsStatus,
+  type UfsTree,
+  type UfsWriter,
+  type UnderFileSystem,
+} from "../under_file_system.ts";
+import {
+  isUnknownCall,
+  type ObjectBucket,
+  REMOVED_AT_ONCE_MAX,
+  S3Bucket,
+  type S3Object,
+  type S3Options,
+} from "./s3_client.ts";
+import { S3Copier } from "./s3_copy.ts";
+import { S3DirectoryRename } from "./s3_directory_rename.ts";
+import { isThrottling } from "./s3_errors.ts";
+import {
+  exists,
+  IN_THE_WAY,
+  isWithin,
+  keyOf,
+  nameOf,
+  prefixOf,
+  requireFitting,
+} from "./s3_keys.ts";
+import { findUnknownBelow, removeKnownBelow, versionOf } from "./s3_known.ts";
+import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
+import { S3Mover } from "./s3_move.ts";
+import { NameOrder } from "./s3_name_order.ts";
+import { S3Parents } from "./s3_parents.ts";
+import { S3Remover } from "./s3_remover.ts";
+import { type Children, S3TreeLister } from "./s3_tree_listing.ts";
+import { S3Writer } from "./s3_upload.ts";
+import { UploadBudget } from "./upload_budget.ts";
+
+export type S3UfsOptions = S3Options & {
+  readonly owner?: string;
+  readonly group?: string;
+  readonly mode?: number;
+  /** Left out: the store has a budget of its own. */
+  readonly uploads?: UploadBudget | undefined;
+  /** False for gateways whose empty folders have no key, so that flat listings miss them. */
+  readonly listsFlat?: boolean;
+};
+
+/** A store of objects that speaks another protocol, and copies objects of any size. */
+export type OtherStore = { readonly type: string; readonly bucket: RenamingBucket };
+
+type RenamingBucket = ObjectBucket & {
+  /** Renames a directory atomically. @returns false where the store cannot */
+  renameDirectory?(from: string, to: string, confirm: UfsConfirming["confirm"]): Promise<boolean>;
+};
+
+/** Default mode, as in Alluxio. */
+const MODE = 0o700;
+/** Comes last in the order of keys. */
+const LAST_CHARACTER = "\u{10fffd}";
+
+export class S3UnderFileSystem implements UnderFileSystem {
+  readonly type: string;
+  readonly #bucket: RenamingBucket;
+  readonly #mover: S3Mover;
+  readonly #remover: S3Remover;
+  readonly #parents: S3Parents;
+  readonly #trees: S3TreeLister;
+  readonly #uploads: UploadBudget;
+  readonly #root: string;
+  readonly #options: S3UfsOptions;
+  /** See S3DirectoryRename. */
+  readonly #halfDone = new Set<string>();
+  /** Whether the store has kept the word by which a writer recognizes its object. */
+  #keepsWords = false;
+
+  /**
+   * @param root absolute path of the mount's root within the bucket
+   * @param store of another kind, with Alluxio's name for it; left out: S3
+   */
+  constructor(root: string, options: S3UfsOptions, store: OtherStore | null = null) {
+    this.#options = options;
+    if (store === null) {
+      const bucket = new S3Bucket(options);
+      this.#bucket = bucket;
+      this.#mover = new S3Mover(bucket, new S3Copier(bucket, options.copyPartBytes));
+    } else {
+      const { bucket } = store;
+      this.#bucket = bucket;
+      this.#mover = new S3Mover(bucket, { copy: (...words) => bucket.copyWhole(...words) });
+    }
+    this.type = store?.type ?? options.dialect?.type ?? "s3";
+    this.#remover = new S3Remover(this.#bucket, options.removesInBulk);
+    this.#root = keyOf(root);
+    this.#parents = new S3Parents(this.#bucket, this.#root);
+    this.#trees = new S3TreeLister(this.#bucket);
+    this.#uploads = options.uploads ?? new UploadBudget();
+  }
+
+  /** Checks a path and returns its key; "" is the whole bucket. */
+  #check(path: string): string {
+    const key = keyOf(path);
+    const names = key.split("/");
+    const isInside = this.#root === "" || key === this.#root || key.startsWith(`${this.#root}/`);
+    const isPlain = key === "" || !names.some((name) => /^\.{0,2}$/.test(name));
+    if (!path.startsWith("/") || !isInside || !isPlain)
+      throw new RockpoolError(
+        "INVALID_ARGUMENT",
+        `${path} is not in the under store ${this.#bucket.uri}/${this.#root}`,
+        "Use a path below the root of the mount",
+      );
+    // Checked here, since S3 would answer HEAD only with "400", without a reason.
+    requireFitting(key, this.#bucket.uri);
+    return key;
+  }
+
+  #fileStatus(key: string, object: S3ListedObject): UfsStatus {
+    const { lengthBytes, lastModifiedMs, etag } = object;
+    return {
+      ...this.#directoryStatus(key),
+      isDirectory: false,
+      lengthBytes,
+      lastModifiedMs,
+      fingerprint: etag,
+    };
+  }
+
+  #directoryStatus(key: string): UfsStatus {
+    const { owner = "", group = "", mode = MODE } = this.#options;
+    return {
+      name: nameOf(key),
+      isDirectory: true,
+      lengthBytes: 0,
+      lastModifiedMs: 0,
+      owner,
+      group,
+      mode,
+      fingerprint: "",
+    };
+  }
+
+  async status(path: string): Promise<UfsStatus | null> {
+    const key = this.#check(path);
+    const isRoot = key === this.#root;
+    if (isRoot && (await this.#hasAny(prefixOf(key), "", () => false)))
+      return this.#directoryStatus(key);
+    const object = await this.#objectAt(key);
+    if (object !== null) return this.#fileStatus(key, object);
+    return isRoot || (await this.#isDirectory(key)) ? this.#directoryStatus(key) : null;
+  }
+
+  async #objectAt(key: string): Promise<S3Object | null> {
+    try {
+      return key === "" ? null : await this.#bucket.head(key);
+    } catch (error) {
+      // A policy for the mounted folder grants `folder/*`, which leaves out the key `folder`.
+      if (key === this.#root && isRockpoolError(error, "PERMISSION_DENIED")) return null;
+      throw error;
+    }
+  }
+
+  /** Renames and removals of directories rely on sorted listings that can begin at any key. */
+  async requireSafeChanges(): Promise<void> {
+    const prefix = `${prefixOf(this.#root)}${TEMPORARY_PREFIX}`;
+    try {
+      await this.#bucket.list(prefix, { after: prefix, atOnce: 1 }).next();
+    } catch (error) {
+      if (!isUnknownCall(error)) throw error;
+      throw new RockpoolError(
+        "FAILED_PRECONDITION",
+        `${this.#bucket.uri} cannot list from a given key, like a directory bucket (S3 Express), so renames and removals would stop half way`,
+        "Mount it with --readonly, or use a general purpose bucket",
+        { cause: error },
+      );
+    }
+  }
+
+  /** The root is a directory even if it is empty; but the bucket must exist. */
+  async #isDirectory(key: string): Promise<boolean> {
+    const hasAny = await this.#hasAny(prefixOf(key), "", (name) =>
+      name.startsWith(TEMPORARY_PREFIX),
+    );
+    return hasAny || key === this.#root;
+  }
+
+  /** Whether there are objects after a key. */
+  async #hasAny(
+    prefix: string,
+    after: string,
+    isIgnored: (name: string) => boolean,
+  ): Promise<boolean> {
+    for await (const { objects } of this.#bucket.list(prefix, { after, isFlat: true, atOnce: 2 }))
+      for (const { key } of objects) if (!isIgnored(key.slice(prefix.length))) return true;
+    return false;
+  }
+
+  list(path: string): Promise<readonly UfsStatus[] | null> {
+    return joinPieces((take) => this.listInPieces(path, take));
+  }
+
+  async listInPieces(path: string, take: TakePiece): Promise<boolean> {
+    const key = this.#check(path);
+    // A file hides a directory of the same name, as in `status`.
+    if (key !== this.#root && (await this.#bucket.head(key)) !== null) return false;
+    const prefix = prefixOf(key);
+    let isThere = key === this.#root;
+    const order = new NameOrder(prefix, (name) => this.#isListed(prefix + name));
+    for await (const page of this.#bucket.list(prefix)) {
+      const { objects, prefixes } = page;
+      const { directories, before } = await order.take(page);
+      isThere ||= objects.length > 0 || prefixes.length > 0;
+      const children = [
+        ...objects
+          .filter((object) => object.key !== prefix)
+          .map((object) => this.#fileStatus(object.key, object)),
+        ...directories.map((name) => this.#directoryStatus(prefix + name)),
+      ];
+      await take(children.filter(isShown), before);
+    }
+    return isThere;
+  }
+
+  async listTree(place: { readonly top: string; readonly first: string }): Promise<UfsTree> {
+    const top = prefixOf(this.#check(place.top));
+    const first = prefixOf(this.#check(place.first));
+    const tree: UfsTree = new Map();
+    if (this.#options.listsFlat === false) return tree;
+    for (const [prefix, children] of await this.#trees.list({ top, first })) {
+      const hasEmptyName = `/${prefix}`.includes("//");
+      if (!hasEmptyName) tree.set(`/${keyOf(prefix)}`, children && this.#statusesOf(children));
+    }
+    return tree;
+  }
+
+  #statusesOf(children: Children): readonly UfsStatus[] {
+    return [...children]
+      .map(([key, file]) =>
+        file === null ? this.#directoryStatus(key) : this.#fileStatus(key, file),
+      )
+      .filter(isShown);
+  }
+
+  /** Whether the listing of its parent would show a directory. */
+  async #isListed(key: string): Promise<boolean> {
+    const prefix = prefixOf(key);
+    for await (const { objects, prefixes } of this.#bucket.list(prefix, { atOnce: 2 }))
+      if (objects.length > 0 || prefixes.length > 0) return true;
+    // An empty folder behind a gateway has no key, and only shows from above. One page is read,
+    // since some stores ignore `after`.
+    const after = `${key}.${LAST_CHARACTER}`;
+    const { done, value } = await this.#bucket.list(key, { after, atOnce: 2 }).next();
+    return done !== true && value.prefixes.includes(prefix);
+  }
+
+  async createDirectory(
+    path: string,
+    { confirm }: UfsCreateOptions & UfsConfirming,
+  ): Promise<void> {
+    const key = this.#check(path);
+    if (key === "") return;
+    if ((await this.#objectAt(key)) !== null) throw exists(path, "is a file");
+    if ((await this.#bucket.head(`${key}/`)) !== null) return;
+    await this.#parents.requireNoFileAbove(key);
+    await confirm?.();
+    await this.#bucket.put(`${key}/`, new Uint8Array());
+  }
+
+  async create(
+    path: string,
+    options: UfsCreateOptions & UfsReplacing & UfsEmptying & UfsConfirming,
+  ): Promise<UfsWriter> {
+    const key = this.#check(path);
+    const { confirm, isExact = false } = options;
+    const seen = isExact ? await this.#bucket.head(key) : null;
+    const replaces = options.replaces === true && !(isExact && seen === null);
+    // Checked now as well as at `commit`, to save a useless write, and since some stores ignore
+    // conditions.
+    const requireNoFile = replaces ? null : this.#requireNoFile(path, key);
+    await Promise.all([this.#requirePlace(path, key), requireNoFile]);
+    return new S3Writer(this.#bucket, key, this.#uploads, {
+      replaces,
+      replacedEtag: seen?.etag ?? "",
+      confirm,
+      refusal: () => exists(path, IN_THE_WAY),
+      status: async (maker, etag) => {
+        const object = await this.#bucket.head(key);
+        if (object === null)
+          throw new RockpoolError("NOT_FOUND", `${path} was removed while it was written`, "");
+        const hasOtherEtag = etag !== "" && object.etag !== etag;
+        if (object.maker === maker) this.#keepsWords = true;
+        // Others may have replaced it: theirs must not count as the version that was written.
+        else if (!replaces && (object.maker !== null || this.#keepsWords || hasOtherEtag))
+          throw exists(path, "was replaced as soon as it was written");
+        return this.#fileStatus(key, object);
+      },
+    });
+  }
+
+  async #requireNoFile(path: string, key: string): Promise<void> {
+    if ((await this.#bucket.head(key)) !== null) throw exists(path, IN_THE_WAY);
+  }
+
+  async requireNoFileAbove(path: string): Promise<void> {
+    await this.#parents.requireNoFileAbove(this.#check(path));
+  }
+
+  /** Refuses a new name that is a directory, or lies below a file. */
+  async #requirePlace(path: string, key: string): Promise<void> {
+    const [isDirectory] = await Promise.all([
+      this.#isDirectory(key),
+      this.#parents.requireNoFileAbove(key),
+    ]);
+    if (isDirectory) throw exists(path, "is a directory");
+  }
+
+  async open(path: string): Promise<UfsReader> {
+    const key = this.#check(path);
+    const object = key === "" ? null : await this.#bucket.head(key);
+    if (object === null) {
+      // An answer to HEAD is the same when the bucket is gone. A listing fails then.
+      await this.#bucket.list(key, { atOnce: 1 }).next();
+      throw new RockpoolError(
+        "NOT_FOUND",
+        `${path} is not a file in the under store ${this.#bucket.uri}`,
+        "It may have been removed there",
+      );
+    }
+    if (object.isRecoded === true)
+      throw new RockpoolError(
+        "FAILED_PRECONDITION",
+        `Cannot read ${this.#bucket.uri}/${key}: the store does not give it as it is stored`,
+        "Remove its Content-Encoding there, or give it Cache-Control: no-transform. Mount Google's buckets as gs://",
+      );
+    return new SequentialReader({
+      lengthBytes: object.lengthBytes,
+      fingerprint: object.etag,
+      formerFingerprints: object.formerEtags,
+      lastModifiedMs: object.lastModifiedMs,
+      open: (first, end) => this.#bucket.get(key, { first, last: end - 1 }, object.etag),
+      errorOf: (error) => this.#bucket.readError(key, error),
+    });
+  }
+
+  async openVersion(
+    path: string,
+    { fingerprint, lengthBytes }: PinnedVersion,
+    onThrottled: () => void,
+  ): Promise<UfsReader> {
+    const key = this.#check(path);
+    const open = async (first: number, end: number, signal?: AbortSignal) => {
+      try {
+        const pin = { lengthBytes, signal, onRetried: onThrottled };
+        return await this.#bucket.get(key, { first, last: end - 1 }, fingerprint, pin);
+      } catch (error) {
+        if (isThrottling(error)) onThrottled();
+        throw error;
+      }
+    };
+    const errorOf = (error: unknown) => this.#bucket.readError(key, error);
+    return new SequentialReader({ lengthBytes, fingerprint, open, errorOf });
+  }
+
+  async rename(from: string, to: string, options: UfsMoving = {}): Promise<void> {
+    const source = this.#check(from);
+    const target = this.#check(to);
+    if (source === target) return;
+    const { confirm } = options;
+    const [bucket, mover, remover] = [this.#bucket, this.#mover, this.#remover];
+    const parts = { bucket, mover, remover, halfDone: this.#halfDone, confirm };
+    const directory = new S3DirectoryRename(parts, source, target);
+    const isRepeated = options.kind === "directory" && options.isFirst === false;
+    await directory.attempt(() => this.#rename(source, target, options, directory), isRepeated);
+  }
+
+  async #rename(
+    source: string,
+    target: string,
+    options: UfsMoving,
+    directory: S3DirectoryRename,
+  ): Promise<void> {
+    const { kind } = options;
+    const file = source === "" || kind === "directory" ? null : await this.#bucket.head(source);
+    if (file !== null) return this.#renameFile(source, target, file, options);
+    if (kind === "file" && (await this.#isDirectory(source))) throw directoryStays(`/${source}`);
+    await options.confirm?.();
+    if (isWithin(source, target))
+      throw new RockpoolError(
+        "INVALID_ARGUMENT",
+        `/${source} cannot be moved into itself, to /${target}`,
+        "",
+      );
+    await this.#renameDirectory(source, target, directory, options);
+  }
+
+  async #renameFile(
+    source: string,
+    target: string,
+    file: S3Object,
+    { replaces = false, isFirst = false, isExact = false, ...calls }: UfsMoving,
+  ): Promise<void> {
+    const replacesAny = replaces && !isExact;
+    const [there] = await Promise.all([
+      replacesAny ? null : this.#bucket.head(target),
+      this.#requirePlace(`/${target}`, target),
+    ]);
+    // An earlier attempt may have been cut off after the copy, before the removal.
+    const copy = replaces ? null : there;
+    const isOwn = async (one: S3Object) =>
+      !isFirst && this.#mover.isCopyOf({ ...one, key: target }, { ...file, key: source });
+    if (copy !== null && !(await isOwn(copy))) throw exists(`/${target}`, IN_THE_WAY);
+    await calls.confirm?.();
+    const seen = there === null ? "nothing" : { etag: there.etag };
+    const { moved, made } = await this.#mover.move(source, target, file, {
+      copy: copy?.etag ?? null,
+      replaces: replacesAny ? "anything" : seen,
+      confirm: calls.confirmStep,
+    });
+    if (made !== "") calls.onCopied?.({ original: versionOf(moved), fingerprint: made });
+  }
+
+  async #renameDirectory(
+    from: string,
+    to: string,
+    rename: S3DirectoryRename,
+    { isFirst = false, kind, confirm }: UfsMoving,
+  ): Promise<void> {
+    const isBegun = await rename.isBegun();
+    if (!(await this.#isDirectory(from))) {
+      if (isBegun) return rename.forget();
+      // Only a file of others has the name, so there is nothing to move.
+      if (kind === "directory" && (await this.#bucket.head(from)) !== null) {
+        await this.#requireNoFile(`/${to}`, to);
+        return this.#requirePlace(`/${to}`, to);
+      }
+      throw new RockpoolError(
+        "NOT_FOUND",
+        `/${from} does not exist in the under store ${this.#bucket.uri}`,
+        "",
+      );
+    }
+    await this.#requireNoFile(`/${to}`, to);
+    if (!isBegun) await this.#requirePlace(`/${to}`, to);
+    if (!isBegun && (await this.#bucket.renameDirectory?.(from, to, confirm))) return;
+    // A rename that removes its originals has made the new directory.
+    await rename.run(isFirst || (isBegun && !(await this.#isDirectory(to))));
+  }
+
+  /**
+   * @param isEmpty the directory had only temporary files; objects that were added since then stay
+   */
+  async #removeBelow(
+    prefix: string,
+    isEmpty: boolean,
+    confirm: UfsConfirming["confirm"],
+  ): Promise<void> {
+    const folders: string[] = [];
+    let batch: ListedKey[] = [];
+    for await (const { objects } of this.#bucket.list(prefix, { isFlat: true }))
+      for (const object of objects) {
+        const { key } = object;
+        if (isEmpty && key !== prefix && !isDisposable(key.slice(prefix.length))) continue;
+        if (key.endsWith("/")) folders.push(key);
+        else batch.push(object);
+        if (batch.length < REMOVED_AT_ONCE_MAX) continue;
+        await this.#remover.removeVersions(batch, confirm);
+        batch = [];
+      }
+    await this.#remover.removeVersions(batch, confirm);
+    // Directories last, the deepest first: some stores keep real ones.
+    await this.#remover.removeKeys(folders.reverse(), confirm);
+  }
+
+  async remove(
+    path: string,
+    isRecursive: boolean,
+    { isMeant, confirm }: UfsRemoval = {},
+  ): Promise<boolean> {
+    const key = this.#check(path);
+    if (key === this.#root) throw rootStays(path);
+    const object = await this.#bucket.head(key);
+    if (object !== null) {
+      if (isMeant?.(versionOf(object)) === false) throw othersStay(path);
+      // One that takes its place at this moment belongs to somebody else, and stays.
+      await this.#bucket.removeSeen(key, object.etag, confirm);
+      return true;
+    }
+    if (!(await this.#isDirectory(key))) return false;
+    const prefix = prefixOf(key);
+    if (!isRecursive && (await this.#hasAny(prefix, prefix, isDisposable)))
+      throw new RockpoolError(
+        "FAILED_PRECONDITION",
+        `${path} is a directory of the under store ${this.#bucket.uri} that is not empty`,
+        "Remove it with what is in it",
+      );
+    await this.#removeBelow(prefix, !isRecursive, confirm);
+    return true;
+  }
+
+  async findUnknown(path: string, known: KnownDirectory): Promise<string | null> {
+    const key = this.#check(path);
+    return pathOf(await findUnknownBelow(this.#bucket, prefixOf(key), known));
+  }
+
+  async removeKnown(path: string, known: KnownDirectory): Promise<string | null> {
+    const key = this.#check(path);
+    if (key === this.#root) throw rootStays(path);
+    const parts = { bucket: this.#bucket, remover: this.#remover };
+    return pathOf(await removeKnownBelow(parts, prefixOf(key), known));
+  }
+
+  /** Does nothing: S3 keeps no modes. */
+  async setMode(path: string, _mode: number): Promise<void> {
+    this.#check(path);
+  }
+
+  /** Does nothing: S3 has no owners that could be set. */
+  async setOwner(path: string, _owner: string, _group: string): Promise<void> {
+    this.#check(path);
+  }
+
+  async space(): Promise<null> {
+    return null; // a bucket has no size limit
+  }
+}
+
+function isShown({ name }: UfsStatus): boolean {
+  return name !== "" && !name.startsWith(TEMPORARY_PREFIX);
+}
+
+function pathOf(key: string | null): string | null {
+  return key === null ? null : `/${key}`;
+}

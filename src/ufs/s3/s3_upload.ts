@@ -1,0 +1,284 @@
+/**
+ * Writes a file to S3: a small one in one call, a larger one in parts. Parts are sent in parallel
+ * while the next is filled, as far as the memory budget allows (upload_budget.ts).
+ *
+ * Nothing is visible before `commit`. After `abort`, or a failed `commit`, no parts are left in the
+ * store that would cost money.
+ * @module
+ */
+import { setMaxListeners } from "node:events";
+import { setTimeout as delay } from "node:timers/promises";
+import { RockpoolError } from "../../common/errors.ts";
+import { StoreError } from "../store_error.ts";
+import {
+  TEMPORARY_PREFIX,
+  type UfsConfirming,
+  type UfsStatus,
+  type UfsWriter,
+} from "../under_file_system.ts";
+import { isUnknownCall, type ObjectBucket, type Original, type S3Part } from "./s3_client.ts";
+import { S3Error } from "./s3_errors.ts";
+import { folderOf } from "./s3_keys.ts";
+import { makeOnce, newMaker } from "./s3_making.ts";
+import type { UploadBudget } from "./upload_budget.ts";
+
+/** Size of the first parts; S3's minimum is 5 MiB. */
+export const PART_BYTES = 8 * 1024 * 1024;
+/** Parts are kept in memory until they are sent. */
+const PART_BYTES_MAX = 1024 ** 3;
+const PARTS_OF_ONE_SIZE = 1000;
+const PARTS_MAX = 10_000;
+
+/**
+ * Size of a part. The length of the file is not known, and S3 takes at most 10,000 parts. So the
+ * size doubles after every PARTS_OF_ONE_SIZE parts, and a file may have 3.9 TiB.
+ * @param partCount number of parts before it
+ */
+export function partBytesAt(partCount: number): number {
+  const doublings = Math.floor(partCount / PARTS_OF_ONE_SIZE);
+  return Math.min(PART_BYTES_MAX, PART_BYTES * 2 ** doublings);
+}
+
+/** Parts of one file that are sent at once. Leaves connections and memory for other files. */
+const IN_FLIGHT_MAX = 12;
+const BUFFER_MIN_BYTES = 64 * 1024;
+/** Time that running parts get to end when the upload is cancelled. After it they are cut off. */
+const ABORT_PATIENCE_MS = 2000;
+
+export type Finish = UfsConfirming & {
+  /** Whether an existing object is replaced. If not, `commit` fails with `refusal`. */
+  readonly replaces: boolean;
+  /** The only version that a file of one call replaces; "" for any. */
+  readonly replacedEtag: string;
+  readonly refusal: () => RockpoolError;
+  /**
+   * Status of the file, once it is written.
+   * @param maker the word that is stored with it
+   * @param etag that of a new object; "" when no answer has told it
+   */
+  readonly status: (maker: string, etag: string) => Promise<UfsStatus>;
+};
+
+type Running = {
+  /** The object that the parts become. */
+  readonly key: string;
+  readonly uploadId: string;
+  readonly done: Set<Promise<void>>;
+};
+
+export class S3Writer implements UfsWriter {
+  readonly #bucket: ObjectBucket;
+  readonly #key: string;
+  readonly #budget: UploadBudget;
+  readonly #finish: Finish;
+  readonly #maker = newMaker();
+  readonly #cut = new AbortController();
+  readonly #parts: S3Part[] = [];
+  #upload: Running | null = null;
+  #buffer: Buffer = Buffer.allocUnsafe(BUFFER_MIN_BYTES);
+  #usedBytes = 0;
+  #partCount = 0;
+  #failure: { readonly error: unknown } | null = null;
+  #isOpen = true;
+  #etag = "";
+
+  constructor(bucket: ObjectBucket, key: string, budget: UploadBudget, finish: Finish) {
+    this.#bucket = bucket;
+    this.#key = key;
+    this.#budget = budget;
+    this.#finish = finish;
+    // Each part in flight listens, which is no leak.
+    setMaxListeners(0, this.#cut.signal);
+  }
+
+  get #partBytes(): number {
+    return partBytesAt(this.#partCount);
+  }
+
+  async write(bytes: Uint8Array): Promise<void> {
+    for (let at = 0; at < bytes.length; ) {
+      if (this.#failure !== null) throw this.#failure.error;
+      if (this.#usedBytes === this.#partBytes) await this.#send();
+      const room = Math.min(this.#partBytes - this.#usedBytes, bytes.length - at);
+      this.#grow(this.#usedBytes + room);
+      this.#buffer.set(bytes.subarray(at, at + room), this.#usedBytes);
+      this.#usedBytes += room;
+      at += room;
+    }
+  }
+
+  #grow(neededBytes: number): void {
+    if (neededBytes <= this.#buffer.length) return;
+    const doubled = Math.max(neededBytes, this.#buffer.length * 2);
+    const larger = Buffer.allocUnsafe(Math.min(this.#partBytes, doubled));
+    larger.set(this.#buffer.subarray(0, this.#usedBytes));
+    this.#buffer = larger;
+  }
+
+  /**
+   * Begins an upload in parts. Where its last call would replace an existing object, the parts get
+   * a temporary name, and the object is then copied under the condition that its name is free.
+   */
+  async #begin(): Promise<Running> {
+    const isDirect = this.#finish.replaces || this.#bucket.joinsWithConditions;
+    const key = isDirect
+      ? this.#key
+      : `${folderOf(this.#key)}${TEMPORARY_PREFIX}upload.${this.#maker}`;
+    return { key, uploadId: await this.#bucket.begin(key, this.#maker), done: new Set() };
+  }
+
+  /** Sends the filled buffer as a part. Resolves when there is memory for the next one. */
+  async #send(): Promise<void> {
+    this.#upload ??= await this.#begin();
+    const { key, uploadId, done } = this.#upload;
+    while (done.size >= IN_FLIGHT_MAX) await Promise.race(done);
+    if (this.#failure !== null) throw this.#failure.error;
+    if (this.#partCount === PARTS_MAX)
+      throw new RockpoolError(
+        "RESOURCE_EXHAUSTED",
+        `${this.#bucket.uri}/${this.#key} would have more than 3.9 TiB, the most that is sent to S3`,
+        "Write it in several files",
+      );
+    this.#partCount += 1;
+    const part = {
+      uploadId,
+      number: this.#partCount,
+      bytes: this.#buffer.subarray(0, this.#usedBytes),
+    };
+    const sent: Promise<void> = this.#bucket
+      .uploadPart(key, part, this.#cut.signal)
+      .then(
+        (made) => void this.#parts.push(made),
+        (error: unknown) => {
+          this.#failure ??= { error };
+        },
+      )
+      .finally(() => done.delete(sent));
+    done.add(sent);
+    while (done.has(sent) && !this.#budget.tryReserve(this.#buffer.length, sent))
+      await Promise.race(done);
+    this.#buffer = Buffer.allocUnsafe(this.#partBytes);
+    this.#usedBytes = 0;
+  }
+
+  async commit(): Promise<UfsStatus> {
+    this.#isOpen = false;
+    try {
+      if (this.#upload === null) await this.#put(this.#buffer.subarray(0, this.#usedBytes));
+      else await this.#complete();
+    } catch (error) {
+      await this.#abandon().catch(() => {}); // the first error is the one to report
+      throw error;
+    }
+    return this.#finish.status(this.#maker, this.#etag);
+  }
+
+  async #put(bytes: Uint8Array): Promise<void> {
+    const { replaces, confirm } = this.#finish;
+    if (replaces) return this.#putOver(bytes);
+    await confirm?.();
+    await this.#makeNew(async () => {
+      this.#etag = await this.#bucket.putNew(this.#key, bytes, this.#maker);
+    });
+  }
+
+  async #putOver(bytes: Uint8Array): Promise<void> {
+    const { replacedEtag: etag, confirm, refusal } = this.#finish;
+    if (etag !== "")
+      try {
+        return await this.#bucket.put(this.#key, bytes, confirm, { etag });
+      } catch (error) {
+        const isUnmet = error instanceof S3Error && error.http === 412;
+        if (!isUnmet && !isUnknownCall(error)) throw error;
+        // Some stores refuse a condition that holds.
+        if ((await this.#bucket.head(this.#key))?.etag !== etag) throw refusal();
+      }
+    await this.#bucket.put(this.#key, bytes, confirm);
+  }
+
+  async #makeNew(make: () => Promise<void>): Promise<void> {
+    const made = await makeOnce(this.#bucket, this.#key, make, this.#maker);
+    if (made === "exists") throw this.#finish.refusal();
+  }
+
+  async #complete(): Promise<void> {
+    if (this.#usedBytes > 0) await this.#send();
+    if (this.#upload === null) return;
+    const { key, uploadId, done } = this.#upload;
+    await Promise.all(done);
+    if (this.#failure !== null) throw this.#failure.error;
+    const parts = this.#parts.toSorted((left, right) => left.number - right.number);
+    const upload = { uploadId, parts, maker: this.#maker };
+    await this.#finish.confirm?.();
+    if (this.#finish.replaces) return void (await this.#bucket.complete(this.#key, upload));
+    if (key !== this.#key) return this.#completeByCopy(key, upload);
+    await this.#completeNew(upload);
+  }
+
+  /** After a conflict S3 never completes the same upload, and only the caller has the bytes. */
+  async #completeNew(upload: Parameters<ObjectBucket["complete"]>[1]): Promise<void> {
+    let isVoid = false;
+    await this.#makeNew(async () => {
+      try {
+        this.#etag = await this.#bucket.complete(this.#key, { ...upload, replaces: "nothing" });
+      } catch (error) {
+        isVoid = error instanceof S3Error && error.code === "ConditionalRequestConflict";
+        if (!isVoid) throw error;
+      }
+    });
+    if (!isVoid) return;
+    const there = await this.#bucket.head(this.#key);
+    // The conflict was with an earlier attempt, whose answer was lost.
+    if (there?.maker === this.#maker) return;
+    if (there !== null) throw this.#finish.refusal();
+    throw new StoreError(
+      "ABORTED",
+      `Cannot write ${this.#bucket.uri}/${this.#key}: the store has discarded the upload, since another program changed that key meanwhile`,
+      "Write the file again",
+      false,
+    );
+  }
+
+  async #completeByCopy(
+    from: string,
+    upload: Parameters<ObjectBucket["complete"]>[1],
+  ): Promise<void> {
+    await this.#bucket.complete(from, upload);
+    try {
+      const made = (await this.#bucket.head(from)) ?? { etag: "", lengthBytes: 0 };
+      await this.#makeNew(() => this.#copyNew(from, made));
+    } finally {
+      // Its name is hidden, and the file does not depend on it.
+      await this.#bucket.remove(from).catch(() => {});
+    }
+  }
+
+  /** The store's client repeats a copy whose answer was lost, and then finds the first one's. */
+  async #copyNew(from: string, original: Original): Promise<void> {
+    try {
+      this.#etag = await this.#bucket.copyWhole(from, this.#key, original, "nothing");
+    } catch (error) {
+      if ((await this.#bucket.head(this.#key))?.maker !== this.#maker) throw error;
+    }
+  }
+
+  async abort(): Promise<void> {
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
+    await this.#abandon();
+  }
+
+  async #abandon(): Promise<void> {
+    if (this.#upload === null) return;
+    const { key, uploadId, done } = this.#upload;
+    const ended = new AbortController();
+    const patience = delay(ABORT_PATIENCE_MS, undefined, { signal: ended.signal }).then(
+      () => this.#cut.abort(),
+      () => undefined, // all parts ended in time
+    );
+    await Promise.all(done);
+    ended.abort();
+    await patience;
+    await this.#bucket.abandon(key, uploadId);
+  }
+}

@@ -1,0 +1,158 @@
+/**
+ * Asks the leading master whether a block may be evicted without losing data: its file is in the
+ * under store, or was deleted.
+ *
+ * A block may be the only copy of acknowledged bytes, so it is kept unless the master clearly says
+ * that it may go. Answers that can still change are remembered for a short while, and so is the
+ * fact that no master answers. So a full tier does not flood the master with questions, and not
+ * every writer waits for masters that are away.
+ * @module
+ */
+import { isRockpoolError } from "../../../common/errors.ts";
+import type { BlockId, InodeId } from "../../../common/ids.ts";
+import { fileIdOfBlock } from "../../../common/ids.ts";
+import type { FileInfo } from "../../../proto/gen/file_system_master.ts";
+import { FileSystemMasterWorkerService } from "../../../proto/gen/file_system_master.ts";
+import type { Clock, Timers } from "../../../world/ports.ts";
+import { withTimeLimit } from "../../../world/waiting.ts";
+import type { LeaderCalls } from "../../api/worker_api.ts";
+
+/**
+ * "safe": the block may go; this never changes. "needed": the file is not persisted. "persisting":
+ * it is about to be persisted. "writing": it is still being written, and may be persisted after
+ * that. "unknown": no master answered.
+ */
+export type FileState = "safe" | "needed" | "persisting" | "writing" | "unknown";
+
+/** Answers the questions of eviction. */
+export interface FileStatePort {
+  /** One answer for each block, in order; never rejects. */
+  ask(blockIds: readonly BlockId[]): Promise<readonly FileState[]>;
+}
+
+/**
+ * The answer "needed" is remembered for this long. Clients that found no room try again after about
+ * this time.
+ */
+export const NEEDED_TTL_MS = 3_000;
+/** The answers "writing" and "persisting" are remembered for this long. */
+export const PERSISTING_TTL_MS = 500;
+/**
+ * Longest wait for the leader's answer, which normally takes milliseconds. A writer that finds no
+ * room waits that much longer for its error.
+ */
+const ANSWER_MAX_MS = 2_000;
+/** After a question without an answer, the masters are not asked for this long. */
+const SILENCE_TTL_MS = 2_000;
+/** Questions to the master at a time. */
+const PARALLEL = 16;
+/** Remembered answers. Only bounds memory. */
+const REMEMBERED_MAX = 10_000;
+
+type Changing = "needed" | "persisting" | "writing";
+
+export class FileStates implements FileStatePort {
+  readonly #calls: LeaderCalls;
+  readonly #clock: Clock;
+  readonly #timers: Timers;
+  /** Questions under way; callers that ask about the same file share one. */
+  readonly #asking = new Map<InodeId, Promise<FileState>>();
+  /** Remembered answers, and until when they count; the oldest first. */
+  readonly #needed = new Map<InodeId, { readonly state: Changing; readonly untilMs: number }>();
+  #silentUntilMs = -Infinity;
+
+  constructor(deps: {
+    readonly calls: LeaderCalls;
+    readonly clock: Clock;
+    readonly timers: Timers;
+  }) {
+    this.#calls = deps.calls;
+    this.#clock = deps.clock;
+    this.#timers = deps.timers;
+  }
+
+  /**
+   * Forgets the answer for a file, which may just have been persisted: the next question goes to
+   * the master.
+   */
+  forget(fileId: InodeId): void {
+    this.#needed.delete(fileId);
+  }
+
+  async ask(blockIds: readonly BlockId[]): Promise<readonly FileState[]> {
+    const fileIds = blockIds.map(fileIdOfBlock);
+    const answers = new Map<InodeId, FileState>();
+    const queue = new Set(fileIds).values();
+    const work = async () => {
+      for (const fileId of queue) answers.set(fileId, await this.#stateOf(fileId));
+    };
+    await Promise.all(Array.from({ length: PARALLEL }, work));
+    return fileIds.map((fileId) => answers.get(fileId) ?? "unknown");
+  }
+
+  #stateOf(fileId: InodeId): Promise<FileState> | FileState {
+    const nowMs = this.#clock.monotonicMs();
+    const remembered = this.#needed.get(fileId);
+    if (remembered !== undefined && nowMs < remembered.untilMs) return remembered.state;
+    if (nowMs < this.#silentUntilMs) return "unknown";
+    const known = this.#asking.get(fileId);
+    if (known !== undefined) return known;
+    const asking = this.#find(fileId).finally(() => this.#asking.delete(fileId));
+    this.#asking.set(fileId, asking);
+    return asking;
+  }
+
+  async #find(fileId: InodeId): Promise<FileState> {
+    try {
+      const state = await withTimeLimit(this.#timers, ANSWER_MAX_MS, (signal) =>
+        this.#askLeader(fileId, signal),
+      );
+      if (state !== "safe") this.#remember(fileId, state);
+      return state;
+    } catch (error) {
+      if (!isRockpoolError(error)) throw error;
+      this.#silentUntilMs = this.#clock.monotonicMs() + SILENCE_TTL_MS;
+      return "unknown";
+    }
+  }
+
+  #remember(fileId: InodeId, state: Changing): void {
+    const ttlMs = state === "needed" ? NEEDED_TTL_MS : PERSISTING_TTL_MS;
+    this.#needed.delete(fileId);
+    this.#needed.set(fileId, { state, untilMs: this.#clock.monotonicMs() + ttlMs });
+    for (const oldest of this.#needed.keys()) {
+      if (this.#needed.size <= REMEMBERED_MAX) break;
+      this.#needed.delete(oldest);
+    }
+  }
+
+  async #askLeader(fileId: InodeId, signal: AbortSignal): Promise<Exclude<FileState, "unknown">> {
+    // A file that is renamed while the master looks for it can seem to be missing. So it counts
+    // as deleted only when it is missing twice.
+    for (let tries = 0; tries < 2; tries++) {
+      const info = await this.#infoOf(fileId, signal);
+      if (info === null) continue;
+      // Only an answer about this very file counts: another one may have taken its path.
+      if (info.fileId !== fileId) return "needed";
+      if (info.persistenceState === "PERSISTED") return "safe";
+      if (info.persistenceState === "TO_BE_PERSISTED") return "persisting";
+      return info.completed === false ? "writing" : "needed";
+    }
+    return "safe";
+  }
+
+  /** Null when the master knows no such file. */
+  async #infoOf(fileId: InodeId, signal: AbortSignal): Promise<Partial<FileInfo> | null> {
+    try {
+      const { fileInfo } = await this.#calls.unary(
+        FileSystemMasterWorkerService.methods.GetFileInfo,
+        { fileId },
+        { signal },
+      );
+      return fileInfo ?? {};
+    } catch (error) {
+      if (isRockpoolError(error, "NOT_FOUND")) return null;
+      throw error;
+    }
+  }
+}

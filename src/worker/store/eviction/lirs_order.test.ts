@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { blockIdOf } from "../../../common/ids.ts";
+import { mixBits } from "../../../common/placement.ts";
+import { StorageTiers } from "../storage_tiers.ts";
+import { LirsOrder } from "./lirs_order.ts";
+
+const BLOCK_BYTES = 64;
+const CACHE_BLOCKS = 200;
+const blocks = (first: number, count: number) => Array.from({ length: count }, (_, n) => first + n);
+
+/** @returns a function that reads blocks, each in four pieces, and gives the share of hits */
+function cache() {
+  const quotaBytes = CACHE_BLOCKS * BLOCK_BYTES;
+  const tiers: StorageTiers = new StorageTiers(
+    [{ level: 0, mediumType: "MEM", quotaBytes }],
+    new LirsOrder(() => tiers),
+  );
+  return (numbers: readonly number[], isOnProbation = true) => {
+    const hits = numbers.filter((number) => {
+      const id = blockIdOf(BigInt(number), 0);
+      const cached = tiers.get(id);
+      if (cached === undefined) assert.equal(tiers.reserve(BLOCK_BYTES, 1, 0)?.kind, "placed");
+      const entry =
+        cached ??
+        tiers.commit({ id, directory: 0, lengthBytes: BLOCK_BYTES, isOnProbation }, BLOCK_BYTES, 0);
+      tiers.noteExpendable(entry, 1);
+      for (let piece = 0; piece < 4; piece++) {
+        tiers.use(entry);
+        entry.noteServed(BLOCK_BYTES / 4);
+        tiers.leave(entry);
+      }
+      return cached !== undefined;
+    });
+    return hits.length / numbers.length;
+  };
+}
+
+test("a scan of ten times the cache keeps the hot set", () => {
+  for (const formerCount of [0, 3 * CACHE_BLOCKS])
+    for (const hotCount of [20, 100, 150]) {
+      const read = cache();
+      read(blocks(100_000, formerCount));
+      for (let pass = 0; pass < 2; pass++) read(blocks(0, hotCount));
+      read(blocks(1000, 10 * CACHE_BLOCKS));
+      const kept = read(blocks(0, hotCount));
+      assert.ok(kept >= 0.8, `${kept} of ${hotCount} after ${formerCount}`);
+    }
+});
+
+test("repeated passes over 1.5 times the cache hit at least 40 %, in order or shuffled", () => {
+  for (const isShuffled of [false, true]) {
+    const read = cache();
+    const all = blocks(0, 1.5 * CACHE_BLOCKS);
+    read(all);
+    for (let pass = 1; pass < 8; pass++) {
+      const rank = (number: number) => Number(mixBits(BigInt(pass * 1000 + number)));
+      const hits = read(isShuffled ? all.toSorted((a, b) => rank(a) - rank(b)) : all);
+      assert.ok(hits >= 0.4, `${hits} in pass ${pass}`);
+    }
+  }
+});
+
+test("loaded or written blocks displace a former hot set at once", () => {
+  const read = cache();
+  for (let pass = 0; pass < 2; pass++) read(blocks(0, CACHE_BLOCKS));
+  read(blocks(500, 50));
+  read(blocks(1000, CACHE_BLOCKS), false);
+  assert.equal(read(blocks(1000, CACHE_BLOCKS)), 1);
+});
