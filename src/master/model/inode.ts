@@ -34,6 +34,7 @@ import type { InodeId } from "../../common/ids.ts";
 import { unreachable } from "../../common/invariant.ts";
 import { type AccessList, accessListOrNone, type ExtendedAcl, extendedAclOrNone } from "./acl.ts";
 import { inodeId, persistence, properties, ttlAction, xattr } from "./command.ts";
+import { type InodeExtras, inodeExtras } from "./inode_extras.ts";
 import { NO_VERSIONS, type StoreVersion, storeVersions } from "./store_version.ts";
 
 /** Version of the whole store; a number is never used twice. */
@@ -44,6 +45,8 @@ const VERSION_WITH_ACL = 2;
 const VERSION_WITH_MEDIA = 3;
 /** Rows of files that replace others in their under store; they have all fields above, too. */
 const VERSION_WITH_REPLACED = 4;
+/** Rows with optional fields (inode_extras.ts), after all fields above. */
+const VERSION_WITH_EXTRAS = 5;
 /** Version of rows of mounts that have properties. */
 const MOUNT_VERSION = 2;
 /** Version of rows of refused renames that were taken back; it has no other fields. */
@@ -88,6 +91,7 @@ type InodeBase = {
   readonly replicationMin: number;
   readonly replicationMax: number;
   readonly xattr: Readonly<Record<string, Uint8Array>>;
+  readonly extras?: InodeExtras | undefined;
 };
 export type FileInode = InodeBase & {
   readonly kind: "file";
@@ -140,6 +144,7 @@ function defaultAclOf(inode: Inode): AccessList | null {
 }
 
 function versionOf(inode: Inode): number {
+  if (inode.extras !== undefined) return VERSION_WITH_EXTRAS;
   if (inode.kind === "file" && inode.replaces.length > 0) return VERSION_WITH_REPLACED;
   if (inode.media.length > 0) return VERSION_WITH_MEDIA;
   return inode.acl !== null || defaultAclOf(inode) !== null ? VERSION_WITH_ACL : VERSION;
@@ -183,8 +188,9 @@ function writeInode(w: ByteWriter, inode: Inode): void {
   extendedAclOrNone.write(w, inode.acl);
   if (inode.kind === "directory") accessListOrNone.write(w, inode.defaultAcl);
   if (version >= VERSION_WITH_MEDIA) mediaNames.write(w, inode.media);
-  if (inode.kind === "file" && version === VERSION_WITH_REPLACED)
+  if (inode.kind === "file" && version >= VERSION_WITH_REPLACED)
     storeVersions.write(w, inode.replaces);
+  if (inode.extras !== undefined) inodeExtras.write(w, inode.extras);
 }
 
 /** Neighbours mostly have the same owner and group, and then share the texts. */
@@ -282,8 +288,10 @@ function withMore(r: ByteReader, plain: Inode, version: number): Inode {
       : { ...plain, acl };
   const inode = version >= VERSION_WITH_MEDIA ? { ...listed, media: mediaNames.read(r) } : listed;
   if (version < VERSION_WITH_REPLACED) return inode;
-  if (inode.kind === "directory") throw new DecodeError("A directory that replaces files");
-  return { ...inode, replaces: storeVersions.read(r) };
+  if (inode.kind === "directory" && version === VERSION_WITH_REPLACED)
+    throw new DecodeError("A directory that replaces files");
+  const replacing = inode.kind === "file" ? { ...inode, replaces: storeVersions.read(r) } : inode;
+  return version < VERSION_WITH_EXTRAS ? replacing : { ...replacing, extras: inodeExtras.read(r) };
 }
 
 const scratch = new ByteWriter(512);
@@ -295,7 +303,7 @@ export const inodeRow = {
   decode(bytes: Uint8Array): Inode {
     const reader = new ByteReader(bytes);
     const version = reader.u8();
-    if (version < VERSION || version > VERSION_WITH_REPLACED)
+    if (version < VERSION || version > VERSION_WITH_EXTRAS)
       throw new DecodeError(`Inode row of version ${version}`);
     const plain = readInode(reader);
     const inode = version === VERSION ? plain : withMore(reader, plain, version);

@@ -1,0 +1,48 @@
+/**
+ * Optional fields of an inode, at the end of a row of version 5. Pure.
+ *
+ * ```
+ * (u8 tag, value)* 00          only the fields that are set, in the order of FIELDS
+ * ```
+ * A tag is never reused. Entries set these fields only under rules that know them (rules.ts).
+ * @module
+ */
+import { DecodeError } from "../../common/bytes.ts";
+import type { Codec, ValueOf } from "../../common/codec.ts";
+import { inodeId } from "./command.ts";
+
+const FIELDS = {
+  /** The identity that all versions of a file share. Left out: the inode's own id. */
+  nodeId: [1, inodeId],
+} as const;
+
+type Name = keyof typeof FIELDS;
+export type InodeExtras = { readonly [N in Name]?: ValueOf<(typeof FIELDS)[N][1]> | undefined };
+
+const END = 0;
+const BY_TAG = new Map<number, { readonly name: Name; readonly codec: Codec<unknown> }>(
+  Object.entries(FIELDS).map(([name, [tag, codec]]) => [
+    tag,
+    { name: name as Name, codec: codec as Codec<unknown> },
+  ]),
+);
+
+export const inodeExtras: Codec<InodeExtras> = {
+  write(w, extras) {
+    for (const [tag, { name, codec }] of BY_TAG) {
+      if (extras[name] === undefined) continue;
+      w.u8(tag);
+      codec.write(w, extras[name]);
+    }
+    w.u8(END);
+  },
+  read(r) {
+    const extras: Record<string, unknown> = {};
+    for (let tag = r.u8(); tag !== END; tag = r.u8()) {
+      const field = BY_TAG.get(tag);
+      if (field === undefined) throw new DecodeError(`Inode field ${tag}`);
+      extras[field.name] = field.codec.read(r);
+    }
+    return extras;
+  },
+};
