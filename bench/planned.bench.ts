@@ -11,7 +11,7 @@
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { JournalAdminClient } from "../src/client/journal_admin.ts";
+import { JournalAdminClient } from "../src/client/admin/journal_admin.ts";
 import { DirectoryWriter } from "../test/process/directory_writer.ts";
 import { LocalCluster } from "../test/process/local_cluster.ts";
 import { machineFacts, numberFlag, percentile } from "./harness.ts";

@@ -6,7 +6,7 @@
  *     const files = await FileSystem.connect({ masters: "alluxio://zk@zk1:2181,zk2:2181,zk3:2181/" });
  * @module
  */
-import type { PropertyReader } from "./client/authority.ts";
+import type { PropertyReader } from "./client/connection/authority.ts";
 import { FileSystem as ClientFileSystem, type ConnectOptions } from "./client/file_system.ts";
 import { RockpoolError } from "./common/errors.ts";
 import { type KeySpec, parseHostPort } from "./conf/key_spec.ts";

@@ -2,7 +2,7 @@
  * Defaults of the client for what neither the caller nor the masters say.
  * @module
  */
-import type { DefaultsAtPath } from "./cluster_defaults.ts";
+import type { DefaultsAtPath } from "./options.ts";
 
 const BLOCK_SIZE_BYTES = 64 * 1024 * 1024;
 const UMASK = 0o022;

@@ -3,13 +3,9 @@ import { test } from "node:test";
 import { RockpoolError } from "../common/errors.ts";
 import { CommonKeys } from "../conf/common_keys.ts";
 import { MODE } from "../conf/key_spec.ts";
-import {
-  ClusterDefaults,
-  type MasterDefaults,
-  propertiesAt,
-  typedDefaults,
-} from "./cluster_defaults.ts";
+import { ClusterDefaults, propertiesAt, typedDefaults } from "./cluster_defaults.ts";
 import type { MasterClient } from "./master_client.ts";
+import type { MasterDefaults } from "./master_options.ts";
 
 const WRITE_TYPE = "alluxio.user.file.writetype.default";
 const READ_TYPE = "alluxio.user.file.readtype.default";

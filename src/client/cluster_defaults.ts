@@ -6,23 +6,19 @@
  * cannot parse counts as absent, so that a newer master does not stop its clients.
  * @module
  */
+
 import { isRockpoolError } from "../common/errors.ts";
 import { parseDurationMs, parseSizeBytes } from "../common/units.ts";
 import type { Configuration } from "../conf/configuration.ts";
 import { cancelled, throwIfAborted } from "./context.ts";
-import type { TtlAction } from "./file_status.ts";
-import { READ_TYPES, type ReadType, WRITE_TYPES, type WriteType } from "./file_status.ts";
-import type { MasterClient, Signal } from "./master_client.ts";
+import { READ_TYPES, WRITE_TYPES } from "./file_status.ts";
+import type { MasterClient } from "./master_client.ts";
+import type { MasterDefaults, Properties } from "./master_options.ts";
+import type { DefaultsAtPath } from "./options.ts";
+import type { Signal } from "./ports.ts";
 
 /** As `alluxio.user.conf.sync.interval`. */
 const AGE_MAX_MS = 60_000;
-
-export type Properties = ReadonlyMap<string, string>;
-
-export type MasterDefaults = {
-  readonly cluster: Properties;
-  readonly byPath: ReadonlyMap<string, Properties>;
-};
 
 const NONE: MasterDefaults = { cluster: new Map(), byPath: new Map() };
 
@@ -40,31 +36,6 @@ export function propertiesAt({ cluster, byPath }: MasterDefaults, path: string):
     .sort(([one], [other]) => one.length - other.length);
   return new Map([...cluster, ...outermostFirst.flatMap(([, properties]) => [...properties])]);
 }
-
-/** Client options that the masters may set. Absent ones are left to the client. */
-export type DefaultsAtPath = {
-  readonly writeType?: WriteType;
-  readonly readType?: ReadType;
-  readonly blockSizeBytes?: number;
-  readonly umask?: number;
-  readonly replicationMin?: number;
-  readonly replicationMax?: number;
-  /** Copies that are written of an ASYNC_THROUGH file. */
-  readonly replicationDurable?: number;
-  readonly ttlMs?: number;
-  readonly ttlAction?: TtlAction;
-  /** A rename persists files that are only in the cache. */
-  readonly persistsOnRename?: boolean;
-  /**
-   * How long an ASYNC_THROUGH file stays only in the cache; negative: until it is renamed or
-   * somebody persists it.
-   */
-  readonly persistWaitMs?: number;
-  /** Blocks of ASYNC_THROUGH files go to the under store when the cache has no room. */
-  readonly mayOverflow?: boolean;
-  /** How old the masters' metadata of the under store may be; -1: any age. */
-  readonly syncIntervalMs?: number;
-};
 
 const integerOf = (text: string) => (/^-?\d{1,9}$/.test(text) ? Number(text) : null);
 const umaskOf = (text: string) => (/^[0-7]{1,4}$/.test(text) ? Number.parseInt(text, 8) : null);

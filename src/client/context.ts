@@ -2,6 +2,7 @@
  * Objects and time limits that all streams of one file system share.
  * @module
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
@@ -9,34 +10,16 @@ import { TIMER_MS_MAX } from "../common/limits.ts";
 import type { Semaphores } from "../common/semaphore.ts";
 import type { RetryListener } from "../rpc/master_channel.ts";
 import type { Random } from "../world/ports.ts";
-import type { Locality, WorkerView } from "./block_policy.ts";
-import type { MasterClient, Signal } from "./master_client.ts";
-import type { CallOptions } from "./options.ts";
-import type { LocalBlockPort, WorkerPort } from "./ports.ts";
-import type { Quotas } from "./quotas.ts";
-import type { ReplayMemory } from "./replay_memory.ts";
-import type { WorkerLiveness } from "./worker_liveness.ts";
+import type { Quotas } from "./admin/quotas.ts";
+import type { MasterClient } from "./master_client.ts";
+import type { CallOptions, Patience } from "./options.ts";
+import type { LocalBlockPort, Signal, WorkerPort } from "./ports.ts";
+import type { Locality, WorkerView } from "./workers/block_policy.ts";
+import type { WorkerLiveness } from "./workers/worker_liveness.ts";
+import type { ReplayMemory } from "./write/replay_memory.ts";
 
 /** For requests that only fill caches, when a client is closed. */
 const BACKGROUND_MS = 1000;
-
-export type Patience = {
-  /** A stream to a worker without progress for this long is given up. */
-  readonly streamStallMs: number;
-  /** A worker that does not even answer pings for this long is left; default: `streamStallMs`. */
-  readonly workerSilenceMs?: number;
-  /** Time for a worker to make a block or an under store file durable. */
-  readonly commitMs: number;
-  /**
-   * How long to try one worker after another, while all fail, for a new block or for the bytes of
-   * one.
-   */
-  readonly workerSearchMs: number;
-  /** How long to wait when there is no suitable worker at all, because one may be starting. */
-  readonly workerAbsenceMs: number;
-  /** How long a cancelled call waits to learn whether its file was created or completed. */
-  readonly settleMs: number;
-};
 
 export const DEFAULT_PATIENCE: Patience = {
   // Alluxio waits three minutes. Here a stalled reader can use other copies.

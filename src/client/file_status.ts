@@ -108,3 +108,9 @@ export type ClusterInfo = {
     readonly version: string;
   }[];
 };
+
+/** Whether to look in the under store for files that the namespace does not know. */
+export type LoadMetadata = "NEVER" | "ONCE" | "ALWAYS";
+
+/** Extended attributes: names and values, up to 64 KiB together. */
+export type Xattr = ReadonlyMap<string, Uint8Array>;

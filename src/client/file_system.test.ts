@@ -8,8 +8,8 @@ import { setTimeout } from "node:timers/promises";
 import { FakeCluster, until } from "../../test/fake_cluster.ts";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { READS_MAX, SMALL_FILES_MAX } from "../common/limits.ts";
-import type { FileOutStream } from "./file_out_stream.ts";
 import { type ConnectOptions, FileSystem } from "./file_system.ts";
+import type { FileOutStream } from "./write/file_out_stream.ts";
 
 const KB = 1024;
 const MB = 1024 * KB;

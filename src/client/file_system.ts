@@ -23,13 +23,15 @@ import { parsePath } from "../common/path.ts";
 import { Semaphore, Semaphores } from "../common/semaphore.ts";
 import type { Credentials } from "../rpc/channel.ts";
 import { nodeWorld } from "../world/node_world.ts";
-import { completeAbandoned } from "./abandoned_file.ts";
+import { ClusterAdmin } from "./admin/cluster_admin.ts";
+import { LoadJobs } from "./admin/load_jobs.ts";
+import { LoginTokens } from "./admin/login_tokens.ts";
+import { Quotas } from "./admin/quotas.ts";
 import { BUILT_IN, type Defaults } from "./built_in.ts";
 import { checked } from "./checked_options.ts";
-import { closed, mayBeThere } from "./closed.ts";
-import { ClusterAdmin } from "./cluster_admin.ts";
-import { ClusterDefaults, type DefaultsAtPath } from "./cluster_defaults.ts";
-import { connectMasters, connectWorkers, proofOf } from "./connections.ts";
+import { ClusterDefaults } from "./cluster_defaults.ts";
+import { connectMasters, connectWorkers, proofOf } from "./connection/connections.ts";
+import { mastersOf, type ZooKeeperAsker } from "./connection/find_masters.ts";
 import {
   type ClientContext,
   DEFAULT_PATIENCE,
@@ -38,7 +40,6 @@ import {
   throwIfAborted,
   WorkerDirectory,
 } from "./context.ts";
-import { FileOutStream } from "./file_out_stream.ts";
 import type {
   ClusterInfo,
   FileStatus,
@@ -48,18 +49,14 @@ import type {
   WorkerStatus,
 } from "./file_status.ts";
 import { storesInUfs } from "./file_status.ts";
-import { mastersOf, type ZooKeeperAsker } from "./find_masters.ts";
-import { type LoadOutcome, loadFile } from "./load_file.ts";
-import { LoadJobs } from "./load_jobs.ts";
-import { LoginTokens } from "./login_tokens.ts";
-import { type AclChange, type Attributes, MasterClient, type Signal } from "./master_client.ts";
+import { type AclChange, type Attributes, MasterClient } from "./master_client.ts";
 import type { AttributeTarget } from "./master_options.ts";
-import { OpenedFile, type ReadRange } from "./opened_file.ts";
 import type {
   CallOptions,
   ConnectOptions,
   CreateDirectoryOptions,
   CreateFileOptions,
+  DefaultsAtPath,
   ListOptions,
   ListPagesOptions,
   OpenOptions,
@@ -67,12 +64,16 @@ import type {
   RenameOptions,
   StatusOptions,
 } from "./options.ts";
-import type { MasterPort, WorkerPort } from "./ports.ts";
-import { Quotas } from "./quotas.ts";
-import { createVersion, ReplacingStream } from "./replacing_stream.ts";
-import { ReplayMemory } from "./replay_memory.ts";
-import { writeContent } from "./whole_write.ts";
-import { WorkerLiveness } from "./worker_liveness.ts";
+import type { MasterPort, Signal, WorkerPort } from "./ports.ts";
+import { type LoadOutcome, loadFile } from "./read/load_file.ts";
+import { OpenedFile, type ReadRange } from "./read/opened_file.ts";
+import { WorkerLiveness } from "./workers/worker_liveness.ts";
+import { completeAbandoned } from "./write/abandoned_file.ts";
+import { closed, mayBeThere } from "./write/closed.ts";
+import { FileOutStream } from "./write/file_out_stream.ts";
+import { createVersion, ReplacingStream } from "./write/replacing_stream.ts";
+import { ReplayMemory } from "./write/replay_memory.ts";
+import { writeContent } from "./write/whole_write.ts";
 
 export type { AclEntry } from "../common/acl.ts";
 // biome-ignore lint/performance/noBarrelFile: this file is the package's entry, users import these words from it
@@ -81,16 +82,17 @@ export type { MasterInquiry } from "../rpc/master_channel.ts";
 export type {
   ClusterInfo,
   FileStatus,
+  LoadMetadata,
   MountOptions,
   MountPoint,
   ReadType,
   TtlAction,
   WorkerStatus,
   WriteType,
+  Xattr,
 } from "./file_status.ts";
-export type { AclChange, Attributes, LoadMetadata, Xattr } from "./master_client.ts";
+export type { AclChange, Attributes } from "./master_client.ts";
 export type { IfUnchanged, SeenPath } from "./master_options.ts";
-export type { ReadRange } from "./opened_file.ts";
 export type {
   CallOptions,
   ConnectOptions,
@@ -102,6 +104,7 @@ export type {
   RenameOptions,
   StatusOptions,
 } from "./options.ts";
+export type { ReadRange } from "./read/opened_file.ts";
 
 /** Alluxio's `alluxio.user.rpc.retry.max.duration`. */
 const CALL_TIMEOUT_MS = 120_000;

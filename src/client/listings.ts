@@ -10,9 +10,8 @@ import {
   LoadMetadataPType,
 } from "../proto/gen/file_system_master.ts";
 import { fileStatusOf } from "./decode.ts";
-import type { FileStatus } from "./file_status.ts";
-import type { LoadMetadata, Signal } from "./master_client.ts";
-import type { MasterPort } from "./ports.ts";
+import type { FileStatus, LoadMetadata } from "./file_status.ts";
+import type { MasterPort, Signal } from "./ports.ts";
 
 const { ListStatus, ListStatusPartial } = FileSystemMasterClientService.methods;
 const PAGE_ENTRIES = 1000;

@@ -5,6 +5,7 @@
  * So a call whose answer was lost gets the old answer again, and is not applied twice.
  * @module
  */
+
 import { randomBytes } from "node:crypto";
 import type { AclAction, AclEntry } from "../common/acl.ts";
 import { RockpoolError } from "../common/errors.ts";
@@ -30,7 +31,6 @@ import {
 import { ConfigurationAdmin } from "../proto/gen/rockpool_internal.ts";
 import { aclEntryToWire } from "../rpc/wire_acl.ts";
 import { bitsToWire, modeToWire } from "../rpc/wire_mode.ts";
-import type { MasterDefaults } from "./cluster_defaults.ts";
 import {
   blockLocationsOf,
   clusterInfoOf,
@@ -42,11 +42,13 @@ import {
   type ClusterInfo,
   type FileBlock,
   type FileStatus,
+  type LoadMetadata,
   type MountOptions,
   type MountPoint,
   storesOnWorkers,
   type TtlAction,
   type WorkerStatus,
+  type Xattr,
 } from "./file_status.ts";
 import { type ListWish, listPages, listStatus, type PagesWish, type Synced } from "./listings.ts";
 import type {
@@ -56,20 +58,14 @@ import type {
   CreatedFile,
   CreateFileOptions,
   LostStorage,
+  MasterDefaults,
   RemoveOptions,
   RenameOptions,
   SeenPath,
   WrittenFile,
 } from "./master_options.ts";
 import type { StatusOptions } from "./options.ts";
-import type { MasterPort } from "./ports.ts";
-
-/** Whether to look in the under store for files that the namespace does not know. */
-export type LoadMetadata = "NEVER" | "ONCE" | "ALWAYS";
-export type Signal = AbortSignal | null;
-
-/** Extended attributes: names and values, up to 64 KiB together. */
-export type Xattr = ReadonlyMap<string, Uint8Array>;
+import type { MasterPort, Signal } from "./ports.ts";
 
 /** Attributes that are left out do not change. */
 export type Attributes = {

@@ -3,8 +3,7 @@
  * options.ts.
  * @module
  */
-import type { FileStatus, TtlAction, WriteType } from "./file_status.ts";
-import type { Xattr } from "./master_client.ts";
+import type { FileStatus, TtlAction, WriteType, Xattr } from "./file_status.ts";
 
 export type CreateDirectoryOptions = {
   readonly isRecursive: boolean;
@@ -107,4 +106,11 @@ export type LostStorage = {
   readonly webPort: number;
   readonly tierAlias: string;
   readonly paths: readonly string[];
+};
+
+export type Properties = ReadonlyMap<string, string>;
+
+export type MasterDefaults = {
+  readonly cluster: Properties;
+  readonly byPath: ReadonlyMap<string, Properties>;
 };

@@ -3,11 +3,8 @@
  * @module
  */
 import type { MasterInquiry, RetryListener } from "../rpc/master_channel.ts";
-import type { PropertyReader } from "./authority.ts";
-import type { DefaultsAtPath } from "./cluster_defaults.ts";
-import type { Patience } from "./context.ts";
-import type { ReadType, TtlAction, WriteType } from "./file_status.ts";
-import type { LoadMetadata, Xattr } from "./master_client.ts";
+import type { PropertyReader } from "./connection/authority.ts";
+import type { LoadMetadata, ReadType, TtlAction, WriteType, Xattr } from "./file_status.ts";
 import type { IfUnchanged } from "./master_options.ts";
 import type { LocalBlockPort } from "./ports.ts";
 
@@ -208,3 +205,46 @@ export type RemoveOptions = CallOptions &
  * that is in it along, however new.
  */
 export const STAYS = { ttlMs: -1 } as const;
+
+export type Patience = {
+  /** A stream to a worker without progress for this long is given up. */
+  readonly streamStallMs: number;
+  /** A worker that does not even answer pings for this long is left; default: `streamStallMs`. */
+  readonly workerSilenceMs?: number;
+  /** Time for a worker to make a block or an under store file durable. */
+  readonly commitMs: number;
+  /**
+   * How long to try one worker after another, while all fail, for a new block or for the bytes of
+   * one.
+   */
+  readonly workerSearchMs: number;
+  /** How long to wait when there is no suitable worker at all, because one may be starting. */
+  readonly workerAbsenceMs: number;
+  /** How long a cancelled call waits to learn whether its file was created or completed. */
+  readonly settleMs: number;
+};
+
+/** Client options that the masters may set. Absent ones are left to the client. */
+export type DefaultsAtPath = {
+  readonly writeType?: WriteType;
+  readonly readType?: ReadType;
+  readonly blockSizeBytes?: number;
+  readonly umask?: number;
+  readonly replicationMin?: number;
+  readonly replicationMax?: number;
+  /** Copies that are written of an ASYNC_THROUGH file. */
+  readonly replicationDurable?: number;
+  readonly ttlMs?: number;
+  readonly ttlAction?: TtlAction;
+  /** A rename persists files that are only in the cache. */
+  readonly persistsOnRename?: boolean;
+  /**
+   * How long an ASYNC_THROUGH file stays only in the cache; negative: until it is renamed or
+   * somebody persists it.
+   */
+  readonly persistWaitMs?: number;
+  /** Blocks of ASYNC_THROUGH files go to the under store when the cache has no room. */
+  readonly mayOverflow?: boolean;
+  /** How old the masters' metadata of the under store may be; -1: any age. */
+  readonly syncIntervalMs?: number;
+};

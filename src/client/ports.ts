@@ -72,3 +72,5 @@ export interface LocalBlockPort {
    */
   read(path: string, range: LocalRange): AsyncIterable<Uint8Array>;
 }
+
+export type Signal = AbortSignal | null;

@@ -21,10 +21,11 @@
  * All calls run one after the other.
  * @module
  */
-import type { FileOutStream } from "../client/file_out_stream.ts";
+
 import { type FileStatus, storesInUfs } from "../client/file_status.ts";
-import type { OpenedFile } from "../client/opened_file.ts";
 import type { StatusOptions } from "../client/options.ts";
+import type { OpenedFile } from "../client/read/opened_file.ts";
+import type { FileOutStream } from "../client/write/file_out_stream.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { nameOf, type Path, parentOf, parsePath } from "../common/path.ts";
 import { Semaphore } from "../common/semaphore.ts";

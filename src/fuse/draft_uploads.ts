@@ -2,8 +2,9 @@
  * Makes the files in the cluster to which a draft sends its bytes.
  * @module
  */
-import type { FileOutStream } from "../client/file_out_stream.ts";
+
 import type { FileSystem } from "../client/file_system.ts";
+import type { FileOutStream } from "../client/write/file_out_stream.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { childOf, nameOf, type Path, parentOf, parsePath } from "../common/path.ts";
 import { READ, SEARCH } from "./access.ts";

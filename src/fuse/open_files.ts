@@ -3,10 +3,10 @@
  * @module
  */
 
-import type { FileOutStream } from "../client/file_out_stream.ts";
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import type { HeldClient } from "../client/user_clients.ts";
+import type { FileOutStream } from "../client/write/file_out_stream.ts";
 import { RockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import { nameOf, type Path } from "../common/path.ts";

@@ -10,7 +10,7 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { type FileHandle, open, unlink } from "node:fs/promises";
 import { join } from "node:path";
-import type { OpenedFile } from "../client/opened_file.ts";
+import type { OpenedFile } from "../client/read/opened_file.ts";
 import { RockpoolError } from "../common/errors.ts";
 
 const MiB = 1024 * 1024;

@@ -6,9 +6,9 @@
  * @module
  */
 import { finished } from "node:stream/promises";
-import type { FileOutStream } from "../client/file_out_stream.ts";
 import { type FileStatus, storesInUfs, type WriteType } from "../client/file_status.ts";
 import type { Attributes, FileSystem } from "../client/file_system.ts";
+import type { FileOutStream } from "../client/write/file_out_stream.ts";
 import { orNull } from "../common/or_null.ts";
 import { nameOf, type Path, parsePath } from "../common/path.ts";
 import { following } from "./by_id.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import type { OpenedFile } from "../client/opened_file.ts";
+import type { OpenedFile } from "../client/read/opened_file.ts";
 import { VersionReader, WHOLE_BYTES_MAX } from "./version_reader.ts";
 
 test("close() ends a stream that waits for the next read", async () => {

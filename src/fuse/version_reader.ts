@@ -6,7 +6,7 @@
  * come in another order, so some of what was read is kept for a while.
  * @module
  */
-import type { OpenedFile } from "../client/opened_file.ts";
+import type { OpenedFile } from "../client/read/opened_file.ts";
 import { Scratch, type Spool } from "./scratch.ts";
 
 const MiB = 1024 * 1024;

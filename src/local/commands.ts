@@ -8,7 +8,7 @@ import { existsSync } from "node:fs";
 import { userInfo } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { JournalAdminClient } from "../client/journal_admin.ts";
+import { JournalAdminClient } from "../client/admin/journal_admin.ts";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { dialTls, SecurityKeys } from "../conf/security_keys.ts";
 import { prepareStop } from "../processes/planned_stop.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { JournalView } from "../client/journal_admin.ts";
+import type { JournalView } from "../client/admin/journal_admin.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import type { RaftReport } from "../proto/gen/rockpool_internal.ts";
 import { type RollingMaster, rollingRestart } from "./rolling.ts";

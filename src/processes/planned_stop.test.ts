@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { JournalView } from "../client/journal_admin.ts";
+import type { JournalView } from "../client/admin/journal_admin.ts";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import type { RaftMember, RaftReport } from "../proto/gen/rockpool_internal.ts";
 import { prepareStop } from "./planned_stop.ts";

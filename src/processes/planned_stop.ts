@@ -11,7 +11,7 @@ import {
   type JournalAdminClient,
   type JournalView,
   remainingVoters,
-} from "../client/journal_admin.ts";
+} from "../client/admin/journal_admin.ts";
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import type { RaftReport } from "../proto/gen/rockpool_internal.ts";
 

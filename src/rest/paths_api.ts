@@ -6,7 +6,7 @@
 
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
-import type { OpenedFile } from "../client/opened_file.ts";
+import type { OpenedFile } from "../client/read/opened_file.ts";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { jsonText } from "../web/json_text.ts";
 import {

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { PassThrough, Readable, Writable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import type { FileOutStream } from "../client/file_out_stream.ts";
-import type { OpenedFile } from "../client/opened_file.ts";
+import type { OpenedFile } from "../client/read/opened_file.ts";
+import type { FileOutStream } from "../client/write/file_out_stream.ts";
 import { OpenStreams } from "./streams.ts";
 
 const FILE = {} as OpenedFile; // never read

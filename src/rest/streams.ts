@@ -3,10 +3,10 @@
  * @module
  */
 import { finished } from "node:stream/promises";
-import { closed } from "../client/closed.ts";
 import { within } from "../client/context.ts";
-import type { FileOutStream } from "../client/file_out_stream.ts";
-import type { OpenedFile } from "../client/opened_file.ts";
+import type { OpenedFile } from "../client/read/opened_file.ts";
+import { closed } from "../client/write/closed.ts";
+import type { FileOutStream } from "../client/write/file_out_stream.ts";
 import { RockpoolError } from "../common/errors.ts";
 import type { Random } from "../world/ports.ts";
 

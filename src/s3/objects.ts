@@ -9,8 +9,8 @@
 
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem, SeenPath } from "../client/file_system.ts";
-import type { OpenedFile } from "../client/opened_file.ts";
 import { AS_KNOWN, type ListPagesOptions, STAYS, type StatusOptions } from "../client/options.ts";
+import type { OpenedFile } from "../client/read/opened_file.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import {
   ATTRIBUTE,

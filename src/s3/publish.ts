@@ -12,11 +12,11 @@
 
 import { randomBytes } from "node:crypto";
 import { finished } from "node:stream/promises";
-import { closed } from "../client/closed.ts";
-import type { FileOutStream } from "../client/file_out_stream.ts";
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem, SeenPath } from "../client/file_system.ts";
 import { AS_KNOWN, STAYS } from "../client/options.ts";
+import { closed } from "../client/write/closed.ts";
+import type { FileOutStream } from "../client/write/file_out_stream.ts";
 import { hasReason, isRockpoolError } from "../common/errors.ts";
 import { ATTRIBUTE, decodeAttributes, encodeAttributes, type Xattr } from "./attributes.ts";
 import { preconditionFailed } from "./conditions.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { OpenedFile } from "../client/opened_file.ts";
+import type { OpenedFile } from "../client/read/opened_file.ts";
 import { SMALL_BYTES_MAX, SmallObjects } from "./small_objects.ts";
 
 const { signal } = new AbortController();

@@ -6,7 +6,7 @@
  * there. Bytes of a version never change.
  * @module
  */
-import type { OpenedFile } from "../client/opened_file.ts";
+import type { OpenedFile } from "../client/read/opened_file.ts";
 
 /** Reading more takes longer than asking a worker. */
 export const SMALL_BYTES_MAX = 64 * 1024;

@@ -9,11 +9,11 @@
  * @module
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { connectMasters } from "../../src/client/connections.ts";
-import type { FileOutStream } from "../../src/client/file_out_stream.ts";
+import { connectMasters } from "../../src/client/connection/connections.ts";
 import type { WriteType } from "../../src/client/file_status.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { MasterClient } from "../../src/client/master_client.ts";
+import type { FileOutStream } from "../../src/client/write/file_out_stream.ts";
 import { messageOf, RockpoolError } from "../../src/common/errors.ts";
 import { type Path, parsePath } from "../../src/common/path.ts";
 import { contentOf, nameOfContent } from "./content.ts";

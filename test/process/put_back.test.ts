@@ -8,8 +8,8 @@ import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { finished } from "node:stream/promises";
 import { test } from "node:test";
-import type { FileOutStream } from "../../src/client/file_out_stream.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
+import type { FileOutStream } from "../../src/client/write/file_out_stream.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const MIB = 1024 * 1024;

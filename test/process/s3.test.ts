@@ -27,8 +27,8 @@ import {
   type S3ServiceException,
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
-import type { FileOutStream } from "../../src/client/file_out_stream.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
+import type { FileOutStream } from "../../src/client/write/file_out_stream.ts";
 import { encodeAttributes } from "../../src/s3/attributes.ts";
 import { ALGORITHMS } from "../../src/s3/checksums/digests.ts";
 import { Objects } from "../../src/s3/objects.ts";

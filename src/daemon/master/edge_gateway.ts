@@ -4,7 +4,7 @@
  * @module
  */
 import type { IncomingMessage } from "node:http";
-import { UPLOAD_PREFIX } from "../../client/replacing_stream.ts";
+import { UPLOAD_PREFIX } from "../../client/write/replacing_stream.ts";
 import { isFileId } from "../../common/ids.ts";
 import { childOf, type Path, parentOf } from "../../common/path.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { uploadPathFor } from "../../client/replacing_stream.ts";
+import { uploadPathFor } from "../../client/write/replacing_stream.ts";
 import { Watches } from "../../edge/watches.ts";
 import type { EdgeEvent } from "../../edge/words.ts";
 import {

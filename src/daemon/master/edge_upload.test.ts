@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Writable } from "node:stream";
 import { test } from "node:test";
-import type { FileOutStream } from "../../client/file_out_stream.ts";
+import type { FileOutStream } from "../../client/write/file_out_stream.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { statusOf } from "../../edge/edge_fixture.ts";
 import { createFile, persistsOnRename, type ReplacingPorts, replaceFile } from "./edge_upload.ts";

@@ -6,11 +6,11 @@
 import { basename } from "node:path/posix";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { closed } from "../../client/closed.ts";
 import { propertiesAt, typedDefaults } from "../../client/cluster_defaults.ts";
-import type { FileOutStream } from "../../client/file_out_stream.ts";
 import type { FileSystem } from "../../client/file_system.ts";
-import { uploadPathFor } from "../../client/replacing_stream.ts";
+import { closed } from "../../client/write/closed.ts";
+import type { FileOutStream } from "../../client/write/file_out_stream.ts";
+import { uploadPathFor } from "../../client/write/replacing_stream.ts";
 import { isRockpoolError } from "../../common/errors.ts";
 import { nameOf, parsePath } from "../../common/path.ts";
 import type { EdgeBody } from "../../edge/ports.ts";

@@ -2,7 +2,7 @@
  * The texts of `report metrics` and `report proxy`. Pure. The format is that of Alluxio 2.9.4.
  * @module
  */
-import type { MetricValue, ProxyStatus } from "../../client/cluster_admin.ts";
+import type { MetricValue, ProxyStatus } from "../../client/admin/cluster_admin.ts";
 import { formatSize } from "../../common/units.ts";
 import type { Json } from "../core/output.ts";
 

@@ -8,7 +8,7 @@
  * @module
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NamedWorker } from "../../client/cluster_admin.ts";
+import type { NamedWorker } from "../../client/admin/cluster_admin.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import type { GetOnlyCopiesResponse } from "../../proto/gen/rockpool_internal.ts";
 import { say } from "../core/console.ts";

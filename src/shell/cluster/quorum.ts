@@ -6,7 +6,7 @@
  * @module
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { JournalView } from "../../client/journal_admin.ts";
+import type { JournalView } from "../../client/admin/journal_admin.ts";
 import { messageOf, RockpoolError } from "../../common/errors.ts";
 import { parseDurationMs } from "../../common/units.ts";
 import type { FlagSpec, ParsedArguments } from "../core/arguments.ts";

@@ -8,7 +8,7 @@
  * number of those that it has not applied yet.
  * @module
  */
-import type { JournalView, MasterAnswer } from "../../client/journal_admin.ts";
+import type { JournalView, MasterAnswer } from "../../client/admin/journal_admin.ts";
 import { formatSize } from "../../common/units.ts";
 import type { RaftMember, RaftReport } from "../../proto/gen/rockpool_internal.ts";
 

@@ -10,7 +10,7 @@ import { createReadStream, createWriteStream, type Stats } from "node:fs";
 import { chmod, chown, lstat, readdir, realpath, rm, stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { Readable, type Writable } from "node:stream";
-import { closed } from "../../client/closed.ts";
+import { closed } from "../../client/write/closed.ts";
 import { codeOf, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
 import { descriptorBehind, descriptorOf, refuseUnopened } from "./descriptors.ts";

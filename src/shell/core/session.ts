@@ -9,10 +9,15 @@
  */
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { type MasterPlace, parseUri, placeText, resolveMasters } from "../../client/authority.ts";
+import type { JournalAdminClient } from "../../client/admin/journal_admin.ts";
 import { ownDefaults } from "../../client/cluster_defaults.ts";
+import {
+  type MasterPlace,
+  parseUri,
+  placeText,
+  resolveMasters,
+} from "../../client/connection/authority.ts";
 import type { FileSystem } from "../../client/file_system.ts";
-import type { JournalAdminClient } from "../../client/journal_admin.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
 import { masterRpcAddresses } from "../../conf/cluster.ts";
@@ -361,7 +366,7 @@ export class Session {
 
   async #openAdmin(): Promise<JournalAdminClient> {
     requireSafe(this.configuration, "client");
-    const { JournalAdminClient } = await import("../../client/journal_admin.ts");
+    const { JournalAdminClient } = await import("../../client/admin/journal_admin.ts");
     const { configuration } = this;
     return new JournalAdminClient({
       masters: await this.masterAddresses(),

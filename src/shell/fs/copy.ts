@@ -4,8 +4,8 @@
  */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
-import { parseUri } from "../../client/authority.ts";
-import type { ReadRange } from "../../client/opened_file.ts";
+import { parseUri } from "../../client/connection/authority.ts";
+import type { ReadRange } from "../../client/read/opened_file.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { parsePath } from "../../common/path.ts";
 import { parseSizeBytes } from "../../common/units.ts";

@@ -17,7 +17,7 @@ import { dirname } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { FileOutStream } from "../../client/file_out_stream.ts";
+import type { FileOutStream } from "../../client/write/file_out_stream.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { makeFolder } from "../../world/folders.ts";
 import { errorText, isLeftBehind, PartialFailure } from "../core/command.ts";

@@ -2,7 +2,7 @@
  * `fs quota`: limits for the bytes, files and directories of folders and users.
  * @module
  */
-import type { KnownQuotas, QuotaTarget } from "../../client/quotas.ts";
+import type { KnownQuotas, QuotaTarget } from "../../client/admin/quotas.ts";
 import { parsePath } from "../../common/path.ts";
 import { formatSize, parseSizeBytes } from "../../common/units.ts";
 import { visibleInRow } from "../../common/visible.ts";

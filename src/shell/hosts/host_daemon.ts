@@ -292,7 +292,7 @@ export class HostDaemon {
     const configuration = this.#configuration;
     // With ZooKeeper, leadership changes when the process ends.
     if (hasSharedJournal(configuration)) return;
-    const { JournalAdminClient } = await import("../../client/journal_admin.ts");
+    const { JournalAdminClient } = await import("../../client/admin/journal_admin.ts");
     const auth = credentialsFor(configuration);
     const bound = configuration.get(MasterKeys.bindHost);
     const self = {

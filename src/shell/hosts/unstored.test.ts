@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClusterAdmin } from "../../client/cluster_admin.ts";
+import type { ClusterAdmin } from "../../client/admin/cluster_admin.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import type { Session } from "../core/session.ts";
 import { warnOfUnstored } from "./unstored.ts";

@@ -5,7 +5,7 @@
  * The warning never holds up the stop. It is left out where no master answers at once.
  * @module
  */
-import type { ClusterAdmin } from "../../client/cluster_admin.ts";
+import type { ClusterAdmin } from "../../client/admin/cluster_admin.ts";
 import type { Session } from "../core/session.ts";
 
 const ANSWER_WITHIN_MS = 1500;

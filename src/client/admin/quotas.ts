@@ -1,0 +1,62 @@
+/**
+ * Quotas of folders and users.
+ * @module
+ */
+import { type QuotaFacts, Quotas as Service } from "../../proto/gen/rockpool_internal.ts";
+import type { CallOptions } from "../options.ts";
+import type { MasterPort } from "../ports.ts";
+
+const { methods } = Service;
+
+export type QuotaTarget = { readonly path: string } | { readonly user: string };
+
+export type QuotaLimits = {
+  /** Null removes the limit; left out, it stays. */
+  readonly bytesMax?: number | null;
+  /** For files and directories together. */
+  readonly filesMax?: number | null;
+};
+
+export type KnownQuotas = {
+  readonly quotas: readonly QuotaFacts[];
+  /** False while the masters still count, and what is used may be more. */
+  readonly isCounted: boolean;
+};
+
+function limitOf(max: number | null | undefined) {
+  if (max === undefined) return undefined;
+  return max === null ? {} : { max };
+}
+
+export class Quotas {
+  readonly #masters: MasterPort;
+
+  constructor(masters: MasterPort) {
+    this.#masters = masters;
+  }
+
+  /**
+   * Limits what may be below a folder, or what a user may own. Limits may be lower than what is
+   * there; then nothing can be added.
+   * @throws RockpoolError PERMISSION_DENIED for others than administrators; NOT_FOUND
+   */
+  async set(target: QuotaTarget, limits: QuotaLimits, options: CallOptions = {}): Promise<void> {
+    const [bytes, files] = [limitOf(limits.bytesMax), limitOf(limits.filesMax)];
+    const request = {
+      ...target,
+      ...(bytes === undefined ? {} : { bytes }),
+      ...(files === undefined ? {} : { files }),
+    };
+    await this.#masters.unary(methods.SetQuota, request, options.signal ?? null);
+  }
+
+  /** The quotas that bind changes at a path: of the folders there and above, and of the user. */
+  at(path: string, options: CallOptions = {}): Promise<KnownQuotas> {
+    return this.#masters.unary(methods.GetQuotas, { path }, options.signal ?? null);
+  }
+
+  /** All quotas that the caller may see. */
+  all(options: CallOptions = {}): Promise<KnownQuotas> {
+    return this.#masters.unary(methods.GetQuotas, {}, options.signal ?? null);
+  }
+}

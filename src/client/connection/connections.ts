@@ -1,0 +1,167 @@
+/**
+ * Implements the ports of this library with gRPC.
+ * @module
+ */
+
+import { RockpoolError } from "../../common/errors.ts";
+import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import {
+  type BidiCall,
+  type Credentials,
+  openChannel,
+  type RpcChannel,
+} from "../../rpc/channel.ts";
+import { MasterChannel, type MasterInquiry, type RetryListener } from "../../rpc/master_channel.ts";
+import type { MethodShape } from "../../rpc/service.ts";
+import type { ConnectOptions } from "../options.ts";
+import type { MasterPort, Signal, WorkerPort } from "../ports.ts";
+import { addressKey, connectHost } from "../workers/block_policy.ts";
+
+/** HTTP/2 window of a channel that carries blocks: one window of the worker's read-ahead. */
+const BLOCK_WINDOW_BYTES = 4 * 1024 * 1024;
+
+/**
+ * The longest pause before a master is asked again, so that a new leader is found within this time.
+ */
+const RETRY_PAUSE_MAX_MS = 200;
+
+/** After a partition, a new connection is made much sooner than an old one recovers. */
+const PING_SILENCE_MS = 6000;
+
+class MasterConnection implements MasterPort {
+  readonly #channel: MasterChannel;
+
+  constructor(channel: MasterChannel) {
+    this.#channel = channel;
+  }
+
+  unary<Q, S, QInit, SInit>(
+    method: MethodShape<Q, S, QInit, SInit>,
+    request: QInit,
+    signal: Signal,
+    settleMs?: number,
+  ): Promise<S> {
+    // A cast, because TypeScript does not resolve NoInfer of a type parameter. The type is the
+    // same.
+    const given = request as NoInfer<QInit>;
+    return this.#channel.unary(method, given, { signal: signal ?? undefined, settleMs });
+  }
+
+  stream<Q, S, QInit, SInit>(
+    method: MethodShape<Q, S, QInit, SInit>,
+    request: QInit,
+    signal: Signal,
+  ): AsyncIterable<S> {
+    const given = request as NoInfer<QInit>; // as above
+    return this.#channel.serverStream(method, given, { signal: signal ?? undefined });
+  }
+
+  leaderAddress(): string | null {
+    return this.#channel.leaderAddress();
+  }
+
+  async close(): Promise<void> {
+    this.#channel.close();
+  }
+}
+
+/** The facts about a user, besides the name, that `connect()` takes. */
+export function proofOf({ token, impersonate, via }: ConnectOptions) {
+  return { token, via, ...(impersonate === undefined ? {} : { impersonate }) };
+}
+
+/** @param options `addresses` are checked "host:port" texts; with `inquire` there may be none */
+export function connectMasters(options: {
+  readonly addresses: readonly string[];
+  readonly inquire?: MasterInquiry | undefined;
+  readonly auth: Credentials;
+  readonly callTimeoutMs: number;
+  readonly firstAnswerMs?: number | undefined;
+  readonly onRetry?: RetryListener | undefined;
+}): MasterPort {
+  const addresses = options.addresses.map((text) => {
+    const colon = text.lastIndexOf(":");
+    const host = text.slice(0, colon).replace(/^\[(.*)\]$/, "$1");
+    return { host, port: Number(text.slice(colon + 1)) };
+  });
+  return new MasterConnection(
+    new MasterChannel({
+      addresses,
+      inquire: options.inquire,
+      auth: options.auth,
+      firstAnswerMs: options.firstAnswerMs,
+      onRetry: options.onRetry,
+      retry: { baseMs: 20, maxMs: RETRY_PAUSE_MAX_MS, budgetMs: options.callTimeoutMs },
+    }),
+  );
+}
+
+type WorkerConnectionOptions = {
+  readonly auth: Credentials;
+  /**
+   * A worker that does not even answer pings for this long is lost. It may be silent for longer
+   * while it commits.
+   */
+  readonly silenceMs: number;
+};
+
+class WorkerConnections implements WorkerPort {
+  readonly #options: WorkerConnectionOptions;
+  readonly #channels = new Map<string, RpcChannel>();
+  #isClosed = false;
+
+  constructor(options: WorkerConnectionOptions) {
+    this.#options = options;
+  }
+
+  /** Pings have a connection of their own, where they do not queue behind blocks. */
+  #channel(address: WorkerNetAddress, use: "blocks" | "pings" = "blocks"): RpcChannel {
+    const key = `${addressKey(address)} ${use}`;
+    const known = this.#channels.get(key);
+    if (known !== undefined) return known;
+    const { auth } = this.#options;
+    const silenceMs = use === "pings" ? PING_SILENCE_MS : this.#options.silenceMs;
+    const channel = openChannel({
+      host: connectHost(address),
+      port: address.dataPort,
+      auth,
+      windowBytes: BLOCK_WINDOW_BYTES,
+      keepalive: { timeMs: silenceMs / 3, timeoutMs: (2 * silenceMs) / 3 },
+    });
+    this.#channels.set(key, channel);
+    return channel;
+  }
+
+  bidi<Q, S, QInit, SInit>(
+    address: WorkerNetAddress,
+    method: MethodShape<Q, S, QInit, SInit>,
+    signal: Signal,
+  ): Promise<BidiCall<QInit, S>> {
+    return this.#channel(address).bidi(method, { signal: signal ?? undefined });
+  }
+
+  unary<Q, S, QInit, SInit>(
+    address: WorkerNetAddress,
+    method: MethodShape<Q, S, QInit, SInit>,
+    request: QInit,
+    timeoutMs: number,
+  ): Promise<S> {
+    const given = request as NoInfer<QInit>; // as above
+    return this.#channel(address).unary(method, given, { deadlineMs: timeoutMs });
+  }
+
+  async ping(address: WorkerNetAddress): Promise<void> {
+    if (this.#isClosed) throw new RockpoolError("CANCELLED", "The client is closed");
+    await this.#channel(address, "pings").ping();
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const channel of this.#channels.values()) channel.close();
+    this.#channels.clear();
+  }
+}
+
+export function connectWorkers(options: WorkerConnectionOptions): WorkerPort {
+  return new WorkerConnections(options);
+}

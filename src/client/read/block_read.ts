@@ -1,0 +1,488 @@
+/**
+ * Reads a range of a block, from one worker after another if necessary.
+ *
+ * A worker sends chunks ahead, up to the window of its connection, so a slow reader is not flooded.
+ * If a worker fails, stalls or ends early, the next one continues at the same byte.
+ *
+ * Reads are hedged. When a worker goes silent, the next source is asked, too: another replica, or
+ * the under store through another worker. When it is only slow, another replica is asked, once, and
+ * the under store is spared. The first to deliver goes on.
+ * @module
+ */
+import { isRockpoolError, RockpoolError, type StatusName } from "../../common/errors.ts";
+import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import { orNull } from "../../common/or_null.ts";
+import { isDamagedInStore } from "../../common/store_damage.ts";
+import { BlockWorker } from "../../proto/gen/block_worker.ts";
+import type { OpenUfsBlockOptionsInit } from "../../proto/gen/protocol.ts";
+import { blockChunks, type ChunksOptions } from "../../rpc/block_chunks.ts";
+import { readBlockCall } from "../../rpc/read_messages.ts";
+import { type ClientContext, cancelled, pause, throwIfAborted, within } from "../context.ts";
+import type { FileStatus, ReadType } from "../file_status.ts";
+import type { Signal } from "../ports.ts";
+import { addressKey, connectHost, type ReadSource, readSources } from "../workers/block_policy.ts";
+import { CHECK_MS } from "../workers/worker_liveness.ts";
+import { HedgedRead } from "./hedged_read.ts";
+
+const CHUNK_BYTES = 1024 * 1024;
+/** Shorter ranges of local blocks come faster by one stream than by two steps. */
+const LOCAL_BYTES_MIN = 1024 * 1024;
+/** Pauses between two rounds over all workers. The pause doubles up to the maximum. */
+const ROUND_PAUSE_MIN_MS = 50;
+const ROUND_PAUSE_MAX_MS = 2000;
+/**
+ * How long to search for a block whose last known copy is damaged or gone. The masters may soon
+ * learn of another copy.
+ */
+const GONE_MS = 700;
+/**
+ * How long to search when no worker is missing and no copy is known. After a restart of the masters
+ * the last worker registers within this time.
+ */
+const NOWHERE_MS = 2500;
+/** Time without a chunk after which a worker that answers pings counts as slow. */
+const SLOW_MS = 1500;
+const CACHE_CALL_MS = 5000;
+/** Errors that every worker would return. */
+const FINAL: ReadonlySet<StatusName> = new Set([
+  "INVALID_ARGUMENT",
+  "PERMISSION_DENIED",
+  "OUT_OF_RANGE",
+]);
+
+export type BlockRange = {
+  readonly id: bigint;
+  /** Length of the whole block. */
+  readonly blockLengthBytes: number;
+  /** Offset in the block. */
+  readonly startBytes: number;
+  readonly lengthBytes: number;
+};
+
+type OpenedSource = ReadSource & { readonly isFromDisk: boolean };
+
+const keyOf = ({ address }: ReadSource) => addressKey(address);
+
+type BlockReadOptions = {
+  readonly readType: ReadType;
+  readonly signal: Signal;
+  /** As in {@link ReadRange}. */
+  readonly reusesMemory: boolean;
+};
+
+/**
+ * Chunks of one block from one worker, in order, exactly `lengthBytes` in all.
+ * @throws RockpoolError of the worker: OUT_OF_RANGE when the file was changed in its under store;
+ * DEADLINE_EXCEEDED when it stalls; UNAVAILABLE when it ends early
+ */
+async function* readFromWorker(
+  context: ClientContext,
+  address: WorkerNetAddress,
+  request: ChunksOptions["request"],
+  { signal }: BlockReadOptions,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const from = addressKey(address);
+  const { streamStallMs } = context.patience;
+  const patiently = <T>(answer: Promise<T>) =>
+    within(answer, streamStallMs, `Reading from worker ${from}`);
+  const call = await context.workerPort.bidi(address, readBlockCall, signal);
+  try {
+    yield* blockChunks(call, { request, from, patiently });
+  } catch (error) {
+    if (signal?.aborted === true) throw cancelled(signal);
+    throw error;
+  }
+}
+
+/** The same from the disk of a worker on this host, which keeps the block there meanwhile. */
+async function* readFromDisk(
+  context: ClientContext,
+  address: WorkerNetAddress,
+  { blockId = 0n, offset, length, promote }: ChunksOptions["request"],
+  { signal, reusesMemory }: BlockReadOptions,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const { localBlocks, patience, workerPort } = context;
+  const { OpenLocalBlock } = BlockWorker.methods;
+  const call = await workerPort.bidi(address, OpenLocalBlock, signal);
+  try {
+    call.send({ blockId, promote, length });
+    const answer = call.responses.next();
+    const opened = await within(answer, patience.streamStallMs, `Opening block ${blockId}`);
+    const path: string | undefined = opened.done === true ? undefined : opened.value.path;
+    if (path === undefined || localBlocks === undefined)
+      throw new RockpoolError("UNAVAILABLE", `The worker names no file of block ${blockId}`);
+    const range = { blockId, startBytes: offset, lengthBytes: length, reusesMemory };
+    for await (const bytes of localBlocks.read(path, range)) {
+      throwIfAborted(signal);
+      yield bytes;
+    }
+    call.end();
+    await within(call.responses.next(), patience.streamStallMs, `Closing block ${blockId}`);
+  } finally {
+    call.cancel();
+  }
+}
+
+/**
+ * The data that a worker needs to fetch the block from the under store; undefined when the file is
+ * not there.
+ */
+export function ufsOptions(
+  file: FileStatus,
+  range: Pick<BlockRange, "id" | "blockLengthBytes">,
+  readType: ReadType,
+  user: string,
+): OpenUfsBlockOptionsInit | undefined {
+  if (file.persistence !== "PERSISTED" && !file.isPersisted) return undefined;
+  const index = file.blocks.findIndex((block) => block.id === range.id);
+  return {
+    ufsPath: file.ufsPath,
+    offsetInFile: index * file.blockSizeBytes,
+    blockSize: range.blockLengthBytes,
+    maxUfsReadConcurrency: 2_147_483_647,
+    mountId: file.mountId,
+    noCache: readType === "NO_CACHE",
+    user,
+  };
+}
+
+/** Reads one range of one block, from one worker after another. Iterate `read` once. */
+export class BlockReader {
+  readonly #context: ClientContext;
+  readonly #file: FileStatus;
+  readonly #range: BlockRange;
+  readonly #options: BlockReadOptions;
+  readonly #readType: ReadType;
+  readonly #signal: Signal;
+  readonly #failed = new Set<string>();
+  #ufs: OpenUfsBlockOptionsInit | undefined;
+  #lastFailure: RockpoolError | null = null;
+  /** True when a worker that may have the block failed for a temporary reason. */
+  #hasHope = false;
+  #isWorkerMissing: boolean | null = null;
+  /** False after the file of a local block could not be read. */
+  #canReadHere = true;
+  #doneBytes = 0;
+  #progressMs = 0;
+  #hasHedgedSlow = false;
+  #known: readonly ReadSource[] = [];
+  /** False while `#known` is that of the file's status, which leaves out silent holders. */
+  #isRefreshed = false;
+  #lookAgainMs = 0;
+
+  constructor(
+    context: ClientContext,
+    file: FileStatus,
+    range: BlockRange,
+    options: BlockReadOptions,
+  ) {
+    this.#context = context;
+    this.#file = file;
+    this.#range = range;
+    this.#options = options;
+    this.#readType = options.readType;
+    this.#signal = options.signal;
+    this.#ufs = ufsOptions(file, range, options.readType, context.user);
+  }
+
+  async *read(): AsyncGenerator<Uint8Array, void, undefined> {
+    let pauseMs = ROUND_PAUSE_MIN_MS;
+    this.#progressMs = performance.now();
+    this.#known = await this.#sources(false);
+    while (!this.#isDone) {
+      const doneBefore = this.#doneBytes;
+      yield* this.#round();
+      if (this.#isDone) return;
+      if (this.#doneBytes > doneBefore) pauseMs = ROUND_PAUSE_MIN_MS;
+      await this.#beforeNextRound(this.#known.length, pauseMs);
+      pauseMs = Math.min(pauseMs * 2, ROUND_PAUSE_MAX_MS);
+      this.#failed.clear();
+      await this.#refresh().catch(async (error: unknown) => {
+        throw isRockpoolError(error, "NOT_FOUND") ? await this.#explained(error) : error;
+      });
+    }
+  }
+
+  get #isDone(): boolean {
+    return this.#doneBytes >= this.#range.lengthBytes;
+  }
+
+  /** Reads until the range is complete, or every source has failed. */
+  async *#round(): AsyncGenerator<Uint8Array, void, undefined> {
+    const streams = new HedgedRead<OpenedSource>(this.#signal);
+    try {
+      while (!this.#isDone || streams.sources.length > 0) {
+        throwIfAborted(this.#signal);
+        if (streams.sources.length === 0 && !this.#open(streams, this.#known)) return;
+        const event = await streams.next(CHECK_MS);
+        if (event === null) this.#hedge(streams);
+        else if (event.kind === "end") this.#askToCache(event.source, this.#known);
+        else if (event.kind === "failed") this.#leave(event.source, event.error, streams.sources);
+        else {
+          this.#doneBytes += event.bytes.length;
+          yield event.bytes;
+          this.#progressMs = performance.now();
+        }
+      }
+    } finally {
+      streams.close();
+    }
+  }
+
+  /** Opens a stream from the best unused source. @returns false when there is none */
+  #open(streams: HedgedRead<OpenedSource>, sources: readonly ReadSource[]): boolean {
+    const used = new Set([...this.#failed, ...streams.sources.map(keyOf)]);
+    const unused = sources.filter((one) => !used.has(keyOf(one)));
+    const source = this.#context.liveness.responsive(unused)[0] ?? unused[0];
+    if (source === undefined) return false;
+    const { startBytes, lengthBytes } = this.#range;
+    const request = this.#request(startBytes + this.#doneBytes, lengthBytes - this.#doneBytes);
+    const isFromDisk = this.#isReadHere(source, request.length);
+    const read = isFromDisk ? readFromDisk : readFromWorker;
+    streams.add({ ...source, isFromDisk }, (signal) =>
+      read(this.#context, source.address, request, { ...this.#options, signal }),
+    );
+    return true;
+  }
+
+  /** Opens one more stream if the open ones are unlikely to deliver soon. */
+  #hedge(streams: HedgedRead<OpenedSource>): void {
+    const { liveness } = this.#context;
+    const areSilent = streams.sources.every(({ address }) => liveness.check(address));
+    if (this.#isDone) {
+      if (areSilent) streams.close();
+    } else if (areSilent) {
+      if (!this.#open(streams, this.#known)) void this.#lookForMore();
+    } else if (!this.#hasHedgedSlow && performance.now() - this.#progressMs > SLOW_MS) {
+      const holders = this.#known.filter(({ isHolder }) => isHolder);
+      this.#hasHedgedSlow = this.#open(streams, holders);
+    }
+  }
+
+  /** Renews the sources while only silent ones are left. Their streams go on meanwhile. */
+  async #lookForMore(): Promise<void> {
+    if (performance.now() < this.#lookAgainMs) return;
+    this.#lookAgainMs = Number.POSITIVE_INFINITY;
+    try {
+      await this.#isPersistedByNow();
+      await this.#refresh();
+      // Not the silent ones, or two of them would keep this round going for ever.
+      for (const source of this.#context.liveness.responsive(this.#known))
+        this.#failed.delete(keyOf(source));
+    } catch {
+      // The next round asks again, and reports the error.
+    }
+    this.#lookAgainMs = performance.now() + SLOW_MS;
+  }
+
+  async #refresh(): Promise<void> {
+    this.#known = await this.#sources(true);
+    this.#isRefreshed = true;
+  }
+
+  /** Pauses after all sources have failed. @throws RockpoolError when the search is over */
+  async #beforeNextRound(sourceCount: number, pauseMs: number): Promise<void> {
+    if (await this.#isPersistedByNow()) {
+      this.#progressMs = performance.now();
+      return;
+    }
+    const leftMs = this.#progressMs + (await this.#patienceMs(sourceCount)) - performance.now();
+    const mayBeHidden = this.#isLost && !this.#isRefreshed;
+    if (leftMs < 0 && !mayBeHidden) throw await this.#explained(this.#unreadable());
+    if (this.#hasHope) this.#context.onRetry?.(this.#lastFailure, Date.now() + leftMs);
+    await pause(pauseMs, this.#signal);
+  }
+
+  /** Whether to read past the worker: on its host, if the range is worth the extra request. */
+  #isReadHere({ isHolder, isLocal }: ReadSource, lengthBytes: number): boolean {
+    const isOffered = this.#canReadHere && this.#context.localBlocks !== undefined;
+    return isOffered && isHolder && isLocal && lengthBytes >= LOCAL_BYTES_MIN;
+  }
+
+  #request(offset: number, length: number) {
+    return {
+      blockId: this.#range.id,
+      offset,
+      length,
+      promote: this.#readType === "CACHE_PROMOTE",
+      chunkSize: CHUNK_BYTES,
+      openUfsBlockOptions: this.#ufs,
+    };
+  }
+
+  async #sources(isRefresh: boolean): Promise<readonly ReadSource[]> {
+    const { master, workers, here, random } = this.#context;
+    const { id } = this.#range;
+    if (isRefresh) workers.invalidate();
+    const known = this.#file.blocks.find((block) => block.id === id)?.locations ?? [];
+    const locations = isRefresh ? (await master.blockInfo(id, this.#signal)).locations : known;
+    const isInUfs = this.#ufs !== undefined;
+    return readSources(
+      { id, holders: locations.map((location) => location.address) },
+      { workers: isInUfs ? await workers.list(this.#signal) : [], here, isInUfs, random },
+    );
+  }
+
+  /** @param open the sources whose streams go on */
+  #leave(source: OpenedSource, error: unknown, open: readonly ReadSource[]): void {
+    throwIfAborted(this.#signal);
+    if (source.isFromDisk) {
+      // The worker itself reads the file now. It sees what is wrong, and takes a damaged block out
+      // of service.
+      this.#canReadHere = false;
+      return;
+    }
+    if (!(error instanceof RockpoolError)) throw error;
+    // A cached copy may still come, whatever has become of the file in the under store.
+    if (FINAL.has(error.status) && !open.some(({ isHolder }) => isHolder)) throw error;
+    this.#lastFailure = error;
+    if (error.status !== "DATA_LOSS" && error.status !== "NOT_FOUND") this.#hasHope = true;
+    this.#failed.add(addressKey(source.address));
+  }
+
+  /**
+   * True when only workers' disks had these bytes, and all of those workers report them as gone.
+   */
+  get #isLost(): boolean {
+    return (
+      this.#ufs === undefined &&
+      !this.#hasHope &&
+      (this.#lastFailure !== null ||
+        this.#file.persistence === "LOST" ||
+        this.#isWorkerMissing === false)
+    );
+  }
+
+  /** True when the workers report that the file is no longer in the under store. */
+  get #isGoneFromUfs(): boolean {
+    return (
+      this.#ufs !== undefined && !this.#hasHope && isRockpoolError(this.#lastFailure, "NOT_FOUND")
+    );
+  }
+
+  /** How long to search when no worker is left to ask. */
+  async #patienceMs(sourceCount: number): Promise<number> {
+    const { workerSearchMs, workerAbsenceMs } = this.#context.patience;
+    const normalMs = sourceCount === 0 ? workerAbsenceMs : workerSearchMs;
+    if (isDamagedInStore(this.#lastFailure) && !this.#hasHope) return 0;
+    if (this.#isGoneFromUfs) return Math.min(normalMs, GONE_MS);
+    if (this.#isLost) return Math.min(normalMs, this.#lastFailure === null ? NOWHERE_MS : GONE_MS);
+    if (this.#ufs !== undefined || this.#hasHope || sourceCount > 0) return normalMs;
+    this.#isWorkerMissing ??= await this.#findMissing();
+    return this.#isLost ? Math.min(normalMs, NOWHERE_MS) : normalMs;
+  }
+
+  /** True when a worker that may have the block is missing, as far as the masters know. */
+  async #findMissing(): Promise<boolean> {
+    try {
+      const workers = await this.#context.master.workerReport(this.#signal);
+      return workers.length === 0 || workers.some(({ isLive }) => !isLive);
+    } catch (error) {
+      throwIfAborted(this.#signal);
+      if (!(error instanceof RockpoolError)) throw error;
+      return true;
+    }
+  }
+
+  /**
+   * True when the file was persisted after it was opened. Its blocks may have been evicted since.
+   */
+  async #isPersistedByNow(): Promise<boolean> {
+    if (this.#ufs !== undefined) return false;
+    const { master } = this.#context;
+    const { path: before, id } = this.#file;
+    try {
+      // Others may have moved it. The masters tell that only to users who may list its directory.
+      const path = await master.pathOf(id, this.#signal).catch(() => before);
+      const now = await master.getStatus(path, { loadMetadata: "NEVER" }, this.#signal);
+      if (now.id === id)
+        this.#ufs = ufsOptions(now, this.#range, this.#readType, this.#context.user);
+    } catch (error) {
+      throwIfAborted(this.#signal);
+      if (!(error instanceof RockpoolError)) throw error;
+    }
+    return this.#ufs !== undefined;
+  }
+
+  /** The bytes of a file that only workers had go with it when others replace or remove it. */
+  async #explained(failure: RockpoolError): Promise<RockpoolError> {
+    if (this.#ufs !== undefined) return failure;
+    const { master } = this.#context;
+    const { path, id } = this.#file;
+    try {
+      if ((await orNull(master.pathOf(id, this.#signal))) !== null) return failure;
+      const now = await orNull(master.getStatus(path, { loadMetadata: "NEVER" }, this.#signal));
+      if (now?.id === id) return failure;
+      return new RockpoolError(
+        now === null ? "NOT_FOUND" : "OUT_OF_RANGE",
+        `${path} was changed or removed since it was opened`,
+        "Open the file again to read what is there now",
+        { cause: failure },
+      );
+    } catch (error) {
+      throwIfAborted(this.#signal);
+      if (!(error instanceof RockpoolError)) throw error;
+      return failure;
+    }
+  }
+
+  #unreadable(): RockpoolError {
+    const { path } = this.#file;
+    const cause = this.#lastFailure;
+    if (cause !== null && isDamagedInStore(cause)) return cause;
+    const what = `Block ${this.#range.id} of ${path}`;
+    const why = cause === null ? "no worker has it" : cause.message;
+    if (this.#isLost) {
+      // The masters forget a worker that is stopped in order, so it does not count as missing.
+      const remedy =
+        "First start workers that are stopped: one of them may have it. Otherwise write " +
+        `${path} again, or remove it. What is left of a damaged copy is in the quarantine ` +
+        "folder below the directory of the worker that had it";
+      return new RockpoolError(
+        "DATA_LOSS",
+        `${what} is lost: ${why}; there is no other copy, and none in the under store`,
+        remedy,
+        { cause },
+      );
+    }
+    if (this.#isGoneFromUfs)
+      return new RockpoolError(
+        "NOT_FOUND",
+        `${what} is gone: ${why}`,
+        `Somebody removed the file from the under store: \`rockpool fs ls -f ${path}\` looks what is there now`,
+        { cause },
+      );
+    return new RockpoolError(
+      "UNAVAILABLE",
+      `${what} is unavailable: ${why}`,
+      this.#ufs === undefined
+        ? "Its bytes were on workers alone: start the worker that had them. If that is lost and the " +
+            `file had replaced another one, \`fs rm -U --alluxioOnly ${path}\` brings that one back`
+        : "Start a worker, and see that the under store answers",
+      { cause },
+    );
+  }
+
+  /** Passive caching: asks the local worker to copy a block that another host has served. */
+  #askToCache(source: ReadSource, sources: readonly ReadSource[]): void {
+    if (this.#readType === "NO_CACHE" || source.isLocal) return;
+    const target = this.#context.liveness.responsive(sources).find((one) => one.isLocal);
+    if (target === undefined || target.isHolder) return;
+    const { id, blockLengthBytes } = this.#range;
+    this.#context.inBackground(
+      this.#context.workerPort.unary(
+        target.address,
+        BlockWorker.methods.Cache,
+        {
+          blockId: id,
+          sourceHost: connectHost(source.address),
+          sourcePort: source.address.dataPort,
+          openUfsBlockOptions: this.#ufs ?? {},
+          length: blockLengthBytes,
+          async: true,
+        },
+        CACHE_CALL_MS,
+      ),
+    );
+  }
+}

@@ -1,0 +1,90 @@
+/**
+ * Tells a silent worker from a slow one. A worker may take long for a block because its under store
+ * does, and then no other worker would be faster. So streams that wait have their worker pinged,
+ * and it counts as silent from an overdue ping until its next answer.
+ *
+ * Silence only changes the order of workers. It never fails a call that has nowhere else to go.
+ * @module
+ */
+import { RockpoolError } from "../../common/errors.ts";
+import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import { addressKey } from "./block_policy.ts";
+
+/** Interval at which a waiting stream checks its worker. */
+export const CHECK_MS = 200;
+/** Checks that a ping may stay unanswered. They are counted, since this process may stall, too. */
+const MISSED_CHECKS_MAX = 4;
+
+type Suspect = { missedChecks: number; checkedMs: number; isPinged: boolean };
+
+export class WorkerLiveness {
+  readonly #ping: (address: WorkerNetAddress) => Promise<void>;
+  readonly #nowMs: () => number;
+  /** Workers that were pinged and have not answered since. */
+  readonly #suspects = new Map<string, Suspect>();
+
+  constructor(ping: (address: WorkerNetAddress) => Promise<void>, nowMs = () => performance.now()) {
+    this.#ping = ping;
+    this.#nowMs = nowMs;
+  }
+
+  /** Pings a worker for which a stream waits. @returns whether it is silent */
+  check(address: WorkerNetAddress): boolean {
+    const key = addressKey(address);
+    const nowMs = this.#nowMs();
+    const suspect = this.#suspects.get(key) ?? {
+      missedChecks: -1,
+      checkedMs: -Infinity,
+      isPinged: false,
+    };
+    // All streams share one check an interval. Timers may fire a little early.
+    if (nowMs - suspect.checkedMs >= 0.9 * CHECK_MS) {
+      suspect.checkedMs = nowMs;
+      suspect.missedChecks += 1;
+      this.#suspects.set(key, suspect);
+      if (!suspect.isPinged) void this.#probe(address, suspect);
+    }
+    return suspect.missedChecks >= MISSED_CHECKS_MAX;
+  }
+
+  /** Like `check`, but sends nothing to a worker that is not suspected. */
+  isSilent(address: WorkerNetAddress): boolean {
+    return (
+      this.#suspects.size > 0 && this.#suspects.has(addressKey(address)) && this.check(address)
+    );
+  }
+
+  responsive<T extends { readonly address: WorkerNetAddress }>(workers: readonly T[]): T[] {
+    return workers.filter(({ address }) => !this.isSilent(address));
+  }
+
+  /**
+   * Settles like `work`, which itself goes on.
+   * @param mayLeave asked at each check that finds the worker silent; must not reject
+   * @throws RockpoolError UNAVAILABLE when the worker is left
+   */
+  unlessSilent<T>(
+    address: WorkerNetAddress,
+    work: Promise<T>,
+    mayLeave: () => boolean | Promise<boolean> = () => true,
+  ): Promise<T> {
+    let timer: NodeJS.Timeout | undefined;
+    return new Promise<T>((resolve, reject) => {
+      timer = setInterval(async () => {
+        if (this.check(address) && (await mayLeave()))
+          reject(new RockpoolError("UNAVAILABLE", `Worker ${addressKey(address)} does not answer`));
+      }, CHECK_MS);
+      work.then(resolve, reject);
+    }).finally(() => clearInterval(timer));
+  }
+
+  async #probe(address: WorkerNetAddress, suspect: Suspect): Promise<void> {
+    suspect.isPinged = true;
+    try {
+      await this.#ping(address);
+      this.#suspects.delete(addressKey(address));
+    } catch {
+      suspect.isPinged = false; // the next check tries again
+    }
+  }
+}

@@ -1,0 +1,442 @@
+/**
+ * Writes the bytes of a file to the places that its write type names, and completes it.
+ *
+ * They go to workers in blocks, to the under store through a worker, or both. Then one worker does
+ * both with the same bytes, if it may have the block. Bytes are sent when a chunk of 1 MiB is full,
+ * or at the end. A block is committed as soon as it is full, while the next one fills. Memory: one
+ * chunk, what `worker_write.ts` keeps, and the id of each block.
+ * @module
+ */
+import { isRockpoolError } from "../../common/errors.ts";
+import { TRUSTED_MS } from "../../common/limits.ts";
+import { orNull } from "../../common/or_null.ts";
+import { isQuotaExceeded, quotaExceeded } from "../../common/quota_error.ts";
+import { formatSize } from "../../common/units.ts";
+import { blocksForgotten, notTheWrittenFile } from "../../common/written_file_error.ts";
+import type { WriteRequestCommandInit } from "../../proto/gen/block_worker.ts";
+import type { ClientContext } from "../context.ts";
+import { type FileStatus, storesInUfs, storesOnWorkers, type WriteType } from "../file_status.ts";
+import type { CreatedFile, NewPlace, WrittenBlock } from "../master_options.ts";
+import { AS_KNOWN } from "../options.ts";
+import type { Signal } from "../ports.ts";
+import { type Chunk, GrowingChunk } from "./chunk_memory.ts";
+import { COPIES_MAX, CopiedWrite } from "./copied_write.ts";
+import { warnOfFewerCopies } from "./fewer_copies.ts";
+import { CHUNK_BYTES } from "./replay_memory.ts";
+import { blockCommand, PlacedWrite, ufsFileCommand } from "./worker_write.ts";
+import { WrittenBlocks } from "./written_blocks.ts";
+
+export type WriteOptions = {
+  readonly writeType: WriteType;
+  /**
+   * Delay before an ASYNC_THROUGH file is persisted; negative: only when it is renamed or somebody
+   * persists it.
+   */
+  readonly persistWaitMs: number;
+  /** Whether blocks of an ASYNC_THROUGH file go to the under store when the cache has no room. */
+  readonly mayOverflow?: boolean;
+  /** Copies of each block of an ASYNC_THROUGH file, if that is more than its minimum. */
+  readonly replicationDurable?: number;
+};
+
+/** One call at a time. */
+export class FileWriter {
+  readonly #context: ClientContext;
+  #file: FileStatus;
+  readonly #writeType: WriteType;
+  readonly #persistWaitMs: number;
+  readonly #mayOverflow: boolean;
+  /** Workers that get each block. */
+  readonly #copyCount: number;
+  /** The fewest that have committed one. */
+  #fewestCount = Infinity;
+  readonly #createdMs = performance.now();
+  readonly #cancelled = new AbortController();
+  readonly #ufs: PlacedWrite | null;
+  readonly #written: WrittenBlocks;
+  /** The current block, if it has a stream of its own. */
+  #block: CopiedWrite | null = null;
+  /**
+   * Whether the worker that writes to the under store caches the current block from those bytes.
+   */
+  #isAlong = false;
+  /** The commit of the previous block; at most one runs. */
+  #commit: { readonly block: CopiedWrite; readonly done: Promise<void> } | null = null;
+  /** False for THROUGH, and after caching has failed for a CACHE_THROUGH file. */
+  #isCaching: boolean;
+  /** False once the masters have failed to give the id of a block. */
+  #getsIds = true;
+  #lengthBytes = 0;
+  /** Bytes that wait for more. */
+  #chunk: GrowingChunk | null = null;
+  #sentBytes = 0;
+  /** Length for which quotas have room, as far as is known. */
+  #roomBytes: number;
+  #blockCount = 0;
+  #isInUfs = false;
+  /** The block that came with the file, until it is used. */
+  #firstBlockId: bigint | null;
+  /** Whether the masters take the last block and a new place together with the completion. */
+  readonly #finishesAtOnce: boolean;
+  #blockId = 0n;
+  #lastBlock: WrittenBlock | null = null;
+  #place: NewPlace | null = null;
+  #persistsAtPlace = true;
+  #change: Promise<void> | null = null;
+
+  constructor(context: ClientContext, created: CreatedFile, options: WriteOptions) {
+    const { writeType } = options;
+    const { status: file, firstBlockId } = created;
+    this.#roomBytes = created.roomBytes;
+    this.#firstBlockId = firstBlockId;
+    this.#finishesAtOnce = firstBlockId !== null;
+    this.#context = context;
+    this.#file = file;
+    this.#written = new WrittenBlocks(context);
+    this.#writeType = writeType;
+    this.#persistWaitMs = options.persistWaitMs;
+    this.#mayOverflow = options.mayOverflow === true && writeType === "ASYNC_THROUGH";
+    const durable = writeType === "ASYNC_THROUGH" ? (options.replicationDurable ?? 1) : 1;
+    const wantedCount = Math.min(COPIES_MAX, Math.max(1, file.replicationMin, durable));
+    // Bytes that the under store has are safe, so the leader may take its time with their copies.
+    this.#copyCount = storesInUfs(writeType) ? 1 : wantedCount;
+    this.#isCaching = storesOnWorkers(writeType);
+    this.#ufs = storesInUfs(writeType)
+      ? new PlacedWrite(context, {
+          what: `${file.path} in the under store`,
+          command: ufsFileCommand(file),
+          spaceBytes: this.#isCaching && this.#finishesAtOnce ? file.blockSizeBytes : 0,
+          isSpaceOptional: true,
+          isExtra: false,
+          signal: this.#cancelled.signal,
+        })
+      : null;
+  }
+
+  /** The file at its creation, with its path now. */
+  get file(): FileStatus {
+    return this.#file;
+  }
+
+  get lengthBytes(): number {
+    return this.#lengthBytes;
+  }
+
+  /** True when the under store has the file under its final name, or may have it. */
+  get isInUfs(): boolean {
+    return this.#isInUfs;
+  }
+
+  /** The caller may reuse the memory of the bytes when the promise resolves. */
+  async write(bytes: Uint8Array): Promise<void> {
+    if (this.#lengthBytes + bytes.length > this.#roomBytes) await this.#findRoom(bytes.length);
+    for (let at = 0; at < bytes.length; ) {
+      const rest = at === 0 ? bytes : bytes.subarray(at);
+      this.#chunk ??= this.#newChunk(rest.length);
+      at += this.#chunk.add(rest);
+      if (this.#chunk.isFull) await this.sendRest();
+    }
+    this.#lengthBytes += bytes.length;
+  }
+
+  /** A chunk ends with its block. */
+  #newChunk(expectedBytes: number): GrowingChunk {
+    const { blockSizeBytes } = this.#file;
+    const bytesMax = Math.min(CHUNK_BYTES, blockSizeBytes - (this.#sentBytes % blockSizeBytes));
+    return new GrowingChunk(this.#context.replayMemory, bytesMax, expectedBytes);
+  }
+
+  /** Sends the bytes that wait for a full chunk. */
+  async sendRest(): Promise<void> {
+    const growing = this.#chunk;
+    this.#chunk = null;
+    if (growing === null) return;
+    if (this.#sentBytes % this.#file.blockSizeBytes === 0) await this.#joinBlock();
+    const hasOwnStream = this.#isCaching && !this.#isAlong;
+    const chunk = growing.finish((this.#ufs === null ? 0 : 1) + (hasOwnStream ? 1 : 0));
+    this.#sentBytes += chunk.lengthBytes;
+    await Promise.all([this.#ufs?.write(chunk), this.#cache(() => this.#writeToBlock(chunk))]);
+    if (!this.#isCaching) await this.#numberBlocks();
+  }
+
+  /**
+   * Takes ids also for blocks that go to the under store alone, and notes the last block. Its
+   * number shows the masters that the others are in their places, so that the file keeps its id.
+   */
+  async #numberBlocks(): Promise<void> {
+    if (!this.#finishesAtOnce || this.#sentBytes === 0) return;
+    const { blockSizeBytes } = this.#file;
+    try {
+      while (this.#getsIds && this.#blockCount * blockSizeBytes < this.#sentBytes)
+        await this.#nextCommand();
+    } catch (error) {
+      if (!this.#goesOnAfter(error)) throw error;
+    }
+    const lengthBytes = this.#sentBytes % blockSizeBytes || blockSizeBytes;
+    this.#lastBlock = this.#getsIds ? { id: this.#blockId, lengthBytes } : null;
+  }
+
+  /**
+   * Asks again for the room that quotas leave, which may have changed since the file was created.
+   * @throws RockpoolError when it is not enough: see `quotaExceeded`
+   */
+  async #findRoom(addedBytes: number): Promise<void> {
+    const { signal } = this.#cancelled;
+    const { quotas } = await this.#following(() =>
+      this.#context.quotas.at(this.#file.path, { signal }),
+    );
+    // The masters count the full blocks of this file already.
+    const countedBytes = Math.max(0, this.#blockCount - 1) * this.#file.blockSizeBytes;
+    this.#roomBytes = Infinity;
+    for (const { path, user, bytesMax = Infinity, bytes } of quotas) {
+      const roomBytes = bytesMax - bytes + countedBytes;
+      if (this.#lengthBytes + addedBytes > roomBytes)
+        throw quotaExceeded(
+          `${path === undefined ? `User ${user}` : `Folder ${path}`} may have ${formatSize(bytesMax)}, and has ${formatSize(bytes)}; ${this.#file.path} needs more than the rest`,
+        );
+      this.#roomBytes = Math.min(this.#roomBytes, roomBytes);
+    }
+  }
+
+  /**
+   * Runs the end of a file. Small files take turns, since none of their bytes were sent before. The
+   * others have their streams to workers already. A store that hangs holds up only its own files.
+   * @throws RockpoolError CANCELLED when the file is given up before its turn
+   */
+  ending(work: () => Promise<void>): Promise<void> {
+    if (this.#sentBytes > 0) return work();
+    const turns = this.#context.smallFileTurns.of(this.#ufs === null ? null : this.#file.mountId);
+    return turns.run(work, this.#cancelled.signal);
+  }
+
+  /** @returns false when the file must be completed first, and then renamed */
+  completeAt(place: NewPlace, persists: boolean): boolean {
+    if (!this.#finishesAtOnce) return false;
+    this.#place = place;
+    this.#persistsAtPlace = persists;
+    return true;
+  }
+
+  /** Has the completion wait for a change of the file. Its error becomes that of the completion. */
+  completeAfter(change: Promise<void>): void {
+    change.catch(() => undefined); // `complete` reports it
+    this.#change = change;
+  }
+
+  get hasNewPlace(): boolean {
+    return this.#place !== null;
+  }
+
+  async complete(): Promise<void> {
+    await Promise.all([this.#closeInUfs(), this.#cache(() => this.#finishBlocks()), this.#change]);
+    if (this.#ufs !== null) await this.#numberBlocks();
+    // A file that fills no block has been committed just now.
+    if (this.#lengthBytes >= this.#file.blockSizeBytes) await this.requireBlocks();
+    // A file that gets its final name now is persisted as if it were renamed.
+    const atPlaceMs = this.#persistsAtPlace ? 0 : -1;
+    const persistWaitMs = this.#place === null ? this.#persistWaitMs : atPlaceMs;
+    const options = {
+      ufsLengthBytes: this.#ufs === null ? null : this.#lengthBytes,
+      isAsyncPersist: this.#writeType === "ASYNC_THROUGH" && persistWaitMs >= 0,
+      persistWaitMs,
+      contentHash: this.#ufs?.contentHash ?? "",
+      lastBlock: this.#lastBlock,
+      lastBlockWorkerId: this.#ufs?.lastBlockWorkerId ?? null,
+      writtenBytes: this.#lengthBytes,
+      place: this.#place,
+    };
+    const { master } = this.#context;
+    const { signal } = this.#cancelled;
+    await this.#following(() => master.completeFile(this.#file, options, signal));
+    if (this.#fewestCount < this.#copyCount)
+      warnOfFewerCopies((this.#place ?? this.#file).path, this.#fewestCount, this.#copyCount);
+  }
+
+  async requireBlocks(): Promise<void> {
+    if (this.#ufs === null) await this.#written.require(this.#file.path, this.#cancelled.signal);
+  }
+
+  /**
+   * Runs a call for the file, which others may have renamed since it was created. A copy in the
+   * under store stays at its old place, so the writer of one does not follow.
+   */
+  async #following<T>(call: () => Promise<T>): Promise<T> {
+    for (;;)
+      try {
+        return await call();
+      } catch (error) {
+        const isMissing = this.#ufs === null && isRockpoolError(error, "NOT_FOUND");
+        if (!(isMissing && (await this.#locate()))) throw error;
+      }
+  }
+
+  /** @returns whether the file has another path by now */
+  async #locate(): Promise<boolean> {
+    const { path: before } = this.#file;
+    const path = await this.pathNow(this.#cancelled.signal);
+    this.#file = { ...this.#file, path };
+    return path !== before;
+  }
+
+  /** Where the file is; its last known path when it was removed, or the masters do not tell. */
+  pathNow(signal: Signal): Promise<string> {
+    const { id, path } = this.#file;
+    return this.#context.master.pathOf(id, signal).catch(() => path);
+  }
+
+  /** Tells the masters that the file is still being written, wherever it is. */
+  async tell(): Promise<void> {
+    await this.#context.master.stillWrites({ id: this.#file.id, path: await this.pathNow(null) });
+  }
+
+  async #closeInUfs(): Promise<void> {
+    if (this.#ufs === null) return;
+    const isOld = performance.now() - this.#createdMs > TRUSTED_MS;
+    if (isOld || this.#lengthBytes > CHUNK_BYTES) await this.#checkInPlace();
+    try {
+      await this.#ufs.close(this.#isAlong);
+      this.#isInUfs = true;
+    } catch (error) {
+      this.#isInUfs = this.#ufs.mayBeDone;
+      throw error;
+    }
+  }
+
+  /**
+   * Keeps bytes out of the store whose file others have moved or removed. Small files that
+   * were just created save this call.
+   * @throws RockpoolError NOT_FOUND; the completion reports all else
+   */
+  async #checkInPlace(): Promise<void> {
+    const { path } = this.#file;
+    const found = await this.findAt(path, this.#cancelled.signal).catch(() => this.#file);
+    if (found === null) throw notTheWrittenFile(path);
+  }
+
+  /** The file's status; null when it is not at that path. */
+  async findAt(path: string, signal: Signal): Promise<FileStatus | null> {
+    const found = await orNull(this.#context.master.getStatus(path, AS_KNOWN, signal));
+    return found?.id === this.#file.id ? found : null;
+  }
+
+  /** Lets a store go on that is taking the file: only then can that be found and removed. */
+  cancelCalls(): void {
+    this.#cancelled.abort();
+  }
+
+  cancel(): void {
+    this.cancelCalls();
+    this.#ufs?.cancel();
+    this.#cancelBlocks();
+  }
+
+  #cancelBlocks(): void {
+    this.#block?.cancel();
+    this.#commit?.block.cancel();
+  }
+
+  /**
+   * Runs a caching step. If it fails and the under store gets every byte, the file is written
+   * without a cache.
+   */
+  async #cache(act: () => Promise<void>): Promise<void> {
+    if (!this.#isCaching) return;
+    try {
+      await act();
+    } catch (error) {
+      if (!this.#goesOnAfter(error)) throw error;
+      this.#isCaching = false;
+      this.#cancelBlocks();
+    }
+  }
+
+  #goesOnAfter(error: unknown): boolean {
+    const canGoWithout = this.#ufs !== null && isRockpoolError(error) && !isQuotaExceeded(error);
+    return canGoWithout && !this.#cancelled.signal.aborted;
+  }
+
+  /** Has the next block cached from the bytes for the under store, if it belongs to that worker. */
+  async #joinBlock(): Promise<void> {
+    const ufs = this.#ufs;
+    // Masters that give out the first block with the file have workers that know this.
+    if (ufs === null || !this.#finishesAtOnce) return;
+    const { blockSizeBytes } = this.#file;
+    const wasAlong = this.#isAlong;
+    let command = null as WriteRequestCommandInit | null;
+    await this.#cache(async () => {
+      if (await ufs.isPlaceFor(blockSizeBytes)) command = await this.#nextCommand();
+    });
+    this.#isAlong = command !== null;
+    // Not a step of caching: when this fails, the under store does not get every byte.
+    if (wasAlong || this.#isAlong) await ufs.beginBlock(command);
+  }
+
+  async #writeToBlock(chunk: Chunk): Promise<void> {
+    if (this.#isAlong) return;
+    this.#block ??= await this.#nextBlock();
+    await this.#block.write(chunk);
+    if (this.#block.lengthBytes === this.#file.blockSizeBytes) await this.#commitBlock();
+  }
+
+  /** The first message of the next block. */
+  async #nextCommand(): Promise<WriteRequestCommandInit> {
+    const id =
+      this.#firstBlockId ??
+      (await this.#following(() => this.#newBlockId()).catch((error: unknown) => {
+        this.#getsIds = false;
+        throw error;
+      }));
+    this.#firstBlockId = null;
+    this.#blockId = id;
+    this.#blockCount += 1;
+    return blockCommand(id, {
+      spaceBytes: this.#file.blockSizeBytes,
+      isPinned: this.#writeType === "ASYNC_THROUGH",
+      mayOverflow: this.#mayOverflow,
+    });
+  }
+
+  /** A journal that was put back gives out ids again, under which workers have other bytes. */
+  async #newBlockId(): Promise<bigint> {
+    const id = await this.#context.master.newBlockId(this.#file, this.#cancelled.signal);
+    if (this.#blockCount > 0 && id <= this.#blockId) throw blocksForgotten(this.#file.path);
+    return id;
+  }
+
+  async #nextBlock(): Promise<CopiedWrite> {
+    const command = await this.#nextCommand();
+    const { path, blockSizeBytes } = this.#file;
+    const placement = {
+      what: `block ${this.#blockId} of ${path}`,
+      command,
+      spaceBytes: blockSizeBytes,
+      isSpaceOptional: this.#mayOverflow,
+      isExtra: this.#ufs !== null,
+      signal: this.#cancelled.signal,
+    };
+    return new CopiedWrite(this.#context, placement, this.#copyCount);
+  }
+
+  async #commitBlock(isWithFile = false): Promise<void> {
+    await this.#commit?.done;
+    const [block, id] = [this.#block, this.#blockId];
+    this.#block = null;
+    if (block === null) return;
+    const done = block.close(isWithFile).then(() => {
+      if (block.address !== null) this.#written.add(id, block.address);
+      this.#fewestCount = Math.min(this.#fewestCount, block.count);
+    });
+    // The next `await` reports the error. Until then it must not count as an unhandled rejection.
+    done.catch(() => undefined);
+    this.#commit = { block, done };
+  }
+
+  /** The masters get the length of the last block with the completion, which saves a commit. */
+  async #finishBlocks(): Promise<void> {
+    const block = this.#block;
+    await this.#commitBlock(this.#finishesAtOnce);
+    await this.#commit?.done;
+    if (block !== null && this.#finishesAtOnce)
+      this.#lastBlock = { id: this.#blockId, lengthBytes: block.lengthBytes };
+  }
+}

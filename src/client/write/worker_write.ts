@@ -1,0 +1,503 @@
+/**
+ * Writes to a worker: one block, or one file of the under store.
+ *
+ * {@link WorkerWrite} is one stream to one worker. {@link PlacedWrite} chooses the worker. If that
+ * one fails, it sends the same bytes to another. For this it keeps the written bytes. A block of
+ * the default size is kept as a whole, so it survives the loss of a worker at any moment before its
+ * commit. A silent worker is left in the same way, if the bytes are kept and another worker can
+ * take them. Otherwise the write waits for it.
+ *
+ * Memory: a chunk in flight, REPLAY_FREE_BYTES, and a share of the client's {@link ReplayMemory}.
+ * @module
+ */
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import { isFullStore } from "../../common/full_store.ts";
+import { TRUSTED_MS } from "../../common/limits.ts";
+import { isQuotaExceeded } from "../../common/quota_error.ts";
+import {
+  RequestType,
+  WriteRequest,
+  type WriteRequestCommandInit,
+  type WriteResponse,
+} from "../../proto/gen/block_worker.ts";
+import type { BidiCall } from "../../rpc/channel.ts";
+import { type WriteMessageInit, writeBlockShape } from "../../rpc/write_messages.ts";
+import { type ClientContext, pause, throwIfAborted, within } from "../context.ts";
+import type { Signal } from "../ports.ts";
+import { addressKey, type WorkerView, workerForWrite } from "../workers/block_policy.ts";
+import { CHECK_MS } from "../workers/worker_liveness.ts";
+import type { Chunk } from "./chunk_memory.ts";
+import { CHUNK_BYTES } from "./replay_memory.ts";
+
+/** Every stream may keep this much without using the shared memory. */
+const REPLAY_FREE_BYTES = 4 * CHUNK_BYTES;
+/** Alluxio's default block size. Longer writes are not kept as a whole. */
+const REPLAY_BYTES_MAX = 64 * CHUNK_BYTES;
+/** Longer than a worker needs to report that it has no room and will not get any. */
+const ROOM_HOPE_MS = 10_000;
+/** Pause between two rounds over all workers. */
+const SEARCH_PAUSE_MS = 200;
+
+/** Bytes of a file, or a command between them. */
+type Sent = Pick<Chunk, "encoded" | "lengthBytes" | "keep" | "forget" | "release">;
+
+/**
+ * One stream to one worker. Every method except `cancel` throws the error that ended the stream
+ * early.
+ */
+export class WorkerWrite {
+  readonly #call: BidiCall<WriteMessageInit, WriteResponse>;
+  readonly #ended: Promise<void>;
+  readonly #context: ClientContext;
+  readonly #where: string;
+  #failure: unknown = null;
+  #isFinished = false;
+  #lengthBytes = 0;
+  #contentHash = "";
+  #lastBlockWorkerId: bigint | null = null;
+
+  private constructor(
+    context: ClientContext,
+    where: string,
+    call: BidiCall<WriteMessageInit, WriteResponse>,
+  ) {
+    this.#context = context;
+    this.#where = where;
+    this.#call = call;
+    this.#ended = this.#readToEnd();
+    this.#ended.catch((error: unknown) => {
+      this.#failure = error;
+    });
+  }
+
+  static async open(
+    context: ClientContext,
+    address: WorkerNetAddress,
+    command: WriteRequestCommandInit,
+    isRepeat: boolean,
+  ): Promise<WorkerWrite> {
+    // No signal: the file's stream must end an aborted write through `cancel` below.
+    const call = await context.workerPort.bidi(address, writeBlockShape, null);
+    const write = new WorkerWrite(context, addressKey(address), call);
+    // Whatever happens to the stream, the worker commits nothing before `close` says so.
+    call.send({ command, isCommitExplicit: true, ...(isRepeat ? { isRepeat } : {}) });
+    return write;
+  }
+
+  async #readToEnd(): Promise<void> {
+    // Most responses only report progress. Only the last one matters.
+    for await (const { contentHash, lastBlockWorkerId } of this.#call.responses) {
+      if (contentHash !== undefined) this.#contentHash = contentHash;
+      if (lastBlockWorkerId !== undefined) this.#lastBlockWorkerId = lastBlockWorkerId;
+    }
+    if (!this.#isFinished)
+      throw new RockpoolError("UNAVAILABLE", `Worker ${this.#where} ended the write early`);
+  }
+
+  async write({ encoded, lengthBytes }: Sent): Promise<void> {
+    if (this.#failure !== null) throw this.#failure;
+    this.#lengthBytes += lengthBytes;
+    if (!this.#call.send({ encoded }))
+      await this.#limited(this.#call.drained(), this.#context.patience.streamStallMs, "Sending");
+    if (this.#failure !== null) throw this.#failure;
+  }
+
+  /** Version of the closed file in the under store; "" for a block. */
+  get contentHash(): string {
+    return this.#contentHash;
+  }
+
+  /** The worker, if it has also stored the last block of the file for the under store. */
+  get lastBlockWorkerId(): bigint | null {
+    return this.#lastBlockWorkerId;
+  }
+
+  /**
+   * Resolves when the worker has made everything durable and has told the masters.
+   * @param isWithFile whether the client commits a block's length when it completes the file
+   */
+  async close(isWithFile: boolean): Promise<void> {
+    this.#isFinished = true;
+    this.#call.send({ commitLength: this.#lengthBytes, ...(isWithFile ? { isWithFile } : {}) });
+    this.#call.end();
+    await this.#limited(this.#ended, this.#context.patience.commitMs, "Committing");
+  }
+
+  /** Drops the written bytes. Does nothing after the end. */
+  cancel(): void {
+    this.#isFinished = true;
+    this.#call.cancel();
+  }
+
+  async #limited(work: Promise<void>, limitMs: number, act: string): Promise<void> {
+    try {
+      await within(work, limitMs, `${act} to worker ${this.#where}`);
+    } catch (error) {
+      this.#call.cancel();
+      throw error;
+    }
+  }
+}
+
+/**
+ * True for errors that every worker would return. An existing name in the under store is the same
+ * for all workers; an existing block is only on one.
+ */
+function isFinal(error: unknown, { type }: WriteRequestCommandInit): boolean {
+  return (
+    !(error instanceof RockpoolError) ||
+    (error.status === "ALREADY_EXISTS" && type === RequestType.UFS_FILE) ||
+    isFullStore(error) ||
+    (isQuotaExceeded(error) && type === RequestType.UFS_FILE) ||
+    error.status === "INVALID_ARGUMENT" ||
+    error.status === "PERMISSION_DENIED" ||
+    error.status === "NOT_FOUND"
+  );
+}
+
+/** The best of some workers; null when none of them will do. */
+export type WorkerChoice = (workers: readonly WorkerView[]) => WorkerView | null;
+
+export type Placement = {
+  /** The subject for error messages: "block 123 of /a". */
+  readonly what: string;
+  readonly command: WriteRequestCommandInit;
+  /** Total storage that the worker must have; 0 for bytes that it does not store. */
+  readonly spaceBytes: number;
+  /** Whether any worker will do when none has so much. Default: false. */
+  readonly isSpaceOptional?: boolean;
+  /** Whether the bytes also go elsewhere, so that full workers are not tried again. */
+  readonly isExtra: boolean;
+  /** Number of workers that get the same bytes. Default: 1. */
+  readonly copyCount?: number;
+  /** Makes the choice among some of the workers only. Its error ends the write. */
+  readonly narrow?: (workers: readonly WorkerView[], choose: WorkerChoice) => WorkerView | null;
+  readonly signal: Signal;
+};
+
+export class PlacedWrite {
+  readonly #context: ClientContext;
+  readonly #placement: Placement;
+  readonly #failed = new Set<string>();
+  #stream: WorkerWrite | null = null;
+  #address: WorkerNetAddress | null = null;
+  /** All bytes so far; null once they are too many to keep. */
+  #replay: Sent[] | null = [];
+  /** Those of them that count for the client's shared memory. */
+  readonly #counted: Sent[] = [];
+  #lengthBytes = 0;
+  #isCancelled = false;
+  /**
+   * The connection to a lost worker may still have some of the chunks. With other bytes in their
+   * memory, that worker would cache a wrong block.
+   */
+  #hasLostStream = false;
+  /** A worker was told to commit, and may have. */
+  #isRepeat = false;
+  #mayBeDone = false;
+  #isWithFile = false;
+
+  constructor(context: ClientContext, placement: Placement) {
+    this.#context = context;
+    this.#placement = placement;
+  }
+
+  get lengthBytes(): number {
+    return this.#lengthBytes;
+  }
+
+  /** The worker that was chosen last; null before the first bytes. */
+  get address(): WorkerNetAddress | null {
+    return this.#address;
+  }
+
+  get #where(): string {
+    return this.#address === null ? "" : addressKey(this.#address);
+  }
+
+  /** Version of the closed file in the under store; "" for a block. */
+  get contentHash(): string {
+    return this.#stream?.contentHash ?? "";
+  }
+
+  /** As in {@link WorkerWrite}. */
+  get lastBlockWorkerId(): bigint | null {
+    return this.#stream?.lastBlockWorkerId ?? null;
+  }
+
+  /** After a failed `close`: whether the under store may have the whole file all the same. */
+  get mayBeDone(): boolean {
+    return this.#mayBeDone;
+  }
+
+  async write(chunk: Sent): Promise<void> {
+    const stream = this.#stream ?? (await this.#replayAnywhere(null, false));
+    this.#lengthBytes += chunk.lengthBytes;
+    this.#keep(chunk);
+    try {
+      await this.#unlessSilent(stream.write(chunk));
+    } catch (error) {
+      await this.#replayAnywhere(error, false);
+    }
+  }
+
+  /**
+   * Whether a block of that size may as well go to the worker of this file: blocks of a long file
+   * are spread over the workers, unless one of them is on this host.
+   */
+  async isPlaceFor(spaceBytes: number): Promise<boolean> {
+    if (this.#stream === null) return true;
+    const address = await this.#choose(spaceBytes);
+    return address !== null && addressKey(address) === this.#where;
+  }
+
+  /** Has the worker also store what follows as a block; null: only in the under store. */
+  async beginBlock(command: WriteRequestCommandInit | null): Promise<void> {
+    const encoded = WriteRequest.encode({ command: command ?? NO_BLOCK });
+    await this.write({ ...NO_BYTES, encoded: Buffer.from(encoded) });
+  }
+
+  /** @param isWithFile as in {@link WorkerWrite.close} */
+  async close(isWithFile = false): Promise<void> {
+    this.#isWithFile = isWithFile;
+    try {
+      const stream = this.#stream ?? (await this.#replayAnywhere(null, false));
+      try {
+        await this.#unlessSilent(stream.close(isWithFile));
+      } catch (error) {
+        this.#isRepeat = true;
+        await this.#replayAnywhere(error, true);
+      }
+      if (this.#hasLostStream) return;
+      for (const chunk of this.#replay ?? []) chunk.release(this.#context.replayMemory);
+    } finally {
+      this.#forget();
+    }
+  }
+
+  cancel(): void {
+    this.#isCancelled = true;
+    this.#stream?.cancel();
+    this.#forget();
+  }
+
+  #keep(chunk: Sent): void {
+    if (this.#replay === null) return;
+    const isFree = this.#lengthBytes <= REPLAY_FREE_BYTES;
+    const { replayMemory } = this.#context;
+    if (!isFree && (this.#lengthBytes > REPLAY_BYTES_MAX || !chunk.keep(replayMemory))) {
+      this.#forget();
+      return;
+    }
+    if (!isFree) this.#counted.push(chunk);
+    this.#replay.push(chunk);
+  }
+
+  /** Drops the kept bytes. From now on the write fails if its worker is lost. */
+  #forget(): void {
+    this.#replay = null;
+    for (const chunk of this.#counted.splice(0)) chunk.forget(this.#context.replayMemory);
+  }
+
+  /** Sends all bytes so far to workers that have not failed yet, until one accepts them. */
+  async #replayAnywhere(failure: unknown, andClose: boolean): Promise<WorkerWrite> {
+    let deadlineMs = this.#searchEnd(failure);
+    let last = failure;
+    for (;;) {
+      if (last !== null) this.#dropStream(last);
+      const chunks = this.#replay;
+      if (chunks === null) throw andClose ? this.#unsettled(last) : last;
+      const address = await this.#place(deadlineMs, last);
+      const begunMs = performance.now();
+      try {
+        const stream = await this.#open(address);
+        for (const chunk of chunks) await this.#unlessSilent(stream.write(chunk));
+        this.#isRepeat ||= andClose;
+        if (andClose) await this.#unlessSilent(stream.close(this.#isWithFile));
+        return stream;
+      } catch (error) {
+        last = error;
+        // A full worker refuses at once, unless it is moving files out. If it waited, room may
+        // still appear. A block that may go to the under store never waits, however long it takes.
+        const mayWait = this.#placement.command.type !== RequestType.UFS_FALLBACK_BLOCK;
+        const hasWaited = mayWait && performance.now() - begunMs >= ROOM_HOPE_MS;
+        if (isRockpoolError(error, "RESOURCE_EXHAUSTED") && (hasWaited || this.#placement.isExtra))
+          deadlineMs = this.#searchEnd(error);
+      }
+    }
+  }
+
+  /** Settles like `step`. @throws RockpoolError UNAVAILABLE when its worker should be left */
+  #unlessSilent<T>(step: Promise<T>): Promise<T> {
+    const address = this.#address;
+    if (address === null) return step;
+    // For so long a worker commits without asking whether the file is still wanted.
+    const trustedUntilMs = performance.now() + TRUSTED_MS + CHECK_MS / 2;
+    // Without an answer of the masters, the write stays where it is.
+    const mayLeave = () => performance.now() > trustedUntilMs && this.#canMove().catch(() => false);
+    return this.#context.liveness.unlessSilent(address, step, mayLeave);
+  }
+
+  /**
+   * Whether another worker can take these bytes. A block loses a replica by this only when the
+   * masters do not offer the silent worker any more.
+   */
+  async #canMove(): Promise<boolean> {
+    if (this.#replay === null) return false;
+    const { workers, liveness } = this.#context;
+    const { spaceBytes, isSpaceOptional, copyCount = 1, signal } = this.#placement;
+    const offered = await workers.recent(signal);
+    const able = liveness
+      .responsive(offered)
+      .filter(({ address }) => addressKey(address) !== this.#where)
+      .filter((worker) => this.#best([worker], spaceBytes, isSpaceOptional) !== null);
+    const isOffered = offered.some(({ address }) => addressKey(address) === this.#where);
+    return able.length >= (isOffered ? copyCount : 1);
+  }
+
+  /** Until when workers that have failed are tried again. */
+  #searchEnd(failure: unknown): number {
+    const isOver = this.#placement.isExtra && isRockpoolError(failure, "RESOURCE_EXHAUSTED");
+    return performance.now() + (isOver ? 0 : this.#context.patience.workerSearchMs);
+  }
+
+  /**
+   * The error of a worker that was lost while it committed bytes that are not kept. It may have
+   * given the file its name in the under store.
+   */
+  #unsettled(error: unknown): unknown {
+    const { what, command } = this.#placement;
+    if (command.type !== RequestType.UFS_FILE || !isRockpoolError(error)) return error;
+    this.#mayBeDone = true;
+    return new RockpoolError(
+      error.status,
+      `${error.message}; it may have finished ${what}`,
+      "Look whether the file is there, with its whole length, before you write it again",
+      { cause: error },
+    );
+  }
+
+  #dropStream(failure: unknown): void {
+    this.#hasLostStream = true;
+    this.#stream?.cancel();
+    this.#stream = null;
+    if (this.#isCancelled || isFinal(failure, this.#placement.command)) throw failure;
+    this.#failed.add(this.#where);
+    this.#context.workers.invalidate();
+  }
+
+  async #open(address: WorkerNetAddress): Promise<WorkerWrite> {
+    this.#address = address;
+    const { command } = this.#placement;
+    const opening = WorkerWrite.open(this.#context, address, command, this.#isRepeat);
+    const stream = await this.#unlessSilent(opening).catch((error: unknown) => {
+      opening.then((late) => late.cancel()).catch(() => undefined); // it may still open
+      throw error;
+    });
+    if (this.#isCancelled) {
+      stream.cancel();
+      throw this.#cancelled();
+    }
+    this.#stream = stream;
+    return stream;
+  }
+
+  #cancelled(): RockpoolError {
+    return new RockpoolError("CANCELLED", `Writing ${this.#placement.what} was cancelled`);
+  }
+
+  async #choose(spaceBytes: number, isSpaceOptional = false): Promise<WorkerNetAddress | null> {
+    const { workers, liveness } = this.#context;
+    const { narrow, signal } = this.#placement;
+    const known = await workers.list(signal);
+    const choose: WorkerChoice = (some) =>
+      this.#best(liveness.responsive(some), spaceBytes, isSpaceOptional) ??
+      this.#best(some, spaceBytes, isSpaceOptional);
+    return (narrow === undefined ? choose(known) : narrow(known, choose))?.address ?? null;
+  }
+
+  #best(workers: readonly WorkerView[], spaceBytes: number, isSpaceOptional = false) {
+    const { here, random } = this.#context;
+    const wish = { blockSizeBytes: spaceBytes, failed: this.#failed, random };
+    return (
+      workerForWrite(workers, here, wish) ??
+      (isSpaceOptional ? workerForWrite(workers, here, { ...wish, blockSizeBytes: 0 }) : null)
+    );
+  }
+
+  /** A worker that has not failed. Waits for one when there is none. */
+  async #place(deadlineMs: number, last: unknown): Promise<WorkerNetAddress> {
+    const { spaceBytes, isSpaceOptional, signal } = this.#placement;
+    const absentUntilMs = performance.now() + this.#context.patience.workerAbsenceMs;
+    for (;;) {
+      throwIfAborted(signal);
+      if (this.#isCancelled) throw this.#cancelled();
+      const address = await this.#choose(spaceBytes, isSpaceOptional);
+      if (address !== null) return address;
+      const limitMs = this.#failed.size === 0 ? absentUntilMs : deadlineMs;
+      if (performance.now() >= limitMs) throw this.#noWorker(last);
+      if (last !== null) this.#context.onRetry?.(last, Date.now() + limitMs - performance.now());
+      // All workers have failed once. A restarted one may work now, and a full one may have room
+      // after a pause.
+      this.#failed.clear();
+      this.#context.workers.invalidate();
+      await pause(SEARCH_PAUSE_MS, signal);
+    }
+  }
+
+  #noWorker(last: unknown): unknown {
+    if (isRockpoolError(last)) return last;
+    const { what, isSpaceOptional } = this.#placement;
+    const spaceBytes = isSpaceOptional ? 0 : this.#placement.spaceBytes;
+    return new RockpoolError(
+      "UNAVAILABLE",
+      `No worker has room for ${what} (${spaceBytes} bytes of storage are needed)`,
+      "Start a worker, raise alluxio.worker.ramdisk.size, or lower alluxio.user.block.size.bytes.default",
+    );
+  }
+}
+
+const NO_BYTES = { lengthBytes: 0, keep: () => true, forget: () => {}, release: () => {} };
+const NO_BLOCK: WriteRequestCommandInit = { type: RequestType.ALLUXIO_BLOCK, id: -1n };
+
+/** The first message of a block's stream. */
+export function blockCommand(
+  blockId: bigint,
+  options: {
+    readonly spaceBytes: number;
+    readonly isPinned: boolean;
+    readonly mayOverflow: boolean;
+  },
+): WriteRequestCommandInit {
+  return {
+    type: options.mayOverflow ? RequestType.UFS_FALLBACK_BLOCK : RequestType.ALLUXIO_BLOCK,
+    id: blockId,
+    tier: 0,
+    pinOnCreate: options.isPinned,
+    spaceToReserve: Math.min(options.spaceBytes, 64 * CHUNK_BYTES),
+  };
+}
+
+/** The first message of an under store file's stream. Alluxio's clients send -1 as the id. */
+export function ufsFileCommand(file: {
+  readonly id: bigint;
+  readonly ufsPath: string;
+  readonly owner: string;
+  readonly group: string;
+  readonly mode: number;
+  readonly mountId: bigint;
+}): WriteRequestCommandInit {
+  return {
+    type: RequestType.UFS_FILE,
+    id: file.id,
+    tier: 0,
+    createUfsFileOptions: {
+      ufsPath: file.ufsPath,
+      owner: file.owner,
+      group: file.group,
+      mode: file.mode,
+      mountId: file.mountId,
+    },
+  };
+}

@@ -1,0 +1,46 @@
+/**
+ * Workers without a network, for tests of the client's writes.
+ * @module
+ */
+import { RockpoolError } from "../../common/errors.ts";
+import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import type { ClientContext } from "../context.ts";
+import { WorkerLiveness } from "../workers/worker_liveness.ts";
+import { CHUNK_BYTES, ReplayMemory } from "./replay_memory.ts";
+
+/** A stream to a worker that takes everything, or is lost when it gets its first bytes. */
+export function streamTo(isLost: boolean) {
+  let end = () => {};
+  const ended = new Promise<void>((resolve) => {
+    end = resolve;
+  });
+  const drained = async () => {
+    if (isLost) throw new RockpoolError("UNAVAILABLE", "The worker is lost");
+  };
+  async function* responses() {
+    await ended;
+    yield {};
+  }
+  return { send: () => false, drained, end, cancel: end, responses: responses() };
+}
+
+/**
+ * A client whose streams are opened by `bidi`.
+ * @param hosts of its workers, whose ports are their positions here
+ */
+export function contextWith(
+  bidi: (address: WorkerNetAddress) => Promise<ReturnType<typeof streamTo>>,
+  hosts: readonly string[] = ["worker", "worker"],
+): ClientContext {
+  const workers = hosts.map((host, dataPort) => ({
+    ...{ isLive: true, capacityBytes: CHUNK_BYTES },
+    address: { host, containerHost: "", dataPort, tiers: [] },
+  }));
+  return {
+    ...{ replayMemory: new ReplayMemory(), here: new Set(), random: { uint32: () => 0 } },
+    patience: { streamStallMs: 5000, commitMs: 5000, workerSearchMs: 5000, workerAbsenceMs: 5000 },
+    workers: { list: async () => workers, expect: () => {}, invalidate: () => {} },
+    liveness: new WorkerLiveness(async () => {}),
+    workerPort: { bidi },
+  } as unknown as ClientContext;
+}
