@@ -19,7 +19,6 @@ import {
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { NOTICES_FILE, noticesOf } from "./scripts/notices.mjs";
-import { fastSpreads } from "./scripts/spreads.mjs";
 
 /**
  * How our TypeScript becomes JavaScript for Node: one file, packages outside, source maps beside.
@@ -32,7 +31,6 @@ export const nodeTarget = {
   target: "node20",
   packages: "external",
   loader: { ".wasm": "binary" },
-  plugins: [fastSpreads],
   logLevel: "warning",
 };
 
