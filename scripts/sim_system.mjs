@@ -25,6 +25,10 @@ import "./help.mjs";
 
 const SUBSTITUTES = resolve("test/sim/system/substitutes");
 
+/** In shorter runs the optimizing compiler costs more than it saves. */
+const OPTIMIZED_SEEDS_MIN = 40;
+const SHOWN_PER_KIND = 2;
+
 const text = { type: "string" };
 const flag = { type: "boolean", default: false };
 const { values: options } = parseArgs({
@@ -89,7 +93,11 @@ async function* simulate(script, seeds) {
   };
   const flags = [
     `--stack-trace-limit=${options.seed === undefined ? 0 : 12}`,
-    "--max-semi-space-size=64",
+    "--min-semi-space-size=32",
+    "--max-semi-space-size=32",
+    "--single-threaded-gc",
+    "--no-flush-bytecode",
+    seeds.length < OPTIMIZED_SEEDS_MIN ? "--no-opt" : "--opt",
     "--no-warnings",
   ];
   const env = options.coverage ? { NODE_V8_COVERAGE: `${folder}/coverage` } : {};
@@ -105,11 +113,14 @@ async function* simulate(script, seeds) {
       yield JSON.parse(line);
     }
     await closed;
-    if (count < seeds.length) throw new Error(`The simulator has died in seed ${seeds[count]}`);
   } finally {
     child.kill();
     await closed;
   }
+  if (count === seeds.length) return;
+  const failure = { kind: "crash", message: "the simulator has died" };
+  yield { seed: seeds[count], rounds: 0, counts: {}, failure };
+  if (count > 0 && count + 1 < seeds.length) yield* simulate(script, seeds.slice(count + 1));
 }
 
 function showFailure({ seed, setup, rounds, failure, scenario }) {
@@ -142,23 +153,28 @@ async function runSeeds(seeds) {
   const script = await bundle(options.plant && bugNamed(options.plant));
   const jobs = Math.min(numberOf(options.jobs), seeds.length);
   const results = new Map();
-  let isOk = true;
+  const failures = new Map();
   const work = async (_, job) => {
     const own = seeds.filter((_seed, at) => at % jobs === job);
     // The first seed runs again at the end, where it must take the same course.
     if (job === 0 && options.seed === undefined) own.push(own[0]);
     for await (const result of simulate(script, own)) {
       if ((results.get(result.seed) ?? result).hash !== result.hash)
-        result.failure = { message: "two runs of this seed differ" };
-      if (!results.has(result.seed)) results.set(result.seed, result);
-      if (result.failure !== null) showFailure(result);
-      isOk &&= result.failure === null;
+        result.failure = { kind: "determinism", message: "two runs of this seed differ" };
+      else if (results.has(result.seed)) continue;
+      results.set(result.seed, result);
+      if (results.size % 1000 === 0) console.log(`${results.size} of ${seeds.length} seeds`);
+      if (result.failure === null) continue;
+      const alike = [...(failures.get(result.failure.kind) ?? []), result.seed];
+      failures.set(result.failure.kind, alike);
+      if (alike.length <= SHOWN_PER_KIND || options.seed !== undefined) showFailure(result);
     }
   };
   await Promise.all(Array.from({ length: jobs }, work));
   summarize([...results.values()]);
   if (options.coverage) reportCoverage(script, `${folder}/coverage`);
-  return isOk;
+  for (const [kind, alike] of failures) console.log(`FAILED, ${kind}: --seed ${alike}`);
+  return failures.size === 0;
 }
 
 /** The first seed that fails with the bug and passes without it. */

@@ -24,7 +24,6 @@ import type {
 } from "./kv.ts";
 
 const KEY_BYTES_MAX = 1978;
-const CHUNK = 4096;
 
 /** Storage for images. */
 export interface ImageFiles {
@@ -41,10 +40,7 @@ const NO_FILES: ImageFiles = {
 
 function textOf(key: Uint8Array): string {
   invariant(key.length > 0 && key.length <= KEY_BYTES_MAX, "a key has 1 to 1978 bytes");
-  let text = "";
-  for (let at = 0; at < key.length; at += CHUNK)
-    text += String.fromCharCode(...key.subarray(at, at + CHUNK));
-  return text;
+  return Reflect.apply(String.fromCharCode, null, key);
 }
 
 function bytesOf(text: string): Uint8Array {

@@ -76,12 +76,12 @@ export class SimulatedCluster implements Target {
     const storeUri = setup.store === "bucket" ? "s3://bucket/" : `${folder}/store`;
     const site = { folder, masters: hosts("master", setup.masters), storeUri };
     const cluster = new SimulatedCluster(setup, site, await connect(site));
-    for (const daemon of [...cluster.#masters, ...cluster.#workers]) {
-      await daemon.format();
-      daemon.start();
-    }
-    const { auditor } = cluster;
-    while ((await auditor.workers()).length < setup.workers) await sleep(200);
+    for (const daemon of [...cluster.#masters, ...cluster.#workers]) await daemon.format();
+    for (const master of cluster.#masters) master.start();
+    while (cluster.#masters.every(({ electedMs }) => electedMs < 0)) await sleep(50);
+    for (const worker of cluster.#workers) worker.start();
+    do await sleep(150);
+    while ((await cluster.auditor.workers()).length < setup.workers);
     return cluster;
   }
 

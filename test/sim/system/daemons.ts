@@ -44,6 +44,7 @@ function configure(host: string, { folder, masters, storeUri }: Site): Configura
     "alluxio.master.embedded.journal.heartbeat.interval": "300ms",
     "alluxio.master.embedded.journal.election.timeout.min": "1200ms",
     "alluxio.master.mount.table.root.ufs": storeUri,
+    "alluxio.master.persistence.scheduler.interval": "200ms",
     "alluxio.security.login.username": "sim",
     "alluxio.security.group.mapping.class": "IdentityUserGroupsMapping",
     "alluxio.underfs.s3.endpoint": "http://127.0.0.1",

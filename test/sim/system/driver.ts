@@ -12,6 +12,7 @@ import {
   type Call,
   type Content,
   changes,
+  changesOf,
   contentOf,
   type Entry,
   FILES,
@@ -49,13 +50,18 @@ export interface Target {
 
 export class ContractError extends Error {
   readonly rule: string;
+  /** Groups the failures of a long run. */
+  readonly kind: string;
 
-  constructor(rule: string, message: string) {
+  constructor(rule: string, message: string, calls: readonly Call[] = []) {
     super(`${rule}: ${message}`);
     this.rule = rule;
+    this.kind = [rule, ...new Set(calls.map(({ kind }) => kind).sort())].join(" ");
   }
 }
 
+/** Faults stay armed for so long after the calls, so that background work meets them, too. */
+const BACKGROUND_MS = 400;
 const SETTLE_MAX_MS = 120_000;
 
 function describe(call: Call): string {
@@ -108,14 +114,14 @@ export class Driver {
       target.store.set(path, `v0${at}:100`);
       await sleep(2); // a folder tells versions apart by their times
     }
-    let before = await this.#snapshot("ALWAYS");
+    let before = await this.#snapshot("ALWAYS", null);
     for (const round of rounds) {
       target.note(`round ${++this.playedRounds}`);
       target.injectFaults(round);
       const calls = await this.#run(round.steps);
-      await this.#settle(); // background work meets the faults, too
+      if (round.faults.length > 0) await sleep(BACKGROUND_MS);
       const faults = await target.heal();
-      if (faults.length > 0) await this.#settle();
+      await this.#settle();
       target.note("audit");
       const untouched = [...before.namespace].filter(
         ([path]) => !calls.some((call) => isWithin(path, call.path) || changes(call, path)),
@@ -159,7 +165,7 @@ export class Driver {
 
   /** Waits for queued changes, persisting and TTLs. */
   async #settle(): Promise<void> {
-    for (let waitMs = 20; ; waitMs *= 2) {
+    for (let waitMs = 300; ; waitMs *= 2) {
       const pending = await this.#pending().catch(String);
       if (pending === undefined) return;
       if (waitMs > SETTLE_MAX_MS / 2) throw new ContractError("live", `${pending} does not end`);
@@ -185,14 +191,17 @@ export class Driver {
     return JSON.stringify({ path: busy?.path, ttlMs: busy?.ttlMs, queued, unpersisted });
   }
 
-  /** @param earlier files that need not be read again */
-  async #snapshot(load: "ONCE" | "ALWAYS", earlier?: Snapshot["namespace"]): Promise<Snapshot> {
+  /** @param earlier files that need not be read again; null if all come fresh from the store */
+  async #snapshot(
+    load: "ONCE" | "ALWAYS",
+    earlier?: Snapshot["namespace"] | null,
+  ): Promise<Snapshot> {
     const { auditor, store } = this.#target;
     const namespace = new Map<string, Entry>();
     for (const file of await list(auditor, ROOT, load)) {
       const { path, id, persistence, isDirectory } = file;
       if (isDirectory) continue;
-      const known = earlier?.get(path);
+      const known = earlier === null ? { id, content: store.get(path) } : earlier?.get(path);
       const isKnown = known?.id === id && isVersion(known.content);
       namespace.set(path, {
         id,
@@ -222,7 +231,11 @@ export class Driver {
       const { rule, path, content, message } = breach;
       const name = exceptionFor(breach, history, this.#without);
       if (name !== undefined) return `exceptions ${name}`;
-      throw new ContractError(rule, `${content} at ${path} ${message}\n  ${report(history)}`);
+      throw new ContractError(
+        rule,
+        `${content} at ${path} ${message}\n  ${report(history)}`,
+        changesOf(history, path),
+      );
     });
     for (const key of [...keys, ...new Set(granted)])
       this.counts[key] = (this.counts[key] ?? 0) + 1;

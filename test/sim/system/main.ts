@@ -37,8 +37,8 @@ async function simulate({ seed, setup, rounds }: Scenario, isTraced = false) {
       () => null,
       (error: Error) =>
         error instanceof ContractError
-          ? { rule: error.rule, message: error.message }
-          : { rule: "crash", message: error.stack },
+          ? { rule: error.rule, kind: error.kind, message: error.message }
+          : { rule: "crash", kind: error.message.slice(0, 60), message: error.stack },
     );
   rmSync(folder, { recursive: true });
   const { hash, nowMs: virtualMs, eventCount } = scheduler;

@@ -7,6 +7,7 @@ import childProcess from "node:child_process";
 import { syncBuiltinESMExports } from "node:module";
 import { virtualizeFiles } from "./files.ts";
 import { Machine } from "./machine.ts";
+import { poolMemories } from "./memory.ts";
 import { virtualizeSockets } from "./sockets.ts";
 import { virtualizeRandomness, virtualizeTime } from "./time.ts";
 
@@ -15,6 +16,7 @@ virtualizeTime();
 virtualizeRandomness();
 virtualizeSockets();
 virtualizeFiles();
+poolMemories();
 // The only programs that the product runs here look up users, and find none.
 Reflect.set(childProcess, "execFile", (...values: unknown[]) => {
   const callback = values.at(-1) as (error: Error) => void;

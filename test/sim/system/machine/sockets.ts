@@ -10,6 +10,9 @@ import { machine, type Process } from "./machine.ts";
 
 type Listener = { readonly server: net.Server; readonly process: Process; readonly port: number };
 
+/** Slow refusals keep it cheap to wait for a process that is down. */
+const REFUSAL_MS = 400;
+
 const listeners = new Map<string, Listener>();
 const sockets = new Set<Socket>();
 
@@ -70,7 +73,7 @@ function connect({ host, port }: { host: string; port: number }): Socket {
   const client = new Socket(machine().current);
   const listener = listeners.get(`${host}:${port}`);
   if (listener === undefined) {
-    client.deliver(() => client.destroy(systemError("ECONNREFUSED")));
+    machine().after(REFUSAL_MS, "refusal", () => client.destroy(systemError("ECONNREFUSED")));
     return client;
   }
   const accepted = new Socket(listener.process);

@@ -90,8 +90,11 @@ export function virtualizeTime(): void {
 }
 
 export function virtualizeRandomness(): void {
-  const randomBytes = (length: number) =>
-    Buffer.from(Array.from({ length }, () => machine().entropy.below(256)));
+  const randomBytes = (length: number) => {
+    const bytes = Buffer.allocUnsafe(length);
+    for (let at = 0; at < length; at++) bytes[at] = machine().entropy.below(256);
+    return bytes;
+  };
   const randomInt = (from: number, to = 0) => Math.floor(machine().entropy.between(from, to));
   const randomUUID = () =>
     randomBytes(16)
