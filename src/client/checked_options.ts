@@ -7,7 +7,7 @@ import { RockpoolError } from "../common/errors.ts";
 import { WRITE_TYPES } from "./file_status.ts";
 
 /** Names of options that are true or false. */
-const FLAG = /^(is[A-Z]\w*|allowExists|mayOverflow|persists|replacesAtEnd|unmounts)$/;
+const FLAG = /^(is[A-Z]\w*|allowExists|mayOverflow|persists|replaces[A-Z]\w*|unmounts)$/;
 /** Texts that say no, and would count as true like any other. */
 const NO = /^(false|no|off|0)$/i;
 

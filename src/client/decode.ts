@@ -15,6 +15,7 @@ import { TtlAction as WireTtlAction } from "../proto/gen/common.ts";
 import type { FileInfo, MountPointInfo } from "../proto/gen/file_system_master.ts";
 import type { MasterInfo } from "../proto/gen/meta_master.ts";
 import { aclFromWire, defaultAclFromWire } from "../rpc/wire_acl.ts";
+import { posixFromWire } from "../rpc/wire_posix.ts";
 import type {
   BlockLocation,
   ClusterInfo,
@@ -82,6 +83,7 @@ function blocksOf(wire: FileInfo): readonly FileBlock[] {
 }
 
 export function fileStatusOf(wire: FileInfo): FileStatus {
+  const posix = posixFromWire(wire);
   return {
     id: wire.fileId ?? -1n,
     name: wire.name ?? "",
@@ -104,6 +106,14 @@ export function fileStatusOf(wire: FileInfo): FileStatus {
     owner: wire.owner ?? "",
     group: wire.group ?? "",
     mode: wire.mode ?? 0,
+    type: posix.type,
+    linkTarget: posix.linkTarget,
+    device: posix.device,
+    linkCount: posix.linkCount,
+    specialBits: posix.specialBits,
+    atime: posix.atime,
+    mtime: posix.mtime,
+    ctime: posix.ctime,
     acl: aclFromWire(wire.acl),
     defaultAcl: defaultAclFromWire(wire.defaultAcl),
     persistence: PERSISTENCE[wire.persistenceState ?? ""] ?? "NOT_PERSISTED",

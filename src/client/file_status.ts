@@ -8,6 +8,7 @@ import type {
   MountPointFacts,
   WorkerNetAddress,
 } from "../common/file_facts.ts";
+import type { PosixFacts } from "../common/posix.ts";
 
 export type TtlAction = MasterTtlAction;
 
@@ -27,16 +28,17 @@ export type FileBlock = {
   readonly locations: readonly BlockLocation[];
 };
 
-export type FileStatus = FileFacts & {
-  readonly id: bigint;
-  readonly path: string;
-  readonly isPersisted: boolean;
-  readonly isCacheable: boolean;
-  readonly ttlAction: TtlAction;
-  readonly pinnedMedia: readonly string[];
-  readonly xattr: ReadonlyMap<string, Uint8Array>;
-  readonly blocks: readonly FileBlock[];
-};
+export type FileStatus = FileFacts &
+  PosixFacts & {
+    readonly id: bigint;
+    readonly path: string;
+    readonly isPersisted: boolean;
+    readonly isCacheable: boolean;
+    readonly ttlAction: TtlAction;
+    readonly pinnedMedia: readonly string[];
+    readonly xattr: ReadonlyMap<string, Uint8Array>;
+    readonly blocks: readonly FileBlock[];
+  };
 
 /** Where writes store a file's bytes. */
 export type WriteType = "MUST_CACHE" | "CACHE_THROUGH" | "THROUGH" | "ASYNC_THROUGH";

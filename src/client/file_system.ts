@@ -65,6 +65,7 @@ import type {
   StatusOptions,
 } from "./options.ts";
 import type { MasterPort, Signal, WorkerPort } from "./ports.ts";
+import { Posix } from "./posix.ts";
 import { type LoadOutcome, loadFile } from "./read/load_file.ts";
 import { OpenedFile, type ReadRange } from "./read/opened_file.ts";
 import { WorkerLiveness } from "./workers/worker_liveness.ts";
@@ -78,6 +79,7 @@ import { writeContent } from "./write/whole_write.ts";
 export type { AclEntry } from "../common/acl.ts";
 // biome-ignore lint/performance/noBarrelFile: this file is the package's entry, users import these words from it
 export { isRockpoolError, RockpoolError } from "../common/errors.ts";
+export type { FileType, Instant, PosixAttributes } from "../common/posix.ts";
 export type { MasterInquiry } from "../rpc/master_channel.ts";
 export type {
   ClusterInfo,
@@ -129,6 +131,8 @@ export class FileSystem {
   readonly tokens: LoginTokens;
   /** Limits for folders and users. */
   readonly quotas: Quotas;
+  /** Links, special files and POSIX attributes. */
+  readonly posix: Posix;
 
   protected constructor(
     context: ClientContext,
@@ -140,6 +144,7 @@ export class FileSystem {
     this.loadJobs = others.loadJobs;
     this.tokens = others.tokens;
     this.quotas = context.quotas;
+    this.posix = new Posix(context.master, (path, signal) => this.#defaultsAt(path, signal));
     this.#context = context;
     this.#given = defaults.given;
     this.#clusterDefaults = defaults.cluster;
@@ -423,10 +428,10 @@ export class FileSystem {
 
   /** @throws RockpoolError NOT_FOUND; ALREADY_EXISTS when `to` exists and not `isOverwrite` */
   async rename(from: string, to: string, options: RenameOptions = {}): Promise<void> {
-    const { isOverwrite = false, ifUnchanged } = checked(options);
+    const { isOverwrite = false, ifUnchanged, replacesEmptyDirectory } = checked(options);
     const persists =
       options.persists ?? (await this.#defaultsAt(to, signalOf(options))).persistsOnRename;
-    const wanted = { isOverwrite, persists, ifUnchanged };
+    const wanted = { isOverwrite, persists, ifUnchanged, replacesEmptyDirectory };
     await this.#context.master.rename(parsePath(from), parsePath(to), wanted, signalOf(options));
   }
 

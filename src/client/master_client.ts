@@ -29,6 +29,7 @@ import {
   MetaMasterConfigurationService,
 } from "../proto/gen/meta_master.ts";
 import { ConfigurationAdmin } from "../proto/gen/rockpool_internal.ts";
+import type { MethodShape } from "../rpc/service.ts";
 import { aclEntryToWire } from "../rpc/wire_acl.ts";
 import { bitsToWire, modeToWire } from "../rpc/wire_mode.ts";
 import {
@@ -160,6 +161,17 @@ export class MasterClient {
 
   #commonOptions(ttlMs?: number, ttlAction?: TtlAction): FileSystemMasterCommonPOptionsInit {
     return { ...commonOptions(ttlMs, ttlAction), syncIntervalMs: this.#syncIntervalMs };
+  }
+
+  /** Calls a method whose only options are the common ones, with a new operation id. */
+  operation<Q, S, QInit, SInit>(
+    method: MethodShape<Q, S, QInit, SInit>,
+    request: NoInfer<QInit>,
+    signal: Signal,
+    ttl: { readonly ttlMs?: number; readonly ttlAction?: TtlAction } = {},
+  ): Promise<S> {
+    const options = { commonOptions: this.#commonOptions(ttl.ttlMs, ttl.ttlAction) };
+    return this.#port.unary(method, { options, ...request }, signal);
   }
 
   leaderAddress(): string | null {
@@ -350,7 +362,7 @@ export class MasterClient {
   async rename(
     from: string,
     to: string,
-    { isOverwrite, persists, ifUnchanged }: RenameOptions,
+    { isOverwrite, persists, ifUnchanged, replacesEmptyDirectory }: RenameOptions,
     signal: Signal,
   ): Promise<void> {
     await this.#compare(ifUnchanged, signal);
@@ -363,6 +375,7 @@ export class MasterClient {
           // With an age, the masters tell when the under store is away, instead of waiting for it.
           commonOptions: { ...this.#commonOptions(), ...seenOf(ifUnchanged), ageMs: 0 },
           persist: persists,
+          replacesEmptyDirectory,
           s3SyntaxOptions: isOverwrite ? { overwrite: true } : undefined,
         },
       },

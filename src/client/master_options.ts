@@ -91,6 +91,7 @@ export type AttributeTarget = IfUnchanged & {
 export type RenameOptions = IfUnchanged & {
   readonly isOverwrite: boolean;
   readonly persists: boolean;
+  readonly replacesEmptyDirectory?: boolean | undefined;
 };
 
 export type RemoveOptions = IfUnchanged & {

@@ -32,6 +32,11 @@ export type ConnectOptions = {
    * `alluxio.master.security.impersonation.*`.
    */
   readonly impersonate?: string | undefined;
+  /**
+   * Groups of the calling process, the primary one first, in addition to those that the masters
+   * find. Where logins are required, they count only as far as `user` may impersonate their members.
+   */
+  readonly groups?: readonly string[] | undefined;
   /** Names the service for which this client asks, such as "s3", in the masters' audit log. */
   readonly via?: string | undefined;
   /**
@@ -182,6 +187,8 @@ export type RenameOptions = CallOptions &
   IfUnchanged & {
     /** Replaces an existing file. */
     readonly isOverwrite?: boolean;
+    /** Lets a directory replace an empty one. Another fails with the reason NOT_EMPTY. */
+    readonly replacesEmptyDirectory?: boolean;
     /** Persists what is only in the cache; default: as configured. */
     readonly persists?: boolean;
   };

@@ -13,6 +13,8 @@ import * as file_system_master from "./gen/file_system_master.ts";
 import * as journal_master from "./gen/journal_master.ts";
 import * as meta_master from "./gen/meta_master.ts";
 import * as metric_master from "./gen/metric_master.ts";
+import * as posix from "./gen/posix.ts";
+import * as posix_facts from "./gen/posix_facts.ts";
 import * as protocol from "./gen/protocol.ts";
 import * as rockpool_internal from "./gen/rockpool_internal.ts";
 import * as sasl_server from "./gen/sasl_server.ts";
@@ -30,6 +32,8 @@ const MODULES: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   journal_master,
   meta_master,
   metric_master,
+  posix,
+  posix_facts,
   protocol,
   rockpool_internal,
   sasl_server,

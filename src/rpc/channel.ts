@@ -26,6 +26,7 @@ export type Credentials = (
       readonly kind: "simple";
       readonly user: string;
       readonly impersonate?: string;
+      readonly groups?: readonly string[] | undefined;
       /** Proves the user where the server asks for that. */
       readonly token?: string | undefined;
       /** The service that asks for the user, for the audit log. */
@@ -411,6 +412,7 @@ class Http2Channel implements RpcChannel {
             authenticationScheme: ChannelAuthenticationScheme.SIMPLE,
             message: Buffer.from(`${actingFor}\0${user}\0${password}`, "utf8"),
             clientId: channelId,
+            groups: auth.kind === "simple" ? auth.groups?.join("\0") : undefined,
             formerClientId: this.#lastChannelId,
             channelRef: via === undefined ? channelId : `${VIA}${via}`,
           }),

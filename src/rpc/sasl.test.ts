@@ -89,8 +89,8 @@ function login(sasl: SaslAuthentication, peer = "test", isMember = false) {
 
 function authentication(nowMs = () => 0, options: Partial<SaslOptions> = {}) {
   return new SaslAuthentication({
-    ...options,
     impersonation: new Map(),
+    ...options,
     groupsOf: async () => [],
     staleMs: 1000,
     nowMs,
@@ -239,4 +239,20 @@ test("a stream on which nobody logs in is ended", async () => {
   const silent = login(sasl);
   await silent.done;
   assert.deepEqual(silent.sent, []);
+});
+
+test("a proved user gets only the claimed groups whose members it may impersonate", async () => {
+  const impersonation = new Map([
+    ["host", { users: ["*"], groups: [] }],
+    ["lead", { users: ["bob"], groups: ["team"] }],
+  ]);
+  const groupsOf = async (user: string, isMember = false) => {
+    const sasl = authentication(undefined, { impersonation, isRight: () => true });
+    await login(sasl, "test", isMember).say({ text: `\0${user}\0x`, groups: "4000\0team" });
+    return sasl.callerOf("id-1").groups;
+  };
+  assert.equal(await groupsOf("alice"), undefined);
+  assert.deepEqual(await groupsOf("lead"), ["team"]);
+  assert.deepEqual(await groupsOf("host"), ["4000", "team"]);
+  assert.deepEqual(await groupsOf("alice", true), ["4000", "team"]);
 });

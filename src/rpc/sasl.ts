@@ -68,6 +68,8 @@ const VIA_NAME = new RegExp(`^${VIA}([a-z0-9-]{1,16})$`);
 const PROOF_MS = 1000;
 const ID_CHARS_MAX = 128;
 const NAME_CHARS_MAX = 256;
+/** Each journal entry carries its caller's groups. */
+const GROUPS_CHARS_MAX = 32_768;
 
 type Login = {
   readonly caller: Caller;
@@ -198,7 +200,9 @@ export class SaslAuthentication implements Authenticator {
         const proof = isMember ? null : await this.#verify(message);
         const [, via] = VIA_NAME.exec(message.channelRef ?? "") ?? [];
         const named = via === undefined ? {} : { via };
-        const caller = { ...(await this.#admit(message)), ...named, presence };
+        const admitted = await this.#admit(message);
+        const groups = this.#trustedGroups(message, proof);
+        const caller = { ...admitted, ...named, ...(groups.length > 0 && { groups }), presence };
         login = { caller, usedMs: this.#options.nowMs(), end, proof };
         clearTimeout(patience);
         channelId = id;
@@ -254,6 +258,19 @@ export class SaslAuthentication implements Authenticator {
       `User "${caller.connectionUser}" may not impersonate user "${caller.user}"`,
       `Set alluxio.master.security.impersonation.${caller.connectionUser}.users or .groups`,
     );
+  }
+
+  /**
+   * A claimed group counts if the client could get its rights anyway: without a proof it can log in
+   * as anybody, and with one it needs a rule that lets it impersonate the group's members.
+   */
+  #trustedGroups({ groups = "" }: SaslMessage, proof: Proof | null): readonly string[] {
+    if (groups.length > GROUPS_CHARS_MAX) throw unauthenticated("A login names too many groups");
+    const claimed = groups.split("\0").filter((group) => group !== "");
+    if (proof === null) return claimed;
+    const rule = this.#options.impersonation.get(proof.user);
+    if (rule?.users.includes("*") || rule?.groups.includes("*")) return claimed;
+    return claimed.filter((group) => rule?.groups.includes(group));
   }
 
   async #isAllowed(rule: ImpersonationRule, user: string): Promise<boolean> {

@@ -47,6 +47,8 @@ export const VIA = "via=";
 export type Caller = {
   readonly user: string;
   readonly connectionUser: string;
+  /** Groups that the client has claimed for the user, and is trusted for. */
+  readonly groups?: readonly string[];
   /** The service that asks for the user, such as "s3"; left out when the client names none. */
   readonly via?: string;
   /** Left out when there are no logins. */

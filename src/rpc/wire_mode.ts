@@ -3,6 +3,8 @@
  * plus one.
  * @module
  */
+
+import { SPECIAL_BITS } from "../common/posix.ts";
 import { Bits, type PMode } from "../proto/gen/common.ts";
 
 const BITS: readonly Bits[] = [
@@ -31,11 +33,13 @@ export function modeToWire(mode: number): PMode {
     ownerBits: bitsToWire(mode >> 6),
     groupBits: bitsToWire(mode >> 3),
     otherBits: bitsToWire(mode),
+    ...((mode & SPECIAL_BITS) !== 0 && { specialBits: mode & SPECIAL_BITS }),
   };
 }
 
 export function modeFromWire(mode: PMode): number {
   return (
+    ((mode.specialBits ?? 0) & SPECIAL_BITS) |
     (bitsFromWire(mode.ownerBits) << 6) |
     (bitsFromWire(mode.groupBits) << 3) |
     bitsFromWire(mode.otherBits)

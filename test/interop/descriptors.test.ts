@@ -54,6 +54,7 @@ function typeOf(field: protobuf.Field): string {
 }
 
 function linesOf(item: protobuf.ReflectionObject): string[] {
+  if (nameOf(item) === "rockpool") return [];
   if (item instanceof protobuf.Enum)
     return Object.entries(item.values).map(
       ([name, number]) => `enum ${nameOf(item)} ${name} = ${number}`,
@@ -122,6 +123,10 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.file.CreateFilePResponse 1001 room_bytes optional int64 -",
   "field alluxio.grpc.file.GetFileInfoPOptions 1000 is_compared optional bool -",
   "field alluxio.grpc.file.UfsInfo 1000 disk optional string -",
+  "field alluxio.grpc.PMode 1050 special_bits optional int32 -",
+  "field alluxio.grpc.file.FileInfo 1050 posix optional rockpool.posix.PosixFacts -",
+  "field alluxio.grpc.file.RenamePOptions 1050 replaces_empty_directory optional bool -",
+  "field alluxio.grpc.sasl.SaslMessage 1050 groups optional string -",
   "field alluxio.grpc.file.MountPointInfo 1000 ufs_free_bytes optional int64 -",
   "field alluxio.grpc.sasl.SaslMessage 1000 formerClientId optional string -",
 ]);

@@ -66,8 +66,8 @@ class MasterConnection implements MasterPort {
 }
 
 /** The facts about a user, besides the name, that `connect()` takes. */
-export function proofOf({ token, impersonate, via }: ConnectOptions) {
-  return { token, via, ...(impersonate === undefined ? {} : { impersonate }) };
+export function proofOf({ token, impersonate, via, groups }: ConnectOptions) {
+  return { token, via, groups, ...(impersonate === undefined ? {} : { impersonate }) };
 }
 
 /** @param options `addresses` are checked "host:port" texts; with `inquire` there may be none */

@@ -9,6 +9,7 @@ import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { orNull } from "../../common/or_null.ts";
 import { isWithin, parsePath } from "../../common/path.ts";
+import { plainFacts } from "../../common/posix.ts";
 import type { Configuration } from "../../conf/configuration.ts";
 import { formatHostPort } from "../../conf/key_spec.ts";
 import { dialTls } from "../../conf/security_keys.ts";
@@ -63,6 +64,7 @@ function statusForClient(info: FileInfo): FileStatus {
   });
   return {
     ...info,
+    ...plainFacts(info.isDirectory, info.modifiedMs, info.accessedMs),
     blocks,
     isPersisted: info.persistence === "PERSISTED",
     isCacheable: true,

@@ -104,7 +104,7 @@ function servicePorts(
     quotas: parts.quotas,
     areUsersProved: context.configuration.get(CommonKeys.authenticationType) === "CUSTOM",
     isServing: parts.isServing,
-    principalOf: ({ user }) => principals.principalOf(user),
+    principalOf: ({ user, groups }) => principals.principalOf(user, groups),
     pinnedFileIds: () => pinnedFileIds(state.view),
     configuration: parts.configuration,
     masterFacts: () => masterFacts(context, parts, page),

@@ -145,7 +145,8 @@ export class Principals {
     this.#options = options;
   }
 
-  async principalOf(user: string): Promise<Principal> {
+  /** @param claimed groups of the user's process. They come first, and never make a superuser */
+  async principalOf(user: string, claimed: readonly string[] = []): Promise<Principal> {
     // Read for each call, since the supergroup may change while the master runs.
     const {
       arePermissionsChecked = PRINCIPAL_DEFAULTS.arePermissionsChecked,
@@ -157,6 +158,7 @@ export class Principals {
       !arePermissionsChecked ||
       user === superUser ||
       (superGroup !== "" && groups.includes(superGroup));
-    return { user, groups, isSuperuser };
+    const all = claimed.length === 0 ? groups : [...new Set([...claimed, ...groups])];
+    return { user, groups: all, isSuperuser };
   }
 }

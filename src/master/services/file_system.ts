@@ -467,7 +467,7 @@ function attributesOf(options: SetAttributePOptions | undefined): SetAttributeOp
     isRecursive: options?.recursive ?? false,
     owner: options?.owner ?? null,
     group: options?.group ?? null,
-    mode: options?.mode === undefined ? null : modeFromWire(options.mode),
+    mode: options?.mode === undefined ? null : modeFromWire(options.mode) & 0o777,
     isPinned: options?.pinned ?? null,
     ...(options?.pinned === true && options.pinnedMedia.length > 0
       ? { media: options.pinnedMedia }

@@ -27,7 +27,7 @@ export function userRightsService(ports: MasterServicePorts): ServiceTable {
 /** @throws RockpoolError PERMISSION_DENIED, or NOT_FOUND when the file is gone */
 async function check(ports: Ports, request: CheckUserRequest) {
   const { user, fileId, ufsPath, isWrite, isCommit, writtenFileId } = request;
-  const principal = await ports.principalOf({ user, connectionUser: user });
+  const principal = await ports.principalOf({ user, connectionUser: user, groups: request.groups });
   if (fileId === undefined && ufsPath === undefined) {
     if (principal.isSuperuser) return {};
     throw new RockpoolError(

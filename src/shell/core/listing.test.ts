@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { FileStatus } from "../../client/file_status.ts";
 import { parseAclEntries } from "../../common/acl.ts";
+import { instantOf } from "../../common/posix.ts";
 import {
   COUNT_HEADER,
   countLine,
@@ -43,6 +44,14 @@ const FILE: FileStatus = {
   owner: "root",
   group: "root",
   mode: 0o644,
+  type: "file",
+  linkTarget: null,
+  device: 0,
+  linkCount: 1,
+  specialBits: 0,
+  atime: instantOf(AT_MS),
+  mtime: instantOf(AT_MS),
+  ctime: instantOf(AT_MS),
   acl: [],
   defaultAcl: null,
   persistence: "TO_BE_PERSISTED",

@@ -24,6 +24,7 @@ export function statusJson(status: FileStatus): { readonly [key: string]: Json }
     id: String(id),
     mountId: String(mountId),
     mode: mode.toString(8).padStart(4, "0"),
+    linkTarget: status.linkTarget && Buffer.from(status.linkTarget).toString(),
     acl: allAclEntries(status).map(aclEntryText),
     xattr: Object.fromEntries(
       [...xattr].map(([name, value]) => [name, Buffer.from(value).toString("base64")]),

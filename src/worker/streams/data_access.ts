@@ -89,7 +89,8 @@ export class CheckedAccess implements DataAccess {
   #mayRead(who: Who, blockId: BlockId, isAsked: boolean): Promise<CheckUserResponse> {
     const fileId = fileIdOfBlock(blockId);
     const ask = () => this.#ask(who, { fileId }).catch(fileIsGone);
-    return this.#consents.get(`${fileId} ${who.caller?.user}`, ask, isAsked);
+    const key = [fileId, who.caller?.user, ...(who.caller?.groups ?? [])].join("\0");
+    return this.#consents.get(key, ask, isAsked);
   }
 
   async #ask(
@@ -97,7 +98,7 @@ export class CheckedAccess implements DataAccess {
     about: Omit<CheckUserRequestInit, "user">,
   ): Promise<CheckUserResponse> {
     if (isMember) return NOWHERE;
-    const request = { user: caller?.user ?? "", ...about };
+    const request = { user: caller?.user ?? "", groups: caller?.groups ?? [], ...about };
     return this.#calls.unary(UserRights.methods.Check, request).catch(consentOfOlder);
   }
 }

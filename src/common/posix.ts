@@ -1,0 +1,70 @@
+/**
+ * POSIX attributes beyond those of Alluxio's protocol, shared by masters and clients. Pure.
+ * @module
+ */
+
+export const SETUID = 0o4000;
+export const SETGID = 0o2000;
+export const STICKY = 0o1000;
+export const SPECIAL_BITS = SETUID | SETGID | STICKY;
+
+/** Linux's PATH_MAX, without the terminating NUL. */
+export const LINK_TARGET_BYTES_MAX = 4095;
+
+/** Types that consist of metadata only. */
+export type SpecialType = "fifo" | "socket" | "characterDevice" | "blockDevice";
+export type FileType = "file" | "directory" | "symlink" | SpecialType;
+
+/** `seconds` count from 1970 and may be negative; `nanoseconds` are never negative. */
+export type Instant = { readonly seconds: number; readonly nanoseconds: number };
+
+export type PosixFacts = {
+  readonly type: FileType;
+  /** Null unless it is a symbolic link. */
+  readonly linkTarget: Uint8Array | null;
+  /** Device number of a device node; otherwise 0. */
+  readonly device: number;
+  /** Number of names. 1 for directories, whose subdirectories may not be loaded yet. */
+  readonly linkCount: number;
+  /** The setuid, setgid and sticky bits, at their places in a mode. */
+  readonly specialBits: number;
+  /** Reads do not update it. */
+  readonly atime: Instant;
+  /** Unlike `modifiedMs`, programs can set it, and a rename leaves it. */
+  readonly mtime: Instant;
+  readonly ctime: Instant;
+};
+
+/** Attributes that are left out do not change. "now" is the time of the masters. */
+export type PosixAttributes = {
+  /** Up to 0o7777. */
+  readonly mode?: number | undefined;
+  readonly owner?: string | undefined;
+  readonly group?: string | undefined;
+  readonly atime?: Instant | "now" | undefined;
+  readonly mtime?: Instant | "now" | undefined;
+};
+
+export function instantOf(ms: number): Instant {
+  const seconds = Math.floor(ms / 1000);
+  return { seconds, nanoseconds: Math.round((ms - seconds * 1000) * 1e6) };
+}
+
+/** The facts of a file or directory that has no others than Alluxio's. */
+export function plainFacts(
+  isDirectory: boolean,
+  modifiedMs: number,
+  accessedMs: number,
+): PosixFacts {
+  const mtime = instantOf(modifiedMs);
+  return {
+    type: isDirectory ? "directory" : "file",
+    linkTarget: null,
+    device: 0,
+    linkCount: 1,
+    specialBits: 0,
+    atime: accessedMs === 0 ? mtime : instantOf(accessedMs),
+    mtime,
+    ctime: mtime,
+  };
+}
