@@ -50,6 +50,9 @@ export const ERROR_REASONS = [
   "PARENT_IS_FILE",
   "DIRECTORY_REPLACED",
   "NO_LEADER",
+  "RESERVED",
+  "EXTERNAL_CHANGE",
+  "STALE_VERSION",
 ] as const;
 export type ErrorReason = (typeof ERROR_REASONS)[number];
 

@@ -113,6 +113,8 @@ export type UfsMoving = UfsReplacing &
      * Default: false.
      */
     readonly isExact?: boolean | undefined;
+    /** With `isExact`: a bucket replaces only such a version. */
+    readonly isMeant?: UfsRemoval["isMeant"];
     /** Called right before each further change, if a file is moved in several steps. */
     readonly confirmStep?: Confirm | undefined;
   };
@@ -165,6 +167,7 @@ export function othersStay(path: string, rest = "nothing else was removed"): Roc
     "FAILED_PRECONDITION",
     `${path} stays in the under store, which others put there; ${rest}`,
     "It is listed again. Remove it by itself, or all that is there with `fs rm -R -U`",
+    { reason: "EXTERNAL_CHANGE" },
   );
 }
 

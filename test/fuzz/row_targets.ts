@@ -10,7 +10,6 @@ import { decodeEntry, encodeEntry } from "../../src/master/model/command.ts";
 import {
   dedupeRow,
   inodeRow,
-  intentRow,
   lengthRow,
   mountRow,
   pathConfigurationRow,
@@ -18,6 +17,7 @@ import {
   positionRow,
   stateRow,
 } from "../../src/master/model/inode.ts";
+import { intentRow } from "../../src/master/model/intent.ts";
 import { decodePageChecksums, encodePageChecksums } from "../../src/worker/store/page_checksums.ts";
 import { decodePageTable } from "../../src/worker/store/partial_files.ts";
 import type { FuzzTarget } from "./fuzzer.ts";

@@ -7,9 +7,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RockpoolError } from "../../src/common/errors.ts";
 import { fileIdOf } from "../../src/common/ids.ts";
-import { StoreCalls } from "../../src/master/leader/store_ops/store_calls.ts";
-import type { IntentAction } from "../../src/master/model/inode.ts";
+import { execute } from "../../src/master/leader/store_ops/store_calls.ts";
 import type { NamespaceView } from "../../src/master/model/inode_tree.ts";
+import type { IntentAction } from "../../src/master/model/intent.ts";
 import type { UnderFileSystem } from "../../src/ufs/under_file_system.ts";
 import type { HeldCalls } from "./held_calls.ts";
 
@@ -53,19 +53,15 @@ export function testSlowChanges(
     const [ours, old] = [await put(from, "ours"), await put(to, "old")];
     const file = { kind: "file", isInUfs: true, ...ours, replaces: [old] };
     const view = { inode: () => file } as unknown as NamespaceView; // all that files need
-    const leader = { isDeposed: false, waitedMs: 0 };
+    const leader = { isDeposed: false };
     const confirm = () => {
       if (leader.isDeposed) throw new RockpoolError("UNAVAILABLE", "deposed", "");
     };
-    const waitedMs = () => leader.waitedMs;
-    const carryOut = (action: IntentAction, mayBeDone = false) =>
-      new StoreCalls(() => held, view).carryOut(action, {
-        intentId: 1,
-        confirm,
-        mayBeDone,
-        madeMs: 0,
-        waitedMs,
-      });
+    const carryOut = async (action: IntentAction, mayBeDone = false) => {
+      const attempt = { store: held, view, confirm, mayBeDone, madeMs: 0 };
+      const { refusal } = await execute(attempt, { id: 1, action }, async () => {});
+      if (refusal !== null) throw refusal;
+    };
     const places = { inodeId: MOVED, fromUfsPath: uri + from, toUfsPath: uri + to };
     return { from, to, ours, old, leader, places, carryOut };
   }
@@ -88,9 +84,8 @@ export function testSlowChanges(
 
   if (renames !== "byCopy")
     test("a rename over a file replaces nothing that others write while its call is held up", async () => {
-      const { to, old, leader, places, carryOut } = await setUp("held");
+      const { to, old, places, carryOut } = await setUp("held");
       const meanwhile = async () => {
-        leader.waitedMs = 60_000;
         await put(to, "theirs");
       };
       storeOf().proxy.holdNext({ call: /^PUT .*\/to/, meanwhile, isLost: !isBucket });
@@ -125,12 +120,11 @@ export function testSlowChanges(
     const { from, ours, leader, places, carryOut } = await setUp("look");
     const meanwhile = async () => {
       leader.isDeposed = true;
-      await put(from, "new");
     };
     storeOf().proxy.holdNext({ call: /^(GET|HEAD) .*\/from/, meanwhile });
     const removal = { ufsPath: places.fromUfsPath, ...ours, isExact: false };
     await assert.rejects(carryOut({ kind: "removeFile", ...removal }), /deposed/);
-    assert.equal(await textAt(from), "new");
+    assert.equal(await textAt(from), "ours");
   });
 
   test("an empty file replaces nothing once its leader is deposed, or others have written", async () => {

@@ -6,15 +6,13 @@
  * the dedupe table.
  * @module
  */
+
 import { type ErrorReason, isRockpoolError, type StatusName } from "../../common/errors.ts";
 import { unreachable } from "../../common/invariant.ts";
-import type { KeyValueReader } from "../../kv/kv.ts";
-import type { OperationId } from "../model/api.ts";
 import type { Command, JournalEntry } from "../model/command.ts";
 import { endFirstIntents } from "../model/first_intents.ts";
-import { type ApplyValue, type DedupeRow, dedupeRow } from "../model/inode.ts";
+import type { ApplyValue } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
-import { dedupeKey } from "../model/row_keys.ts";
 import { adoptRules } from "../model/rules.ts";
 import {
   checkRename,
@@ -42,7 +40,7 @@ import {
 } from "./create.ts";
 import { expire, free } from "./expire.ts";
 import { checkFinishFile, finishFile } from "./finish.ts";
-import { rememberResult } from "./first_results.ts";
+import { firstResult, rememberResult, resultKey } from "./first_results.ts";
 import { checkUnchanged } from "./if_unchanged.ts";
 import { putLoadJob } from "./load_job.ts";
 import { addToken, checkAddToken, checkRemoveTokens, removeTokens } from "./login_token.ts";
@@ -81,12 +79,13 @@ import {
   restoreRows,
 } from "./restore.ts";
 import { checkSetAcl, setAcl } from "./set_acl.ts";
-import { settleRefusals } from "./take_back.ts";
+import { intentsDone, intentsResolved, partlyDeleted } from "./store_ops/commit.ts";
+import { settleRefusals } from "./store_ops/refusals.ts";
+import { checkUnreserved, reserve } from "./store_ops/reserve.ts";
 import {
   checkFilePersisted,
   filePersisted,
   initializeNamespace,
-  intentsDone,
   loadedFromUfs,
   syncedWithUfs,
 } from "./under_store_facts.ts";
@@ -224,6 +223,10 @@ export function check(context: CheckContext, command: Command): (change: ChangeC
       return (change) => setUserQuota(change, command);
     case "intentsDone":
       return (change) => intentsDone(change, command);
+    case "intentsResolved":
+      return (change) => intentsResolved(change, command, check);
+    case "partlyDeleted":
+      return (change) => partlyDeleted(change, command);
     case "settleRefusals":
       return (change) => settleRefusals(change, command);
     case "removeAbandoned":
@@ -273,56 +276,13 @@ export function check(context: CheckContext, command: Command): (change: ChangeC
   }
 }
 
-/**
- * Part of the dedupe key, so that the same id in two kinds of calls means two operations. Results
- * of kinds without a tag are not remembered.
- */
-const DEDUPE_TAGS: Partial<Record<Command["kind"], number>> = {
-  createDirectory: 2,
-  createFile: 3,
-  replaceFile: 3, // the same call
-  newBlock: 4,
-  completeFile: 5,
-  finishFile: 5, // the same call
-  remove: 6,
-  removeUnchecked: 6, // the same call
-  rename: 7,
-  renameToPersist: 7, // the same call
-  mount: 26,
-  unmount: 27,
-  updateMount: 28,
-};
-
-/** The change itself, without its conditions. */
-export function innerOf(command: Command): Command {
-  if (command.kind === "createWithParents") return command.creation;
-  const isInner = command.kind === "byWriter" || command.kind === "ifUnchanged";
-  return isInner ? command.change : command;
-}
-
-function keyOf(operationId: OperationId | null, command: Command, user: string): Uint8Array | null {
-  const { kind } = innerOf(command);
-  const tag = DEDUPE_TAGS[kind];
-  return operationId === null || tag === undefined ? null : dedupeKey(operationId, tag, user);
-}
-
-/** The result of an earlier entry with the same operation id; null when there is none. */
-export function firstResult(
-  rows: KeyValueReader,
-  { operationId, principal, command }: Omit<JournalEntry, "timeMs">,
-): DedupeRow | null {
-  const key = keyOf(operationId, command, principal.user);
-  const value = key === null ? undefined : rows.get(key);
-  return value === undefined ? null : dedupeRow.decode(value);
-}
-
 export function applyEntry(
   editor: NamespaceEditor,
   entry: JournalEntry,
   { dedupeEntriesMax }: { readonly dedupeEntriesMax: number },
 ): ApplyResult {
   const { command, principal } = entry;
-  const key = keyOf(entry.operationId, command, principal.user);
+  const key = resultKey(entry.operationId, command, principal.user);
   const first = firstResult(editor.transaction, entry);
   if (first !== null) return { isOk: true, ...first };
   // The clock of a new leader may be behind the time of the last entry.
@@ -332,13 +292,16 @@ export function applyEntry(
   try {
     const restoring = editor.restoring();
     if (restoring !== null && !isRestore(command)) throw restoreRefusal(restoring);
+    checkUnreserved(editor.view, command);
     carryOut = check({ view: editor.view, mounts: editor.mounts(), principal }, command);
   } catch (error) {
     if (!isRockpoolError(error)) throw error;
     const { status, message, remedy, reason } = error;
     return { isOk: false, status, message, remedy, reason };
   }
-  const outcome = carryOut({ editor, principal, timeMs });
+  const context = { editor, principal, timeMs };
+  const outcome = reserve(context, entry) ?? carryOut(context);
+  if (outcome.value.kind !== "held") editor.noteApplied(command);
   // adoptRules can be applied during a restore, and must leave the namespace equal to its backup.
   if (!isRestore(command) && command.kind !== "adoptRules") editor.setState({ lastTimeMs: timeMs });
   if (key !== null) rememberResult(editor, { key, result: outcome, timeMs }, dedupeEntriesMax);

@@ -3,13 +3,14 @@
  * commands/context.ts for what a check and a change may do.
  * @module
  */
+
 import { crossMount } from "../../common/cross_mount_error.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { isWithin, type Path } from "../../common/path.ts";
 import { withMode } from "../model/acl.ts";
 import type { CommandOf } from "../model/command.ts";
-import { type Inode, type MoveAction, versionsInStore } from "../model/inode.ts";
+import { type Inode, isStored, versionsInStore } from "../model/inode.ts";
 import { lastOf, targetOf, type Walk } from "../model/inode_tree.ts";
 import {
   checkAccessTo,
@@ -19,6 +20,7 @@ import {
   WRITE,
 } from "../model/permissions.ts";
 import { asksForCopies } from "../model/replication_index.ts";
+import { reserves } from "../model/rules.ts";
 import { NO_VERSIONS } from "../model/store_version.ts";
 import {
   type ChangeContext,
@@ -36,7 +38,8 @@ import {
   withTimes,
 } from "./context.ts";
 import { putInUfs, toBePersisted } from "./create.ts";
-import { detach, setAside } from "./remove.ts";
+import { detach } from "./remove.ts";
+import { renameAhead } from "./replay/ahead_of_store.ts";
 
 export type RenamePlan = {
   readonly source: Inode;
@@ -102,8 +105,13 @@ export function rename(
   const replaced = targetOf(to);
   const parent = to.inodes[to.names.length - 1] as Inode; // the check saw it exist
   const stored = replaced === null ? NO_VERSIONS : versionsInStore(replaced);
-  const isKept = stored.length > 0 && isOnItsWay(editor, source, persists);
-  const intentIds = renameInUfs(context, { source, to }, isKept);
+  const isKept = stored.length > 0 && isOnItsWay(editor.view, source, persists);
+  const intentIds = reserves(editor.view) ? [] : renameAhead(context, { source, to }, isKept);
+  if (reserves(editor.view)) {
+    if (isMovedInStore(source, replaced))
+      ensureInUfs(context, to.inodes.slice(0, to.names.length), false);
+    if (replaced !== null) detach(context, replaced);
+  }
   editor.unlink(source, timeMs);
   const name = to.names[to.names.length - 1] ?? "";
   const moved: Inode = { ...source, parentId: parent.id, name, modifiedMs: timeMs };
@@ -116,70 +124,16 @@ export function rename(
   return { value: { kind: "none" }, intentIds };
 }
 
-/**
- * Detaches the file that a rename replaces, and adds the intents for the under store.
- * @param isKept whether the store keeps that file until the renamed one gets there
- */
-function renameInUfs(
-  context: ChangeContext,
-  { source, to }: { readonly source: Inode; readonly to: Walk },
-  isKept: boolean,
-): number[] {
-  const { editor, timeMs } = context;
-  const replaced = targetOf(to);
-  const fromUfsPath = ufsPathOf(editor, source.id);
-  const toUfsPath = editor.mounts().resolve(to.path).ufsPath;
-  const places = { inodeId: source.id, fromUfsPath, toUfsPath };
-  const makeParents = () => ensureInUfs(context, to.inodes.slice(0, to.names.length), true);
-  const versions = versionsInStore(source);
-  // Without an inode at the destination, a file with that name in the under store was put there by
-  // others, and must not be replaced.
-  const isTaken = replaced !== null && versionsInStore(replaced).length > 0;
-  // A file that only workers have takes what it is to replace along, to a name that is free.
-  const isMoved = source.isInUfs || (versions.length > 0 && !isTaken);
-  // A rename in the under store replaces the destination atomically, so no removal is needed.
-  if (replaced !== null && isMoved && isOnlyCached(editor, replaced)) {
-    setAside(context, replaced);
-    const action = { kind: "renameOver", ...places, replacedId: replaced.id } as const;
-    return [...makeParents(), editor.addIntent(action, timeMs)];
-  }
-  const action = moveOf(editor.view.rules(), places, isTaken ? replaced : null);
-  const inUfs = source.isInUfs || isKept ? "keep" : "removeTree";
-  const intentIds = replaced === null ? [] : detach(context, replaced, inUfs);
-  if (isMoved) intentIds.push(...makeParents(), editor.addIntent(action, timeMs));
-  else if (versions.length > 0)
-    intentIds.push(
-      editor.addIntent({ kind: "removeVersions", ufsPath: fromUfsPath, versions }, timeMs),
-    );
-  return intentIds;
-}
-
-/** @param replaced the file of which the under store has a version at the new name */
-function moveOf(
-  rules: number,
-  places: Pick<MoveAction, "inodeId" | "fromUfsPath" | "toUfsPath">,
-  replaced: Inode | null,
-): MoveAction {
-  if (replaced === null) return { kind: rules >= 1 ? "renameNew" : "rename", ...places };
-  if (rules < 6) return { kind: "rename", ...places };
-  const versions = versionsInStore(replaced);
-  return { kind: "renameOverVersions", ...places, versions, isExact: false };
+/** An unpersisted file takes the version that it replaces along, unless the new name has one. */
+export function isMovedInStore(source: Inode, replaced: Inode | null): boolean {
+  return source.isInUfs || (isStored(source) && (replaced === null || !isStored(replaced)));
 }
 
 /** Whether the under store is to get a file that it does not have yet. */
-function isOnItsWay(editor: ChangeContext["editor"], source: Inode, persists?: boolean): boolean {
+export function isOnItsWay(view: CheckContext["view"], source: Inode, persists?: boolean): boolean {
   if (source.kind === "directory" || source.persistence === "PERSISTED") return false;
   const isAwaited = source.persistence === "TO_BE_PERSISTED" || source.replaces.length > 0;
-  return editor.view.rules() >= 4 && ((persists ?? !source.isCompleted) || isAwaited);
-}
-
-/** Whether the store's refusal of a rename must not cost the file that it replaces. */
-function isOnlyCached(editor: ChangeContext["editor"], inode: Inode): boolean {
-  // The store may have a file of others by now under a name that is being overwritten.
-  const isKept = inode.kind === "file" && (inode.isCompleted || inode.replaces.length > 0);
-  // It may also refuse a file that is just getting its name there.
-  const isArriving = inode.persistence === "TO_BE_PERSISTED" && editor.view.rules() >= 6;
-  return isKept && (!inode.isInUfs || isArriving) && editor.view.rules() >= 1;
+  return view.rules() >= 4 && ((persists ?? !source.isCompleted) || isAwaited);
 }
 
 /** Changes no attribute. */

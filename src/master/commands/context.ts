@@ -6,6 +6,7 @@
  * leaves nothing behind.
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
@@ -17,6 +18,7 @@ import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { lastOf, type NamespaceView, type Walk } from "../model/inode_tree.ts";
 import type { MountTable } from "../model/mount_table.ts";
 import { checkAccessTo, checkTraversal, EXECUTE, WRITE } from "../model/permissions.ts";
+import { reserves } from "../model/rules.ts";
 
 export type CheckContext = {
   readonly view: NamespaceView;
@@ -134,8 +136,10 @@ export function ensureInUfs(
   for (const { id, kind } of chain.slice(editor.mounts().depthOfMount(path))) {
     if (kind !== "directory") continue;
     const inode = editor.directory(id);
-    if (inode.isInUfs) continue;
-    editor.put({ ...inode, isInUfs: true, persistence: "PERSISTED" });
+    // Users see it as persisted only once the store has it.
+    const persistence = makes && reserves(editor.view) ? inode.persistence : "PERSISTED";
+    if (inode.isInUfs && (persistence === inode.persistence || !reserves(editor.view))) continue;
+    editor.put({ ...inode, isInUfs: true, persistence });
     if (!makes) continue;
     const { owner, group, mode } = inode;
     const ufsPath = ufsPathOf(editor, id);

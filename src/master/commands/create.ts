@@ -3,6 +3,7 @@
  * commands/context.ts for what a check and a change may do.
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import {
   type BlockId,
@@ -38,6 +39,7 @@ import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { lastOf, targetOf, type Walk } from "../model/inode_tree.ts";
 import { checkTraversal, mayAccess, WRITE } from "../model/permissions.ts";
 import { asksForCopies } from "../model/replication_index.ts";
+import { reserves } from "../model/rules.ts";
 import { NO_VERSIONS } from "../model/store_version.ts";
 import {
   type ChangeContext,
@@ -57,7 +59,7 @@ import { detach } from "./remove.ts";
 /** Mode of missing parent directories, unless the entry gives one. */
 const PARENT_MODE = 0o755;
 /** The owner must be able to create entries in these directories. */
-const MAKER_BITS = 0o300;
+export const MAKER_BITS = 0o300;
 
 export function checkCreateDirectory(
   context: CheckContext,
@@ -85,7 +87,7 @@ export function checkCreateDirectory(
  * Mode and ACL of a new inode: from the default ACL of its directory, if there is one, limited by
  * the requested mode.
  */
-function listOf(parent: DirectoryInode, mode: number): Pick<Inode, "mode" | "acl"> {
+export function listOf(parent: DirectoryInode, mode: number): Pick<Inode, "mode" | "acl"> {
   const asked = mode & 0o777;
   if (parent.defaultAcl === null) return { mode: asked, acl: null };
   const { mode: allowed, extended } = inheritedList(parent.defaultAcl, asked);
@@ -156,7 +158,8 @@ export function createDirectory(
     id = addDirectory(context, parentId, name, command.mode, { ttlMs, ttlAction, xattr }).id;
   }
   const chain = context.editor.view.chainOf(id) ?? [];
-  const intentIds = command.isPersisted ? ensureInUfs(context, chain, true) : [];
+  const wasHeld = name !== undefined && reserves(context.editor.view);
+  const intentIds = command.isPersisted ? ensureInUfs(context, chain, !wasHeld) : [];
   return { value: { kind: "inode", id }, intentIds };
 }
 

@@ -5,6 +5,7 @@
  * since meanwhile a file may have got another TTL, or been replaced by another inode.
  * @module
  */
+
 import { isRockpoolError } from "../../common/errors.ts";
 import type { TtlAction } from "../../common/file_facts.ts";
 import type { Path } from "../../common/path.ts";
@@ -12,9 +13,13 @@ import type { CommandOf } from "../model/command.ts";
 import { blockIdsOf } from "../model/file_blocks.ts";
 import type { Inode } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
+import { reserves } from "../model/rules.ts";
 import { ttlEndOf } from "../model/ttl_index.ts";
 import { type ChangeContext, type CheckContext, NOTHING, type Outcome } from "./context.ts";
-import { checkRemove, detach, noteLeft } from "./remove.ts";
+import { checkRemove, detach } from "./remove.ts";
+import { isReserved } from "./store_ops/footprint.ts";
+import { reserve } from "./store_ops/reserve.ts";
+import { noteLeft } from "./unlink.ts";
 
 /** Why a path, with everything below it, cannot be removed; null when it can. */
 export function removalProblem(
@@ -50,17 +55,30 @@ export function expire(
       const ttlAction = editor.view.rules() >= 6 ? "FREE" : "DELETE";
       editor.put({ ...freed(editor, inode), ttlMs: -1, ttlAction });
     } else if (removalProblem(checked, path, action) === null) {
-      const isKept = action === "DELETE_ALLUXIO";
-      intentIds.push(...detach(context, inode, isKept ? "keep" : "removeExpired"));
-      // The next listing loads the entry from the under store again.
-      if (isKept && editor.view.rules() >= 4) noteLeft(editor, inode);
-      else if (isKept) editor.put({ ...editor.directory(inode.parentId), isListed: false });
+      intentIds.push(...removeExpired(context, { inode, path }, action === "DELETE_ALLUXIO"));
     } else {
       // Otherwise the TTL would stay expired and be retried for ever.
       editor.put({ ...inode, ttlMs: -1 });
     }
   }
   return { value: { kind: "none" }, intentIds };
+}
+
+function removeExpired(
+  context: ChangeContext,
+  { inode, path }: { readonly inode: Inode; readonly path: Path },
+  isAlluxioOnly: boolean,
+): readonly number[] {
+  const { editor, principal, timeMs } = context;
+  if (reserves(editor.view) && isReserved(editor.view, path)) return [];
+  const command = { kind: "remove", path, isRecursive: true, isAlluxioOnly } as const;
+  const held = reserve(context, { timeMs, operationId: null, principal, command }, true);
+  if (held !== null) return held.intentIds;
+  const intentIds = detach(context, inode, isAlluxioOnly ? "keep" : "removeExpired");
+  // The next listing loads the entry from the under store again.
+  if (isAlluxioOnly && editor.view.rules() >= 4) noteLeft(editor, inode);
+  else if (isAlluxioOnly) editor.put({ ...editor.directory(inode.parentId), isListed: false });
+  return intentIds;
 }
 
 export function free({ editor }: ChangeContext, { ids }: CommandOf<"free">): Outcome {

@@ -7,11 +7,14 @@
  * when its result may be forgotten.
  * @module
  */
+
 import type { KeyValueReader } from "../../kv/kv.ts";
+import type { OperationId } from "../model/api.ts";
+import type { Command, JournalEntry } from "../model/command.ts";
 import { type DedupeRow, dedupeRow } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { resultOrderRow } from "../model/result_order.ts";
-import { idKey, TABLE } from "../model/row_keys.ts";
+import { dedupeKey, idKey, TABLE } from "../model/row_keys.ts";
 
 /** How much the clocks of leaders may differ. */
 const SKEW_MS = 30_000;
@@ -19,6 +22,65 @@ const SKEW_MS = 30_000;
 const KEPT_MS = 120_000 + SKEW_MS;
 /** Old results are looked for once in so many new ones, since a range of rows costs more. */
 const SWEEP_EVERY = 64;
+
+/**
+ * Part of the dedupe key, so that the same id in two kinds of calls means two operations. Results
+ * of kinds without a tag are not remembered.
+ */
+const DEDUPE_TAGS: Partial<Record<Command["kind"], number>> = {
+  createDirectory: 2,
+  createFile: 3,
+  replaceFile: 3, // the same call
+  newBlock: 4,
+  completeFile: 5,
+  finishFile: 5, // the same call
+  remove: 6,
+  removeUnchecked: 6, // the same call
+  rename: 7,
+  renameToPersist: 7, // the same call
+  mount: 26,
+  unmount: 27,
+  updateMount: 28,
+};
+
+/** The change itself, without its conditions. */
+export function innerOf(command: Command): Command {
+  if (command.kind === "createWithParents") return command.creation;
+  const isInner = command.kind === "byWriter" || command.kind === "ifUnchanged";
+  return isInner ? command.change : command;
+}
+
+export function resultKey(
+  operationId: OperationId | null,
+  command: Command,
+  user: string,
+): Uint8Array | null {
+  const { kind } = innerOf(command);
+  const tag = DEDUPE_TAGS[kind];
+  return operationId === null || tag === undefined ? null : dedupeKey(operationId, tag, user);
+}
+
+/** The result of an earlier entry with the same operation id; null when there is none. */
+export function firstResult(
+  rows: KeyValueReader,
+  { operationId, principal, command }: Omit<JournalEntry, "timeMs">,
+): DedupeRow | null {
+  const key = resultKey(operationId, command, principal.user);
+  const value = key === null ? undefined : rows.get(key);
+  return value === undefined ? null : dedupeRow.decode(value);
+}
+
+/** Replaces the result of an entry that was held, if it is still remembered; null forgets it. */
+export function replaceResult(
+  { transaction }: NamespaceEditor,
+  { operationId, principal, command }: JournalEntry,
+  result: DedupeRow | null,
+): void {
+  const key = resultKey(operationId, command, principal.user);
+  if (key === null || transaction.get(key) === undefined) return;
+  if (result === null) transaction.remove(key);
+  else transaction.put(key, dedupeRow.encode(result));
+}
 
 export function rememberResult(
   editor: NamespaceEditor,

@@ -10,8 +10,9 @@
 import { RockpoolError } from "../../common/errors.ts";
 import { nameOf } from "../../common/path.ts";
 import type { CommandOf } from "../model/command.ts";
-import { type Inode, type MountRow, ufsPathsOf } from "../model/inode.ts";
+import type { Inode, MountRow } from "../model/inode.ts";
 import { lastOf, type NamespaceView, targetOf, type Walk } from "../model/inode_tree.ts";
+import { ufsPathsOf } from "../model/intent.ts";
 import { isUfsWithin, type MountTable, trimUfsUri } from "../model/mount_table.ts";
 import { checkSuperuser } from "../model/permissions.ts";
 import {

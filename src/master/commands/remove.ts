@@ -6,29 +6,25 @@
  * of inodes below it.
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import type { CommandOf } from "../model/command.ts";
-import {
-  type Inode,
-  type IntentAction,
-  isStored,
-  NO_PARENT,
-  versionsInStore,
-} from "../model/inode.ts";
+import { type Inode, isStored } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { lastOf } from "../model/inode_tree.ts";
-import { listedBefore, wasListedBefore } from "../model/listed_before.ts";
+import { reserves } from "../model/rules.ts";
 import {
   type ChangeContext,
   type CheckContext,
   checkMayChangeEntries,
   invalid,
   type Outcome,
-  ufsPathOf,
   walkToExisting,
 } from "./context.ts";
+import { detachAhead, type InUfs } from "./replay/ahead_of_store.ts";
+import { distrust, free, noteLeft } from "./unlink.ts";
 
 export function checkRemove(context: CheckContext, command: CommandOf<"remove">): Inode {
   const { path, isRecursive, isAlluxioOnly } = command;
@@ -85,105 +81,16 @@ export function removeAbandoned(
 }
 
 /**
- * Treatment of a removed path in the under store. "removeTree" removes everything that the
- * namespace knows, and keeps what others put there; under the rules of the first release it removes
- * everything, as "removeAll" does. "removeExpired" also keeps files that others have written since
- * the namespace saw them: these have no time to live.
- */
-type InUfs = "keep" | "removeEmpty" | "removeTree" | "removeAll" | "removeExpired";
-
-/**
  * Removes an inode and everything below it from the tree.
- * @returns the intents that a client must wait for
+ * @param inUfs only for rules before 12, whose intents are returned
  */
-export function detach({ editor, timeMs }: ChangeContext, target: Inode, inUfs: InUfs): number[] {
-  const takesTree = inUfs === "removeTree" || inUfs === "removeExpired";
-  const intentIds: number[] = [];
-  const isNew = editor.view.rules() >= 1;
-  const hasTree = target.kind === "directory" && target.childCount > 0;
-  const isKnownOnly = isNew && takesTree && target.isInUfs && hasTree;
-  if (target.kind === "file" && target.replaces.length > 0) {
-    const versions = versionsInStore(target);
-    const ufsPath = ufsPathOf(editor, target.id);
-    if (inUfs !== "keep")
-      intentIds.push(editor.addIntent({ kind: "removeVersions", ufsPath, versions }, timeMs));
-  } else if (target.isInUfs && inUfs !== "keep") {
-    const ufsPath = ufsPathOf(editor, target.id);
-    const takesAll = inUfs === "removeAll" || (takesTree && !isNew);
-    const isRecursive = target.kind === "directory" && takesAll;
-    const { ufsFingerprint, persistence } = target;
-    // A file that is on its way may be refused, because others have taken its name there.
-    const isExact = inUfs === "removeExpired" || persistence === "TO_BE_PERSISTED";
-    const action: IntentAction = isKnownOnly
-      ? { kind: "removeKnown", directoryId: target.id, ufsPath }
-      : isNew && target.kind === "file"
-        ? { kind: "removeFile", ufsPath, ufsFingerprint, lengthBytes: target.lengthBytes, isExact }
-        : { kind: "remove", ufsPath, isRecursive };
-    intentIds.push(editor.addIntent(action, timeMs));
-  }
-  removeTemporary(editor, target, timeMs);
+export function detach(context: ChangeContext, target: Inode, inUfs: InUfs = "keep"): number[] {
+  const { editor, timeMs } = context;
+  if (!reserves(editor.view)) return detachAhead(context, target, inUfs);
   editor.unlink(target, timeMs);
-  // The removal in the under store needs these inodes, so they are deleted when it ends
-  // (commands/under_store_facts.ts).
-  if (isKnownOnly) editor.put({ ...target, parentId: NO_PARENT });
-  else free(editor, target);
-  if (isNew && target.kind === "file" && !target.isCompleted) distrust(editor, target.parentId);
-  return intentIds;
-}
-
-/**
- * Removes the temporary file of an unfinished persist task; no client waits for this. Since rules 4
- * such a file is removed when its worker reports it, or the store refuses it.
- */
-function removeTemporary(editor: NamespaceEditor, { id }: Inode, timeMs: number): void {
-  if (editor.view.rules() >= 4) return;
-  const task = editor.view.persistRow(id);
-  if (task?.state === "waiting")
-    editor.addIntent({ kind: "remove", ufsPath: task.tempUfsPath, isRecursive: false }, timeMs);
-}
-
-/** Takes a file's name, but keeps its inode, until take_back.ts settles it. */
-export function setAside({ editor, timeMs }: ChangeContext, file: Inode): void {
-  removeTemporary(editor, file, timeMs);
-  editor.removePersist(file.id);
-  editor.unlink(file, timeMs);
-  editor.put({ ...file, parentId: NO_PARENT });
-}
-
-/**
- * Marks a directory as not listed, since its under store may have a file that is not shown, as that
- * of an interrupted client.
- */
-export function distrust(editor: NamespaceEditor, directoryId: InodeId): void {
-  editor.noteDistrusted(directoryId);
-  const directory = editor.directory(directoryId);
-  if (!directory.isInUfs || !directory.isListed) return;
-  editor.put(
-    editor.view.rules() >= 4 ? listedBefore(directory) : { ...directory, isListed: false },
-  );
-}
-
-/**
- * Marks the directory of an inode that has left the cluster alone as not listed. If the under store
- * keeps that child, listings need the store.
- */
-export function noteLeft(editor: NamespaceEditor, child: Inode): void {
-  distrust(editor, child.parentId);
-  const directory = editor.directory(child.parentId);
-  if (editor.view.rules() >= 7 && isStored(child) && wasListedBefore(directory))
-    editor.put({ ...directory, ufsFingerprint: "" });
-}
-
-/**
- * Deletes an inode without a directory entry; a directory with children is queued for `reclaim`.
- */
-function free(editor: NamespaceEditor, inode: Inode): void {
-  if (inode.kind === "directory" && inode.childCount > 0) {
-    editor.put({ ...inode, parentId: NO_PARENT });
-    editor.addReclaimable(inode.id);
-  } else {
-    editor.removeInode(inode);
-  }
+  free(editor, target);
+  if (target.kind === "file" && !target.isCompleted) distrust(editor, target.parentId);
+  return [];
 }
 
 /** Deletes up to `inodesMax` inodes of removed trees. */

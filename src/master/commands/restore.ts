@@ -23,7 +23,7 @@ import { asksForCopies } from "../model/replication_index.ts";
 import { checkRow } from "../model/row_check.ts";
 import { TABLE } from "../model/row_keys.ts";
 import { type ChangeContext, type CheckContext, invalid, type Outcome } from "./context.ts";
-import { intentsDone } from "./under_store_facts.ts";
+import { intentsDone } from "./store_ops/commit.ts";
 import { unfinishedChanges } from "./unfinished_changes.ts";
 
 const SAME_BACKUP =
@@ -209,6 +209,6 @@ export function endRestore(
 ): Outcome {
   const outcome = restoreEnd(context, { kind: "restoreEnd", nextContainerId });
   const outcomes = unfinishedChanges(context.editor.view, refusal);
-  intentsDone(context, { kind: "intentsDone", outcomes });
+  intentsDone(context, { outcomes });
   return outcome;
 }

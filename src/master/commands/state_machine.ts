@@ -18,7 +18,7 @@ import type { CommittedEntry, StateMachine } from "../../journal/api/journal_sys
 import type { KeyValueReader, KeyValueStore, KeyValueTransaction } from "../../kv/kv.ts";
 import type { StatePosition } from "../../raft/messages.ts";
 import { type Command, decodeEntry } from "../model/command.ts";
-import { type Inode, positionRow, type RefusedMove, STORE_SCHEMA_VERSION } from "../model/inode.ts";
+import { type ApplyValue, type Inode, positionRow, STORE_SCHEMA_VERSION } from "../model/inode.ts";
 import { NamespaceEditor } from "../model/inode_editor.ts";
 import { NamespaceView } from "../model/inode_tree.ts";
 import { asksForCopies } from "../model/replication_index.ts";
@@ -79,8 +79,8 @@ export type MasterState = {
    * or not; one listener.
    */
   onDistrusted(listener: (directoryId: InodeId) => void): void;
-  /** Called after each commit for each rename that an under store has refused; one listener. */
-  onRefusedMove(listener: (move: RefusedMove) => void): void;
+  /** Called after each commit with the result of each held entry; one listener. */
+  onCommitted(listener: (intentId: number, value: ApplyValue) => void): void;
 };
 
 /** Evicts the oldest entry first; simple, since a miss costs only a decode. */
@@ -150,7 +150,7 @@ export function createMasterState({
   const commandListeners: ((commands: readonly Command[]) => void)[] = [];
   let tellCopiesWanted: ((fileIds: readonly InodeId[]) => void) | null = null;
   let tellDistrusted: (directoryId: InodeId) => void = () => {};
-  let tellRefusedMove: (move: RefusedMove) => void = () => {};
+  let tellCommitted: (intentId: number, value: ApplyValue) => void = () => {};
   let position = positionOf(store);
   let indexes = indexProgress(store, position.index);
   let usage = usageProgress(store, position.index);
@@ -172,7 +172,6 @@ export function createMasterState({
     invariant(through.index >= position.index, "the applied index never goes back");
     const reached = { ...through, membership: through.membership ?? position.membership };
     const results: ApplyResult[] = [];
-    const done: Command[] = [];
     const outcome = transact((transaction) => {
       const editor = new NamespaceEditor(transaction, usage, { tree, inodes: cache });
       // Several commands may share an entry.
@@ -183,10 +182,7 @@ export function createMasterState({
           "entries are applied once, in log order",
         );
         last = index;
-        const entry = decodeEntry(payload);
-        const result = applyEntry(editor, entry, { dedupeEntriesMax });
-        results.push(result);
-        if (result.isOk) done.push(entry.command);
+        results.push(applyEntry(editor, decodeEntry(payload), { dedupeEntriesMax }));
       }
       const row = { schemaVersion: STORE_SCHEMA_VERSION, ...reached };
       transaction.put(POSITION_KEY, positionRow.encode(row));
@@ -204,8 +200,8 @@ export function createMasterState({
     if (outcome.removedBlocks.length > 0) onBlocksRemoved(outcome.removedBlocks);
     if (outcome.newIntents.length > 0) tellIntents(outcome.newIntents);
     for (const id of outcome.distrusted) tellDistrusted(id);
-    for (const move of outcome.refusedMoves) tellRefusedMove(move);
-    if (done.length > 0) for (const tell of commandListeners) tell(done);
+    for (const [id, value] of outcome.committed) tellCommitted(id, value);
+    if (outcome.applied.length > 0) for (const tell of commandListeners) tell(outcome.applied);
     const wanting = tellCopiesWanted === null ? [] : filesWanting(outcome.inodes);
     if (wanting.length > 0) tellCopiesWanted?.(wanting);
     return results;
@@ -264,8 +260,8 @@ export function createMasterState({
     onCopiesWanted(listener) {
       tellCopiesWanted = listener;
     },
-    onRefusedMove(listener) {
-      tellRefusedMove = listener;
+    onCommitted(listener) {
+      tellCommitted = listener;
     },
     onDistrusted(listener) {
       tellDistrusted = listener;

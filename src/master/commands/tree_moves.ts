@@ -55,10 +55,17 @@ export class TreeMoves {
   readonly #view: NamespaceView;
   /** Lets other work run; throws when this master is no longer the leader. */
   readonly #pause: () => Promise<void>;
+  /** Waits for the commands in some trees that are held for their under store. */
+  readonly #settle: (trees: readonly Path[]) => Promise<void>;
   readonly #deeds = new Set<Deed>();
   #movingCount = 0;
 
-  constructor(view: NamespaceView, pause: () => Promise<void>) {
+  constructor(
+    view: NamespaceView,
+    pause: () => Promise<void>,
+    settle: (trees: readonly Path[]) => Promise<void> = async () => {},
+  ) {
+    this.#settle = settle;
     this.#view = view;
     this.#pause = pause;
   }
@@ -146,6 +153,7 @@ export class TreeMoves {
     this.#movingCount += trees.length;
     try {
       for (const one of before) await one.done;
+      if (trees.length > 0) await this.#settle(trees);
       return await work();
     } finally {
       for (const deed of deeds) this.#deeds.delete(deed);

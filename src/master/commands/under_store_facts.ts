@@ -5,21 +5,23 @@
  * log order, whether the answer is still valid.
  * @module
  */
+
 import { fileIdOf, type InodeId, ROOT_INODE_ID, ROOT_MOUNT_ID } from "../../common/ids.ts";
+import { childOf } from "../../common/path.ts";
 import type { CommandOf, IntentOutcome, UfsFact } from "../model/command.ts";
 import {
   type DirectoryInode,
   type FileInode,
   type Inode,
-  type IntentAction,
-  isMove,
   isSetAside,
   NO_PARENT,
 } from "../model/inode.ts";
-import { targetOf } from "../model/inode_tree.ts";
+import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
+import type { IntentAction } from "../model/intent.ts";
 import { isTemporary } from "../model/mount_table.ts";
-import { keepRefusal } from "../model/past_refusals.ts";
 import { asksForCopies } from "../model/replication_index.ts";
+import { reserves } from "../model/rules.ts";
+import { pathOfUfs } from "../model/store_paths.ts";
 import { NO_VERSIONS, type StoreVersion } from "../model/store_version.ts";
 import {
   type ChangeContext,
@@ -31,18 +33,8 @@ import {
   withTimes,
 } from "./context.ts";
 import { bringToUfs, newTemporary, putInUfs } from "./create.ts";
-import {
-  atPresent,
-  directoryMoves,
-  isStillWanted,
-  pathOfUfs,
-  redirectLater,
-  setAsideBy,
-  undoRefusedChange,
-} from "./take_back.ts";
+import { blockerOf, isReserved } from "./store_ops/footprint.ts";
 
-/** Maximum number of refused intents that are kept; later ones are only logged as events. */
-const REFUSED_MAX = 10_000;
 /** Refused attempts add no more versions to a file than this: they may go on for ever. */
 const COPIES_MAX = 16;
 
@@ -112,10 +104,19 @@ export function syncedWithUfs(
   });
 }
 
+function touchesReserved(view: NamespaceView, { directoryId, facts }: Observation): boolean {
+  const path = reserves(view) && !view.reservations().isEmpty ? view.pathOf(directoryId) : null;
+  if (path === null) return false;
+  const paths = [path, ...facts.map(({ name }) => childOf(path, name))];
+  return blockerOf(view, { paths, hasTrees: false }) !== null;
+}
+
+type Observation = Omit<CommandOf<"loadedFromUfs">, "kind">;
+
 /** @param takeOut removes outdated children first, and returns them by name */
 function bringIn(
   context: ChangeContext,
-  command: Omit<CommandOf<"loadedFromUfs">, "kind">,
+  command: Observation,
   takeOut: (directoryId: InodeId) => ReadonlyMap<string, Inode>,
 ): Outcome {
   const { editor } = context;
@@ -124,7 +125,8 @@ function bringIn(
   const holds =
     chain !== null &&
     directory?.kind === "directory" &&
-    directory.childVersion === command.childVersion;
+    directory.childVersion === command.childVersion &&
+    !touchesReserved(editor.view, command);
   if (!holds) return { value: { kind: "loaded", isApplied: false }, intentIds: [] };
   const former = takeOut(directory.id);
   if (command.facts.length > 0) ensureInUfs(context, chain, false);
@@ -149,6 +151,8 @@ function takeOut(
     inode.persistence === "PERSISTED" &&
     inode.ufsFingerprint === fingerprint;
   if (!isAsKnown || (inode.kind === "directory" && inode.childCount > 0)) return null;
+  const path = reserves(editor.view) ? editor.view.pathOf(id) : null;
+  if (path !== null && isReserved(editor.view, path)) return null;
   editor.unlink(inode, null);
   editor.removeInode(inode);
   return inode;
@@ -329,62 +333,20 @@ export function filePersisted(
   return { value: { kind: "inode", id: fileId }, intentIds };
 }
 
-export function intentsDone(
-  context: ChangeContext,
-  { outcomes }: CommandOf<"intentsDone">,
-): Outcome {
-  const { editor } = context;
-  const { view } = editor;
-  const isRefused = outcomes.some(({ refusal }) => refusal !== null);
-  const moves = isRefused && view.rules() >= 5 ? directoryMoves(view) : [];
-  for (const outcome of outcomes) {
-    const found = view.intent(outcome.id);
-    if (found === null || found.refusal !== null) continue;
-    const row = { ...found, action: atPresent(found.action, outcome.id, moves) };
-    if (row.action.kind === "commitFile") fileSettled(context, row.action, outcome);
-    else if (outcome.refusal !== null) {
-      undoRefusedChange(context, outcome.id, row.action, moves);
-      if (isMove(found.action) && !isStillWanted(view, editor.mounts(), row)) {
-        if (view.rules() >= 5) redirectLater(editor, outcome.id, found.action);
-        row.isTakenBack = view.rules() >= 10;
-      }
-    } else if (isMove(row.action)) {
-      fileMoved(editor, row.action.inodeId, outcome);
-      const replaced = setAsideBy(view, row.action);
-      if (replaced !== null) editor.removeInode(replaced);
-    }
-    if (row.action.kind === "removeKnown" && editor.view.inode(row.action.directoryId) !== null)
-      editor.addReclaimable(row.action.directoryId);
-    const { refusal } = outcome;
-    // A file that could not be persisted waits in the persist table again, so its intent need not
-    // be kept.
-    const isForgotten = refusal === null || row.action.kind === "commitFile";
-    if (isForgotten) {
-      editor.removeIntent(outcome.id);
-    } else if (editor.state.refusedIntentCount >= REFUSED_MAX) {
-      editor.removeIntent(outcome.id);
-      keepRefusal(editor.transaction, outcome.id, { timeMs: context.timeMs, refusal });
-    } else {
-      editor.putIntent(outcome.id, { ...row, refusal });
-      editor.setState({ refusedIntentCount: editor.state.refusedIntentCount + 1 });
-    }
-  }
-  return NOTHING;
-}
-
 /** Notes a new fingerprint, since the file would count as changed by others otherwise. */
-function fileMoved(
+export function fileMoved(
   editor: ChangeContext["editor"],
   inodeId: InodeId,
   { ufsFingerprint }: IntentOutcome,
 ): void {
   const file = editor.view.inode(inodeId);
-  const isKnown = file?.kind === "file" && file.persistence === "PERSISTED";
-  if (!isKnown || ufsFingerprint === "" || editor.view.rules() < 1) return;
-  if (file.ufsFingerprint !== ufsFingerprint) editor.put({ ...file, ufsFingerprint });
+  if (file?.kind !== "file" || ufsFingerprint === "" || editor.view.rules() < 1) return;
+  if (file.persistence === "PERSISTED") editor.put({ ...file, ufsFingerprint });
+  else if (reserves(editor.view))
+    editor.put({ ...file, replaces: file.replaces.map((one) => ({ ...one, ufsFingerprint })) });
 }
 
-function fileSettled(
+export function fileSettled(
   context: ChangeContext,
   { fileId, tempUfsPath }: Extract<IntentAction, { kind: "commitFile" }>,
   { refusal, ufsFingerprint }: IntentOutcome,

@@ -9,8 +9,8 @@
  * @module
  */
 import type { IntentOutcome } from "../model/command.ts";
-import type { IntentAction } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
+import type { IntentAction } from "../model/intent.ts";
 import { isTemporary } from "../model/mount_table.ts";
 
 /** Rows read at once. */
@@ -38,7 +38,7 @@ export function unfinishedChanges(view: NamespaceView, refusal: string): readonl
   for (let after = 0; ; ) {
     const rows = view.intents(after, PAGE);
     for (const { id, row } of rows)
-      if (row.refusal === null && mayDestroy(row.action))
+      if (row.refusal === null && (row.held !== undefined || mayDestroy(row.action)))
         found.push({ id, refusal, ufsFingerprint: "" });
     const last = rows.at(-1);
     if (last === undefined) return found;

@@ -6,14 +6,16 @@
  * this master still leads and is up to date before the client gets the error.
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import { ENTRY_BYTES_MAX } from "../../common/limits.ts";
 import type { Path } from "../../common/path.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { Clock } from "../../world/ports.ts";
-import { type ApplyResult, check, firstResult } from "../commands/apply.ts";
-import { mayBeForgotten } from "../commands/first_results.ts";
+import { type ApplyResult, check } from "../commands/apply.ts";
+import { firstResult, mayBeForgotten } from "../commands/first_results.ts";
 import type { MasterState } from "../commands/state_machine.ts";
+import { footprintOf, treesAt } from "../commands/store_ops/footprint.ts";
 import { TreeMoves } from "../commands/tree_moves.ts";
 import type { Call, Principal } from "../model/api.ts";
 import { type Command, type CommandOf, encodeEntry } from "../model/command.ts";
@@ -24,6 +26,7 @@ import { failAsLeader } from "./leader_error.ts";
 import { QuotaChecks } from "./quotas/quota_checks.ts";
 import { LeadershipProof } from "./store_ops/leadership_proof.ts";
 import { RefusedOperations } from "./store_ops/refused_operations.ts";
+import { type AwaitIntent, ReservationQueue } from "./store_ops/reservation_queue.ts";
 import { JournalTurns } from "./sync/journal_turns.ts";
 
 /** The principal of commands that the masters themselves propose. */
@@ -67,7 +70,17 @@ function createdBy(command: Command): Path | null {
  */
 export type Prepare = () => Promise<Command | undefined> | Promise<void> | void;
 
+/** See `UfsIntents`. */
+type Executor = { readonly whenResolved: AwaitIntent; ended(id: number): Promise<void> };
+
+const NO_EXECUTOR: Executor = {
+  whenResolved: () =>
+    Promise.reject(new RockpoolError("UNAVAILABLE", "An earlier change waits for the under store")),
+  ended: async () => {},
+};
+
 export class Proposer {
+  readonly #queue: ReservationQueue;
   readonly #journal: JournalSystem<ApplyResult>;
   readonly #state: MasterState;
   readonly #clock: Clock;
@@ -79,12 +92,20 @@ export class Proposer {
   readonly proof: LeadershipProof;
   readonly #times = new EntryTimes();
 
-  constructor(journal: JournalSystem<ApplyResult>, state: MasterState, clock: Clock) {
+  /** @param executor needed for commands that change paths */
+  constructor(
+    journal: JournalSystem<ApplyResult>,
+    state: MasterState,
+    clock: Clock,
+    executor: () => Executor = () => NO_EXECUTOR,
+  ) {
     this.#journal = journal;
     this.#state = state;
     this.#clock = clock;
-    this.#moves = new TreeMoves(state.view, () => journal.readBarrier());
-    this.#quotas = new QuotaChecks(state, journal);
+    this.#queue = new ReservationQueue(state.view, (id, held) => executor().whenResolved(id, held));
+    const settle = (trees: readonly Path[]) => this.#queue.whenFree(treesAt(...trees));
+    this.#moves = new TreeMoves(state.view, () => journal.readBarrier(), settle);
+    this.#quotas = new QuotaChecks(state, journal, (id) => executor().ended(id));
     this.proof = new LeadershipProof(clock, () => journal.readBarrier());
   }
 
@@ -123,6 +144,8 @@ export class Proposer {
       return first;
     }
     this.requireRemembered(call);
+    if (!this.#queue.isIdle)
+      await this.#queue.whenFree(footprintOf(this.#state.view, wanted), call.held);
     let command = (await prepare()) ?? wanted;
     // A held tree may leave the cluster alone. Made anew, it would hide what its store has.
     for (let held = this.#heldAt(command); held !== null; held = this.#heldAt(command)) {
@@ -185,9 +208,10 @@ export class Proposer {
       requireWanted(givenUp); // it may have waited for the walk of a large tree
       return await this.#journalize(principal, command, operationId, times);
     };
-    return this.#moves.run(command, () =>
-      this.#quotas.run(principal, command, isDone, () => this.#turns.run(false, journalize)),
-    );
+    const footprint = () => footprintOf(this.#state.view, command);
+    const withinQuota = () =>
+      this.#quotas.run(principal, command, isDone, () => this.#turns.run(false, journalize));
+    return this.#moves.run(command, () => this.#queue.run(footprint, undefined, withinQuota));
   }
 
   /**

@@ -205,7 +205,7 @@ test("a TTL that rules 1 gave to a directory without times begins with rules 2",
   const checker = new TtlChecker({
     state,
     proposer: proposer as Proposer, // it asks for nothing else
-    intents: { pendingCount: 0, pendingAt: () => 0, pendingActions: () => [] },
+    intents: { pendingCount: 0, pendingAt: () => 0, ended: async () => {} },
     reclaimer: { wake() {} },
     listings: new RunningListings(),
     waits: { async end() {} },
@@ -525,7 +525,7 @@ test("no TTL action is applied in a store with thousands of pending changes, or 
   const world = new FakeWorld();
   const crowdedId = state.view.mounts().at(at("/"))?.mountId;
   const pendingAt = (mountId: number) => (mountId === crowdedId ? 2001 : 0);
-  const intents = { pendingCount: 2001, pendingAt, pendingActions: () => [] };
+  const intents = { pendingCount: 2001, pendingAt, ended: async () => {} };
   const proposer = new Proposer(journal, state, world.clock);
   const checker = new TtlChecker({
     state,

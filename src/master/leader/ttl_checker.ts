@@ -21,6 +21,7 @@ import { Turns } from "../../world/turns.ts";
 import { NO_ATTRIBUTES } from "../commands/change.ts";
 import { removalProblem } from "../commands/expire.ts";
 import type { MasterState } from "../commands/state_machine.ts";
+import { isReserved } from "../commands/store_ops/footprint.ts";
 import type { DirectoryInode } from "../model/inode.ts";
 import { type Listed, walkTree } from "../model/listing.ts";
 import { hasPersistWaits } from "../model/persist_wait_index.ts";
@@ -33,7 +34,6 @@ import type { NamespaceEvent } from "./master_event.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { Reclaimer } from "./reclaimer.ts";
 import type { UfsIntents } from "./store_ops/ufs_intents.ts";
-import { heldByRenames } from "./store_ops/waiting_renames.ts";
 import type { RunningListings } from "./sync/running_listings.ts";
 import type { Writers } from "./writes/writers.ts";
 import { WrittenBelow } from "./writes/written_below.ts";
@@ -63,7 +63,7 @@ export type TtlExpired = Extract<NamespaceEvent, { kind: "ttlExpired" }>;
 export type TtlCheckerParts = {
   readonly state: MasterState;
   readonly proposer: Proposer;
-  readonly intents: Pick<UfsIntents, "pendingCount" | "pendingAt" | "pendingActions">;
+  readonly intents: Pick<UfsIntents, "pendingCount" | "pendingAt" | "ended">;
   readonly reclaimer: Pick<Reclaimer, "wake">;
   readonly listings: Pick<RunningListings, "spare">;
   readonly waits: Pick<PersistWaits, "end">;
@@ -207,7 +207,7 @@ export class TtlChecker {
     await this.#date(ends);
     for (const action of ["DELETE", "DELETE_ALLUXIO"] as const) {
       const due = found.filter(({ inode }) => inode.ttlAction === action);
-      const ended = this.#withoutRenamed(due, action);
+      const ended = due.filter(({ path }) => !isReserved(view, path));
       const toRemove = action === "DELETE" ? ended : await this.#withoutPending(ended, pending);
       const [unsure, others] = apart(
         toRemove,
@@ -262,18 +262,6 @@ export class TtlChecker {
   }
 
   /**
-   * Leaves out what a waiting rename needs to bring back the file that it replaces. DELETE of a
-   * directory above that file is meant for it, too.
-   */
-  #withoutRenamed(listed: readonly Listed[], action: TtlAction): readonly Listed[] {
-    if (listed.length === 0) return listed;
-    const { state, intents } = this.#parts;
-    const inodes = listed.map(({ inode }) => inode);
-    const held = heldByRenames(state.view, intents, inodes, action === "DELETE");
-    return listed.filter(({ inode }) => !held.has(inode.id));
-  }
-
-  /**
    * Whether an inode may be, or hold, a file that is to be persisted when its removal is applied.
    * The entry itself passes over queued files only, not delayed ones.
    */
@@ -296,9 +284,7 @@ export class TtlChecker {
       const idle: Listed[] = [];
       for (const one of listed) if (!(await this.#written.has(one, pause))) idle.push(one);
       const ids = await pendingPersists(state, pause);
-      const persisted = this.#withoutRenamed(idle, action).filter(
-        ({ inode }) => !ids.has(inode.id),
-      );
+      const persisted = idle.filter(({ inode }) => !ids.has(inode.id));
       if (persisted.length > 0) await this.#remove(persisted, action, throughMs);
     });
   }
@@ -338,9 +324,16 @@ export class TtlChecker {
   }
 
   async #propose(listed: readonly Listed[], action: TtlAction, throughMs: number): Promise<void> {
-    const { state, proposer, onEvent } = this.#parts;
+    const { state, proposer, intents } = this.#parts;
     const ended = listed.map(({ path, inode: { id } }) => ({ id, path }));
-    await proposer.propose(SYSTEM, { kind: "expire", ended, action, throughMs });
+    const expiry = { kind: "expire", ended, action, throughMs } as const;
+    const { intentIds } = await proposer.propose(SYSTEM, expiry);
+    const held = intentIds.filter((id) => state.view.intent(id)?.held !== undefined);
+    void Promise.all(held.map((id) => intents.ended(id))).then(() => this.#report(listed, action));
+  }
+
+  #report(listed: readonly Listed[], action: TtlAction): void {
+    const { state, onEvent } = this.#parts;
     for (const { path, inode } of listed) {
       const now = state.view.pathOf(inode.id) === null ? null : state.view.inode(inode.id);
       const isDone = action === "FREE" ? now !== null && now.ttlMs < 0 : now === null;

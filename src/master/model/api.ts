@@ -189,6 +189,8 @@ export type StatusOptions = {
   readonly accessBits: number;
   /** Answers only when a file that is to be persisted is in its under store. */
   readonly awaitsPersist?: boolean;
+  /** First waits for changes of the path that its under store may have made already. */
+  readonly awaitsStore?: boolean;
 };
 
 export type RemoveOptions = {

@@ -73,7 +73,7 @@ const fact = struct({
 });
 export type UfsFact = ValueOf<typeof fact>;
 
-const intentOutcome = struct({
+const outcomeFields = {
   id: uint,
   /**
    * Null: done. Otherwise why the under store rejects it permanently; the intent is then kept for
@@ -82,7 +82,8 @@ const intentOutcome = struct({
   refusal: nullable(text),
   /** Fingerprint of the file that the intent created in the under store, or may have if refused. */
   ufsFingerprint: text,
-});
+};
+const intentOutcome = struct(outcomeFields);
 export type IntentOutcome = ValueOf<typeof intentOutcome>;
 
 const newDirectory = struct({
@@ -185,6 +186,18 @@ const command = union({
     struct({ fileId: inodeId, lengthBytes: uint, ufsFingerprint: text, tempUfsPath: text }),
   ],
   intentsDone: [13, struct({ outcomes: list(intentOutcome) })],
+  /**
+   * Like `intentsDone`, and commits held entries. `conflict` says that a precondition has failed:
+   * "stale" at the first attempt, "uncertain" at a later one.
+   */
+  intentsResolved: [
+    56,
+    struct({
+      outcomes: list(struct({ ...outcomeFields, conflict: nullable(oneOf("stale", "uncertain")) })),
+    }),
+  ],
+  /** The store has deleted these inodes of a tree, and refuses to delete the kept directories. */
+  partlyDeleted: [57, struct({ gone: list(inodeId), kept: list(inodeId) })],
   /** Deletes inodes of trees that were removed. */
   reclaim: [14, struct({ inodesMax: uint })],
   /**
@@ -377,7 +390,7 @@ const entry = struct({
 });
 export type JournalEntry = ValueOf<typeof entry>;
 
-const versioned: Codec<JournalEntry> = {
+export const journalEntry: Codec<JournalEntry> = {
   write(w, value) {
     w.u8(VERSION);
     entry.write(w, value);
@@ -390,12 +403,12 @@ const versioned: Codec<JournalEntry> = {
 };
 
 export function encodeEntry(value: JournalEntry): Uint8Array {
-  return encode(versioned, value);
+  return encode(journalEntry, value);
 }
 
 /**
  * @throws DecodeError when a newer version wrote the entry or it is damaged; it must not be skipped
  */
 export function decodeEntry(payload: Uint8Array): JournalEntry {
-  return decode(versioned, payload);
+  return decode(journalEntry, payload);
 }

@@ -55,6 +55,8 @@ const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
   skipIds: 1,
   renameToPersist: 4,
   replaceFile: 4,
+  intentsResolved: 12,
+  partlyDeleted: 12,
 };
 
 export function minimumRules(command: Command): number {

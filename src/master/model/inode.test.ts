@@ -10,9 +10,7 @@ import {
   type DirectoryInode,
   dedupeRow,
   type FileInode,
-  type IntentAction,
   inodeRow,
-  intentRow,
   lengthRow,
   mountRow,
   NO_PARENT,
@@ -22,6 +20,7 @@ import {
   STORE_SCHEMA_VERSION,
   stateRow,
 } from "./inode.ts";
+import { type IntentAction, intentRow } from "./intent.ts";
 import {
   dedupeKey,
   dentryKey,

@@ -31,7 +31,6 @@ import {
 } from "../../common/codec.ts";
 import type { PersistenceState, TtlAction } from "../../common/file_facts.ts";
 import type { InodeId } from "../../common/ids.ts";
-import { unreachable } from "../../common/invariant.ts";
 import { type AccessList, accessListOrNone, type ExtendedAcl, extendedAclOrNone } from "./acl.ts";
 import { inodeId, persistence, properties, ttlAction, xattr } from "./command.ts";
 import { type InodeExtras, inodeExtras } from "./inode_extras.ts";
@@ -49,8 +48,6 @@ const VERSION_WITH_REPLACED = 4;
 const VERSION_WITH_EXTRAS = 5;
 /** Version of rows of mounts that have properties. */
 const MOUNT_VERSION = 2;
-/** Version of rows of refused renames that were taken back; it has no other fields. */
-const TAKEN_BACK_VERSION = 2;
 const FILE_KIND = 1;
 const DIRECTORY_KIND = 2;
 const sequences = list(uint);
@@ -133,7 +130,7 @@ export const NO_PARENT = -1n as InodeId;
 
 /**
  * Whether a waiting rename has taken a file's name. It gets that back if the store refuses
- * (commands/take_back.ts).
+ * (commands/replay/rollback.ts).
  */
 export function isSetAside(file: FileInode): boolean {
   return file.parentId === NO_PARENT;
@@ -350,69 +347,6 @@ export const persistRow = row(
 );
 export type PersistRow = ReturnType<typeof persistRow.decode>;
 
-const move = { inodeId, fromUfsPath: text, toUfsPath: text };
-/** A change that the leader must make in the under store. Every kind can be repeated safely. */
-const intentAction = union({
-  makeDirectory: [1, struct({ ufsPath: text, owner: text, group: text, mode: uint })],
-  remove: [2, struct({ ufsPath: text, isRecursive: bool })],
-  rename: [3, struct(move)],
-  /**
-   * Renames the temporary file to its final name; with a null `tempUfsPath`, creates an empty file.
-   */
-  commitFile: [
-    4,
-    struct({
-      fileId: inodeId,
-      tempUfsPath: nullable(text),
-      ufsPath: text,
-      lengthBytes: uint,
-      owner: text,
-      group: text,
-      mode: uint,
-    }),
-  ],
-  setAttributes: [
-    5,
-    struct({
-      ufsPath: text,
-      owner: nullable(text),
-      group: nullable(text),
-      mode: nullable(uint),
-    }),
-  ],
-  /**
-   * Removes a directory's children that the namespace knew, whose inodes are kept until then; files
-   * that others put there stay.
-   */
-  removeKnown: [6, struct({ directoryId: inodeId, ufsPath: text })],
-  /** Like `rename`, but only to a name that does not exist. */
-  renameNew: [7, struct(move)],
-  /**
-   * Removes a file: with `isExact`, and whenever it is repeated, only in this version. Another one
-   * belongs to others, and stays.
-   */
-  removeFile: [
-    8,
-    struct({ ufsPath: text, ufsFingerprint: text, lengthBytes: uint, isExact: bool }),
-  ],
-  /**
-   * Like `renameNew`, in place of a file that only workers have. Its inode is kept until then, and
-   * gets its name back if the store refuses.
-   */
-  renameOver: [9, struct({ inodeId, replacedId: inodeId, fromUfsPath: text, toUfsPath: text })],
-  /** Removes a file in one of these versions; any other belongs to others, and stays. */
-  removeVersions: [10, struct({ ufsPath: text, versions: storeVersions })],
-  /**
-   * Like `rename`: with `isExact`, and whenever it is late or repeated, only in place of these
-   * versions. Another one belongs to others, and stays.
-   */
-  renameOverVersions: [11, struct({ ...move, versions: storeVersions, isExact: bool })],
-});
-export type IntentAction = ValueOf<typeof intentAction>;
-export type MoveAction = Extract<IntentAction, { toUfsPath: string }>;
-/** A rename with the paths that it had when its store refused it. */
-export type RefusedMove = { readonly action: MoveAction; readonly timeMs: number };
-
 /** The versions of a file that its under store may have at its path. */
 export function versionsInStore(inode: Inode): readonly StoreVersion[] {
   if (inode.kind === "directory") return NO_VERSIONS;
@@ -425,49 +359,6 @@ export function isStored(inode: Inode): boolean {
   return inode.isInUfs || versionsInStore(inode).length > 0;
 }
 
-export function isMove(action: IntentAction): action is MoveAction {
-  return "toUfsPath" in action;
-}
-
-const intent = struct({ action: intentAction, madeMs: uint, refusal: nullable(text) });
-const plainIntent = row(intent);
-const takenBackIntent = row(intent, TAKEN_BACK_VERSION);
-export type IntentRow = ValueOf<typeof intent> & {
-  /** A rename that the namespace did not show after its refusal, even if it does again by now. */
-  readonly isTakenBack?: boolean;
-};
-export const intentRow = {
-  encode(value: IntentRow): Uint8Array {
-    return (value.isTakenBack === true ? takenBackIntent : plainIntent).encode(value);
-  },
-  decode(bytes: Uint8Array): IntentRow {
-    if (bytes[0] !== TAKEN_BACK_VERSION) return plainIntent.decode(bytes);
-    return { ...takenBackIntent.decode(bytes), isTakenBack: true };
-  },
-};
-
-/** The paths in under stores that an intent changes. */
-export function ufsPathsOf(action: IntentAction): string[] {
-  switch (action.kind) {
-    case "makeDirectory":
-    case "remove":
-    case "removeFile":
-    case "removeKnown":
-    case "removeVersions":
-    case "setAttributes":
-      return [action.ufsPath];
-    case "rename":
-    case "renameNew":
-    case "renameOver":
-    case "renameOverVersions":
-      return [action.fromUfsPath, action.toUfsPath];
-    case "commitFile":
-      return action.tempUfsPath === null ? [action.ufsPath] : [action.tempUfsPath, action.ufsPath];
-    default:
-      return unreachable(action);
-  }
-}
-
 /** Result of an operation, which also answers retries; kept small for that reason. */
 const applyValue = union({
   none: [1, struct({})],
@@ -478,6 +369,8 @@ const applyValue = union({
   reclaimed: [5, struct({ hasMore: bool })],
   /** Number of rows that were restored so far. */
   restoring: [6, struct({ rowsDone: uint })],
+  /** The command waits for its under store (commands/store_ops/reserve.ts). */
+  held: [7, struct({})],
 });
 export type ApplyValue = ValueOf<typeof applyValue>;
 export const dedupeRow = row(struct({ value: applyValue, intentIds: list(uint) }));

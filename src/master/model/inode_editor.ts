@@ -9,29 +9,29 @@
  * point.
  * @module
  */
+
 import { type BlockId, fileIdOf, type InodeId, usableContainerId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import type { KeyValueTransaction } from "../../kv/kv.ts";
 import { type IdsRow, idsRow, type RestoreRow, restoreRow } from "./cluster_rows.ts";
+import type { Command } from "./command.ts";
 import { blockIdsOf } from "./file_blocks.ts";
 import {
+  type ApplyValue,
   type DirectoryInode,
   type FileInode,
   type Inode,
-  type IntentAction,
-  type IntentRow,
   inodeRow,
-  intentRow,
   lengthRow,
   type MountRow,
   mountRow,
   type PersistRow,
   persistRow,
-  type RefusedMove,
   type StateRow,
   stateRow,
 } from "./inode.ts";
 import { EMPTY_STATE, type InodeOverlay, NamespaceView } from "./inode_tree.ts";
+import { type HeldEntry, type IntentAction, type IntentRow, intentRow } from "./intent.ts";
 import type { MountTable } from "./mount_table.ts";
 import { FOLDER_QUOTAS, putQuota, type Quota } from "./quota.ts";
 import { asksForCopies, forgetCopies, noteCopies } from "./replication_index.ts";
@@ -75,7 +75,8 @@ export class NamespaceEditor {
   readonly #removedBlocks: BlockId[] = [];
   readonly #newIntents: number[] = [];
   readonly #distrusted = new Set<InodeId>();
-  readonly #refusedMoves: RefusedMove[] = [];
+  readonly #applied: Command[] = [];
+  readonly #committed: [number, ApplyValue][] = [];
   #usageProgress: UsageProgress;
   /** Null when no inode was counted yet. */
   #usage: UsageEditor | null = null;
@@ -177,9 +178,14 @@ export class NamespaceEditor {
     this.#distrusted.add(directoryId);
   }
 
-  /** Changes no row. */
-  noteRefusedMove(move: RefusedMove): void {
-    this.#refusedMoves.push(move);
+  /** Notes for listeners that a command has changed the namespace. */
+  noteApplied(command: Command): void {
+    this.#applied.push(command);
+  }
+
+  /** Notes for the waiting caller the result of the entry that an intent has held. */
+  noteCommitted(intentId: number, value: ApplyValue): void {
+    this.#committed.push([intentId, value]);
   }
 
   /** Sets the quota with a key of quota.ts. */
@@ -326,10 +332,11 @@ export class NamespaceEditor {
   }
 
   /** @returns the id of the new intent */
-  addIntent(action: IntentAction, timeMs: number): number {
+  addIntent(action: IntentAction, timeMs: number, held?: HeldEntry): number {
     const id = this.#state.nextIntentId;
     this.setState({ nextIntentId: id + 1 });
-    this.putIntent(id, { action, madeMs: timeMs, refusal: null });
+    const row = { action, madeMs: timeMs, refusal: null };
+    this.putIntent(id, held === undefined ? row : { ...row, held });
     this.#newIntents.push(id);
     return id;
   }
@@ -374,7 +381,8 @@ export class NamespaceEditor {
     readonly removedBlocks: readonly BlockId[];
     readonly newIntents: readonly number[];
     readonly distrusted: ReadonlySet<InodeId>;
-    readonly refusedMoves: readonly RefusedMove[];
+    readonly applied: readonly Command[];
+    readonly committed: readonly (readonly [intentId: number, ApplyValue])[];
     readonly usage: UsageProgress;
   } {
     const inodes = new Map<InodeId, Inode | null>();
@@ -398,7 +406,8 @@ export class NamespaceEditor {
       removedBlocks: this.#removedBlocks,
       newIntents: this.#newIntents,
       distrusted: this.#distrusted,
-      refusedMoves: this.#refusedMoves,
+      applied: this.#applied,
+      committed: this.#committed,
       usage,
     };
   }

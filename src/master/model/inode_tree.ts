@@ -2,6 +2,7 @@
  * Reads the tree of inodes over the key-value rows. Pure; inode_editor.ts changes it.
  * @module
  */
+
 import { type BlockId, type InodeId, ROOT_INODE_ID } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import { CONFIGURED_PATH_BYTES_MAX } from "../../common/limits.ts";
@@ -10,9 +11,7 @@ import type { KeyValueReader } from "../../kv/kv.ts";
 import { type IdsRow, idsRow, type RestoreRow, restoreRow } from "./cluster_rows.ts";
 import {
   type Inode,
-  type IntentRow,
   inodeRow,
-  intentRow,
   lengthRow,
   type MountRow,
   mountRow,
@@ -24,8 +23,10 @@ import {
   type StateRow,
   stateRow,
 } from "./inode.ts";
+import { type IntentRow, intentRow } from "./intent.ts";
 import { MountTable } from "./mount_table.ts";
 import { type FileWithCopies, filesWithCopies } from "./replication_index.ts";
+import { Reservations } from "./reservations.ts";
 import {
   dentryKey,
   IDS_KEY,
@@ -303,6 +304,15 @@ export class NamespaceView {
       id: Number(idOfKey(key)),
       row: intentRow.decode(value),
     }));
+  }
+
+  reservations(): Reservations {
+    const known = this.#cache?.reservations;
+    if (known !== null && known !== undefined) return known;
+    const reservations = new Reservations();
+    for (const { id, row } of this.intents(0, Infinity)) reservations.set(id, row);
+    if (this.#cache !== null) this.#cache.reservations = reservations;
+    return reservations;
   }
 
   reclaimable(limit: number): InodeId[] {

@@ -10,13 +10,13 @@ import {
   dedupeRow,
   type Inode,
   inodeRow,
-  intentRow,
   lengthRow,
   mountRow,
   pathConfigurationRow,
   persistRow,
   stateRow,
 } from "./inode.ts";
+import { intentRow } from "./intent.ts";
 import { PERSIST_WAITS } from "./persist_wait_index.ts";
 import { FOLDER_QUOTAS, quotaRow, USER_QUOTAS, userOfKey } from "./quota.ts";
 import { resultOrderRow } from "./result_order.ts";

@@ -19,7 +19,7 @@
  * | 9 | a file in the under store keeps no copies when only its first blocks were committed, unless `finishFile` completes it; it keeps its id and its copies when blocks are missing, but `finishFile` names a last block of the right number |
  * | 10 | a refused rename that was taken back is marked, and never retried; a file replaces the copy that its refused persisting may have left |
  * | 11 | an entry may have the time of the one before |
- * | 12 | commands of kinds 56 and up may be in the log, and inodes may have optional fields |
+ * | 12 | commands of kinds 56 and up may be in the log, and inodes may have optional fields; a command that changes an under store is held until the store has done so |
  *
  * The leader raises the number by an entry of its own, `adoptRules`, once all masters know the new
  * rules (rules_adoption.ts); a new cluster starts with the newest. To change a rule of a release:
@@ -37,6 +37,9 @@ import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
 
 /** The newest rules that this build knows. */
 export const RULES = 12;
+
+/** Whether commands are applied only after their under store has changed. */
+export const reserves = (view: { rules(): number }): boolean => view.rules() >= 12;
 
 export const RULES_TABLE = 0xf7;
 const RULES_KEY = Uint8Array.of(RULES_TABLE);

@@ -6,10 +6,13 @@
  * after the rows were replaced, the cache must be cleared.
  * @module
  */
+
 import type { InodeId } from "../../common/ids.ts";
 import type { KeyValueTransaction } from "../../kv/kv.ts";
 import type { RestoreRow } from "./cluster_rows.ts";
+import { intentRow } from "./intent.ts";
 import type { MountTable } from "./mount_table.ts";
+import type { Reservations } from "./reservations.ts";
 import { idOfKey, nameOfDentryKey, TABLE } from "./row_keys.ts";
 import { RULES_TABLE } from "./rules.ts";
 
@@ -23,6 +26,7 @@ export class TreeCache {
   /** Undefined: not known. */
   restoring: RestoreRow | null | undefined;
   rules: number | null = null;
+  reservations: Reservations | null = null;
   pathConfigurations: ReadonlyMap<string, Properties> | null = null;
   /** Ids by directory and name; null for names that do not exist. */
   readonly #children = new Map<InodeId, Map<string, InodeId | null>>();
@@ -50,11 +54,14 @@ export class TreeCache {
     this.#nameCount = 0;
   }
 
-  /** A row changes. */
-  changed(key: Uint8Array): void {
+  /** @param value null when the row is removed */
+  changed(key: Uint8Array, value: Uint8Array | null): void {
     switch (key[0]) {
       case TABLE.dentry:
         this.#forgetName(key);
+        break;
+      case TABLE.intent:
+        this.reservations?.set(Number(idOfKey(key)), value && intentRow.decode(value));
         break;
       case TABLE.mount:
         this.mounts = null;
@@ -80,6 +87,7 @@ export class TreeCache {
   }
 
   clear(): void {
+    this.reservations = null;
     this.mounts = null;
     this.restoring = undefined;
     this.rules = null;
@@ -94,11 +102,11 @@ export function noting(transaction: KeyValueTransaction, cache: TreeCache): KeyV
     get: (key) => transaction.get(key),
     range: (options) => transaction.range(options),
     put(key, value) {
-      cache.changed(key);
+      cache.changed(key, value);
       transaction.put(key, value);
     },
     remove(key) {
-      cache.changed(key);
+      cache.changed(key, null);
       transaction.remove(key);
     },
   };

@@ -56,7 +56,6 @@ export class Completions {
       }
       if (place !== undefined) {
         await loader.ensureLoadedForMove(place.path, freshnessFor(call), isInUfs);
-        await unseen.whenSettled(place.path);
         if (isInUfs && place.isOverwrite && place.path !== path)
           await unseen.uncover(place.path, check);
         if (isAsyncPersist) await lookAtReplaced(this.#parts, place.path);
@@ -73,7 +72,8 @@ export class Completions {
       return command;
     };
     try {
-      await change(call, command, prepare, async () => endTurn());
+      await change(call, command, prepare);
+      endTurn();
     } catch (error) {
       endTurn();
       await written.refused(call, completion, error);

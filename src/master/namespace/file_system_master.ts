@@ -15,9 +15,9 @@ import { removedOnceCreated } from "../../common/written_file_error.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { MountedUfs, UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { World } from "../../world/ports.ts";
-import { type ApplyResult, firstResult } from "../commands/apply.ts";
+import type { ApplyResult } from "../commands/apply.ts";
 import { unpinning } from "../commands/change.ts";
-import { ifUnchanged } from "../commands/if_unchanged.ts";
+import { firstResult } from "../commands/first_results.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { PersistBarrier } from "../leader/durability/persist_barrier.ts";
 import { JournaledPersistQueue } from "../leader/durability/persist_queue.ts";
@@ -31,13 +31,11 @@ import { mountedStores } from "../leader/mounts/mounted_stores.ts";
 import { type Prepare, Proposer } from "../leader/proposer.ts";
 import { roomFor } from "../leader/quotas/quota_claims.ts";
 import { Reclaimer } from "../leader/reclaimer.ts";
-import { allAnswered } from "../leader/store_ops/intent_answers.ts";
-import { RefusedRenames } from "../leader/store_ops/refused_renames.ts";
 import { lookAtReplaced } from "../leader/store_ops/replaced_files.ts";
 import { StoreChanges } from "../leader/store_ops/store_changes.ts";
-import { withRoom } from "../leader/store_ops/store_room.ts";
 import { UfsIntents } from "../leader/store_ops/ufs_intents.ts";
 import { UnseenFiles } from "../leader/store_ops/unseen_files.ts";
+import { UserChanges } from "../leader/store_ops/user_changes.ts";
 import { StorePatience } from "../leader/sync/store_patience.ts";
 import { freshnessFor, UfsLoader } from "../leader/sync/ufs_loader.ts";
 import { TtlChecker } from "../leader/ttl_checker.ts";
@@ -138,7 +136,6 @@ class JournaledFileSystemMaster implements FileSystemMaster {
   readonly #mounter: Mounter;
   readonly #proposer: Proposer;
   readonly #intents: UfsIntents;
-  readonly #clock: World["clock"];
   readonly #loader: UfsLoader;
   readonly #unseen: UnseenFiles;
   readonly #written: WrittenFiles;
@@ -149,7 +146,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
   readonly #attributes: AttributeChanger;
   readonly #renames: Renames;
   readonly #completions: Completions;
-  readonly #refusedRenames: RefusedRenames;
+  readonly #changes: UserChanges;
   readonly #firstBlocks: FirstBlocks;
   readonly #umask: () => number;
   readonly blockNamespace: BlockNamespace;
@@ -163,8 +160,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     this.#ufs = ufs;
     this.#blocks = parts.blocks;
     const options = { ...FILE_SYSTEM_MASTER_DEFAULTS, ...parts.options };
-    this.#clock = world.clock;
-    const proposer = new Proposer(journal, state, world.clock);
+    const proposer = new Proposer(journal, state, world.clock, () => this.#intents);
     this.#proposer = proposer;
     const { timers } = world;
     const reclaimer = new Reclaimer({ state, proposer, timers, onEvent });
@@ -175,19 +171,19 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       ...{ state, proposer, ufs, patience, world, onEvent, onJournaled },
     });
     this.#intents = intents;
-    this.#refusedRenames = new RefusedRenames(state, intents, world.clock);
     const writers = new Writers({ journal, state, proposer, world, onEvent });
     this.writers = writers;
     const asking = { ...parts, proposer, intents, ufs, patience, timers };
     const left = new LeftVersions(state, proposer);
     this.#unseen = new UnseenFiles({ ...asking, writers, left });
-    this.storeChanges = new StoreChanges({ state, proposer, intents, ufs });
+    this.storeChanges = new StoreChanges({ state, proposer, intents });
     this.#written = new WrittenFiles({ ...asking, left });
     const loader = new UfsLoader({
       ...{ state, proposer, intents, ufs, patience, world, onEvent },
       ...{ blockSizeBytes: options.loadedBlockSizeBytes, syncIntervalMs: options.syncIntervalMs },
     });
     this.#loader = loader;
+    this.#changes = new UserChanges({ state, proposer, intents, loader, clock: world.clock });
     const begin = () => this.#begin();
     this.#reader = new NamespaceReader({ ...parts, ...options, ufs, loader, begin });
     this.#mounter = new Mounter({
@@ -212,8 +208,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     });
     const changing: RenameParts = {
       ...{ state, loader, unseen: this.#unseen, proposer, waits: this.#waits, pause: this.#pause },
-      change: (call, command, prepare, onApplied) =>
-        this.#change(call, command, prepare, undefined, onApplied),
+      change: (call, command, prepare) => this.#change(call, command, prepare),
     };
     this.#renames = new Renames(changing);
     const { turns } = left;
@@ -241,28 +236,14 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     return this.#duties.begin();
   }
 
-  /** @param onApplied runs before the under store is waited for, which may fail */
   async #change(
     call: Call,
     command: Command,
     prepare: Prepare = () => {},
     onProposed?: () => void,
-    onApplied?: () => Promise<void>,
   ): Promise<DedupeRow> {
-    const sparing = this.#refusedRenames.sparing(call, command, prepare);
     await this.#begin();
-    const change = ifUnchanged(this.#state.view, call, command);
-    const checked = withRoom(this.#intents, this.#state.view, command, sparing);
-    const result = await this.#proposer.change(call, change, checked, onProposed);
-    await onApplied?.();
-    if (result.intentIds.length === 0) return result;
-    const begunMs = this.#clock.monotonicMs();
-    // Only its writer knows the name that such a file had before.
-    const when = command.kind === "finishFile" ? "visible" : "journaled";
-    const wait = (id: number) => this.#intents.waitFor(id, when, true, call.held);
-    await allAnswered(this.#state, result.intentIds, wait);
-    if (call.times !== undefined) call.times.underStoreMs += this.#clock.monotonicMs() - begunMs;
-    return result;
+    return this.#changes.run(call, command, prepare, onProposed);
   }
 
   #ufsPathOf(path: Path): string {
@@ -273,6 +254,8 @@ class JournaledFileSystemMaster implements FileSystemMaster {
 
   getStatus(call: Call, path: Path, options: StatusOptions): Promise<FileInfo> {
     const read = () => this.#reader.getStatus(call, path, options);
+    if (options.awaitsStore === true)
+      return this.#intents.whenClear([this.#ufsPathOf(path)], "above").then(read);
     if (options.awaitsPersist !== true) return read();
     return read()
       .then(({ id }) => this.#barrier.forFile(call, id))
@@ -337,7 +320,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     await this.#begin();
     const holds = () => {
       const target = targetOf(this.#state.view.walk(path));
-      return target?.kind === "directory" && (target.isInUfs || !isPersisted);
+      return target?.kind === "directory" && (target.persistence === "PERSISTED" || !isPersisted);
     };
     if (!holds()) return false;
     await this.#loader.ensureLoaded(path, freshnessFor(call));
@@ -436,11 +419,11 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       await this.#loader.whenLoadedWithin(path);
       await this.#unseen.checkNone(path);
     };
-    if (unmounts && isChecked) await this.#refusedRenames.sparing(call, command, compare)();
+    if (unmounts && isChecked) await compare();
     if (unmounts && (await this.#unmountWithin(call, path, options))) return;
     const parts = {
       ...{ state: this.#state, loader: this.#loader, unseen: this.#unseen, pause: this.#pause },
-      ...{ proposer: this.#proposer, intents: this.#intents },
+      proposer: this.#proposer,
       barrier: this.#barrier,
       mayRemoveTree: this.#checkMayRemoveTree.bind(this),
     };

@@ -12,7 +12,6 @@ import { checkPersisted } from "../leader/durability/pending_persists.ts";
 import type { PersistBarrier } from "../leader/durability/persist_barrier.ts";
 import type { Prepare, Proposer } from "../leader/proposer.ts";
 import type { UnseenFiles } from "../leader/store_ops/unseen_files.ts";
-import { checkNoRenameWaits, type PendingActions } from "../leader/store_ops/waiting_renames.ts";
 import { freshnessFor, type UfsLoader } from "../leader/sync/ufs_loader.ts";
 import type { Call, LoadMetadata, RemoveOptions } from "../model/api.ts";
 import type { DirectoryInode } from "../model/inode.ts";
@@ -26,7 +25,6 @@ export type RemovalParts = {
   readonly loader: Pick<UfsLoader, "ensureLoaded" | "ensureListed" | "whenLoadedWithin">;
   readonly unseen: Pick<UnseenFiles, "checkClosed" | "checkNone" | "noteFolderOf" | "discardLeft">;
   readonly proposer: Pick<Proposer, "hold" | "check">;
-  readonly intents: PendingActions;
   readonly barrier: Pick<PersistBarrier, "beforeDelete">;
   readonly mayRemoveTree: (
     call: Call,
@@ -45,7 +43,7 @@ export async function removeChecked(
   { call, path, options }: Removal,
   remove: (prepare: Prepare) => Promise<unknown>,
 ): Promise<void> {
-  const { state, proposer, intents, pause } = parts;
+  const { state, proposer, pause } = parts;
   let release = () => {};
   const untilReleased = () =>
     new Promise<void>((resolve) => {
@@ -56,13 +54,14 @@ export async function removeChecked(
     if (isOrdered(parts, { call, path, options })) await parts.barrier.beforeDelete(call, path);
     if (!(await checkTaken(parts, { call, path, options }))) return;
     // No file is completed there, or moved there, between the search and the removal.
-    await new Promise<void>((onHeld) => {
-      void proposer.hold([path], () => {
-        onHeld();
-        return untilReleased();
-      });
+    await new Promise<void>((onHeld, onFailed) => {
+      proposer
+        .hold([path], () => {
+          onHeld();
+          return untilReleased();
+        })
+        .catch(onFailed);
     });
-    checkNoRenameWaits(state.view, intents, path);
     await checkPersisted(state, path, pause);
     if (options.isUnchecked !== true) await checkEvictable(state.view, path, pause);
   };

@@ -24,13 +24,7 @@ export type RenameParts = {
   readonly unseen: UnseenFiles;
   readonly proposer: Proposer;
   readonly waits: Pick<PersistWaits, "begin">;
-  /** @param onApplied runs before the under store is waited for, which may fail */
-  readonly change: (
-    call: Call,
-    command: Command,
-    prepare: Prepare,
-    onApplied?: () => Promise<void>,
-  ) => Promise<unknown>;
+  readonly change: (call: Call, command: Command, prepare: Prepare) => Promise<unknown>;
   /** Lets other work run. */
   readonly pause: () => Promise<void>;
 };
@@ -68,12 +62,11 @@ export class Renames {
       if (source?.isInUfs === false) await lookAtReplaced(this.#parts, dstPath);
       if (source?.isInUfs === true)
         await unseen.uncover(dstPath, () => proposer.check(call.principal, wanted));
-      await unseen.checkReplaceable(path, dstPath);
       if (persists || !(await this.#isDelayed(source, dstPath))) return wanted;
       return ifUnchanged(view, call, commandFor("renameToPersist"));
     };
-    const persist = persists ? () => this.#persistAt(dstPath) : undefined;
-    await change(call, command, prepare, persist);
+    await change(call, command, prepare);
+    if (persists) await this.#persistAt(dstPath);
   }
 
   /**

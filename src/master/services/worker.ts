@@ -55,7 +55,11 @@ async function infoAt(
 ): Promise<FileInfo | null> {
   try {
     // "always" fails when the store does not answer: the worker relies on the comparison.
-    const options = { loadMetadata: isCompared ? "always" : "never", accessBits: 0 } as const;
+    const options = {
+      loadMetadata: isCompared ? "always" : "never",
+      accessBits: 0,
+      awaitsStore: isCompared,
+    } as const;
     return await ports.fileSystem.getStatus(SYSTEM_CALL, path, options);
   } catch (error) {
     if (isRockpoolError(error, "NOT_FOUND")) return null;

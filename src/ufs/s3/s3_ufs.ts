@@ -433,7 +433,8 @@ export class S3UnderFileSystem implements UnderFileSystem {
       this.#requirePlace(`/${target}`, target),
     ]);
     // An earlier attempt may have been cut off after the copy, before the removal.
-    const copy = replaces ? null : there;
+    const isReplaced = replaces && there !== null && calls.isMeant?.(versionOf(there)) !== false;
+    const copy = isReplaced ? null : there;
     const isOwn = async (one: S3Object) =>
       !isFirst && this.#mover.isCopyOf({ ...one, key: target }, { ...file, key: source });
     if (copy !== null && !(await isOwn(copy))) throw exists(`/${target}`, IN_THE_WAY);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { isRockpoolError } from "../../../common/errors.ts";
 import { MemoryKeyValueStore } from "../../../kv/memory_kv.ts";
-import { intentRow } from "../../model/inode.ts";
+import { intentRow } from "../../model/intent.ts";
 import { idKey, TABLE } from "../../model/row_keys.ts";
 import { FakeWorld } from "../../namespace/master_fixture.ts";
 import { BackupReader, digestText, isTrailer } from "../backup_file.ts";

@@ -7,9 +7,11 @@
  * was removed or persisted meanwhile.
  * @module
  */
+
 import type { InodeId } from "../../../common/ids.ts";
 import type { Clock } from "../../../world/ports.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
+import { isReserved } from "../../commands/store_ops/footprint.ts";
 import { isSetAside } from "../../model/inode.ts";
 import { type PersistWait, waitsThrough } from "../../model/persist_wait_index.ts";
 import { type Proposer, SYSTEM } from "../proposer.ts";
@@ -85,6 +87,8 @@ export class PersistWaits {
     if (file?.kind !== "file") return false;
     if (!file.isCompleted || isSetAside(file)) return true;
     const path = view.pathOf(file.id);
-    return path !== null && view.mounts().resolve(path).mount.isReadOnly;
+    return (
+      path !== null && (view.mounts().resolve(path).mount.isReadOnly || isReserved(view, path))
+    );
   }
 }

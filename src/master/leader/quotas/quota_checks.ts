@@ -5,6 +5,7 @@
  * since. Only the leader checks; applying an entry does not.
  * @module
  */
+
 import { quotaExceeded } from "../../../common/quota_error.ts";
 import { formatSize } from "../../../common/units.ts";
 import type { JournalSystem } from "../../../journal/api/journal_system.ts";
@@ -12,6 +13,7 @@ import type { ApplyResult } from "../../commands/apply.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import type { Principal } from "../../model/api.ts";
 import type { Command } from "../../model/command.ts";
+import type { DedupeRow } from "../../model/inode.ts";
 import { type Claim, claimsOf } from "./quota_claims.ts";
 
 /** Share of a quota that a proposed change holds until it is done. */
@@ -42,10 +44,16 @@ function problemWith(claim: Claim, held: Iterable<Held>): string | null {
 export class QuotaChecks {
   readonly #state: MasterState;
   readonly #journal: Pick<JournalSystem<ApplyResult>, "readBarrier">;
+  readonly #intentEnded: (id: number) => Promise<void>;
   /** By the keys of claims. */
   readonly #held = new Map<string, Set<Held>>();
 
-  constructor(state: MasterState, journal: Pick<JournalSystem<ApplyResult>, "readBarrier">) {
+  constructor(
+    state: MasterState,
+    journal: Pick<JournalSystem<ApplyResult>, "readBarrier">,
+    intentEnded: (id: number) => Promise<void>,
+  ) {
+    this.#intentEnded = intentEnded;
     this.#state = state;
     this.#journal = journal;
   }
@@ -55,12 +63,12 @@ export class QuotaChecks {
    * @param isDone whether the command is the repetition of one that was applied
    * @throws RockpoolError see {@link quotaExceeded}; UNAVAILABLE when leadership was lost
    */
-  run<R>(
+  run(
     principal: Principal,
     command: Command,
     isDone: () => boolean,
-    journal: () => Promise<R>,
-  ): Promise<R> {
+    journal: () => Promise<DedupeRow>,
+  ): Promise<DedupeRow> {
     if (!this.#state.hasQuotas()) return journal();
     const claims = claimsOf(this.#state.view, principal, command);
     return this.#problem(claims) === null
@@ -69,12 +77,12 @@ export class QuotaChecks {
   }
 
   /** Changes under way may have been refused, or be counted twice for a moment. */
-  async #runWhenSure<R>(
+  async #runWhenSure(
     principal: Principal,
     command: Command,
     isDone: () => boolean,
-    journal: () => Promise<R>,
-  ): Promise<R> {
+    journal: () => Promise<DedupeRow>,
+  ): Promise<DedupeRow> {
     for (;;) {
       await this.#journal.readBarrier();
       const claims = claimsOf(this.#state.view, principal, command);
@@ -95,8 +103,14 @@ export class QuotaChecks {
     return null;
   }
 
-  #hold<R>(claims: readonly Claim[], journal: () => Promise<R>): Promise<R> {
-    const done = journal();
+  #hold(claims: readonly Claim[], journal: () => Promise<DedupeRow>): Promise<DedupeRow> {
+    const result = journal();
+    // A held command counts in the sums only once it is committed.
+    const done = result.then(
+      ({ value, intentIds }) =>
+        Promise.all(value.kind === "held" ? intentIds.map(this.#intentEnded) : []),
+      () => {},
+    );
     for (const { key, bytes, files } of claims) {
       if (bytes <= 0 && files <= 0) continue;
       const all = this.#held.get(key) ?? new Set();
@@ -108,6 +122,6 @@ export class QuotaChecks {
       };
       done.then(release, release);
     }
-    return done;
+    return result;
   }
 }

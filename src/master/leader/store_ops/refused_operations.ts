@@ -11,7 +11,7 @@
  */
 import { BoundedMap } from "../../../common/bounded_map.ts";
 import { isRockpoolError, RockpoolError, type StatusName } from "../../../common/errors.ts";
-import { innerOf } from "../../commands/apply.ts";
+import { innerOf } from "../../commands/first_results.ts";
 import type { Call } from "../../model/api.ts";
 import type { Command } from "../../model/command.ts";
 

@@ -15,7 +15,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { LocalUnderFileSystem } from "../../../ufs/local/local_ufs.ts";
 import { Replica } from "../../commands/state_fixture.ts";
-import { StoreCalls } from "./store_calls.ts";
+import type { IntentAction } from "../../model/intent.ts";
+import { execute } from "./store_calls.ts";
 
 test("a repeated removal takes a file that cannot be synced", async (t) => {
   const root = mkdtempSync(join(tmpdir(), "rockpool-calls-"));
@@ -28,19 +29,13 @@ test("a repeated removal takes a file that cannot be synced", async (t) => {
     if (fstatSync(this.fd).isFile()) throw Object.assign(new Error("EIO"), { code: "EIO" });
   });
   const ufs = new LocalUnderFileSystem(root);
-  const calls = new StoreCalls(() => ufs, new Replica().state.view);
   const ufsFingerprint = (await ufs.status(ufsPath))?.fingerprint ?? "";
-  const attempt = {
-    intentId: 1,
-    confirm: async () => {},
-    mayBeDone: true,
-    madeMs: 0,
-    waitedMs: () => 0,
-  };
+  const { view } = new Replica().state;
+  const attempt = { store: ufs, view, confirm() {}, mayBeDone: true, madeMs: 0 };
+  const run = (action: IntentAction) => execute(attempt, { id: 1, action }, async () => {});
   const attributes = { ufsPath, owner: null, group: null, mode: 0o600 };
-  await assert.rejects(calls.carryOut({ kind: "setAttributes", ...attributes }, attempt), /EIO/);
-  const file = { ufsPath, ufsFingerprint, lengthBytes: 4, isExact: true };
-  await calls.carryOut({ kind: "removeFile", ...file }, attempt);
+  await assert.rejects(run({ kind: "setAttributes", ...attributes }), /EIO/);
+  await run({ kind: "removeVersions", ufsPath, versions: [{ ufsFingerprint, lengthBytes: 4 }] });
   assert.equal(existsSync(ufsPath), false);
 });
 

@@ -11,12 +11,13 @@ import {
   until,
 } from "../../namespace/master_fixture.ts";
 import { createMaster, ended, list, newFolder, REMOVE, rejects, root } from "../ufs_fixture.ts";
-import { removeFrom } from "./store_removals.ts";
+import { deleteFrom } from "./deletes.ts";
 
 test("an administrator can retry a refused change that the namespace has kept", async () => {
   const { ufs, root: path, ...fixture } = createMaster();
   const { fileSystem, storeChanges } = fixture;
-  const persisted = { ...CREATE_DIRECTORY, isPersisted: true };
+  const persisted = { ...CREATE_DIRECTORY, isPersisted: true, allowExists: true };
+  await fileSystem.createDirectory(root, at("/d"), CREATE_DIRECTORY);
   ufs.before = (call) => {
     if (call.startsWith("mkdir")) throw new RockpoolError("FAILED_PRECONDITION", "a snapshot");
   };
@@ -31,7 +32,7 @@ test("an administrator can retry a refused change that the namespace has kept", 
   assert.deepEqual(storeChanges.list(), []);
 });
 
-test("a rename whose new directory the store refuses fails only once it is taken back", async () => {
+test("a rename whose new directory the store refuses changes nothing", async () => {
   const { ufs, put, ...fixture } = createMaster();
   const { fileSystem, state } = fixture;
   put("f");
@@ -76,7 +77,7 @@ test("a removal is not retried when others have put files there since", async ()
   assert.ok(left.includes(ids[1] ?? 0));
 });
 
-test("a removal spares what has arrived with an old time, when retried or long delayed", async () => {
+test("a removal spares what has arrived with an old time, when it is retried", async () => {
   const { ufs, put, root: folder, ...fixture } = createMaster();
   const { fileSystem, storeChanges, state } = fixture;
   const ufsPath = join(folder, "d");
@@ -94,19 +95,11 @@ test("a removal spares what has arrived with an old time, when retried or long d
   const ids = storeChanges.list().map(({ id }) => id);
   assert.deepEqual(await storeChanges.settle(ids, true), ids);
 
-  const attempt = {
-    intentId: 1,
-    madeMs,
-    mayBeDone: true,
-    confirm: async () => {},
-    waitedMs: () => 0,
-  };
-  const repeat = () =>
-    removeFrom(ufs, state.view, { kind: "remove", ufsPath, isRecursive: true }, attempt);
+  const attempt = { store: ufs, view: state.view, madeMs, mayBeDone: true, confirm() {} };
+  const repeat = () => deleteFrom(attempt, { kind: "remove", ufsPath, isRecursive: true });
   arrivedMs = madeMs + 120_000;
   await rejects(repeat(), "FAILED_PRECONDITION", /old stays/);
-  // An earlier change that was still queued may have put it there.
-  arrivedMs = madeMs + 1000;
+  arrivedMs = madeMs - 1000;
   await repeat();
   assert.equal(existsSync(ufsPath), false);
 });
@@ -248,11 +241,12 @@ for (const directory of ["/d", "/d/e"])
     assert.deepEqual(readdirSync(folder), ["d"]);
   });
 
-test("a rename without its source looks no further up than the folder of the store", async () => {
+test("a rename without its source fails, and does not make the folder of the store", async () => {
   const { ufs, put, root: folder, ...fixture } = createMaster();
   for (const name of ["f", "d/g"]) put(name);
   await list(fixture, "/", { isRecursive: true });
   rmSync(folder, { recursive: true });
-  await fixture.fileSystem.rename(root, at("/f"), at("/d/f"), { isOverwrite: false });
+  const renamed = fixture.fileSystem.rename(root, at("/f"), at("/d/f"), { isOverwrite: false });
+  await rejects(renamed, "FAILED_PRECONDITION", /is gone/);
   assert.equal(existsSync(folder), false);
 });

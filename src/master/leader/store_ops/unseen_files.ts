@@ -286,35 +286,6 @@ export class UnseenFiles {
   }
 
   /**
-   * Called before a persisted file replaces another one by a rename. If only the cache has that
-   * one, others may have taken its name in the under store: then the store would refuse the rename,
-   * after the replaced file is gone.
-   * @throws RockpoolError ALREADY_EXISTS
-   */
-  async checkReplaceable(path: Path, dstPath: Path): Promise<void> {
-    const { view } = this.#state;
-    const { ufsPath } = this.#placeOf(dstPath);
-    const fileThere = () => {
-      const inode = targetOf(view.walk(dstPath));
-      return inode?.kind === "file" ? inode : null;
-    };
-    if (fileThere() === null || targetOf(view.walk(path))?.isInUfs !== true) return;
-    // The store may still refuse a file that is on its way there.
-    if (fileThere()?.persistence !== "PERSISTED") await this.#intents.whenClear([ufsPath]);
-    const there = fileThere();
-    if (there === null || versionsInStore(there).length > 0) return;
-    if ((await this.#statusInStore(dstPath)) === null) return;
-    // It may have been persisted or replaced meanwhile.
-    const now = fileThere();
-    if (now?.id !== there.id || now.isInUfs) return;
-    throw new RockpoolError(
-      "ALREADY_EXISTS",
-      `Cannot replace ${dstPath}: others have put a file of that name into the under store, and only the cache has the one that is shown`,
-      `Move ${dstPath} away, then look with \`fs ls -f\` at the other one`,
-    );
-  }
-
-  /**
    * Called before a removal or rename with a condition. No comparison shows what others have added
    * to a file that they hold open. A store that does not answer holds nothing up.
    * @throws RockpoolError FAILED_PRECONDITION
@@ -364,13 +335,6 @@ export class UnseenFiles {
       if (isRockpoolError(error)) return null;
       throw error;
     }
-  }
-
-  /** Waits while a file is on its way to the store, which may refuse it for one of others. */
-  async whenSettled(path: Path): Promise<void> {
-    const file = targetOf(this.#state.view.walk(path));
-    if (file?.persistence === "TO_BE_PERSISTED" && file.isInUfs)
-      await this.#intents.whenClear([this.#placeOf(path).ufsPath]);
   }
 
   /**

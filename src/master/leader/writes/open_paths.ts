@@ -7,7 +7,7 @@
 import { BoundedMap } from "../../../common/bounded_map.ts";
 import type { Path } from "../../../common/path.ts";
 import type { Clock } from "../../../world/ports.ts";
-import { innerOf } from "../../commands/apply.ts";
+import { innerOf } from "../../commands/first_results.ts";
 import type { Command } from "../../model/command.ts";
 
 /** A writer is reckoned with for so long after another file has taken its path. */

@@ -1,46 +1,38 @@
 /**
- * Undoes changes in the namespace that an under store permanently refuses.
- *
- * Pure. The client gets the store's error, so its change is undone if possible. If later changes
- * depend on it, it stays, and the refused intent is kept for the administrator.
+ * Rules before 12 applied a command before its under store agreed, and rolled it back after a
+ * refusal, unless later changes depended on it. Pure; frozen, since old entries are replayed by it.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import { isFileId } from "../../common/ids.ts";
-import { unreachable } from "../../common/invariant.ts";
-import { nameOf, type Path, parentOf } from "../../common/path.ts";
-import type { CommandOf } from "../model/command.ts";
-import {
-  type FileInode,
-  type Inode,
-  type IntentAction,
-  type IntentRow,
-  isMove,
-  isSetAside,
-  type MoveAction,
-} from "../model/inode.ts";
-import type { NamespaceEditor } from "../model/inode_editor.ts";
-import { lastOf, type NamespaceView, targetOf } from "../model/inode_tree.ts";
-import { listedBefore } from "../model/listed_before.ts";
-import { isUfsWithin, type MountTable } from "../model/mount_table.ts";
-import { keepRefusal } from "../model/past_refusals.ts";
-import { type ChangeContext, ensureInUfs, NOTHING, type Outcome } from "./context.ts";
-import { toBePersisted } from "./create.ts";
-import { detach, distrust } from "./remove.ts";
+
+import { isFileId } from "../../../common/ids.ts";
+import { nameOf, parentOf } from "../../../common/path.ts";
+import type { IntentOutcome } from "../../model/command.ts";
+import { type FileInode, isSetAside } from "../../model/inode.ts";
+import type { NamespaceEditor } from "../../model/inode_editor.ts";
+import { lastOf, type NamespaceView, targetOf } from "../../model/inode_tree.ts";
+import { type IntentAction, type IntentRow, isMove, type MoveAction } from "../../model/intent.ts";
+import { listedBefore } from "../../model/listed_before.ts";
+import { isUfsWithin } from "../../model/mount_table.ts";
+import { inodeAt, pathOfUfs } from "../../model/store_paths.ts";
+import type { ChangeContext } from "../context.ts";
+import { toBePersisted } from "../create.ts";
+import { detach } from "../remove.ts";
+import { isStillWanted } from "../store_ops/refusals.ts";
+import { distrust } from "../unlink.ts";
 
 /** Entries that one refusal looks at, so that its time does not grow with the size of a tree. */
 const COVERING_MAX = 10_000;
 
 type DirectoryMove = { readonly id: number; readonly from: string; readonly to: string };
 
-export function directoryMove({ id, action }: { id: number; action: MoveAction }): DirectoryMove {
+function directoryMove({ id, action }: { id: number; action: MoveAction }): DirectoryMove {
   return { id, from: `${action.fromUfsPath}/`, to: `${action.toUfsPath}/` };
 }
 
 /** The renames of directories that the under stores have yet to make, in order. */
 export function directoryMoves(view: NamespaceView): readonly DirectoryMove[] {
   return view.intents(0, Infinity).flatMap(({ id, row: { action, refusal } }) => {
-    if (refusal !== null || !isMove(action)) return [];
+    if (refusal !== null || action.kind === "move" || !isMove(action)) return [];
     if (view.inode(action.inodeId)?.kind !== "directory") return [];
     return [directoryMove({ id, action })];
   });
@@ -72,7 +64,7 @@ function withPlaces<T extends IntentAction>(action: T, placeOf: (ufsPath: string
  * Called when the store refused a rename that the namespace does not show any more. Later changes
  * at the new name are made at the old one, where the store still has the inode.
  */
-export function redirectLater(editor: NamespaceEditor, id: number, refused: MoveAction): void {
+function redirectLater(editor: NamespaceEditor, id: number, refused: MoveAction): void {
   let { fromUfsPath: there, toUfsPath: wanted } = refused;
   const moved = (ufsPath: string, from: string, to: string) =>
     isUfsWithin(from, ufsPath) ? to + ufsPath.slice(from.length) : ufsPath;
@@ -100,11 +92,36 @@ export function redirectLater(editor: NamespaceEditor, id: number, refused: Move
   }
 }
 
+/** Ends an intent whose command was applied at once. @returns its row, with its present paths */
+export function settleApplied(
+  context: ChangeContext,
+  found: IntentRow,
+  { id, refusal }: IntentOutcome,
+  moves: readonly DirectoryMove[],
+): IntentRow {
+  const { editor } = context;
+  const { view } = editor;
+  const row = { ...found, action: atPresent(found.action, id, moves) };
+  if (refusal !== null) {
+    undoRefusedChange(context, id, row.action, moves);
+    if (isMove(found.action) && !isStillWanted(view, editor.mounts(), row)) {
+      if (view.rules() >= 5) redirectLater(editor, id, found.action);
+      row.isTakenBack = view.rules() >= 10;
+    }
+  } else if (isMove(row.action)) {
+    const replaced = setAsideBy(view, row.action);
+    if (replaced !== null) editor.removeInode(replaced);
+  }
+  if (row.action.kind === "removeKnown" && view.inode(row.action.directoryId) !== null)
+    editor.addReclaimable(row.action.directoryId);
+  return row;
+}
+
 /**
  * @param id that of the intent
  * @param action with its present paths
  */
-export function undoRefusedChange(
+function undoRefusedChange(
   context: ChangeContext,
   id: number,
   action: IntentAction,
@@ -112,9 +129,6 @@ export function undoRefusedChange(
 ): void {
   const { editor } = context;
   switch (action.kind) {
-    case "makeDirectory":
-      notMade(context, action.ufsPath);
-      break;
     case "remove":
     case "removeFile":
     case "removeKnown":
@@ -126,7 +140,6 @@ export function undoRefusedChange(
     case "renameNew":
     case "renameOver":
     case "renameOverVersions": {
-      editor.noteRefusedMove({ action, timeMs: context.timeMs });
       const isTakenBack = moveBack(context, action);
       // The store still has there what was removed or moved on since.
       if (!isTakenBack && editor.view.rules() >= 4) showAgain(context, action.fromUfsPath);
@@ -139,36 +152,7 @@ export function undoRefusedChange(
       if (!handOver(editor, file, id, action, moves)) editor.removeInode(file);
       break;
     }
-    case "setAttributes": // the namespace's values apply
-    case "commitFile": // see commands/under_store_facts.ts
-      break;
-    default:
-      unreachable(action);
   }
-}
-
-/** The path of a location in an under store; null when it has none. */
-export function pathOfUfs(mounts: MountTable, ufsPath: string): Path | null {
-  try {
-    return mounts.reverse(ufsPath).path;
-  } catch (error) {
-    if (isRockpoolError(error, "INVALID_ARGUMENT")) return null;
-    throw error;
-  }
-}
-
-/** The inode at a location in an under store; null when there is none. */
-export function inodeAt(view: NamespaceView, mounts: MountTable, ufsPath: string): Inode | null {
-  const path = pathOfUfs(mounts, ufsPath);
-  return path === null ? null : targetOf(view.walk(path));
-}
-
-function notMade(context: ChangeContext, ufsPath: string): void {
-  const { editor } = context;
-  const directory = inodeAt(editor.view, editor.mounts(), ufsPath);
-  // A directory with children may have some of them in the store.
-  if (directory?.kind === "directory" && directory.isInUfs && directory.childCount === 0)
-    editor.put({ ...directory, isInUfs: false, persistence: "NOT_PERSISTED" });
 }
 
 /** Lists the parent directory again, so that entries that still exist in the store appear. */
@@ -181,7 +165,7 @@ function showAgain(context: ChangeContext, ufsPath: string): void {
 
 /** Lists the directories again that have taken the name of a tree which the store has kept. */
 function showCovered(editor: NamespaceEditor, ufsPath: string): void {
-  const top = inodeAt(editor.view, editor.mounts(), ufsPath);
+  const top = inodeAt(editor.view, ufsPath);
   if (top?.kind !== "directory") return;
   const directories = [top.id];
   let left = COVERING_MAX;
@@ -239,7 +223,7 @@ function makeWay(context: ChangeContext, refused: MoveAction): boolean {
 }
 
 /** The file that only workers have, and that a rename has set aside. */
-export function setAsideBy(view: NamespaceView, action: MoveAction): FileInode | null {
+function setAsideBy(view: NamespaceView, action: MoveAction): FileInode | null {
   const file = action.kind === "renameOver" ? view.inode(action.replacedId) : null;
   return file?.kind === "file" && isSetAside(file) ? file : null;
 }
@@ -287,65 +271,4 @@ function handOver(
   const action = { inodeId, replacedId: file.id, fromUfsPath, toUfsPath };
   editor.putIntent(next.id, { ...next.row, action: { kind: "renameOver", ...action } });
   return true;
-}
-
-/**
- * Whether the namespace still has the change that the store refused; false when it was undone or
- * superseded.
- */
-export function isStillWanted(
-  view: NamespaceView,
-  mounts: MountTable,
-  { action, isTakenBack }: IntentRow,
-): boolean {
-  if (isTakenBack === true) return false;
-  // The inodes that listed what to remove are already deleted.
-  if (action.kind === "removeKnown") return false;
-  const at = isMove(action) ? action.toUfsPath : action.ufsPath;
-  const path = pathOfUfs(mounts, at);
-  if (path === null) return false;
-  if (isMove(action)) return view.pathOf(action.inodeId) === path;
-  const inode = targetOf(view.walk(path));
-  const { kind } = action;
-  if (kind === "remove" || kind === "removeFile" || kind === "removeVersions")
-    return inode === null;
-  return inode !== null && (action.kind !== "makeDirectory" || inode.kind === "directory");
-}
-
-/**
- * Retries refused intents that are still wanted, or forgets them. With `isRetried`, intents that
- * are no longer wanted stay.
- */
-export function settleRefusals(
-  context: ChangeContext,
-  { ids, isRetried }: CommandOf<"settleRefusals">,
-): Outcome {
-  const { editor, timeMs } = context;
-  const { view } = editor;
-  const intentIds: number[] = [];
-  for (const id of new Set(ids)) {
-    const row = view.intent(id);
-    if (row === null || row.refusal === null) continue;
-    const { action } = row;
-    if (isRetried && !isStillWanted(view, editor.mounts(), row)) continue;
-    editor.removeIntent(id);
-    keepRefusal(editor.transaction, id, { timeMs, refusal: row.refusal });
-    editor.setState({ refusedIntentCount: Math.max(0, editor.state.refusedIntentCount - 1) });
-    if (isRetried) intentIds.push(...askAgain(context, action, timeMs));
-  }
-  return { ...NOTHING, intentIds };
-}
-
-function askAgain(context: ChangeContext, action: IntentAction, timeMs: number): readonly number[] {
-  const { editor } = context;
-  if (action.kind === "makeDirectory") {
-    const directory = inodeAt(editor.view, editor.mounts(), action.ufsPath);
-    const chain = directory === null ? null : editor.view.chainOf(directory.id);
-    // The directory was marked as missing in the store, perhaps with some of its parents; create
-    // all of them.
-    if (directory?.isInUfs === false && chain !== null) return ensureInUfs(context, chain, true);
-  }
-  // Others may have put another file there since the refusal.
-  const again = "isExact" in action ? { ...action, isExact: true } : action;
-  return [editor.addIntent(again, timeMs)];
 }

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import type { Command } from "../../model/command.ts";
 import { at, NO_CHANGE } from "../../namespace/master_fixture.ts";
 import { createMaster, newFolder, rejects, root } from "../ufs_fixture.ts";
-import { requireRoom } from "./store_room.ts";
 import { UfsIntents } from "./ufs_intents.ts";
+import { requireCapacity } from "./user_changes.ts";
 
 test("only changes of the store are refused for which too many wait", async () => {
   const { fileSystem, state } = createMaster();
@@ -19,7 +19,7 @@ test("only changes of the store are refused for which too many wait", async () =
     pendingCount: 20_001,
     pendingAt: (mountId: number) => (mountId === away.mountId ? 20_001 : 0),
   };
-  const ask = async (command: Command) => requireRoom(intents, view, command);
+  const ask = async (command: Command) => requireCapacity(intents, view, command);
   const removal = (path: string): Command => ({ kind: "removeUnchecked", path: at(path) });
   const seen = { path: at("/away/x"), id: directory.id, xattr: {} };
   const { owner, ...unchanged } = NO_CHANGE;

@@ -1,0 +1,120 @@
+/**
+ * The paths that a command changes, and whether an intent has reserved one of them. Pure.
+ *
+ * A command needs a footprint if it could change the check or the store action of a held entry,
+ * permissions aside.
+ * @module
+ */
+import type { InodeId } from "../../../common/ids.ts";
+import { unreachable } from "../../../common/invariant.ts";
+import type { Path } from "../../../common/path.ts";
+import type { Command } from "../../model/command.ts";
+import type { NamespaceView } from "../../model/inode_tree.ts";
+
+export type Footprint = {
+  readonly paths: readonly Path[];
+  /** False: only the inodes change, so reservations below them are no conflict. */
+  readonly hasTrees: boolean;
+};
+
+const NONE: Footprint = { paths: [], hasTrees: false };
+
+export const treesAt = (...paths: Path[]): Footprint => ({ paths, hasTrees: true });
+
+function inodes(view: NamespaceView, ids: readonly InodeId[]): Footprint {
+  return { paths: ids.flatMap((id) => view.pathOf(view.currentId(id)) ?? []), hasTrees: false };
+}
+
+export function footprintOf(view: NamespaceView, command: Command): Footprint {
+  switch (command.kind) {
+    case "createWithParents":
+      return footprintOf(view, command.creation);
+    case "byWriter":
+      return footprintOf(view, command.change);
+    case "ifUnchanged": {
+      const { paths, hasTrees } = footprintOf(view, command.change);
+      return { paths: [...new Set([...paths, command.seen.path])], hasTrees };
+    }
+    case "completeFile":
+    case "createDirectory":
+    case "createFile":
+    case "mount":
+    case "remove":
+    case "removeUnchecked":
+    case "replaceFile":
+      return treesAt(command.path);
+    case "rename":
+    case "renameToPersist":
+      return treesAt(command.path, command.dstPath);
+    case "finishFile": {
+      const { completion, place } = command;
+      return place === null ? treesAt(completion.path) : treesAt(completion.path, place.path);
+    }
+    case "updateMount": // other options may be what brings the store back
+      return command.isReadOnly ? treesAt(command.path) : NONE;
+    case "removeAbandoned":
+      return { paths: command.ended.map(({ path }) => path), hasTrees: false };
+    case "schedulePersist":
+      return { paths: [command.path], hasTrees: false };
+    case "setAttribute":
+    case "setXattr":
+      return inodes(view, command.ids);
+    case "persistLater":
+      return command.isDue ? inodes(view, [command.fileId]) : NONE;
+    case "filePersisted":
+      return view.persistRow(command.fileId)?.state === "waiting"
+        ? inodes(view, [command.fileId])
+        : NONE;
+
+    // These skip or refuse reserved paths themselves.
+    case "expire":
+    case "loadedFromUfs":
+    case "syncedWithUfs":
+    case "unmount":
+      return NONE;
+
+    case "addToken":
+    case "adoptRules":
+    case "commitBlock":
+    case "endRestore":
+    case "free":
+    case "initializeNamespace":
+    case "intentsDone":
+    case "intentsResolved":
+    case "newBlock":
+    case "partlyDeleted":
+    case "putLoadJob":
+    case "reclaim":
+    case "removePathConfiguration":
+    case "removeTokens":
+    case "restoreBegin":
+    case "restoreEnd":
+    case "restoreRows":
+    case "setAcl":
+    case "setFolderQuota":
+    case "setMedia":
+    case "setPathConfiguration":
+    case "settleRefusals":
+    case "setUserQuota":
+    case "skipIds":
+      return NONE;
+    default:
+      return unreachable(command);
+  }
+}
+
+/** An intent whose reservation conflicts with a footprint; null for none. */
+export function blockerOf(view: NamespaceView, { paths, hasTrees }: Footprint): number | null {
+  const reservations = view.reservations();
+  if (reservations.isEmpty) return null;
+  for (const path of paths) {
+    const { ufsPath } = view.mounts().resolve(path);
+    const id = hasTrees ? reservations.overlapping(ufsPath) : reservations.covering(ufsPath);
+    if (id !== null) return id;
+  }
+  return null;
+}
+
+export function isReserved(view: NamespaceView, path: Path): boolean {
+  return blockerOf(view, treesAt(path)) !== null;
+}

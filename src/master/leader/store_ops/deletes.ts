@@ -1,0 +1,94 @@
+/**
+ * Deletes from an under store, only in the versions that the namespace knows. An unchecked delete
+ * knows none, so its retry stops at any file that is newer than the user's call.
+ * @module
+ */
+import { isRockpoolError } from "../../../common/errors.ts";
+import type { InodeId } from "../../../common/ids.ts";
+import { LIST_BATCH } from "../../../common/limits.ts";
+import type { KnownDirectory } from "../../../ufs/known_tree.ts";
+import { isFinal } from "../../../ufs/store_error.ts";
+import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
+import { othersStay } from "../../../ufs/under_file_system.ts";
+import type { CommandOf } from "../../model/command.ts";
+import type { ActionOf } from "../../model/intent.ts";
+import { isTemporary } from "../../model/mount_table.ts";
+import { isOneOf } from "./known_version.ts";
+import type { Attempt } from "./store_attempt.ts";
+import { knownIn } from "./unseen_files.ts";
+
+type Delete = ActionOf<"remove" | "removeKnown" | "removeVersions">;
+
+/** A file with the name of a directory is an external one. A bucket may have both. */
+const noFile = () => false;
+
+export async function deleteFrom(attempt: Attempt, action: Delete): Promise<void> {
+  const { store, view, confirm } = attempt;
+  const path = pathWithinStore(action.ufsPath);
+  if (action.kind === "removeVersions") {
+    await store.remove(path, false, { confirm, isMeant: isOneOf(action.versions) });
+  } else if (action.kind === "removeKnown") {
+    const known = knownIn(view, action.directoryId, { isExact: true });
+    const left = await store.removeKnown(path, { ...known, confirm });
+    if (left !== null) throw othersStay(left, `the rest of ${path} is removed`);
+  } else if (action.isRecursive) {
+    const newer = attempt.mayBeDone ? await findNewer(attempt, path) : null;
+    if (newer !== null) throw othersStay(newer);
+    await store.remove(path, true, { confirm, isMeant: noFile });
+  } else if (isTemporary(path)) await store.remove(path, false, { confirm });
+  else await deleteEmpty(attempt, path);
+}
+
+/** Deletes a directory that is empty, but for temporary files that writers have left. */
+async function deleteEmpty({ store, confirm }: Attempt, path: string): Promise<void> {
+  try {
+    await store.remove(path, false, { confirm, isMeant: noFile });
+  } catch (error) {
+    if (!isRockpoolError(error, "FAILED_PRECONDITION")) throw error;
+    if ((await store.status(path))?.isDirectory !== true) throw error;
+    const nothing: KnownDirectory = { child: () => null, confirm };
+    // The search ends at the first external entry, while a delete lists them all.
+    const left =
+      (await store.findUnknown(path, nothing)) ?? (await store.removeKnown(path, nothing));
+    if (left !== null) throw othersStay(left);
+  }
+}
+
+/** A file below a path that was changed or has arrived since the intent; null for none. */
+async function findNewer({ store, madeMs }: Attempt, path: string): Promise<string | null> {
+  const directories = [path];
+  for (let at = directories.pop(); at !== undefined; at = directories.pop())
+    for (const { name, isDirectory, lastModifiedMs } of (await store.list(at)) ?? []) {
+      if (isDirectory) directories.push(`${at}/${name}`);
+      else if (lastModifiedMs > madeMs) return `${at}/${name}`;
+    }
+  return (await store.findArrived?.(path, madeMs)) ?? null;
+}
+
+/** What a tree has lost before the store refused the rest of its delete, children first. */
+export async function* lossesBelow(
+  attempt: Attempt,
+  directoryId: InodeId,
+  path: string,
+): AsyncGenerator<CommandOf<"partlyDeleted">> {
+  const { store, view } = attempt;
+  let stored: ReadonlySet<string>;
+  try {
+    stored = new Set((await store.list(path))?.map(({ name }) => name));
+  } catch (error) {
+    if (isFinal(error)) return; // the delete could not list it either
+    throw error;
+  }
+  for (let after: string | null = null; ; ) {
+    const children = view.children(directoryId, after, LIST_BATCH);
+    for (const { id, name } of children) {
+      const child = view.inode(id);
+      if (child?.kind === "directory" && child.isInUfs)
+        yield* lossesBelow(attempt, id, `${path}/${name}`);
+    }
+    const gone = children.filter(({ name }) => !stored.has(name)).map(({ id }) => id);
+    yield { kind: "partlyDeleted", gone, kept: [directoryId] };
+    after = children[LIST_BATCH - 1]?.name ?? null;
+    if (after === null) return;
+  }
+}

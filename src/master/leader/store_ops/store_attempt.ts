@@ -1,0 +1,165 @@
+/**
+ * One attempt to carry out an intent: its store, and the steps that several actions share.
+ * @module
+ */
+import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import { isFinal } from "../../../ufs/store_error.ts";
+import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
+import type {
+  Confirm,
+  UfsCopy,
+  UfsMoving,
+  UfsStatus,
+  UnderFileSystem,
+} from "../../../ufs/under_file_system.ts";
+import type { NamespaceView } from "../../model/inode_tree.ts";
+import type { ActionOf } from "../../model/intent.ts";
+import type { StoreVersion } from "../../model/store_version.ts";
+import { OF_OBJECTS } from "../sync/ufs_facts.ts";
+import { isOneOf } from "./known_version.ts";
+import { isVersionAt } from "./stored_version.ts";
+
+export type Versions = readonly StoreVersion[];
+
+export type Attempt = {
+  readonly store: UnderFileSystem;
+  /** Does not change at reserved paths. */
+  readonly view: NamespaceView;
+  /** Makes sure that this master still leads. */
+  readonly confirm: Confirm;
+  /** Whether an earlier attempt may have made the change. */
+  readonly mayBeDone: boolean;
+  /** When the intent was journaled. */
+  readonly madeMs: number;
+};
+
+export const isBucket = ({ store }: Attempt): boolean => OF_OBJECTS.test(store.type);
+
+export function statusAt({ store }: Attempt, ufsPath: string): Promise<UfsStatus | null> {
+  return store.status(pathWithinStore(ufsPath));
+}
+
+/** @param found the status at the path */
+export async function isAnyOf(
+  { store }: Attempt,
+  versions: Versions,
+  ufsPath: string,
+  found: UfsStatus | null,
+): Promise<boolean> {
+  if (found === null) return false;
+  for (const version of versions)
+    if (await isVersionAt(store, pathWithinStore(ufsPath), version, found)) return true;
+  return false;
+}
+
+export async function hasAnyOf(attempt: Attempt, versions: Versions, ufsPath: string) {
+  if (versions.length === 0) return false;
+  return isAnyOf(attempt, versions, ufsPath, await statusAt(attempt, ufsPath));
+}
+
+/** Options that replace one of these versions and no other, by a check right before the change. */
+export async function inPlaceOf(
+  attempt: Attempt,
+  versions: Versions,
+  ufsPath: string,
+): Promise<UfsMoving & { readonly replaces: boolean }> {
+  const { confirm } = attempt;
+  if (!(await hasAnyOf(attempt, versions, ufsPath))) return { replaces: false, confirm };
+  const confirmVersion = async () => {
+    await confirm();
+    const found = await statusAt(attempt, ufsPath);
+    if (found !== null && !(await isAnyOf(attempt, versions, ufsPath, found)))
+      throw new RockpoolError(
+        "ALREADY_EXISTS",
+        `Others have just written ${ufsPath}, which stays as it is`,
+        "Move one of the two files away",
+      );
+    await confirm();
+  };
+  return { replaces: true, confirm: confirmVersion, isExact: true };
+}
+
+type Rename = Pick<ActionOf<"move">, "fromUfsPath" | "toUfsPath" | "target">;
+
+/**
+ * Renames to a name that is free or has one of the target versions.
+ * @returns the copy, if the store made one and named its version; null when the source is missing
+ */
+export async function renameOver(
+  attempt: Attempt,
+  { fromUfsPath, toUfsPath, target }: Rename,
+  kind: "file" | "directory",
+): Promise<{ readonly copy?: UfsCopy } | null> {
+  const { store, confirm, mayBeDone } = attempt;
+  // A bucket's driver checks the version with a request that it makes anyway.
+  const condition = isBucket(attempt)
+    ? { replaces: target.length > 0, isExact: true, isMeant: isOneOf(target), confirm }
+    : await inPlaceOf(attempt, target, toUfsPath);
+  let moved = {};
+  const onCopied = (copy: UfsCopy) => {
+    moved = { copy };
+  };
+  const options = { ...condition, confirmStep: confirm, kind, isFirst: !mayBeDone, onCopied };
+  try {
+    await store.rename(pathWithinStore(fromUfsPath), pathWithinStore(toUfsPath), options);
+    return moved;
+  } catch (error) {
+    const mayLackSource = MAY_LACK_SOURCE.some((status) => isRockpoolError(error, status));
+    if (mayLackSource && (await isMissing(attempt, fromUfsPath))) return null;
+    return retryIfMissing(error);
+  }
+}
+
+const MAY_LACK_SOURCE = ["NOT_FOUND", "RESOURCE_EXHAUSTED", "ALREADY_EXISTS"] as const;
+
+/** Asks twice, since a store that was away may be back by the time that is checked. */
+export async function isMissing(attempt: Attempt, ufsPath: string): Promise<boolean> {
+  if ((await statusAt(attempt, ufsPath)) !== null) return false;
+  await requireStore(attempt, ufsPath);
+  return (await statusAt(attempt, ufsPath)) === null;
+}
+
+/** @throws RockpoolError UNAVAILABLE while the disk of a path, or its store's folder, is away */
+export async function requireStore({ store }: Attempt, ufsPath: string): Promise<void> {
+  const disk = (await store.missingDisk?.(pathWithinStore(ufsPath))) ?? null;
+  if (disk === null) return store.requireFolder?.();
+  throw new RockpoolError(
+    "UNAVAILABLE",
+    `The folder of ${ufsPath} is empty, and the disk of ${disk} is not there`,
+    "Mount that disk again",
+  );
+}
+
+/** Others have removed a parent directory meanwhile. The next attempt creates it. */
+export function retryIfMissing(error: unknown): never {
+  if (!isRockpoolError(error, "NOT_FOUND")) throw error;
+  throw new RockpoolError("UNAVAILABLE", error.message, error.remedy, { cause: error });
+}
+
+export async function makeDirectory(
+  { store, confirm, mayBeDone }: Attempt,
+  { ufsPath, owner, group, mode }: Omit<ActionOf<"makeDirectory">, "kind">,
+): Promise<void> {
+  const options = { owner, group, mode, confirm, mayBeDone };
+  await store.createDirectory(pathWithinStore(ufsPath), options).catch(retryIfMissing);
+}
+
+/** Ignores refusals: the namespace keeps owner, group and mode in any case. */
+export async function applyAttributes(
+  attempt: Attempt,
+  { ufsPath, owner, group, mode }: Omit<ActionOf<"setAttributes">, "kind">,
+): Promise<void> {
+  const { store } = attempt;
+  const path = pathWithinStore(ufsPath);
+  try {
+    if (mode !== null) await store.setMode(path, mode);
+    if (owner !== null || group !== null) await store.setOwner(path, owner ?? "", group ?? "");
+  } catch (error) {
+    // A named file does not go back to the queue because its disk is full: its name is taken.
+    if (isRockpoolError(error, "RESOURCE_EXHAUSTED"))
+      throw new RockpoolError("UNAVAILABLE", error.message, error.remedy, { cause: error });
+    if (!isFinal(error)) throw error;
+    // The file may have gone away with its store.
+    if (error.status === "NOT_FOUND") await requireStore(attempt, ufsPath);
+  }
+}

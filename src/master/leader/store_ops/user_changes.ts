@@ -1,0 +1,132 @@
+/**
+ * Runs a user's command to its end: journals it, and waits until the under store has done its part.
+ *
+ * Preconditions are the versions in the namespace, which may be older than the store's. A command
+ * that fails for that reason is repeated once after a sync, so it acts on a version that the store
+ * had during the call, and its own conditions are checked against that version.
+ * @module
+ */
+import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import { LIST_BATCH } from "../../../common/limits.ts";
+import { childOf, type Path } from "../../../common/path.ts";
+import type { Clock } from "../../../world/ports.ts";
+import { firstResult } from "../../commands/first_results.ts";
+import { ifUnchanged } from "../../commands/if_unchanged.ts";
+import type { MasterState } from "../../commands/state_machine.ts";
+import { footprintOf } from "../../commands/store_ops/footprint.ts";
+import type { Call } from "../../model/api.ts";
+import type { Command } from "../../model/command.ts";
+import type { DedupeRow } from "../../model/inode.ts";
+import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
+import { isStoreFailure } from "../leader_error.ts";
+import type { Prepare, Proposer } from "../proposer.ts";
+import type { UfsLoader } from "../sync/ufs_loader.ts";
+import type { UfsIntents } from "./ufs_intents.ts";
+
+/** Maximum number of changes that wait for one under store. */
+const INTENTS_MAX = 20_000;
+
+type Parts = {
+  readonly state: MasterState;
+  readonly proposer: Proposer;
+  readonly intents: UfsIntents;
+  readonly loader: Pick<UfsLoader, "ensureLoaded">;
+  readonly clock: Clock;
+};
+
+export class UserChanges {
+  readonly #parts: Parts;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** See `Proposer.change`. @throws RockpoolError also the store's refusal, or a timeout */
+  async run(
+    call: Call,
+    wanted: Command,
+    prepare: Prepare,
+    onProposed?: () => void,
+  ): Promise<DedupeRow> {
+    const { state, proposer, intents } = this.#parts;
+    let command = ifUnchanged(state.view, call, wanted);
+    // A retried call skips this, since its own change may be among those that wait.
+    const prepareAll = async () => {
+      requireCapacity(intents, state.view, command);
+      command = (await prepare()) ?? command;
+      return command;
+    };
+    const result = await proposer.change(call, command, prepareAll, onProposed);
+    if (result.intentIds.length === 0) return result;
+    try {
+      return await this.#whenStored(call, command, result);
+    } catch (error) {
+      if (!isRockpoolError(error) || error.status === "UNAVAILABLE") throw error;
+      const isStale = error.reason === "STALE_VERSION";
+      if (result.value.kind !== "held" || !(await this.#sync(command, isStale))) throw error;
+      return this.#whenStored(call, command, await proposer.change(call, command, () => {}));
+    }
+  }
+
+  async #whenStored(call: Call, command: Command, result: DedupeRow): Promise<DedupeRow> {
+    const { state, intents, clock } = this.#parts;
+    const begunMs = clock.monotonicMs();
+    const value = await intents.wait(result.intentIds, call.held ?? "progress");
+    if (call.times !== undefined) call.times.underStoreMs += clock.monotonicMs() - begunMs;
+    if (value !== null) return { value, intentIds: [] };
+    return firstResult(state.store, { ...call, command }) ?? result;
+  }
+
+  /**
+   * Syncs the paths of a refused command, which a bucket may have carried out in part.
+   * @returns whether to repeat it: files have new versions, and nothing else has changed
+   */
+  async #sync(command: Command, isStale: boolean): Promise<boolean> {
+    const { state, loader } = this.#parts;
+    const { view } = state;
+    const { paths } = footprintOf(view, command);
+    // All that is left of a deleted tree is in conflict.
+    const isTree = isStale && command.kind === "remove";
+    let hasNewVersion = false;
+    let hasNewKind = false;
+    for (const path of isTree ? [...leavesOf(view, command.path)] : paths) {
+      const before = targetOf(view.walk(path));
+      try {
+        await loader.ensureLoaded(path, { load: "always", syncIntervalMs: 0 });
+      } catch (error) {
+        if (!isStoreFailure(error)) throw error;
+      }
+      const after = targetOf(view.walk(path));
+      hasNewVersion ||= after?.id !== before?.id;
+      hasNewKind ||= after?.kind !== before?.kind;
+    }
+    return isStale && hasNewVersion && !hasNewKind;
+  }
+}
+
+function* leavesOf(view: NamespaceView, path: Path): Generator<Path> {
+  const inode = targetOf(view.walk(path));
+  if (inode?.isInUfs !== true) return;
+  if (inode.kind === "file" || inode.childCount === 0) yield path;
+  else
+    for (const { name } of view.children(inode.id, null, LIST_BATCH))
+      yield* leavesOf(view, childOf(path, name));
+}
+
+/** @throws RockpoolError RESOURCE_EXHAUSTED when too many changes wait for the command's store */
+export function requireCapacity(
+  intents: Pick<UfsIntents, "pendingCount" | "pendingAt">,
+  view: NamespaceView,
+  command: Command,
+): void {
+  if (intents.pendingCount <= INTENTS_MAX) return;
+  for (const path of footprintOf(view, command).paths) {
+    const { mount } = view.mounts().resolve(path);
+    if (intents.pendingAt(mount.mountId) <= INTENTS_MAX) continue;
+    throw new RockpoolError(
+      "RESOURCE_EXHAUSTED",
+      `More than ${INTENTS_MAX} changes wait for the under store of ${mount.path}, ${mount.ufsUri}`,
+      "Check that this under store works",
+    );
+  }
+}
