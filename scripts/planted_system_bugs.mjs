@@ -80,8 +80,8 @@ export const PLANTED_BUGS = [
     fix: "78a171c4",
     seed: 5,
     file: "src/master/leader/sync/moved_objects.ts",
-    find: 'ufsFingerprint !== shown && ufsFingerprint !== ""',
-    replace: "false",
+    find: "!directory.isOfObjects",
+    replace: "true",
   },
   {
     name: "retriedPersistBlocksItself",

@@ -24,7 +24,7 @@ import {
   walkToExisting,
 } from "./context.ts";
 import { detachAhead, type InUfs } from "./replay/ahead_of_store.ts";
-import { distrust, free, noteLeft } from "./unlink.ts";
+import { free, noteAbandoned, noteLeft } from "./unlink.ts";
 
 export function checkRemove(context: CheckContext, command: CommandOf<"remove">): Inode {
   const { path, isRecursive, isAlluxioOnly } = command;
@@ -89,7 +89,7 @@ export function detach(context: ChangeContext, target: Inode, inUfs: InUfs = "ke
   if (!reserves(editor.view)) return detachAhead(context, target, inUfs);
   editor.unlink(target, timeMs);
   free(editor, target);
-  if (target.kind === "file" && !target.isCompleted) distrust(editor, target.parentId);
+  if (target.kind === "file" && !target.isCompleted) noteAbandoned(editor, target);
   return [];
 }
 

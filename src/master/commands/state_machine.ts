@@ -19,7 +19,7 @@ import type { KeyValueReader, KeyValueStore, KeyValueTransaction } from "../../k
 import type { StatePosition } from "../../raft/messages.ts";
 import { type Command, decodeEntry } from "../model/command.ts";
 import { type ApplyValue, type Inode, positionRow, STORE_SCHEMA_VERSION } from "../model/inode.ts";
-import { NamespaceEditor } from "../model/inode_editor.ts";
+import { NamespaceEditor, type StoreChange } from "../model/inode_editor.ts";
 import { NamespaceView } from "../model/inode_tree.ts";
 import { asksForCopies } from "../model/replication_index.ts";
 import { POSITION_KEY } from "../model/row_keys.ts";
@@ -74,11 +74,8 @@ export type MasterState = {
    * one listener.
    */
   onCopiesWanted(listener: (fileIds: readonly InodeId[]) => void): void;
-  /**
-   * Called after each commit for each directory whose under store may have got ahead of it, listed
-   * or not; one listener.
-   */
-  onDistrusted(listener: (directoryId: InodeId) => void): void;
+  /** Called after each commit; any number of listeners. @returns removes the listener */
+  onStoreChange(listener: (change: StoreChange) => void): () => void;
   /** Called after each commit with the result of each held entry; one listener. */
   onCommitted(listener: (intentId: number, value: ApplyValue) => void): void;
 };
@@ -149,7 +146,7 @@ export function createMasterState({
   let tellIntents: (intentIds: readonly number[]) => void = () => {};
   const commandListeners: ((commands: readonly Command[]) => void)[] = [];
   let tellCopiesWanted: ((fileIds: readonly InodeId[]) => void) | null = null;
-  let tellDistrusted: (directoryId: InodeId) => void = () => {};
+  const changeListeners = new Set<(change: StoreChange) => void>();
   let tellCommitted: (intentId: number, value: ApplyValue) => void = () => {};
   let position = positionOf(store);
   let indexes = indexProgress(store, position.index);
@@ -199,7 +196,7 @@ export function createMasterState({
     for (const [id, inode] of outcome.inodes) cache.changed(id, inode);
     if (outcome.removedBlocks.length > 0) onBlocksRemoved(outcome.removedBlocks);
     if (outcome.newIntents.length > 0) tellIntents(outcome.newIntents);
-    for (const id of outcome.distrusted) tellDistrusted(id);
+    for (const tell of changeListeners) for (const change of outcome.storeChanges) tell(change);
     for (const [id, value] of outcome.committed) tellCommitted(id, value);
     if (outcome.applied.length > 0) for (const tell of commandListeners) tell(outcome.applied);
     const wanting = tellCopiesWanted === null ? [] : filesWanting(outcome.inodes);
@@ -263,8 +260,9 @@ export function createMasterState({
     onCommitted(listener) {
       tellCommitted = listener;
     },
-    onDistrusted(listener) {
-      tellDistrusted = listener;
+    onStoreChange(listener) {
+      changeListeners.add(listener);
+      return () => changeListeners.delete(listener);
     },
   };
 }

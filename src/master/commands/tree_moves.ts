@@ -106,9 +106,6 @@ export class TreeMoves {
           return journal();
         });
       }
-      case "loadedFromUfs":
-      case "syncedWithUfs":
-        return this.#enter(this.#view.pathOf(command.directoryId), null, journal);
       default:
         return journal();
     }
@@ -121,6 +118,11 @@ export class TreeMoves {
   hold<R>(paths: readonly Path[], work: () => Promise<R>): Promise<R> {
     const claims = paths.map((path) => ({ place: path, tree: path }));
     return this.#claim(claims, work);
+  }
+
+  /** Runs `work`, which adds children to a directory, once no tree around it is moved or held. */
+  enter<R>(directory: Path, work: () => Promise<R>): Promise<R> {
+    return this.#enter(directory, null, work);
   }
 
   /** The end of a hold or move of a tree that has one of these paths; null when there is none. */

@@ -122,10 +122,11 @@ function bringIn(
   const { editor } = context;
   const directory = editor.view.inode(command.directoryId);
   const chain = editor.view.chainOf(command.directoryId);
+  const isByName = reserves(editor.view) && !command.isListed;
   const holds =
     chain !== null &&
     directory?.kind === "directory" &&
-    directory.childVersion === command.childVersion &&
+    (directory.childVersion === command.childVersion || isByName) &&
     !touchesReserved(editor.view, command);
   if (!holds) return { value: { kind: "loaded", isApplied: false }, intentIds: [] };
   const former = takeOut(directory.id);

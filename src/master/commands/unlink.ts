@@ -12,7 +12,8 @@ import { listedBefore, wasListedBefore } from "../model/listed_before.ts";
  * of an interrupted client.
  */
 export function distrust(editor: NamespaceEditor, directoryId: InodeId): void {
-  editor.noteDistrusted(directoryId);
+  const before = editor.directory(directoryId);
+  if (editor.view.rules() >= 12) editor.put({ ...before, childVersion: before.childVersion + 1 });
   const directory = editor.directory(directoryId);
   if (!directory.isInUfs || !directory.isListed) return;
   editor.put(
@@ -25,10 +26,17 @@ export function distrust(editor: NamespaceEditor, directoryId: InodeId): void {
  * keeps that child, listings need the store.
  */
 export function noteLeft(editor: NamespaceEditor, child: Inode): void {
+  if (isStored(child)) editor.noteStoreChange("evicted", child);
   distrust(editor, child.parentId);
   const directory = editor.directory(child.parentId);
   if (editor.view.rules() >= 7 && isStored(child) && wasListedBefore(directory))
     editor.put({ ...directory, ufsFingerprint: "" });
+}
+
+/** The store may have the bytes of an incomplete file, or the version that it was to replace. */
+export function noteAbandoned(editor: NamespaceEditor, file: Inode): void {
+  editor.noteStoreChange(isStored(file) ? "evicted" : "changed", file);
+  distrust(editor, file.parentId);
 }
 
 /**

@@ -18,7 +18,7 @@ import type { MasterState } from "../commands/state_machine.ts";
 import { footprintOf, treesAt } from "../commands/store_ops/footprint.ts";
 import { TreeMoves } from "../commands/tree_moves.ts";
 import type { Call, Principal } from "../model/api.ts";
-import { type Command, type CommandOf, encodeEntry } from "../model/command.ts";
+import { type Command, encodeEntry } from "../model/command.ts";
 import { minimumRules } from "../model/command_rules.ts";
 import type { DedupeRow } from "../model/inode.ts";
 import { EntryTimes } from "./entry_times.ts";
@@ -27,7 +27,6 @@ import { QuotaChecks } from "./quotas/quota_checks.ts";
 import { LeadershipProof } from "./store_ops/leadership_proof.ts";
 import { RefusedOperations } from "./store_ops/refused_operations.ts";
 import { type AwaitIntent, ReservationQueue } from "./store_ops/reservation_queue.ts";
-import { JournalTurns } from "./sync/journal_turns.ts";
 
 /** The principal of commands that the masters themselves propose. */
 export const SYSTEM: Principal = { user: "", groups: [], isSuperuser: true };
@@ -49,13 +48,6 @@ function requireReadable(command: Command, { view }: MasterState): void {
 function requireWanted(givenUp: Call["givenUp"]): void {
   if (givenUp?.aborted === true)
     throw new RockpoolError("CANCELLED", "The client has given this change up");
-}
-
-type FactsCommand = CommandOf<"loadedFromUfs" | "syncedWithUfs">;
-
-/** Whether an entry with facts counted: it is ignored when its directory has changed. */
-function isApplied({ value }: DedupeRow): boolean {
-  return value.kind === "loaded" && value.isApplied;
 }
 
 /** The path of a command that may make directories; null for others. */
@@ -87,7 +79,6 @@ export class Proposer {
   readonly #moves: TreeMoves;
   readonly #quotas: QuotaChecks;
   readonly #refused = new RefusedOperations();
-  readonly #turns = new JournalTurns();
   /** Proof that this master still leads. */
   readonly proof: LeadershipProof;
   readonly #times = new EntryTimes();
@@ -189,6 +180,11 @@ export class Proposer {
     check({ view, mounts: view.mounts(), principal }, command);
   }
 
+  /** See `TreeMoves.enter`. */
+  enter<R>(directory: Path, work: () => Promise<R>): Promise<R> {
+    return this.#moves.enter(directory, work);
+  }
+
   /** See `TreeMoves.hold`. */
   hold<R>(paths: readonly Path[], work: () => Promise<R>): Promise<R> {
     return this.#moves.hold(paths, work);
@@ -209,31 +205,8 @@ export class Proposer {
       return await this.#journalize(principal, command, operationId, times);
     };
     const footprint = () => footprintOf(this.#state.view, command);
-    const withinQuota = () =>
-      this.#quotas.run(principal, command, isDone, () => this.#turns.run(false, journalize));
+    const withinQuota = () => this.#quotas.run(principal, command, isDone, journalize);
     return this.#moves.run(command, () => this.#queue.run(footprint, undefined, withinQuota));
-  }
-
-  /**
-   * Proposes facts of an under store about the children of a directory. They are ignored if a
-   * change of it was on its way, as one always is in a busy directory. Then they are proposed again
-   * ahead of all changes, which wait for one commit. Other facts leave `childVersion` as it is.
-   * @param make is called right before each proposal; null when the facts no longer hold
-   * @returns whether they were applied
-   */
-  async proposeFacts(make: () => FactsCommand | null): Promise<boolean> {
-    const first = make();
-    if (first === null) return false;
-    if (isApplied(await this.propose(SYSTEM, first))) return true;
-    const again = make();
-    if (again === null) return false;
-    const journalize = async () => {
-      const command = make();
-      return (
-        command !== null && isApplied(await this.#journalize(SYSTEM, command, null, undefined))
-      );
-    };
-    return this.#moves.run(again, () => this.#turns.run(true, journalize));
   }
 
   async #journalize(

@@ -18,7 +18,6 @@ import {
   until,
 } from "../namespace/master_fixture.ts";
 import { Proposer, SYSTEM } from "./proposer.ts";
-import { RunningListings } from "./sync/running_listings.ts";
 import { TtlChecker, type TtlCheckerParts } from "./ttl_checker.ts";
 import { COMPLETE, createMaster, list, newFolder, REMOVE, root } from "./ufs_fixture.ts";
 
@@ -207,7 +206,6 @@ test("a TTL that rules 1 gave to a directory without times begins with rules 2",
     proposer: proposer as Proposer, // it asks for nothing else
     intents: { pendingCount: 0, pendingAt: () => 0, ended: async () => {} },
     reclaimer: { wake() {} },
-    listings: new RunningListings(),
     waits: { async end() {} },
     writers: NO_WRITERS,
     world,
@@ -532,7 +530,6 @@ test("no TTL action is applied in a store with thousands of pending changes, or 
     proposer,
     intents,
     reclaimer: { wake() {} },
-    listings: new RunningListings(),
     waits: { async end() {} },
     writers: NO_WRITERS,
     world,

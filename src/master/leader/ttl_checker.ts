@@ -34,7 +34,6 @@ import type { NamespaceEvent } from "./master_event.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { Reclaimer } from "./reclaimer.ts";
 import type { UfsIntents } from "./store_ops/ufs_intents.ts";
-import type { RunningListings } from "./sync/running_listings.ts";
 import type { Writers } from "./writes/writers.ts";
 import { WrittenBelow } from "./writes/written_below.ts";
 
@@ -65,7 +64,6 @@ export type TtlCheckerParts = {
   readonly proposer: Proposer;
   readonly intents: Pick<UfsIntents, "pendingCount" | "pendingAt" | "ended">;
   readonly reclaimer: Pick<Reclaimer, "wake">;
-  readonly listings: Pick<RunningListings, "spare">;
   readonly waits: Pick<PersistWaits, "end">;
   readonly writers: Pick<Writers, "removeAbandoned" | "isWritten">;
   readonly world: Pick<World, "clock" | "timers">;
@@ -290,19 +288,16 @@ export class TtlChecker {
   }
 
   async #remove(listed: readonly Listed[], action: TtlAction, throughMs: number): Promise<void> {
-    const { state, reclaimer, listings, onEvent } = this.#parts;
+    const { state, reclaimer, onEvent } = this.#parts;
     const { view } = state;
-    const propose = (some: readonly Listed[]) => {
-      const context = { view, mounts: view.mounts(), principal: SYSTEM };
-      for (const { path } of some) {
-        const reason = removalProblem(context, path, action);
-        if (reason !== null) onEvent({ kind: "ttlRefused", path, reason });
-      }
-      return this.#propose(some, action, throughMs);
-    };
-    await (action === "DELETE_ALLUXIO"
-      ? listings.spare(await this.#evictable(listed), propose)
-      : propose(listed));
+    const removed = action === "DELETE_ALLUXIO" ? await this.#evictable(listed) : listed;
+    if (removed.length === 0) return;
+    const context = { view, mounts: view.mounts(), principal: SYSTEM };
+    for (const { path } of removed) {
+      const reason = removalProblem(context, path, action);
+      if (reason !== null) onEvent({ kind: "ttlRefused", path, reason });
+    }
+    await this.#propose(removed, action, throughMs);
     reclaimer.wake();
   }
 

@@ -165,8 +165,8 @@ const command = union({
   setAttribute: [8, attributes],
   commitBlock: [9, struct({ blockId, lengthBytes: uint })],
   /**
-   * Children of a directory, as the under store lists them. Ignored when `childVersion` shows that
-   * the children changed since the leader read the directory.
+   * Children of a directory, as the under store lists them. Ignored when a name is reserved, or
+   * `childVersion` is outdated: see inode.ts.
    */
   loadedFromUfs: [
     10,

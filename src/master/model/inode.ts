@@ -119,8 +119,9 @@ export type DirectoryInode = InodeBase & {
   /** False: the under store may have children that are not loaded yet. */
   readonly isListed: boolean;
   /**
-   * Counts children that users' commands added or removed. Metadata that was read from the under
-   * store at an older version is ignored.
+   * 0 until users first change the children. Then it counts the times that the store may have got
+   * ahead, and a listing of an older version is not complete. Before rules 12 it counts all added
+   * and removed children, and voids all metadata that was read at an older version.
    */
   readonly childVersion: number;
 };

@@ -22,6 +22,7 @@ import {
   type FileInode,
   type Inode,
   inodeRow,
+  isStored,
   lengthRow,
   type MountRow,
   mountRow,
@@ -31,7 +32,13 @@ import {
   stateRow,
 } from "./inode.ts";
 import { EMPTY_STATE, type InodeOverlay, NamespaceView } from "./inode_tree.ts";
-import { type HeldEntry, type IntentAction, type IntentRow, intentRow } from "./intent.ts";
+import {
+  type HeldEntry,
+  type IntentAction,
+  type IntentRow,
+  intentRow,
+  ufsPathsOf,
+} from "./intent.ts";
 import type { MountTable } from "./mount_table.ts";
 import { FOLDER_QUOTAS, putQuota, type Quota } from "./quota.ts";
 import { asksForCopies, forgetCopies, noteCopies } from "./replication_index.ts";
@@ -58,6 +65,18 @@ type Decoded = {
   readonly inodes: Pick<InodeOverlay, "get">;
 };
 
+/** A change after which earlier answers of an under store may be wrong. */
+export type StoreChange =
+  | { readonly kind: "reserved"; readonly ufsPaths: readonly string[] }
+  /** "evicted": it has left the namespace, but its store may keep it. */
+  | { readonly kind: "changed" | "evicted"; readonly inode: Inode };
+
+function hasNewVersion(before: Inode, after: Inode): boolean {
+  if (after.persistence !== "PERSISTED") return before.persistence === "PERSISTED";
+  if (before.persistence !== "PERSISTED") return true;
+  return after.kind === "file" && before.ufsFingerprint !== after.ufsFingerprint;
+}
+
 export class NamespaceEditor {
   readonly view: NamespaceView;
   readonly transaction: KeyValueTransaction;
@@ -74,7 +93,7 @@ export class NamespaceEditor {
   #mounts: MountTable | null = null;
   readonly #removedBlocks: BlockId[] = [];
   readonly #newIntents: number[] = [];
-  readonly #distrusted = new Set<InodeId>();
+  readonly #storeChanges: StoreChange[] = [];
   readonly #applied: Command[] = [];
   readonly #committed: [number, ApplyValue][] = [];
   #usageProgress: UsageProgress;
@@ -173,9 +192,9 @@ export class NamespaceEditor {
     this.#mounts = null;
   }
 
-  /** Notes that the under store may have more in a directory than the namespace. Changes no row. */
-  noteDistrusted(directoryId: InodeId): void {
-    this.#distrusted.add(directoryId);
+  /** Notes a change for listeners. Changes no row. */
+  noteStoreChange(kind: "changed" | "evicted", inode: Inode): void {
+    this.#storeChanges.push({ kind, inode });
   }
 
   /** Notes for listeners that a command has changed the namespace. */
@@ -196,7 +215,9 @@ export class NamespaceEditor {
   }
 
   put(inode: Inode): void {
-    this.#usage?.change(this.#inodes.get(inode.id) ?? null, inode);
+    const before = this.#inodes.get(inode.id) ?? null;
+    if (before !== null && hasNewVersion(before, inode)) this.noteStoreChange("changed", inode);
+    this.#usage?.change(before, inode);
     this.#inodes.set(inode.id, inode);
     this.#changed.add(inode.id);
   }
@@ -217,6 +238,7 @@ export class NamespaceEditor {
     this.#tree?.setChild(parentId, inode.name, inode.id);
     this.put(inode);
     this.#countChild(parentId, 1, timeMs);
+    if (timeMs !== null && isStored(inode)) this.noteStoreChange("changed", inode);
   }
 
   /** Updates the index of pinned files after an inode was created or changed. */
@@ -239,15 +261,18 @@ export class NamespaceEditor {
   unlink(inode: Inode, timeMs: number | null): void {
     this.transaction.remove(dentryKey(inode.parentId, inode.name));
     this.#countChild(inode.parentId, -1, timeMs);
+    if (timeMs !== null && isStored(inode)) this.noteStoreChange("changed", inode);
   }
 
   /** @param timeMs null when the change comes from the under store, not from a user */
   #countChild(parentId: InodeId, difference: number, timeMs: number | null): void {
     const parent = this.directory(parentId);
+    const isCounted = parent.childVersion === 0 || this.view.rules() < 12;
+    const childVersion = parent.childVersion + (isCounted ? 1 : 0);
     this.put({
       ...parent,
       childCount: parent.childCount + difference,
-      ...(timeMs === null ? {} : { modifiedMs: timeMs, childVersion: parent.childVersion + 1 }),
+      ...(timeMs === null ? {} : { modifiedMs: timeMs, childVersion }),
     });
   }
 
@@ -292,6 +317,7 @@ export class NamespaceEditor {
     this.transaction.put(dentryKey(file.parentId, file.name), dentryValue(id));
     this.transaction.put(idKey(TABLE.moved, before.id), dentryValue(id));
     this.put(file);
+    this.noteStoreChange("changed", file);
     if (file.isPinned) this.notePin(file);
     if (asksForCopies(file)) this.noteCopies(file);
     return file;
@@ -342,6 +368,8 @@ export class NamespaceEditor {
   }
 
   putIntent(id: number, row: IntentRow): void {
+    const ufsPaths = [...ufsPathsOf(row.action), ...(row.held?.ufsPaths ?? [])];
+    this.#storeChanges.push({ kind: "reserved", ufsPaths });
     this.transaction.put(idKey(TABLE.intent, BigInt(id)), intentRow.encode(row));
   }
 
@@ -380,7 +408,7 @@ export class NamespaceEditor {
     readonly inodes: ReadonlyMap<InodeId, Inode | null>;
     readonly removedBlocks: readonly BlockId[];
     readonly newIntents: readonly number[];
-    readonly distrusted: ReadonlySet<InodeId>;
+    readonly storeChanges: readonly StoreChange[];
     readonly applied: readonly Command[];
     readonly committed: readonly (readonly [intentId: number, ApplyValue])[];
     readonly usage: UsageProgress;
@@ -405,7 +433,7 @@ export class NamespaceEditor {
       inodes,
       removedBlocks: this.#removedBlocks,
       newIntents: this.#newIntents,
-      distrusted: this.#distrusted,
+      storeChanges: this.#storeChanges,
       applied: this.#applied,
       committed: this.#committed,
       usage,

@@ -54,6 +54,11 @@ export type ListingParts = {
   readonly view: NamespaceView;
   /** Called before a directory's children are read. */
   readonly prepare: (directoryId: InodeId) => Prepared;
+  /**
+   * Called before each step. Loads evicted entries ahead of the position again; null if there are
+   * none. Resolves to a directory that must be prepared anew, in the place of the frame's.
+   */
+  readonly reload?: (frame: Frame) => Promise<InodeId | null> | null;
   /** Called when the walk is done with a directory. */
   readonly onLeft?: (directoryId: InodeId) => void;
   /** Whether to go into a subdirectory. */
@@ -86,7 +91,7 @@ function childNow(view: NamespaceView, parentId: InodeId, { id, name }: ChildEnt
  * @yields up to `batchSize` entries at a time, never none
  */
 export async function* walkTree(
-  { view, prepare, onLeft, mayEnter, endsAt, pause, onRemoved }: ListingParts,
+  { view, prepare, reload, onLeft, mayEnter, endsAt, pause, onRemoved }: ListingParts,
   frames: readonly Frame[],
   options: { readonly isRecursive: boolean; readonly batchSize: number },
 ): AsyncGenerator<readonly Listed[]> {
@@ -98,6 +103,17 @@ export async function* walkTree(
     if (!frame.isPrepared) {
       frame.isPrepared = true;
       frame.loading = (await prepare(frame.directoryId)) ?? null;
+    }
+    if (seenCount === options.batchSize) {
+      seenCount = 0;
+      await pause();
+    }
+    const reloading = reload?.(frame) ?? null;
+    if (reloading !== null) {
+      const directoryId = await reloading;
+      frame.page = [];
+      if (directoryId !== null) stack.splice(-1, 1, opened({ ...frame, directoryId }));
+      continue;
     }
     if (frame.page.length === 0) {
       if (onRemoved !== undefined && view.chainOf(frame.directoryId) === null) {
@@ -126,7 +142,6 @@ export async function* walkTree(
     const entry = frame.page.pop() as ChildEntry; // it is not empty
     frame.afterName = entry.name;
     seenCount += 1;
-    if (seenCount % options.batchSize === 0) await pause();
     const inode = childNow(view, frame.directoryId, entry);
     // Moved or removed since the entry was read.
     if (inode === null) continue;

@@ -179,6 +179,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     this.storeChanges = new StoreChanges({ state, proposer, intents });
     this.#written = new WrittenFiles({ ...asking, left });
     const loader = new UfsLoader({
+      journal,
       ...{ state, proposer, intents, ufs, patience, world, onEvent },
       ...{ blockSizeBytes: options.loadedBlockSizeBytes, syncIntervalMs: options.syncIntervalMs },
     });
@@ -198,7 +199,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     this.#waits = new PersistWaits({ state, proposer, world });
     this.ttl = new TtlChecker({
       ...{ state, proposer, intents, reclaimer, world, onEvent, writers },
-      ...{ waits: this.#waits, listings: this.#reader.listings },
+      waits: this.#waits,
     });
     this.#attributes = new AttributeChanger({
       ...{ journal, state, loader, reader: this.#reader, begin },

@@ -21,7 +21,7 @@ import { type CheckContext, notFound, walkToExisting } from "../commands/context
 import type { MasterState } from "../commands/state_machine.ts";
 import type { NamespaceEvent } from "../leader/master_event.ts";
 import { storeIfUsable } from "../leader/mounts/mounted_stores.ts";
-import { type RunningListing, RunningListings } from "../leader/sync/running_listings.ts";
+import { Evictions } from "../leader/sync/evictions.ts";
 import { recursiveWalk, type TreeWalk } from "../leader/sync/tree_walks.ts";
 import { type Freshness, freshnessFor, type UfsLoader } from "../leader/sync/ufs_loader.ts";
 import type {
@@ -84,7 +84,6 @@ type NamespaceReaderParts = {
 };
 
 export class NamespaceReader {
-  readonly listings = new RunningListings();
   readonly #journal: JournalSystem<ApplyResult>;
   readonly #state: MasterState;
   readonly #ufs: UfsRegistry;
@@ -178,19 +177,19 @@ export class NamespaceReader {
     const frames = [{ directoryId: inode.id, path, afterName: null }];
     const options = { isRecursive, batchSize: LIST_BATCH };
     const onRemoved = this.#replacements(call, path, loadMetadata);
-    const running = this.listings.begin();
+    const evictions = this.#evictionsIn(call, path, loadMetadata);
     const walk = isRecursive ? recursiveWalk(path) : undefined;
-    const { prepare, ...listing } = this.#followingParts(call, loadMetadata, running, walk);
+    const { prepare, ...listing } = this.#followingParts(call, loadMetadata, walk);
     const refusals = new ListingRefusals(this.#state.view);
     const prepareOrNote = (id: InodeId) =>
       id === inode.id ? prepare(id) : refusals.prepare(id, () => prepare(id));
-    const parts = { ...listing, prepare: prepareOrNote, onRemoved };
+    const parts = { ...listing, prepare: prepareOrNote, reload: evictions.reload, onRemoved };
     const gaps = new ListingGaps(this.#state.view);
     try {
       for await (const batch of walkTree(gaps.watch(parts), frames, options))
         yield this.#places.addTo(this.#infosOf(batch));
     } finally {
-      running.end();
+      evictions.end();
     }
     refusals.end();
     const incomplete = gaps.errorOf(path);
@@ -210,7 +209,6 @@ export class NamespaceReader {
   async beginListing(call: Call, path: Path, loadMetadata: LoadMetadata): Promise<Inode> {
     await this.#begin();
     const freshness = freshnessFor(call, loadMetadata);
-    if (loadMetadata === "always") await this.#loader.ensureFound(path);
     await this.#loader.ensureLoaded(path, freshness);
     try {
       const walk = walkToExisting(this.contextOf(call), path);
@@ -233,16 +231,20 @@ export class NamespaceReader {
     };
   }
 
+  #evictionsIn(call: Call, top: Path, loadMetadata: LoadMetadata): Evictions {
+    const freshness = freshnessFor(call, loadMetadata);
+    return new Evictions(this.#state, top, (path) => this.#loader.ensureLoaded(path, freshness));
+  }
+
   /** As `listingParts`; the walk goes through a directory while it is being loaded. */
   #followingParts(
     call: Call,
     loadMetadata: LoadMetadata,
-    running: RunningListing,
     walk: TreeWalk | undefined,
   ): ListingParts {
     const freshness = freshnessFor(call, loadMetadata, walk);
-    const prepare = (id: InodeId) => running.enter(id, () => this.#loader.follow(id, freshness));
-    return { ...this.listingParts(call, loadMetadata), prepare, onLeft: running.leave };
+    const prepare = (id: InodeId) => this.#loader.follow(id, freshness);
+    return { ...this.listingParts(call, loadMetadata), prepare };
   }
 
   /**
@@ -270,15 +272,15 @@ export class NamespaceReader {
   }
 
   listStatusPartial(call: Call, path: Path, options: ListPageOptions): Promise<ListPage> {
-    const running = this.listings.begin();
-    return this.#page(call, path, options, running).finally(running.end);
+    const evictions = this.#evictionsIn(call, path, options.loadMetadata);
+    return this.#page(call, path, options, evictions).finally(evictions.end);
   }
 
   async #page(
     caller: Call,
     path: Path,
     options: ListPageOptions,
-    running: RunningListing,
+    { reload }: Evictions,
   ): Promise<ListPage> {
     const { isRecursive, prefix } = options;
     // The first page synchronizes metadata as the caller requests; later pages use the result.
@@ -292,15 +294,15 @@ export class NamespaceReader {
     const walk = isRecursive ? recursiveWalk(path) : undefined;
     const freshness = freshnessFor(call, loadMetadata, walk);
     // A position in a tree is looked up in the directory, which must be complete for that.
-    const loading = await running.enter(inode.id, () =>
+    let first =
       options.withoutCount === true && !isRecursive
         ? this.#loader.follow(inode.id, freshness)
-        : this.#loader.ensureListed(inode.id, freshness),
-    );
+        : this.#loader.ensureListed(inode.id, freshness);
+    const loading = await first;
     const after = this.#startOf(path, options.offset);
-    const { prepare, ...listing } = this.#followingParts(call, loadMetadata, running, walk);
+    const { prepare, ...listing } = this.#followingParts(call, loadMetadata, walk);
     const find = () => framesAfter(listing, inode.id, path, { after, isRecursive });
-    const frames = await this.#loadedFrames(find, freshness, running);
+    const frames = await this.#loadedFrames(find, freshness);
     let toSkip = options.offset.kind === "skip" ? options.offset.count : 0;
     const batchSize = Math.max(1, Math.min(options.batchSize || LIST_BATCH, LIST_BATCH * 10));
     const found: Listed[] = [];
@@ -310,13 +312,17 @@ export class NamespaceReader {
     const isCounted = options.offset.kind === "skip";
     const { prepare: prepareNew } = isCounted
       ? { prepare }
-      : this.#followingParts(caller, options.loadMetadata, running, walk);
+      : this.#followingParts(caller, options.loadMetadata, walk);
     const gaps = new ListingGaps(this.#state.view);
     const parts = gaps.watch({
       ...listing,
+      reload,
       onRemoved: this.#replacements(call, path, loadMetadata),
       prepare: (id: InodeId) => {
-        if (id === inode.id) return Promise.resolve(loading ?? undefined);
+        if (id === inode.id && first !== undefined) {
+          first = undefined;
+          return Promise.resolve(loading ?? undefined);
+        }
         return begun.has(id) ? prepare(id) : prepareNew(id);
       },
     });
@@ -348,18 +354,14 @@ export class NamespaceReader {
   }
 
   /** A position in a tree may be below directories that only the under store has. */
-  async #loadedFrames(
-    find: () => Frame[],
-    freshness: Freshness,
-    running: RunningListing,
-  ): Promise<Frame[]> {
+  async #loadedFrames(find: () => Frame[], freshness: Freshness): Promise<Frame[]> {
     for (let loadedCount = 1; ; ) {
       const frames = find();
       const { directoryId, afterName } = frames.at(-1) as Frame; // the top is always there
       if (frames.length <= loadedCount || afterName === null) return frames;
       if (this.#state.view.childId(directoryId, afterName) !== null) return frames;
       loadedCount = frames.length;
-      await running.enter(directoryId, () => this.#loader.ensureListed(directoryId, freshness));
+      await this.#loader.ensureListed(directoryId, freshness);
     }
   }
 

@@ -8,7 +8,7 @@ import type { NamespaceEditor } from "../../model/inode_editor.ts";
 import { targetOf, type Walk } from "../../model/inode_tree.ts";
 import type { IntentAction, MoveAction } from "../../model/intent.ts";
 import { type ChangeContext, ensureInUfs, ufsPathOf } from "../context.ts";
-import { distrust, free } from "../unlink.ts";
+import { free, noteAbandoned } from "../unlink.ts";
 
 /**
  * Treatment of a removed path in the under store. "removeTree" removes everything that the
@@ -57,7 +57,7 @@ export function detachAhead(
   // (rollback.ts).
   if (isKnownOnly) editor.put({ ...target, parentId: NO_PARENT });
   else free(editor, target);
-  if (isNew && target.kind === "file" && !target.isCompleted) distrust(editor, target.parentId);
+  if (isNew && target.kind === "file" && !target.isCompleted) noteAbandoned(editor, target);
   return intentIds;
 }
 

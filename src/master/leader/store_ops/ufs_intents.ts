@@ -27,7 +27,6 @@ import { LeadershipSignal } from "../leadership_signal.ts";
 import type { NamespaceEvent } from "../master_event.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { type Proposer, SYSTEM } from "../proposer.ts";
-import { noteAt, type PlaceChanges } from "../sync/place_changes.ts";
 import type { StorePatience } from "../sync/store_patience.ts";
 import { execute, type StoreOutcome } from "./store_calls.ts";
 
@@ -113,7 +112,6 @@ export class UfsIntents {
   readonly #running = new Map<number | null, number>();
   #isJournaling = false;
   readonly #leadership = new LeadershipSignal();
-  readonly #watches = new Set<PlaceChanges>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -147,8 +145,6 @@ export class UfsIntents {
     this.#running.clear();
     this.#isJournaling = false;
     for (const pending of this.#pending.values()) this.#forget(pending);
-    // Changes by the next leader are not recorded here.
-    for (const watch of this.#watches) watch.isMoved = true;
   }
 
   /**
@@ -271,17 +267,9 @@ export class UfsIntents {
     );
   }
 
-  /** Records pending and new intents for a location until `unwatch`. */
-  watch(ufsPath: string, depth: "children" | "tree" = "children"): PlaceChanges {
-    const below = depth === "tree" ? new Set<string>() : null;
-    const watch = { ufsPath, isMoved: !this.#leadership.isHeld, names: new Set<string>(), below };
-    for (const { ufsPaths } of this.#pending.values()) noteAt(watch, ufsPaths);
-    this.#watches.add(watch);
-    return watch;
-  }
-
-  unwatch(watch: PlaceChanges): void {
-    this.#watches.delete(watch);
+  /** The locations that pending intents change or have reserved. */
+  *pendingPaths(): Iterable<string> {
+    for (const { ufsPaths } of this.#pending.values()) yield* ufsPaths;
   }
 
   /** Intents that failed at least once, oldest first. */
@@ -319,7 +307,6 @@ export class UfsIntents {
   #add(id: number, row: IntentRow | null, mayBeDone: boolean): void {
     if (row === null || row.refusal !== null || this.#pending.has(id)) return;
     const ufsPaths = [...new Set([...ufsPathsOf(row.action), ...(row.held?.ufsPaths ?? [])])];
-    for (const watch of this.#watches) noteAt(watch, ufsPaths);
     const mountId = this.#parts.state.view.mounts().holding(ufsPaths[0] ?? "")?.mountId ?? null;
     const pending: Pending = {
       id,

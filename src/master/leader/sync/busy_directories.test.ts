@@ -41,7 +41,7 @@ test("a new file of the store is found while clients keep changing its directory
   assert.ok(await whileBusy(master, () => master.fileSystem.exists(root, at("/d/g"), STATUS)));
 });
 
-test("a change waits for one commit, however many lookups have met a busy directory", async () => {
+test("lookups in a busy directory take one entry each, and delay no change", async () => {
   const master = await listedMaster();
   const { journal, fileSystem } = master;
   const names = ["g", "h", "i", "j"];
@@ -59,15 +59,10 @@ test("a change waits for one commit, however many lookups have met a busy direct
   await until(() => onTheirWay.length === 1);
   const lookups = names.map((name) => fileSystem.exists(root, at(`/d/${name}`), STATUS));
   await until(() => onTheirWay.length === 1 + names.length);
-  // All lookups are ignored and proposed again. The change comes after the second one.
-  await commitSome(3);
   changes.push(create("/d/b"));
-  await new Promise(setImmediate);
-  await commitSome(2);
+  await until(() => onTheirWay.length === 2 + names.length);
   await commitSome(Infinity);
-  assert.deepEqual(master.state.view.walk(at("/d/b")).missing, []);
-  journal.propose = commit;
-  await commitSome(Infinity);
+  assert.deepEqual(onTheirWay, []);
   await Promise.all(changes);
   assert.deepEqual(await Promise.all(lookups), [true, true, true, true]);
 });

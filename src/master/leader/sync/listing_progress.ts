@@ -5,7 +5,6 @@
  * @module
  */
 import { RockpoolError } from "../../../common/errors.ts";
-import type { Loading, Prepared } from "../../model/listing.ts";
 
 /**
  * The beginning of a name that compares with all names alike by UTF-16, as strings do, and by
@@ -18,22 +17,32 @@ export function limitOf(name: string): string {
 
 /** One comparison of a directory's children with its store. */
 export class ListingProgress {
+  /** Rejects with the error of the comparison. */
+  readonly ended: Promise<null>;
+  /** The answer of the store is no older than this. */
+  begunMs: number;
   #before = "";
   #isInOrder = true;
   #hasGap = false;
-  #end: "done" | { readonly error: unknown } | null = null;
+  #hasEnded = false;
   #waiting: (() => void)[] = [];
+
+  constructor(begunMs: number, compare: (progress: ListingProgress) => Promise<void>) {
+    const end = () => {
+      this.#hasEnded = true;
+      this.#wake();
+    };
+    this.begunMs = begunMs;
+    this.ended = compare(this).then(() => null);
+    this.ended.then(end, end);
+  }
 
   /** Whether readers may have entries of the directory. */
   get hasBegun(): boolean {
     return this.#before !== "";
   }
 
-  /** Whether a child that the store may still have has left the namespace meanwhile. */
-  get hasGap(): boolean {
-    return this.#hasGap;
-  }
-
+  /** Notes that a child was evicted meanwhile. */
   noteGap(): void {
     this.#hasGap = true;
   }
@@ -50,19 +59,6 @@ export class ListingProgress {
     this.#isInOrder = false;
   }
 
-  /** Ends when the work does. */
-  async during(work: Promise<void>): Promise<void> {
-    try {
-      await work;
-      this.#end = "done";
-    } catch (error) {
-      this.#end = { error };
-      throw error;
-    } finally {
-      this.#wake();
-    }
-  }
-
   #wake(): void {
     for (const wake of this.#waiting.splice(0)) wake();
   }
@@ -75,8 +71,7 @@ export class ListingProgress {
    */
   async beyond(known: string): Promise<string | null> {
     for (;;) {
-      if (this.#end === "done") return null;
-      if (this.#end !== null) throw this.#end.error;
+      if (this.#hasEnded) return this.ended;
       if (this.#isInOrder && !this.#hasGap && this.#before > known) return this.#before;
       await new Promise<void>((wake) => this.#waiting.push(wake));
     }
@@ -91,48 +86,4 @@ export class ListingProgress {
       "List it again",
     );
   }
-}
-
-/** The loads of one directory. */
-export type Loads = {
-  /** Whether all children are in the namespace. */
-  readonly isDone: () => boolean;
-  readonly running: () => ListingProgress | undefined;
-  readonly start: () => ListingProgress;
-};
-
-/**
- * Follows the load of a directory. One that began before the call may have an older answer or an
- * older error. So unless it leaves the directory complete, another one follows.
- * @returns nothing when all children are in the namespace
- */
-export function followLoads({ isDone, running, start }: Loads): Prepared {
-  if (isDone()) return;
-  const follow = async (
-    load: ListingProgress,
-    isEarlier: boolean,
-    known: string,
-  ): Promise<Loading | undefined> => {
-    const before = await load.beyond(known).catch((error: unknown) => {
-      if (isEarlier) return null; // reported to the earlier call
-      load.requireOrder(known);
-      throw error;
-    });
-    if (before !== null) return { before, next: () => follow(load, isEarlier, before) };
-    load.requireOrder(known);
-    return isEarlier && !isDone() ? follow(running() ?? start(), false, known) : undefined;
-  };
-  const earlier = running();
-  return follow(earlier ?? start(), earlier !== undefined, "");
-}
-
-/** The same load, but its readers go on only after some more work. */
-export async function afterEachStep(
-  prepared: Prepared,
-  work: () => Promise<void>,
-): Promise<Loading | undefined> {
-  const loading = (await prepared) ?? null;
-  await work();
-  if (loading === null) return undefined;
-  return { before: loading.before, next: () => afterEachStep(loading.next(), work) };
 }

@@ -44,7 +44,6 @@ class Run {
   readonly #store = new SlowStore(["/d", "/e"]);
   readonly #master = createMasterFixture({ ufs: this.#store, rootUfsUri: "/" });
   readonly #truths = new Map<string, Truth>();
-  readonly #reads = new Set<Promise<void>>();
   readonly #history: string[] = [];
   #versionCount = 0;
   #isOver = false;
@@ -142,10 +141,7 @@ class Run {
     else this.#store.files.set(path, lengthBytes);
     const truth = { lengthBytes, isStored: lengthBytes !== null };
     this.#truths.set(path, { ...truth, holdsFor: "interval 0" });
-    // Until they end, earlier calls may load a former version.
-    const earlier = [...this.#reads];
     await this.#pick([() => this.#lookUp(now, path), () => this.#pause(20)])();
-    await Promise.all(earlier);
     await this.#lookUp(now, path);
     return { ...truth, holdsFor: "all" };
   }
@@ -202,10 +198,7 @@ class Run {
 
   async #keepReading(read: () => Promise<void>): Promise<void> {
     while (!this.#isOver) {
-      const reading = read();
-      this.#reads.add(reading);
-      await reading;
-      this.#reads.delete(reading);
+      await read();
       await this.#pause(20);
     }
   }

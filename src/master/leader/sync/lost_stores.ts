@@ -9,8 +9,9 @@
 import { isRockpoolError, type RockpoolError } from "../../../common/errors.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import { isUfsWithin, type MountedPath, trimUfsUri } from "../../model/mount_table.ts";
+import { isStoreFailure } from "../leader_error.ts";
 import { ASK_AGAIN_MS, AWAY_MAX_MS } from "./store_patience.ts";
-import type { UfsSyncParts } from "./ufs_sync.ts";
+import type { SyncParts } from "./sync_parts.ts";
 
 const PAUSE_MS = 1000;
 
@@ -18,29 +19,50 @@ type Answer = "there" | "silent" | "gone";
 type Lost = { readonly error: RockpoolError; askAtMs: number };
 
 export class LostStores {
-  readonly #parts: Pick<UfsSyncParts, "ufs" | "patience" | "world">;
+  readonly #parts: SyncParts;
   /** By location: that of a mount, or of a disk in it. */
   readonly #lost = new Map<string, Lost>();
   readonly #searches = new Map<string, Promise<boolean>>();
 
-  constructor(parts: Pick<UfsSyncParts, "ufs" | "patience" | "world">) {
+  constructor(parts: SyncParts) {
     this.#parts = parts;
   }
 
+  /**
+   * Runs `work` unless its store is away. @returns the error that shows it; null when it has run
+   * @throws RockpoolError refusals of the store
+   */
+  async unlessAway(place: MountedPath, work: () => Promise<void>): Promise<RockpoolError | null> {
+    const known = await this.#errorAt(place);
+    if (known !== null) return known;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        await work();
+        return null;
+      } catch (error) {
+        if (!isStoreFailure(error) || error.status === "PERMISSION_DENIED") throw error;
+        const isLost = await this.#isLost(place, error);
+        await this.#parts.intents.whenClear([]); // throws when this master leads no more
+        if (isLost) return error;
+        if (attempt === 2) throw error;
+      }
+    }
+  }
+
   /** The error with which a store went away that is still away; null when it may be asked. */
-  async errorAt(place: MountedPath): Promise<RockpoolError | null> {
+  async #errorAt(place: MountedPath): Promise<RockpoolError | null> {
     for (const [location, known] of this.#lost) {
       if (!isUfsWithin(location, place.ufsPath)) continue;
       const nowMs = this.#nowMs();
       if (nowMs < known.askAtMs) return known.error;
       known.askAtMs = nowMs + ASK_AGAIN_MS; // other calls do not wait for this one
-      return (await this.isLost(place, known.error)) ? known.error : null;
+      return (await this.#isLost(place, known.error)) ? known.error : null;
     }
     return null;
   }
 
   /** Finds out after an error whether the store of a place, or its disk, is away. */
-  async isLost({ mount, ufsPath }: MountedPath, error: RockpoolError): Promise<boolean> {
+  async #isLost({ mount, ufsPath }: MountedPath, error: RockpoolError): Promise<boolean> {
     const root = trimUfsUri(mount.ufsUri);
     let search = this.#searches.get(root);
     if (search === undefined) {

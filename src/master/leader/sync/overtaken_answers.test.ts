@@ -79,6 +79,25 @@ for (const first of ["lookup", "listing"] as const)
       }
     });
 
+for (const [first, second] of [
+  ["lookup", "listing"],
+  ["listing", "lookup"],
+] as const)
+  test(`the late answer to a ${first} does not undo a newer ${second}`, async () => {
+    for (const [known, older, newer] of [...VERSIONS, [1, null, 1], [1, 2, 1]] as const) {
+      const { set, reads, answers, answerInOrder } = await listedMaster(known);
+      set(older);
+      const earlier = reads[first](now);
+      await until(() => answers.length === 1);
+      const [late] = answers.splice(0);
+      set(newer);
+      await Promise.all([reads[second](now), answerInOrder()]);
+      late?.();
+      await Promise.all([earlier, answerInOrder()]);
+      assert.equal(await reads.listing(root), newer, `after ${known} and ${older}`);
+    }
+  });
+
 /** Ways to a directory that is not listed, and whose file has the length 1 in the store. */
 const UNLISTED = {
   "a removal from the cache": async () => {

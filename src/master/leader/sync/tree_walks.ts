@@ -6,20 +6,20 @@
  * it enters. Windows stay in memory, and a directory is journaled only when the walk reaches it. So
  * listing ahead adds nothing to the namespace that nobody asked for.
  *
- * A window is only a shortcut. A directory that it lacks, or at or below which the masters have
- * changed something since, is listed by itself.
+ * A window is only a shortcut. A directory that it lacks, or for which it no longer holds
+ * (observations.ts), is listed by itself.
  * @module
  */
 import { isWithin, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus, UfsTree } from "../../../ufs/under_file_system.ts";
-import type { Timer, World } from "../../../world/ports.ts";
-import type { MasterState } from "../../commands/state_machine.ts";
+import type { Timer } from "../../../world/ports.ts";
 import type { Call } from "../../model/api.ts";
-import type { UfsIntents } from "../store_ops/ufs_intents.ts";
-import { isChangedAround, noteAt, type PlaceChanges } from "./place_changes.ts";
+import type { Observation, Observations } from "./observations.ts";
+import type { StoreDirectory } from "./store_directory.ts";
 import type { AskedStore } from "./store_patience.ts";
+import type { SyncParts } from "./sync_parts.ts";
 
 /** How long a window is used, and so how old its answer for a directory may be. */
 export const WINDOW_TTL_MS = 10_000;
@@ -55,23 +55,22 @@ export function recursiveWalk(top: Path): TreeWalk {
 }
 
 /** All children of a directory, and when the store was asked. */
-export type Prefetched = { readonly children: readonly UfsStatus[]; readonly askedMs: number };
+export type Prefetched = { readonly children: readonly UfsStatus[]; readonly begunMs: number };
 
 type Window = {
   readonly walk: TreeWalk;
   readonly mountId: number;
-  readonly askedMs: number;
-  readonly watch: PlaceChanges;
+  readonly observation: Observation;
   readonly expiry: Timer;
   /** Directories that the walk has not reached. */
   tree: UfsTree;
 };
 
-type TreeWalksParts = {
-  readonly state: MasterState;
-  readonly intents: Pick<UfsIntents, "watch" | "unwatch">;
-  readonly world: Pick<World, "clock" | "timers">;
-};
+/**
+ * The walk whose windows may answer a listing, or the client whose walk it may continue.
+ * Null: the store is asked.
+ */
+export type WalkHint = TreeWalk | { readonly detectFor: Client } | null;
 
 type ListTree = NonNullable<AskedStore["listTree"]>;
 
@@ -85,17 +84,19 @@ function pathInTree(ufsPath: string): string {
 }
 
 export class TreeWalks {
-  readonly #parts: TreeWalksParts;
+  readonly #parts: SyncParts;
+  readonly #observations: Observations;
   /** Oldest first. */
   readonly #windows = new Set<Window>();
   #detected: TreeWalk[] = [];
 
-  constructor(parts: TreeWalksParts) {
+  constructor(parts: SyncParts, observations: Observations) {
+    this.#observations = observations;
     this.#parts = parts;
   }
 
   /** The walk that the listing of a single directory continues, or begins. */
-  detect(client: Client, path: Path): TreeWalk {
+  #detect(client: Client, path: Path): TreeWalk {
     const nowMs = this.#nowMs();
     this.#detected = this.#detected
       .filter(({ lastStepMs, fetching }) => fetching !== null || nowMs - lastStepMs <= STEP_MAX_MS)
@@ -111,7 +112,10 @@ export class TreeWalks {
   }
 
   /** The children of a directory that a walk enters; null when it must be listed by itself. */
-  async enter(walk: TreeWalk, path: Path, listTree: ListTree): Promise<Prefetched | null> {
+  async enter(hint: WalkHint, { path, store }: StoreDirectory): Promise<Prefetched | null> {
+    const { listTree } = store;
+    if (hint === null || listTree === undefined) return null;
+    const walk = "detectFor" in hint ? this.#detect(hint.detectFor, path) : hint;
     while (walk.fetching !== null && this.#windowWith(walk, path) === null) await walk.fetching;
     if (this.#windowWith(walk, path) === null) {
       if (!walk.listsAhead) return null;
@@ -126,12 +130,6 @@ export class TreeWalks {
       await fetched;
     }
     return this.#take(walk, path);
-  }
-
-  /** Notes that a store may have more in a directory than the windows show. */
-  distrust(path: Path): void {
-    const { ufsPath } = this.#resolve(path);
-    for (const { watch } of this.#windows) noteAt(watch, [ufsPath]);
   }
 
   #nowMs(): number {
@@ -153,12 +151,13 @@ export class TreeWalks {
   #take(walk: TreeWalk, path: Path): Prefetched | null {
     const window = this.#windowWith(walk, path);
     if (window === null) return null;
-    const { tree, watch, askedMs } = window;
+    const { tree, observation } = window;
     const { ufsPath } = this.#resolve(path);
     const children = tree.get(pathInTree(ufsPath)) ?? null;
     tree.delete(pathInTree(ufsPath));
     if (tree.size === 0) this.#close(window);
-    return children === null || isChangedAround(watch, ufsPath) ? null : { children, askedMs };
+    if (children === null || !observation.holdsIn(ufsPath)) return null;
+    return { children, begunMs: observation.begunMs };
   }
 
   async #fetch(walk: TreeWalk, path: Path, listTree: ListTree): Promise<void> {
@@ -169,7 +168,8 @@ export class TreeWalks {
     const window = this.#open(walk, mount.mountId, topUfsPath);
     try {
       window.tree = await listTree({ top: pathInTree(topUfsPath), first: pathInTree(ufsPath) });
-      walk.listsAhead = this.#windows.has(window) && this.#nowMs() - window.askedMs <= FETCH_MAX_MS;
+      walk.listsAhead =
+        this.#windows.has(window) && this.#nowMs() - window.observation.begunMs <= FETCH_MAX_MS;
     } catch (error) {
       walk.listsAhead = false;
       // A policy may allow only listings of single directories.
@@ -180,14 +180,13 @@ export class TreeWalks {
   }
 
   #open(walk: TreeWalk, mountId: number, ufsPath: string): Window {
-    const { intents, world } = this.#parts;
+    const { world } = this.#parts;
     const [oldest] = this.#windows;
     if (oldest !== undefined && this.#windows.size === WINDOWS_MAX) this.#close(oldest);
     const window: Window = {
       walk,
       mountId,
-      askedMs: this.#nowMs(),
-      watch: intents.watch(ufsPath, "tree"),
+      observation: this.#observations.begin(ufsPath, "tree"),
       expiry: world.timers.after(WINDOW_TTL_MS, () => this.#close(window)),
       tree: new Map(),
     };
@@ -197,7 +196,7 @@ export class TreeWalks {
 
   #close(window: Window): void {
     window.expiry.cancel();
-    this.#parts.intents.unwatch(window.watch);
+    this.#observations.end(window.observation);
     this.#windows.delete(window);
   }
 }

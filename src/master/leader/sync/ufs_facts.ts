@@ -2,13 +2,12 @@
  * Converts metadata of an under store to the form that the journal uses.
  * @module
  */
-import { isOfDate } from "../../../common/dated_version.ts";
 import { RockpoolError } from "../../../common/errors.ts";
 import { FILE_BLOCKS_MAX, NAME_BYTES_MAX } from "../../../common/limits.ts";
 import { childOf, type Path } from "../../../common/path.ts";
 import { TEMPORARY_PREFIX, type UfsStatus } from "../../../ufs/under_file_system.ts";
-import type { CommandOf, UfsFact } from "../../model/command.ts";
-import type { DirectoryInode, Inode, MountRow } from "../../model/inode.ts";
+import type { UfsFact } from "../../model/command.ts";
+import type { MountRow } from "../../model/inode.ts";
 import { modeUnder } from "../../model/mount_table.ts";
 import type { AskedStore } from "./store_patience.ts";
 
@@ -88,34 +87,6 @@ export function factOf(
     mode: modeUnder(mount, status.mode) & 0o777,
     fingerprint: fingerprint.slice(0, LINE_MAX),
   };
-}
-
-export function isSame(inode: Inode, fact: UfsFact): boolean {
-  if (inode.kind === "directory" || fact.isDirectory)
-    return inode.kind === "directory" && fact.isDirectory;
-  if (inode.lengthBytes !== fact.lengthBytes) return false;
-  if (inode.ufsFingerprint === "") return true;
-  return inode.ufsFingerprint === fact.fingerprint || isOfDate(inode.ufsFingerprint, fact);
-}
-
-/**
- * Stores of objects keep neither owners nor modes, and a renamed file may have a new fingerprint,
- * so the known values are kept.
- */
-export function versionOf(inode: Inode, fact: UfsFact, { type }: AskedStore): UfsFact {
-  if (!OF_OBJECTS.test(type) || inode.kind === "directory" || fact.isDirectory) return fact;
-  const { owner, group, mode } = inode;
-  return { ...fact, owner, group, mode };
-}
-
-type Loaded = CommandOf<"loadedFromUfs">;
-
-/** An entry that counts while the children of a directory are as they are now. */
-export function loadedInto(
-  { id, childVersion }: DirectoryInode,
-  found: Pick<Loaded, "facts" | "blockSizeBytes" | "isListed">,
-): Loaded {
-  return { kind: "loadedFromUfs", directoryId: id, childVersion, ...found };
 }
 
 export function changesTooFast(path: string): RockpoolError {

@@ -358,7 +358,7 @@ test("a directory with constant writes is still compared", async () => {
   rmSync(join(master.root, "d/gone"));
   master.put("d/new");
   assert.equal((await statusOf(master, "/d")).isDirectory, true);
-  assert.deepEqual(await names(master, "/d"), ["/d/e", "/d/e/f", "/d/new", "/d/there"]);
+  assert.deepEqual(await names(master, "/d"), ["/d/e", "/d/e/f", "/d/moved", "/d/new"]);
   release();
   await Promise.all([below, moving]);
   assert.deepEqual(await names(master, "/d"), ["/d/e", "/d/e/f", "/d/new", "/d/there"]);
@@ -577,4 +577,24 @@ test("a directory that others have removed is made again, although it may exist"
   rmSync(join(master.root, "d"), { recursive: true });
   await master.fileSystem.createDirectory(now, at("/d"), options);
   assert.equal(existsSync(join(master.root, "d")), true);
+});
+
+test("files of others below an unpersisted directory are found by name, and by a sync", async () => {
+  const master = createMaster();
+  for (const top of ["a", "b"]) {
+    await writeCached(master, `/${top}/sub/ours`);
+    master.put(`${top}/sub/theirs`);
+  }
+  assert.equal((await statusOf(master, "/a/sub/theirs", root)).lengthBytes, 1);
+  assert.deepEqual(await names(master, "/b/sub"), ["/b/sub/ours", "/b/sub/theirs"]);
+});
+
+test("a write with a sync interval notices a file in the place of a directory above it", async () => {
+  const master = createMaster();
+  master.put("a/b/old");
+  await names(master, "/");
+  rmSync(join(master.root, "a"), { recursive: true });
+  master.put("a");
+  const created = master.fileSystem.createFile(now, at("/a/b/new"), CREATE_FILE);
+  await assert.rejects(created, { reason: "PARENT_IS_FILE" });
 });

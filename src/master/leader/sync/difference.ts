@@ -1,0 +1,44 @@
+/**
+ * The difference between the namespace and an under store at one name. Pure.
+ * @module
+ */
+import type { UfsFact } from "../../model/command.ts";
+import type { Inode } from "../../model/inode.ts";
+import { isVersionOf } from "../store_ops/known_version.ts";
+
+/** The answer of a store for one name. */
+export type Finding = {
+  readonly name: string;
+  /** Null when the store has nothing there that the namespace can show. */
+  readonly fact: UfsFact | null;
+  /** True: it replaces nothing. A bucket can list a name twice, and the first entry counts. */
+  readonly onlyAdds?: boolean;
+  /** See moved_objects.ts. */
+  readonly formerFingerprints?: readonly string[];
+};
+
+/** A changed file has both parts. Its successor gets a new id, so no worker mixes the versions. */
+export type Difference = { readonly remove?: Inode; readonly add?: UfsFact };
+
+/** Whether the store is the authority on an inode: it is persisted, with no pending change. */
+export function isSettled(inode: Inode): boolean {
+  return inode.isInUfs && inode.persistence === "PERSISTED";
+}
+
+/** @param hasOwners false for a store that keeps neither owners nor modes */
+export function differenceOf(
+  inode: Inode | null,
+  { fact, onlyAdds = false, formerFingerprints = [] }: Finding,
+  hasOwners: boolean,
+): Difference {
+  if (inode === null) return fact === null ? {} : { add: fact };
+  // Directories merge. The first release loaded those of buckets without a time.
+  if (inode.kind === "directory" && fact?.isDirectory === true)
+    return inode.isInUfs && inode.createdMs !== 0 ? {} : { add: fact };
+  if (onlyAdds || !isSettled(inode)) return {};
+  if (fact === null) return { remove: inode };
+  if (inode.kind === "directory" || fact.isDirectory) return { remove: inode, add: fact };
+  if (isVersionOf(inode, { formerFingerprints, stem: "", ...fact })) return {};
+  const { owner, group, mode } = hasOwners ? fact : inode;
+  return { remove: inode, add: { ...fact, owner, group, mode } };
+}

@@ -1,0 +1,117 @@
+/**
+ * One attempt to list a directory in its under store. Each piece is journaled while the store
+ * fetches the next one. Known children that the store has not shown are removed at the end.
+ * @module
+ */
+import { TEMPORARY_PREFIX, type UfsStatus } from "../../../ufs/under_file_system.ts";
+import { SkippedNames } from "../../model/skipped_names.ts";
+import { SYSTEM } from "../proposer.ts";
+import type { Finding } from "./difference.ts";
+import { type ListingProgress, limitOf } from "./listing_progress.ts";
+import { absent, type Observed, OUTDATED, type Reconciler } from "./reconciler.ts";
+import type { SyncParts } from "./sync_parts.ts";
+import type { Prefetched } from "./tree_walks.ts";
+import { FACTS_MAX, LINE_MAX, reachable } from "./ufs_facts.ts";
+
+export class DirectoryLoad {
+  readonly #parts: SyncParts;
+  readonly #reconciler: Reconciler;
+  readonly #observed: Observed;
+  readonly #progress: ListingProgress;
+  readonly #isFirst: boolean;
+  readonly #skipped = new SkippedNames();
+  /** Known children that the store has not shown yet, in order. */
+  #unseen = new Set<string>();
+  /** The same for the names of earlier lookups, whose answers must not outlive this one. */
+  readonly #contested: Set<string>;
+  readonly #findings: Finding[] = [];
+  #applied = Promise.resolve();
+  #hasChildren = false;
+  /** The store has promised that no name before this one is left. */
+  #limit = "";
+
+  constructor(parts: SyncParts, reconciler: Reconciler, observed: Observed, to: ListingProgress) {
+    const inode = parts.state.view.existing(observed.id);
+    this.#parts = parts;
+    this.#reconciler = reconciler;
+    this.#observed = observed;
+    this.#progress = to;
+    this.#isFirst = inode.kind === "directory" && !inode.isListed;
+    this.#contested = new Set(reconciler.observations.lookupsBeside(observed.observation));
+  }
+
+  /** @returns whether the store has the directory */
+  async run(prefetch: () => Promise<Prefetched | null>): Promise<boolean> {
+    const { directory } = this.#observed;
+    this.#unseen = await this.#reconciler.settledNames(this.#observed);
+    const exists = await this.#read(await prefetch()).finally(() => this.#applied);
+    if (this.#hasChildren && !exists) throw OUTDATED; // it has vanished half way
+    if (this.#unseen.size > 0) await (exists ? directory.requireDisk() : directory.requireRoot());
+    else if (this.#isFirst && !this.#hasChildren)
+      await (exists ? directory.requireDisk() : directory.requireStore());
+    await this.#journalSkipped();
+    const missing = Array.from(new Set([...this.#unseen, ...this.#contested]), absent);
+    // A missing folder may still appear, so it does not count as listed.
+    await this.#reconciler.apply(this.#observed, [...this.#findings, ...missing], exists);
+    return exists;
+  }
+
+  async #read(window: Prefetched | null): Promise<boolean> {
+    const { directory, observation } = this.#observed;
+    // Some servers omit keys from flat listings, so these remove nothing.
+    const shown = new Set(window?.children.map(({ name }) => name));
+    if (window === null || ![...this.#unseen].every((name) => shown.has(name)))
+      return directory.store.listInPieces(directory.within, this.#take);
+    observation.begunMs = Math.min(observation.begunMs, window.begunMs);
+    await this.#take(window.children);
+    return true;
+  }
+
+  readonly #take = async (piece: readonly UfsStatus[], before?: string): Promise<void> => {
+    const { store, within } = this.#observed.directory;
+    if (this.#observed.observation.isVoid) throw OUTDATED;
+    this.#hasChildren ||= piece.length > 0;
+    for (const child of await reachable(store, within, piece, this.#skip)) this.#add(child);
+    if (before !== undefined && this.#isFirst) this.#advance(before);
+    else if (this.#findings.length < FACTS_MAX) return;
+    const limit = this.#limit;
+    await this.#applied;
+    const applying = this.#reconciler.apply(this.#observed, this.#findings.splice(0));
+    this.#applied = applying.then(() => this.#progress.reach(limit));
+    this.#applied.catch(() => {}); // reported at the next await
+  };
+
+  #add(child: UfsStatus): void {
+    const { name } = child;
+    const fact = this.#observed.directory.factOf(child);
+    if (fact === null) return void this.#skip(name);
+    if (name < this.#limit) this.#progress.noteDisorder();
+    const isKnown = this.#unseen.delete(name);
+    const isContested = this.#contested.delete(name);
+    this.#findings.push({ name, fact, onlyAdds: !isKnown && !isContested });
+  }
+
+  /** Readers wait at the first unseen child, since it may be removed at the end. */
+  #advance(before: string): void {
+    const [unseen = before] = this.#unseen;
+    this.#limit = [limitOf(before), limitOf(unseen)].sort()[0] ?? "";
+    for (const name of this.#contested)
+      if (name < this.#limit && this.#contested.delete(name)) this.#findings.push(absent(name));
+  }
+
+  readonly #skip = (name: string): void => {
+    const { ufsPath } = this.#observed.directory;
+    if (!name.startsWith(TEMPORARY_PREFIX)) this.#skipped.add(name);
+    if (this.#isFirst)
+      this.#parts.onEvent({ kind: "ufsNameSkipped", ufsPath, name: name.slice(0, LINE_MAX) });
+  };
+
+  /** Precedes the last entry, so that no reader takes the directory for complete. */
+  async #journalSkipped(): Promise<void> {
+    const { state, proposer } = this.#parts;
+    const inode = state.view.chainOf(this.#observed.id)?.at(-1);
+    if (inode?.kind !== "directory" || this.#observed.observation.isVoid) throw OUTDATED;
+    const command = this.#skipped.commandFor(inode);
+    if (command !== null) await proposer.propose(SYSTEM, command);
+  }
+}

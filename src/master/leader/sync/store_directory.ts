@@ -1,0 +1,88 @@
+/**
+ * The under store's side of a directory of the namespace.
+ * @module
+ */
+import { RockpoolError } from "../../../common/errors.ts";
+import { childOf, type Path, ROOT_PATH } from "../../../common/path.ts";
+import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
+import type { UfsStatus } from "../../../ufs/under_file_system.ts";
+import { hasRoomFor } from "../../commands/tree_moves.ts";
+import type { UfsFact } from "../../model/command.ts";
+import type { MountRow } from "../../model/inode.ts";
+import { isUfsWithin, trimUfsUri } from "../../model/mount_table.ts";
+import type { AskedStore } from "./store_patience.ts";
+import type { SyncParts } from "./sync_parts.ts";
+import { factOf, OF_OBJECTS } from "./ufs_facts.ts";
+
+export class StoreDirectory {
+  readonly path: Path;
+  readonly ufsPath: string;
+  /** The path within the store. */
+  readonly within: string;
+  readonly store: AskedStore;
+  readonly isOfObjects: boolean;
+  /** Whether the store can seem empty because its folder or disk is missing. */
+  readonly canBeMissing: boolean;
+  readonly #mount: MountRow;
+  readonly #parts: SyncParts;
+
+  constructor(parts: SyncParts, path: Path) {
+    const { mount, ufsPath } = parts.state.view.mounts().resolve(path);
+    const store = parts.ufs(mount.ufsUri);
+    this.path = path;
+    this.ufsPath = ufsPath;
+    this.within = pathWithinStore(ufsPath);
+    this.store = parts.patience.askable(store, mount.ufsUri);
+    this.isOfObjects = OF_OBJECTS.test(store.type);
+    this.canBeMissing = store.knownDisk !== undefined;
+    this.#mount = mount;
+    this.#parts = parts;
+  }
+
+  /** The path of a child within the store. */
+  pathOf(name: string): string {
+    return childOf(this.within as Path, name); // a store's paths have that form
+  }
+
+  /** Null for a child that the namespace cannot show. */
+  factOf(status: UfsStatus): UfsFact | null {
+    const { blockSizeBytes, world } = this.#parts;
+    if (!hasRoomFor(this.path, status.name)) return null;
+    return factOf(status, this.#mount, { blockSizeBytes, nowMs: world.clock.wallMs() });
+  }
+
+  /**
+   * Called before files count as removed, since a disk may only be unmounted temporarily.
+   * @throws RockpoolError UNAVAILABLE when the mounted folder is missing, or the disk of the path
+   */
+  async requireRoot(within = this.within): Promise<void> {
+    const { ufsUri, path } = this.#mount;
+    const root = await this.store.status(pathWithinStore(trimUfsUri(ufsUri)));
+    if (root !== null) return this.requireDisk(within);
+    throw new RockpoolError(
+      "UNAVAILABLE",
+      `${ufsUri}, which is mounted at ${path}, is not there`,
+      "Check the under store",
+    );
+  }
+
+  /** Like `requireRoot`, but the root's folder may be missing until it gets its first file. */
+  async requireStore(): Promise<void> {
+    const store = this.#parts.ufs(this.#mount.ufsUri);
+    const mayBeNew = this.path === ROOT_PATH && ((await store.knownDisk?.()) ?? null) === null;
+    return mayBeNew ? this.requireDisk() : this.requireRoot();
+  }
+
+  async requireDisk(within = this.within): Promise<void> {
+    const { ufsUri, path } = this.#mount;
+    const disk = await this.store.missingDisk(within);
+    if (disk === null) return;
+    // Another disk may be mounted within the store.
+    const folder = isUfsWithin(trimUfsUri(pathWithinStore(ufsUri)), disk) ? disk : ufsUri;
+    throw new RockpoolError(
+      "UNAVAILABLE",
+      `${folder}, which is shown below ${path}, is empty, and the disk of ${disk} is not there`,
+      `Mount that disk again. If its files are gone for good, put a file into ${folder}`,
+    );
+  }
+}

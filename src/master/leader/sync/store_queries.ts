@@ -1,0 +1,175 @@
+/**
+ * Looks names up and lists directories, unless an observation is recent enough for the call.
+ *
+ * Each call names the time `sinceMs` from which it accepts observations. One query runs for a name
+ * or directory at a time. Calls that it does not satisfy wait for its end, and share the next one.
+ * The times are not replicated; a forgotten one costs another query.
+ * @module
+ */
+import { BoundedMap } from "../../../common/bounded_map.ts";
+import type { InodeId } from "../../../common/ids.ts";
+import { isWithin, type Path } from "../../../common/path.ts";
+import type { Inode } from "../../model/inode.ts";
+import { wasOnlyCached } from "../../model/listed_before.ts";
+import type { Loading, Prepared } from "../../model/listing.ts";
+import { isSettled } from "./difference.ts";
+import { DirectoryLoad } from "./directory_load.ts";
+import { ListingProgress } from "./listing_progress.ts";
+import { type Observed, OUTDATED, Reconciler } from "./reconciler.ts";
+import type { SyncParts } from "./sync_parts.ts";
+import { TreeWalks, type WalkHint } from "./tree_walks.ts";
+
+/** Same as the default of Alluxio's `alluxio.master.ufs.path.cache.capacity`. */
+const TIMES_MAX = 100_000;
+
+/** As `sinceMs`: whatever the namespace has will do. */
+export const CACHED = -Infinity;
+/** As `sinceMs`: any observation by this master will do. */
+export const EVER = -Number.MAX_VALUE;
+
+export type ListQuery = {
+  readonly sinceMs: number;
+  readonly walk: WalkHint;
+  /** Whether to answer as soon as the first children are loaded. */
+  readonly streams: boolean;
+};
+
+function note(times: BoundedMap<InodeId, number>, id: InodeId, atMs: number): void {
+  times.delete(id); // so that it is forgotten last
+  times.set(id, atMs);
+}
+
+export class StoreQueries {
+  readonly #parts: SyncParts;
+  readonly #reconciler: Reconciler;
+  readonly #walks: TreeWalks;
+  readonly #lookedUpMs = new BoundedMap<InodeId, number>(TIMES_MAX);
+  readonly #listedMs = new BoundedMap<InodeId, number>(TIMES_MAX);
+  readonly #lookups = new Map<string, Promise<boolean | null>>();
+  readonly #listings = new Map<InodeId, ListingProgress>();
+
+  constructor(parts: SyncParts) {
+    this.#parts = parts;
+    this.#reconciler = new Reconciler(parts);
+    this.#walks = new TreeWalks(parts, this.#reconciler.observations);
+    parts.state.onStoreChange((change) => {
+      if (change.kind === "evicted") this.#listings.get(change.inode.parentId)?.noteGap();
+    });
+  }
+
+  now(): number {
+    return this.#reconciler.observations.now();
+  }
+
+  /** Whether a lookup is of no use. A missing root removes no mount point: it may come back. */
+  isFresh(inode: Inode | null, sinceMs: number): boolean {
+    if (inode === null) return false;
+    if (sinceMs === CACHED || (inode.kind === "file" && !isSettled(inode))) return true;
+    const times = [this.#lookedUpMs.get(inode.id), this.#listedMs.get(inode.parentId)];
+    if (times.some((atMs = CACHED) => atMs >= sinceMs)) return true;
+    const { view } = this.#parts.state;
+    const path = view.pathOf(inode.id);
+    return path === null || view.mounts().isMountPoint(path);
+  }
+
+  /** Reconciles one name. @returns true when the store was found to lack it */
+  async lookUp({ parentId, name }: Pick<Inode, "parentId" | "name">, sinceMs: number) {
+    const key = `${parentId}/${name}`;
+    await this.#lookups.get(key)?.catch(() => {}); // reported to the earlier call
+    if (this.isFresh(this.#parts.state.view.child(parentId, name), sinceMs)) return false;
+    const lookup =
+      this.#lookups.get(key) ??
+      this.#reconciler
+        .observe(parentId, { name }, (observed) => this.#lookUp(observed, name))
+        .finally(() => this.#lookups.delete(key));
+    this.#lookups.set(key, lookup);
+    return (await lookup) ?? false;
+  }
+
+  async #lookUp(observed: Observed, name: string): Promise<boolean> {
+    const { view } = this.#parts.state;
+    const { id, directory, observation } = observed;
+    const known = view.child(id, name);
+    const status = await directory.store.status(directory.pathOf(name));
+    const missing = status === null ? view.child(id, name) : null;
+    if (missing !== null && isSettled(missing)) await directory.requireRoot(directory.pathOf(name));
+    else if (missing?.kind === "directory" && wasOnlyCached(missing) && directory.canBeMissing)
+      await directory.requireStore();
+    // A store that ignores case may return another name.
+    const fact = status && directory.factOf({ ...status, name });
+    await this.#reconciler.apply(observed, [{ name, fact }]);
+    const childId = view.childId(id, name);
+    // A change that has brought another inode is newer than the call.
+    const isReplaced = childId !== null && childId !== known?.id;
+    if (observation.changed.has(name) && !isReplaced) throw OUTDATED;
+    if (childId !== null) note(this.#lookedUpMs, childId, observation.begunMs);
+    return fact === null;
+  }
+
+  /** Reconciles the children of a directory; always if they were never listed. */
+  list(id: InodeId, query: ListQuery): Prepared {
+    if (!this.#isListed(id, query.sinceMs)) return this.#follow(id, query, this.now(), "");
+  }
+
+  #isListed(id: InodeId, sinceMs: number): boolean {
+    const directory = this.#parts.state.view.inode(id);
+    if (directory?.kind !== "directory" || !directory.isInUfs) return true;
+    return directory.isListed && (this.#listedMs.get(id) ?? CACHED) >= sinceMs;
+  }
+
+  /** Follows the running listing, and then another one if that was too old for the call. */
+  #follow(id: InodeId, query: ListQuery, calledMs: number, from: string) {
+    const shared = this.#listings.get(id);
+    const listing = shared ?? this.#startListing(id, query.walk);
+    const isEarlier = listing.begunMs < calledMs;
+    const isTooOld = () => listing === shared && listing.begunMs < query.sinceMs;
+    const step = async (known: string): Promise<Loading | undefined> => {
+      const reached = query.streams && !isTooOld() ? listing.beyond(known) : listing.ended;
+      const before = await reached.catch((error: unknown) => {
+        if (isEarlier) return null; // reported to the earlier call
+        listing.requireOrder(known);
+        throw error;
+      });
+      if (before !== null) return { before, next: () => step(before) };
+      listing.requireOrder(known);
+      const isDone = !(isEarlier || isTooOld()) || this.#isListed(id, query.sinceMs);
+      return isDone ? undefined : this.#follow(id, query, calledMs, known);
+    };
+    return step(from);
+  }
+
+  #startListing(id: InodeId, walk: WalkHint): ListingProgress {
+    const listing = new ListingProgress(this.now(), (progress) =>
+      this.#list(id, walk, progress).finally(() => this.#listings.delete(id)),
+    );
+    this.#listings.set(id, listing);
+    return listing;
+  }
+
+  async #list(id: InodeId, walk: WalkHint, progress: ListingProgress): Promise<void> {
+    const exists = await this.#reconciler.observe(id, "children", async (observed) => {
+      const { directory, observation } = observed;
+      const load = new DirectoryLoad(this.#parts, this.#reconciler, observed, progress);
+      const isThere = await load.run(() => this.#walks.enter(walk, directory));
+      progress.begunMs = Math.min(progress.begunMs, observation.begunMs);
+      note(this.#listedMs, id, observation.begunMs);
+      return isThere;
+    });
+    // If it stayed as an empty directory, readers would take the names that they have for all.
+    const vanished = exists === false && progress.hasBegun && this.#parts.state.view.inode(id);
+    if (vanished) await this.lookUp(vanished, this.now());
+  }
+
+  /** Waits for the end of the listings in a tree whose readers have names already. */
+  async whenLoadedWithin(top: Path): Promise<void> {
+    for (const [id, { hasBegun, ended }] of [...this.#listings]) {
+      const path = hasBegun ? this.#parts.state.view.pathOf(id) : null;
+      if (path !== null && isWithin(top, path)) await ended.catch(() => {}); // reported to readers
+    }
+  }
+
+  async isLink(id: InodeId): Promise<boolean> {
+    const ask = ({ directory }: Observed) => directory.store.isLink(directory.within);
+    return (await this.#reconciler.observe(id, "children", ask)) ?? false;
+  }
+}
