@@ -52,14 +52,17 @@ function isFresh(made, sources) {
  */
 function buildKernels() {
   mkdirSync("dist/kernels", { recursive: true });
+  const sources = readdirSync("asm", { recursive: true }).map((path) => `asm/${path}`);
   for (const file of readdirSync("asm").filter((name) => name.endsWith(".ts"))) {
     const outfile = `dist/kernels/${file.replace(/ts$/, "wasm")}`;
-    if (isFresh(outfile, [`asm/${file}`])) continue;
+    if (isFresh(outfile, sources)) continue;
     execFileSync(process.execPath, [
       "node_modules/assemblyscript/bin/asc.js",
       `asm/${file}`,
       ...["--outFile", outfile, "-O3", "--noAssert", "--runtime", "stub", "--enable", "simd"],
       ...["--importMemory", "--initialMemory", "3", "--maximumMemory", "32768"],
+      // The disk's thread writes batches from this kernel's memory.
+      ...(file === "journal.ts" ? ["--enable", "threads", "--sharedMemory"] : []),
     ]);
     const imports = WebAssembly.Module.imports(new WebAssembly.Module(readFileSync(outfile)));
     const foreign = imports.filter(({ kind }) => kind !== "memory");

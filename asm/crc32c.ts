@@ -30,6 +30,7 @@
  * Results are u32, which the host sees signed. Memory never grows.
  * @module
  */
+import { putVarint, varintBytes } from "./lib/varint";
 
 const TABLES: usize = 0x01000;
 const WORK: usize = 0x05000;
@@ -45,6 +46,9 @@ const WINDOW_BYTES: usize = 16384;
 /** Shorter input goes faster by narrower words, and below the second by tables alone (measured). */
 const WIDE_BYTES_MIN: usize = 16384;
 const NARROW_BYTES_MIN: usize = 768;
+
+/** Protobuf's tag of a length-delimited field 1. */
+const FIRST_FIELD: u8 = 0x0a;
 
 const RECORD_HEADER_BYTES: usize = 28;
 const RECORD_CRC_OFFSET: usize = 24;
@@ -189,6 +193,30 @@ export function pageCrcs(from: usize, length: usize, pageBytes: usize): u32 {
     count++;
   }
   return count;
+}
+
+/**
+ * Compares each page with its CRC, which the host has put into RESULTS. If all match, makes a ReadResponse of the bytes
+ * at `data` by writing its header (drawn in src/kernels/chunk_header.ts) before them.
+ * Returns the header's length, or the complement of the number of the first page that differs.
+ */
+export function frameChunk(
+  from: usize,
+  length: usize,
+  pageBytes: usize,
+  data: usize,
+  dataBytes: u32,
+): i32 {
+  const end = from + length;
+  for (let page = 0, at = from; at < end; page++, at += pageBytes)
+    if (crc32c(at, min(end - at, pageBytes), 0) != load<u32>(RESULTS + (page << 2))) return ~page;
+  const chunkBytes = 1 + <u32>varintBytes(dataBytes) + dataBytes;
+  const header = data - (2 + varintBytes(chunkBytes) + varintBytes(dataBytes));
+  store<u8>(header, FIRST_FIELD);
+  const chunk = putVarint(header + 1, chunkBytes);
+  store<u8>(chunk, FIRST_FIELD);
+  putVarint(chunk + 1, dataBytes);
+  return <i32>(data - header);
 }
 
 /**

@@ -7,6 +7,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { invariant } from "./common/invariant.ts";
 import type { FromThread, ToThread } from "./journal/api/journal_protocol.ts";
 import { Wire } from "./journal/api/thread_wire.ts";
+import { WasmCodec } from "./journal/codec/wasm_codec.ts";
 import { DiskThread, type DiskWorkerData, serveDisk } from "./journal/log/disk_thread.ts";
 import { DiskWriter } from "./journal/log/disk_writer.ts";
 import { nodeFileSystem } from "./journal/log/file_system.ts";
@@ -14,7 +15,7 @@ import { tcpTransport } from "./journal/peers/raft_transport.ts";
 import { JournalCore } from "./journal/thread/journal_thread.ts";
 import { Wakefulness } from "./journal/thread/stay_awake.ts";
 import type { ThreadWorkerData } from "./journal/thread_port.ts";
-import { openKernels } from "./kernels/load.ts";
+import { compileJournalKernel, openKernels } from "./kernels/load.ts";
 import { nodeWorld } from "./world/node_world.ts";
 
 /** Small, because the thread only computes checksums of bytes outside of the arena. */
@@ -34,7 +35,12 @@ function runJournal({ kernelFlavour, tls }: ThreadWorkerData): void {
   const kernels = openKernels({ flavour: kernelFlavour, arenaBytes: ARENA_BYTES });
   const crc32c = (bytes: Uint8Array, seed?: number) => kernels.crc32c(bytes, seed);
   const world = nodeWorld();
-  const disk = new DiskThread(new URL(import.meta.url), (shared): DiskData => ({ disk: shared }));
+  const codec = kernelFlavour === "wasm" ? new WasmCodec(compileJournalKernel()) : undefined;
+  const disk = new DiskThread(
+    new URL(import.meta.url),
+    (shared): DiskData => ({ disk: shared }),
+    codec?.memory,
+  );
   const writer = new DiskWriter(disk, world);
   const wakefulness = new Wakefulness(world);
   const wire = new Wire<FromThread>({
@@ -50,8 +56,9 @@ function runJournal({ kernelFlavour, tls }: ThreadWorkerData): void {
   const core = new JournalCore({
     fileSystem: nodeFileSystem(writer),
     crc32c,
+    batches: codec,
     world,
-    createTransport: tcpTransport(crc32c, world, tls),
+    createTransport: tcpTransport(crc32c, world, tls, codec),
     post(message) {
       wire.put(message);
       if (message.kind !== "closed") return;

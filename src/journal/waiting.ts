@@ -142,8 +142,16 @@ export class WaitingProposals<R> {
     const entryKind = commands.length === 1 ? "command" : "commands";
     const { packed, ends } =
       entryKind === "command" ? { packed: pack(commands), ends: [1] } : bundle(commands);
-    const sent = { entryKind, packed, ends, count: ends.length } as const;
-    this.#requested.set(requestId, { ...sent, proposals, answered: 0, firstIndex: 0, term: 0 });
+    this.#requested.set(requestId, {
+      entryKind,
+      packed,
+      ends,
+      count: ends.length,
+      proposals,
+      answered: 0,
+      firstIndex: 0,
+      term: 0,
+    });
     for (const { stopwatch } of proposals) if (stopwatch !== null) stopwatch.sentMs = this.#nowMs();
     return { requestId, entryKind, payloads: packed };
   }

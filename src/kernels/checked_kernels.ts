@@ -5,7 +5,8 @@
  */
 import { RockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
-import { type Kernels, pageCountOf, type RecordScan } from "./kernels.ts";
+import { CHUNK_HEADER_BYTES_MAX } from "./chunk_header.ts";
+import { type Kernels, type PagedChunk, pageCountOf, type RecordScan } from "./kernels.ts";
 
 /**
  * One flavour of the kernels. As {@link Kernels}, but the ranges are known to be within `memory`.
@@ -20,6 +21,7 @@ export interface RawKernels {
   crcInMemory(offsetBytes: number, lengthBytes: number, seed: number): number;
   /** @returns the number of pages */
   pageCrcs(offsetBytes: number, lengthBytes: number, pageBytes: number, into: Uint32Array): number;
+  frameChunk(chunk: PagedChunk): number;
   /** @param recordsMax length of `offsetsInto`; Infinity without it */
   scanRecords(
     offsetBytes: number,
@@ -66,6 +68,18 @@ export class CheckedKernels implements Kernels {
     const count = this.#raw.pageCrcs(offsetBytes, lengthBytes, pageBytes, into);
     invariant(count === expected, "every page has its CRC");
     return count;
+  }
+
+  frameChunkInMemory(chunk: PagedChunk): number {
+    const { offsetBytes, lengthBytes, pageBytes, crcs, dataOffset, dataBytes } = chunk;
+    this.#check(offsetBytes, lengthBytes);
+    invariant(crcs.length === pageCountOf(lengthBytes, pageBytes), "every page has its CRC");
+    invariant(
+      dataOffset >= offsetBytes && dataOffset + dataBytes <= offsetBytes + lengthBytes,
+      "only verified bytes are framed",
+    );
+    invariant(dataOffset - CHUNK_HEADER_BYTES_MAX >= this.arenaOffset, "a header fits before data");
+    return this.#raw.frameChunk(chunk);
   }
 
   scanRecordsInMemory(

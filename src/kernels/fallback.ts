@@ -9,8 +9,10 @@
  */
 import { invariant } from "../common/invariant.ts";
 import { CheckedKernels, noMemory, type RawKernels } from "./checked_kernels.ts";
+import { chunkHeaderBytes, putChunkHeader } from "./chunk_header.ts";
 import {
   type Kernels,
+  type PagedChunk,
   RECORD_CRC_OFFSET,
   RECORD_HEADER_BYTES,
   type RecordScan,
@@ -167,6 +169,17 @@ class FallbackKernels implements RawKernels {
       into[count++] = crcOfRange(this.memory, at, Math.min(at + pageBytes, end), 0);
     }
     return count;
+  }
+
+  frameChunk(chunk: PagedChunk): number {
+    const { offsetBytes, lengthBytes, pageBytes, crcs, dataOffset, dataBytes } = chunk;
+    const end = offsetBytes + lengthBytes;
+    for (let page = 0, at = offsetBytes; at < end; page++, at += pageBytes)
+      if (crcOfRange(this.memory, at, Math.min(at + pageBytes, end), 0) !== crcs[page])
+        return ~page;
+    const headerBytes = chunkHeaderBytes(dataBytes);
+    putChunkHeader(this.memory, dataOffset - headerBytes, dataBytes);
+    return headerBytes;
   }
 
   scanRecords(

@@ -32,6 +32,11 @@ export interface Kernels {
     into: Uint32Array,
   ): number;
   /**
+   * Verifies pages, and then writes the header of a ReadResponse (chunk_header.ts) over the bytes
+   * before the data. @returns the header's length, or `~n` when the n-th page is damaged
+   */
+  frameChunkInMemory(chunk: PagedChunk): number;
+  /**
    * Checks journal records in `memory`; {@link RECORD_HEADER_BYTES} shows their format.
    * @param offsetsInto receives the offset of each valid record, relative to `offsetBytes`. The
    * scan stops when it is full
@@ -42,6 +47,17 @@ export interface Kernels {
     offsetsInto?: Uint32Array,
   ): RecordScan;
 }
+
+/** Whole pages in kernel memory, and the part of them that a reader wants. */
+export type PagedChunk = {
+  readonly offsetBytes: number;
+  readonly lengthBytes: number;
+  readonly pageBytes: number;
+  /** The stored checksums of these pages. */
+  readonly crcs: Uint32Array;
+  readonly dataOffset: number;
+  readonly dataBytes: number;
+};
 
 /**
  * The format of a journal record for the scan, little-endian:

@@ -4,6 +4,7 @@
  * @module
  */
 import crc32cWasm from "../../dist/kernels/crc32c.wasm";
+import journalWasm from "../../dist/kernels/journal.wasm";
 import { openFallbackKernels } from "./fallback.ts";
 import type { Kernels } from "./kernels.ts";
 import { openWasmKernels } from "./wasm_kernels.ts";
@@ -19,4 +20,9 @@ export function openKernels(options: {
 }): Kernels {
   if (options.flavour === "js") return openFallbackKernels(options);
   return openWasmKernels(new WebAssembly.Module(crc32cWasm), options);
+}
+
+/** The module for src/journal/codec/. */
+export function compileJournalKernel(): WebAssembly.Module {
+  return new WebAssembly.Module(journalWasm);
 }

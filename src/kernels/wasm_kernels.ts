@@ -10,7 +10,7 @@
  */
 import { invariant } from "../common/invariant.ts";
 import { CheckedKernels, noMemory, type RawKernels } from "./checked_kernels.ts";
-import type { Kernels, RecordScan, RecordScanEnd } from "./kernels.ts";
+import type { Kernels, PagedChunk, RecordScan, RecordScanEnd } from "./kernels.ts";
 
 /** The memory layout of asm/crc32c.ts. */
 const SCAN = 0x0c800;
@@ -28,6 +28,7 @@ type Exports = {
   init(): void;
   crc32c(from: number, length: number, seed: number): number;
   pageCrcs(from: number, length: number, pageBytes: number): number;
+  frameChunk(from: number, length: number, pageBytes: number, data: number, bytes: number): number;
   scanRecords(from: number, length: number, countMax: number): number;
 };
 
@@ -76,6 +77,12 @@ class WasmKernels implements RawKernels {
       for (let page = 0; page < made; page++) into[count++] = this.#results[page] as number;
     }
     return count;
+  }
+
+  frameChunk(chunk: PagedChunk): number {
+    const { offsetBytes, lengthBytes, pageBytes, crcs, dataOffset, dataBytes } = chunk;
+    this.#results.set(crcs);
+    return this.#exports.frameChunk(offsetBytes, lengthBytes, pageBytes, dataOffset, dataBytes);
   }
 
   scanRecords(

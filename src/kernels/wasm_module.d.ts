@@ -23,7 +23,11 @@ declare namespace WebAssembly {
     /**
      * Sizes are in pages of 64 KiB. @throws RangeError or TypeError when there is not enough memory
      */
-    constructor(limits: { readonly initial: number; readonly maximum: number });
+    constructor(limits: {
+      readonly initial: number;
+      readonly maximum: number;
+      readonly shared?: boolean;
+    });
     readonly buffer: ArrayBuffer;
   }
 }

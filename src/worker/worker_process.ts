@@ -348,7 +348,6 @@ async function open(
       fetcher,
       owners,
       jobs,
-      timers,
       persister,
       isOwn,
       workerId,

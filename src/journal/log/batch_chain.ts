@@ -5,16 +5,8 @@
  */
 import type { LogIndex, Term } from "../../common/ids.ts";
 import type { Entry, HardState, Position } from "../../raft/messages.ts";
-import {
-  BATCH_HEAD_BYTES,
-  batchBytes,
-  type Crc32c,
-  RECORD_HEADER_BYTES,
-  viewOf,
-  type WalRecord,
-  writeEntry,
-  writeRecord,
-} from "./record.ts";
+import type { BatchCodec, BatchRecord } from "./batch_codec.ts";
+import { BATCH_HEAD_BYTES, batchBytes, RECORD_HEADER_BYTES } from "./record.ts";
 
 /** `previousTerm`: term of the entry before the first void one. */
 export type BatchItem =
@@ -26,9 +18,7 @@ export type RecordTotals = { readonly recordCount: number; readonly recordsBytes
 
 export class BatchChain {
   readonly #incarnation: bigint;
-  readonly #crc32c: Crc32c;
-  #buffer = new Uint8Array(64 * 1024);
-  #view = viewOf(this.#buffer);
+  readonly #codec: BatchCodec;
   /** CRC and number of the last composed batch. */
   chain: number;
   batchNumber: number;
@@ -37,11 +27,11 @@ export class BatchChain {
 
   constructor(
     incarnation: bigint,
-    crc32c: Crc32c,
+    codec: BatchCodec,
     last: { readonly chain: number; readonly batchNumber: number; readonly position: Position },
   ) {
     this.#incarnation = incarnation;
-    this.#crc32c = crc32c;
+    this.#codec = codec;
     this.chain = last.chain;
     this.batchNumber = last.batchNumber;
     this.position = last.position;
@@ -58,61 +48,38 @@ export class BatchChain {
     hardState: HardState,
     onEntry: (entry: Entry, offsetBytes: number) => void,
   ): Uint8Array {
-    const sizeBytes = batchBytes(recordsBytes);
-    const bytes = this.#room(sizeBytes);
     const before = this.position;
+    const records: BatchRecord[] = [];
     let at = BATCH_HEAD_BYTES;
     for (const item of items) {
-      if (item.kind === "entries") {
-        at = this.#writeEntries(bytes, at, item.entries, onEntry);
+      if (item.kind === "truncateFrom") {
+        records.push(item);
+        at += RECORD_HEADER_BYTES;
+        this.position = { index: item.index - 1, term: item.previousTerm };
         continue;
       }
-      this.position = { index: item.index - 1, term: item.previousTerm };
-      at = writeRecord(bytes, at, item, this.#crc32c, this.#view);
+      for (const entry of item.entries) {
+        records.push(entry);
+        onEntry(entry, at);
+        at += RECORD_HEADER_BYTES + entry.payload.length;
+      }
+      const last = item.entries.at(-1);
+      if (last !== undefined) this.position = { index: last.index, term: last.term };
     }
-    const pad: WalRecord = { kind: "pad", lengthBytes: sizeBytes - at - RECORD_HEADER_BYTES };
-    writeRecord(bytes, at, pad, this.#crc32c, this.#view);
-    const previousChain = this.chain;
-    this.chain = this.#crc32c(bytes.subarray(BATCH_HEAD_BYTES), previousChain);
     this.batchNumber += 1;
-    const head = {
+    const { bytes, chain } = this.#codec.encodeBatch(records, {
       previousIndex: before.index,
       previousTerm: before.term,
       lastIndex: this.position.index,
       lastTerm: this.position.term,
       hardState,
-      bodyBytes: sizeBytes - BATCH_HEAD_BYTES,
-      previousChain,
-      chain: this.chain,
+      bodyBytes: batchBytes(recordsBytes) - BATCH_HEAD_BYTES,
+      previousChain: this.chain,
       recordCount,
       batchNumber: this.batchNumber,
       incarnation: this.#incarnation,
-    };
-    writeRecord(bytes, 0, { kind: "batchHead", head }, this.#crc32c, this.#view);
+    });
+    this.chain = chain;
     return bytes;
-  }
-
-  #room(sizeBytes: number): Uint8Array {
-    if (this.#buffer.length < sizeBytes) {
-      this.#buffer = new Uint8Array(sizeBytes);
-      this.#view = viewOf(this.#buffer);
-    }
-    return this.#buffer.subarray(0, sizeBytes);
-  }
-
-  #writeEntries(
-    bytes: Uint8Array,
-    begin: number,
-    entries: readonly Entry[],
-    onEntry: (entry: Entry, offsetBytes: number) => void,
-  ): number {
-    let at = begin;
-    for (const entry of entries) {
-      onEntry(entry, at);
-      at = writeEntry(bytes, at, entry, this.#crc32c, this.#view);
-    }
-    const last = entries.at(-1);
-    if (last !== undefined) this.position = { index: last.index, term: last.term };
-    return at;
   }
 }

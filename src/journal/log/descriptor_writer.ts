@@ -38,7 +38,7 @@ export class DescriptorWriter {
     this.#waiting = null;
     // A newer segment proves what an older one holds.
     if (waiting === null || waiting.sequence !== identity.sequence) return null;
-    return descriptorPart(identity, this.#slot++, { ...waiting, hardState }, this.#crc32c);
+    return descriptorPart(identity, this.#slot++, { hardState, ...waiting }, this.#crc32c);
   }
 
   /**

@@ -3,13 +3,13 @@
  * of a trip through libuv's pool for each write and another for fdatasync. The journal thread goes
  * on meanwhile: if it waited for the disk itself, it would answer no heartbeats.
  *
- * The two threads share memory. The bytes to write are copied into `data`, `job` describes the job,
- * and `control` says whose turn it is. A thread that sees a change of `control` also sees all that
- * was stored before it.
+ * The two threads share memory. Batches are written from where the kernel has encoded them, and
+ * other bytes are copied into `data`. `job` describes the job, and `control` says whose turn it is.
+ * A thread that sees a change of `control` also sees all that was stored before it.
  * ```
  * control i32: 0 count of jobs asked for   1 count of jobs done   2 outcome of the last: 0 well, 1 a write, 2 fdatasync failed
  *              3 length of its failure
- * job     f64: descriptor, count of parts, then position and length of each; their bytes lie in `data`, end to end
+ * job     f64: descriptor, count of parts, then of each: position, length, offset of its bytes, 1 if they lie in `encoded`
  * data     u8: bytes to be written; of a failure, its code and message as JSON
  * ```
  * @module
@@ -24,6 +24,7 @@ import { SyncError, type WritePart, writeFullySync } from "./file_system.ts";
 /** Room for a batch and its descriptors. Larger writes go through libuv's pool. */
 const DATA_BYTES = BATCH_BYTES_MAX + 64 * 1024;
 const PARTS_MAX = 4;
+const PART_FIELDS = 4;
 const FAILURE_BYTES_MAX = 4096;
 
 const ASKED = 0;
@@ -37,16 +38,11 @@ export type DiskWorkerData = {
   readonly control: Int32Array<SharedArrayBuffer>;
   readonly job: Float64Array<SharedArrayBuffer>;
   readonly data: Uint8Array<SharedArrayBuffer>;
+  readonly encoded: Uint8Array;
 };
 
 export class DiskThread {
-  readonly #shared: DiskWorkerData = {
-    control: new Int32Array(new SharedArrayBuffer(4 * Int32Array.BYTES_PER_ELEMENT)),
-    job: new Float64Array(
-      new SharedArrayBuffer((2 + 2 * PARTS_MAX) * Float64Array.BYTES_PER_ELEMENT),
-    ),
-    data: new Uint8Array(new SharedArrayBuffer(DATA_BYTES)),
-  };
+  readonly #shared: DiskWorkerData;
   readonly #worker: Worker;
   #isBusy = false;
   #failure: Error | null = null;
@@ -55,8 +51,20 @@ export class DiskThread {
   /**
    * @param scriptUrl a script that calls {@link serveDisk} with its worker data
    * @param workerData makes the worker data from the shared memory
+   * @param encoded all of the shared memory in which batches are encoded
    */
-  constructor(scriptUrl: URL, workerData: (shared: DiskWorkerData) => unknown) {
+  constructor(
+    scriptUrl: URL,
+    workerData: (shared: DiskWorkerData) => unknown,
+    encoded: Uint8Array = new Uint8Array(0),
+  ) {
+    const jobBytes = (2 + PART_FIELDS * PARTS_MAX) * Float64Array.BYTES_PER_ELEMENT;
+    this.#shared = {
+      control: new Int32Array(new SharedArrayBuffer(4 * Int32Array.BYTES_PER_ELEMENT)),
+      job: new Float64Array(new SharedArrayBuffer(jobBytes)),
+      data: new Uint8Array(new SharedArrayBuffer(DATA_BYTES)),
+      encoded,
+    };
     this.#worker = new Worker(scriptUrl, { workerData: workerData(this.#shared), name: "disk" });
     // The thread keeps the process alive only while it writes.
     this.#worker.unref();
@@ -77,7 +85,7 @@ export class DiskThread {
   }
 
   /**
-   * Writes the parts and syncs the file. The caller may reuse the bytes once this has returned.
+   * Writes the parts and syncs the file. The caller may reuse the bytes once this has settled.
    * @throws SyncError when fdatasync failed
    */
   write(descriptor: number, parts: readonly WritePart[]): Promise<void> {
@@ -92,13 +100,15 @@ export class DiskThread {
 
   async #write(descriptor: number, parts: readonly WritePart[]): Promise<void> {
     if (this.#failure !== null) throw this.#failure;
-    const { control, job, data } = this.#shared;
+    const { control, job, data, encoded } = this.#shared;
     job[0] = descriptor;
     job[1] = parts.length;
     let offset = 0;
     for (const [at, { bytes, positionBytes }] of parts.entries()) {
-      job[2 + 2 * at] = positionBytes;
-      job[3 + 2 * at] = bytes.length;
+      const isInPlace = bytes.buffer === encoded.buffer;
+      const start = isInPlace ? bytes.byteOffset : offset;
+      job.set([positionBytes, bytes.length, start, Number(isInPlace)], 2 + PART_FIELDS * at);
+      if (isInPlace) continue;
       data.set(bytes, offset);
       offset += bytes.length;
     }
@@ -161,12 +171,17 @@ function doJob(shared: DiskWorkerData): number {
   return OUTCOMES.well;
 }
 
-function writeParts({ job, data }: DiskWorkerData, descriptor: number, count: number): void {
-  let offset = 0;
+function writeParts(
+  { job, data, encoded }: DiskWorkerData,
+  descriptor: number,
+  count: number,
+): void {
   for (let part = 0; part < count; part++) {
-    const sizeBytes = job[3 + 2 * part] ?? 0;
-    writeFullySync(descriptor, data.subarray(offset, offset + sizeBytes), job[2 + 2 * part] ?? 0);
-    offset += sizeBytes;
+    const [position = 0, sizeBytes = 0, start = 0, isInPlace] = job.subarray(
+      2 + PART_FIELDS * part,
+    );
+    const memory = isInPlace === 1 ? encoded : data;
+    writeFullySync(descriptor, memory.subarray(start, start + sizeBytes), position);
   }
 }
 

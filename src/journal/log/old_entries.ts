@@ -7,6 +7,7 @@ import { join } from "node:path";
 import type { LogIndex } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import type { Entry } from "../../raft/messages.ts";
+import { type BatchCodec, ScriptBatchCodec } from "./batch_codec.ts";
 import { type EntryIndex, splitPlace } from "./entry_index.ts";
 import type { JournalFile, JournalFileSystem } from "./file_system.ts";
 import { type Crc32c, RECORD_HEADER_BYTES, readRecord } from "./record.ts";
@@ -24,13 +25,21 @@ export class OldEntries {
   readonly #fileSystem: JournalFileSystem;
   readonly #folder: string;
   readonly #crc32c: Crc32c;
+  readonly #codec: BatchCodec;
   readonly #index: EntryIndex;
   readonly #files = new Map<number, JournalFile>();
 
-  constructor(fileSystem: JournalFileSystem, folder: string, crc32c: Crc32c, index: EntryIndex) {
+  constructor(
+    fileSystem: JournalFileSystem,
+    folder: string,
+    crc32c: Crc32c,
+    index: EntryIndex,
+    codec: BatchCodec = new ScriptBatchCodec(crc32c),
+  ) {
     this.#fileSystem = fileSystem;
     this.#folder = folder;
     this.#crc32c = crc32c;
+    this.#codec = codec;
     this.#index = index;
   }
 
@@ -93,7 +102,7 @@ export class OldEntries {
     const { sequence, offsetBytes } = splitPlace(this.#index.placeAt(from));
     const window = this.#window(this.#fileOf(sequence), offsetBytes);
     const view = new DataView(window.buffer, window.byteOffset, window.byteLength);
-    const found: Entry[] = [];
+    const starts: number[] = [];
     for (let index = from; index < to; index++) {
       const place = splitPlace(this.#index.placeAt(index));
       const at = place.offsetBytes - offsetBytes;
@@ -104,9 +113,11 @@ export class OldEntries {
         if (headerEnd > window.length || headerEnd + view.getUint32(at, true) > window.length)
           break;
       }
-      found.push(this.#decode(window, at, index, sequence, place.offsetBytes));
+      starts.push(at);
     }
-    return found;
+    // One call verifies all but the last. Damage between entries ends it early, and is harmless.
+    const verifiedBytes = this.#codec.verifyRecords(window.subarray(0, starts.at(-1)));
+    return starts.map((at, nth) => this.#decode(window, at, from + nth, at < verifiedBytes));
   }
 
   /** Reads a window from an offset on, or more if its first record is longer. */
@@ -122,19 +133,14 @@ export class OldEntries {
     return larger.subarray(0, readWhatCan(file, larger, offsetBytes));
   }
 
-  #decode(
-    window: Uint8Array,
-    at: number,
-    index: LogIndex,
-    sequence: number,
-    offsetBytes: number,
-  ): Entry {
+  #decode(window: Uint8Array, at: number, index: LogIndex, isVerified: boolean): Entry {
     try {
-      const { record } = readRecord(window, at, this.#crc32c);
+      const { record } = readRecord(window, at, this.#crc32c, isVerified ? "chained" : "crc");
       const isEntry = record.kind === "entry" && record.entry.index === index;
       if (isEntry && record.entry.term === this.#index.termOf(index)) return record.entry;
       throw new Error(`A ${record.kind} of another place is there`);
     } catch (cause) {
+      const { sequence, offsetBytes } = splitPlace(this.#index.placeAt(index));
       throw damagedEntry(join(this.#folder, segmentName(sequence)), offsetBytes, index, cause);
     }
   }

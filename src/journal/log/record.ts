@@ -86,7 +86,7 @@ export const RECORD_TYPES = {
   entryCommands: 8,
 } as const;
 
-const ENTRY_TYPES = { command: 1, noop: 2, config: 3, commands: 8 } as const;
+export const ENTRY_TYPES = { command: 1, noop: 2, config: 3, commands: 8 } as const;
 const ENTRY_KINDS: readonly (Entry["kind"] | undefined)[] = [
   undefined,
   "command",

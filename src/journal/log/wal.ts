@@ -31,6 +31,7 @@ import type {
 import { Timer as Stopwatch } from "../../telemetry/timer.ts";
 import type { Timer } from "../../world/ports.ts";
 import { BatchChain } from "./batch_chain.ts";
+import { ScriptBatchCodec } from "./batch_codec.ts";
 import type { ConfigEntries } from "./config_entries.ts";
 import { DescriptorWriter } from "./descriptor_writer.ts";
 import { type EntryIndex, placeOf, splitPlace } from "./entry_index.ts";
@@ -93,13 +94,14 @@ export class Wal implements RaftStorage {
     this.#index = index;
     this.#configs = recovered.configs;
     this.#marks = marks;
-    this.#old = new OldEntries(options.fileSystem, options.folder, options.crc32c, index);
+    const { crc32c, batches = new ScriptBatchCodec(crc32c) } = options;
+    this.#old = new OldEntries(options.fileSystem, options.folder, crc32c, index, batches);
     this.#hardState = recovered.hardState;
     this.#promised = recovered.mark.promised;
     const position = { index: index.lastIndex, term: index.lastTerm() };
     const { chain, batchNumber } = tail;
     const last = { chain, batchNumber, position };
-    this.#chain = new BatchChain(options.owner.incarnation, options.crc32c, last);
+    this.#chain = new BatchChain(options.owner.incarnation, batches, last);
     this.#sequence = tail.sequence;
     this.#segments = new SegmentList(options.fileSystem, options.folder, segments);
     this.#scrubber = new Scrubber(options, () => this.#segments.closed(marks.mark.start));
@@ -362,12 +364,12 @@ export class Wal implements RaftStorage {
   }
 
   async #writeDurably({ file, identity }: Segment, parts: readonly WritePart[]): Promise<void> {
-    const path = this.#segments.pathOf(identity.sequence);
     const { clock } = this.#options;
     const begunMs = clock.monotonicMs();
     try {
       await writeDurably(file, parts);
     } catch (error) {
+      const path = this.#segments.pathOf(identity.sequence);
       if (error instanceof SyncError) throw fatalFailure(path, "fdatasync", error.cause);
       throw writeFailure(error, path);
     }

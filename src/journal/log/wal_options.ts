@@ -4,6 +4,7 @@
  */
 import type { LogIndex, Term } from "../../common/ids.ts";
 import type { Clock, Timers } from "../../world/ports.ts";
+import type { BatchCodec } from "./batch_codec.ts";
 import type { WalFailure } from "./wal_failure.ts";
 import type { RecoveryOptions } from "./wal_recovery.ts";
 import type { RecoveryEvent } from "./wal_repair.ts";
@@ -29,6 +30,8 @@ export type WalEvent =
     };
 
 export type WalOptions = RecoveryOptions & {
+  /** Default: the one in TypeScript. */
+  readonly batches?: BatchCodec | undefined;
   readonly timers: Timers;
   /** Measures the duration of flushes. */
   readonly clock: Pick<Clock, "monotonicMs">;

@@ -5,6 +5,7 @@
 import type { World } from "../../world/ports.ts";
 import type { JournalEvent, ThreadOptions } from "../api/journal_protocol.ts";
 import type { CreateTransport } from "../api/peer_transport.ts";
+import type { BatchCodec } from "../log/batch_codec.ts";
 import type { JournalFileSystem } from "../log/file_system.ts";
 import type { Crc32c } from "../log/record.ts";
 import type { Decision } from "./founding.ts";
@@ -28,6 +29,7 @@ export type OpenFolder = {
 export type FolderPorts = {
   readonly fileSystem: JournalFileSystem;
   readonly crc32c: Crc32c;
+  readonly batches?: BatchCodec | undefined;
   readonly world: World;
   readonly createTransport: CreateTransport;
   readonly onEvent: (event: JournalEvent) => void;

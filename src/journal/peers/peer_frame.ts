@@ -21,14 +21,13 @@
  * with common/codec. A frame that is malformed, too long or unexpected ends the connection.
  * @module
  */
-import { DecodeError } from "../../common/bytes.ts";
+import { ByteWriter, DecodeError } from "../../common/bytes.ts";
 import {
   bool,
   branded,
   bytes,
   type Codec,
   decode,
-  encode,
   list,
   nullable,
   oneOf,
@@ -110,7 +109,7 @@ const MEMBERSHIP: Codec<Membership> = {
 };
 
 const envelope = { from: memberId, to: memberId, term: uint };
-const ENTRY_KINDS = [
+export const ENTRY_KINDS = [
   "noop",
   "command",
   "config",
@@ -189,35 +188,42 @@ export type Frame =
   | { readonly kind: "fetch"; readonly fetch: Fetch }
   | { readonly kind: "chunk"; readonly chunk: Chunk };
 
-const EMPTY = new Uint8Array(0);
+export type Append = Extract<Message, { kind: "appendEntries" }>;
 
-/** Upper bounds for the size of an entry without its payload, and of the envelope. */
-const ENTRY_OVERHEAD_BYTES = 24;
-const ENVELOPE_BYTES = 128;
-
-function capacityFor(message: Message): number {
-  let bytes = ENVELOPE_BYTES;
-  if (message.kind === "appendEntries")
-    for (const { payload } of message.entries) bytes += payload.length + ENTRY_OVERHEAD_BYTES;
-  return bytes;
+/** Encodes the frames that carry entries, to the same bytes as {@link encodeFrame}. */
+export interface AppendEncoder {
+  /** @returns bytes that are valid until `release`; null when its memory is full */
+  encodeAppend(message: Append, sequence: number): Uint8Array | null;
+  /** To be called once for each frame, when its socket has taken it or is closed. */
+  readonly release: () => void;
 }
 
+const bodyWriter = new ByteWriter();
+
+/** @returns bytes that are valid until the next call */
 function bodyOf(frame: Frame): Uint8Array {
+  bodyWriter.reset();
   switch (frame.kind) {
     case "hello":
-      return encode(HELLO, frame.hello);
+      HELLO.write(bodyWriter, frame.hello);
+      break;
     case "answer":
-      return encode(HELLO_ANSWER, frame.answer);
+      HELLO_ANSWER.write(bodyWriter, frame.answer);
+      break;
     case "message":
-      return encode(MESSAGE, frame.message, capacityFor(frame.message));
+      MESSAGE.write(bodyWriter, frame.message);
+      break;
+    case "fetch":
+      FETCH.write(bodyWriter, frame.fetch);
+      break;
+    case "chunk":
+      CHUNK.write(bodyWriter, frame.chunk);
+      break;
     case "ping":
     case "pong":
-      return EMPTY;
-    case "fetch":
-      return encode(FETCH, frame.fetch);
-    case "chunk":
-      return encode(CHUNK, frame.chunk);
+      break;
   }
+  return bodyWriter.view();
 }
 
 function frameOf(type: number, body: Uint8Array): Frame {
@@ -244,15 +250,14 @@ function frameOf(type: number, body: Uint8Array): Frame {
 /** @param sequence 1 for the first frame sent on a connection, rising by one */
 export function encodeFrame(frame: Frame, sequence: number, crc32c: Crc32c): Uint8Array {
   const body = bodyOf(frame);
-  const out = new Uint8Array(FRAME_HEADER_BYTES + body.length);
-  const view = new DataView(out.buffer);
-  view.setUint32(0, body.length, true);
-  view.setUint8(4, FRAME_TYPES[frame.kind]);
-  view.setUint8(5, FRAME_VERSION);
-  view.setBigUint64(8, BigInt(sequence), true);
+  const out = Buffer.allocUnsafe(FRAME_HEADER_BYTES + body.length);
+  out.writeUInt32LE(body.length, 0);
+  out.writeUInt32LE(FRAME_TYPES[frame.kind] | (FRAME_VERSION << 8), 4);
+  out.writeUIntLE(sequence, 8, 6);
+  out.writeUInt16LE(0, 14);
   out.set(body, FRAME_HEADER_BYTES);
-  view.setUint32(16, crc32c(body, crc32c(out.subarray(0, 16))), true);
-  return out;
+  out.writeUInt32LE(crc32c(body, crc32c(out.subarray(0, 16))), 16);
+  return plain(out);
 }
 
 /**

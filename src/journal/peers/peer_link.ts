@@ -18,6 +18,7 @@ import { dial } from "../../tls/dial.ts";
 import type { World } from "../../world/ports.ts";
 import type { Crc32c } from "../log/record.ts";
 import {
+  type AppendEncoder,
   encodeFrame,
   FRAME_BYTES_MAX,
   type Frame,
@@ -51,6 +52,7 @@ export type PeerLinkOptions = {
   /** Makes the greeting for each connection. */
   readonly hello: () => Hello;
   readonly crc32c: Crc32c;
+  readonly appends: AppendEncoder | undefined;
   readonly world: World;
   /**
    * Called for each answer, including refusals. @returns false when this master does not accept the
@@ -135,7 +137,13 @@ export class PeerLink {
       process.nextTick(() => socket.uncork());
     }
     this.#sequence += 1;
-    socket.write(encodeFrame(frame, this.#sequence, this.#options.crc32c));
+    const { appends, crc32c } = this.#options;
+    const bytes =
+      frame.kind === "message" && frame.message.kind === "appendEntries"
+        ? appends?.encodeAppend(frame.message, this.#sequence)
+        : null;
+    if (bytes) socket.write(bytes, appends?.release);
+    else socket.write(encodeFrame(frame, this.#sequence, crc32c));
   }
 
   /** The peer's connection to this master broke. Checks soon whether the peer is alive. */

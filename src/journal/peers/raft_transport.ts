@@ -26,6 +26,7 @@ import type {
 import type { Crc32c } from "../log/record.ts";
 import { CheckpointClient } from "./checkpoint_client.ts";
 import {
+  type AppendEncoder,
   encodeFrame,
   FRAME_BYTES_MAX,
   type Frame,
@@ -81,8 +82,14 @@ export type PeerTls = ServerTls & {
 };
 
 /** The transport of a real master: TCP. Without `tls`, nothing is encrypted. */
-export function tcpTransport(crc32c: Crc32c, world: World, tls?: PeerTls): CreateTransport {
-  return (options, handlers) => new RaftTransport(options, handlers, { crc32c, world, tls });
+export function tcpTransport(
+  crc32c: Crc32c,
+  world: World,
+  tls?: PeerTls,
+  appends?: AppendEncoder,
+): CreateTransport {
+  return (options, handlers) =>
+    new RaftTransport(options, handlers, { crc32c, world, tls, appends });
 }
 
 /** Limits what other masters can make this one dial. */
@@ -92,12 +99,14 @@ type TransportParts = {
   readonly crc32c: Crc32c;
   readonly world: World;
   readonly tls?: PeerTls | undefined;
+  readonly appends?: AppendEncoder | undefined;
 };
 
 export class RaftTransport implements PeerTransport {
   readonly #options: TransportOptions;
   readonly #handlers: PeerHandlers;
   readonly #crc32c: Crc32c;
+  readonly #appends: AppendEncoder | undefined;
   readonly #world: World;
   readonly #byAddress = new Map<string, Peer>();
   readonly #byId = new Map<MemberId, Peer>();
@@ -126,6 +135,7 @@ export class RaftTransport implements PeerTransport {
     this.#seeds = new Set(options.seeds);
     this.#handlers = handlers;
     this.#crc32c = crc32c;
+    this.#appends = parts.appends;
     this.#world = world;
     this.#dialTls = tls?.isDialled === true ? tls.folder : undefined;
     const take = (socket: Socket) => this.#accept(socket);
@@ -200,6 +210,7 @@ export class RaftTransport implements PeerTransport {
       address,
       tls: this.#dialTls,
       crc32c: this.#crc32c,
+      appends: this.#appends,
       world: this.#world,
       hello: () => ({
         protocolVersion: PROTOCOL_VERSION,

@@ -14,6 +14,7 @@ import type { MemberStatus, ThreadOptions, ThreadStatus } from "../api/journal_p
 import { foundersOf, memberIdOf } from "../api/member_ids.ts";
 import type { CreateTransport, PeerHandlers, PeerTransport } from "../api/peer_transport.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint_store.ts";
+import type { BatchCodec } from "../log/batch_codec.ts";
 import type { JournalFileSystem } from "../log/file_system.ts";
 import type { Crc32c } from "../log/record.ts";
 import { openWal, type Wal } from "../log/wal.ts";
@@ -56,6 +57,7 @@ export type SessionOptions = {
   readonly mustHaveRoom: boolean;
   readonly fileSystem: JournalFileSystem;
   readonly crc32c: Crc32c;
+  readonly batches?: BatchCodec | undefined;
   readonly world: World;
   readonly createTransport: CreateTransport;
   readonly onWalEvent: (event: WalEvent) => void;
@@ -86,6 +88,7 @@ export async function openSession(options: SessionOptions): Promise<Session> {
     secured: securedBy(checkpoints),
     beforeShortening: options.secureState,
     crc32c,
+    batches: options.batches,
     timers: world.timers,
     clock: world.clock,
     segmentBytes,

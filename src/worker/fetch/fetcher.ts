@@ -6,6 +6,7 @@
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock } from "../../common/ids.ts";
 import { PAGE_BYTES } from "../../common/limits.ts";
+import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import type { World } from "../../world/ports.ts";
 import type { DataEvent } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
@@ -101,6 +102,11 @@ export class Fetcher {
     return reading;
   }
 
+  /** Whether a read from this position of a block continues one that has needed the store. */
+  follows(id: BlockId, { offsetInFile = 0 }: OpenUfsBlockOptions, startBytes: number): boolean {
+    return this.#readAhead.hasRunAt(fileIdOfBlock(id), offsetInFile + startBytes);
+  }
+
   /**
    * Keeps the read-ahead going while its reader gets cached bytes.
    * @returns whether they were fetched for this reader, and so are no hit
@@ -129,12 +135,20 @@ export class Fetcher {
       );
     const { store } = this.#deps;
     await store.recovery.listed;
-    // The second pass is for pages that were evicted during the first.
-    for (let pass = 0; pass < 2; pass++) {
-      this.#extents.dropIdle(block);
-      await this.#loadOnce(block);
-      if (store.has(block.id) || store.partial.pagesOf(block.id, block.lengthBytes) === null)
-        return;
+    // A block that became whole may be gone again, for example because the leader refused it.
+    let wasWhole = store.has(block.id);
+    const unsubscribe = store.onChange(({ blockId }) => {
+      wasWhole ||= blockId === block.id;
+    });
+    try {
+      // The second pass is for pages that were evicted during the first.
+      for (let pass = 0; pass < 2; pass++) {
+        this.#extents.dropIdle(block);
+        await this.#loadOnce(block);
+        if (wasWhole) return;
+      }
+    } finally {
+      unsubscribe();
     }
     throw new RockpoolError(
       "RESOURCE_EXHAUSTED",

@@ -30,18 +30,24 @@ export type Run = {
   fetchedBytes: number;
 };
 
+function continues({ nextBytes }: Run, positionBytes: number): boolean {
+  return positionBytes >= nextBytes && positionBytes < nextBytes + PAGE_BYTES;
+}
+
 export class ReadAhead {
   readonly #runs = new BoundedMap<InodeId, Run[]>(FILES_MAX);
   /** Files with large windows by their last read, the oldest first. */
   readonly #active = new Map<InodeId, number>();
 
+  hasRunAt(fileId: InodeId, positionBytes: number): boolean {
+    return this.#runs.get(fileId)?.some((run) => continues(run, positionBytes)) ?? false;
+  }
+
   /** Takes out the run that a read continues, so that a second reader there finds its own. */
   take(fileId: InodeId, positionBytes: number): Run | null {
     const runs = this.#runs.get(fileId);
     if (runs === undefined) return null;
-    const at = runs.findLastIndex(
-      ({ nextBytes }) => positionBytes >= nextBytes && positionBytes < nextBytes + PAGE_BYTES,
-    );
+    const at = runs.findLastIndex((run) => continues(run, positionBytes));
     return at < 0 ? null : (runs.splice(at, 1)[0] ?? null);
   }
 

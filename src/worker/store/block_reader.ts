@@ -11,11 +11,11 @@ import type { BlockId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import { PAGE_BYTES, SLOT_BYTES } from "../../common/limits.ts";
 import type { Kernels } from "../../kernels/kernels.ts";
-import type { Slot, SlotPool } from "../../kernels/slot_pool.ts";
+import { SLOT_HEADROOM_BYTES, type Slot, type SlotPool } from "../../kernels/slot_pool.ts";
 import type { DiskFile } from "./disk.ts";
 import type { CachedPages } from "./page_cache.ts";
 import type { PageChecksums } from "./page_checksums.ts";
-import { firstDamagedPage } from "./page_checksums.ts";
+import { learnChecksums, pageCountOf } from "./page_checksums.ts";
 
 export type OpenBlock = {
   readonly file: Pick<DiskFile, "read" | "readNow" | "close"> & {
@@ -36,14 +36,17 @@ export interface ReaderHost {
   closed(servedBytes: number): Promise<void>;
 }
 
+/** Views into a slot: verified bytes, and the ReadResponse that ends with them. */
+export type Chunk = { readonly data: Buffer; readonly message: Buffer };
+
+const NO_CHUNK: Chunk = { data: Buffer.alloc(0), message: Buffer.alloc(0) };
+
 export class BlockReader {
   readonly blockId: BlockId;
   readonly lengthBytes: number;
   readonly #open: OpenBlock;
   readonly #kernels: Kernels;
   readonly #host: ReaderHost;
-  /** Computed checksums of the pages in a slot. */
-  readonly #scratch = new Uint32Array(SLOT_BYTES / PAGE_BYTES);
   #servedBytes = 0;
   #isClosed = false;
 
@@ -77,6 +80,11 @@ export class BlockReader {
    * @throws RockpoolError DATA_LOSS when the bytes are damaged
    */
   async read(slot: Slot, positionBytes: number, maxBytes: number): Promise<Uint8Array> {
+    return (await this.readChunk(slot, positionBytes, maxBytes)).data;
+  }
+
+  /** As `read`, for bytes that are sent to a client. */
+  async readChunk(slot: Slot, positionBytes: number, maxBytes: number): Promise<Chunk> {
     invariant(!this.#isClosed, "a closed block is not read");
     const firstPage = Math.floor(positionBytes / PAGE_BYTES);
     const start = firstPage * PAGE_BYTES;
@@ -86,20 +94,29 @@ export class BlockReader {
       this.lengthBytes,
       start + SLOT_BYTES,
     );
-    if (end <= positionBytes) return slot.bytes.subarray(0, 0);
+    if (end <= positionBytes) return NO_CHUNK;
     const lengthBytes = end - start;
     const got = await this.#readPages(slot, start, lengthBytes);
     if (got < lengthBytes)
       throw await this.#damage(`it ends ${lengthBytes - got} B early, at ${start + got}`);
-    const page = firstDamagedPage(
-      this.#kernels,
-      this.#open.checksums,
-      { offsetBytes: slot.offsetBytes, lengthBytes, firstPage },
-      this.#scratch,
-    );
-    if (page >= 0) throw await this.#damage(`page ${page} does not match its checksum`);
-    this.#servedBytes += Math.min(end, wanted) - positionBytes;
-    return slot.bytes.subarray(positionBytes - start, Math.min(end, wanted) - start);
+    const { checksums } = this.#open;
+    const { offsetBytes } = slot;
+    learnChecksums(this.#kernels, checksums, { offsetBytes, lengthBytes, firstPage });
+    const dataBytes = Math.min(end, wanted) - positionBytes;
+    const headerBytes = this.#kernels.frameChunkInMemory({
+      offsetBytes,
+      lengthBytes,
+      pageBytes: PAGE_BYTES,
+      crcs: checksums.crcs.subarray(firstPage, pageCountOf(end)),
+      dataOffset: offsetBytes + positionBytes - start,
+      dataBytes,
+    });
+    if (headerBytes < 0)
+      throw await this.#damage(`page ${firstPage + ~headerBytes} does not match its checksum`);
+    this.#servedBytes += dataBytes;
+    const at = SLOT_HEADROOM_BYTES + positionBytes - start;
+    const message = slot.withHeadroom.subarray(at - headerBytes, at + dataBytes);
+    return { data: message.subarray(headerBytes), message };
   }
 
   get checksums(): PageChecksums {

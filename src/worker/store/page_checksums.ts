@@ -142,11 +142,25 @@ export function decodePageChecksums(bytes: Uint8Array, kernels: Kernels): PageCh
   return { blockId: view.getBigUint64(16, true), lengthBytes, crcs };
 }
 
+/** Whole pages in kernel memory; `firstPage` is the number of the one at `offsetBytes`. */
+type PageRange = {
+  readonly offsetBytes: number;
+  readonly lengthBytes: number;
+  readonly firstPage: number;
+};
+
 /** Notes the checksums of pages that had none. */
-function learn({ crcs, known }: PageChecksums, firstPage: number, found: Uint32Array): void {
+export function learnChecksums(
+  kernels: Kernels,
+  { crcs, known }: PageChecksums,
+  { offsetBytes, lengthBytes, firstPage }: PageRange,
+): void {
+  if (known === undefined) return;
+  const found = new Uint32Array(pageCountOf(lengthBytes));
+  kernels.pageCrcsInMemory(offsetBytes, lengthBytes, PAGE_BYTES, found);
   for (const [at, crc] of found.entries()) {
     const page = firstPage + at;
-    if (known === undefined || known[page] === 1) continue;
+    if (known[page] === 1) continue;
     known[page] = 1;
     crcs[page] = crc;
   }
@@ -154,19 +168,18 @@ function learn({ crcs, known }: PageChecksums, firstPage: number, found: Uint32A
 
 /**
  * Compares whole pages in kernel memory with their stored checksums.
- * @param firstPage the page at `offsetBytes`
  * @param scratch at least as many numbers as there are pages
  * @returns the first page that differs, or -1
  */
 export function firstDamagedPage(
   kernels: Kernels,
   checksums: PageChecksums,
-  range: { readonly offsetBytes: number; readonly lengthBytes: number; readonly firstPage: number },
+  range: PageRange,
   scratch: Uint32Array,
 ): number {
   const { offsetBytes, lengthBytes, firstPage } = range;
   const count = kernels.pageCrcsInMemory(offsetBytes, lengthBytes, PAGE_BYTES, scratch);
-  if (checksums.known !== undefined) learn(checksums, firstPage, scratch.subarray(0, count));
+  learnChecksums(kernels, checksums, range);
   for (let page = 0; page < count; page++)
     if (scratch[page] !== checksums.crcs[firstPage + page]) return firstPage + page;
   return -1;

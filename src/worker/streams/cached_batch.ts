@@ -29,7 +29,9 @@ export function demandOf(
 
 /** Bytes that were read ahead for this very reader are a miss. */
 function countRead(range: BlockRange, span: Span, { fetcher, counters }: ReadDeps): boolean {
-  const block = isInUfs(range.ufs) ? coldBlockOf(range.blockId, range.ufs, range.endBytes) : null;
+  const { blockId, ufs } = range;
+  const isFollowed = isInUfs(ufs) && fetcher.follows(blockId, ufs, span.startBytes);
+  const block = isFollowed ? coldBlockOf(blockId, ufs, range.endBytes) : null;
   const isHit = block === null || !fetcher.noteCachedRead(block, demandOf(range, block, span));
   counters[isHit ? "bytesReadLocal" : "bytesReadUfs"] += span.endBytes - span.startBytes;
   return isHit;
@@ -39,28 +41,39 @@ function countRead(range: BlockRange, span: Span, { fetcher, counters }: ReadDep
 export async function readCached(
   reader: BlockReader,
   range: BlockRange,
-  { startBytes, endBytes }: Span,
+  span: Span,
   deps: ReadDeps,
 ): Promise<Batch> {
-  const { slots, frames } = deps;
+  const { startBytes } = span;
   if (reader.isFar) await reader.fetch(startBytes);
+  const { messages, lengthBytes } = await readMessages(reader, span, range.chunkBytes, deps);
+  const isHit = countRead(range, { startBytes, endBytes: startBytes + lengthBytes }, deps);
+  return { messages, lengthBytes, isHit };
+}
+
+/** As {@link readCached}, without counting. */
+export async function readMessages(
+  reader: BlockReader,
+  { startBytes, endBytes }: Span,
+  chunkBytes: number,
+  { slots, frames }: Pick<ReadDeps, "slots" | "frames">,
+): Promise<Omit<Batch, "isHit">> {
   const slot = slots.take() ?? (await slots.whenFree());
+  const release = () => slots.release(slot);
   let isKept = false;
   try {
-    const wanted = Math.min(endBytes - startBytes, range.chunkBytes * BATCH_MESSAGES_MAX);
-    const verified = await reader.read(slot, startBytes, wanted);
-    const { length: lengthBytes } = verified;
-    const isHit = countRead(range, { startBytes, endBytes: startBytes + lengthBytes }, deps);
-    const whole = lengthBytes <= range.chunkBytes ? frames.inSlot(slot, verified) : null;
-    isKept = whole !== null;
-    if (whole !== null) return { messages: [{ ...whole, lengthBytes }], lengthBytes, isHit };
+    const wanted = Math.min(endBytes - startBytes, chunkBytes * BATCH_MESSAGES_MAX);
+    const { data, message } = await reader.readChunk(slot, startBytes, wanted);
+    const { length: lengthBytes } = data;
+    isKept = lengthBytes <= chunkBytes && frames.mayKeepSlot;
+    if (isKept) return { messages: [{ message, release, lengthBytes }], lengthBytes };
     const messages: Batch["messages"][number][] = [];
-    for (let at = 0; at < verified.length; at += range.chunkBytes) {
-      const data = verified.subarray(at, at + range.chunkBytes);
-      messages.push({ ...frames.framed(data), lengthBytes: data.length });
+    for (let at = 0; at < lengthBytes; at += chunkBytes) {
+      const piece = data.subarray(at, at + chunkBytes);
+      messages.push({ lengthBytes: piece.length, ...frames.framed(piece) });
     }
-    return { messages, lengthBytes, isHit };
+    return { messages, lengthBytes };
   } finally {
-    if (!isKept) slots.release(slot);
+    if (!isKept) release();
   }
 }

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SLOT_BYTES } from "../../common/limits.ts";
 import type { Slot } from "../../kernels/slot_pool.ts";
 import { slots } from "../store/store_fixture.ts";
-import { FramePool, framed } from "./chunk_codec.ts";
+import { FramePool } from "./chunk_codec.ts";
 
 function taken(): Slot {
   const slot = slots.take();
@@ -11,34 +10,12 @@ function taken(): Slot {
   return slot;
 }
 
-test("inSlot() makes the same message as framed(), wherever the data begins", () => {
+test("a message stays in its slot only while half of the slots are free", () => {
   const frames = new FramePool(slots);
-  for (const [start, end] of [
-    [0, 1],
-    [0, 127],
-    [1, 129],
-    [0, 16_384],
-    [65_535, 200_000],
-    [0, SLOT_BYTES],
-  ] as const) {
-    const slot = taken();
-    slot.bytes.fill(start + 1);
-    const data = slot.bytes.subarray(start, end);
-    const expected = framed(data);
-    const made = frames.inSlot(slot, data);
-    assert.ok(made !== null);
-    assert.deepEqual(made.message, expected);
-    made.release();
-  }
-  assert.equal(slots.freeCount, slots.slotCount);
-});
-
-test("inSlot() leaves the slot to its caller when fewer than half are free", () => {
   const [first, second] = [taken(), taken()];
-  assert.equal(new FramePool(slots).inSlot(second, second.bytes), null);
+  assert.equal(frames.mayKeepSlot, false);
   slots.release(second);
+  assert.equal(frames.mayKeepSlot, true);
   slots.release(first);
-  const only = taken();
-  assert.equal(new FramePool().inSlot(only, only.bytes), null, "without slots to keep");
-  slots.release(only);
+  assert.equal(new FramePool().mayKeepSlot, false, "without slots to keep");
 });

@@ -1,54 +1,26 @@
 /**
- * Encodes the responses of ReadBlock by hand.
+ * The memory of ReadBlock's responses.
  *
- * A ReadResponse{chunk{data}} must have exactly these bytes, because the Java client's zero-copy
- * decoder accepts nothing else:
- *
- *     0A <varint: length of the rest> 0A <varint: length of the data> <data>
- *
- * The message is made in the slot where the data was verified, by putting the other bytes before
- * it. If few slots are free, the data is copied out, since a slow client may keep its message for
- * long.
+ * A message is sent from the slot where its data was verified and framed. If few slots are free,
+ * the data is copied out, since a slow client may keep its message for long.
  * @module
  */
 import { invariant } from "../../common/invariant.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
-import type { Slot, SlotPool } from "../../kernels/slot_pool.ts";
+import { chunkHeaderBytes, putChunkHeader } from "../../kernels/chunk_header.ts";
+import type { SlotPool } from "../../kernels/slot_pool.ts";
 
 /** Messages kept for reuse, 16 MiB in all: as many as a few streams send at a time. */
 const FREE_FRAMES_MAX = 16;
-
-function varintBytes(value: number): number {
-  let count = 1;
-  for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 128)) count++;
-  return count;
-}
-
-function putVarint(into: Buffer, at: number, value: number): number {
-  let rest = value;
-  let position = at;
-  while (rest >= 0x80) {
-    into[position++] = (rest % 128) | 0x80;
-    rest = Math.floor(rest / 128);
-  }
-  into[position++] = rest;
-  return position;
-}
-
-function putHeader(message: Buffer, lengthBytes: number): number {
-  message[0] = 0x0a;
-  const inner = putVarint(message, 1, 1 + varintBytes(lengthBytes) + lengthBytes);
-  message[inner] = 0x0a;
-  return putVarint(message, inner + 1, lengthBytes);
-}
 
 export type Frame = { readonly message: Buffer; readonly data: Buffer };
 
 /** Makes a message whose `data` the caller fills in. @param lengthBytes of the data, at least 1 */
 export function emptyFrame(lengthBytes: number): Frame {
-  const innerBytes = 1 + varintBytes(lengthBytes) + lengthBytes;
-  const message = Buffer.allocUnsafe(1 + varintBytes(innerBytes) + innerBytes);
-  return { message, data: message.subarray(putHeader(message, lengthBytes)) };
+  const headerBytes = chunkHeaderBytes(lengthBytes);
+  const message = Buffer.allocUnsafe(headerBytes + lengthBytes);
+  putChunkHeader(message, 0, lengthBytes);
+  return { message, data: message.subarray(headerBytes) };
 }
 
 /** A message with a copy of the data, which must not be empty. */
@@ -72,22 +44,9 @@ export class FramePool {
     this.#slots = slots;
   }
 
-  /**
-   * Makes a message of data that lies in a slot, which `release` gives back. Null when too few
-   * slots are free; then the caller keeps the slot.
-   */
-  inSlot(
-    slot: Slot,
-    data: Uint8Array,
-  ): { readonly message: Buffer; readonly release: () => void } | null {
-    const slots = this.#slots;
-    if (slots === null || 2 * slots.freeCount < slots.slotCount) return null;
-    const { length } = data;
-    const headerBytes = 2 + varintBytes(length) + varintBytes(1 + varintBytes(length) + length);
-    const start = data.byteOffset - slot.withHeadroom.byteOffset;
-    const message = slot.withHeadroom.subarray(start - headerBytes, start + length);
-    putHeader(message, length);
-    return { message, release: () => slots.release(slot) };
+  /** Whether a message may stay in its slot until it is sent. */
+  get mayKeepSlot(): boolean {
+    return this.#slots !== null && 2 * this.#slots.freeCount >= this.#slots.slotCount;
   }
 
   /**
@@ -103,11 +62,12 @@ export class FramePool {
 
   /** Makes a message whose `data` the caller fills in. */
   empty(lengthBytes: number): Frame & { readonly release: (() => void) | null } {
-    if (lengthBytes !== SLOT_BYTES) return { ...emptyFrame(lengthBytes), release: null };
+    if (lengthBytes !== SLOT_BYTES) return { release: null, ...emptyFrame(lengthBytes) };
     const frame = this.#free.pop() ?? emptyFrame(SLOT_BYTES);
     let isReleased = false;
     return {
-      ...frame,
+      message: frame.message,
+      data: frame.data,
       release: () => {
         invariant(!isReleased, "a message's memory is given back once");
         isReleased = true;
