@@ -105,6 +105,7 @@ async function buildDaemons() {
     entryPoints: {
       main: "src/main.ts",
       journal_thread: "src/journal_thread_main.ts",
+      reader: "src/reader_main.ts",
       hash_thread: "src/hash_thread_main.ts",
     },
     outdir: "dist",

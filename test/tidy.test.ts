@@ -62,6 +62,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   "worker/store": [...BASE, "worker/api"],
   "worker/masters": [...BASE, "rpc", "worker/api", "worker/store"],
   "worker/fetch": [...BASE, "ufs", "worker/api", "worker/store"],
+  "worker/readers": [...BASE, "rpc", "h2", "worker"],
   "worker/streams": [...BASE, "rpc", "ufs", "worker"],
   worker: [...BASE, "rpc", "ufs", "worker"],
   client: [...BASE, "rpc"],
@@ -93,7 +94,8 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 /** Files that start a process or are a package's door; nothing imports them. */
-const ENTRY_POINTS = /^src\/(main|cli_main|journal_thread_main|hash_thread_main|library)\.ts$/;
+const ENTRY_POINTS =
+  /^src\/(main|cli_main|journal_thread_main|hash_thread_main|reader_main|library)\.ts$/;
 
 /** The room that a file or folder of src/ belongs to, or null. */
 function roomOf(path: string): string | null {

@@ -111,6 +111,10 @@ export const WorkerKeys = {
       doc: "Ranged reads of one mount at a time; throttling lowers it for a while",
     },
   ),
+  readerProcesses: unsetKeySpec("rockpool.worker.reader.processes", integer({ min: 0, max: 64 }), {
+    scope: "WORKER",
+    doc: "Processes that serve cached reads and TLS; unset: half of the cores, at most 8, and none below 4 cores",
+  }),
   fillsBlocks: keySpec("rockpool.worker.fetch.whole.blocks", BOOLEAN, "false", {
     scope: "WORKER",
     doc: "Whether a read of a part of a block has the rest fetched, as in Alluxio",

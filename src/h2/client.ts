@@ -7,7 +7,7 @@ import { performance } from "node:perf_hooks";
 import { dial } from "../tls/dial.ts";
 import type { Http2Connection } from "./connection.ts";
 import { WINDOW_BYTES_DEFAULT } from "./settings.ts";
-import { Http2Socket, SocketBuffers } from "./socket.ts";
+import { Http2Socket, SocketBuffers, type SocketOptions } from "./socket.ts";
 
 export type ClientOptions = {
   readonly host: string;
@@ -41,7 +41,12 @@ export class Http2Client {
   readonly #socket: Http2Socket;
   readonly #watch: NodeJS.Timeout;
 
-  constructor(dialled: Socket, options: ClientOptions, onEstablished: () => void) {
+  constructor(
+    dialled: Socket,
+    options: Pick<ClientOptions, "windowBytes" | "keepalive" | "onLeaving"> &
+      Pick<SocketOptions, "beforePong">,
+    onEstablished = () => {},
+  ) {
     const { keepalive = null } = options;
     const windowBytes = Math.max(options.windowBytes ?? 0, WINDOW_BYTES_DEFAULT);
     buffers ??= new SocketBuffers();
@@ -68,6 +73,7 @@ export class Http2Client {
         },
         patience: { helloMs: NEVER_MS, frameMs: NEVER_MS, keepalive, idleMs: NEVER_MS },
         buffers,
+        beforePong: options.beforePong,
         onRequest: () => null,
         onEstablished,
         onLeaving: leaving,

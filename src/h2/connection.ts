@@ -51,6 +51,8 @@ export interface ConnectionHandler {
   /** The peer takes no new streams. */
   goingAway(): void;
   pingAnswered(): void;
+  /** Decides when a PING is answered. Left out: at once. */
+  pinged?(answer: () => void): void;
 }
 
 /** Allowed frames without progress: this many at once, and as many more each second. */
@@ -552,7 +554,10 @@ export class Http2Connection implements FrameReceiver, StreamHost {
       return;
     }
     this.#countIdleFrame(this.#options.role === "client" ? 0 : 1); // calls make servers send them
-    this.#outbox.acknowledge(FrameType.ping, payload);
+    const kept = Buffer.from(payload);
+    const answer = () => this.#outbox.acknowledge(FrameType.ping, kept);
+    if (this.#handler.pinged === undefined) answer();
+    else this.#handler.pinged(answer);
   }
 
   #onGoAway(payload: Buffer): void {

@@ -7,16 +7,25 @@ import { promises as dns } from "node:dns";
 import { createServer, type Server, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { Door, type ServerTls } from "../tls/door.ts";
-import { Http2Socket, SocketBuffers, type SocketOptions } from "./socket.ts";
+import { Http2Socket, type Remote, SocketBuffers, type SocketOptions } from "./socket.ts";
+
+/** Other processes, which serve some requests of a connection and relay the rest. */
+export interface Relays {
+  /** @returns false when none can take the connection */
+  take(accepted: Socket): boolean;
+  /** @param serve gets the relay's connection for each one that was taken */
+  onRelayed(serve: (socket: Socket, remote: Remote) => void): void;
+}
 
 export type ListenerOptions = Pick<SocketOptions, "connection" | "patience" | "onRequest"> & {
   /** How often the connections are checked for silent peers. */
   readonly watchMs: number;
   /** Left out: no connection is encrypted. */
   readonly tls?: ServerTls | undefined;
+  readonly relays?: Relays | undefined;
 };
 
-const ALPN = ["h2"];
+export const ALPN = ["h2"];
 
 export class Http2Listener {
   readonly #options: ListenerOptions;
@@ -31,6 +40,7 @@ export class Http2Listener {
 
   constructor(options: ListenerOptions) {
     this.#options = options;
+    options.relays?.onRelayed((socket, remote) => this.#accept(socket, remote));
     const take = (socket: Socket) => this.#accept(socket);
     this.#door =
       options.tls === undefined ? null : new Door({ tls: options.tls, protocols: ALPN, take });
@@ -64,6 +74,7 @@ export class Http2Listener {
   #listenOn(host: string, port: number): Promise<number> {
     return new Promise((resolve, reject) => {
       const server = createServer({ pauseOnConnect: true, noDelay: true }, (accepted) => {
+        if (this.#options.relays?.take(accepted) === true) return;
         if (this.#door === null) this.#accept(accepted);
         else this.#door.admit(accepted);
       });
@@ -77,11 +88,12 @@ export class Http2Listener {
     });
   }
 
-  #accept(accepted: Socket): void {
+  #accept(accepted: Socket, remote?: Remote): void {
     const socket: Http2Socket = new Http2Socket(
       accepted,
       {
         ...this.#options,
+        remote,
         buffers: this.#buffers,
         onClose: () => {
           this.#sockets.delete(socket);

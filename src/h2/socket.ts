@@ -56,7 +56,20 @@ export type Patience = {
 /** The connection of a request, as its handler knows it. */
 export type Origin = Pick<Http2Socket, "peer" | "standing" | "roundTrips" | "presence">;
 
+/** The other end of a connection. */
+export type Remote = Pick<Http2Socket, "peer" | "standing">;
+
+export function remoteOf(socket: Socket): Remote {
+  const { remoteAddress = "", remotePort } = socket;
+  const host = remoteAddress.includes(":") ? `[${remoteAddress}]` : remoteAddress;
+  return { peer: `${host}:${remotePort}`, standing: standingOf(socket) };
+}
+
 export type SocketOptions = {
+  /** The client behind a relay. Left out: the socket's own peer. */
+  readonly remote?: Remote | undefined;
+  /** A relay answers a PING only after a round trip to its other side. */
+  readonly beforePong?: (() => Promise<void>) | undefined;
   readonly connection: ConnectionOptions;
   readonly patience: Patience;
   readonly buffers: SocketBuffers;
@@ -142,9 +155,9 @@ export class Http2Socket implements ConnectionHandler {
 
   constructor(accepted: Socket, options: SocketOptions, nowMs: number) {
     this.#options = options;
-    const { remoteAddress = "", remotePort } = accepted;
-    this.peer = `${remoteAddress.includes(":") ? `[${remoteAddress}]` : remoteAddress}:${remotePort}`;
-    this.standing = standingOf(accepted);
+    const { peer, standing } = options.remote ?? remoteOf(accepted);
+    this.peer = peer;
+    this.standing = standing;
     this.#openedMs = nowMs;
     this.#heardMs = nowMs;
     this.#busyMs = nowMs;
@@ -191,6 +204,12 @@ export class Http2Socket implements ConnectionHandler {
       this.#onPingAnswer = resolve;
       this.connection.ping();
     });
+  }
+
+  pinged(answer: () => void): void {
+    const { beforePong } = this.#options;
+    if (beforePong === undefined) answer();
+    else void beforePong().then(answer);
   }
 
   pingAnswered(): void {

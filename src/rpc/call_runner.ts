@@ -11,6 +11,7 @@ import { performance } from "node:perf_hooks";
 import { DecodeError } from "../common/bytes.ts";
 import { type ErrorReason, RockpoolError, STATUS_CODES } from "../common/errors.ts";
 import { visible } from "../common/visible.ts";
+import type { Relays } from "../h2/listener.ts";
 import { PLAIN_REFUSAL, type ServerTls, type Standing } from "../tls/door.ts";
 import type { MessageMemory } from "./message_assembler.ts";
 import { cancelledBy } from "./message_stream.ts";
@@ -43,6 +44,8 @@ export type RpcServerOptions = {
   readonly requestMemory?: MessageMemory;
   /** Left out: no connection is encrypted. */
   readonly tls?: ServerTls | undefined;
+  /** Only Rockpool's own engine uses them. */
+  readonly relays?: Relays | undefined;
   /** Pings that detect clients which have vanished. */
   readonly keepalive?: { readonly timeMs: number; readonly timeoutMs: number };
   readonly onEvent?: (event: RpcServerEvent) => void;

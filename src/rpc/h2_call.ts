@@ -29,10 +29,15 @@ const HEADERS = [
   { name: ":status", value: "200" },
   { name: "content-type", value: "application/grpc" },
 ];
-const HEADERS_BLOCK = encodeFields(HEADERS);
-const OK_BLOCK = encodeFields([{ name: "grpc-status", value: "0" }]);
+export const HEADERS_BLOCK = encodeFields(HEADERS);
+export const OK_BLOCK = encodeFields([{ name: "grpc-status", value: "0" }]);
 const UNIT_MS: Readonly<Record<string, number>> = {
-  ...{ H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 0.001, n: 0.000_001 },
+  H: 3_600_000,
+  M: 60_000,
+  S: 1000,
+  m: 1,
+  u: 0.001,
+  n: 0.000_001,
 };
 
 /** Parses `grpc-timeout`. @returns null when it is invalid */

@@ -7,7 +7,7 @@ import { fieldOf } from "../h2/fields.ts";
 import { encodeFields } from "../h2/hpack.ts";
 import { Http2Listener } from "../h2/listener.ts";
 import { WINDOW_BYTES_DEFAULT } from "../h2/settings.ts";
-import type { Origin } from "../h2/socket.ts";
+import type { Origin, SocketOptions } from "../h2/socket.ts";
 import type { Field } from "../h2/static_table.ts";
 import type { Http2Stream, StreamHandler } from "../h2/stream.ts";
 import {
@@ -62,6 +62,32 @@ const PLAIN = [{ name: "content-type", value: "text/plain" }];
 const PLAIN_OK = encodeFields([{ name: ":status", value: "200" }, ...PLAIN]);
 const PLAIN_REFUSAL = encodeFields([{ name: ":status", value: "415" }, ...PLAIN]);
 
+/** The windows, sizes and timeouts of a server's connections. */
+export function serverLimits(
+  options: Pick<RpcServerOptions, "windowBytes" | "keepalive">,
+): Pick<SocketOptions, "connection" | "patience"> {
+  const windowBytes = Math.max(options.windowBytes ?? 0, WINDOW_BYTES_DEFAULT);
+  return {
+    connection: {
+      role: "server",
+      connectionWindowBytes: Math.min(
+        Math.max(8 * windowBytes, CONNECTION_WINDOW_BYTES_MIN),
+        CONNECTION_WINDOW_BYTES_MAX,
+      ),
+      maxConcurrentStreams: STREAMS_MAX,
+      initialWindowSize: windowBytes,
+      maxFrameSize: FRAME_BYTES_MAX,
+      maxHeaderListSize: FIELDS_BYTES_MAX,
+    },
+    patience: {
+      helloMs: HELLO_MS,
+      frameMs: FRAME_MS,
+      keepalive: options.keepalive ?? null,
+      idleMs: IDLE_MS,
+    },
+  };
+}
+
 export class H2Server implements RpcServer {
   readonly #options: RpcServerOptions;
   readonly #runner: CallRunner;
@@ -76,25 +102,9 @@ export class H2Server implements RpcServer {
     this.#options = options;
     this.#runner = new CallRunner(options);
     this.#memory = options.requestMemory ?? new MessageMemory();
-    const windowBytes = Math.max(options.windowBytes ?? 0, WINDOW_BYTES_DEFAULT);
     this.#listener = new Http2Listener({
-      connection: {
-        role: "server",
-        connectionWindowBytes: Math.min(
-          Math.max(8 * windowBytes, CONNECTION_WINDOW_BYTES_MIN),
-          CONNECTION_WINDOW_BYTES_MAX,
-        ),
-        maxConcurrentStreams: STREAMS_MAX,
-        initialWindowSize: windowBytes,
-        maxFrameSize: FRAME_BYTES_MAX,
-        maxHeaderListSize: FIELDS_BYTES_MAX,
-      },
-      patience: {
-        helloMs: HELLO_MS,
-        frameMs: FRAME_MS,
-        keepalive: options.keepalive ?? null,
-        idleMs: IDLE_MS,
-      },
+      ...serverLimits(options),
+      relays: options.relays,
       watchMs: WATCH_MS,
       tls: options.tls,
       onRequest: (...request) => this.#onRequest(...request),

@@ -29,7 +29,7 @@ export const readBlockShape: MethodShape<ReadMessage, Uint8Array> = {
   request: {
     encode: (message) =>
       Buffer.concat([ReadRequest.encode(message), ReadRequestExtra.encode(message)]),
-    decode: (bytes) => ({ ...ReadRequest.decode(bytes), ...ReadRequestExtra.decode(bytes) }),
+    decode: (bytes) => Object.assign(ReadRequest.decode(bytes), ReadRequestExtra.decode(bytes)),
   },
   response: { encode: (message) => message, decode: (bytes) => bytes },
 };

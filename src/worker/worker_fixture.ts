@@ -31,6 +31,7 @@ import { LocalUnderFileSystem } from "../ufs/local/local_ufs.ts";
 import { type MountedUfs, pathWithinStore } from "../ufs/ufs_uri.ts";
 import { nodeWorld } from "../world/node_world.ts";
 import type { WorkerEvent } from "./api/worker_api.ts";
+import type { ReaderEvent } from "./readers/reader_pool.ts";
 import type { WorkerOptions, WorkerProcess } from "./worker_process.ts";
 import { createWorker, REQUEST_SLOTS } from "./worker_process.ts";
 
@@ -302,7 +303,7 @@ export type Fixture = {
   readonly ssdFolder: string;
   readonly masters: readonly FakeMaster[];
   readonly master: FakeMaster;
-  readonly events: (WorkerEvent | RpcServerEvent)[];
+  readonly events: (WorkerEvent | RpcServerEvent | ReaderEvent)[];
   worker: WorkerProcess;
   channel: RpcChannel;
   port: number;
@@ -340,6 +341,8 @@ export async function withWorker(
     readonly heartbeatIntervalMs?: number;
     /** Finds the masters, instead of a fixed list. */
     readonly follow?: NonNullable<WorkerOptions["follow"]>;
+    readonly readers?: WorkerOptions["readers"];
+    readonly tls?: WorkerOptions["tls"];
     readonly ufs?: MountedUfs;
     readonly fetch?: Partial<WorkerOptions["fetch"]>;
   } = {},
@@ -353,12 +356,14 @@ export async function withWorker(
   }
   const [master] = masters;
   if (master === undefined) throw new RangeError("A fixture has a master");
-  const events: (WorkerEvent | RpcServerEvent)[] = [];
+  const events: Fixture["events"] = [];
   const opened: { readonly worker: WorkerProcess; readonly channel: RpcChannel }[] = [];
   const launch = async (name: string) => {
     const worker = createWorker(
       {
         ...optionsFor(join(folder, name), masters, settings),
+        readers: settings.readers,
+        tls: settings.tls,
         fetch: { ...FETCH, ...settings.fetch },
         heartbeatIntervalMs: settings.heartbeatIntervalMs ?? 10,
         ...(settings.follow === undefined ? {} : { masters: [], follow: settings.follow }),
@@ -378,7 +383,7 @@ export async function withWorker(
       connectTimeoutMs: PATIENT_MS,
       host: "127.0.0.1",
       port,
-      auth: { kind: "simple", user: "tester" },
+      auth: { kind: "simple", user: "tester", tls: settings.tls?.folder },
     });
     opened.push({ worker, channel });
     return { worker, port, channel };

@@ -43,6 +43,8 @@ import { type MasterAddress, type MasterStatus, MasterSync } from "./masters/mas
 import { ServiceState } from "./masters/service_state.ts";
 import { KnownHolders, type TokenHolder } from "./masters/token_holders.ts";
 import { fileMetrics, workerMetrics } from "./masters/worker_metrics.ts";
+import { leaseTable } from "./readers/lease_service.ts";
+import { type ReaderEvent, type ReaderOptions, ReaderPool } from "./readers/reader_pool.ts";
 import { BlockStore } from "./store/block_store.ts";
 import type { BlockStoreOptions, TierOptions, TierStatus } from "./store/block_store_options.ts";
 import { type Disk, nodeDisk } from "./store/disk.ts";
@@ -121,6 +123,8 @@ export type WorkerOptions = {
   /** How often the worker asks the leader for the list of pinned files: 1 s. */
   readonly pinIntervalMs: number;
   readonly rpcServer: RpcTransport;
+  /** Processes that serve cached reads. Left out: none. */
+  readonly readers?: ReaderOptions | undefined;
   /** Left out: no connection is encrypted. */
   readonly tls?: ServerTls | undefined;
   /** HTTP/2 window for data that clients send. */
@@ -141,7 +145,7 @@ export type WorkerDeps = {
   readonly kernels: Kernels;
   readonly world: World;
   readonly ufs: MountedUfs;
-  readonly onEvent: (event: WorkerEvent | RpcServerEvent) => void;
+  readonly onEvent: (event: WorkerEvent | RpcServerEvent | ReaderEvent) => void;
   /** Metrics of the under stores, for the masters. */
   readonly storeMetrics?: () => readonly MetricInit[];
   /** Called after each RPC, for metrics. */
@@ -336,7 +340,10 @@ async function open(
   const owners = options.fetch.isRelayed
     ? new BlockOwners({ calls: leaderCalls, clock, timers, isOwn })
     : null;
-  const server = await openServer(options, deps, requestMemory);
+  const readers = readerPoolOf(options, deps);
+  const server = await openServer(options, deps, requestMemory, readers);
+  if (readers !== undefined)
+    server.addService(leaseTable({ fetcher, onCallEnd: deps.onCallEnd, ...shared }));
   // grpc-js does not tell when it has dropped a message.
   const frames = new FramePool(options.rpcServer === "h2" ? slots : null);
   const workerId = () => leader.ownId();
@@ -364,6 +371,7 @@ async function open(
   server.addService(workerControlTable(persister, standing, { store, peers, place }, mounts));
   const rpcPort = await server.listen(options.bindHost, options.rpcPort);
   address = addressOf(options, rpcPort);
+  await readers?.start();
   const metrics = () => [
     ...workerMetrics(address.host ?? options.hostname, counters),
     ...fileMetrics(reads.window()),
@@ -420,6 +428,7 @@ async function open(
       if (!sync.isLed) leaderCalls.close();
       await foundBlocks.stop();
       await server.close(STOP_GRACE_MS);
+      readers?.close();
       leaderCalls.close();
       peers.close();
       await Promise.all([jobs.stop(), fetcher.stop()]);
@@ -516,10 +525,17 @@ function checkedStorage({ storage }: WorkerOptions): BlockStoreOptions {
   );
 }
 
+function readerPoolOf(options: WorkerOptions, deps: WorkerDeps): ReaderPool | undefined {
+  const { readers, rpcServer, tls, windowBytes } = options;
+  if (readers === undefined || readers.count === 0 || rpcServer !== "h2") return undefined;
+  return new ReaderPool(readers, { flavour: deps.kernels.flavour, tls, windowBytes }, deps.onEvent);
+}
+
 async function openServer(
   options: WorkerOptions,
   deps: WorkerDeps,
   requestMemory: MessageMemory,
+  relays: ReaderPool | undefined,
 ): Promise<RpcServer> {
   const { authentication, rpcServer, windowBytes, tls } = options;
   const { onEvent, onCallEnd } = deps;
@@ -528,6 +544,7 @@ async function openServer(
     windowBytes: Math.max(windowBytes, 2 * SLOT_BYTES),
     keepalive: CLIENT_KEEPALIVE,
     requestMemory,
+    relays,
     tls,
     onEvent,
     ...(onCallEnd === undefined ? {} : { onCallEnd }),

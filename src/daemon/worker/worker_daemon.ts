@@ -4,7 +4,7 @@
  */
 
 import { accessSync, chmodSync, constants } from "node:fs";
-import { availableParallelism } from "node:os";
+import { availableParallelism, totalmem } from "node:os";
 import { join } from "node:path";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import { masterRpcAddresses, zookeeperServers } from "../../conf/cluster.ts";
@@ -27,6 +27,7 @@ import {
 } from "../../ufs/temporary_files.ts";
 import type { WebServer } from "../../web/server.ts";
 import type { WorkerEvent } from "../../worker/api/worker_api.ts";
+import { defaultReaderCount, type ReaderEvent } from "../../worker/readers/reader_pool.ts";
 import type { BlockStoreOptions } from "../../worker/store/block_store_options.ts";
 import type { Disk } from "../../worker/store/disk.ts";
 import {
@@ -94,6 +95,14 @@ function storageOptions(configuration: Configuration): BlockStoreOptions {
   };
 }
 
+function readerOptions({ configuration, scriptFolder }: DaemonContext): WorkerOptions["readers"] {
+  const memoryBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity);
+  const count =
+    configuration.get(WorkerKeys.readerProcesses) ??
+    defaultReaderCount(availableParallelism(), memoryBytes);
+  return { count, script: new URL("reader.js", scriptFolder) };
+}
+
 function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOptions {
   const { configuration, world } = context;
   const hasLogins = configuration.get(CommonKeys.authenticationType) !== "NOSASL";
@@ -134,6 +143,7 @@ function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOption
     blockHeartbeatTimeoutMs: configuration.get(WorkerKeys.heartbeatTimeout),
     pinIntervalMs: PIN_INTERVAL_MS,
     rpcServer: configuration.get(CommonKeys.rpcServer),
+    readers: readerOptions(context),
     tls: serverTls(configuration),
     windowBytes: STREAM_WINDOW_BYTES,
     buildVersion: configuration.get(CommonKeys.version),
@@ -196,13 +206,14 @@ class WorkerDaemon implements Daemon {
     this.#context = context;
     const { configuration, telemetry, world } = context;
     this.#options = workerOptions(context, (hash) => this.#worker.holderOf(hash));
-    const log = telemetry.listen<WorkerEvent | RpcServerEvent>("worker", {
+    const log = telemetry.listen<WorkerEvent | RpcServerEvent | ReaderEvent>("worker", {
       blockCached: "debug",
       blockNotCached: "debug", // one for each cold read while there is no room
       blockOverflowed: "debug",
       blocksEvicted: "debug",
       filePersisted: "debug",
       malformedMessage: "warn",
+      readerEnded: "error",
       handlerFailed: "error",
       blockQuarantined: "error",
       blockFilesGone: "error",

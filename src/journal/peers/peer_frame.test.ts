@@ -186,7 +186,7 @@ test("FrameReader refuses a frame that is repeated, left out, or too long", () =
   assert.throws(() => readAll(Buffer.concat([ping(1), ping(1)]), []), DecodeError);
   assert.throws(() => readAll(Buffer.concat([ping(1), ping(3)]), []), DecodeError);
   const claim = new Uint8Array(20);
-  new DataView(claim.buffer, claim.byteOffset).setUint32(0, FRAME_BYTES_MAX, true);
+  new DataView(claim.buffer).setUint32(0, FRAME_BYTES_MAX, true);
   assert.throws(() => readAll(claim, []), DecodeError);
   assert.throws(() => readAll(stream(FRAMES), [], 48), DecodeError);
 });

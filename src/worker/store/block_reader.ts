@@ -119,6 +119,20 @@ export class BlockReader {
     return { data: message.subarray(headerBytes), message };
   }
 
+  /** Whether all pages are probably in the system's cache. */
+  get isInMemory(): boolean {
+    return this.#open.cached?.holds(0, pageCountOf(this.lengthBytes)) ?? false;
+  }
+
+  /** Counts bytes that another process has read from the block's file. */
+  noteRead(startBytes: number, lengthBytes: number): void {
+    const { cached } = this.#open;
+    const page = Math.floor(startBytes / PAGE_BYTES);
+    const count = pageCountOf(Math.min(startBytes + lengthBytes, this.lengthBytes)) - page;
+    cached?.use(page, count, cached.holds(page, count) ? 0 : count * PAGE_BYTES);
+    this.#servedBytes += lengthBytes;
+  }
+
   get checksums(): PageChecksums {
     return this.#open.checksums;
   }

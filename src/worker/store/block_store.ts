@@ -359,6 +359,12 @@ export class BlockStore {
     else this.#nudge();
   }
 
+  /** The file of a block; null when it is in no tier. */
+  pathOf(id: BlockId): string | null {
+    const entry = this.#tiers.get(id);
+    return entry === undefined ? null : this.#directoryOf(entry.directory).dataPath(id);
+  }
+
   /** Keeps a block from being evicted until `release`. Null when it is in no tier. */
   hold(blockId: BlockId): BlockHold | null {
     const entry = this.#tiers.get(blockId);

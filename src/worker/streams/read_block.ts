@@ -22,7 +22,8 @@ import { isSomewhereElse, openSource } from "./block_source.ts";
 import { forJava } from "./java_errors.ts";
 import { ReadProgress } from "./read_progress.ts";
 
-function parse(request: ReadRequest): BlockRange {
+/** @throws RockpoolError INVALID_ARGUMENT */
+export function rangeOf(request: ReadRequest): BlockRange {
   const { blockId, offset = 0, length = 0, chunkSize } = request;
   if (blockId === undefined || offset < 0 || length <= 0)
     throw new RockpoolError(
@@ -54,7 +55,7 @@ export function readBlockHandler(
     const iterator = requests[Symbol.asyncIterator]();
     const first = await iterator.next();
     if (first.done === true) return;
-    const asked = parse(first.value);
+    const asked = rangeOf(first.value);
     const knowsRefusals = first.value.knowsRefusals === true;
     const fail = (error: unknown) => Promise.reject(knowsRefusals ? error : forJava(error));
     const ufs = await deps.access.read(context, asked.blockId, asked.ufs).catch(fail);
