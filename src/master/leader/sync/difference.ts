@@ -20,6 +20,8 @@ export type Finding = {
 /** A changed file has both parts. Its successor gets a new id, so no worker mixes the versions. */
 export type Difference = { readonly remove?: Inode; readonly add?: UfsFact };
 
+export const NONE: Difference = {};
+
 /** Whether the store is the authority on an inode: it is persisted, with no pending change. */
 export function isSettled(inode: Inode): boolean {
   return inode.isInUfs && inode.persistence === "PERSISTED";
@@ -31,14 +33,14 @@ export function differenceOf(
   { fact, onlyAdds = false, formerFingerprints = [] }: Finding,
   hasOwners: boolean,
 ): Difference {
-  if (inode === null) return fact === null ? {} : { add: fact };
+  if (inode === null) return fact === null ? NONE : { add: fact };
   // Directories merge. The first release loaded those of buckets without a time.
   if (inode.kind === "directory" && fact?.isDirectory === true)
-    return inode.isInUfs && inode.createdMs !== 0 ? {} : { add: fact };
-  if (onlyAdds || !isSettled(inode)) return {};
+    return inode.isInUfs && inode.createdMs !== 0 ? NONE : { add: fact };
+  if (onlyAdds || !isSettled(inode)) return NONE;
   if (fact === null) return { remove: inode };
   if (inode.kind === "directory" || fact.isDirectory) return { remove: inode, add: fact };
-  if (isVersionOf(inode, { formerFingerprints, stem: "", ...fact })) return {};
+  if (isVersionOf(inode, { formerFingerprints, stem: "", ...fact })) return NONE;
   const { owner, group, mode } = hasOwners ? fact : inode;
   return { remove: inode, add: { ...fact, owner, group, mode } };
 }

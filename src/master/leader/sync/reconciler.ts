@@ -15,7 +15,7 @@ import { childOf } from "../../../common/path.ts";
 import { isReserved } from "../../commands/store_ops/footprint.ts";
 import type { Command } from "../../model/command.ts";
 import { SYSTEM } from "../proposer.ts";
-import { type Difference, differenceOf, type Finding, isSettled } from "./difference.ts";
+import { type Difference, differenceOf, type Finding, isSettled, NONE } from "./difference.ts";
 import { MovedObjects } from "./moved_objects.ts";
 import { type Observation, Observations, type Scope } from "./observations.ts";
 import { StoreDirectory } from "./store_directory.ts";
@@ -112,7 +112,7 @@ export class Reconciler {
     // A reservation includes the missing parents of its path, which its commit creates.
     if (inode === null && isReserved(view, childOf(directory.path, name)))
       observation.changed.add(name);
-    if (!observation.holdsFor(name) || this.#isMountPoint(directory, name)) return {};
+    if (!observation.holdsFor(name) || this.#isMountPoint(directory, name)) return NONE;
     return differenceOf(inode, finding, !directory.isOfObjects);
   }
 
@@ -145,6 +145,8 @@ export class Reconciler {
     const { state, proposer } = this.#parts;
     const { id, directory, observation } = observed;
     const isValid = () => !observation.isVoid && state.view.pathOf(id) === directory.path;
+    const agrees = (finding: Finding) => this.#differenceOf(observed, finding) === NONE;
+    if (!endsListing && findings.every(agrees)) return isValid();
     const propose = async () => {
       const command = isValid() ? this.#commandFor(observed, findings, endsListing) : null;
       if (command === null) return isValid();
