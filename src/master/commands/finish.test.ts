@@ -114,7 +114,7 @@ test("a file in the under store is moved there, and its writer hears when the na
     lastBlock: { blockId: firstBlockId, lengthBytes: 5 },
     place: { path: at("/f"), isOverwrite: true },
   });
-  assert.equal(journal.log.length, before + 1); // the result of the rename comes later
+  assert.equal(journal.log.length, before + 2); // reservation and commit
   assert.equal(readFileSync(join(folder, "f"), "utf8"), "12345");
   const info = await fileSystem.getStatus(root, at("/f"), STATUS);
   assert.deepEqual([info.persistence, info.ufsFingerprint], ["PERSISTED", "hash"]);

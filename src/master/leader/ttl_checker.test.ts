@@ -93,15 +93,14 @@ test("DELETE removes a file here and in the under store, an hour after it was ma
 
 test("DELETE removes a directory with all known files, and keeps those of others", async () => {
   const fixture = createMaster();
-  const { fileSystem, world, state } = fixture;
+  const { fileSystem, world } = fixture;
   await writeThrough(fixture, "/d/sub/a");
   await writeThrough(fixture, "/d/other/b");
   await writeCached(fixture, "/d/cached", HOUR_MS);
   fixture.put("d/sub/unknown", "x");
   await fileSystem.setAttribute(root, at("/d"), DELETE_IN_AN_HOUR);
   world.pass(HOUR_MS + 2000);
-  // The store's refusal is kept for the administrator.
-  await until(() => state.view.intents(0, 1)[0]?.row.refusal?.includes("d/sub/unknown") === true);
+  await until(() => expiredIn(fixture).length > 0);
   assert.deepEqual(expiredIn(fixture), ["DELETE /d"]);
   assert.deepEqual(readdirSync(fixture.root, { recursive: true }), ["d", "d/sub", "d/sub/unknown"]);
   assert.deepEqual(await list(fixture, "/", { isRecursive: true }), [

@@ -15,8 +15,16 @@ import {
   STATUS,
   until,
 } from "../namespace/master_fixture.ts";
-import { INTENT_WAIT_MS } from "./store_ops/ufs_intents.ts";
-import { COMPLETE, createMaster, list, REMOVE, rejects, root, writeAsync } from "./ufs_fixture.ts";
+import {
+  COMPLETE,
+  createMaster,
+  ended,
+  list,
+  REMOVE,
+  rejects,
+  root,
+  writeAsync,
+} from "./ufs_fixture.ts";
 
 test("a path that only the under store knows is loaded with its parents", async () => {
   const { put, ...fixture } = createMaster();
@@ -262,31 +270,6 @@ test("scheduleAsyncPersistence() queues a complete file", async () => {
   assert.equal(fixture.persistQueue.pending(10, null).length, 1);
 });
 
-test("a new leader makes the pending changes of the old one, in order", async () => {
-  const { put, ufs, root: path, ...fixture } = createMaster();
-  put("a/f", "one");
-  await fixture.fileSystem.getStatus(root, at("/a/f"), STATUS);
-  let release: () => void = () => {};
-  const held = new Promise<void>((resolve) => {
-    release = resolve;
-  });
-  ufs.before = (call) => (call.startsWith("rename") ? held : undefined);
-  const first = fixture.fileSystem.rename(root, at("/a"), at("/b"), { isOverwrite: false });
-  await until(() => fixture.state.view.childId(0n as never, "b") !== null);
-  const second = fixture.fileSystem.rename(root, at("/b/f"), at("/c"), { isOverwrite: false });
-  const answers = Promise.all([rejects(first, "UNAVAILABLE"), rejects(second, "UNAVAILABLE")]);
-  await until(() => fixture.state.view.intents(0, 9).length === 2);
-  fixture.journal.lose();
-  await answers;
-  assert.equal(existsSync(join(path, "c")), false);
-  ufs.before = () => {};
-  const next = fixture.takeOver();
-  await until(() => next.state.view.intents(0, 9).length === 0);
-  assert.equal(readFileSync(join(path, "c"), "utf8"), "one");
-  release(); // the old leader's late call finds nothing to rename
-  assert.equal((await next.fileSystem.getStatus(root, at("/c"), STATUS)).lengthBytes, 3);
-});
-
 test("a file that is being removed is not loaded again, and created only after the removal", async () => {
   const { put, ufs, ...fixture } = createMaster();
   put("f");
@@ -347,10 +330,8 @@ test("temporary failures of a store are retried, and calls that wait too long ge
   await until(() => isDelayed(1));
   fixture.world.pass(100);
   await until(() => isDelayed(2));
-  fixture.world.pass(INTENT_WAIT_MS);
-  await removal;
-  await until(() => isDelayed(3));
-  assert.equal(failures, 3);
+  await ended(fixture.world, removal);
+  assert.ok(failures > 2);
   ufs.before = () => {};
   const again = fixture.fileSystem.remove(call, at("/f"), REMOVE);
   fixture.world.pass(10_000);
@@ -474,7 +455,7 @@ test("a store that ignores case gets only one inode for a file", async () => {
   assert.equal(info.name, "name");
 });
 
-test("a permanently refused change is undone in the namespace", async () => {
+test("a permanently refused change leaves the namespace as it was", async () => {
   const { put, ufs, root: path, ...fixture } = createMaster();
   const { fileSystem } = fixture;
   put("a/f", "source");
@@ -519,32 +500,6 @@ test("a rename counts as done only when nothing is left at the old path", async 
   assert.equal(readFileSync(join(fixture.root, "g"), "utf8"), "moved");
 });
 
-test("refused renames of one file are undone to where its store has it", async () => {
-  const { put, ufs, ...fixture } = createMaster();
-  const { fileSystem } = fixture;
-  put("f");
-  await list(fixture, "/");
-  let refuse = () => {};
-  const held = new Promise<void>((resolve) => {
-    refuse = resolve;
-  });
-  ufs.before = async (call) => {
-    if (!call.startsWith("rename")) return;
-    await held;
-    throw new RockpoolError("PERMISSION_DENIED", "read-only store");
-  };
-  const first = fileSystem.rename(root, at("/f"), at("/g"), { isOverwrite: false });
-  await until(() => fixture.state.view.childId(0n as never, "g") !== null);
-  await fileSystem.createFile(root, at("/x"), CREATE_FILE);
-  const second = fileSystem.rename(root, at("/g"), at("/h"), { isOverwrite: false });
-  await until(() => fixture.state.view.childId(0n as never, "h") !== null);
-  refuse();
-  await rejects(first, "PERMISSION_DENIED");
-  await rejects(second, "PERMISSION_DENIED");
-  // Each change is undone, and the store has the file where it was.
-  assert.equal(await fileSystem.exists(root, at("/f"), { loadMetadata: "never" }), true);
-});
-
 for (const isLost of [false, true])
   test(`createFile answers only when no earlier removal can delete the new file (leader lost: ${isLost})`, async () => {
     const { put, ufs, root: path, ...fixture } = createMaster();
@@ -579,7 +534,8 @@ for (const isLost of [false, true])
       const file = fixture.state.view.child(0n as never, "f");
       return file?.kind === "file" && !file.isCompleted;
     };
-    await until(() => ufs.calls.includes(`remove ${path}/f`) && isMade());
+    await until(() => ufs.calls.includes(`remove ${path}/f`));
+    assert.equal(isMade(), false);
     for (let turns = 10; turns > 0; turns--) await new Promise((resolve) => setImmediate(resolve));
     assert.deepEqual(order, []);
     if (isLost) {

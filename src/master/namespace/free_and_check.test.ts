@@ -157,11 +157,18 @@ test("checkConsistency() waits for pending changes to the under store", async ()
   const held = new Promise<void>((resolve) => {
     letGo = resolve;
   });
-  ufs.before = (call) => (call.startsWith("rename ") ? held : undefined);
+  const rename = ufs.rename.bind(ufs);
+  let isMoved = false;
+  ufs.rename = async (...words) => {
+    await rename(...words);
+    isMoved = true;
+    await held;
+  };
   const renaming = fixture.fileSystem.rename(root, at("/a"), at("/b"), { isOverwrite: false });
-  await until(() => ufs.calls.some((call) => call.startsWith("rename ")));
+  await until(() => isMoved);
+  ufs.calls.length = 0;
   const checking = fixture.fileSystem.checkConsistency(root, at("/"));
-  await until(() => ufs.calls.some((call) => call.startsWith("status") && call.endsWith("/b")));
+  await until(() => ufs.calls.some((call) => call.startsWith("status") && call.endsWith("/a")));
   letGo();
   assert.deepEqual(await checking, []);
   await renaming;

@@ -4,12 +4,11 @@ import { test } from "node:test";
 import { COMPLETE } from "../../leader/ufs_fixture.ts";
 import type { Command } from "../../model/command.ts";
 import { lastOf } from "../../model/inode_tree.ts";
-import { RULES } from "../../model/rules.ts";
 import { at, CREATE_FILE } from "../../namespace/master_fixture.ts";
 import { checkRows, INITIALIZE, Replica } from "../state_fixture.ts";
 
 /** A namespace with some persisted files, and the cached one `/d/t`. */
-function setUp(rules = RULES) {
+function setUp(rules = 11) {
   const replica = new Replica();
   const { view } = replica.state;
   const run = (command: Command) => assert.ok(replica.run(command).isOk, command.kind);

@@ -104,11 +104,13 @@ test("a file that is written while its directory is removed leaves nothing there
   const { fileId, tempUfsPath } = task;
   put(tempUfsPath.slice(path.length + 1), "1".repeat(10));
   const report = { lengthBytes: 10, ufsFingerprint: "", tempUfsPath };
-  ufs.before = async (call) => {
+  let reported = Promise.resolve();
+  ufs.before = (call) => {
     if (call === `remove ${path}/d`)
-      await rejects(persistQueue.persisted(fileId, report), "NOT_FOUND");
+      reported = rejects(persistQueue.persisted(fileId, report), "NOT_FOUND");
   };
   await fileSystem.remove(root, at("/d"), REMOVE);
+  await reported;
   await until(() => state.view.intents(0, 1).length === 0);
   assert.deepEqual(readdirSync(path), []);
 });

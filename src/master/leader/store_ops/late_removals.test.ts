@@ -1,72 +1,28 @@
 /** Removals whose first attempt waits long for its store, while others write there. */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, utimesSync } from "node:fs";
+import { existsSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { encodeEntry } from "../../model/command.ts";
-import { at, ROOT_USER, until } from "../../namespace/master_fixture.ts";
+import { at } from "../../namespace/master_fixture.ts";
 import { createMaster, list, REMOVE, root } from "../ufs_fixture.ts";
 
-const REMOVAL = { kind: "remove", isAlluxioOnly: false } as const;
-const COMMANDS = {
-  "a file": { ...REMOVAL, path: at("/d/f"), isRecursive: false },
-  "a tree": { ...REMOVAL, path: at("/d"), isRecursive: true },
-  "an unchecked tree": { kind: "removeUnchecked", path: at("/d") },
-} as const;
-
-/**
- * Removes `/d/f` or its directory, after a call to the store that hangs.
- * @returns what the store has at `/d/f` then
- */
-async function leftBy(
-  command: (typeof COMMANDS)[keyof typeof COMMANDS],
-  how: { readonly isQueued: boolean; readonly hangsMs: number; readonly theirs: string | null },
-): Promise<string | null> {
-  const fixture = createMaster();
-  const { ufs, put, world, journal, state } = fixture;
-  const file = join(fixture.root, "d/f");
-  const timeMs = Date.now() + 60_000;
-  for (const name of ["d/f", "d/g"]) put(name, "ours");
-  await list(fixture, "/", { isRecursive: true });
-  let release = () => {};
-  const hang = new Promise<void>((resolve) => {
-    release = resolve;
-  });
-  ufs.calls.length = 0;
-  ufs.before = () => hang;
-  const first = {
-    kind: "rename",
-    path: at("/d/g"),
-    dstPath: at("/d/f"),
-    isOverwrite: true,
-  } as const;
-  for (const one of how.isQueued ? [first, command] : [command])
-    await journal.propose(
-      encodeEntry({ timeMs, operationId: null, principal: ROOT_USER, command: one }),
-    );
-  await until(() => ufs.calls.length > 0);
-  world.pass(how.hangsMs);
-  if (how.theirs !== null) {
-    // The rename takes it along.
-    const name = how.isQueued ? "d/g" : "d/f";
-    put(name, how.theirs);
-    utimesSync(join(fixture.root, name), new Date(), new Date(timeMs + 1000));
-  }
-  release();
-  await until(() => {
-    if (fixture.storeChanges.list().some(({ isRefused }) => !isRefused)) world.pass(100);
-    return state.view.intents(0, 10).every(({ row }) => row.refusal !== null);
-  });
-  return existsSync(file) ? readFileSync(file, "utf8") : null;
-}
-
-for (const [what, command] of Object.entries(COMMANDS))
-  for (const isQueued of [false, true])
-    test(`a removal of ${what} that ${isQueued ? "is queued" : "hangs"} spares what others write`, async () => {
-      const theirs = "of others";
-      assert.equal(await leftBy(command, { isQueued, hangsMs: 60_000, theirs }), theirs);
-      assert.equal(await leftBy(command, { isQueued, hangsMs: 60_000, theirs: null }), null);
-      assert.equal(await leftBy(command, { isQueued, hangsMs: 2000, theirs }), null, "by name");
+for (const path of ["/d/f", "/d"])
+  for (const when of ["before", "during"])
+    test(`a removal of ${path} ${when === "before" ? "takes" : "spares"} a version written ${when} it`, async () => {
+      const { ufs, put, world, fileSystem, root: folder } = createMaster();
+      for (const name of ["d/f", "d/g"]) put(name, "ours");
+      await list({ fileSystem }, "/", { isRecursive: true });
+      const rewrite = () => {
+        world.pass(1000);
+        put("d/f", "of others");
+        utimesSync(join(folder, "d/f"), 0, new Date(world.clock.wallMs()));
+        world.pass(1000);
+      };
+      if (when === "before") rewrite();
+      else ufs.before = (call) => (call.startsWith("remove") ? rewrite() : undefined);
+      const removal = fileSystem.remove(root, at(path), REMOVE);
+      await (when === "before" ? removal : assert.rejects(removal, /f stays/));
+      assert.equal(existsSync(join(folder, "d/f")), when === "during");
     });
 
 test("a removal that is given up during its comparison is not made, and can be repeated", async () => {

@@ -50,7 +50,6 @@ test("the old file of a refused overwrite stays", async () => {
   await refuse(master, () =>
     fileSystem.createFile(root, at("/f"), { ...CREATE_FILE, isOverwrite: true }),
   );
-  await fileSystem.remove(root, at("/f"), REMOVE);
   await assertNotRetried(master);
   assert.ok(existsSync(`${master.root}/f`));
 });

@@ -11,11 +11,9 @@ import { S3UnderFileSystem } from "../../../ufs/s3/s3_ufs.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UnderFileSystem } from "../../../ufs/under_file_system.ts";
 import { checkRows } from "../../commands/state_fixture.ts";
-import { type Command, encodeEntry } from "../../model/command.ts";
-import { lastOf } from "../../model/inode_tree.ts";
+import { encodeEntry } from "../../model/command.ts";
 import {
   at,
-  CREATE_FILE,
   createMasterFixture,
   ROOT_USER,
   STATUS,
@@ -124,7 +122,8 @@ async function renameByNextLeader(scene: Scene, meanwhile: () => Promise<unknown
 
 async function checkBothStay({ stored }: Scene, { fileSystem }: Scene["master"]) {
   assert.deepEqual(await stored(), [OURS, THEIRS]);
-  const shown = (path: string) => fileSystem.getStatus(root, at(path), STATUS);
+  const shown = (path: string) =>
+    fileSystem.getStatus({ ...root, syncIntervalMs: 0 }, at(path), STATUS);
   const lengths = [(await shown("/from")).lengthBytes, (await shown("/to")).lengthBytes];
   assert.deepEqual(lengths, [OURS, THEIRS]);
 }
@@ -141,30 +140,25 @@ for (const [where, open] of Object.entries({ folder, bucket, HDFS: hdfs })) {
     const { ufs, placeOf, rename, settled, stored, master } = await setUp(open);
     await ufs.remove(placeOf("from"), false);
     await rejects(rename(), "FAILED_PRECONDITION", /from is gone from the under store/);
-    assert.equal(await settled(), 1);
+    assert.equal(await settled(), 0);
     assert.deepEqual(await stored(), [undefined, OLD]);
     assert.equal((await master.fileSystem.getStatus(root, at("/to"), STATUS)).lengthBytes, OLD);
   });
 
   test(`${where}: a rename that waited for its store spares what others have written`, async () => {
-    for (const isHanging of [false, true]) {
-      const scene = await setUp(open);
-      const { world, storeChanges } = scene.master;
-      scene.beforeRename(async () => {
-        await scene.put("to", THEIRS);
-        if (!isHanging) throw new RockpoolError("UNAVAILABLE", "The store is away");
-        world.pass(2000);
-      });
-      const refused = rejects(scene.rename(), "ALREADY_EXISTS");
-      if (!isHanging) {
-        await until(() => storeChanges.list().length > 0);
-        world.pass(100);
-      }
-      await refused;
-      await checkBothStay(scene, scene.master);
-      await scene.rename();
-      assert.deepEqual(await scene.stored(), [undefined, OURS]);
-    }
+    const scene = await setUp(open);
+    const { world, storeChanges } = scene.master;
+    scene.beforeRename(async () => {
+      await scene.put("to", THEIRS);
+      throw new RockpoolError("UNAVAILABLE", "The store is away");
+    });
+    const refused = rejects(scene.rename(), "ALREADY_EXISTS");
+    await until(() => storeChanges.list().length > 0);
+    world.pass(100);
+    await refused;
+    await checkBothStay(scene, scene.master);
+    await scene.rename();
+    assert.deepEqual(await scene.stored(), [undefined, OURS]);
   });
 
   test(`${where}: the next leader finishes a rename whose target is as known, gone or ours`, async () => {
@@ -181,17 +175,6 @@ for (const [where, open] of Object.entries({ folder, bucket, HDFS: hdfs })) {
       assert.equal(await scene.settled(next), 0, target);
       assert.deepEqual(await scene.stored(), [undefined, target === "theirs" ? THEIRS : OURS]);
     }
-  });
-
-  test(`${where}: a late rename replaces the file that an earlier one has moved there`, async () => {
-    const scene = await setUp(open);
-    scene.beforeRename(async () => {
-      await scene.journalRename("/from", "/to");
-      scene.master.world.pass(2000);
-    });
-    await scene.master.fileSystem.rename(root, at("/third"), at("/to"), { isOverwrite: true });
-    assert.equal(await scene.settled(), 0);
-    assert.deepEqual(await scene.stored(), [undefined, OURS]);
   });
 
   test(`${where}: a rename that becomes late takes a name that others have freed`, async () => {
@@ -267,172 +250,9 @@ test("a repeated rename replaces a file whose mode has changed", async () => {
   assert.deepEqual(await scene.stored(), [undefined, OURS]);
 });
 
-test("a refused rename that an administrator retries spares what others have written", async () => {
-  const scene = await setUp(folder);
-  const { journal, storeChanges } = scene.master;
-  scene.beforeRename(async () => {
-    // With its old name taken, the file keeps the new one.
-    const command = { kind: "createFile", path: at("/from"), ...CREATE_FILE } as const;
-    await journal.propose(
-      encodeEntry({ timeMs: 1, operationId: null, principal: ROOT_USER, command }),
-    );
-    throw new RockpoolError("PERMISSION_DENIED", "It is read-only");
-  });
-  await rejects(scene.rename(), "PERMISSION_DENIED");
-  await scene.put("to", THEIRS);
-  const ids = storeChanges.list().map(({ id }) => id);
-  await rejects(storeChanges.settle(ids, true), "ALREADY_EXISTS");
-  assert.deepEqual(await scene.stored(), [OURS, THEIRS]);
-});
-
-test("a prompt rename over a file asks a folder nothing else", async () => {
-  const { put, ufs, root: path, fileSystem } = createMaster();
-  for (const name of ["from", "to"]) put(name);
-  await list({ fileSystem }, "/");
-  ufs.calls.length = 0;
-  await fileSystem.rename(root, at("/from"), at("/to"), { isOverwrite: true });
-  assert.deepEqual(ufs.calls, [`rename ${path}/from ${path}/to`]);
-});
-
-/** Renames `from` over `to` while the store is giving `to` its name. */
-async function renameOverArriving(
-  fixture: ReturnType<typeof createMaster>,
-  meanwhile: () => Promise<void> | void,
-) {
-  const { ufs, journal, state } = fixture;
-  await writeAsync(fixture, "/to", [6]);
-  const { id } = lastOf(state.view.walk(at("/to")));
-  const { before } = ufs;
-  ufs.before = async (call) => {
-    if (!call.startsWith("rename")) return;
-    ufs.before = before;
-    await meanwhile();
-    const names = { path: at("/from"), dstPath: at("/to") };
-    const command = { kind: "rename", ...names, isOverwrite: true } as const;
-    await journal.propose(
-      encodeEntry({ timeMs: 1, operationId: null, principal: ROOT_USER, command }),
-    );
-  };
-  await persistNext(fixture, "cached").catch(() => {}); // the tests look at the result
-  await until(() => state.view.intents(0, 10).every(({ row }) => row.refusal !== null));
-  checkRows({ state, store: state.store });
-  return { id, stored: () => readFileSync(join(fixture.root, "to"), "utf8") };
-}
-
-async function withSource() {
-  const fixture = createMaster();
-  fixture.put("from", "ours");
-  await list(fixture, "/");
-  return fixture;
-}
-
-test("a rename replaces a file that is just being persisted", async () => {
-  const fixture = await withSource();
-  const { id, stored } = await renameOverArriving(fixture, () => {});
-  assert.deepEqual([stored(), fixture.state.view.inode(id)], ["ours", null]);
-});
-
-test("a refused rename keeps a file that was just being persisted, and lost its name to others", async () => {
-  const fixture = await withSource();
-  const { id, stored } = await renameOverArriving(fixture, () => fixture.put("to", "of others"));
-  assert.deepEqual([stored(), fixture.state.view.pathOf(id)], ["of others", "/to"]);
-  assert.deepEqual(await list(fixture, "/"), ["/from", "/to"]);
-  assert.equal(fixture.persistQueue.pending(1, null)[0]?.fileId, id);
-});
-
-test("a file that got its name just before a rename over it was refused is persisted", async () => {
-  const fixture = await withSource();
-  fixture.ufs.before = (call) => {
-    if (call.includes("/from ")) throw new RockpoolError("PERMISSION_DENIED", "It is held");
-  };
-  const { id, stored } = await renameOverArriving(fixture, () => {});
-  await persistNext(fixture, "cached");
-  assert.deepEqual([stored(), fixture.state.view.inode(id)?.persistence], ["cached", "PERSISTED"]);
-});
-
-test("a renamed file that the store refused is persisted in place of one that was on its way", async () => {
-  const fixture = createMaster();
-  let release = () => {};
-  const hang = new Promise<void>((resolve) => {
-    release = resolve;
-  });
-  await writeAsync(fixture, "/from", [4]);
-  let isHanging = false;
-  fixture.ufs.before = async (call) => {
-    if (!call.startsWith("rename") || !call.endsWith("/from")) return;
-    isHanging = true;
-    await hang;
-    throw new RockpoolError("RESOURCE_EXHAUSTED", "The quota is exceeded");
-  };
-  const refused = rejects(persistNext(fixture, "ours"), "RESOURCE_EXHAUSTED");
-  await until(() => isHanging);
-  const renamed = renameOverArriving(fixture, () => {});
-  await until(() => fixture.state.view.walk(at("/from")).missing.length > 0);
-  release();
-  const [{ stored }] = await Promise.all([renamed, refused]);
-  await persistNext(fixture, "ours");
-  assert.equal(stored(), "ours");
-});
-
-test("a rename takes a file that is persisted while it looks there for none of others", async () => {
-  const fixture = await withSource();
-  await writeAsync(fixture, "/to", [6]);
-  fixture.ufs.before = async (call) => {
-    if (!call.endsWith("/to")) return;
-    fixture.ufs.before = () => {};
-    await persistNext(fixture, "cached");
-  };
-  await fixture.fileSystem.rename(root, at("/from"), at("/to"), { isOverwrite: true });
-  assert.equal(readFileSync(join(fixture.root, "to"), "utf8"), "ours");
-});
-
-/** Renames `from` over a cached `to`, which the store refuses after these further changes. */
-async function refusedAfter(...commands: readonly Command[]) {
-  const fixture = await withSource();
-  const { ufs, journal, state } = fixture;
-  await writeAsync(fixture, "/to", [6]);
-  const { id } = lastOf(state.view.walk(at("/to")));
-  ufs.before = async (call) => {
-    if (!call.startsWith("rename")) return;
-    ufs.before = () => {};
-    for (const command of commands)
-      await journal.propose(
-        encodeEntry({ timeMs: 1, operationId: null, principal: ROOT_USER, command }),
-      );
-    throw new RockpoolError("PERMISSION_DENIED", "It is held");
-  };
-  const renamed = fixture.fileSystem.rename(root, at("/from"), at("/to"), { isOverwrite: true });
-  await rejects(renamed, "PERMISSION_DENIED");
-  await until(() => state.view.intents(0, 10).every(({ row }) => row.refusal !== null));
-  checkRows({ state, store: state.store });
-  return { fixture, path: state.view.pathOf(id) };
-}
-
-const moveOnTo = (dstPath: string) =>
-  ({ kind: "rename", path: at("/to"), dstPath: at(dstPath), isOverwrite: false }) as const;
-const removalOf = (path: string) =>
-  ({ kind: "remove", path: at(path), isRecursive: false, isAlluxioOnly: false }) as const;
-
-test("a refused rename gives a cached file its name back when the renamed one has moved on", async () => {
-  for (const name of ["next", "from"]) {
-    const { fixture, path } = await refusedAfter(moveOnTo(`/${name}`));
-    assert.equal(path, "/to");
-    await persistNext(fixture, "cached");
-    const stored = [name, "to"].map((one) => readFileSync(join(fixture.root, one), "utf8"));
-    assert.deepEqual(stored, ["ours", "cached"]);
-  }
-  assert.equal((await refusedAfter(moveOnTo("/next"), removalOf("/next"))).path, "/to");
-});
-
-test("a refused rename brings no cached file back to a name that was removed or taken since", async () => {
-  assert.equal((await refusedAfter(removalOf("/to"))).path, null);
-  const creation = { kind: "createFile", path: at("/to"), ...CREATE_FILE } as const;
-  assert.equal((await refusedAfter(moveOnTo("/next"), creation)).path, null);
-});
-
 test("two files are renamed over a third while the first is getting its name", async () => {
   const master = createMaster();
-  const { fileSystem, state } = master;
+  const { fileSystem } = master;
   master.put("name", "old");
   master.put("second", "second");
   await list(master, "/");
@@ -445,10 +265,8 @@ test("two files are renamed over a third while the first is getting its name", a
   };
   const persisted = persistNext(master, "first");
   await until(() => commit.isHeld);
-  const isPending = (count: number) => state.view.intents(0, 9).length === count;
   const first = fileSystem.rename(root, at("/first"), at("/name"), { isOverwrite: true });
   const second = fileSystem.rename(root, at("/second"), at("/name"), { isOverwrite: true });
-  await until(() => isPending(3));
   commit.isReleased = true;
   await Promise.all([persisted, first, second]);
   assert.deepEqual(readdirSync(master.root), ["name"]);

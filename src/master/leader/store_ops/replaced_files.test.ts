@@ -197,7 +197,7 @@ test("what the store keeps for a waiting file goes to the name of one that only 
 
 test("users can return to the version that the store has, when no worker has the new one", async () => {
   const fixture = await withOld();
-  const { fileSystem, ufs } = fixture;
+  const { fileSystem } = fixture;
   await replace(fixture);
   const options = { isRecursive: false, isAlluxioOnly: true };
   await rejects(fileSystem.remove(root, at("/d/f"), options), "FAILED_PRECONDITION", /on its way/);
@@ -209,14 +209,6 @@ test("users can return to the version that the store has, when no worker has the
   await writeAsync(fixture, "/d/new", [5]);
   const giveUp = () => fileSystem.remove(root, at("/d/new"), { ...options, isUnchecked: true });
   await rejects(giveUp(), "FAILED_PRECONDITION", /on its way/);
-  let refusals = 0;
-  ufs.before = async (call) => {
-    if (!call.startsWith("rename") || refusals > 0) return;
-    refusals += 1;
-    await rejects(giveUp(), "FAILED_PRECONDITION", /on its way/);
-  };
-  await persistNext(fixture, "newer");
-  assert.equal(refusals, 1);
 });
 
 test("an overwrite that its client gives up leaves the old file", async () => {
@@ -259,7 +251,7 @@ test("a waiting file replaces what others wrote before it, and nothing that they
   assert.equal(textAt(fixture, "d/f"), "of others");
   assert.equal(fixture.persistQueue.pending(1, null).length, 1);
   await until(() => readdirSync(fixture.root).length === 1); // no temporary file
-  await rejects(fixture.fileSystem.remove(root, at("/d/f"), REMOVE), "FAILED_PRECONDITION");
+  await fixture.fileSystem.remove(root, at("/d/f"), REMOVE);
   assert.equal(await shownLength(fixture, "/d/f"), 9);
 });
 

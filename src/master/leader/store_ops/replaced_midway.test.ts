@@ -1,7 +1,4 @@
-/**
- * Changes of a file that are journaled while the under store takes it in place of another one.
- * Calls wait for that, but the file may be written by a worker right after they have looked.
- */
+/** Changes of a file that are proposed while the under store takes it in place of another one. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +10,7 @@ import { at, CREATE_FILE, ROOT_USER, until } from "../../namespace/master_fixtur
 import { COMPLETE, createMaster, list, persistNext, writeAsync } from "../ufs_fixture.ts";
 
 const path = at("/d/f");
-const COMMANDS: Readonly<Record<string, readonly Command[]>> = {
+const COMMANDS: Readonly<Record<string, readonly [Command, ...Command[]]>> = {
   "replaced by an empty file": [
     { kind: "replaceFile", path, ...CREATE_FILE, isOverwrite: true },
     { kind: "completeFile", path, ...COMPLETE, ufsLengthBytes: null, isAsyncPersist: true },
@@ -39,7 +36,7 @@ const TEXTS: Readonly<Record<string, readonly [taken: string, refused: string, l
 
 for (const [what, commands] of Object.entries(COMMANDS))
   for (const isRefused of [false, true])
-    test(`a file may be ${what} while its store ${isRefused ? "refuses" : "takes"} it`, async () => {
+    test(`a file is ${what} only after its store ${isRefused ? "refuses" : "takes"} it`, async () => {
       const fixture = createMaster();
       const { root: folder, ufs, journal, state, persistQueue } = fixture;
       fixture.put("d/f", "old");
@@ -52,17 +49,21 @@ for (const [what, commands] of Object.entries(COMMANDS))
           .join(" ");
       await writeAsync(fixture, "/d/f", [5], true);
       let isBegun = false;
+      let reason: string | null = null;
+      const propose = (command: Command) =>
+        journal.propose(
+          encodeEntry({ timeMs: 1, operationId: null, principal: ROOT_USER, command }),
+        );
       ufs.before = async (call) => {
         if (isBegun || !call.startsWith("rename")) return;
         isBegun = true;
-        for (const command of commands) {
-          const entry = { timeMs: 1, operationId: null, principal: ROOT_USER, command };
-          const { isOk } = await journal.propose(encodeEntry(entry));
-          assert.ok(isOk);
-        }
+        const early = await propose(commands[0]);
+        reason = early.isOk ? null : early.reason;
         if (isRefused) throw new RockpoolError("RESOURCE_EXHAUSTED", "The quota is exceeded");
       };
       await persistNext(fixture, "newer").catch(() => undefined);
+      assert.equal(reason, "RESERVED");
+      for (const command of commands) assert.ok((await propose(command)).isOk);
       const { view } = state;
       await until(() => view.intents(0, 10).every(({ row }) => row.refusal !== null));
       const [taken = "", refused = "", last = ""] = TEXTS[what] ?? [];

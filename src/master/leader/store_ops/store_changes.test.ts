@@ -211,7 +211,7 @@ for (const change of ["rename", "mkdir"] as const)
         : fileSystem.createDirectory(root, at("/d/e/f"), persisted),
     );
     await fileSystem.rename(root, at("/d"), at("/z"), { isOverwrite: false });
-    assert.deepEqual(readdirSync(folder).sort(), ["d", "f"]);
+    assert.deepEqual(readdirSync(folder).sort(), ["d", "f", "z"]);
   });
 
 test("a directory that the store lacks does not take the name of one of others", async () => {

@@ -165,7 +165,7 @@ test("a file that only the cache has stays when the store would refuse its repla
   await fileSystem.completeFile(root, at("/cached"), COMPLETE);
   put("cached", "theirs");
   const move = () => fileSystem.rename(root, at("/f"), at("/cached"), { isOverwrite: true });
-  await rejects(move(), "ALREADY_EXISTS", /only the cache has/);
+  await rejects(move(), "ALREADY_EXISTS", /exists in the under store/);
   const never = { loadMetadata: "never", accessBits: 0 } as const;
   assert.equal((await fileSystem.getStatus(root, at("/cached"), never)).lengthBytes, 7);
   assert.deepEqual(fixture.removedBlocks, []);

@@ -2,8 +2,8 @@
  * Runs a user's command to its end: journals it, and waits until the under store has done its part.
  *
  * Preconditions are the versions in the namespace, which may be older than the store's. A command
- * that fails for that reason is repeated once after a sync, so it acts on a version that the store
- * had during the call, and its own conditions are checked against that version.
+ * that fails for that reason is repeated once after a sync, so it acts on the version that the store
+ * had when the call began, and its own conditions are checked against that version.
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
@@ -48,7 +48,8 @@ export class UserChanges {
     prepare: Prepare,
     onProposed?: () => void,
   ): Promise<DedupeRow> {
-    const { state, proposer, intents } = this.#parts;
+    const { state, proposer, intents, clock } = this.#parts;
+    const begunMs = clock.wallMs() - (call.ageMs ?? 0);
     let command = ifUnchanged(state.view, call, wanted);
     // A retried call skips this, since its own change may be among those that wait.
     const prepareAll = async () => {
@@ -63,7 +64,8 @@ export class UserChanges {
     } catch (error) {
       if (!isRockpoolError(error) || error.status === "UNAVAILABLE") throw error;
       const isStale = error.reason === "STALE_VERSION";
-      if (result.value.kind !== "held" || !(await this.#sync(command, isStale))) throw error;
+      if (result.value.kind !== "held" || !(await this.#sync(command, isStale, begunMs)))
+        throw error;
       return this.#whenStored(call, command, await proposer.change(call, command, () => {}));
     }
   }
@@ -79,18 +81,19 @@ export class UserChanges {
 
   /**
    * Syncs the paths of a refused command, which a bucket may have carried out in part.
-   * @returns whether to repeat it: files have new versions, and nothing else has changed
+   * @returns whether to repeat it: files were rewritten before the call, and nothing else differs
    */
-  async #sync(command: Command, isStale: boolean): Promise<boolean> {
-    const { state, loader } = this.#parts;
+  async #sync(command: Command, isStale: boolean, begunMs: number): Promise<boolean> {
+    const { state, loader, clock } = this.#parts;
     const { view } = state;
     const { paths } = footprintOf(view, command);
     // All that is left of a deleted tree is in conflict.
     const isTree = isStale && command.kind === "remove";
     let hasNewVersion = false;
-    let hasNewKind = false;
+    let isSpared = false;
     for (const path of isTree ? [...leavesOf(view, command.path)] : paths) {
       const before = targetOf(view.walk(path));
+      if (before?.kind === "directory" && !isStale) continue;
       try {
         await loader.ensureLoaded(path, { load: "always", syncIntervalMs: 0 });
       } catch (error) {
@@ -98,9 +101,12 @@ export class UserChanges {
       }
       const after = targetOf(view.walk(path));
       hasNewVersion ||= after?.id !== before?.id;
-      hasNewKind ||= after?.kind !== before?.kind;
+      // A time in the future says nothing about when a file was written.
+      const writtenMs = after === null || after.id === before?.id ? 0 : after.modifiedMs;
+      isSpared ||=
+        after?.kind !== before?.kind || (writtenMs > begunMs && writtenMs <= clock.wallMs());
     }
-    return isStale && hasNewVersion && !hasNewKind;
+    return isStale && hasNewVersion && !isSpared;
   }
 }
 

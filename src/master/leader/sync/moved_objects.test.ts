@@ -135,5 +135,5 @@ test("a directory whose files the store has and does not list is not renamed", a
   s3.removedCount = Infinity;
   const renamed = master.fileSystem.rename(root, at("/d"), at("/e"), { isOverwrite: false });
   await assert.rejects(renamed, { status: "FAILED_PRECONDITION", message: /does not list it/ });
-  assert.deepEqual(await list(master, "/d"), ["/d/f"]);
+  assert.deepEqual(master.state.view.walk(at("/d/f")).missing, []);
 });

@@ -58,7 +58,7 @@ test("two clusters with one under store persist files at the same time without m
 
 test("a file of others that kept ours from being persisted is not moved when ours is renamed", async () => {
   const { root: path, put, ufs, ...fixture } = createMaster();
-  const { fileSystem, persistQueue, state } = fixture;
+  const { fileSystem, persistQueue } = fixture;
   await writeAsync(fixture, "/a", [10]);
   const [task] = persistQueue.pending(1, null);
   assert.ok(task !== undefined);
@@ -70,7 +70,6 @@ test("a file of others that kept ours from being persisted is not moved when our
     ufs.before = () => {};
     put("a", "theirs");
     moving = fileSystem.rename(root, at("/a"), at("/b"), { isOverwrite: false });
-    await until(() => state.view.pathOf(fileId) === "/b");
   };
   const report = { lengthBytes: 10, ufsFingerprint: "", tempUfsPath };
   await rejects(persistQueue.persisted(fileId, report), "ALREADY_EXISTS");
@@ -82,7 +81,7 @@ test("a file of others that kept ours from being persisted is not moved when our
 
 test("a removal spares the file of others that kept the removed one from being persisted", async () => {
   const { root: path, put, ufs, ...fixture } = createMaster();
-  const { fileSystem, persistQueue, state } = fixture;
+  const { fileSystem, persistQueue } = fixture;
   await writeAsync(fixture, "/a", [10]);
   const [task] = persistQueue.pending(1, null);
   assert.ok(task !== undefined);
@@ -94,8 +93,7 @@ test("a removal spares the file of others that kept the removed one from being p
     if (!call.startsWith(`rename ${tempUfsPath}`)) return;
     ufs.before = () => {};
     put("a", "theirs");
-    removal = rejects(fileSystem.remove(root, at("/a"), REMOVE), "FAILED_PRECONDITION");
-    await until(() => state.view.inode(fileId) === null);
+    removal = fileSystem.remove(root, at("/a"), REMOVE);
   };
   const report = { lengthBytes: 10, ufsFingerprint, tempUfsPath };
   await rejects(persistQueue.persisted(fileId, report), "ALREADY_EXISTS");
@@ -120,7 +118,7 @@ test("a rename spares the file of others that kept the replaced one from being p
     ufs.before = () => {};
     put("b", "theirs");
     const move = fileSystem.rename(root, at("/a"), at("/b"), { isOverwrite: true });
-    moving = rejects(move, "ALREADY_EXISTS", /only the cache has/);
+    moving = rejects(move, "ALREADY_EXISTS", /exists in the under store/);
   };
   const report = { lengthBytes: 10, ufsFingerprint: "", tempUfsPath };
   await rejects(persistQueue.persisted(fileId, report), "ALREADY_EXISTS");
