@@ -95,31 +95,27 @@ describe("a cluster on HDFS", { skip: why === null ? false : `NOT RUN: ${why}` }
     await cluster.until("it is gone", async () => (await ufs.status("/data/moves")) === null);
   });
 
-  test("a removal that HDFS refuses is listed, asked for again, and given up", async () => {
+  test("a removal that HDFS refuses is listed, and is not made later", async () => {
     const client = new WebHdfsClient({
       nameNodes: hdfs.httpAddresses,
       user: "root",
       uri: hdfs.uri,
     });
     const isRefused = /SnapshotException: The directory \/data\/kept cannot be deleted/;
-    for (const [command, isGone] of [
-      ["retryChanges", true],
-      ["dropChanges", false],
-    ] as const) {
-      await fileSystem.writeFile("/kept/file", bytes("kept"), { writeType: "CACHE_THROUGH" });
-      await client.call("PUT", "/data/kept", "ALLOWSNAPSHOT");
-      await client.call("PUT", "/data/kept", "CREATESNAPSHOT", { snapshotname: "s" });
-      const removal = await cluster.cli("fs", "rm", "-R", "-U", "/kept");
-      assert.notEqual(removal.exit, 0);
-      assert.match(removal.stderr, isRefused);
-      const { stdout } = await cluster.cli("fsadmin", "report", "changes");
-      assert.match(stdout, /refused: remove hdfs:\/\/ha\/data\/kept\n/);
-      assert.match(stdout, isRefused);
-      await client.call("DELETE", "/data/kept", "DELETESNAPSHOT", { snapshotname: "s" });
-      assert.equal((await cluster.cli("fsadmin", command, "--all")).exit, 0);
-      assert.equal((await get("/data/kept/file")) === null, isGone);
-      assert.equal(await fileSystem.exists("/kept/file"), !isGone);
-    }
+    await fileSystem.writeFile("/kept/file", bytes("kept"), { writeType: "CACHE_THROUGH" });
+    await client.call("PUT", "/data/kept", "ALLOWSNAPSHOT");
+    await client.call("PUT", "/data/kept", "CREATESNAPSHOT", { snapshotname: "s" });
+    const removal = await cluster.cli("fs", "rm", "-R", "-U", "/kept");
+    assert.notEqual(removal.exit, 0);
+    assert.match(removal.stderr, isRefused);
+    const { stdout } = await cluster.cli("fsadmin", "report", "changes");
+    assert.match(stdout, /refused, undone: remove hdfs:\/\/ha\/data\/kept\n/);
+    assert.match(stdout, isRefused);
+    await client.call("DELETE", "/data/kept", "DELETESNAPSHOT", { snapshotname: "s" });
+    for (const command of ["retryChanges", "dropChanges"])
+      await cluster.cli("fsadmin", command, "--all");
+    assert.doesNotMatch((await cluster.cli("fsadmin", "report", "changes")).stdout, /kept/);
+    assert.equal(await get("/data/kept/file"), "kept");
     assert.equal(await read("/kept/file"), "kept");
   });
 

@@ -328,7 +328,7 @@ export const MANUALS: Readonly<Record<string, Manual>> = {
   },
   "fsadmin retryChanges": {
     description: [
-      "Journaled changes are made in the under store afterwards. If the store permanently refuses one, the caller gets an error, the change is undone in the namespace if possible, and `fsadmin report changes` lists it. This command tries the change again, for example after the cause was removed.",
+      "`fsadmin report changes` lists the changes that an under store has failed to make. This command retries them at once. A delete or rename that the store has refused is not retried: its caller got the error, and its files are still in use.",
     ],
     examples: [
       ["fsadmin retryChanges 17", "retries the change with this number in the report"],
@@ -338,7 +338,7 @@ export const MANUALS: Readonly<Record<string, Manual>> = {
   },
   "fsadmin dropChanges": {
     description: [
-      "The under store is not changed. Changes that were waiting for an unreachable store are undone in the namespace if possible.",
+      "The under store is not changed. Changes that were waiting for an unreachable store release their paths, which stay as they were in the namespace.",
     ],
     examples: [["fsadmin dropChanges 17", "drops the change with this number in the report"]],
     seeAlso: ["fsadmin report", "fsadmin retryChanges"],
