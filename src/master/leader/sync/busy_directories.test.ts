@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Call } from "../../model/api.ts";
+import { decodeEntry, encodeEntry } from "../../model/command.ts";
 import { at, CREATE_FILE, LIST, STATUS, until } from "../../namespace/master_fixture.ts";
 import { createMaster, list, root, whileBusy } from "../ufs_fixture.ts";
 
@@ -87,3 +88,51 @@ for (const before of [null, "one"])
     assert.equal((await later).lengthBytes, 5);
     await earlier;
   });
+
+test("a busy directory is loaded and synced while the cluster still has rules 11", async () => {
+  const master = createMaster();
+  const { stateMachine, view } = master.state;
+  const { apply } = stateMachine;
+  const capped = (payload: Uint8Array) => {
+    const entry = decodeEntry(payload);
+    if (entry.command.kind !== "adoptRules") return payload;
+    return encodeEntry({ ...entry, command: { kind: "adoptRules", rules: 11 } });
+  };
+  stateMachine.apply = (entries, through) =>
+    apply(
+      entries.map((one) => ({ ...one, payload: capped(one.payload) })),
+      through,
+    );
+  master.put("d/f");
+  await whileBusy(master, async () => {
+    assert.equal((await list(master, "/d")).at(-1), "/d/f");
+    master.put("d/f", "other");
+    assert.equal((await master.fileSystem.getStatus(now, at("/d/f"), STATUS)).lengthBytes, 5);
+  });
+  assert.equal(view.rules(), 11);
+});
+
+test("an eviction just ahead of a listing's last entry hides the file from no listing", async () => {
+  const master = createMaster();
+  const { journal, fileSystem } = master;
+  master.put("d/f");
+  await fileSystem.exists(root, at("/d/f"), STATUS);
+  const commit = journal.propose.bind(journal);
+  const inFlight: (() => void)[] = [];
+  journal.propose = (payload) =>
+    new Promise((resolve) => inFlight.push(() => resolve(commit(payload))));
+  const evicted = fileSystem.remove(root, at("/d/f"), { isRecursive: false, isAlluxioOnly: true });
+  await until(() => inFlight.length === 1);
+  const offset = { kind: "afterName", name: "g" } as const;
+  const page = fileSystem.listStatusPartial(root, at("/d"), {
+    ...LIST,
+    offset,
+    batchSize: 1,
+    prefix: "",
+  });
+  await until(() => inFlight.length === 2);
+  journal.propose = commit;
+  for (const apply of inFlight) apply();
+  await Promise.all([evicted, page]);
+  assert.deepEqual(await list(master, "/d"), ["/d/f"]);
+});
