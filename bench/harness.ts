@@ -147,3 +147,44 @@ export function cpuMs(pid: number): number {
   const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
   return 10 * (Number(fields[11]) + Number(fields[12]));
 }
+
+/** Resident memory of a process that no file backs. */
+export function privateBytes(pid: number): number {
+  return 1024 * Number(/RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]);
+}
+
+/** Three significant digits. */
+export function figure(value: number): string {
+  return Number.isFinite(value)
+    ? value.toLocaleString("en-US", { maximumSignificantDigits: 3 })
+    : "–";
+}
+
+export function printTable(
+  head: readonly string[],
+  rows: readonly (readonly (string | number)[])[],
+): void {
+  const line = (cells: readonly (string | number)[]) =>
+    `| ${cells.map((cell) => (typeof cell === "number" ? figure(cell) : cell)).join(" | ")} |`;
+  console.log(["", line(head), `|${"---|".repeat(head.length)}`, ...rows.map(line)].join("\n"));
+}
+
+/** Writes bench/results/<name>.json, with the date, the machine and the flags. */
+export function saveResults(name: string, results: object): void {
+  const facts = { name, measuredAt: new Date().toISOString(), flags: process.argv.slice(2) };
+  const text = JSON.stringify({ ...facts, machine: machineFacts(), ...results }, null, 2);
+  writeFileSync(`bench/results/${name}.json`, `${text}\n`);
+}
+
+/** Runs `count` calls, `concurrency` at a time. */
+export async function inParallel(
+  count: number,
+  concurrency: number,
+  call: (at: number) => Promise<unknown>,
+): Promise<void> {
+  let next = 0;
+  const loop = async () => {
+    while (next < count) await call(next++);
+  };
+  await Promise.all(Array.from({ length: concurrency }, loop));
+}

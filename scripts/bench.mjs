@@ -27,7 +27,8 @@ for (const name of found) {
   const result = spawnSync(
     process.execPath,
     ["--enable-source-maps", "--expose-gc", outfile, ...flags],
-    { stdio: "inherit" },
+    // Each call to a mount occupies a thread.
+    { stdio: "inherit", env: { UV_THREADPOOL_SIZE: "64", ...process.env } },
   );
   for (const file of [outfile, `${outfile}.map`]) rmSync(file, { force: true });
   status ||= result.status ?? 1;

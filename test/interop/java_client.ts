@@ -287,11 +287,25 @@ export async function runLoad(
 ): Promise<Readonly<Record<string, number>>> {
   const jvm = spawnJava(classpath, ["load", ...args], { heap: "2g", isLongRunning: true });
   if (jvm.stdout === null) throw new Error("The JVM has no standard output");
+  const lines = createInterface({ input: jvm.stdout })[Symbol.asyncIterator]();
+  const figures = await readFigures(lines, serversCpuMs);
+  const code = jvm.exitCode ?? (await new Promise<number | null>((done) => jvm.once("exit", done)));
+  if (code !== 0) throw new Error(`The load ${args.slice(0, 3).join(" ")} ended with ${code}`);
+  return figures;
+}
+
+/** Follows the output of one load. */
+export async function readFigures(
+  lines: AsyncIterator<string>,
+  serversCpuMs: () => number,
+): Promise<Readonly<Record<string, number>>> {
   const figures: Record<string, number> = {};
   const usedMs: Record<string, number> = {};
   const perAmount = (ms: number, unit: string, amount: string) =>
     Math.round(((unit === "MB/s" ? 1 : 1000) * ms) / Number(amount));
-  for await (const line of createInterface({ input: jvm.stdout })) {
+  for (;;) {
+    const { done, value: line } = await lines.next();
+    if (done === true || line === "done") return figures;
     const [name = "", word = "", unit = "", amount = "", clientMs = ""] = line.split("\t");
     const sign = word === "begin" ? -1 : word === "end" ? 1 : 0;
     if (sign !== 0) {
@@ -302,7 +316,4 @@ export async function runLoad(
     figures[`${name}.serverCpu`] = perAmount(usedMs[name] ?? Number.NaN, unit, amount);
     figures[`${name}.clientCpu`] = perAmount(Number(clientMs), unit, amount);
   }
-  const code = jvm.exitCode ?? (await new Promise<number | null>((done) => jvm.once("exit", done)));
-  if (code !== 0) throw new Error(`The load ${args.slice(0, 3).join(" ")} ended with ${code}`);
-  return figures;
 }

@@ -63,6 +63,8 @@ export type ClusterOptions = {
   readonly definitions?: readonly string[];
   /** The command line of another build, which starts its own daemons. */
   readonly cli?: string;
+  /** Another Node for the first start. */
+  readonly node?: string;
   /** The folder in which that of the cluster is made. */
   readonly parent?: string;
 };
@@ -113,7 +115,7 @@ export class LocalCluster {
       ...definitions,
     ];
     try {
-      await run(process.execPath, [options.cli ?? CLI, ...words]);
+      await run(options.node ?? process.execPath, [options.cli ?? CLI, ...words]);
     } catch (error) {
       // Some processes may be running. They must end before their folder is removed.
       await run(process.execPath, [CLI, "local", "stop", "--dir", dir]).catch(() => undefined);

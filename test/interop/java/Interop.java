@@ -24,7 +24,10 @@ public final class Interop {
         new Mounts(rest, lines(), protocolOutput()).run();
         break;
       case "load":
-        new Load(rest, protocolOutput()).run();
+        new Load(rest, protocolOutput()).run(true);
+        break;
+      case "loads":
+        Load.runEach(lines(), protocolOutput());
         break;
       case "acls":
         new Acls(rest, lines(), protocolOutput()).run();

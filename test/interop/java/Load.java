@@ -8,6 +8,7 @@ import alluxio.grpc.DeletePOptions;
 import alluxio.grpc.OpenFilePOptions;
 import alluxio.grpc.ReadPType;
 import alluxio.grpc.WritePType;
+import java.io.BufferedReader;
 import java.io.PrintStream;
 import java.lang.management.ManagementFactory;
 import java.util.ArrayList;
@@ -89,12 +90,22 @@ final class Load {
     this.base = "/bench-" + Long.toHexString(System.nanoTime());
   }
 
-  void run() throws Exception {
+  /** Runs one load for each line of arguments, and prints "done" after it. The caller warms up. */
+  static void runEach(BufferedReader input, PrintStream output) throws Exception {
+    for (String line = input.readLine(); line != null; line = input.readLine()) {
+      new Load(line.split("\t"), output).run(false);
+      output.println("done");
+    }
+  }
+
+  void run(boolean isCold) throws Exception {
     fileSystem.createDirectory(new AlluxioURI(base));
     int first = Integer.parseInt(arguments[1]);
     int second = Integer.parseInt(arguments[2]);
     if (arguments[0].equals("metadata")) {
-      metadata(first, second, true); // until both virtual machines have compiled what they run
+      if (isCold) {
+        metadata(first, second, true); // until both virtual machines have compiled what they run
+      }
       metadata(first, second, false);
     } else {
       io(first, second, Integer.parseInt(arguments[3]));
