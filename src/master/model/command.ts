@@ -188,12 +188,15 @@ const command = union({
   intentsDone: [13, struct({ outcomes: list(intentOutcome) })],
   /**
    * Like `intentsDone`, and commits held entries. `conflict` says that a precondition has failed:
-   * "stale" at the first attempt, "uncertain" at a later one.
+   * "stale" at the first attempt, "uncertain" at a later one. "withdrawn": its caller has timed out
+   * before the store was asked for any change.
    */
   intentsResolved: [
     56,
     struct({
-      outcomes: list(struct({ ...outcomeFields, conflict: nullable(oneOf("stale", "uncertain")) })),
+      outcomes: list(
+        struct({ ...outcomeFields, conflict: nullable(oneOf("stale", "uncertain", "withdrawn")) }),
+      ),
     }),
   ],
   /** The store has deleted these inodes of a tree, and refuses to delete the kept directories. */

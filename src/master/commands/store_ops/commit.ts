@@ -49,13 +49,14 @@ type HoldingRow = IntentRow & { readonly held: HeldEntry };
 function resolveHeld(context: ChangeContext, row: HoldingRow, outcome: Resolution, check: Check) {
   const { editor } = context;
   const { id, conflict } = outcome;
-  const isDone = outcome.refusal === null || (conflict !== null && yieldsToExternal(editor, row));
+  const isConflict = conflict === "stale" || conflict === "uncertain";
+  const isDone = outcome.refusal === null || (isConflict && yieldsToExternal(editor, row));
   editor.removeIntent(id);
   const refusal = isDone ? commit(context, id, row.held, check) : outcome.refusal;
   if (refusal !== null || conflict !== null) distrustAround(editor, row.held);
   if (refusal === null) {
     if (isMove(row.action)) fileMoved(editor, editor.view.currentId(row.action.inodeId), outcome);
-  } else if (conflict === "stale") {
+  } else if (conflict === "stale" || conflict === "withdrawn") {
     // Nothing has happened, so the same operation may be attempted again.
     replaceResult(editor, row.held.entry, null);
     keepRefusal(editor.transaction, id, { timeMs: context.timeMs, refusal });

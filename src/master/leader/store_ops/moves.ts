@@ -28,7 +28,7 @@ type FileMove = Pick<Move, "fromUfsPath" | "toUfsPath" | "source">;
 /** Directories in which a stored file is searched. */
 const SEARCHED_MAX = 100;
 
-/** @returns the fingerprint that a known version has under its new name; "" if there is no new one */
+/** @returns the new fingerprint of a known version; "" if it has none */
 export async function move(attempt: Attempt, action: Move): Promise<string> {
   if (action.fromUfsPath === action.toUfsPath) return "";
   if (isFileId(action.inodeId)) return moveFile(attempt, action);

@@ -15,7 +15,7 @@ import {
   STATUS,
   until,
 } from "../../namespace/master_fixture.ts";
-import { COMPLETE, createMaster, list, REMOVE, rejects, root } from "../ufs_fixture.ts";
+import { COMPLETE, createMaster, ended, list, REMOVE, rejects, root } from "../ufs_fixture.ts";
 
 const ALL = ["/d", "/d/cached", "/d/f", "/d/g"];
 const OVER = { isOverwrite: true };
@@ -120,9 +120,9 @@ test("a tree in which the store is always busy can be renamed", async () => {
   const churn = async () => {
     while (count < 1000) await fileSystem.createDirectory(root, at(`/d/${count++}`), options);
   };
-  const ended = [churn(), churn(), churn()].map((one) => rejects(one, "NOT_FOUND"));
+  const churned = [churn(), churn(), churn()].map((one) => rejects(one, "NOT_FOUND"));
   await until(() => count > 5);
-  await Promise.all([fileSystem.rename(root, at("/d"), at("/e"), OVER), ...ended]);
+  await Promise.all([fileSystem.rename(root, at("/d"), at("/e"), OVER), ...churned]);
 });
 
 test("neither a conditional delete nor chmod acts on a version that only the store has", async () => {
@@ -136,3 +136,19 @@ test("neither a conditional delete nor chmod acts on a version that only the sto
   await rejects(fileSystem.remove({ ...root, seen }, at("/f"), REMOVE), "ABORTED");
   assert.equal(statSync(join(folder, "f")).mode, mode);
 });
+
+for (const [name, [change, after]] of Object.entries(CHANGES).filter(([one]) => one !== "mkdir"))
+  test(`a ${name} that times out before it reaches the store is not made later`, async () => {
+    const master = await setUp();
+    master.ufs.before = (call) => {
+      if (/^(rename|remove)/.test(call)) throw new RockpoolError("UNAVAILABLE", "It is away");
+    };
+    const failed = rejects(change(master), "UNAVAILABLE", /It is away/);
+    await until(() => master.storeChanges.list().length > 0);
+    await ended(master.world, failed);
+    master.ufs.before = () => {};
+    const next = master.takeOver();
+    assert.deepEqual([await tree(next), next.state.view.intents(0, 1)], [ALL, []]);
+    await change(next);
+    assert.deepEqual(await tree(next), after);
+  });

@@ -28,7 +28,7 @@ import {
 /** See `intentsResolved` in command.ts. */
 export type StoreOutcome = {
   readonly refusal: RockpoolError | null;
-  readonly conflict: "stale" | "uncertain" | null;
+  readonly conflict: "stale" | "uncertain" | "withdrawn" | null;
   readonly ufsFingerprint: string;
 };
 
@@ -45,7 +45,8 @@ export async function execute(
   const action = await currentAction(view, intent, (ufsPath) => olderAt(attempt, ufsPath));
   try {
     if (mayBeDone) await syncPaths(attempt, action);
-    await attempt.confirm();
+    // Drivers confirm right before each delete and rename, which can be withdrawn until then.
+    if (action.kind !== "move" && !action.kind.startsWith("remove")) await attempt.confirm();
     const fingerprint = (await carryOut(attempt, action)) ?? "";
     return { refusal: null, conflict: null, ufsFingerprint: fingerprint.slice(0, LINE_MAX) };
   } catch (refusal) {
@@ -58,7 +59,10 @@ export async function execute(
       const tree = inodeAt(view, action.ufsPath);
       const path = pathWithinStore(action.ufsPath);
       if (tree !== null)
-        for await (const loss of lossesBelow(attempt, tree.id, path)) await journal(loss);
+        for await (const loss of lossesBelow(attempt, tree.id, path)) {
+          await attempt.confirm();
+          await journal(loss);
+        }
     }
     return { refusal, conflict, ufsFingerprint: "" };
   }

@@ -134,7 +134,7 @@ test("an unreachable store blocks no other one, and its waiting changes can be g
   for (const name of names) put(name);
   await list(fixture, "/");
   const removals = names.map((name) =>
-    rejects(fileSystem.remove(root, at(`/${name}`), REMOVE), "UNAVAILABLE", /The store is away/),
+    assert.rejects(fileSystem.remove(root, at(`/${name}`), REMOVE), /The store is away|dropped/),
   );
   await until(() => storeChanges.list().length > 0);
   await fileSystem.createDirectory(root, at("/other/d"), {
@@ -142,12 +142,12 @@ test("an unreachable store blocks no other one, and its waiting changes can be g
     isPersisted: true,
   });
   assert.equal(existsSync(join(other, "d")), true);
-  await ended(world, Promise.all(removals));
   const [first] = storeChanges.list();
   assert.match(first?.what ?? "", /^remove .*f0$/);
   assert.deepEqual(await storeChanges.settle([first?.id ?? 0], false), []);
   assert.ok(!storeChanges.list().some(({ id }) => id === first?.id));
   assert.equal(await fileSystem.exists(root, at("/f0"), STATUS), true);
+  await ended(world, Promise.all(removals));
 });
 
 for (const isSettledByNext of [false, true])
@@ -155,9 +155,10 @@ for (const isSettledByNext of [false, true])
     const { put, ufs, ...first } = createMaster();
     put("from");
     await list(first, "/");
-    ufs.before = (call) => {
+    ufs.rename = async (_from, _to, options) => {
+      await options?.confirm?.();
       const status = isSettledByNext ? "FAILED_PRECONDITION" : "UNAVAILABLE";
-      if (call.startsWith("rename")) throw new RockpoolError(status, "The store says no");
+      throw new RockpoolError(status, "The store says no");
     };
     const call = { ...root, operationId: { high: 1n, low: 2n } };
     const rename = ({ fileSystem }: MasterFixture) =>

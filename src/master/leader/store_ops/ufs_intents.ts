@@ -3,14 +3,15 @@
  *
  * Intents on overlapping paths run in log order, each only after the outcome of the previous one
  * was committed, so a retry never undoes a later intent. Others run concurrently. An attempt whose
- * outcome is unknown is retried, by this leader or the next, and keeps its reservation.
+ * outcome is unknown is retried, by this leader or the next, and keeps its reservation. A delete or
+ * rename that has not reached its store when its caller times out is withdrawn.
  *
  * A suspended master does not notice that it was deposed, so it confirms its leadership before each
  * request (leadership_proof.ts).
  * @module
  */
 import { backoffMs } from "../../../common/backoff.ts";
-import { messageOf, RockpoolError } from "../../../common/errors.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import type { UfsRegistry } from "../../../ufs/ufs_uri.ts";
@@ -80,6 +81,8 @@ type Pending = {
   retry: Timer | null;
   isGivenUp: boolean;
   mayBeDone: boolean;
+  /** It holds a command, and no request that changes the store has been sent for it. */
+  isWithdrawable: boolean;
 };
 
 /**
@@ -155,7 +158,12 @@ export class UfsIntents {
    */
   async wait(ids: readonly number[], extension: Extension = "none"): Promise<ApplyValue | null> {
     const intents = ids.map((id) => ({ id, pending: this.#pending.get(id) }));
-    for (const { pending } of intents) if (pending) await this.#whenEnded(pending, extension);
+    try {
+      for (const { pending } of intents) if (pending) await this.#whenEnded(pending, extension);
+    } catch (error) {
+      if (isRockpoolError(error)) await this.#withdraw(ids.at(-1) ?? 0, error);
+      throw error;
+    }
     const { view } = this.#parts.state;
     const refusals = intents.map(({ id, pending }) => this.#refusalOf(id, pending));
     const counts = (id: number) =>
@@ -163,6 +171,13 @@ export class UfsIntents {
     const refusal = refusals.find((one, at) => one !== null && counts(ids[at] ?? 0));
     if (refusal !== undefined) throw refusal;
     return intents.at(-1)?.pending?.value ?? null;
+  }
+
+  async #withdraw(id: number, refusal: RockpoolError): Promise<void> {
+    const pending = this.#pending.get(id);
+    if (pending?.isWithdrawable !== true || pending.outcome !== null) return;
+    this.#end(pending, { refusal, conflict: "withdrawn", ufsFingerprint: "" });
+    await this.ended(id);
   }
 
   #refusalOf(id: number, pending: Pending | undefined): RockpoolError | null {
@@ -263,7 +278,7 @@ export class UfsIntents {
     return new RockpoolError(
       isOfOthers && attempts >= ATTEMPTS_LONG ? "DEADLINE_EXCEEDED" : "UNAVAILABLE",
       `The under store has not done this for ${INTENT_WAIT_MS} ms: ${describe(action)}${why}`,
-      "It is tried again; check the under store",
+      "Check the under store, and the path before you try again",
     );
   }
 
@@ -322,6 +337,7 @@ export class UfsIntents {
       retry: null,
       isGivenUp: false,
       mayBeDone,
+      isWithdrawable: row.held !== undefined && !mayBeDone,
     };
     this.#pending.set(id, pending);
     this.#stores.set(mountId, (this.#stores.get(mountId) ?? new Set<Pending>()).add(pending));
@@ -362,8 +378,10 @@ export class UfsIntents {
     const result = await this.#attempt(pending, isNew).catch((failure: unknown) => ({ failure }));
     if (signal.aborted) return;
     this.#running.set(mountId, (this.#running.get(mountId) ?? 0) - 1);
-    if ("failure" in result) this.#failed(pending, result.failure);
-    else this.#end(pending, result);
+    if (pending.outcome === null) {
+      if ("failure" in result) this.#failed(pending, result.failure);
+      else this.#end(pending, result);
+    }
     this.#pump();
   }
 
@@ -377,6 +395,8 @@ export class UfsIntents {
     const confirm = async () => {
       await proposer.proof.confirm();
       signal.throwIfAborted();
+      if (pending.outcome !== null) throw pending.outcome.refusal;
+      pending.isWithdrawable = false;
     };
     pending.mayBeDone = true;
     const store = ufs(pending.ufsPaths[0] ?? "");
@@ -406,7 +426,7 @@ export class UfsIntents {
     pending.state = "ended";
     pending.outcome = outcome;
     this.#ended.set(pending, outcome);
-    if (outcome.refusal !== null) {
+    if (outcome.refusal !== null && outcome.conflict !== "withdrawn") {
       const { message } = outcome.refusal;
       const what = describe(pending.action);
       this.#parts.onEvent({ kind: "intentRefused", intentId: pending.id, what, message });

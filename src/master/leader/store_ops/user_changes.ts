@@ -2,8 +2,8 @@
  * Runs a user's command to its end: journals it, and waits until the under store has done its part.
  *
  * Preconditions are the versions in the namespace, which may be older than the store's. A command
- * that fails for that reason is repeated once after a sync, so it acts on the version that the store
- * had when the call began, and its own conditions are checked against that version.
+ * that fails for that reason is repeated once after a sync. So it acts on the version that the
+ * store had when the call began, and its own conditions are checked against that version.
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
