@@ -4,6 +4,7 @@
  */
 
 import type { PersistenceState, WorkerNetAddress } from "../common/file_facts.ts";
+import { storedRevisionIn } from "../common/revisions.ts";
 import type { WorkerInfo } from "../proto/gen/block_master.ts";
 import type {
   NetAddress,
@@ -94,6 +95,8 @@ export function fileStatusOf(wire: FileInfo): FileStatus {
     isPinned: wire.pinned ?? false,
     isMountPoint: wire.mountPoint ?? false,
     isPersisted: wire.persisted ?? false,
+    revision: wire.revision ?? 0,
+    storedRevision: storedRevisionIn(wire),
     isCacheable: wire.cacheable ?? false,
     mountId: wire.mountId ?? 0n,
     lengthBytes: wire.length ?? 0,

@@ -40,6 +40,8 @@ import {
   throwIfAborted,
   WorkerDirectory,
 } from "./context.ts";
+import { appendChange, type Change, type Content, type Patch, patchChange } from "./edit/change.ts";
+import { type Edited, type EditOptions, editAtPath, FileEdit } from "./edit/file_edit.ts";
 import type {
   ClusterInfo,
   FileStatus,
@@ -81,6 +83,8 @@ export type { AclEntry } from "../common/acl.ts";
 export { isRockpoolError, RockpoolError } from "../common/errors.ts";
 export type { FileType, Instant, PosixAttributes } from "../common/posix.ts";
 export type { MasterInquiry } from "../rpc/master_channel.ts";
+export type { Content, Patch } from "./edit/change.ts";
+export type { Edited, EditOptions } from "./edit/file_edit.ts";
 export type {
   ClusterInfo,
   FileStatus,
@@ -355,6 +359,53 @@ export class FileSystem {
     const { signal } = options;
     const create = () => this.createFile(path, options);
     return this.#wholeWrites.run(() => writeContent(create, content, signal), signal);
+  }
+
+  /**
+   * Adds bytes at the end of a file: atomically and exactly once, whoever else appends.
+   * @param file a path, which is created if missing; or a status, which follows renames
+   * @throws as `patchFile`
+   */
+  async appendFile(
+    file: string | FileStatus,
+    content: Content,
+    options: EditOptions = {},
+  ): Promise<Edited> {
+    return this.#edit(file, appendChange(content), options);
+  }
+
+  /**
+   * Changes parts of a file atomically. Only the blocks with these parts are written again.
+   * @throws RockpoolError NOT_FOUND; ABORTED, see `ifRevision`; FAILED_PRECONDITION while the file
+   * is incomplete
+   */
+  async patchFile(
+    file: string | FileStatus,
+    patch: Patch,
+    options: EditOptions = {},
+  ): Promise<Edited> {
+    return this.#edit(file, patchChange(patch), options);
+  }
+
+  async #edit(file: string | FileStatus, change: Change, options: EditOptions): Promise<Edited> {
+    const path = typeof file === "string" ? file : file.path;
+    const defaults = await this.#defaultsAt(path, signalOf(checked(options)));
+    const edit = (status: FileStatus) =>
+      new FileEdit(this.#context, status, change, { defaults, ...options }).run();
+    if (typeof file !== "string") return edit(file);
+    return editAtPath(() => this.#writable(path, change.isFromEnd, options), edit, options);
+  }
+
+  async #writable(path: string, creates: boolean, options: EditOptions): Promise<FileStatus> {
+    try {
+      return await this.getStatus(path, { accessBits: 2, ...options });
+    } catch (error) {
+      if (!creates || !isRockpoolError(error, "NOT_FOUND")) throw error;
+    }
+    await this.writeFile(path, "", options).catch((error: unknown) => {
+      if (!isRockpoolError(error, "ALREADY_EXISTS")) throw error;
+    });
+    return this.#writable(path, false, options);
   }
 
   /**

@@ -10,6 +10,7 @@ import { randomBytes } from "node:crypto";
 import type { AclAction, AclEntry } from "../common/acl.ts";
 import { RockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
+import { REVISION_ATTRIBUTE, revisionAttributeOf } from "../common/revisions.ts";
 import type { NodeConfiguration } from "../conf/consistency.ts";
 import { BlockMasterClientService } from "../proto/gen/block_master.ts";
 import { TtlAction as WireTtlAction } from "../proto/gen/common.ts";
@@ -129,7 +130,10 @@ function commonOptions(
 /** The condition of a change, with the masters' names. */
 function seenOf(seen: SeenPath | undefined) {
   if (seen === undefined) return {};
-  return { seen: { path: seen.path, fileId: seen.id, xattr: seen.xattr ?? new Map() } };
+  const xattr = new Map(seen.xattr);
+  if (seen.revision !== undefined)
+    xattr.set(REVISION_ATTRIBUTE, revisionAttributeOf(seen.revision));
+  return { seen: { path: seen.path, fileId: seen.id, xattr } };
 }
 
 function mountOptionsOf(options: MountOptions): MountPOptionsInit {
@@ -168,10 +172,14 @@ export class MasterClient {
     method: MethodShape<Q, S, QInit, SInit>,
     request: NoInfer<QInit>,
     signal: Signal,
-    ttl: { readonly ttlMs?: number; readonly ttlAction?: TtlAction } = {},
+    how: {
+      readonly ttlMs?: number;
+      readonly ttlAction?: TtlAction;
+      readonly settleMs?: number;
+    } = {},
   ): Promise<S> {
-    const options = { commonOptions: this.#commonOptions(ttl.ttlMs, ttl.ttlAction) };
-    return this.#port.unary(method, { options, ...request }, signal);
+    const options = { commonOptions: this.#commonOptions(how.ttlMs, how.ttlAction) };
+    return this.#port.unary(method, { options, ...request }, signal, how.settleMs);
   }
 
   leaderAddress(): string | null {

@@ -72,6 +72,8 @@ export type WrittenFile = { readonly path: string; readonly id?: bigint };
 export type SeenPath = {
   readonly path: string;
   readonly id: bigint;
+  /** Left out: appends and patches do not count as changes. */
+  readonly revision?: number;
   /** Extended attributes that must have these values still; an empty one stands for none. */
   readonly xattr?: Xattr;
 };

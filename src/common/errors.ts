@@ -44,6 +44,8 @@ export function statusName(code: number): StatusName {
 /** Failures that callers must tell from others with the same status. The names are on the wire. */
 export const ERROR_REASONS = [
   "QUOTA_EXCEEDED",
+  "EDIT_EXPIRED",
+  "NOT_EDITABLE",
   "STORE_FULL",
   "STORE_DAMAGED",
   "CROSS_MOUNT",

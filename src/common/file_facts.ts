@@ -51,6 +51,10 @@ export type FileFacts = {
   /** -1: never. */
   readonly ttlMs: number;
   readonly persistence: PersistenceState;
+  /** Grows with each append or patch. The same id and revision mean the same bytes. */
+  readonly revision: number;
+  /** The revision that the under store has; null for none. */
+  readonly storedRevision: number | null;
   readonly replicationMin: number;
   /** -1: no limit. */
   readonly replicationMax: number;

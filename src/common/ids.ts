@@ -65,8 +65,10 @@ export function usableContainerId(counter: bigint): bigint {
   return (counter & SEQUENCE_MASK) === SEQUENCE_MASK ? counter + 1n : counter;
 }
 
-/** Files have at most a million blocks, so the two highest bits of a sequence are free. */
-const KIND_BITS = 0xc0_0000n;
+/**
+ * Files have at most a million blocks, so the two highest bits of a sequence are free. The other one
+ * marks the blocks of edits (revisions.ts).
+ */
 const PARTIAL_BIT = 0x80_0000n;
 
 /**
@@ -79,11 +81,11 @@ export function partialIdOf(id: BlockId): BlockId {
 
 /** False for numbers that no file has as the id of a block. */
 export function hasPartialId(id: BlockId): boolean {
-  return id >= 0n && (id & KIND_BITS) === 0n;
+  return id >= 0n && (id & SEQUENCE_MASK) < PARTIAL_BIT - 1n;
 }
 
 export function isPartialId(id: BlockId): boolean {
-  return (id & KIND_BITS) === PARTIAL_BIT;
+  return (id & PARTIAL_BIT) !== 0n && (id & SEQUENCE_MASK) !== SEQUENCE_MASK;
 }
 
 /** The block that an id stands for, whole or in part. */

@@ -60,6 +60,7 @@ import {
   heldBlocksTable,
   workerControlTable,
 } from "./streams/data_service.ts";
+import { blockEditsTable } from "./streams/derive_block.ts";
 import { LocalWrites } from "./streams/local_writes.ts";
 import { Mounts } from "./streams/mounts.ts";
 import { overflowStores } from "./streams/overflow_stores.ts";
@@ -333,7 +334,7 @@ async function open(
     commit: (blockId, lengthBytes) => committer.commitCached(blockId, lengthBytes),
   });
   const jobs = new CacheJobs({ ...shared, fetcher, fillsBlocks: options.fetch.fillsBlocks });
-  const persister = new Persister({ ...shared, leader, files });
+  const persister = new Persister({ ...shared, leader, fetcher, files });
   const isOwn = (other: { readonly host: string; readonly port: number }) =>
     other.port === address.dataPort &&
     (other.host === address.host || other.host === address.containerHost);
@@ -352,6 +353,7 @@ async function open(
       ...shared,
       leader,
       frames,
+      timers,
       fetcher,
       owners,
       jobs,
@@ -360,6 +362,7 @@ async function open(
       workerId,
     }),
   );
+  server.addService(blockEditsTable({ ...shared, leader, fetcher }));
   server.addService(heldBlocksTable((id) => canOpen(store, id)));
   const joiner = new CrcJoiner();
   const standing = new ServiceState(foldersOf(options), timers, async () => sync?.confirm());

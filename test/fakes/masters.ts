@@ -82,6 +82,8 @@ export const FILE: FileInfo = {
     },
     { blockId: 0x100_0001n as BlockId, lengthBytes: 36, locations: [] },
   ],
+  revision: 0,
+  storedRevision: null,
   inAlluxioPercentage: 64,
   inMemoryPercentage: 64,
 };

@@ -12,6 +12,7 @@
 import { isRockpoolError, RockpoolError, type StatusName } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import { orNull } from "../../common/or_null.ts";
+import { isBlockStored } from "../../common/revisions.ts";
 import { isDamagedInStore } from "../../common/store_damage.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import type { OpenUfsBlockOptionsInit } from "../../proto/gen/protocol.ts";
@@ -133,7 +134,7 @@ export function ufsOptions(
   readType: ReadType,
   user: string,
 ): OpenUfsBlockOptionsInit | undefined {
-  if (file.persistence !== "PERSISTED" && !file.isPersisted) return undefined;
+  if (!file.isPersisted && !isBlockStored(range.id, file.storedRevision)) return undefined;
   const index = file.blocks.findIndex((block) => block.id === range.id);
   return {
     ufsPath: file.ufsPath,
@@ -395,8 +396,9 @@ export class BlockReader {
       // Others may have moved it. The masters tell that only to users who may list its directory.
       const path = await master.pathOf(id, this.#signal).catch(() => before);
       const now = await master.getStatus(path, { loadMetadata: "NEVER" }, this.#signal);
+      const opened = { ...now, blocks: this.#file.blocks };
       if (now.id === id)
-        this.#ufs = ufsOptions(now, this.#range, this.#readType, this.#context.user);
+        this.#ufs = ufsOptions(opened, this.#range, this.#readType, this.#context.user);
     } catch (error) {
       throwIfAborted(this.#signal);
       if (!(error instanceof RockpoolError)) throw error;
@@ -404,15 +406,17 @@ export class BlockReader {
     return this.#ufs !== undefined;
   }
 
-  /** The bytes of a file that only workers had go with it when others replace or remove it. */
+  /** The bytes of a file that only workers had go with it when others change or remove it. */
   async #explained(failure: RockpoolError): Promise<RockpoolError> {
-    if (this.#ufs !== undefined) return failure;
     const { master } = this.#context;
-    const { path, id } = this.#file;
+    const { path, id, revision } = this.#file;
+    const isDropped = failure.status === "NOT_FOUND";
+    if (this.#ufs !== undefined && !isDropped) return failure;
     try {
-      if ((await orNull(master.pathOf(id, this.#signal))) !== null) return failure;
-      const now = await orNull(master.getStatus(path, { loadMetadata: "NEVER" }, this.#signal));
-      if (now?.id === id) return failure;
+      const nowAt = (await orNull(master.pathOf(id, this.#signal))) ?? path;
+      const now = await orNull(master.getStatus(nowAt, { loadMetadata: "NEVER" }, this.#signal));
+      const isChanged = now?.id === id ? isDropped && now.revision !== revision : !this.#ufs;
+      if (!isChanged) return failure;
       return new RockpoolError(
         now === null ? "NOT_FOUND" : "OUT_OF_RANGE",
         `${path} was changed or removed since it was opened`,

@@ -26,6 +26,8 @@ export type ReadRange = {
 /** A checked range within the version that is read. */
 type Bounds = { readonly status: FileStatus; readonly start: number; readonly end: number };
 
+const isSameVersion = (a: FileStatus, b: FileStatus) => a.id === b.id && a.revision === b.revision;
+
 const changedMeanwhile = (path: string) =>
   new RockpoolError(
     "OUT_OF_RANGE",
@@ -104,7 +106,7 @@ export class OpenedFile {
       const now = await this.#look(signal);
       // Other readers of this object may have got bytes meanwhile.
       if (!this.#hasGiven) this.#status = now;
-      else if (now.id !== this.#status.id) throw error;
+      else if (!isSameVersion(now, this.#status)) throw error;
       yield* this.#given(this.#bounds(range), range);
     }
   }
@@ -118,7 +120,7 @@ export class OpenedFile {
       throwIfAborted(signal);
       const { reader, lengthBytes } = this.#blockAt(status, at, end, { signal, reusesMemory });
       for await (const bytes of reader.read()) {
-        if (status.id !== this.#status.id) throw changedMeanwhile(status.path);
+        if (!isSameVersion(status, this.#status)) throw changedMeanwhile(status.path);
         this.#hasGiven = true;
         yield bytes;
       }

@@ -78,6 +78,8 @@ export function fileInfoOf(
     ttlMs: inode.ttlMs,
     ttlAction: inode.ttlAction,
     persistence: inode.persistence,
+    revision: 0,
+    storedRevision: inode.persistence === "PERSISTED" ? 0 : null,
     replicationMin: isFile ? copiesMin(inode) : inode.replicationMin,
     replicationMax: inode.replicationMax,
     ufsFingerprint: inode.ufsFingerprint,

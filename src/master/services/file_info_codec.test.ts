@@ -17,6 +17,8 @@ const FILE: FileInfo = {
   ...{ owner: "o", group: "g", mode: 0o640, acl: [], defaultAcl: null, ttlMs: -1 },
   ...{ ttlAction: "FREE", persistence: "PERSISTED", replicationMin: 0, replicationMax: -1 },
   ...{ ufsFingerprint: "x", xattr: { a: Uint8Array.of(1) }, media: ["SSD"], blocks: [] },
+  revision: 0,
+  storedRevision: null,
   ...{ inAlluxioPercentage: 0, inMemoryPercentage: 0 },
 };
 const blocksAt = (workerId: bigint) => [

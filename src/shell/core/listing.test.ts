@@ -32,6 +32,8 @@ const FILE: FileStatus = {
   isPinned: false,
   isMountPoint: false,
   isPersisted: false,
+  revision: 0,
+  storedRevision: null,
   isCacheable: true,
   mountId: 1n,
   lengthBytes: 57,

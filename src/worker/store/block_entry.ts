@@ -12,7 +12,8 @@ const VERIFIED = 1 << 4;
 const EXPENDABLE = 1 << 5;
 const NEEDED = 1 << 6;
 const PROBATION = 1 << 7;
-const FLAG_BITS = 8;
+const GROWING = 1 << 8;
+const FLAG_BITS = 9;
 
 export type BlockFacts = {
   readonly id: BlockId;
@@ -98,12 +99,25 @@ export class BlockEntry {
     this.#set(MOVING, isSet);
   }
 
-  /** Others may have its file open, so that is never reused for another block. */
+  /** Others may have its file open, or share it, so that is never reused or extended. */
   get isExposed(): boolean {
     return this.#has(EXPOSED);
   }
   set isExposed(isSet: boolean) {
     this.#set(EXPOSED, isSet);
+  }
+
+  /** Appends extend its file beyond the block, so clients must not read that by themselves. */
+  get isGrowing(): boolean {
+    return this.#has(GROWING);
+  }
+  set isGrowing(isSet: boolean) {
+    this.#set(GROWING, isSet);
+  }
+
+  /** Whether another block may overwrite its file once it is removed. */
+  get isReusable(): boolean {
+    return !this.#has(EXPOSED | GROWING);
   }
 
   /** False for a block found at start-up, until its side file was read (recovery.ts). */

@@ -16,6 +16,9 @@
  * power cut or damage to the disk the side file may be missing, or the data may have another
  * length: the masters decide what becomes of such a block, which may be the only copy
  * (found_blocks.ts). Steps to remove a block: remove the data, then the side file.
+ *
+ * An append links a block's file to a new id and extends it. So a file may be longer than its block,
+ * whose length is that in the side file.
  * @module
  */
 import { basename, dirname, join } from "node:path";
@@ -54,6 +57,7 @@ export type RecoveredBlock = {
   readonly lengthBytes: number;
   /** Null: it has checksums. */
   readonly without: NoChecksums | null;
+  readonly isGrowing?: boolean;
 };
 export type DroppedFile = { readonly path: string; readonly reason: string };
 
@@ -187,7 +191,7 @@ export class BlockDirectory {
   async wholeLengthOf(id: BlockId): Promise<number | null> {
     try {
       const { lengthBytes } = await this.readChecksums(id);
-      return (await this.lengthOf(id)) === lengthBytes ? lengthBytes : null;
+      return ((await this.lengthOf(id)) ?? -1) >= lengthBytes ? lengthBytes : null;
     } catch (error) {
       return unlessOfDisk(error);
     }
@@ -208,9 +212,9 @@ export class BlockDirectory {
     let isCut = true;
     try {
       const { lengthBytes } = await this.readChecksums(id);
-      if (actual === lengthBytes) {
+      if (actual >= lengthBytes) {
         await this.#adopted.forget(id);
-        return { id, lengthBytes, without: null };
+        return { id, lengthBytes, without: null, isGrowing: actual > lengthBytes };
       }
       reason = `it has ${actual} B, its checksums say ${lengthBytes} B`;
     } catch (error) {
@@ -308,6 +312,18 @@ export class BlockDirectory {
     const reused = spare === undefined ? null : await this.#reuse(spare, path, reservedBytes);
     if (reused !== null) return reused;
     return { path, file: await this.#disk.open(path, "create"), staleBytes: 0 };
+  }
+
+  /** Opens a second name of a block's file, to write a longer block into. */
+  async linkTemp(id: BlockId, baseId: BlockId): Promise<TempFile> {
+    const path = this.#newPath("temp", id);
+    await this.#disk.link(this.dataPath(baseId), path);
+    try {
+      return { path, file: await this.reopenTemp(path), staleBytes: 0 };
+    } catch (error) {
+      await this.#quietly(this.dropTemp(path));
+      throw error;
+    }
   }
 
   /**

@@ -186,7 +186,7 @@ export class BlockMover {
       await target.retire(id, lengthBytes, false);
       return false;
     }
-    const isReusable = !entry.isExposed;
+    const { isReusable } = entry;
     tiers.endMove(entry, to);
     const removed = removals.run([{ id }], () =>
       directories.at(from).retire(id, lengthBytes, isReusable),

@@ -21,6 +21,7 @@ import type { BlockStoreDeps, BlockStoreOptions, TierStatus } from "./block_stor
 import { NO_WATERMARKS, PROMOTION } from "./block_store_options.ts";
 import { BlockWriter, type WriterOptions } from "./block_writer.ts";
 import { Directories, directorySpecs, type StoragePlace } from "./directories.ts";
+import { unlessOfDisk } from "./disk.ts";
 import { type EvictionOrder, LrfuOrder, LruOrder } from "./eviction/eviction_order.ts";
 import { LirsOrder } from "./eviction/lirs_order.ts";
 import { RoomMaker } from "./eviction/make_room.ts";
@@ -39,6 +40,15 @@ import { type Reservation, Reservations } from "./reservations.ts";
 import { type BlockHold, lend } from "./short_circuit.ts";
 import { StorageTiers } from "./storage_tiers.ts";
 import { TierMoves } from "./tier_moves.ts";
+
+/** A block that begins with all bytes of its base. */
+export type Extension = {
+  readonly id: BlockId;
+  readonly lengthBytes: number;
+  /** Whether no append will extend it in turn. */
+  readonly isFull: boolean;
+  readonly base: { readonly id: BlockId; readonly lengthBytes: number };
+};
 
 export class BlockStore {
   readonly #deps: BlockStoreDeps;
@@ -401,18 +411,55 @@ export class BlockStore {
    * @throws RockpoolError ALREADY_EXISTS, RESOURCE_EXHAUSTED
    */
   async createWriter(blockId: BlockId, options: WriterOptions): Promise<BlockWriter> {
-    const reservation = await this.#reserve(blockId, options);
+    return this.#writerFor(await this.#reserve(blockId, options), options, null);
+  }
+
+  /**
+   * Begins a block in the file of its base, behind the base's bytes. Both are charged in full.
+   * @returns null when the caller must copy the base instead
+   */
+  async createExtension({ id, lengthBytes, isFull, base }: Extension): Promise<BlockWriter | null> {
+    const reader = await this.openReader(base.id).catch(unlessOfDisk);
+    try {
+      const entry = this.#tiers.get(base.id);
+      if (reader === null || entry?.lengthBytes !== base.lengthBytes || entry.isExposed)
+        return null;
+      const { directory } = entry;
+      const options = { reserveBytes: lengthBytes, isPinned: false, directory };
+      if (this.#reservations.requiredDisks(options)?.includes(directory) === false) return null;
+      // The bytes behind the base belong to this block, even if its edit seems to fail.
+      entry.isExposed = true;
+      entry.isGrowing = true;
+      const reservation = await this.#reserve(id, options);
+      reservation.isExposed = isFull;
+      reservation.isGrowing = !isFull;
+      return await this.#writerFor(reservation, options, reader);
+    } catch (error) {
+      return unlessOfDisk(error); // the directory may be full, or have no hard links
+    } finally {
+      await reader?.close();
+    }
+  }
+
+  async #writerFor(
+    reservation: Reservation,
+    options: WriterOptions,
+    base: BlockReader | null,
+  ): Promise<BlockWriter> {
+    const { blockId } = reservation;
     const directory = this.#directoryOf(reservation.directory);
     try {
       const temp = await this.#reservations.fit(reservation, 0, () =>
-        directory.createTemp(blockId, reservation.bytes),
+        base === null
+          ? directory.createTemp(blockId, reservation.bytes)
+          : directory.linkTemp(blockId, base.blockId),
       );
       await this.#trim(reservation.directory);
       return new BlockWriter({
         blockId,
         temp,
         slots: this.#deps.slots,
-        checksums: new PageChecksumBuilder(this.#deps.kernels),
+        checksums: new PageChecksumBuilder(this.#deps.kernels, base?.checksums),
         reservedBytes: reservation.bytes,
         expectedBytes: options.expectedBytes ?? 0,
         isSynced: this.#deps.options.isSynced,
@@ -579,7 +626,7 @@ export class BlockStore {
     this.#tell("removed", blockId);
     const isIdle = entry.users === 0;
     const { directory, lengthBytes } = entry;
-    const isReusable = isIdle && !entry.isExposed && !entry.isMoving;
+    const isReusable = isIdle && entry.isReusable && !entry.isMoving;
     await this.#removals.run([entry], () =>
       this.#directoryOf(directory).retire(blockId, lengthBytes, isReusable),
     );
@@ -611,8 +658,8 @@ export class BlockStore {
    */
   async #evict(victims: readonly BlockEntry[]): Promise<void> {
     if (victims.length === 0) return;
-    const gone = this.#removals.run(victims, ({ id, directory, lengthBytes, isExposed }) =>
-      this.#directoryOf(directory).retire(id, lengthBytes, !isExposed),
+    const gone = this.#removals.run(victims, ({ id, directory, lengthBytes, isReusable }) =>
+      this.#directoryOf(directory).retire(id, lengthBytes, isReusable),
     );
     for (const victim of victims) this.#tell("removed", victim.id);
     this.#deps.onEvent({ kind: "blocksEvicted", blockIds: victims.map(({ id }) => id) });

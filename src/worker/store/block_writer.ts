@@ -47,6 +47,8 @@ export type WriterOptions = {
    * for each other.
    */
   readonly expectedBytes?: number;
+  /** The only directory that will do. */
+  readonly directory?: number;
   /** Tier and medium that the client wants; the block goes elsewhere when they are full. */
   readonly place?: Pick<PlacementWish, "level" | "mediumType" | "expectedBytes">;
 };
@@ -80,7 +82,7 @@ export class BlockWriter {
   #reservedBytes: number;
   readonly #expectedBytes: number;
   /** Bytes received so far; the disk may still be writing some of them. */
-  #lengthBytes = 0;
+  #lengthBytes: number;
   readonly #inFlight: Promise<void>[] = [];
   #failure: unknown = null;
   #aborting: Promise<void> | null = null;
@@ -102,6 +104,7 @@ export class BlockWriter {
     this.#temp = options.temp;
     this.#slots = options.slots;
     this.#checksums = options.checksums;
+    this.#lengthBytes = options.checksums.lengthBytes;
     this.#host = options.host;
     this.#reservedBytes = options.reservedBytes;
     this.#expectedBytes = options.expectedBytes;

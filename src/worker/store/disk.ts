@@ -47,6 +47,8 @@ export interface Disk {
   /** Creates or replaces a file, not atomically. */
   writeAll(path: string, bytes: Uint8Array, isSynced: boolean): Promise<void>;
   rename(from: string, to: string): Promise<void>;
+  /** Gives a file a second name. */
+  link(from: string, to: string): Promise<void>;
   /** Deletes a file. False when there was none. */
   remove(path: string): Promise<boolean>;
   /** Length of a file; null when there is none. */
@@ -306,6 +308,7 @@ export function nodeDisk(): Disk {
     writeAll: (path, bytes, isSynced) =>
       named("write", path, () => fsp.writeFile(path, bytes, { flush: isSynced })),
     rename: (from, to) => named("rename", from, () => fsp.rename(from, to)),
+    link: (from, to) => named("link", from, () => fsp.link(from, to)),
     remove: async (path) => (await orNull("remove", path, async () => fsp.unlink(path))) !== null,
     lengthOf: (path) => orNull("stat", path, async () => (await fsp.stat(path)).size),
     lengthNow(path) {

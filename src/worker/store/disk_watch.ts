@@ -72,6 +72,7 @@ export function watchedDisk(disk: Disk, onFault: (error: RockpoolError) => void)
     readAll: (path) => watch(disk.readAll(path)),
     writeAll: (path, bytes, isSynced) => watch(disk.writeAll(path, bytes, isSynced)),
     rename: (from, to) => watch(disk.rename(from, to)),
+    link: (from, to) => watch(disk.link(from, to)),
     remove: (path) => watch(disk.remove(path)),
     lengthOf: (path) => watch(disk.lengthOf(path)),
     lengthNow: (path) => disk.lengthNow(path),

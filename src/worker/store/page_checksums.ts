@@ -62,8 +62,12 @@ export class PageChecksumBuilder {
   #crcs = new Uint32Array(64);
   #lengthBytes = 0;
 
-  constructor(kernels: Kernels) {
+  /** @param prefix the checksums of bytes that the block already has */
+  constructor(kernels: Kernels, prefix?: PageChecksums) {
     this.#kernels = kernels;
+    if (prefix === undefined) return;
+    this.#crcs = prefix.crcs.slice();
+    this.#lengthBytes = prefix.lengthBytes;
   }
 
   get lengthBytes(): number {

@@ -216,13 +216,16 @@ export class Recovery {
     for (const copy of others) await this.#discard(copy);
     if (entry !== undefined) {
       if (!entry.isListed) return;
-      entry.isInspected = best?.without === null && best.directory === entry.directory;
+      entry.isInspected =
+        best?.without === null &&
+        best.directory === entry.directory &&
+        best.lengthBytes === entry.lengthBytes;
       if (entry.isInspected) return;
       await unlist(entry);
     }
     if (best === undefined) return;
     if (best.without !== null) return found.add({ ...best, without: best.without });
-    tiers.adopt(best);
+    tiers.adopt(best).isGrowing = best.isGrowing === true;
     onListed(id);
   }
 

@@ -32,6 +32,7 @@ export type Reservation = {
   readonly waitSignal: AbortSignal | undefined;
   readonly waitMaxMs: number | undefined;
   isExposed: boolean;
+  isGrowing?: boolean;
 };
 
 export type ReservationParts = {
@@ -122,7 +123,8 @@ export class Reservations {
     const { tiers, room, evict } = this.#parts;
     await this.#claim(blockId, options.isInUfs === true);
     const { reserveBytes: bytes, isPinned, isInUfs = false, waitSignal, waitMaxMs } = options;
-    const among = this.#requiredDisks(options);
+    const among =
+      options.directory === undefined ? this.requiredDisks(options) : [options.directory];
     const { isOnProbation = false } = options;
     const rest = {
       blockId,
@@ -155,7 +157,7 @@ export class Reservations {
    * that may be the only copy stays out of memory. Not so when its client asks for that medium, or
    * when no disk works.
    */
-  #requiredDisks({ isInUfs, place }: WriterOptions): readonly number[] | undefined {
+  requiredDisks({ isInUfs, place }: WriterOptions): readonly number[] | undefined {
     if (!this.#parts.isSynced || isInUfs === true || place?.mediumType === MEMORY) return undefined;
     const { quotas } = this.#parts.tiers;
     const working = quotas.all.filter((index) => !quotas.isClosed(index));
@@ -227,6 +229,7 @@ export class Reservations {
     const block = { id: blockId, directory, lengthBytes, isOnProbation: reservation.isOnProbation };
     const entry = tiers.commit(block, reservation.bytes, until);
     entry.isExposed = reservation.isExposed;
+    entry.isGrowing = reservation.isGrowing === true;
     if (reservation.isInUfs) tiers.noteExpendable(entry, nowMs);
     return entry;
   }

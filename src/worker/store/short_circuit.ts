@@ -34,7 +34,7 @@ export async function lend(
     found.isVerified = true;
   }
   const entry = lender.tiers.get(id);
-  if (entry === undefined) return null;
+  if (entry === undefined || entry.isGrowing) return null;
   entry.isExposed = true;
   entry.noteServed(entry.lengthBytes);
   return lender.store.hold(id);

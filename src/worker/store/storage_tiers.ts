@@ -185,6 +185,7 @@ export class StorageTiers {
     entry.cacheMark = undefined;
     entry.uses = 0;
     entry.isExposed = false;
+    entry.isGrowing = false;
     this.#hot.delete(entry);
   }
 

@@ -6,6 +6,8 @@ import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import type { SlotPool } from "../../kernels/slot_pool.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
+import type { Timers } from "../../world/ports.ts";
+import { withTimeLimit } from "../../world/waiting.ts";
 import type { DataEvent, WorkerCounters } from "../api/worker_api.ts";
 import type { Fetcher } from "../fetch/fetcher.ts";
 import type { BlockReader } from "../store/block_reader.ts";
@@ -18,7 +20,9 @@ import type { FramePool } from "./chunk_codec.ts";
 import { ColdSource } from "./cold_source.ts";
 import type { DataAccess } from "./data_access.ts";
 import type { Peers } from "./peers.ts";
-import type { StoreFiles } from "./store_files.ts";
+import type { Located, StoreFiles } from "./store_files.ts";
+
+const LOCATE_TIMEOUT_MS = 500;
 
 export type ReadDeps = {
   readonly store: BlockStore;
@@ -31,6 +35,7 @@ export type ReadDeps = {
   readonly peers: Peers;
   readonly jobs: CacheJobs;
   readonly counters: WorkerCounters;
+  readonly timers: Timers;
   readonly access: DataAccess;
   readonly onEvent: (event: DataEvent) => void;
 };
@@ -84,17 +89,30 @@ export async function openSource(range: BlockRange, deps: ReadDeps): Promise<Blo
     deps.onEvent({ kind: "readFellBack", blockId, reason: error.message });
   }
   if (isInUfs(ufs)) return openUfsSource(range, ufs, deps);
-  if (range.ufs !== null) {
-    const { noCache } = range.ufs;
-    // Alluxio's client opened the file before it was persisted, and does not look again.
-    const place = await deps.storeFiles.persistedPlaceOf(blockId);
-    if (place !== null) return openUfsSource(range, { ...place, noCache }, deps);
+  const { currentId, place } = await locate(range, deps);
+  if (currentId !== blockId) {
+    // Alluxio's client may ask for more than the block had.
+    const endBytes = Math.min(range.endBytes, range.ufs?.blockSize || Infinity);
+    return openSource({ ...range, blockId: currentId, endBytes }, deps);
   }
+  // Alluxio's client names the store only for a file that was persisted when it opened it.
+  if (range.ufs !== null && place !== null)
+    return openUfsSource(range, { ...place, noCache: range.ufs.noCache }, deps);
   throw new RockpoolError(
     "NOT_FOUND",
     `Block ${blockId} is not on this worker`,
     "Read it from another worker that has it",
   );
+}
+
+/** Readers without options of the store ask the masters themselves, so they get no error of these. */
+async function locate({ blockId, ufs }: BlockRange, deps: ReadDeps): Promise<Located> {
+  const ask = (signal?: AbortSignal) => deps.storeFiles.locate(blockId, signal);
+  if (ufs !== null) return ask();
+  return withTimeLimit(deps.timers, LOCATE_TIMEOUT_MS, ask).catch((error: unknown) => {
+    if (!(error instanceof RockpoolError)) throw error;
+    return { currentId: blockId, place: null };
+  });
 }
 
 /** Whether the read can go on from the under store after an error of the local block. */

@@ -40,14 +40,14 @@ export class Peers implements PeerPort {
     const { blockId, offsetBytes: offset, lengthBytes } = block;
     if (offset >= lengthBytes) return;
     const request = { blockId, offset, length: lengthBytes - offset, chunkSize: SLOT_BYTES };
-    for await (const bytes of this.chunks(source, request, SILENCE_MS)) await onPiece(bytes);
+    for await (const bytes of this.chunks(source, request)) await onPiece(bytes);
   }
 
   /** The bytes of a request in order. Fails when the other worker is silent for `timeoutMs`. */
   async *chunks(
     source: BlockAddress,
     request: ChunksOptions["request"],
-    timeoutMs: number,
+    timeoutMs = SILENCE_MS,
   ): AsyncGenerator<Uint8Array, void> {
     const entry = this.#channelTo(source);
     const { channel } = entry;

@@ -8,12 +8,16 @@
  * worker that finds another version asks the masters to compare the file, and fails with
  * OUT_OF_RANGE. After this status Alluxio's clients, too, give up the stream and look the file up
  * again; after any other they would retry for minutes.
+ *
+ * An edited file keeps its id while the store gets new revisions. So the masters are asked about each
+ * of its blocks: at which offset it is, and which stored versions have it.
  * @module
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { isOfDate } from "../../common/dated_version.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
+import { isBlockStored, serialOf, storedRevisionIn } from "../../common/revisions.ts";
 import { FileSystemMasterWorkerService } from "../../proto/gen/file_system_master.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import { isFinal } from "../../ufs/store_error.ts";
@@ -40,9 +44,18 @@ type Known = {
   readonly blockBytes: number;
   /** Whether the file still has the path that was opened. */
   readonly isInPlace: boolean;
+  /** Set for an edited file, where the answer holds for one block only. */
+  readonly block?: { readonly id: BlockId; readonly offsetBytes: number };
 };
 
-/** Facts about a file id, whose version never changes. */
+export type Located = {
+  /** The block itself, or the one that appends have made of it. */
+  readonly currentId: BlockId;
+  /** Null while the under store does not have that block. */
+  readonly place: OpenUfsBlockOptions | null;
+};
+
+/** Facts about the original version of a file, or about one block of an edited file. */
 type Memo = {
   /** The first answer of the masters, and the path about which they were asked. */
   readonly told: Known;
@@ -63,8 +76,8 @@ type Range = {
 export class StoreFiles implements StoreReads {
   readonly #mounts: Pick<Mounts, "locate">;
   readonly #calls: Pick<LeaderCalls, "unary">;
-  readonly #known = new BoundedMap<InodeId, Memo>(KNOWN_MAX);
-  readonly #asking = new Map<InodeId, Promise<Memo>>();
+  readonly #known = new BoundedMap<InodeId | BlockId, Memo>(KNOWN_MAX);
+  readonly #asking = new Map<InodeId, Promise<unknown>>();
 
   constructor(mounts: Pick<Mounts, "locate">, calls: Pick<LeaderCalls, "unary">) {
     this.#mounts = mounts;
@@ -79,50 +92,58 @@ export class StoreFiles implements StoreReads {
     attempt: Attempt,
   ): Promise<number> {
     const { id: blockId, place } = block;
-    const range = { into, positionBytes: block.offsetBytes + positionBytes, attempt };
+    const range = { into, positionBytes, attempt };
     try {
-      return await this.#readAt(blockId, place, range);
+      return await this.#readAt(block, place, range);
     } catch (error) {
       const mayBeElsewhere =
         isRockpoolError(error, "NOT_FOUND") || isRockpoolError(error, "UNAVAILABLE");
       if (!mayBeElsewhere) throw error;
       const now = await this.placeOf(blockId).catch(() => place);
       if (now.ufsPath === undefined || now.ufsPath === place.ufsPath) throw error;
-      return this.#readAt(blockId, now, range);
+      return this.#readAt(block, now, range);
     }
   }
 
   /** The place that the masters know, since others may rename a file while a client reads it. */
   async placeOf(blockId: BlockId): Promise<Place> {
-    const info = await this.#infoOf(fileIdOfBlock(blockId), false);
+    const { fileInfo: info } = await this.#infoOf(blockId, false);
     return { mountId: info?.mountId, ufsPath: info?.ufsPath };
   }
 
-  /**
-   * Where a block is in its file in the under store; null while the file is not persisted.
-   * @throws RockpoolError OUT_OF_RANGE when the masters no longer know the file
-   */
-  async persistedPlaceOf(blockId: BlockId): Promise<OpenUfsBlockOptions | null> {
-    const info = await this.#infoOf(fileIdOfBlock(blockId), false).catch((error: unknown) => {
+  /** @throws RockpoolError OUT_OF_RANGE when no file has the block's bytes any more */
+  async locate(blockId: BlockId, signal?: AbortSignal): Promise<Located> {
+    const answer = await this.#infoOf(blockId, false, signal).catch((error: unknown) => {
       throw isRockpoolError(error, "NOT_FOUND") ? versionGone("The file", error) : error;
     });
-    const index = info?.blockIds.indexOf(blockId) ?? -1;
-    if (info?.persistenceState !== "PERSISTED" || index < 0) return null;
+    const { fileInfo: info, editedBlock: edited } = answer;
+    const currentId = (edited?.currentId ?? blockId) as BlockId; // an id of the master
+    const index = edited?.index ?? info?.blockIds.indexOf(blockId) ?? -1;
+    if (info === undefined || index < 0 || !isBlockStored(currentId, storedRevisionIn(info)))
+      return { currentId, place: null };
     const { mountId, ufsPath, blockSizeBytes = 0, length = 0 } = info;
     const offsetInFile = index * blockSizeBytes;
-    const blockSize = Math.min(blockSizeBytes, length - offsetInFile);
-    return { mountId, ufsPath, offsetInFile, blockSize };
+    const blockSize = edited?.lengthBytes ?? Math.min(blockSizeBytes, length - offsetInFile);
+    return { currentId, place: { mountId, ufsPath, offsetInFile, blockSize } };
   }
 
   layoutOf(blockId: BlockId): FileLayout | null {
-    return this.#known.get(fileIdOfBlock(blockId))?.layout ?? null;
+    return this.#memoOf(blockId)?.layout ?? null;
   }
 
-  async #readAt(blockId: BlockId, { mountId, ufsPath }: Place, range: Range): Promise<number> {
+  #memoOf(blockId: BlockId): Memo | undefined {
+    const original = serialOf(blockId) === 0 ? this.#known.get(fileIdOfBlock(blockId)) : undefined;
+    return this.#known.get(blockId) ?? original;
+  }
+
+  async #readAt(block: ColdBlock, { mountId, ufsPath }: Place, inBlock: Range): Promise<number> {
     const { ufs, path } = await this.#mounts.locate(mountId, ufsPath, "read");
-    const file = { id: fileIdOfBlock(blockId), ufsPath: ufsPath ?? path };
-    const remembered = this.#known.get(file.id);
-    const memo = remembered ?? (await this.#learn(file));
+    const file = { id: fileIdOfBlock(block.id), blockId: block.id, ufsPath: ufsPath ?? path };
+    const remembered = this.#memoOf(block.id);
+    let memo = remembered ?? (await this.#learn(file));
+    // Alluxio's client derives the offset from the id, which is wrong for the block of an edit.
+    const { offsetBytes } = memo.told.block ?? block;
+    const range = { ...inBlock, positionBytes: offsetBytes + inBlock.positionBytes };
     const { onThrottled } = range.attempt;
     const { pinned } = memo;
     if (pinned !== null && ufs.openVersion !== undefined)
@@ -140,7 +161,7 @@ export class StoreFiles implements StoreReads {
         memo.verified === null &&
         memo.toldPath === file.ufsPath &&
         isVersion(memo.told, reader.version);
-      if (!isJustTold) await this.#check(file, memo, reader.version, open);
+      if (!isJustTold) memo = await this.#check(file, memo, reader.version, open);
       memo.verified = reader.version;
     } catch (error) {
       await reader.close();
@@ -153,33 +174,38 @@ export class StoreFiles implements StoreReads {
   }
 
   /** The parallel first reads of a file share one request to the leader. */
-  #learn(file: File): Promise<Memo> {
-    const known = this.#asking.get(file.id);
+  async #learn(file: File): Promise<Memo> {
+    const shared = this.#asking.get(file.id);
+    if (shared !== undefined) await Promise.allSettled([shared]);
+    const known = this.#memoOf(file.blockId);
     if (known !== undefined) return known;
-    const remember = (told: Known): Memo => {
-      const { fingerprint, lengthBytes, blockBytes } = told;
-      const hasLength = lengthBytes !== undefined;
-      const layout = hasLength && blockBytes > 0 ? { lengthBytes, blockBytes } : null;
-      const pinned = hasLength && fingerprint !== "" ? { fingerprint, lengthBytes } : null;
-      const memo = { told, toldPath: file.ufsPath, layout, pinned, verified: pinned };
-      this.#known.set(file.id, memo);
-      return memo;
-    };
     const asking = this.#ask(file, false)
-      .then(remember)
+      .then((told) => this.#remember(file, told))
       .finally(() => this.#asking.delete(file.id));
     this.#asking.set(file.id, asking);
     return asking;
   }
 
+  #remember(file: File, told: Known): Memo {
+    const { fingerprint, lengthBytes, blockBytes, block } = told;
+    const hasLength = lengthBytes !== undefined;
+    const hasLayout = hasLength && blockBytes > 0 && block === undefined;
+    const layout = hasLayout ? { lengthBytes, blockBytes } : null;
+    const pinned = hasLength && fingerprint !== "" ? { fingerprint, lengthBytes } : null;
+    const memo = { told, toldPath: file.ufsPath, layout, pinned, verified: pinned };
+    this.#known.set(block?.id ?? file.id, memo);
+    return memo;
+  }
+
+  /** @returns the memo for which the version is verified */
   async #check(
     file: File,
     memo: Memo,
     version: UfsVersion,
     open: () => Promise<UfsReader>,
-  ): Promise<void> {
-    if (memo.verified !== null && isSame(memo.verified, version)) return;
-    const known = await this.#ask(file, false);
+  ): Promise<Memo> {
+    if (memo.verified !== null && isSame(memo.verified, version)) return memo;
+    let known = await this.#ask(file, false, version);
     // Where the masters know only the length, the version that was read first counts.
     if (
       known.fingerprint === "" &&
@@ -189,35 +215,49 @@ export class StoreFiles implements StoreReads {
     )
       throw changedUnnoticed(file.ufsPath);
     if (!isVersion(known, version)) {
-      const compared = await this.#ask(file, true);
-      if (!isVersion(compared, version) && !(await isSameButNumber(compared, version, open)))
+      known = await this.#ask(file, true, version);
+      if (!isVersion(known, version) && !(await isSameButNumber(known, version, open)))
         throw new RockpoolError(
           "UNAVAILABLE",
           `${file.ufsPath} is being changed in the under store`,
           "Read it again when it is written",
         );
     }
+    if (known.block === undefined) return memo;
+    this.#known.delete(file.id);
+    return this.#remember(file, known);
   }
 
-  async #infoOf(fileId: InodeId, isCompared: boolean) {
+  #infoOf(blockId: BlockId, isCompared: boolean, signal?: AbortSignal) {
     const { GetFileInfo } = FileSystemMasterWorkerService.methods;
-    return (await this.#calls.unary(GetFileInfo, { fileId, options: { isCompared } })).fileInfo;
+    const request = { fileId: fileIdOfBlock(blockId), options: { isCompared, blockId } };
+    return this.#calls.unary(GetFileInfo, request, signal && { signal });
   }
 
   /**
+   * @param found selects among several versions that have the block
    * @throws RockpoolError OUT_OF_RANGE when the masters no longer know this id, or find now that
    * the file was changed or removed
    */
-  async #ask({ id, ufsPath }: File, isCompared: boolean): Promise<Known> {
+  async #ask(
+    { id, blockId, ufsPath }: File,
+    isCompared: boolean,
+    found?: UfsVersion,
+  ): Promise<Known> {
     try {
-      const info = await this.#infoOf(id, isCompared);
-      const isInPlace = (info?.ufsPath ?? ufsPath) === ufsPath;
-      return {
+      const { fileInfo: info, editedBlock } = await this.#infoOf(blockId, isCompared);
+      const known = {
         fingerprint: info?.ufsFingerprint ?? "",
         lengthBytes: info?.length,
         blockBytes: info?.blockSizeBytes ?? 0,
-        isInPlace,
+        isInPlace: (info?.ufsPath ?? ufsPath) === ufsPath,
       };
+      if (editedBlock === undefined) return known;
+      const block = { id: blockId, offsetBytes: editedBlock.index * known.blockBytes };
+      const versions = editedBlock.versions.map((version) => ({ ...known, ...version, block }));
+      const best = versions.find((version) => found && isVersion(version, found)) ?? versions[0];
+      if (best === undefined) throw versionGone(ufsPath, null);
+      return best;
     } catch (error) {
       if (!isRockpoolError(error, "NOT_FOUND")) throw error;
       this.#known.delete(id);
@@ -240,7 +280,7 @@ export class StoreFiles implements StoreReads {
   }
 }
 
-type File = { readonly id: InodeId; readonly ufsPath: string };
+type File = { readonly id: InodeId; readonly blockId: BlockId; readonly ufsPath: string };
 
 const isSame = (a: PinnedVersion, b: PinnedVersion) =>
   a.fingerprint === b.fingerprint && a.lengthBytes === b.lengthBytes;

@@ -11,6 +11,7 @@
 import { isRockpoolError } from "../../../common/errors.ts";
 import type { BlockId, InodeId } from "../../../common/ids.ts";
 import { fileIdOfBlock } from "../../../common/ids.ts";
+import { isBlockStored, SERIAL_MAX, storedRevisionIn } from "../../../common/revisions.ts";
 import type { FileInfo } from "../../../proto/gen/file_system_master.ts";
 import { FileSystemMasterWorkerService } from "../../../proto/gen/file_system_master.ts";
 import type { Clock, Timers } from "../../../world/ports.ts";
@@ -49,16 +50,20 @@ const PARALLEL = 16;
 /** Remembered answers. Only bounds memory. */
 const REMEMBERED_MAX = 10_000;
 
-type Changing = "needed" | "persisting" | "writing";
+/** The blocks of the stored revision are safe; `state` is that of all others. */
+type Answer = { readonly state: FileState; readonly storedRevision: number | null };
+
+const UNKNOWN: Answer = { state: "unknown", storedRevision: null };
+const DELETED: Answer = { state: "safe", storedRevision: SERIAL_MAX };
 
 export class FileStates implements FileStatePort {
   readonly #calls: LeaderCalls;
   readonly #clock: Clock;
   readonly #timers: Timers;
   /** Questions under way; callers that ask about the same file share one. */
-  readonly #asking = new Map<InodeId, Promise<FileState>>();
+  readonly #asking = new Map<InodeId, Promise<Answer>>();
   /** Remembered answers, and until when they count; the oldest first. */
-  readonly #needed = new Map<InodeId, { readonly state: Changing; readonly untilMs: number }>();
+  readonly #needed = new Map<InodeId, { readonly answer: Answer; readonly untilMs: number }>();
   #silentUntilMs = -Infinity;
 
   constructor(deps: {
@@ -81,20 +86,25 @@ export class FileStates implements FileStatePort {
 
   async ask(blockIds: readonly BlockId[]): Promise<readonly FileState[]> {
     const fileIds = blockIds.map(fileIdOfBlock);
-    const answers = new Map<InodeId, FileState>();
+    const answers = new Map<InodeId, Answer>();
     const queue = new Set(fileIds).values();
     const work = async () => {
       for (const fileId of queue) answers.set(fileId, await this.#stateOf(fileId));
     };
     await Promise.all(Array.from({ length: PARALLEL }, work));
-    return fileIds.map((fileId) => answers.get(fileId) ?? "unknown");
+    return blockIds.map((id) => {
+      const { state, storedRevision } = answers.get(fileIdOfBlock(id)) ?? UNKNOWN;
+      if (isBlockStored(id, storedRevision)) return "safe";
+      // A persisted file may have an edit under way.
+      return state === "safe" ? "writing" : state;
+    });
   }
 
-  #stateOf(fileId: InodeId): Promise<FileState> | FileState {
+  #stateOf(fileId: InodeId): Promise<Answer> | Answer {
     const nowMs = this.#clock.monotonicMs();
     const remembered = this.#needed.get(fileId);
-    if (remembered !== undefined && nowMs < remembered.untilMs) return remembered.state;
-    if (nowMs < this.#silentUntilMs) return "unknown";
+    if (remembered !== undefined && nowMs < remembered.untilMs) return remembered.answer;
+    if (nowMs < this.#silentUntilMs) return UNKNOWN;
     const known = this.#asking.get(fileId);
     if (known !== undefined) return known;
     const asking = this.#find(fileId).finally(() => this.#asking.delete(fileId));
@@ -102,43 +112,41 @@ export class FileStates implements FileStatePort {
     return asking;
   }
 
-  async #find(fileId: InodeId): Promise<FileState> {
+  async #find(fileId: InodeId): Promise<Answer> {
     try {
-      const state = await withTimeLimit(this.#timers, ANSWER_MAX_MS, (signal) =>
+      const answer = await withTimeLimit(this.#timers, ANSWER_MAX_MS, (signal) =>
         this.#askLeader(fileId, signal),
       );
-      if (state !== "safe") this.#remember(fileId, state);
-      return state;
+      if (answer.state !== "safe") this.#remember(fileId, answer);
+      return answer;
     } catch (error) {
       if (!isRockpoolError(error)) throw error;
       this.#silentUntilMs = this.#clock.monotonicMs() + SILENCE_TTL_MS;
-      return "unknown";
+      return UNKNOWN;
     }
   }
 
-  #remember(fileId: InodeId, state: Changing): void {
-    const ttlMs = state === "needed" ? NEEDED_TTL_MS : PERSISTING_TTL_MS;
+  #remember(fileId: InodeId, answer: Answer): void {
+    const ttlMs = answer.state === "needed" ? NEEDED_TTL_MS : PERSISTING_TTL_MS;
     this.#needed.delete(fileId);
-    this.#needed.set(fileId, { state, untilMs: this.#clock.monotonicMs() + ttlMs });
+    this.#needed.set(fileId, { answer, untilMs: this.#clock.monotonicMs() + ttlMs });
     for (const oldest of this.#needed.keys()) {
       if (this.#needed.size <= REMEMBERED_MAX) break;
       this.#needed.delete(oldest);
     }
   }
 
-  async #askLeader(fileId: InodeId, signal: AbortSignal): Promise<Exclude<FileState, "unknown">> {
+  async #askLeader(fileId: InodeId, signal: AbortSignal): Promise<Answer> {
     // A file that is renamed while the master looks for it can seem to be missing. So it counts
     // as deleted only when it is missing twice.
     for (let tries = 0; tries < 2; tries++) {
       const info = await this.#infoOf(fileId, signal);
       if (info === null) continue;
       // Only an answer about this very file counts: another one may have taken its path.
-      if (info.fileId !== fileId) return "needed";
-      if (info.persistenceState === "PERSISTED") return "safe";
-      if (info.persistenceState === "TO_BE_PERSISTED") return "persisting";
-      return info.completed === false ? "writing" : "needed";
+      if (info.fileId !== fileId) return { state: "needed", storedRevision: null };
+      return { state: stateOf(info), storedRevision: storedRevisionIn(info) };
     }
-    return "safe";
+    return DELETED;
   }
 
   /** Null when the master knows no such file. */
@@ -155,4 +163,10 @@ export class FileStates implements FileStatePort {
       throw error;
     }
   }
+}
+
+function stateOf({ persistenceState, completed }: Partial<FileInfo>): FileState {
+  if (persistenceState === "PERSISTED") return "safe";
+  if (persistenceState === "TO_BE_PERSISTED") return "persisting";
+  return completed === false ? "writing" : "needed";
 }

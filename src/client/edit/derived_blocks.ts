@@ -1,0 +1,95 @@
+/**
+ * Has workers write the new blocks of an edit.
+ * @module
+ */
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import { BlockEdits, type PlannedBlock } from "../../proto/gen/edits.ts";
+import { type ClientContext, throwIfAborted, within } from "../context.ts";
+import { blockLocationsOf } from "../decode.ts";
+import type { FileStatus } from "../file_status.ts";
+import type { Signal } from "../ports.ts";
+import { addressKey, workerForWrite } from "../workers/block_policy.ts";
+import { warnOfFewerCopies } from "../write/fewer_copies.ts";
+import { type Change, segmentsOf } from "./change.ts";
+
+export type Derivation = {
+  readonly context: ClientContext;
+  readonly file: FileStatus;
+  readonly change: Change;
+  readonly baseLengthBytes: number;
+  readonly replicaCount: number;
+  readonly signal: Signal;
+};
+
+/** Writes a block on as many workers as wanted and possible. @throws when none has taken it */
+export async function deriveBlock(edit: Derivation, block: PlannedBlock): Promise<void> {
+  const { context, file, replicaCount, signal } = edit;
+  const candidates = await candidatesFor(edit, block);
+  const failures: unknown[] = [];
+  const writeReplica = async () => {
+    for (let worker = candidates.shift(); worker !== undefined; worker = candidates.shift())
+      try {
+        await deriveOn(worker, edit, block);
+        return true;
+      } catch (error) {
+        failures.push(error);
+        context.workers.invalidate();
+        if (!isRockpoolError(error) || signal?.aborted === true) break;
+      }
+    return false;
+  };
+  const outcomes = await Promise.all(Array.from({ length: replicaCount }, writeReplica));
+  throwIfAborted(signal);
+  const count = outcomes.filter(Boolean).length;
+  if (count === 0)
+    throw (
+      failures[0] ??
+      new RockpoolError("UNAVAILABLE", `No worker can take a block of ${file.path}`, "Start one")
+    );
+  if (count < replicaCount) warnOfFewerCopies(file.path, count, replicaCount);
+}
+
+/** Responsive workers first, and among them those that have the base. */
+async function candidatesFor(
+  { context, replicaCount, signal }: Derivation,
+  { base, lengthBytes }: PlannedBlock,
+): Promise<WorkerNetAddress[]> {
+  const { workers, here, random, liveness } = context;
+  workers.expect(replicaCount);
+  const all = await workers.list(signal);
+  const need = { blockSizeBytes: lengthBytes, failed: new Set<string>(), random };
+  const ordered: WorkerNetAddress[] = [];
+  for (let next = workerForWrite(all, here, need); next; next = workerForWrite(all, here, need)) {
+    need.failed.add(addressKey(next.address));
+    ordered.push(next.address);
+  }
+  const holders = new Set(blockLocationsOf(base).map(({ address }) => addressKey(address)));
+  const rank = (worker: WorkerNetAddress) =>
+    (liveness.isSilent(worker) ? 2 : 0) + (holders.has(addressKey(worker)) ? 0 : 1);
+  return ordered.sort((a, b) => rank(a) - rank(b));
+}
+
+async function deriveOn(
+  worker: WorkerNetAddress,
+  { context, file, change, baseLengthBytes, signal }: Derivation,
+  block: PlannedBlock,
+): Promise<void> {
+  const { id, lengthBytes, base } = block;
+  const what = `Writing block ${id} to worker ${addressKey(worker)}`;
+  const bounded = <T>(step: Promise<T>) =>
+    context.liveness.unlessSilent(worker, within(step, context.patience.commitMs, what));
+  const call = await context.workerPort.bidi(worker, BlockEdits.methods.Derive, signal);
+  try {
+    const isFull = lengthBytes === file.blockSizeBytes;
+    call.send({
+      block: { id, lengthBytes, isFull, baseId: base?.blockId, baseLengthBytes: base?.length },
+    });
+    for await (const segment of segmentsOf(change, baseLengthBytes, block))
+      if (!call.send(segment)) await bounded(call.drained());
+    call.end();
+    await bounded(call.responses.next());
+  } finally {
+    call.cancel();
+  }
+}

@@ -1,0 +1,207 @@
+/**
+ * One append or patch: begin at the leader, write the new blocks, commit.
+ *
+ * Only the commit changes the file, and its retries share an operation id. So the edit starts over
+ * after a failure before the commit, or when the masters have rejected that, and never otherwise.
+ * @module
+ */
+import { backoffMs } from "../../common/backoff.ts";
+import { hasReason, isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
+import { orNull } from "../../common/or_null.ts";
+import { EDIT_LEASE_MS } from "../../common/revisions.ts";
+import { type BeginEditResponse, FileEdits } from "../../proto/gen/edits.ts";
+import type { Defaults } from "../built_in.ts";
+import { type ClientContext, pause, signalOf } from "../context.ts";
+import { fileStatusOf } from "../decode.ts";
+import { type FileStatus, storesInUfs, type WriteType } from "../file_status.ts";
+import type { CallOptions } from "../options.ts";
+import type { Signal } from "../ports.ts";
+import { COPIES_MAX } from "../write/copied_write.ts";
+import { type Change, rangesOf } from "./change.ts";
+import { deriveBlock } from "./derived_blocks.ts";
+
+export type EditOptions = CallOptions & {
+  /** Write-through types wait until the whole file is in the under store again. */
+  readonly writeType?: WriteType;
+  /** The edit fails with ABORTED unless the file has this `revision`. */
+  readonly ifRevision?: number;
+};
+
+export type Edited = {
+  /** After this edit, and perhaps after later ones. */
+  readonly status: FileStatus;
+  /** The length before this edit, and so the position of appended bytes. */
+  readonly offsetBytes: number;
+  readonly baseRevision: number;
+  readonly revision: number;
+};
+
+const { Begin, Renew, Abort, Commit, Persist } = FileEdits.methods;
+const RETRY = { minMs: 50, maxMs: 1000 };
+
+export class FileEdit {
+  readonly #context: ClientContext;
+  readonly #change: Change;
+  readonly #signal: Signal;
+  readonly #writeType: WriteType;
+  readonly #defaults: Defaults;
+  #file: FileStatus;
+  #ifRevision: number | undefined;
+  #failures = 0;
+  #failingSinceMs: number | null = null;
+
+  constructor(
+    context: ClientContext,
+    file: FileStatus,
+    change: Change,
+    options: EditOptions & { readonly defaults: Defaults },
+  ) {
+    this.#context = context;
+    this.#file = file;
+    this.#change = change;
+    this.#signal = signalOf(options);
+    this.#defaults = options.defaults;
+    this.#writeType = options.writeType ?? options.defaults.writeType;
+    this.#ifRevision = options.ifRevision;
+  }
+
+  async run(): Promise<Edited> {
+    for (;;) {
+      const grant = await this.#begin();
+      let isWritten = false;
+      try {
+        await this.#write(grant);
+        isWritten = true;
+        await this.#commit(grant);
+      } catch (error) {
+        this.#context.inBackground(this.#context.master.operation(Abort, grant, null));
+        if (isWritten && !hasReason(error, "EDIT_EXPIRED")) throw error;
+        await this.#beforeRetry(grant, error);
+        continue;
+      }
+      if (storesInUfs(this.#writeType)) await this.#persist(grant).catch(notPersisted);
+      const { baseLengthBytes: offsetBytes, baseRevision, revision } = grant;
+      return { status: this.#file, offsetBytes, baseRevision, revision };
+    }
+  }
+
+  async #begin(): Promise<BeginEditResponse> {
+    const { truncateBytes, lengthMinBytes, isFromEnd } = this.#change;
+    const request = {
+      fileId: this.#file.id,
+      ifRevision: this.#ifRevision,
+      ranges: rangesOf(this.#change, this.#file.blockSizeBytes),
+      truncateBytes,
+      lengthMinBytes,
+      isFromEnd,
+    };
+    const grant = await this.#context.master.operation(Begin, request, this.#signal).catch(tooOld);
+    // The file may have got a new id, under which revisions count from 0 again.
+    this.#file = { ...this.#file, id: grant.fileId };
+    if (this.#ifRevision !== undefined) this.#ifRevision = grant.baseRevision;
+    return grant;
+  }
+
+  async #write(grant: BeginEditResponse): Promise<void> {
+    const context = this.#context;
+    const durable = this.#writeType === "ASYNC_THROUGH" ? this.#defaults.replicationDurable : 1;
+    const derivation = {
+      context,
+      file: this.#file,
+      change: this.#change,
+      baseLengthBytes: grant.baseLengthBytes,
+      replicaCount: Math.min(COPIES_MAX, Math.max(1, this.#file.replicationMin, durable)),
+      signal: this.#signal,
+    };
+    const renew = () => context.inBackground(context.master.operation(Renew, grant, null));
+    const renewals = setInterval(renew, EDIT_LEASE_MS / 3);
+    try {
+      for (const block of grant.blocks) await deriveBlock(derivation, block).catch(tooOld);
+    } finally {
+      clearInterval(renewals);
+    }
+  }
+
+  async #commit({ fileId, revision }: BeginEditResponse): Promise<void> {
+    const { master, patience } = this.#context;
+    const waitMs = storesInUfs(this.#writeType) ? 0 : this.#defaults.persistWaitMs;
+    const persistWaitMs = this.#writeType === "MUST_CACHE" || waitMs < 0 ? undefined : waitMs;
+    const request = { fileId, revision, persistWaitMs };
+    const { fileInfo } = await master.operation(Commit, request, this.#signal, patience);
+    if (fileInfo !== undefined) this.#file = fileStatusOf(fileInfo);
+  }
+
+  async #persist(grant: BeginEditResponse): Promise<void> {
+    const { fileInfo } = await this.#context.master.operation(Persist, grant, this.#signal);
+    if (fileInfo !== undefined) this.#file = fileStatusOf(fileInfo);
+  }
+
+  /** @throws the error of the attempt, unless another one may succeed */
+  async #beforeRetry(grant: BeginEditResponse, error: unknown): Promise<void> {
+    if (!isRockpoolError(error)) throw error;
+    // The file's earlier edits may fill the cache until they are persisted.
+    if (error.status === "RESOURCE_EXHAUSTED" && this.#failures === 0) await this.#persist(grant);
+    this.#failingSinceMs ??= performance.now();
+    const leftMs = this.#failingSinceMs + this.#retryMs(error) - performance.now();
+    if (leftMs <= 0) throw error;
+    await pause(backoffMs(++this.#failures, RETRY), this.#signal);
+  }
+
+  #retryMs({ status }: RockpoolError): number {
+    const { workerSearchMs, workerAbsenceMs } = this.#context.patience;
+    switch (status) {
+      case "UNAVAILABLE":
+      case "DEADLINE_EXCEEDED":
+      case "ABORTED":
+        return workerSearchMs;
+      case "NOT_FOUND": // the edit has expired, or the file is gone: the next attempt tells
+      case "OUT_OF_RANGE":
+      case "ALREADY_EXISTS":
+      case "DATA_LOSS": // the worker with the base may be restarting
+      case "RESOURCE_EXHAUSTED":
+        return workerAbsenceMs;
+      default:
+        return 0;
+    }
+  }
+}
+
+/** Other writers may be creating the file, or replace it before the commit. */
+const PATH_ATTEMPTS_MAX = 12;
+
+/** Edits the file that a path names at the commit. */
+export async function editAtPath(
+  find: () => Promise<FileStatus>,
+  edit: (file: FileStatus) => Promise<Edited>,
+  options: EditOptions,
+): Promise<Edited> {
+  if (options.ifRevision !== undefined)
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      "ifRevision needs a file's status, since a file that replaces it counts from 0 again",
+      "Pass the status instead of the path",
+    );
+  for (let attempt = 1; attempt < PATH_ATTEMPTS_MAX; attempt++) {
+    const file = await find();
+    const edited = file.isCompleted ? await orNull(edit(file)) : null;
+    if (edited !== null) return edited;
+    await pause(backoffMs(attempt, RETRY), signalOf(options));
+  }
+  return edit(await find());
+}
+
+function tooOld(error: unknown): never {
+  if (!isRockpoolError(error, "UNIMPLEMENTED")) throw error;
+  const message = "This cluster cannot append to files or patch them";
+  throw new RockpoolError("UNIMPLEMENTED", message, "Upgrade its masters and workers");
+}
+
+/** The edit is committed, so its error must not look like a rejection. */
+function notPersisted(cause: unknown): never {
+  throw new RockpoolError(
+    "UNKNOWN",
+    `The file was changed, but the under store does not have the change yet: ${messageOf(cause)}`,
+    "Do not repeat the change. It is persisted in the background",
+    { cause, reason: isRockpoolError(cause) ? cause.reason : null },
+  );
+}

@@ -1,0 +1,158 @@
+/**
+ * Derive: writes a block of an edit from the client's bytes and from its base, the block that it
+ * replaces. The base never changes. A block that begins with all of its base shares the base's file,
+ * so an append writes only its own bytes.
+ * @module
+ */
+import { BoundedMap } from "../../common/bounded_map.ts";
+import { RockpoolError } from "../../common/errors.ts";
+import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
+import { invariant } from "../../common/invariant.ts";
+import { SLOT_BYTES } from "../../common/limits.ts";
+import { serialOf } from "../../common/revisions.ts";
+import {
+  BlockEdits,
+  type DeriveBlockRequest,
+  type DerivedBlock,
+  ReplacedBlocks,
+} from "../../proto/gen/edits.ts";
+import { bidi, type ServiceTable } from "../../rpc/service.ts";
+import type { Extension } from "../store/block_store.ts";
+import type { BlockWriter } from "../store/block_writer.ts";
+import { BlockCopier, type CopierDeps, type Pieces } from "./block_copier.ts";
+import type { WriteDeps } from "./write_block.ts";
+
+type Deps = CopierDeps & Pick<WriteDeps, "access" | "committer" | "leaderCalls">;
+
+/** The base has the length 0 if there is none. */
+type Block = Extension;
+
+const FILES_MAX = 1000;
+const BASES_PER_FILE_MAX = 64;
+
+const invalid = (message: string) => new RockpoolError("INVALID_ARGUMENT", message);
+
+function parse(wire: DerivedBlock | undefined): Block {
+  if (wire === undefined) throw invalid("The first message must name the block");
+  const id = wire.id as BlockId; // the leader refuses one that no edit has
+  const base = { id: (wire.baseId ?? id) as BlockId, lengthBytes: wire.baseLengthBytes ?? 0 };
+  if (id < 0n || serialOf(id) === 0 || fileIdOfBlock(base.id) !== fileIdOfBlock(id))
+    throw invalid(`No edit derives block ${id} from ${base.id}`);
+  return { id, lengthBytes: wire.lengthBytes, isFull: wire.isFull, base };
+}
+
+export function blockEditsTable(deps: Deps): ServiceTable {
+  const bases = new FormerBases(deps);
+  const derive = bidi(BlockEdits.methods.Derive, async (requests, _out, context) => {
+    let derivation: Derivation | null = null;
+    deps.counters.writesActive++;
+    try {
+      for await (const request of requests) {
+        if (derivation !== null) {
+          await derivation.add(request);
+          continue;
+        }
+        const block = parse(request.block);
+        await deps.access.write(context, block.id);
+        await bases.advanceTo(block.base.id);
+        derivation = new Derivation(deps, block, context.signal);
+      }
+      await derivation?.commit();
+    } finally {
+      deps.counters.writesActive--;
+      await derivation?.close();
+    }
+  });
+  return { name: BlockEdits.name, isAuthenticated: true, methods: [derive] };
+}
+
+/** Frees the bases of a file's earlier edits. Until the next heartbeat they could fill the cache. */
+class FormerBases {
+  readonly #deps: Deps;
+  readonly #byFile = new BoundedMap<InodeId, readonly BlockId[]>(FILES_MAX);
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  async advanceTo(baseId: BlockId): Promise<void> {
+    const { store, leaderCalls } = this.#deps;
+    const fileId = fileIdOfBlock(baseId);
+    const blockIds = (this.#byFile.get(fileId) ?? []).filter(
+      (id) => id !== baseId && store.has(id),
+    );
+    this.#byFile.set(fileId, [...blockIds, baseId].slice(-BASES_PER_FILE_MAX));
+    if (blockIds.length === 0) return;
+    const obsolete = await leaderCalls.unary(ReplacedBlocks.methods.FindObsolete, { blockIds });
+    for (const id of blockIds) if (obsolete.blockIds.includes(id)) await store.remove(id);
+  }
+}
+
+class Derivation {
+  readonly #deps: Deps;
+  readonly #block: Block;
+  readonly #signal: AbortSignal;
+  readonly #basePieces: Pieces;
+  #piece: { readonly startBytes: number; readonly bytes: Uint8Array } = {
+    startBytes: 0,
+    bytes: new Uint8Array(0),
+  };
+  #writer: BlockWriter | null = null;
+
+  constructor(deps: Deps, block: Block, signal: AbortSignal) {
+    this.#deps = deps;
+    this.#block = block;
+    this.#signal = signal;
+    this.#basePieces = new BlockCopier(deps, block.base.id, block.base.lengthBytes).pieces();
+  }
+
+  async add({ data, copiedBytes, zeroBytes }: DeriveBlockRequest): Promise<void> {
+    const { id, lengthBytes, base } = this.#block;
+    const isCopy = copiedBytes !== undefined;
+    const startBytes = this.#writer?.lengthBytes ?? 0;
+    const endBytes = startBytes + (copiedBytes ?? data?.length ?? zeroBytes ?? 0);
+    if (endBytes <= startBytes || endBytes > lengthBytes || (isCopy && endBytes > base.lengthBytes))
+      throw invalid(`Block ${id} cannot take bytes ${startBytes} to ${endBytes}`);
+    this.#writer ??= await this.#open(copiedBytes === base.lengthBytes);
+    const writer = this.#writer;
+    const own = isCopy ? null : (data ?? Buffer.alloc(Math.min(SLOT_BYTES, endBytes - startBytes)));
+    while (writer.lengthBytes < endBytes) {
+      const available = own ?? (await this.#baseFrom(writer.lengthBytes));
+      const bytes = available.subarray(0, endBytes - writer.lengthBytes);
+      await writer.append(bytes);
+      this.#deps.counters.bytesWritten += bytes.length;
+    }
+  }
+
+  async #open(beginsWithBase: boolean): Promise<BlockWriter> {
+    const { store } = this.#deps;
+    const { id, lengthBytes: reserveBytes } = this.#block;
+    const extension = beginsWithBase ? await store.createExtension(this.#block) : null;
+    const options = { reserveBytes, isPinned: false, waitSignal: this.#signal };
+    return extension ?? store.createWriter(id, options);
+  }
+
+  /** Some bytes of the base. Positions only grow. */
+  async #baseFrom(positionBytes: number): Promise<Uint8Array> {
+    for (;;) {
+      const { startBytes, bytes } = this.#piece;
+      const endBytes = startBytes + bytes.length;
+      if (positionBytes < endBytes) return bytes.subarray(positionBytes - startBytes);
+      const { value } = await this.#basePieces.next();
+      invariant(value !== undefined, "a block is copied to its end, or fails");
+      this.#piece = { startBytes: endBytes, bytes: value };
+    }
+  }
+
+  async commit(): Promise<void> {
+    const { id, lengthBytes } = this.#block;
+    if (this.#writer?.lengthBytes !== lengthBytes)
+      throw new RockpoolError("CANCELLED", `The client did not send all of block ${id}`);
+    await this.#writer.commit();
+    await this.#deps.committer.commitWritten(id, lengthBytes, false);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.#writer?.abort(), this.#basePieces.return()]);
+  }
+}
