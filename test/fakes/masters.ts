@@ -309,6 +309,7 @@ export async function startMaster(
   const server = new GrpcServer({ authenticator: sasl, messageBytesMax: 1e6 });
   cleanups.push(() => server.close(0));
   const { fileSystem, blocks } = fakeMasters(fake);
+  const noPosix = () => Promise.reject(new Error("These masters have no POSIX calls"));
   const ports: MasterServicePorts = {
     fileSystem: { ...fileSystem, ...own },
     blocks,
@@ -319,6 +320,13 @@ export async function startMaster(
     },
     tokens: { find: () => null, add: async () => {}, list: () => [], remove: async () => 0 },
     areUsersProved: false,
+    posix: {
+      link: noPosix,
+      makeSpecial: noPosix,
+      makeDirectory: noPosix,
+      setAttributes: noPosix,
+      otherNames: () => [],
+    },
     storeChanges: { list: () => [], pendingCount: 0, settle: async (ids) => ids },
     unpersisted: { list: () => [], retry: () => {} },
     loadJobs: {

@@ -17,6 +17,7 @@ import { masterServices } from "../../master/services/services.ts";
 import { inTurns } from "../../master/services/user_turns.ts";
 import { findOnlyCopies } from "../../master/workers/only_copies.ts";
 import { FileSystemMasterClientService } from "../../proto/gen/file_system_master.ts";
+import { Posix } from "../../proto/gen/posix.ts";
 import type { RpcServerOptions } from "../../rpc/call_runner.ts";
 import { openRpcServer } from "../../rpc/open_server.ts";
 import { SaslAuthentication, trustingAuthenticator } from "../../rpc/sasl.ts";
@@ -89,6 +90,7 @@ function servicePorts(
   };
   return {
     fileSystem: namespace.fileSystem,
+    posix: namespace.posix,
     blocks,
     storeChanges: namespace.storeChanges,
     unpersisted: {
@@ -181,7 +183,7 @@ export async function masterRpcServer(
   if (hasLogins) server.addService(sasl.table());
   for (const table of masterServices(servicePorts(context, parts, page, readings, watch)))
     server.addService(
-      table.name === FileSystemMasterClientService.name
+      table.name === FileSystemMasterClientService.name || table.name === Posix.name
         ? inTurns(watched(table, watch.callWatch()), watch.turns)
         : table,
     );

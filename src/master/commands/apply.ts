@@ -58,6 +58,10 @@ import {
   setPathConfiguration,
 } from "./path_configuration.ts";
 import { persistLater } from "./persist_later.ts";
+import { checkSetPosixAttributes, setPosixAttributes } from "./posix/attributes.ts";
+import { checkHandedOver, checkHandOver, handOver } from "./posix/handover.ts";
+import { checkLink, link } from "./posix/hard_links.ts";
+import { checkMakeSpecial, makeSpecial } from "./posix/special_files.ts";
 import { checkSetFolderQuota, checkSetUserQuota, setFolderQuota, setUserQuota } from "./quota.ts";
 import {
   checkRemove,
@@ -172,6 +176,22 @@ export function check(context: CheckContext, command: Command): (change: ChangeC
     case "setAttribute": {
       const inodes = checkSetAttribute(context, command);
       return (change) => setAttribute(change, inodes, command);
+    }
+    case "link": {
+      const plan = checkLink(context, command);
+      return (change) => link(change, plan);
+    }
+    case "handOver": {
+      const names = checkHandOver(context, command);
+      return (change) => handOver(change, names);
+    }
+    case "makeSpecial": {
+      const walk = checkMakeSpecial(context, command);
+      return (change) => makeSpecial(change, walk, command);
+    }
+    case "setPosixAttributes": {
+      const inode = checkSetPosixAttributes(context, command);
+      return (change) => setPosixAttributes(change, inode, command);
     }
     case "setMedia": {
       const inodes = checkSetMedia(context, command);
@@ -294,6 +314,7 @@ export function applyEntry(
     if (restoring !== null && !isRestore(command)) throw restoreRefusal(restoring);
     checkUnreserved(editor.view, command);
     carryOut = check({ view: editor.view, mounts: editor.mounts(), principal }, command);
+    checkHandedOver(editor.view, command);
   } catch (error) {
     if (!isRockpoolError(error)) throw error;
     const { status, message, remedy, reason } = error;

@@ -19,6 +19,8 @@ import {
   checkTraversal,
   WRITE,
 } from "../model/permissions.ts";
+import { isMetadataOnly, withSpecialBits } from "../model/posix/attributes.ts";
+import { isHardLinked } from "../model/posix/hard_links.ts";
 import { asksForCopies } from "../model/replication_index.ts";
 import { reserves } from "../model/rules.ts";
 import { NO_VERSIONS } from "../model/store_version.ts";
@@ -38,7 +40,8 @@ import {
   withTimes,
 } from "./context.ts";
 import { putInUfs, toBePersisted } from "./create.ts";
-import { detach } from "./remove.ts";
+import { attributesChanged, keepingMtime, statusChanged } from "./posix/attributes.ts";
+import { checkRemove, detach } from "./remove.ts";
 import { renameAhead } from "./replay/ahead_of_store.ts";
 
 export type RenamePlan = {
@@ -75,6 +78,15 @@ export function checkRename(
     throw crossMount(path, dstPath);
   checkMayChangeEntries(context, from);
   const replaced = targetOf(to);
+  if (command.replacesDirectory && source.kind === "directory" && replaced?.kind === "directory") {
+    checkRemove(context, {
+      kind: "remove",
+      path: dstPath,
+      isRecursive: false,
+      isAlluxioOnly: false,
+    });
+    return { source, to };
+  }
   if (replaced !== null && !(isOverwrite && replaced.kind === "file" && source.kind === "file"))
     throw new RockpoolError(
       "ALREADY_EXISTS",
@@ -112,15 +124,23 @@ export function rename(
       ensureInUfs(context, to.inodes.slice(0, to.names.length), false);
     if (replaced !== null) detach(context, replaced);
   }
-  editor.unlink(source, timeMs);
+  // The replaced file may have been another name of this one.
+  const current = isHardLinked(source) ? editor.file(source.id) : source;
+  editor.unlink(current, timeMs);
   const name = to.names[to.names.length - 1] ?? "";
-  const moved: Inode = { ...source, parentId: parent.id, name, modifiedMs: timeMs };
+  const moved: Inode = {
+    ...keepingMtime(context, current),
+    parentId: parent.id,
+    name,
+    modifiedMs: timeMs,
+  };
   const isHeir = isKept && moved.kind === "file";
   const after = isHeir ? { ...moved, replaces: [...moved.replaces, ...stored] } : moved;
   editor.link(parent.id, after, timeMs);
   const isWhole = after.kind === "file" && after.isCompleted;
   if (persists === true && isWhole && after.persistence === "NOT_PERSISTED")
     toBePersisted(context, after);
+  if (isHardLinked(after)) statusChanged(context, after);
   return { value: { kind: "none" }, intentIds };
 }
 
@@ -132,6 +152,7 @@ export function isMovedInStore(source: Inode, replaced: Inode | null): boolean {
 /** Whether the under store is to get a file that it does not have yet. */
 export function isOnItsWay(view: CheckContext["view"], source: Inode, persists?: boolean): boolean {
   if (source.kind === "directory" || source.persistence === "PERSISTED") return false;
+  if (isMetadataOnly(source)) return false;
   const isAwaited = source.persistence === "TO_BE_PERSISTED" || source.replaces.length > 0;
   return view.rules() >= 4 && ((persists ?? !source.isCompleted) || isAwaited);
 }
@@ -249,7 +270,11 @@ export function setAttribute(
       ttlMs: command.ttlMs ?? before.ttlMs,
       ttlAction: command.ttlAction ?? before.ttlAction,
     };
-    editor.put(after);
+    // Only `setPosixAttributes` checks whether a program may keep its privileges.
+    const isGuarded = (owner ?? group ?? mode) !== null && after.kind === "file";
+    const changed = isGuarded ? withSpecialBits(after, 0) : after;
+    editor.put(changed);
+    intentIds.push(...attributesChanged(context, changed));
     if (after.isPinned !== before.isPinned) editor.notePin(after);
     if (asksForCopies(before) || asksForCopies(after)) editor.noteCopies(after);
     if (before.isInUfs && (owner !== null || group !== null || mode !== null)) {
@@ -264,13 +289,16 @@ export function setAttribute(
 }
 
 export function setMedia(
-  { editor }: ChangeContext,
+  context: ChangeContext,
   inodes: AttributePlan,
   { media }: CommandOf<"setMedia">,
 ): Outcome {
+  const { editor } = context;
   for (const { id } of inodes) {
     const inode = editor.view.existing(id);
-    if (inode.isPinned) editor.put({ ...inode, media });
+    if (!inode.isPinned) continue;
+    editor.put({ ...inode, media });
+    attributesChanged(context, editor.view.existing(id));
   }
   return NOTHING;
 }

@@ -17,7 +17,13 @@ import type { ApplyValue, DirectoryInode, Inode } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { lastOf, type NamespaceView, type Walk } from "../model/inode_tree.ts";
 import type { MountTable } from "../model/mount_table.ts";
-import { checkAccessTo, checkTraversal, EXECUTE, WRITE } from "../model/permissions.ts";
+import {
+  checkAccessTo,
+  checkSticky,
+  checkTraversal,
+  EXECUTE,
+  WRITE,
+} from "../model/permissions.ts";
 import { reserves } from "../model/rules.ts";
 
 export type CheckContext = {
@@ -92,6 +98,7 @@ export function checkMayChangeEntries(context: CheckContext, walk: Walk): void {
   const parent = walk.inodes[walk.names.length - 1];
   invariant(parent !== undefined, "a path below the root has a parent");
   checkAccessTo(context.principal, walk, parent, WRITE | EXECUTE);
+  if (walk.missing.length === 0) checkSticky(context.principal, walk, parent, lastOf(walk));
 }
 
 /**

@@ -38,6 +38,8 @@ import {
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { lastOf, targetOf, type Walk } from "../model/inode_tree.ts";
 import { checkTraversal, mayAccess, WRITE } from "../model/permissions.ts";
+import { isMetadataOnly } from "../model/posix/attributes.ts";
+import { isHardLinked, siblingsOf } from "../model/posix/hard_links.ts";
 import { asksForCopies } from "../model/replication_index.ts";
 import { reserves } from "../model/rules.ts";
 import { NO_VERSIONS } from "../model/store_version.ts";
@@ -54,6 +56,7 @@ import {
   ufsPathOf,
   walkToExisting,
 } from "./context.ts";
+import { groupBelow, withNewBits } from "./posix/attributes.ts";
 import { detach } from "./remove.ts";
 
 /** Mode of missing parent directories, unless the entry gives one. */
@@ -95,12 +98,13 @@ export function listOf(parent: DirectoryInode, mode: number): Pick<Inode, "mode"
 }
 
 export function addDirectory(
-  { editor, principal, timeMs }: ChangeContext,
+  context: ChangeContext,
   parentId: InodeId,
   name: string,
   mode: number,
   extra: Partial<DirectoryInode> = {},
 ): DirectoryInode {
+  const { editor, principal, timeMs } = context;
   const parent = editor.directory(parentId);
   const directory: DirectoryInode = {
     kind: "directory",
@@ -111,7 +115,7 @@ export function addDirectory(
     modifiedMs: timeMs,
     accessedMs: timeMs,
     owner: principal.user,
-    group: principal.groups[0] ?? "",
+    group: groupBelow(parent, principal),
     ...listOf(parent, mode),
     defaultAcl: parent.defaultAcl,
     isPinned: parent.isPinned,
@@ -129,8 +133,8 @@ export function addDirectory(
     childVersion: 0,
     ...extra,
   };
-  editor.link(parentId, directory, timeMs);
-  return directory;
+  editor.link(parentId, withNewBits(context, parent, directory, mode), timeMs);
+  return editor.directory(directory.id);
 }
 
 /**
@@ -216,7 +220,7 @@ export function createFile(
     modifiedMs: timeMs,
     accessedMs: timeMs,
     owner: principal.user,
-    group: principal.groups[0] ?? "",
+    group: groupBelow(parent, principal),
     ...listOf(parent, command.mode),
     isPinned: parent.isPinned,
     media: parent.media,
@@ -236,7 +240,7 @@ export function createFile(
     formerId: null,
     replaces: isKept && replaced !== null ? versionsInStore(replaced) : NO_VERSIONS,
   };
-  editor.link(parentId, file, timeMs);
+  editor.link(parentId, withNewBits(context, parent, file, command.mode), timeMs);
   if (file.isPinned) editor.notePin(file);
   if (asksForCopies(file)) editor.noteCopies(file);
   return { value: { kind: "inode", id: file.id }, intentIds };
@@ -411,10 +415,18 @@ export function newTemporary({ editor, timeMs }: ChangeContext, fileId: InodeId)
  * under store.
  */
 export function toBePersisted(context: ChangeContext, file: FileInode): void {
+  if (isMetadataOnly(file)) return;
+  enqueue(context, file);
+  for (const name of siblingsOf(context.editor.view, file))
+    if (name.persistence === "NOT_PERSISTED") enqueue(context, name);
+}
+
+function enqueue(context: ChangeContext, file: FileInode): void {
   const { editor } = context;
   const tempUfsPath = newTemporary(context, file.id);
   if (tempUfsPath === null) return;
-  const isEmpty = file.lengthBytes === 0;
+  // Another name of the file may be reserved, and so must wait for its intent.
+  const isEmpty = file.lengthBytes === 0 && !isHardLinked(file);
   editor.put({ ...file, persistence: "TO_BE_PERSISTED", isInUfs: isEmpty });
   editor.putPersist(file.id, { tempUfsPath, state: isEmpty ? "committing" : "waiting" });
   if (isEmpty) bringToUfs(context, file, null);

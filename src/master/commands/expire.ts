@@ -16,6 +16,7 @@ import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { reserves } from "../model/rules.ts";
 import { ttlEndOf } from "../model/ttl_index.ts";
 import { type ChangeContext, type CheckContext, NOTHING, type Outcome } from "./context.ts";
+import { handoversBefore } from "./posix/handover.ts";
 import { checkRemove, detach } from "./remove.ts";
 import { isReserved } from "./store_ops/footprint.ts";
 import { reserve } from "./store_ops/reserve.ts";
@@ -72,6 +73,7 @@ function removeExpired(
   const { editor, principal, timeMs } = context;
   if (reserves(editor.view) && isReserved(editor.view, path)) return [];
   const command = { kind: "remove", path, isRecursive: true, isAlluxioOnly } as const;
+  if (handoversBefore(editor.view, command).length > 0) return [];
   const held = reserve(context, { timeMs, operationId: null, principal, command }, true);
   if (held !== null) return held.intentIds;
   const intentIds = detach(context, inode, isAlluxioOnly ? "keep" : "removeExpired");

@@ -41,6 +41,9 @@ const DEDUPE_TAGS: Partial<Record<Command["kind"], number>> = {
   mount: 26,
   unmount: 27,
   updateMount: 28,
+  link: 88,
+  makeSpecial: 90,
+  setPosixAttributes: 91,
 };
 
 /** The change itself, without its conditions. */

@@ -6,7 +6,8 @@
 import { RockpoolError } from "../../common/errors.ts";
 import type { Call } from "../model/api.ts";
 import type { Command, CommandOf } from "../model/command.ts";
-import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
+import type { NamespaceView } from "../model/inode_tree.ts";
+import { shownAt } from "../model/posix/symbolic_links.ts";
 import type { CheckContext } from "./context.ts";
 
 function isSame(left: Uint8Array | undefined, right: Uint8Array): boolean {
@@ -16,12 +17,12 @@ function isSame(left: Uint8Array | undefined, right: Uint8Array): boolean {
 
 /** @throws RockpoolError ABORTED when something else is at the path by now */
 export function checkUnchanged(
-  { view }: CheckContext,
+  { view, principal }: CheckContext,
   { seen: { path, id, xattr } }: CommandOf<"ifUnchanged">,
 ): void {
-  const found = targetOf(view.walk(path));
+  const found = shownAt(view, principal, path).find((inode) => inode.id === id);
   const isAsSeen =
-    found?.id === id &&
+    found !== undefined &&
     Object.entries(xattr).every(([name, value]) => isSame(found.xattr[name], value));
   if (isAsSeen) return;
   throw new RockpoolError(

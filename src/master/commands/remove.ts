@@ -23,6 +23,7 @@ import {
   type Outcome,
   walkToExisting,
 } from "./context.ts";
+import { statusChanged } from "./posix/attributes.ts";
 import { detachAhead, type InUfs } from "./replay/ahead_of_store.ts";
 import { free, noteAbandoned, noteLeft } from "./unlink.ts";
 
@@ -39,6 +40,7 @@ export function checkRemove(context: CheckContext, command: CommandOf<"remove">)
       "FAILED_PRECONDITION",
       `Cannot delete non-empty directory "${path}" because recursive is set to false`,
       "Ask for a recursive delete",
+      { reason: "NOT_EMPTY" },
     );
   return target;
 }
@@ -87,6 +89,7 @@ export function removeAbandoned(
 export function detach(context: ChangeContext, target: Inode, inUfs: InUfs = "keep"): number[] {
   const { editor, timeMs } = context;
   if (!reserves(editor.view)) return detachAhead(context, target, inUfs);
+  if (target.extras?.linkOf !== undefined) statusChanged(context, target);
   editor.unlink(target, timeMs);
   free(editor, target);
   if (target.kind === "file" && !target.isCompleted) noteAbandoned(editor, target);

@@ -17,6 +17,7 @@ import {
   type Outcome,
   ufsPathOf,
 } from "./context.ts";
+import { attributesChanged } from "./posix/attributes.ts";
 
 type AclChange = Pick<CommandOf<"setAcl">, "action" | "entries">;
 
@@ -73,12 +74,14 @@ export function checkSetAcl(context: CheckContext, command: CommandOf<"setAcl">)
   });
 }
 
-export function setAcl({ editor, timeMs }: ChangeContext, inodes: AclPlan): Outcome {
+export function setAcl(context: ChangeContext, inodes: AclPlan): Outcome {
+  const { editor, timeMs } = context;
   const intentIds: number[] = [];
   for (const after of inodes) {
     const { id, mode, isInUfs } = after;
     const hasNewMode = mode !== editor.view.existing(id).mode;
     editor.put(after);
+    intentIds.push(...attributesChanged(context, after));
     if (!isInUfs || !hasNewMode) continue;
     // The under store has only modes, no ACLs.
     const action = { kind: "setAttributes", owner: null, group: null, mode } as const;

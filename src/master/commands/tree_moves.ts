@@ -79,8 +79,11 @@ export class TreeMoves {
       case "createFile":
       case "replaceFile":
       case "createDirectory":
+      case "makeSpecial":
       case "completeFile":
         return this.#enter(command.path, null, journal);
+      case "link":
+        return this.#enter(command.dstPath, null, journal);
       case "mount":
         // Who replaces a mount holds its tree.
         return command.isRemount ? journal() : this.#enter(command.path, null, journal);

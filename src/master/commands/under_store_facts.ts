@@ -19,6 +19,7 @@ import {
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import type { IntentAction } from "../model/intent.ts";
 import { isTemporary } from "../model/mount_table.ts";
+import { asLink } from "../model/posix/attributes.ts";
 import { asksForCopies } from "../model/replication_index.ts";
 import { reserves } from "../model/rules.ts";
 import { pathOfUfs } from "../model/store_paths.ts";
@@ -178,7 +179,8 @@ function loadChild(
     return;
   }
   const parent = editor.directory(parentId);
-  const found = inodeOf(editor.takeContainerId(), parent, fact, blockSizeBytes);
+  const plain = inodeOf(editor.takeContainerId(), parent, fact, blockSizeBytes);
+  const found = fact.linkTarget ? asLink(plain, fact.linkTarget) : plain;
   const isPinned = parent.isPinned || former?.isPinned === true;
   const media = parent.isPinned ? parent.media : (former?.media ?? []);
   // Numbers of copies belong to the name, so a new version of the file keeps them.

@@ -17,6 +17,7 @@ import {
   NOTHING,
   type Outcome,
 } from "./context.ts";
+import { attributesChanged } from "./posix/attributes.ts";
 
 type Xattr = Inode["xattr"];
 type XattrChange = Pick<CommandOf<"setXattr">, "strategy" | "xattr">;
@@ -63,13 +64,15 @@ export function checkSetXattr(
 }
 
 export function setXattr(
-  { editor }: ChangeContext,
+  context: ChangeContext,
   ids: readonly InodeId[],
   command: CommandOf<"setXattr">,
 ): Outcome {
+  const { editor } = context;
   for (const id of ids) {
     const inode = editor.view.existing(id);
     editor.put({ ...inode, xattr: changed(inode.xattr, command) });
+    attributesChanged(context, editor.view.existing(id));
   }
   return NOTHING;
 }

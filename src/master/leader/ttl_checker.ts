@@ -21,10 +21,11 @@ import { Turns } from "../../world/turns.ts";
 import { NO_ATTRIBUTES } from "../commands/change.ts";
 import { removalProblem } from "../commands/expire.ts";
 import type { MasterState } from "../commands/state_machine.ts";
-import { isReserved } from "../commands/store_ops/footprint.ts";
-import type { DirectoryInode } from "../model/inode.ts";
+import { blockerOf, footprintOf, isReserved } from "../commands/store_ops/footprint.ts";
+import type { DirectoryInode, Inode } from "../model/inode.ts";
 import { type Listed, walkTree } from "../model/listing.ts";
 import { hasPersistWaits } from "../model/persist_wait_index.ts";
+import { handoversFor } from "../model/posix/hard_links.ts";
 import { type TtlEnd, ttlEndOf, ttlEnds } from "../model/ttl_index.ts";
 import { unevictableWithin } from "./durability/object_metadata.ts";
 import { pendingPersists } from "./durability/pending_persists.ts";
@@ -33,6 +34,7 @@ import { LeadershipSignal } from "./leadership_signal.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { Reclaimer } from "./reclaimer.ts";
+import { handOverAll } from "./store_ops/handovers.ts";
 import type { UfsIntents } from "./store_ops/ufs_intents.ts";
 import type { Writers } from "./writes/writers.ts";
 import { WrittenBelow } from "./writes/written_below.ts";
@@ -293,12 +295,22 @@ export class TtlChecker {
     const removed = action === "DELETE_ALLUXIO" ? await this.#evictable(listed) : listed;
     if (removed.length === 0) return;
     const context = { view, mounts: view.mounts(), principal: SYSTEM };
-    for (const { path } of removed) {
+    for (const { path, inode } of removed) {
       const reason = removalProblem(context, path, action);
       if (reason !== null) onEvent({ kind: "ttlRefused", path, reason });
+      else await this.#handOver(inode);
     }
     await this.#propose(removed, action, throughMs);
     reclaimer.wake();
+  }
+
+  /** Waits for no store: a path that still has primaries expires in a later round. */
+  #handOver(inode: Inode): Promise<void> {
+    const { state, proposer } = this.#parts;
+    return handOverAll(state.view, [...handoversFor(state.view, inode)], async (command) => {
+      if (blockerOf(state.view, footprintOf(state.view, command)) === null)
+        await proposer.propose(SYSTEM, command);
+    });
   }
 
   /** Leaves out paths with the only copy of an object's metadata, whose action becomes FREE. */

@@ -12,6 +12,7 @@ import type {
 } from "../../common/file_facts.ts";
 import type { BlockId, InodeId, WorkerId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
+import type { PosixFacts } from "../../common/posix.ts";
 
 /**
  * The user who makes a call. The leader looks up groups and superuser status; the journal entry
@@ -36,6 +37,11 @@ export type SeenPath = {
 export type Call = {
   readonly principal: Principal;
   readonly operationId: OperationId | null;
+  /**
+   * Symbolic links are "kept" for callers that resolve them, and "refused" to readers that are
+   * confined to a directory. Left out: links to files are followed.
+   */
+  readonly links?: "kept" | "refused";
   /** "host:port" of the connection on which an operation came. */
   readonly peer?: string;
   /** Time since the first try of a repeated operation, if its client tells it. */
@@ -102,6 +108,8 @@ export type FileInfo = FileFacts & {
   readonly path: Path;
   readonly ttlAction: TtlAction;
   readonly xattr: Readonly<Record<string, Uint8Array>>;
+  /** Undefined when they follow from the other fields. */
+  readonly posix?: PosixFacts | undefined;
   /** The storage media that the pin names; empty for any. */
   readonly media: readonly string[];
   /**
@@ -211,6 +219,8 @@ export type RemoveOptions = {
 
 export type RenameOptions = {
   readonly isOverwrite: boolean;
+  /** A directory may replace an empty one. */
+  readonly replacesDirectory?: boolean;
   /**
    * Persists files that are only in the cache, since some programs commit their output by a rename.
    */

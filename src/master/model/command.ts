@@ -33,6 +33,7 @@ import type { BlockId, InodeId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
 import { aclAction, aclEntry } from "./acl.ts";
 import { loadJob } from "./load_job.ts";
+import { newTime, special } from "./posix/codecs.ts";
 
 const VERSION = 1;
 
@@ -60,10 +61,7 @@ export const xattr: Codec<Readonly<Record<string, Uint8Array>>> = {
 /** Pairs of name and value. Their order is part of the entry. */
 export const properties = list(struct({ name: text, value: text }));
 
-/** Metadata of one directory entry, as the under store reported it. */
-const fact = struct({
-  name: text,
-  isDirectory: bool,
+const factAttributes = struct({
   lengthBytes: uint,
   lastModifiedMs: uint,
   owner: text,
@@ -71,7 +69,28 @@ const fact = struct({
   mode: uint,
   fingerprint: text,
 });
-export type UfsFact = ValueOf<typeof fact>;
+/** Metadata of one directory entry, as the under store reported it. */
+export type UfsFact = ValueOf<typeof factAttributes> & {
+  readonly name: string;
+  readonly isDirectory: boolean;
+  readonly linkTarget?: Uint8Array | null;
+};
+/** A bool before rules 12. */
+const factKind = oneOf("file", "directory", "symlink");
+const fact: Codec<UfsFact> = {
+  write(w, value) {
+    const { name, isDirectory, linkTarget } = value;
+    w.text(name);
+    factKind.write(w, linkTarget ? "symlink" : isDirectory ? "directory" : "file");
+    factAttributes.write(w, value);
+    if (linkTarget) w.bytes(linkTarget);
+  },
+  read(r) {
+    const [name, kind] = [r.text(), factKind.read(r)];
+    const plain = { name, isDirectory: kind === "directory", ...factAttributes.read(r) };
+    return kind === "symlink" ? { linkTarget: bytes.read(r), ...plain } : plain;
+  },
+};
 
 const outcomeFields = {
   id: uint,
@@ -117,7 +136,26 @@ const completion = struct({
   contentHash: text,
 });
 const removal = struct({ path, isRecursive: bool, isAlluxioOnly: bool });
-const renaming = struct({ path, dstPath: path, isOverwrite: bool });
+const twoPaths = struct({ path, dstPath: path });
+/** A bool before rules 12. */
+const replaceable = oneOf("nothing", "file", "directory", "either");
+const renaming: Codec<
+  ValueOf<typeof twoPaths> & { readonly isOverwrite: boolean; readonly replacesDirectory?: true }
+> = {
+  write(w, value) {
+    twoPaths.write(w, value);
+    if (value.replacesDirectory) replaceable.write(w, value.isOverwrite ? "either" : "directory");
+    else replaceable.write(w, value.isOverwrite ? "file" : "nothing");
+  },
+  read(r) {
+    const [paths, what] = [twoPaths.read(r), replaceable.read(r)];
+    const isOverwrite = what === "file" || what === "either";
+    const plain = { path: paths.path, dstPath: paths.dstPath, isOverwrite };
+    return what === "directory" || what === "either"
+      ? { replacesDirectory: true, ...plain }
+      : plain;
+  },
+};
 /** Changes these inodes; a recursive change is split into several entries. */
 const attributes = struct({
   ids: list(inodeId),
@@ -378,6 +416,23 @@ const command = union({
   replaceFile: [54, newFile],
   /** Renames a path, and persists it if it is a complete file; with `replaceFile`'s promise. */
   renameToPersist: [55, renaming],
+  /** Gives the file at `path` a further name. */
+  link: [88, twoPaths],
+  /** Makes `dstPath` the primary name of the file at `path`; see commands/posix/handover.ts. */
+  handOver: [89, twoPaths],
+  /** Creates a symbolic link, which `persists` queues for the store, or another special file. */
+  makeSpecial: [90, struct({ path, special, mode: uint, persists: bool, ttlMs: int, ttlAction })],
+  setPosixAttributes: [
+    91,
+    struct({
+      path,
+      owner: nullable(text),
+      group: nullable(text),
+      mode: nullable(uint),
+      atime: newTime,
+      mtime: newTime,
+    }),
+  ],
 });
 export type Command = ValueOf<typeof command>;
 export type CommandOf<K extends Command["kind"]> = Extract<Command, { kind: K }>;

@@ -55,11 +55,16 @@ const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
   skipIds: 1,
   renameToPersist: 4,
   replaceFile: 4,
+  handOver: 12,
+  link: 12,
+  makeSpecial: 12,
+  setPosixAttributes: 12,
   intentsResolved: 12,
   partlyDeleted: 12,
 };
 
 export function minimumRules(command: Command): number {
+  if ("replacesDirectory" in (command.kind === "ifUnchanged" ? command.change : command)) return 12;
   const ofFields = "ttlAction" in command && command.ttlAction === "DELETE_ALLUXIO" ? 1 : 0;
   return Math.max(MINIMUM_RULES[command.kind], ofFields);
 }

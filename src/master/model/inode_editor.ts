@@ -40,6 +40,15 @@ import {
   ufsPathsOf,
 } from "./intent.ts";
 import type { MountTable } from "./mount_table.ts";
+import { withExtras } from "./posix/attributes.ts";
+import {
+  addToIndex,
+  forgetName,
+  isHardLinked,
+  leadsToPrimary,
+  removeFromIndex,
+  withoutLinks,
+} from "./posix/hard_links.ts";
 import { FOLDER_QUOTAS, putQuota, type Quota } from "./quota.ts";
 import { asksForCopies, forgetCopies, noteCopies } from "./replication_index.ts";
 import {
@@ -238,6 +247,7 @@ export class NamespaceEditor {
     this.#tree?.setChild(parentId, inode.name, inode.id);
     this.put(inode);
     this.#countChild(parentId, 1, timeMs);
+    if (leadsToPrimary(this.view, inode)) addToIndex(this, inode);
     if (timeMs !== null && isStored(inode)) this.noteStoreChange("changed", inode);
   }
 
@@ -261,16 +271,18 @@ export class NamespaceEditor {
   unlink(inode: Inode, timeMs: number | null): void {
     this.transaction.remove(dentryKey(inode.parentId, inode.name));
     this.#countChild(inode.parentId, -1, timeMs);
+    if (leadsToPrimary(this.view, inode)) removeFromIndex(this, inode);
     if (timeMs !== null && isStored(inode)) this.noteStoreChange("changed", inode);
   }
 
   /** @param timeMs null when the change comes from the under store, not from a user */
   #countChild(parentId: InodeId, difference: number, timeMs: number | null): void {
     const parent = this.directory(parentId);
+    const isModified = timeMs !== null && parent.extras?.mtime !== undefined;
     const isCounted = parent.childVersion === 0 || this.view.rules() < 12;
     const childVersion = parent.childVersion + (isCounted ? 1 : 0);
     this.put({
-      ...parent,
+      ...(isModified ? withExtras(parent, { mtime: undefined }) : parent),
       childCount: parent.childCount + difference,
       ...(timeMs === null ? {} : { modifiedMs: timeMs, childVersion }),
     });
@@ -296,6 +308,7 @@ export class NamespaceEditor {
       if (this.#mayHaveQuotas) this.putQuota(idKey(FOLDER_QUOTAS, inode.id), NO_QUOTA);
       return;
     }
+    if (isHardLinked(inode)) forgetName(this, inode);
     if (inode.isPinned) this.notePin({ ...inode, isPinned: false });
     if (asksForCopies(inode)) forgetCopies(this.transaction, inode.id);
     if (inode.formerId !== null) this.transaction.remove(idKey(TABLE.moved, inode.formerId));
@@ -313,7 +326,7 @@ export class NamespaceEditor {
   reissue(before: FileInode, complete: FileInode): FileInode {
     const id = fileIdOf(this.takeContainerId());
     const file: FileInode = { ...complete, id, lostSequences: [], formerId: before.id };
-    this.removeInode(before);
+    this.removeInode(withoutLinks(before));
     this.transaction.put(dentryKey(file.parentId, file.name), dentryValue(id));
     this.transaction.put(idKey(TABLE.moved, before.id), dentryValue(id));
     this.put(file);

@@ -8,12 +8,26 @@
  * @module
  */
 import { DecodeError } from "../../common/bytes.ts";
-import type { Codec, ValueOf } from "../../common/codec.ts";
+import { type Codec, list, uint, type ValueOf } from "../../common/codec.ts";
 import { inodeId } from "./command.ts";
+import { instant, special } from "./posix/codecs.ts";
 
 const FIELDS = {
   /** The identity that all versions of a file share. Left out: the inode's own id. */
   nodeId: [1, inodeId],
+  /** The type of a file that is not a regular one. */
+  special: [12, special],
+  /** The setuid, setgid and sticky bits. */
+  specialBits: [13, uint],
+  /** Left out: `accessedMs`. */
+  atime: [14, instant],
+  /** Left out: `modifiedMs`. */
+  mtime: [15, instant],
+  /** The last change of attributes or names. */
+  changedMs: [16, uint],
+  /** See posix/hard_links.ts for these two. */
+  otherNames: [17, list(inodeId)],
+  linkOf: [18, inodeId],
 } as const;
 
 type Name = keyof typeof FIELDS;

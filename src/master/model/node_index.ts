@@ -16,11 +16,13 @@ import { dentryValue, idKey, idOfDentryValue } from "./row_keys.ts";
 export const NODES = 0x14;
 
 export function nodeIdOf(inode: Inode): InodeId {
-  return inode.extras?.nodeId ?? inode.id;
+  return inode.extras?.nodeId ?? inode.extras?.linkOf ?? inode.id;
 }
 
 /** Makes an inode the next version of another. Needs rules 12. */
 export function succeeding<T extends Inode>(former: Inode, inode: T): T {
+  // The file lives on under its other names.
+  if ((former.extras?.otherNames ?? former.extras?.linkOf) !== undefined) return inode;
   return { ...inode, extras: { ...inode.extras, nodeId: nodeIdOf(former) } };
 }
 

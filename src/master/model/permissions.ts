@@ -8,10 +8,12 @@
 import { bitsText, modeText } from "../../common/acl.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { ROOT_PATH } from "../../common/path.ts";
+import { STICKY } from "../../common/posix.ts";
 import { allowedBits } from "./acl.ts";
 import type { Principal } from "./api.ts";
 import type { Inode } from "./inode.ts";
 import type { Walk } from "./inode_tree.ts";
+import { specialBitsOf } from "./posix/attributes.ts";
 
 export const READ = 4;
 export const WRITE = 2;
@@ -94,6 +96,7 @@ export function checkOwner(principal: Principal, inode: Inode, place: string): v
     "PERMISSION_DENIED",
     `Permission denied: user=${principal.user} is not the owner of path=${place}`,
     `Only ${inode.owner} and the superuser may do this`,
+    { reason: "NOT_PERMITTED" },
   );
 }
 
@@ -104,5 +107,23 @@ export function checkSuperuser(principal: Principal): void {
     "PERMISSION_DENIED",
     `Permission denied: ${principal.user} is not a super user or in super group`,
     "Act as the user that runs the master, or join the super group",
+  );
+}
+
+/** A refusal that no permission bit could lift: EPERM rather than EACCES. */
+export function notPermitted({ user }: Principal, why: string, remedy: string): RockpoolError {
+  const message = `Permission denied: user=${user} ${why}`;
+  return new RockpoolError("PERMISSION_DENIED", message, remedy, { reason: "NOT_PERMITTED" });
+}
+
+/** In a sticky directory, only its owner and that of an entry may remove or rename the entry. */
+export function checkSticky(principal: Principal, asked: Asked, parent: Inode, entry: Inode): void {
+  const { user, isSuperuser } = principal;
+  if (isSuperuser || (specialBitsOf(parent) & STICKY) === 0) return;
+  if (user === parent.owner || user === entry.owner) return;
+  throw notPermitted(
+    principal,
+    `is not the owner of path=${asked.path}, whose directory has the sticky bit`,
+    `Ask ${entry.owner}, or act as the superuser`,
   );
 }

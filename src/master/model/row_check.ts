@@ -18,6 +18,7 @@ import {
 } from "./inode.ts";
 import { intentRow } from "./intent.ts";
 import { PERSIST_WAITS } from "./persist_wait_index.ts";
+import { PRIMARY_INDEX } from "./posix/hard_links.ts";
 import { FOLDER_QUOTAS, quotaRow, USER_QUOTAS, userOfKey } from "./quota.ts";
 import { resultOrderRow } from "./result_order.ts";
 import { idOfKey, nameOfDentryKey, pathOfConfigurationKey, TABLE } from "./row_keys.ts";
@@ -93,6 +94,13 @@ const CHECKS: ReadonlyMap<number | undefined, Check> = new Map<number, Check>([
     PERSIST_WAITS,
     (key, value) => {
       requireLength(key.length === ID_KEY_BYTES + ID_BYTES, "key of a wait", key);
+      none(value);
+    },
+  ],
+  [
+    PRIMARY_INDEX,
+    (key, value) => {
+      checkName(key);
       none(value);
     },
   ],

@@ -21,6 +21,7 @@ import type { Command } from "../model/command.ts";
 import type { DirectoryInode, Inode } from "../model/inode.ts";
 import { lastOf, targetOf } from "../model/inode_tree.ts";
 import { type ListingParts, walkTree } from "../model/listing.ts";
+import { primaryOf } from "../model/posix/hard_links.ts";
 import { checkNumbers } from "../model/replication_index.ts";
 import type { NamespaceReader } from "./namespace_reader.ts";
 
@@ -62,7 +63,10 @@ export class AttributeChanger {
     const attributes = { ...given, replicationMin };
     const { change, check, loader } = this.#parts;
     const target = await this.#existing(call, path);
-    if (call.writtenFileId !== undefined && call.writtenFileId !== target.id)
+    if (
+      call.writtenFileId !== undefined &&
+      call.writtenFileId !== primaryOf(this.#parts.state.view, target).id
+    )
       throw notTheWrittenFile(path);
     checkNumbers(target, attributes);
     await this.#checkMayEnd(call, path, target, attributes);

@@ -7,9 +7,12 @@ import type { Path } from "../../common/path.ts";
 import { defaultAclOf, extendedEntries } from "../model/acl.ts";
 import type { BlockInfo, BlockLocations, FileInfo } from "../model/api.ts";
 import { blockIdsOf, lengthAt } from "../model/file_blocks.ts";
-import type { FileInode, Inode } from "../model/inode.ts";
+import { type FileInode, type Inode, NO_PARENT } from "../model/inode.ts";
+import type { NamespaceView } from "../model/inode_tree.ts";
 import type { MountTable } from "../model/mount_table.ts";
 import { offeredLocations } from "../model/offered_locations.ts";
+import { LINK_XATTR, posixFactsOf } from "../model/posix/attributes.ts";
+import { primaryOf } from "../model/posix/hard_links.ts";
 import { copiesMin, isHeld } from "../model/replication_index.ts";
 
 const MEMORY_TIER = "MEM";
@@ -46,11 +49,41 @@ function blocksOf(file: FileInode, locations: BlockFinder): Cached {
   };
 }
 
-export function fileInfoOf(
-  inode: Inode,
-  path: Path,
-  parts: { readonly mounts: MountTable; readonly blocks: BlockFinder },
-): FileInfo {
+type Parts = {
+  readonly view: NamespaceView;
+  readonly mounts: MountTable;
+  readonly blocks: BlockFinder;
+};
+type Name = Pick<FileInfo, "name" | "path" | "ttlMs" | "ttlAction" | "inode">;
+
+/** A file as it appears under the name of a link. */
+export function underName(file: FileInfo, { name, path, ttlMs, ttlAction, inode }: Name): FileInfo {
+  // A new object, since the encoded form of an info is cached by it.
+  return {
+    ...file,
+    name,
+    path,
+    ttlMs,
+    ttlAction,
+    inode: { parentId: inode?.parentId ?? NO_PARENT },
+  };
+}
+
+export function fileInfoOf(inode: Inode, path: Path, parts: Parts): FileInfo {
+  const primary = primaryOf(parts.view, inode);
+  if (primary !== inode) {
+    const file = fileInfoOf(primary, parts.view.pathOf(primary.id) ?? path, parts);
+    return underName(file, { path, inode, ...inode });
+  }
+  const info = ownInfoOf(inode, path, parts);
+  const special = inode.extras?.special;
+  if (special?.kind !== "symlink") return info;
+  // Mounts of 46ce0a8 know links by this attribute.
+  const xattr = { ...inode.xattr, [LINK_XATTR]: special.target };
+  return { ...info, lengthBytes: 0, mode: 0o777, xattr };
+}
+
+function ownInfoOf(inode: Inode, path: Path, parts: Parts): FileInfo {
   const { mount, ufsPath } = parts.mounts.resolve(path);
   const isFile = inode.kind === "file";
   const cached = isFile ? blocksOf(inode, parts.blocks) : NO_BLOCKS;
@@ -84,6 +117,7 @@ export function fileInfoOf(
     replicationMax: inode.replicationMax,
     ufsFingerprint: inode.ufsFingerprint,
     xattr: inode.xattr,
+    posix: posixFactsOf(inode),
     media: inode.media,
     blocks: cached.blocks,
     inAlluxioPercentage: cached.inAlluxioPercentage,

@@ -79,6 +79,7 @@ import { JournaledBlocks } from "./journaled_blocks.ts";
 import { FILE_SYSTEM_MASTER_DEFAULTS, type FileSystemMasterOptions } from "./namespace_options.ts";
 import { NamespaceReader } from "./namespace_reader.ts";
 import { type Creation, prepareToMake, withParents } from "./new_paths.ts";
+import { PosixCalls, type PosixMaster } from "./posix/posix_calls.ts";
 import { removeChecked } from "./removal_check.ts";
 import { type RenameParts, Renames } from "./renames.ts";
 
@@ -100,6 +101,7 @@ export type FileSystemMasterParts = {
 
 export type NamespaceServices = {
   readonly fileSystem: FileSystemMaster;
+  readonly posix: PosixMaster;
   readonly blockNamespace: BlockNamespace;
   readonly persistQueue: PersistQueue;
   /** Changes that under stores have not made yet. */
@@ -115,6 +117,7 @@ export function createFileSystemMaster(parts: FileSystemMasterParts): NamespaceS
   noticeWriters(master, master.writers);
   return {
     fileSystem: master,
+    posix: master.posix,
     blockNamespace: master.blockNamespace,
     persistQueue: master.persistQueue,
     ttl: master.ttl,
@@ -126,6 +129,7 @@ export function createFileSystemMaster(parts: FileSystemMasterParts): NamespaceS
 class JournaledFileSystemMaster implements FileSystemMaster {
   readonly persistQueue: PersistQueue;
   readonly ttl: TtlChecker;
+  readonly posix: PosixMaster;
   readonly storeChanges: StoreChanges;
   readonly writers: Writers;
   readonly #journal: JournalSystem<ApplyResult>;
@@ -200,6 +204,14 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     this.ttl = new TtlChecker({
       ...{ state, proposer, intents, reclaimer, world, onEvent, writers },
       waits: this.#waits,
+    });
+    this.posix = new PosixCalls({
+      view: state.view,
+      loader,
+      reader: this.#reader,
+      barrier: this.#barrier,
+      prepareToMake: (creation) => this.#prepareToMake(creation),
+      change: (call, command, prepare) => this.#change(call, command, prepare),
     });
     this.#attributes = new AttributeChanger({
       ...{ journal, state, loader, reader: this.#reader, begin },

@@ -18,7 +18,8 @@ import {
 } from "../model/inode.ts";
 import { type Listed, type ListingParts, walkTree } from "../model/listing.ts";
 import type { MountTable } from "../model/mount_table.ts";
-import { checkAccessTo, EXECUTE, WRITE } from "../model/permissions.ts";
+import { checkAccessTo, checkSticky, EXECUTE, WRITE } from "../model/permissions.ts";
+import { primaryOf } from "../model/posix/hard_links.ts";
 import { isHeld } from "../model/replication_index.ts";
 
 /** A path with its inode, and how to walk the tree below it. */
@@ -57,13 +58,19 @@ export async function checkMayRemoveTree(
     checkAccessTo(principal, { path }, inode, WRITE | EXECUTE);
   };
   const parts = { view, prepare: check, mayEnter: () => true, pause };
-  const frames = [{ directoryId: directory.id, path: ROOT_PATH, afterName: null }];
-  for await (const _ of walkTree(parts, frames, { isRecursive: true, batchSize: LIST_BATCH }));
+  const frames = [
+    { directoryId: directory.id, path: view.pathOf(directory.id) ?? ROOT_PATH, afterName: null },
+  ];
+  for await (const batch of walkTree(parts, frames, { isRecursive: true, batchSize: LIST_BATCH }))
+    for (const entry of batch) {
+      const parent = view.inode(entry.inode.parentId);
+      if (parent !== null) checkSticky(principal, entry, parent, entry.inode);
+    }
 }
 
 /** The messages are Alluxio's. */
 function checkFreeable({ path, inode }: Listed, isForced: boolean): void {
-  if (inode.kind === "directory") return;
+  if (inode.kind === "directory" || inode.extras?.special !== undefined) return;
   if (inode.persistence !== "PERSISTED")
     throw new RockpoolError(
       "FAILED_PRECONDITION",
@@ -110,9 +117,9 @@ export async function freeTree(
   let count = 0;
   for await (const batch of everything(tree)) {
     // Files that became unpersisted since the check are skipped.
-    const files = batch.flatMap(({ inode: one }) =>
-      isFreeable(one, options.isForced) ? [one] : [],
-    );
+    const files = batch
+      .map(({ inode: one }) => primaryOf(tree.walk.view, one))
+      .filter((one) => isFreeable(one, options.isForced));
     const pinned = files.filter(isHeld);
     if (pinned.length > 0) await parts.unpin(pinned.map(({ id }) => id));
     for (const file of files) parts.blocks.blocksRemoved(blockIdsOf(file));

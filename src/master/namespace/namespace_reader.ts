@@ -59,6 +59,7 @@ import { BlockPlaces } from "./block_places.ts";
 import { type BlockFinder, fileInfoOf } from "./file_info.ts";
 import { ListingGaps } from "./listing_gaps.ts";
 import { ListingRefusals } from "./listing_refusals.ts";
+import { type FollowingParts, followLink, followLinks } from "./posix/followed_links.ts";
 
 /** Timeout for the free space of a store; a working store answers sooner. */
 const SPACE_WAIT_MS = 3000;
@@ -116,12 +117,23 @@ export class NamespaceReader {
   }
 
   infoOf(inode: Inode, path: Path): FileInfo {
-    return fileInfoOf(inode, path, { mounts: this.#state.view.mounts(), blocks: this.#blocks });
+    const { view } = this.#state;
+    return fileInfoOf(inode, path, { view, mounts: view.mounts(), blocks: this.#blocks });
   }
 
-  #infosOf(listed: readonly Listed[], blocks: BlockFinder = this.#blocks): FileInfo[] {
-    const parts = { mounts: this.#state.view.mounts(), blocks };
-    return listed.map(({ inode, path }) => fileInfoOf(inode, path, parts));
+  #infosOf(call: Call, listed: readonly Listed[], blocks: BlockFinder = this.#blocks) {
+    const { view } = this.#state;
+    const parts = { view, mounts: view.mounts(), blocks };
+    const infos = listed.map(({ inode, path }) => fileInfoOf(inode, path, parts));
+    return followLinks(this.#linkParts(call), call, infos);
+  }
+
+  #linkParts(call: Call): FollowingParts {
+    return {
+      view: this.#state.view,
+      load: (path) => this.#loader.ensureLoaded(path, freshnessFor(call)),
+      infoOf: (inode, path) => this.infoOf(inode, path),
+    };
   }
 
   contextOf(call: Call): CheckContext {
@@ -141,7 +153,10 @@ export class NamespaceReader {
     const walk = walkToExisting(this.contextOf(call), path);
     const inode = lastOf(walk);
     if (options.accessBits !== 0) checkAccessTo(call.principal, walk, inode, options.accessBits);
-    const info = this.infoOf(inode, path);
+    const own = this.infoOf(inode, path);
+    const reads = (options.accessBits & READ) !== 0;
+    const info =
+      own.posix === undefined ? own : await followLink(this.#linkParts(call), call, own, reads);
     return (await this.#places.addTo([info]))[0] ?? info;
   }
 
@@ -171,7 +186,7 @@ export class NamespaceReader {
   ): AsyncGenerator<readonly FileInfo[]> {
     const inode = await this.beginListing(call, path, loadMetadata);
     if (inode.kind === "file") {
-      yield this.#places.addTo([this.infoOf(inode, path)]);
+      yield this.#places.addTo(await this.#infosOf(call, [{ inode, path }]));
       return;
     }
     const frames = [{ directoryId: inode.id, path, afterName: null }];
@@ -187,7 +202,7 @@ export class NamespaceReader {
     const gaps = new ListingGaps(this.#state.view);
     try {
       for await (const batch of walkTree(gaps.watch(parts), frames, options))
-        yield this.#places.addTo(this.#infosOf(batch));
+        yield this.#places.addTo(await this.#infosOf(call, batch));
     } finally {
       evictions.end();
     }
@@ -290,7 +305,11 @@ export class NamespaceReader {
     const loadMetadata = isAskedAgain ? "once" : options.loadMetadata;
     const inode = await this.beginListing(call, path, loadMetadata);
     if (inode.kind === "file")
-      return { fileInfos: [this.infoOf(inode, path)], isTruncated: false, fileCount: 1 };
+      return {
+        fileInfos: await this.#infosOf(call, [{ inode, path }]),
+        isTruncated: false,
+        fileCount: 1,
+      };
     const walk = isRecursive ? recursiveWalk(path) : undefined;
     const freshness = freshnessFor(call, loadMetadata, walk);
     // A position in a tree is looked up in the directory, which must be complete for that.
@@ -345,8 +364,8 @@ export class NamespaceReader {
     return {
       fileInfos:
         options.hasPlaces === false
-          ? this.#infosOf(page, NOWHERE)
-          : await this.#places.addTo(this.#infosOf(page)),
+          ? await this.#infosOf(call, page, NOWHERE)
+          : await this.#places.addTo(await this.#infosOf(call, page)),
       isTruncated: found.length > batchSize,
       fileCount: isKnown && !isRecursive ? now.childCount : -1,
       directoryId: inode.id,

@@ -17,6 +17,7 @@ import type { Call, LoadMetadata, RemoveOptions } from "../model/api.ts";
 import type { DirectoryInode } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import { EXECUTE, mayAccess, WRITE } from "../model/permissions.ts";
+import { otherPathsOf } from "../model/posix/hard_links.ts";
 
 type Removal = { readonly call: Call; readonly path: Path; readonly options: RemoveOptions };
 
@@ -69,9 +70,9 @@ export async function removeChecked(
 }
 
 /** Whether a removal waits for earlier writes. One that is going to be refused does not. */
-function isOrdered({ proposer }: RemovalParts, { call, path, options }: Removal): boolean {
+function isOrdered({ state, proposer }: RemovalParts, { call, path, options }: Removal): boolean {
   const { isRecursive, isAlluxioOnly, isUnchecked = false } = options;
-  if (isAlluxioOnly || isUnchecked) return false;
+  if (isAlluxioOnly || isUnchecked || otherPathsOf(state.view, path).length > 0) return false;
   try {
     proposer.check(call.principal, { kind: "remove", path, isRecursive, isAlluxioOnly });
     return true;

@@ -40,12 +40,13 @@ export class Renames {
     call: Call,
     path: Path,
     dstPath: Path,
-    { isOverwrite, persists = false }: RenameOptions,
+    { isOverwrite, persists = false, replacesDirectory = false }: RenameOptions,
   ): Promise<void> {
     const { state, loader, unseen, proposer, change } = this.#parts;
     const { view } = state;
+    const reach = replacesDirectory && view.rules() >= 12 ? { replacesDirectory } : {};
     const commandFor = (kind: "rename" | "renameToPersist") =>
-      ({ kind, path, dstPath, isOverwrite }) as const;
+      ({ kind, path, dstPath, isOverwrite, ...reach }) as const;
     const command = commandFor(persists && view.rules() >= 4 ? "renameToPersist" : "rename");
     const prepare = async () => {
       await loader.ensureLoaded(path, freshnessFor(call));
@@ -56,6 +57,8 @@ export class Renames {
         ? loader.ensureLoadedForWrite(dstPath, freshnessFor(call), "directory")
         : loader.ensureLoadedForMove(dstPath, freshnessFor(call), isOverwrite && isInUfs));
       await unseen.checkClosed(call);
+      const there = replacesDirectory ? targetOf(view.walk(dstPath)) : null;
+      if (there?.kind === "directory") await loader.ensureListed(there.id, freshnessFor(call));
       const wanted = ifUnchanged(view, call, command);
       if (!isOverwrite) return wanted;
       const source = targetOf(view.walk(path));

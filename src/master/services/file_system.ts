@@ -241,7 +241,7 @@ function offsetOf(directory: Path, options: ListStatusPartialPOptions | undefine
   return { kind: "afterName", name: isCut ? child : below };
 }
 
-function ttlOf(common: FileSystemMasterCommonPOptions | undefined): {
+export function ttlOf(common: FileSystemMasterCommonPOptions | undefined): {
   ttlMs: number;
   ttlAction: TtlAction;
 } {
@@ -251,7 +251,7 @@ function ttlOf(common: FileSystemMasterCommonPOptions | undefined): {
   };
 }
 
-function isThrough(type: WritePType | undefined): boolean {
+export function isThrough(type: WritePType | undefined): boolean {
   return type === WritePType.CACHE_THROUGH || type === WritePType.THROUGH;
 }
 
@@ -369,6 +369,7 @@ function changes(ports: MasterServicePorts) {
       await fileSystem.rename(await whileAwaited(call, context), pathOf(path), pathOf(dstPath), {
         isOverwrite: options?.s3SyntaxOptions?.overwrite ?? false,
         persists: options?.persist ?? false,
+        ...(options?.replacesEmptyDirectory === true && { replacesDirectory: true }),
       });
       return {};
     }),

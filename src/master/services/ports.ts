@@ -24,6 +24,7 @@ import type { Quotas } from "../leader/quotas/quotas.ts";
 import type { LoadJobs } from "../leader/replication/load_jobs.ts";
 import type { StoreChanges } from "../leader/store_ops/store_changes.ts";
 import type { BlockMaster, Call, FileSystemMaster, Principal } from "../model/api.ts";
+import type { PosixMaster } from "../namespace/posix/posix_calls.ts";
 import type { OnlyCopies } from "../workers/only_copies.ts";
 import type { WorkerMetrics } from "../workers/worker_metrics.ts";
 import { operationTimes } from "./call_watch.ts";
@@ -70,6 +71,7 @@ export type MetricReading =
 
 export type MasterServicePorts = {
   readonly fileSystem: FileSystemMaster;
+  readonly posix: PosixMaster;
   readonly blocks: BlockMaster;
   readonly storeChanges: Pick<StoreChanges, "list" | "pendingCount" | "settle">;
   /** Files that could not be persisted yet, with the latest error. */
@@ -124,7 +126,7 @@ export type MasterServicePorts = {
 
 /** Principal of the masters' own calls, which has all permissions. */
 const SYSTEM: Principal = { user: "rockpool", groups: [], isSuperuser: true };
-export const SYSTEM_CALL: Call = { principal: SYSTEM, operationId: null };
+export const SYSTEM_CALL: Call = { principal: SYSTEM, operationId: null, links: "kept" };
 
 /** @throws RockpoolError UNAVAILABLE unless this master leads */
 export function requireServing(ports: Pick<MasterServicePorts, "isServing">): void {
@@ -154,6 +156,7 @@ export async function callOf(
     operationId: operationIdFromWire(common.operationId),
   };
   if (call.operationId !== null) call.peer = context.peer;
+  if (context.caller.via === "mount") call.links = "kept";
   if (ageMs !== undefined) call.ageMs = ageMs;
   if (syncIntervalMs !== undefined) call.syncIntervalMs = syncIntervalMs;
   if (presence !== undefined) call.client = presence;

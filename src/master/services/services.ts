@@ -27,6 +27,7 @@ import { journalAdminService, journalClientService } from "./journal.ts";
 import { loginTokensService, tokenHoldersService } from "./login_tokens.ts";
 import { metaClientService, metricsService } from "./meta.ts";
 import { type MasterServicePorts, requireServing } from "./ports.ts";
+import { posixService } from "./posix.ts";
 import { metaProxyService, Proxies } from "./proxies.ts";
 import { quotasService } from "./quotas.ts";
 import { underStoreAdminService } from "./store_changes.ts";
@@ -72,6 +73,7 @@ export function masterServices(ports: MasterServicePorts): ServiceTable[] {
     loginTokensService(ports),
     tokenHoldersService(ports),
     quotasService(ports),
+    posixService(ports),
     clusterIdentityService(ports),
     metaConfigurationService(ports),
     metaClientService(ports, proxies),

@@ -27,6 +27,7 @@ import {
 } from "../../proto/gen/file_system_master.ts";
 import { XAttrUpdateStrategy } from "../../proto/gen/journal_file.ts";
 import { aclToWire, defaultAclToWire } from "../../rpc/wire_acl.ts";
+import { posixToWire } from "../../rpc/wire_posix.ts";
 import type {
   BlockInfo,
   BlocksOnTier,
@@ -242,6 +243,7 @@ export function fileInfoToWire(info: FileInfo): FileInfoInit {
     replicationMax: info.replicationMax,
     replicationMin: info.replicationMin,
     lastAccessTimeMs: info.accessedMs,
+    posix: info.posix && posixToWire(info.posix),
     xattr: new Map(Object.entries(info.xattr)),
   };
 }

@@ -10,6 +10,7 @@ import { unreachable } from "../../../common/invariant.ts";
 import type { Path } from "../../../common/path.ts";
 import type { Command } from "../../model/command.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
+import { otherPathsOf } from "../../model/posix/hard_links.ts";
 
 export type Footprint = {
   readonly paths: readonly Path[];
@@ -25,6 +26,11 @@ function inodes(view: NamespaceView, ids: readonly InodeId[]): Footprint {
   return { paths: ids.flatMap((id) => view.pathOf(view.currentId(id)) ?? []), hasTrees: false };
 }
 
+/** Adds the hard links of the files, which a change of content or attributes also reaches. */
+function withOtherNames(view: NamespaceView, { paths, hasTrees }: Footprint): Footprint {
+  return { paths: paths.flatMap((path) => [path, ...otherPathsOf(view, path)]), hasTrees };
+}
+
 export function footprintOf(view: NamespaceView, command: Command): Footprint {
   switch (command.kind) {
     case "createWithParents":
@@ -38,11 +44,14 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "completeFile":
     case "createDirectory":
     case "createFile":
+    case "makeSpecial":
     case "mount":
     case "remove":
     case "removeUnchecked":
     case "replaceFile":
       return treesAt(command.path);
+    case "handOver":
+    case "link":
     case "rename":
     case "renameToPersist":
       return treesAt(command.path, command.dstPath);
@@ -54,11 +63,13 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
       return command.isReadOnly ? treesAt(command.path) : NONE;
     case "removeAbandoned":
       return { paths: command.ended.map(({ path }) => path), hasTrees: false };
+    case "setPosixAttributes":
+      return withOtherNames(view, { paths: [command.path], hasTrees: false });
     case "schedulePersist":
       return { paths: [command.path], hasTrees: false };
     case "setAttribute":
     case "setXattr":
-      return inodes(view, command.ids);
+      return withOtherNames(view, inodes(view, command.ids));
     case "persistLater":
       return command.isDue ? inodes(view, [command.fileId]) : NONE;
     case "filePersisted":

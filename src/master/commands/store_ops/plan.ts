@@ -14,11 +14,13 @@ import { NO_VERSIONS } from "../../model/store_version.ts";
 import { isMovedInStore, isOnItsWay } from "../change.ts";
 import type { CheckContext } from "../context.ts";
 import { listOf, MAKER_BITS } from "../create.ts";
+import { groupBelow } from "../posix/attributes.ts";
+import { checkHandOver, movesStoredFile } from "../posix/handover.ts";
 
 export type StoreChange = {
   /** Directories of the namespace, from the root, that the store must have first. */
   readonly parents?: readonly Inode[];
-  /** Further directories, which the namespace gets together with the command. */
+  /** Directories to make or remove first, which the namespace does together with the command. */
   readonly before?: readonly StoreAction[];
   readonly action: StoreAction;
 };
@@ -46,6 +48,12 @@ export function storeChangeOf(context: CheckContext, command: Command): StoreCha
       return move(context, lastOf(view.walk(command.path)), command);
     case "renameToPersist":
       return move(context, lastOf(view.walk(command.path)), command, true);
+    case "handOver": {
+      const names = checkHandOver(context, command);
+      return names !== null && movesStoredFile(names)
+        ? storeMove(context, names.primary, command)
+        : null;
+    }
     case "finishFile":
       return placement(context, command);
     default:
@@ -64,7 +72,7 @@ function creation(
     kind: "makeDirectory",
     ufsPath: mounts.resolve(`/${names.slice(0, depth).join("/")}` as Path).ufsPath,
     owner: principal.user,
-    group: principal.groups[0] ?? "",
+    group: groupBelow(inodes.at(-1) as Inode, principal),
     mode: listOf(inodes.at(-1) as DirectoryInode, bits).mode, // the check saw a directory
   });
   return {
@@ -98,14 +106,26 @@ function move(
   persists?: boolean,
 ): StoreChange | null {
   if (path === dstPath) return null;
-  const { view, mounts } = context;
-  const to = view.walk(dstPath);
-  const replaced = targetOf(to);
+  const { view } = context;
+  const replaced = targetOf(view.walk(dstPath));
   // The store keeps the replaced version only for a file that will be persisted.
   if (!isMovedInStore(source, replaced))
     return deletion(context, isOnItsWay(view, source, persists) ? path : dstPath);
+  return storeMove(context, source, { path, dstPath });
+}
+
+function storeMove(
+  context: CheckContext,
+  source: Inode,
+  { path, dstPath }: { readonly path: Path; readonly dstPath: Path },
+): StoreChange {
+  const { view, mounts } = context;
+  const to = view.walk(dstPath);
+  const replaced = targetOf(to);
+  const vacating = replaced?.kind === "directory" ? deletion(context, dstPath) : null;
   return {
     parents: to.inodes.slice(0, to.names.length),
+    before: vacating === null ? [] : [vacating.action],
     action: {
       kind: "move",
       inodeId: source.id,

@@ -3,6 +3,7 @@
  * @module
  */
 import { isRockpoolError } from "../../../common/errors.ts";
+import type { Path } from "../../../common/path.ts";
 import { checkCompleteFile } from "../../commands/create.ts";
 import { checkFinishFile } from "../../commands/finish.ts";
 import type { Principal } from "../../model/api.ts";
@@ -92,6 +93,12 @@ function onCreation(
   return claims.folders(above(walk), freed).user(user, isOwn ? freed : { ...need, files: 1 });
 }
 
+/** Each name of a file counts in full, since the store has a copy for each. */
+function onNewName(view: NamespaceView, path: Path, owner: string, bytes: number): Claims {
+  const need = { bytes, files: 1, hasMore: false };
+  return new Claims(view).folders(above(view.walk(path)), need).user(owner, need);
+}
+
 /** @param growthBytes what is added to the length of a file at the same time */
 function onMove(
   view: NamespaceView,
@@ -167,6 +174,12 @@ export function claimsOf(
     case "replaceFile":
     case "createDirectory":
       return onCreation(view, principal, command).found;
+    case "makeSpecial":
+      return onNewName(view, command.path, principal.user, 0).found;
+    case "link": {
+      const file = targetOf(view.walk(command.path));
+      return file === null ? [] : onNewName(view, command.dstPath, file.owner, bytesOf(file)).found;
+    }
     case "newBlock": {
       const walk = view.walk(command.path);
       const file = targetOf(walk);

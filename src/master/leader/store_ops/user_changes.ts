@@ -12,15 +12,18 @@ import { childOf, type Path } from "../../../common/path.ts";
 import type { Clock } from "../../../world/ports.ts";
 import { firstResult } from "../../commands/first_results.ts";
 import { ifUnchanged } from "../../commands/if_unchanged.ts";
+import { handoversBefore } from "../../commands/posix/handover.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import { footprintOf } from "../../commands/store_ops/footprint.ts";
 import type { Call } from "../../model/api.ts";
 import type { Command } from "../../model/command.ts";
 import type { DedupeRow } from "../../model/inode.ts";
 import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
+import type { Handover } from "../../model/posix/hard_links.ts";
 import { isStoreFailure } from "../leader_error.ts";
-import type { Prepare, Proposer } from "../proposer.ts";
+import { type Prepare, type Proposer, SYSTEM } from "../proposer.ts";
 import type { UfsLoader } from "../sync/ufs_loader.ts";
+import { handOverAll } from "./handovers.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
 
 /** Maximum number of changes that wait for one under store. */
@@ -55,6 +58,8 @@ export class UserChanges {
     const prepareAll = async () => {
       requireCapacity(intents, state.view, command);
       command = (await prepare()) ?? command;
+      const handovers = handoversBefore(state.view, command);
+      if (handovers.length > 0) await this.#handOver(call, command, handovers);
       return command;
     };
     const result = await proposer.change(call, command, prepareAll, onProposed);
@@ -68,6 +73,18 @@ export class UserChanges {
         throw error;
       return this.#whenStored(call, command, await proposer.change(call, command, () => {}));
     }
+  }
+
+  async #handOver(call: Call, command: Command, handovers: readonly Handover[]): Promise<void> {
+    const { state, proposer } = this.#parts;
+    try {
+      proposer.check(call.principal, command);
+    } catch (error) {
+      if (isRockpoolError(error)) return; // reported after a read barrier
+      throw error;
+    }
+    const own = { principal: SYSTEM, operationId: null };
+    await handOverAll(state.view, handovers, (handOver) => this.run(own, handOver, () => {}));
   }
 
   async #whenStored(call: Call, command: Command, result: DedupeRow): Promise<DedupeRow> {

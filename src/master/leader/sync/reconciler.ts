@@ -16,6 +16,7 @@ import { isReserved } from "../../commands/store_ops/footprint.ts";
 import type { Command } from "../../model/command.ts";
 import { SYSTEM } from "../proposer.ts";
 import { type Difference, differenceOf, type Finding, isSettled, NONE } from "./difference.ts";
+import { isUnexamined, LINKS_MAX, withLinkTargets } from "./link_files.ts";
 import { MovedObjects } from "./moved_objects.ts";
 import { type Observation, Observations, type Scope } from "./observations.ts";
 import { StoreDirectory } from "./store_directory.ts";
@@ -80,9 +81,10 @@ export class Reconciler {
    * @param endsListing whether the directory has no other children than those found by now
    */
   async apply(observed: Observed, all: readonly Finding[], endsListing = false): Promise<void> {
-    for (let at = 0; ; at += FACTS_MAX) {
-      const isLast = at + FACTS_MAX >= all.length;
-      const findings = await this.#confirm(observed, all.slice(at, at + FACTS_MAX));
+    const count = all.some(isUnexamined) ? LINKS_MAX : FACTS_MAX;
+    for (let at = 0; ; at += count) {
+      const isLast = at + count >= all.length;
+      const findings = await this.#confirm(observed, all.slice(at, at + count));
       const names = findings.map(({ name }) => name);
       const commit = () => this.#commit(observed, findings, endsListing && isLast);
       if (!(await this.observations.decide(observed.observation, names, commit))) throw OUTDATED;
@@ -125,7 +127,12 @@ export class Reconciler {
       const inode = removedBy(finding);
       if (inode?.kind !== "directory" || (await this.#empty(inode.id))) confirmed.push(finding);
     }
-    return confirmed;
+    if (this.#parts.state.view.rules() < 12) return confirmed;
+    return withLinkTargets(observed.directory, confirmed, (one) => this.#adds(observed, one));
+  }
+
+  #adds(observed: Observed, finding: Finding): boolean {
+    return this.#differenceOf(observed, finding).add !== undefined;
   }
 
   /** @returns false when the directory stays: it has unpersisted files, or was created anew */
@@ -147,7 +154,9 @@ export class Reconciler {
     const isValid = () => !observation.isVoid && state.view.pathOf(id) === directory.path;
     const agrees = (finding: Finding) => this.#differenceOf(observed, finding) === NONE;
     if (!endsListing && findings.every(agrees)) return isValid();
+    const isUnread = (one: Finding) => isUnexamined(one) && this.#adds(observed, one);
     const propose = async () => {
+      if (state.view.rules() >= 12 && findings.some(isUnread)) return false;
       const command = isValid() ? this.#commandFor(observed, findings, endsListing) : null;
       if (command === null) return isValid();
       const { value } = await proposer.propose(SYSTEM, command);

@@ -40,6 +40,8 @@ export type AskedStore = Pick<
   "type" | "status" | "requireNoFileAbove" | "listTree"
 > &
   Required<Pick<UnderFileSystem, "isBeingWritten" | "isLink" | "listInPieces" | "missingDisk">> & {
+    /** The first bytes of a file. */
+    readonly read: (path: string, lengthBytes: number) => Promise<Uint8Array>;
     /** The version of a file; null when there is none. */
     readonly versionOf: (path: string) => Promise<UfsVersion | null>;
   };
@@ -162,6 +164,7 @@ export class StorePatience {
       type: store.type,
       ...(listTree && { listTree: (part) => this.#ask(place, listTree(part)) }),
       status: (path) => this.#ask(place, store.status(path)),
+      read: (path, lengthBytes) => this.#ask(place, read(store, path, lengthBytes)),
       versionOf: (path) => this.#ask(place, versionOf(store, path)),
       missingDisk: async (path) =>
         store.missingDisk === undefined ? null : this.#ask(place, store.missingDisk(path)),
@@ -298,6 +301,16 @@ function silent(ufsUri: string): RockpoolError {
     `The under store ${ufsUri} does not answer`,
     "Check the under store",
   );
+}
+
+async function read(store: UnderFileSystem, path: string, lengthBytes: number) {
+  const reader = await store.open(path);
+  try {
+    const content = new Uint8Array(lengthBytes);
+    return content.subarray(0, await reader.read(content, 0));
+  } finally {
+    await reader.close();
+  }
 }
 
 async function versionOf(store: UnderFileSystem, path: string): Promise<UfsVersion | null> {

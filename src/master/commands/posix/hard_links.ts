@@ -1,0 +1,119 @@
+/**
+ * Adds names to a file, and keeps them in step (model/posix/hard_links.ts). Pure; see
+ * commands/context.ts.
+ * @module
+ */
+import { RockpoolError } from "../../../common/errors.ts";
+import { fileIdOf, type InodeId } from "../../../common/ids.ts";
+import { nameOf } from "../../../common/path.ts";
+import type { CommandOf } from "../../model/command.ts";
+import { type FileInode, isStored, versionsInStore } from "../../model/inode.ts";
+import { lastOf } from "../../model/inode_tree.ts";
+import { nodeIdOf } from "../../model/node_index.ts";
+import { mayAccess, notPermitted, READ, WRITE } from "../../model/permissions.ts";
+import { withExtras } from "../../model/posix/attributes.ts";
+import { NAMES_MAX, primaryOf, setOtherNames, withoutLinks } from "../../model/posix/hard_links.ts";
+import { NO_VERSIONS } from "../../model/store_version.ts";
+import { type ChangeContext, type CheckContext, type Outcome, walkToExisting } from "../context.ts";
+import { toBePersisted } from "../create.ts";
+import { statusChanged } from "./attributes.ts";
+import { checkNewName } from "./special_files.ts";
+
+/** The fields that belong to a name rather than to its file. */
+type Place = Pick<FileInode, "parentId" | "name" | "ttlMs" | "ttlAction">;
+type LinkPlan = { readonly primary: FileInode; readonly place: Place };
+
+export function placeOf({ parentId, name, ttlMs, ttlAction }: Place): Place {
+  return { parentId, name, ttlMs, ttlAction };
+}
+
+export function checkLink(context: CheckContext, { path, dstPath }: CommandOf<"link">): LinkPlan {
+  const { view, mounts, principal } = context;
+  const source = lastOf(walkToExisting(context, path));
+  const parentId = lastOf(checkNewName(context, dstPath)).id;
+  const refuse = (why: string, remedy: string, reason: RockpoolError["reason"] = null) =>
+    new RockpoolError("FAILED_PRECONDITION", `Cannot link to ${path}: ${why}`, remedy, { reason });
+  if (source.kind === "directory")
+    throw notPermitted(principal, `may not link to the directory ${path}`, "Use a symbolic link");
+  if (mounts.resolve(path).mount.mountId !== mounts.resolve(dstPath).mount.mountId)
+    throw refuse(`${dstPath} is in another under store`, "Copy it", "CROSS_MOUNT");
+  // As with Linux's fs.protected_hardlinks.
+  if (principal.user !== source.owner && !mayAccess(principal, source, READ | WRITE))
+    throw notPermitted(principal, `may not link to ${path}`, "Ask for read and write access");
+  if (!source.isCompleted) throw refuse("it is being written", "Close it first");
+  const primary = primaryOf(view, source);
+  if (1 + (primary.extras?.otherNames?.length ?? 0) >= NAMES_MAX)
+    throw refuse(`it has ${NAMES_MAX} names`, "Copy it", "TOO_MANY_LINKS");
+  return { primary, place: { ...placeOf(source), parentId, name: nameOf(dstPath) } };
+}
+
+export function link(context: ChangeContext, { primary, place }: LinkPlan): Outcome {
+  const { editor, timeMs } = context;
+  const added = newName(context, primary, place);
+  editor.link(place.parentId, added, timeMs);
+  setOtherNames(editor, primary, [...(primary.extras?.otherNames ?? []), added.id]);
+  statusChanged(context, primary);
+  queueCopy(context, added.id);
+  return { value: { kind: "inode", id: added.id }, intentIds: [] };
+}
+
+/** A name of which the store has no copy yet. */
+export function newName({ editor }: ChangeContext, primary: FileInode, place: Place): FileInode {
+  const { special, specialBits, atime, mtime } = primary.extras ?? {};
+  const name: FileInode = {
+    ...primary,
+    ...placeOf(place),
+    id: fileIdOf(editor.takeContainerId()),
+    persistence: "NOT_PERSISTED",
+    isInUfs: false,
+    ufsFingerprint: "",
+    replaces: NO_VERSIONS,
+    blockCount: 0,
+    lostSequences: [],
+    formerId: null,
+    extras: undefined,
+  };
+  return withExtras(name, { special, specialBits, atime, mtime, linkOf: nodeIdOf(primary) });
+}
+
+/** Queues a name to be persisted, unless the file is only cached. */
+export function queueCopy(context: ChangeContext, id: InodeId): void {
+  const name = context.editor.file(id);
+  const primary = primaryOf(context.editor.view, name);
+  const isWanted = primary.persistence !== "NOT_PERSISTED" || isStored(primary) || isStored(name);
+  if (isWanted && name.persistence === "NOT_PERSISTED") toBePersisted(context, name);
+}
+
+/** Points a directory entry at another inode of the same file. The directory's times stay. */
+export function rebind(
+  { editor, timeMs }: ChangeContext,
+  before: FileInode,
+  after: FileInode,
+): void {
+  const { id, modifiedMs, extras } = editor.directory(before.parentId);
+  editor.unlink(before, timeMs);
+  editor.link(id, after, timeMs);
+  editor.put({ ...editor.directory(id), modifiedMs, extras });
+}
+
+/**
+ * Gives the new content of a primary to the file's other names. They get new inodes, so that a copy
+ * of the old content that is under way is discarded.
+ */
+export function renewNames(
+  context: ChangeContext,
+  primaryId: InodeId,
+  names: readonly FileInode[],
+): void {
+  if (names.length === 0) return;
+  const { editor } = context;
+  const primary = editor.file(primaryId);
+  const ids = names.map((before) => {
+    const after = { ...newName(context, primary, before), replaces: versionsInStore(before) };
+    rebind(context, before, after);
+    editor.removeInode(withoutLinks(before));
+    return after.id;
+  });
+  setOtherNames(editor, primary, ids);
+  for (const id of ids) queueCopy(context, id);
+}

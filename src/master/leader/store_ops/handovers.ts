@@ -1,0 +1,23 @@
+/**
+ * Moves the primaries of hard-linked files out of a path that is about to be removed; see
+ * commands/posix/handover.ts.
+ * @module
+ */
+import type { CommandOf } from "../../model/command.ts";
+import type { NamespaceView } from "../../model/inode_tree.ts";
+import type { Handover } from "../../model/posix/hard_links.ts";
+
+const CONCURRENCY = 256;
+
+export async function handOverAll(
+  view: NamespaceView,
+  handovers: readonly Handover[],
+  run: (command: CommandOf<"handOver">) => Promise<unknown>,
+): Promise<void> {
+  const handOver = async ({ primary, heir }: Handover) => {
+    const [path, dstPath] = [view.pathOf(primary.id), view.pathOf(heir.id)];
+    if (path !== null && dstPath !== null) await run({ kind: "handOver", path, dstPath });
+  };
+  for (let at = 0; at < handovers.length; at += CONCURRENCY)
+    await Promise.all(handovers.slice(at, at + CONCURRENCY).map(handOver));
+}

@@ -1,0 +1,90 @@
+/**
+ * Serves links, special files and POSIX attributes on the leader.
+ * @module
+ */
+import type { Path } from "../../../common/path.ts";
+import type { PosixAttributes } from "../../../common/posix.ts";
+import { removedOnceCreated } from "../../../common/written_file_error.ts";
+import type { PersistBarrier } from "../../leader/durability/persist_barrier.ts";
+import type { Prepare } from "../../leader/proposer.ts";
+import { freshnessFor, type UfsLoader } from "../../leader/sync/ufs_loader.ts";
+import type { Call, CreateDirectoryOptions, FileInfo } from "../../model/api.ts";
+import type { Command, CommandOf } from "../../model/command.ts";
+import type { DedupeRow } from "../../model/inode.ts";
+import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
+import { otherPathsOf } from "../../model/posix/hard_links.ts";
+import type { NamespaceReader } from "../namespace_reader.ts";
+import type { Creation } from "../new_paths.ts";
+
+type Parts = {
+  readonly view: NamespaceView;
+  readonly loader: Pick<UfsLoader, "ensureLoaded">;
+  readonly reader: Pick<NamespaceReader, "infoOf">;
+  readonly barrier: Pick<PersistBarrier, "forFile">;
+  readonly prepareToMake: (creation: Creation) => Promise<void>;
+  readonly change: (call: Call, command: Command, prepare: Prepare) => Promise<DedupeRow>;
+};
+
+export type SpecialOptions = Omit<CommandOf<"makeSpecial">, "kind" | "path"> & {
+  /** Answers only when the under store has a symbolic link. */
+  readonly isThrough: boolean;
+};
+
+export type PosixMaster = Pick<PosixCalls, keyof PosixCalls>;
+
+const newTime = (time: PosixAttributes["mtime"]) =>
+  time === undefined ? null : { instant: time === "now" ? null : time };
+
+export class PosixCalls {
+  readonly #parts: Parts;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  link(call: Call, path: Path, dstPath: Path): Promise<FileInfo> {
+    return this.#change(call, dstPath, { kind: "link", path, dstPath }, async () => {
+      await this.#parts.loader.ensureLoaded(path, freshnessFor(call));
+      await this.#parts.prepareToMake({ call, path: dstPath, kind: "file" });
+    });
+  }
+
+  async makeSpecial(call: Call, path: Path, options: SpecialOptions): Promise<FileInfo> {
+    const { isThrough, ...fields } = options;
+    const info = await this.#change(call, path, { kind: "makeSpecial", path, ...fields }, () =>
+      this.#parts.prepareToMake({ call, path, kind: "file" }),
+    );
+    if (isThrough) await this.#parts.barrier.forFile(call, info.id);
+    return info;
+  }
+
+  makeDirectory(call: Call, path: Path, options: CreateDirectoryOptions): Promise<FileInfo> {
+    return this.#change(call, path, { kind: "createDirectory", path, ...options }, () =>
+      this.#parts.prepareToMake({ call, path, kind: "directory" }),
+    );
+  }
+
+  setAttributes(call: Call, path: Path, attributes: PosixAttributes): Promise<FileInfo> {
+    const { mode = null, owner = null, group = null } = attributes;
+    const [atime, mtime] = [newTime(attributes.atime), newTime(attributes.mtime)];
+    const command = { kind: "setPosixAttributes", path, mode, owner, group, atime, mtime } as const;
+    return this.#change(call, path, command, () =>
+      this.#parts.loader.ensureLoaded(path, freshnessFor(call)),
+    );
+  }
+
+  /** The other names of the file at a path. Checks no permissions. */
+  otherNames(path: Path): readonly Path[] {
+    return otherPathsOf(this.#parts.view, path);
+  }
+
+  async #change(call: Call, path: Path, command: Command, prepare: Prepare): Promise<FileInfo> {
+    const { view, reader, change } = this.#parts;
+    const { value } = await change(call, command, prepare);
+    // Others may have renamed or rewritten it since.
+    const now = (value.kind === "inode" ? view.pathOf(value.id) : null) ?? path;
+    const inode = targetOf(view.walk(now));
+    if (inode === null) throw removedOnceCreated(path);
+    return reader.infoOf(inode, now);
+  }
+}
