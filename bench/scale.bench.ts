@@ -65,7 +65,7 @@ async function listWorkers({ leaderPort: port, user }: Fleet): Promise<void> {
     windowBytes: 1 << 20,
   });
   const list = { ...BlockMasterClientService.methods.GetWorkerInfoList, response: ENCODED };
-  await inParallel(WORKERS, 8, () => channel.unary(list, {}));
+  await inParallel(WORKERS, 100, () => channel.unary(list, {}));
   channel.close();
 }
 

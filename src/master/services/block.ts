@@ -14,7 +14,8 @@ import {
   type WorkerInfoInit,
   WorkerRange,
 } from "../../proto/gen/block_master.ts";
-import type { ServiceTable } from "../../rpc/service.ts";
+import { ENCODED, type ServiceTable } from "../../rpc/service.ts";
+import { SharedAnswer } from "../../rpc/shared_answer.ts";
 import type { TierUsage, WorkerInfo } from "../model/api.ts";
 import { preferResponsive } from "../model/offered_locations.ts";
 import { leaderChange, leaderUnary, type MasterServicePorts, requireSuperuser } from "./ports.ts";
@@ -33,6 +34,12 @@ export function blockClientService(ports: MasterServicePorts): ServiceTable {
   const { blocks } = ports;
   const liveTiers = () =>
     blocks.workers().flatMap((worker) => (isInUse(worker) ? worker.tiers : []));
+  // Every worker asks for it, so a list for each request would cost the square of their number.
+  const workerList = new SharedAnswer(() => {
+    const offered = preferResponsive(blocks.workers().filter(isInUse));
+    const workerInfos = offered.map((worker) => workerInfoToWire(worker, ports.nowMs()));
+    return methods.GetWorkerInfoList.response.encode({ workerInfos });
+  });
   return {
     name,
     isAuthenticated: true,
@@ -47,11 +54,9 @@ export function blockClientService(ports: MasterServicePorts): ServiceTable {
       leaderUnary(ports, methods.GetBlockMasterInfo, ({ filters }) => ({
         blockMasterInfo: clusterInfo(blocks.workers(), filters),
       })),
-      leaderUnary(ports, methods.GetWorkerInfoList, () => ({
-        workerInfos: preferResponsive(blocks.workers().filter(isInUse)).map((worker) =>
-          workerInfoToWire(worker, ports.nowMs()),
-        ),
-      })),
+      leaderUnary(ports, { ...methods.GetWorkerInfoList, response: ENCODED }, () =>
+        workerList.get(),
+      ),
       leaderUnary(ports, methods.GetWorkerReport, (options) => ({
         workerInfos: blocks
           .workers()

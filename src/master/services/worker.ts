@@ -9,6 +9,7 @@
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
+import { Semaphore } from "../../common/semaphore.ts";
 import { parseDurationMs } from "../../common/units.ts";
 import {
   type BlockHeartbeatPRequest,
@@ -23,6 +24,7 @@ import {
   type GetUfsInfoPRequest,
 } from "../../proto/gen/file_system_master.ts";
 import { ClusterIdentity, FoundBlocks, WorkerFarewell } from "../../proto/gen/rockpool_internal.ts";
+import { pause } from "../../rpc/pause.ts";
 import { bidi, ENCODED, type ServiceTable, unary } from "../../rpc/service.ts";
 import { SharedAnswer } from "../../rpc/shared_answer.ts";
 import type { BlockMaster, FileInfo, HeartbeatReply, WorkerRegistration } from "../model/api.ts";
@@ -155,6 +157,9 @@ export function fileSystemJobService(ports: MasterServicePorts): ServiceTable {
 export function blockWorkerService(ports: MasterServicePorts): ServiceTable {
   const { methods, name } = BlockMasterWorkerService;
   const { blocks } = ports;
+  // All workers register at once with a master that starts. Their batches wait undecoded, and one
+  // is added in each turn of the event loop, so that other calls go on.
+  const batches = new Semaphore(1);
   return {
     name,
     isAuthenticated: true,
@@ -181,10 +186,12 @@ export function blockWorkerService(ports: MasterServicePorts): ServiceTable {
         noteConfiguration(ports, request);
         return {};
       }),
-      bidi(methods.RegisterWorkerStream, async (requests, out) => {
+      bidi({ ...methods.RegisterWorkerStream, request: ENCODED }, async (requests, out) => {
         let registration: WorkerRegistration | null = null;
         let first: RegisterWorkerPRequest | null = null;
-        for await (const request of requests) {
+        for await (const bytes of requests) {
+          await batches.run(() => pause(0));
+          const request = methods.RegisterWorkerStream.request.decode(bytes);
           registration ??= begin(blocks, request);
           // Keeps only the fields that the report needs, since the message may contain many blocks.
           first ??= { ...request, currentBlocks: [], currentBlocksOnTiers: new Map() };

@@ -1,19 +1,19 @@
 /**
  * A compact map of block locations: a set of (block, holder) pairs with a tier each. A pair takes
- * about 20 bytes (in a Map of bigints over 100), and there are no objects for the garbage collector
+ * about 25 bytes (in a Map of bigints over 100), and there are no objects for the garbage collector
  * to visit.
  *
  * A *holder* is one registration of a worker, and its number is never used again while pairs of it
  * are left. So losing or registering a worker takes no time: its old holder is retired, which makes
  * its pairs invalid, and `patrol` or a growing table removes them later.
  *
- * Open addressing with linear probing; each table is three arrays of u32:
+ * Open addressing with linear probing. A slot is three adjacent i32, so a probe is one cache miss:
  *
  *     low, high   the block id          place   holder << 12 | tier, 0 where the slot is empty
  *
  * Pairs of one block are close together. Removing shifts later ones back, so there are no
- * tombstones. The id's hash picks one of 64 tables, each growing by itself: a map of ten million
- * pairs grows in steps of milliseconds.
+ * tombstones. The id's hash picks one of 256 tables. They fill at the same rate, so each grows at
+ * another load: if all grew at once, a large map would stop its master for seconds.
  *
  * Invariant: from the home slot of a pair's block up to the pair no slot is empty.
  * @module
@@ -29,15 +29,18 @@ const TIER_MASK = (1 << TIER_BITS) - 1;
 export const TIER_MAX = TIER_MASK;
 const HOLDER_MAX = 2 ** (32 - TIER_BITS) - 1;
 
-const TABLE_BITS = 6;
+const TABLE_BITS = 8;
 const TABLE_COUNT = 1 << TABLE_BITS;
-const CAPACITY_MIN = 64;
+const CAPACITY_MIN = 16;
+const SLOT_WORDS = 3;
+/** The loads at which the first and the last table grow. */
+const LOAD_LIMITS = { first: 0.6, last: 0.8 };
 /** A block never changes its part. */
 export const PART_COUNT = TABLE_COUNT;
 
 /** Buffer that splits an id into two halves without allocating bigints. */
 const halves = new BigInt64Array(1);
-const words = new Uint32Array(halves.buffer);
+const words = new Int32Array(halves.buffer);
 
 function splitId(blockId: BlockId): void {
   halves[0] = blockId;
@@ -48,17 +51,34 @@ function hashOf(low: number, high: number): number {
   let hash = low ^ Math.imul(high, 0x9e3779b1);
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
-  return (hash ^ (hash >>> 16)) >>> 0;
+  return hash ^ (hash >>> 16);
 }
 
 class Table {
   count = 0;
-  low = new Uint32Array(CAPACITY_MIN);
-  high = new Uint32Array(CAPACITY_MIN);
-  place = new Uint32Array(CAPACITY_MIN);
+  readonly capacity: number;
+  readonly mask: number;
+  readonly loadMax: number;
+  readonly #words: Int32Array;
 
-  get mask(): number {
-    return this.place.length - 1;
+  constructor(capacity: number, loadMax: number) {
+    this.capacity = capacity;
+    this.mask = capacity - 1;
+    this.loadMax = loadMax;
+    this.#words = new Int32Array(SLOT_WORDS * capacity);
+  }
+
+  // `as number`: `at` is within the table.
+  low(at: number): number {
+    return this.#words[SLOT_WORDS * at] as number;
+  }
+
+  high(at: number): number {
+    return this.#words[SLOT_WORDS * at + 1] as number;
+  }
+
+  place(at: number): number {
+    return this.#words[SLOT_WORDS * at + 2] as number;
   }
 
   /** Home slot: the bits above those that chose the table. */
@@ -70,8 +90,8 @@ class Table {
   find(low: number, high: number, holder: Holder): number {
     const { mask } = this;
     let at = this.home(low, high);
-    while (this.place[at] !== 0) {
-      const isSame = this.low[at] === low && this.high[at] === high;
+    while (this.place(at) !== 0) {
+      const isSame = this.low(at) === low && this.high(at) === high;
       if (isSame && holderAt(this, at) === holder) return at;
       at = (at + 1) & mask;
     }
@@ -79,36 +99,38 @@ class Table {
   }
 
   set(at: number, low: number, high: number, place: number): void {
-    this.low[at] = low;
-    this.high[at] = high;
-    this.place[at] = place;
+    this.#words[SLOT_WORDS * at] = low;
+    this.#words[SLOT_WORDS * at + 1] = high;
+    this.#words[SLOT_WORDS * at + 2] = place;
   }
 
   /** Empties a slot, and moves back later pairs that could not be found otherwise. */
   remove(slot: number): void {
     const { mask } = this;
     let hole = slot;
-    for (let at = (hole + 1) & mask; this.place[at] !== 0; at = (at + 1) & mask) {
-      // `as number`: `at` is within the table.
-      const low = this.low[at] as number;
-      const high = this.high[at] as number;
+    for (let at = (hole + 1) & mask; this.place(at) !== 0; at = (at + 1) & mask) {
+      const low = this.low(at);
+      const high = this.high(at);
       const home = this.home(low, high);
       // A pair may move to the hole unless its home lies after the hole.
       if (((at - home) & mask) < ((at - hole) & mask)) continue;
-      this.set(hole, low, high, this.place[at] as number);
+      this.set(hole, low, high, this.place(at));
       hole = at;
     }
-    this.place[hole] = 0;
+    this.set(hole, 0, 0, 0);
     this.count--;
   }
 }
 
 function holderAt(table: Table, at: number): Holder {
-  return (table.place[at] as number) >>> TIER_BITS;
+  return table.place(at) >>> TIER_BITS;
 }
 
 export class BlockMap {
-  readonly #tables = Array.from({ length: TABLE_COUNT }, () => new Table());
+  readonly #tables = Array.from({ length: TABLE_COUNT }, (_, at) => {
+    const { first, last } = LOAD_LIMITS;
+    return new Table(CAPACITY_MIN, first + ((last - first) * at) / TABLE_COUNT);
+  });
   /** Number of pairs of each current holder. */
   readonly #counts = new Map<Holder, number>();
   /**
@@ -157,16 +179,16 @@ export class BlockMap {
     invariant(count !== undefined, "blocks are added to a living holder");
     invariant(tier >= 0 && tier <= TIER_MAX, "a tier's number fits");
     splitId(blockId);
-    const [low, high] = [words[0] as number, words[1] as number];
-    const table = this.#tableOf(low, high);
-    // A quarter stays empty: probes are short and always end.
-    if ((table.count + 1) * 4 > table.place.length * 3) this.#grow(table);
+    const low = words[0] as number;
+    const high = words[1] as number;
+    let table = this.#tableOf(low, high);
+    if (table.count + 1 > table.capacity * table.loadMax) table = this.#grow(table);
     const at = table.find(low, high, holder);
-    if (table.place[at] === 0) {
+    if (table.place(at) === 0) {
       table.count++;
       this.#counts.set(holder, count + 1);
     }
-    table.set(at, low, high, ((holder << TIER_BITS) | tier) >>> 0);
+    table.set(at, low, high, (holder << TIER_BITS) | tier);
   }
 
   /** @returns false when the holder does not have the block */
@@ -174,10 +196,11 @@ export class BlockMap {
     const count = this.#counts.get(holder);
     if (count === undefined) return false;
     splitId(blockId);
-    const [low, high] = [words[0] as number, words[1] as number];
+    const low = words[0] as number;
+    const high = words[1] as number;
     const table = this.#tableOf(low, high);
     const at = table.find(low, high, holder);
-    if (table.place[at] === 0) return false;
+    if (table.place(at) === 0) return false;
     table.remove(at);
     this.#counts.set(holder, count - 1);
     return true;
@@ -185,9 +208,10 @@ export class BlockMap {
 
   has(blockId: BlockId, holder: Holder): boolean {
     splitId(blockId);
-    const [low, high] = [words[0] as number, words[1] as number];
+    const low = words[0] as number;
+    const high = words[1] as number;
     const table = this.#tableOf(low, high);
-    return this.#counts.has(holder) && table.place[table.find(low, high, holder)] !== 0;
+    return this.#counts.has(holder) && table.place(table.find(low, high, holder)) !== 0;
   }
 
   /**
@@ -196,13 +220,14 @@ export class BlockMap {
    */
   forEachHolder(blockId: BlockId, visit: (holder: Holder, tier: number) => void): void {
     splitId(blockId);
-    const [low, high] = [words[0] as number, words[1] as number];
+    const low = words[0] as number;
+    const high = words[1] as number;
     const table = this.#tableOf(low, high);
     const { mask } = table;
-    for (let at = table.home(low, high); table.place[at] !== 0; at = (at + 1) & mask) {
-      if (table.low[at] !== low || table.high[at] !== high) continue;
+    for (let at = table.home(low, high); table.place(at) !== 0; at = (at + 1) & mask) {
+      if (table.low(at) !== low || table.high(at) !== high) continue;
       const holder = holderAt(table, at);
-      if (this.#counts.has(holder)) visit(holder, (table.place[at] as number) & TIER_MASK);
+      if (this.#counts.has(holder)) visit(holder, table.place(at) & TIER_MASK);
     }
   }
 
@@ -211,10 +236,10 @@ export class BlockMap {
     const table = this.#tables[part];
     invariant(table !== undefined, "the map has this part");
     const found: BlockId[] = [];
-    for (let at = 0; at < table.place.length; at++) {
-      if (table.place[at] === 0 || holderAt(table, at) !== holder) continue;
-      words[0] = table.low[at] as number;
-      words[1] = table.high[at] as number;
+    for (let at = 0; at < table.capacity; at++) {
+      if (table.place(at) === 0 || holderAt(table, at) !== holder) continue;
+      words[0] = table.low(at);
+      words[1] = table.high(at);
       found.push(halves[0] as BlockId);
     }
     return found;
@@ -228,17 +253,17 @@ export class BlockMap {
   patrol(slots: number, visit: (blockId: BlockId, holder: Holder) => void): void {
     let left = Math.min(
       slots,
-      this.#tables.reduce((sum, { place }) => sum + place.length, 0),
+      this.#tables.reduce((sum, { capacity }) => sum + capacity, 0),
     );
     while (left > 0) {
       const table = this.#tables[this.#patrolTable] as Table; // kept below TABLE_COUNT
-      if (this.#patrolSlot >= table.place.length) {
+      if (this.#patrolSlot >= table.capacity) {
         this.#patrolTable = (this.#patrolTable + 1) % TABLE_COUNT;
         this.#patrolSlot = 0;
         continue;
       }
       const at = this.#patrolSlot;
-      if (table.place[at] !== 0 && !this.#counts.has(holderAt(table, at))) {
+      if (table.place(at) !== 0 && !this.#counts.has(holderAt(table, at))) {
         // Another pair may move into this slot, so it is checked again.
         this.#dropped(holderAt(table, at));
         table.remove(at);
@@ -246,9 +271,9 @@ export class BlockMap {
       }
       this.#patrolSlot++;
       left--;
-      if (table.place[at] === 0) continue;
-      words[0] = table.low[at] as number;
-      words[1] = table.high[at] as number;
+      if (table.place(at) === 0) continue;
+      words[0] = table.low(at);
+      words[1] = table.high(at);
       visit(halves[0] as BlockId, holderAt(table, at));
     }
   }
@@ -258,29 +283,27 @@ export class BlockMap {
   }
 
   /** Rebuilds a table without the pairs of retired holders, and larger if it needs to be. */
-  #grow(table: Table): void {
-    const { low, high, place } = table;
-    let living = 0;
-    for (let at = 0; at < place.length; at++) {
-      if (place[at] === 0) continue;
-      const holder = holderAt(table, at);
-      if (this.#counts.has(holder)) living++;
-      else this.#dropped(holder);
+  #grow(old: Table): Table {
+    let living = old.count;
+    for (let at = 0; this.#leftovers.size > 0 && at < old.capacity; at++) {
+      if (old.place(at) === 0 || this.#counts.has(holderAt(old, at))) continue;
+      this.#dropped(holderAt(old, at));
+      old.set(at, 0, 0, 0);
+      living--;
     }
-    // At most half of the new table is used, so that growing stays rare.
+    // Half as many again fit into the new table, so that growing stays rare.
     let capacity = CAPACITY_MIN;
-    while (capacity < (living + 1) * 2) capacity *= 2;
-    table.low = new Uint32Array(capacity);
-    table.high = new Uint32Array(capacity);
-    table.place = new Uint32Array(capacity);
+    while (capacity * old.loadMax < 1.5 * (living + 1)) capacity *= 2;
+    const table = new Table(capacity, old.loadMax);
     table.count = living;
-    for (let at = 0; at < place.length; at++) {
-      const pair = place[at] as number;
-      const holder = pair >>> TIER_BITS;
-      if (pair === 0 || !this.#counts.has(holder)) continue;
-      const [lowHalf, highHalf] = [low[at] as number, high[at] as number];
-      table.set(table.find(lowHalf, highHalf, holder), lowHalf, highHalf, pair);
+    for (let at = 0; at < old.capacity; at++) {
+      if (old.place(at) === 0) continue;
+      const low = old.low(at);
+      const high = old.high(at);
+      table.set(table.find(low, high, holderAt(old, at)), low, high, old.place(at));
     }
+    this.#tables[this.#tables.indexOf(old)] = table;
+    return table;
   }
 
   #dropped(holder: Holder): void {

@@ -192,7 +192,7 @@ class BlockMasterOfReports implements SoftBlockMaster {
     for (const { tierAlias, mediumType, blockIds } of blocks) {
       const tier = this.#tierNumber(tierAlias, mediumType);
       for (const blockId of blockIds) {
-        if (open.removed.has(blockId)) continue;
+        if (open.removed.size > 0 && open.removed.has(blockId)) continue;
         this.#blocks.add(blockId, holder, tier);
         if (blockId > this.#newest) this.#newest = blockId;
       }
@@ -398,7 +398,7 @@ class BlockMasterOfReports implements SoftBlockMaster {
       const { worker } = holding;
       if (this.#holdings.get(worker.id) !== holding) return; // registration unfinished
       const location = { workerId: worker.id, workerAddress: worker.address, ...tier };
-      found.push(this.#registry.isSilent(worker) ? { ...location, isSilent: true } : location);
+      found.push(this.#registry.isSilent(worker) ? { isSilent: true, ...location } : location);
     });
     if (found.length > 1) found.sort((a, b) => tierRank(a.tierAlias) - tierRank(b.tierAlias));
     return found;

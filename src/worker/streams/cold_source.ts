@@ -126,6 +126,7 @@ export class ColdSource implements BlockSource {
       return this.#batchOf(value);
     } catch (error) {
       this.#owner = null;
+      this.#deps.owners?.suspect();
       return this.#fallBack(error);
     }
   }
