@@ -3,8 +3,7 @@
  * whose format is drawn in the master's skipped_names.ts.
  * @module
  */
-import type { RockpoolError } from "./errors.ts";
-import { isIncompleteListing } from "./listing_error.ts";
+import { isRockpoolError, type RockpoolError } from "./errors.ts";
 
 export const SKIPPED_ATTRIBUTE = "rockpool.skipped.1";
 
@@ -19,9 +18,7 @@ export function parseSkipped(value: Uint8Array | undefined): Skipped {
   return /^\d{1,15}$/.test(count) ? { count: Number(count), names } : NONE;
 }
 
-export const INCOMPLETE = "is incomplete. Left out:";
-
 /** Whether this error of a strict listing names the entries that were left out. */
 export function namesOmissions(error: unknown): error is RockpoolError {
-  return isIncompleteListing(error) && error.message.includes(INCOMPLETE);
+  return isRockpoolError(error) && error.reason === "ENTRIES_OMITTED";
 }

@@ -5,7 +5,6 @@
  */
 import { RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
-import { INCOMPLETE } from "../../common/skipped_entries.ts";
 import { visible } from "../../common/visible.ts";
 import type { ListingParts } from "../model/listing.ts";
 import { SkippedNames } from "../model/skipped_names.ts";
@@ -47,20 +46,20 @@ export class ListingGaps {
     const count = this.#closedCount + this.#skippedCount;
     if (count === 0) return null;
     const more = count > this.#lines.length ? [`… and ${count - this.#lines.length} more`] : [];
-    const message = [`The listing of ${visible(top)} ${INCOMPLETE}`, ...this.#lines, ...more].join(
-      "\n  ",
+    const lines = [
+      `The listing of ${visible(top)} is incomplete. Left out:`,
+      ...this.#lines,
+      ...more,
+    ];
+    const isDenied = this.#closedCount > 0;
+    return new RockpoolError(
+      isDenied ? "PERMISSION_DENIED" : "FAILED_PRECONDITION",
+      lines.join("\n  "),
+      isDenied
+        ? "Ask the owners for read and execute permission"
+        : "Rename or remove them in the under store, then run `fs ls -f`",
+      { reason: "ENTRIES_OMITTED" },
     );
-    return this.#closedCount > 0
-      ? new RockpoolError(
-          "PERMISSION_DENIED",
-          message,
-          "Ask the owners for read and execute permission",
-        )
-      : new RockpoolError(
-          "FAILED_PRECONDITION",
-          message,
-          "Rename or remove them in the under store, then run `fs ls -f`",
-        );
   }
 
   #name(directoryId: InodeId, reason: string): void {

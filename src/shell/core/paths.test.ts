@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
-import { INCOMPLETE } from "../../common/skipped_entries.ts";
 import { expandAll } from "./paths.ts";
 import type { Session } from "./session.ts";
 import { requireNoWildcardGaps } from "./wildcard_gaps.ts";
@@ -24,7 +23,9 @@ test("a wildcard reports a skipped name only if it matches", async () => {
     getStatus: async () => ({ isDirectory: true, xattr }),
     async *listStatus() {
       yield { name: "file", path: "/file" };
-      throw new RockpoolError("FAILED_PRECONDITION", `/ ${INCOMPLETE} caf\ufffd`);
+      throw new RockpoolError("FAILED_PRECONDITION", "/ is incomplete. Left out: caf\ufffd", "", {
+        reason: "ENTRIES_OMITTED",
+      });
     },
   };
   const session = {
