@@ -14,7 +14,7 @@ const java = javaToolchain();
 const skip = java.kind === "missing";
 const IMPATIENT = "-Dalluxio.user.rpc.retry.max.duration=1s";
 
-test("Hadoop's rename waits for the store, and our shell says that it waits", {
+test("Hadoop's rename waits for the store, and our shell's is withdrawn at its timeout", {
   skip,
 }, async (t) => {
   assert.ok(java.kind === "ready");
@@ -34,12 +34,12 @@ test("Hadoop's rename waits for the store, and our shell says that it waits", {
   const store = join(cluster.dir, "underFSStorage");
   renameSync(store, `${store}-away`);
   const moved = hadoop.fs("-mv", "/d/a", "/d/hadoop");
-  await cluster.until("it is journaled", () => files.exists("/d/hadoop"));
+  await cluster.until("it is journaled", async () => /hadoop/.test((await cluster.cli("fsadmin", "report", "changes")).stdout));
   const ours = await cluster.cli("fs", IMPATIENT, "mv", "/d/b", "/d/ours");
   assert.match(ours.stderr, /has not done this/);
 
   renameSync(`${store}-away`, store);
   const { exit, stderr } = await moved;
   assert.equal(exit, 0, stderr);
-  assert.ok(readdirSync(join(store, "d")).includes("hadoop"));
+  assert.deepEqual(readdirSync(join(store, "d")).sort(), ["b", "hadoop"]);
 });
