@@ -31,7 +31,7 @@ const RULES: readonly Rule[] = [
     names: "alluxio.conf.validation.enabled",
   },
   {
-    why: "the operating system's resolver keeps its own time limits",
+    why: "the operating system's resolver keeps its own timeouts",
     names: "alluxio.network.host.resolution.timeout*",
   },
   {
@@ -76,7 +76,7 @@ const RULES: readonly Rule[] = [
       "alluxio.master.journal.log.size.bytes.max alluxio.master.journal.local.log.compaction alluxio.master.journal.gc.* alluxio.master.journal.temporary.file.gc.threshold alluxio.master.journal.checkpoint.warning.threshold.time",
   },
   {
-    why: "a write to the journal waits for no batch, and a leader whose disk hangs gives up by itself",
+    why: "a write to the journal waits for no batch, and a leader whose disk hangs steps down by itself",
     names:
       "alluxio.master.journal.flush.batch.time* alluxio.master.journal.flush.timeout* alluxio.master.journal.retry.interval",
   },
@@ -130,16 +130,16 @@ const RULES: readonly Rule[] = [
   },
   { why: "times of access are not kept", names: "alluxio.master.file.access.time.*" },
   {
-    why: "the leader acts within a second after a time to live is over",
+    why: "the leader acts within a second after a TTL is over",
     names: "alluxio.master.ttl.checker.interval*",
   },
   {
-    why: "files that wait for the under store are tried again with pauses of the scheduler's own, and never given up",
+    why: "files that wait for the under store are tried again with pauses of the scheduler's own, and never abandoned",
     names:
       "alluxio.master.persistence.* alluxio.master.async.persist.size.validation alluxio.master.unsafe.direct.persist.object.enabled",
   },
   {
-    why: "calls that ask for it have a path compared with its under store, each directory by one listing; nothing is asked ahead of them",
+    why: "calls that ask for it have a path synced with its under store, each directory by one listing; nothing is asked ahead of them",
     names:
       "alluxio.master.metadata.* alluxio.master.ufs.path.cache.* alluxio.master.ufs.active.sync.* alluxio.master.ufs.block.location.cache.capacity alluxio.master.ufs.managed.blocking.enabled",
   },
@@ -182,12 +182,12 @@ const RULES: readonly Rule[] = [
   },
   // Workers
   {
-    why: "blocks are evicted when their room is needed, in the order of alluxio.worker.block.annotator.class",
+    why: "blocks are evicted when their space is needed, in the order of alluxio.worker.block.annotator.class",
     names:
       "alluxio.worker.tieredstore.free.ahead.bytes alluxio.worker.evictor.class alluxio.worker.free.space.timeout alluxio.worker.reviewer.*",
   },
   {
-    why: "a new block goes to the highest tier with room, into the directory with most of it",
+    why: "a new block goes to the highest tier with space, into the directory with most of it",
     names: "alluxio.worker.allocator.class",
   },
   {
