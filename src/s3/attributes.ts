@@ -160,7 +160,8 @@ export function etagOf(file: FileStatus, { etag }: ObjectAttributes): string {
   if (etag !== null) return etag;
   if (file.isDirectory) return EMPTY_MD5;
   // Stores keep whole seconds, and a file that others have changed there gets another id.
-  const version = `${file.id} ${file.lengthBytes} ${file.modifiedMs}`;
+  const edited = file.revision > 0 ? ` ${file.revision}` : "";
+  const version = `${file.id} ${file.lengthBytes} ${file.modifiedMs}${edited}`;
   return `${createHash("md5").update(version).digest("hex")}-0`;
 }
 

@@ -313,6 +313,7 @@ export async function startMaster(
   const ports: MasterServicePorts = {
     fileSystem: { ...fileSystem, ...own },
     blocks,
+    edits: { watch() {} } as unknown as MasterServicePorts["edits"], // no fake file is edited
     quotas: {
       set: async () => {},
       at: async () => ({ quotas: [], isCounted: true }),

@@ -91,6 +91,10 @@ function allChanges(command: Command, view: NamespaceView): readonly EdgeChange[
       // An upload that replaces a file is complete now.
       if (isUpload(command.path)) return [change("completed", command.dstPath)];
       return [{ ...change("renamed", command.path), to: command.dstPath }];
+    case "commitEdit": {
+      const path = view.pathOf(command.fileId);
+      return path === null ? [] : [change("completed", path)];
+    }
     case "setAttribute":
     case "setAcl":
     case "setMedia":

@@ -7,9 +7,10 @@ import type { EdgeStatus } from "../../edge/words.ts";
 
 type Described = FileFacts & { readonly id: bigint; readonly path: string };
 
-/** The ETag: blocks never change under an id, and a file that is written again has another id. */
-function etagOf({ id, lengthBytes, modifiedMs }: Described): string {
-  return `"${id.toString(36)}-${lengthBytes.toString(36)}-${modifiedMs.toString(36)}"`;
+/** The ETag: a file with other bytes has another id or revision. */
+function etagOf({ id, lengthBytes, modifiedMs, revision }: Described): string {
+  const edited = revision > 0 ? `-${revision.toString(36)}` : "";
+  return `"${id.toString(36)}-${lengthBytes.toString(36)}-${modifiedMs.toString(36)}${edited}"`;
 }
 
 export function edgeStatus(info: Described): EdgeStatus {

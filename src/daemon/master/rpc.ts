@@ -92,6 +92,7 @@ function servicePorts(
     fileSystem: namespace.fileSystem,
     posix: namespace.posix,
     blocks,
+    edits: namespace.edits,
     storeChanges: namespace.storeChanges,
     unpersisted: {
       list: () =>

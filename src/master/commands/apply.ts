@@ -38,6 +38,7 @@ import {
   createFile,
   newBlock,
 } from "./create.ts";
+import { abortEdit, beginEdit, checkBeginEdit, checkPendingEdit, commitEdit } from "./edit.ts";
 import { expire, free } from "./expire.ts";
 import { checkFinishFile, finishFile } from "./finish.ts";
 import { firstResult, rememberResult, resultKey } from "./first_results.ts";
@@ -136,6 +137,18 @@ export function check(context: CheckContext, command: Command): (change: ChangeC
     case "setXattr": {
       const ids = checkSetXattr(context, command);
       return (change) => setXattr(change, ids, command);
+    }
+    case "beginEdit": {
+      const plan = checkBeginEdit(context, command);
+      return (change) => beginEdit(change, plan, command);
+    }
+    case "commitEdit": {
+      const plan = checkPendingEdit(context, command);
+      return (change) => commitEdit(change, plan, command);
+    }
+    case "abortEdit": {
+      const plan = checkPendingEdit(context, command);
+      return (change) => abortEdit(change, plan);
     }
     case "persistLater":
       return (change) => persistLater(change, command);

@@ -10,6 +10,7 @@ import type { InodeId } from "../../common/ids.ts";
 import { isWithin, type Path } from "../../common/path.ts";
 import { withMode } from "../model/acl.ts";
 import type { CommandOf } from "../model/command.ts";
+import { dependsOnStore, shownPersistenceOf } from "../model/edits/revisions.ts";
 import { type Inode, isStored, versionsInStore } from "../model/inode.ts";
 import { lastOf, targetOf, type Walk } from "../model/inode_tree.ts";
 import {
@@ -117,7 +118,8 @@ export function rename(
   const replaced = targetOf(to);
   const parent = to.inodes[to.names.length - 1] as Inode; // the check saw it exist
   const stored = replaced === null ? NO_VERSIONS : versionsInStore(replaced);
-  const isKept = stored.length > 0 && isOnItsWay(editor.view, source, persists);
+  const isKept =
+    stored.length > 0 && !dependsOnStore(source) && isOnItsWay(editor.view, source, persists);
   const intentIds = reserves(editor.view) ? [] : renameAhead(context, { source, to }, isKept);
   if (reserves(editor.view)) {
     if (isMovedInStore(source, replaced))
@@ -146,14 +148,15 @@ export function rename(
 
 /** An unpersisted file takes the version that it replaces along, unless the new name has one. */
 export function isMovedInStore(source: Inode, replaced: Inode | null): boolean {
-  return source.isInUfs || (isStored(source) && (replaced === null || !isStored(replaced)));
+  if (source.isInUfs || dependsOnStore(source)) return true;
+  return isStored(source) && (replaced === null || !isStored(replaced));
 }
 
 /** Whether the under store is to get a file that it does not have yet. */
 export function isOnItsWay(view: CheckContext["view"], source: Inode, persists?: boolean): boolean {
   if (source.kind === "directory" || source.persistence === "PERSISTED") return false;
   if (isMetadataOnly(source)) return false;
-  const isAwaited = source.persistence === "TO_BE_PERSISTED" || source.replaces.length > 0;
+  const isAwaited = shownPersistenceOf(source) === "TO_BE_PERSISTED" || source.replaces.length > 0;
   return view.rules() >= 4 && ((persists ?? !source.isCompleted) || isAwaited);
 }
 
@@ -310,7 +313,7 @@ function markPersisted(context: ChangeContext, id: InodeId): void {
   if (inode.persistence === "TO_BE_PERSISTED") editor.removePersist(id);
   ensureInUfs(context, editor.view.chainOf(id) ?? [], false);
   if (inode.kind === "file")
-    putInUfs(editor, {
+    putInUfs(context, {
       ...inode,
       persistence: "PERSISTED",
       isInUfs: true,

@@ -19,10 +19,10 @@ import type { Path } from "../../common/path.ts";
 import { notTheWrittenFile } from "../../common/written_file_error.ts";
 import { inheritedList } from "../model/acl.ts";
 import type { CommandOf } from "../model/command.ts";
+import { heldBlock, holdsBlock } from "../model/edits/revisions.ts";
 import {
   blockIdsOf,
   blockIndexIn,
-  blockLengthIn,
   type Completion,
   completionInUfs,
   completionOfCommitted,
@@ -56,6 +56,7 @@ import {
   ufsPathOf,
   walkToExisting,
 } from "./context.ts";
+import { revisionPersisted } from "./edit.ts";
 import { groupBelow, withNewBits } from "./posix/attributes.ts";
 import { detach } from "./remove.ts";
 
@@ -391,11 +392,13 @@ function settleBlocks(editor: NamespaceEditor, before: FileInode, completed: Fil
 }
 
 /** Stores a file that is now persisted. If it has lost sequence numbers, it gets a new id. */
-export function putInUfs(editor: NamespaceEditor, file: FileInode): void {
+export function putInUfs(context: ChangeContext, file: FileInode): void {
+  const { editor } = context;
   // Clients compute a block's offset in the under store from its sequence number, so none may be
   // missing.
-  if (file.lostSequences.length === 0) editor.put(file);
-  else editor.reissue(editor.file(file.id), file);
+  if (file.lostSequences.length > 0) editor.reissue(editor.file(file.id), file);
+  else if (file.extras?.edits !== undefined) revisionPersisted(context, file);
+  else editor.put(file);
 }
 
 /** A path for a worker to persist a file to; null when the file was removed. */
@@ -455,13 +458,13 @@ export function checkCommitBlock(
 ): number | null {
   const file = view.inode(fileIdOfBlock(blockId));
   const isGone = file === null || file.kind !== "file" || view.chainOf(file.id) === null;
-  if (isGone || blockIndexIn(file, blockId) === null)
+  if (isGone || !holdsBlock(file, blockId))
     throw new RockpoolError(
       "NOT_FOUND",
       `Block ${blockId} belongs to no file`,
       "Drop it: its file was removed, or was completed without it",
     );
-  const known = blockLengthIn(file, blockId) ?? view.blockRow(blockId);
+  const known = heldBlock(file, blockId)?.lengthBytes ?? view.blockRow(blockId);
   if (known !== null && known !== lengthBytes)
     throw invalid(
       `Block ${blockId} has ${known} bytes, not ${lengthBytes}`,

@@ -4,8 +4,11 @@
  * @module
  */
 import { RockpoolError } from "../../common/errors.ts";
+import { REVISION_ATTRIBUTE, revisionAttributeOf } from "../../common/revisions.ts";
 import type { Call } from "../model/api.ts";
 import type { Command, CommandOf } from "../model/command.ts";
+import { revisionOf } from "../model/edits/revisions.ts";
+import type { Inode } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 import { shownAt } from "../model/posix/symbolic_links.ts";
 import type { CheckContext } from "./context.ts";
@@ -13,6 +16,11 @@ import type { CheckContext } from "./context.ts";
 function isSame(left: Uint8Array | undefined, right: Uint8Array): boolean {
   const { length } = right;
   return (left?.length ?? 0) === length && right.every((byte, at) => byte === left?.[at]);
+}
+
+function attributeOf(inode: Inode, name: string): Uint8Array | undefined {
+  const revision = name === REVISION_ATTRIBUTE ? revisionOf(inode) : 0;
+  return revision > 0 ? revisionAttributeOf(revision) : inode.xattr[name];
 }
 
 /** @throws RockpoolError ABORTED when something else is at the path by now */
@@ -23,7 +31,7 @@ export function checkUnchanged(
   const found = shownAt(view, principal, path).find((inode) => inode.id === id);
   const isAsSeen =
     found !== undefined &&
-    Object.entries(xattr).every(([name, value]) => isSame(found.xattr[name], value));
+    Object.entries(xattr).every(([name, value]) => isSame(attributeOf(found, name), value));
   if (isAsSeen) return;
   throw new RockpoolError(
     "ABORTED",

@@ -9,6 +9,7 @@
 import { fileIdOf, type InodeId, ROOT_INODE_ID, ROOT_MOUNT_ID } from "../../common/ids.ts";
 import { childOf } from "../../common/path.ts";
 import type { CommandOf, IntentOutcome, UfsFact } from "../model/command.ts";
+import { queuedVersionOf, storedRevisionOf } from "../model/edits/revisions.ts";
 import {
   type DirectoryInode,
   type FileInode,
@@ -284,7 +285,7 @@ export function checkFilePersisted(
     throw invalid(`${tempUfsPath} is not a temporary file`, "Report the path that was given out");
   if (isGone) return null;
   if (view.persistRow(fileId)?.state !== "waiting") return null;
-  if (file.lengthBytes !== lengthBytes)
+  if (queuedVersionOf(file).lengthBytes !== lengthBytes)
     throw invalid(
       `File ${fileId} has ${file.lengthBytes} bytes, but ${lengthBytes} were persisted`,
       "Persist it again",
@@ -299,7 +300,7 @@ export function checkFilePersisted(
 function takePlaceOf({ editor, timeMs }: ChangeContext, ufsPath: string, late: StoreVersion): void {
   const path = pathOfUfs(editor.mounts(), ufsPath);
   const file = path === null ? null : targetOf(editor.view.walk(path));
-  if (file?.kind !== "file" || file.persistence === "PERSISTED") return;
+  if (file?.kind !== "file" || storedRevisionOf(file) !== null) return;
   const { replaces } = file;
   if (replaces.some(({ ufsFingerprint }) => ufsFingerprint === late.ufsFingerprint)) return;
   editor.put({ ...file, replaces: [...replaces, late] });
@@ -329,7 +330,7 @@ export function filePersisted(
     return NOTHING;
   }
   editor.putPersist(fileId, { tempUfsPath, state: "committing" });
-  const intentIds = bringToUfs(context, file, tempUfsPath);
+  const intentIds = bringToUfs(context, queuedVersionOf(file), tempUfsPath);
   // By its version the leader recognizes the file if it has to repeat the rename.
   const version = editor.view.rules() >= 1 ? { ufsFingerprint } : {};
   editor.put({ ...file, ...version, isInUfs: true });
@@ -368,7 +369,7 @@ export function fileSettled(
   }
   if (refusal === null) {
     editor.removePersist(fileId);
-    putInUfs(editor, { ...file, persistence: "PERSISTED", ufsFingerprint, replaces: NO_VERSIONS });
+    putInUfs(context, { ...file, persistence: "PERSISTED", ufsFingerprint, replaces: NO_VERSIONS });
     return;
   }
   // Only workers have the data, and may drop it once the file no longer waits. So it waits, and is
@@ -378,7 +379,8 @@ export function fileSettled(
   const next = isCleared ? newTemporary(context, fileId) : null;
   if (task !== null)
     editor.putPersist(fileId, { tempUfsPath: next ?? task.tempUfsPath, state: "waiting" });
-  const replaces = editor.view.rules() >= 10 ? withCopy(file, ufsFingerprint) : file.replaces;
+  const replaces =
+    editor.view.rules() >= 10 ? withCopy(queuedVersionOf(file), ufsFingerprint) : file.replaces;
   editor.put({ ...file, isInUfs: false, ufsFingerprint: "", replaces });
 }
 

@@ -406,6 +406,8 @@ export interface BlockNamespace {
   commitBlock(blockId: BlockId, lengthBytes: number, isWithFile?: boolean): Promise<void>;
   /** Whether a file has the block, or may have it once it is completed. */
   mayHave(blockId: BlockId): boolean;
+  /** The block that appends have made of this one, whose workers serve both. Default: itself. */
+  currentId?(blockId: BlockId): BlockId;
   /**
    * Length of a committed block; null when no file has the block, so that copies of it are garbage.
    */

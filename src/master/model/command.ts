@@ -217,6 +217,22 @@ const command = union({
       isListed: bool,
     }),
   ],
+  /** Allocates the blocks of an append or patch; see commands/edit.ts. */
+  beginEdit: [
+    80,
+    struct({
+      fileId: inodeId,
+      ifRevision: nullable(uint),
+      truncateBytes: nullable(uint),
+      ranges: list(struct({ offsetBytes: uint, lengthBytes: uint })),
+      /** Whether offsets count from the end of the file. */
+      isFromEnd: bool,
+      lengthMinBytes: uint,
+    }),
+  ],
+  /** With a null `persistWaitMs`, a cache-only file stays so. */
+  commitEdit: [81, struct({ fileId: inodeId, revision: uint, persistWaitMs: nullable(uint) })],
+  abortEdit: [82, struct({ fileId: inodeId, revision: uint })],
   schedulePersist: [11, struct({ path })],
   /** A worker wrote the whole file to a temporary path of the under store. */
   filePersisted: [

@@ -7,7 +7,8 @@ import type { ApplyResult } from "../commands/apply.ts";
 import { checkRows, INITIALIZE, Replica, through } from "../commands/state_fixture.ts";
 import { CREATE_FILE } from "../namespace/master_fixture.ts";
 import type { CommandOf } from "./command.ts";
-import { blockIdsOf, blockIndexIn, blockLengthIn, LOST_SEQUENCES_MAX } from "./file_blocks.ts";
+import { heldBlock } from "./edits/revisions.ts";
+import { blockIdsOf, blockIndexIn, LOST_SEQUENCES_MAX } from "./file_blocks.ts";
 import type { FileInode } from "./inode.ts";
 import { lastOf } from "./inode_tree.ts";
 
@@ -115,7 +116,7 @@ class Writer {
       const copy = this.copies.get(id);
       if (copy === undefined) continue;
       assert.equal(copy.content, index, "a copy has the bytes of its place");
-      assert.equal(copy.lengthBytes, blockLengthIn(file, id));
+      assert.equal(copy.lengthBytes, heldBlock(file, id)?.lengthBytes);
       if (file.persistence === "PERSISTED") assert.equal(sequenceOf(id), index);
     }
   }

@@ -7,16 +7,19 @@
  * number. The first number is never written. A lost number never becomes part of the file, and a
  * copy of such a block is garbage. A file in the under store must have no lost numbers: clients
  * compute a block's offset there as sequence × block size.
+ *
+ * The blocks of edits have other numbers, which the inode lists (edits/edit_state.ts).
  * @module
  */
 import { type BlockId, blockIdOf, containerIdOf, sequenceOf } from "../../common/ids.ts";
+import { sequenceOfSerial } from "../../common/revisions.ts";
 import type { FileInode } from "./inode.ts";
 
 /** Limit for one file; a client loses at most one with each change of leaders. */
 export const LOST_SEQUENCES_MAX = 1000;
 
 /** The blocks of a file in order; for an incomplete file, all that were allocated. */
-export function blockIdsOf({ id, blockCount, lostSequences }: FileInode): BlockId[] {
+export function blockIdsOf({ id, blockCount, lostSequences, extras }: FileInode): BlockId[] {
   const container = containerIdOf(id);
   const ids: BlockId[] = [];
   let lostBefore = 0;
@@ -24,35 +27,33 @@ export function blockIdsOf({ id, blockCount, lostSequences }: FileInode): BlockI
     while (lostSequences[lostBefore] === index + lostBefore) lostBefore += 1;
     ids.push(blockIdOf(container, index + lostBefore));
   }
+  for (const { index, serial, count } of extras?.edits?.runs ?? [])
+    for (let at = 0; at < count; at++)
+      ids[index + at] = blockIdOf(container, sequenceOfSerial(serial + at));
   return ids;
 }
 
 /** The index of a block in its file; null when the file has no such block. */
 export function blockIndexIn(file: FileInode, blockId: BlockId): number | null {
   const sequence = sequenceOf(blockId);
+  if (containerIdOf(file.id) !== containerIdOf(blockId)) return null;
+  for (const run of file.extras?.edits?.runs ?? []) {
+    const at = sequence - sequenceOfSerial(run.serial);
+    if (at >= 0 && at < run.count) return run.index + at;
+    if (sequence >= run.index && sequence < run.index + run.count) return null;
+  }
   let index = sequence;
   for (const lost of file.lostSequences) {
     if (lost === sequence) return null;
     if (lost > sequence) break;
     index -= 1;
   }
-  return index < file.blockCount && containerIdOf(file.id) === containerIdOf(blockId)
-    ? index
-    : null;
+  return index < file.blockCount ? index : null;
 }
 
 /** The length of the block at an index that a complete file has. */
 export function lengthAt(file: FileInode, index: number): number {
   return Math.min(file.blockSizeBytes, file.lengthBytes - index * file.blockSizeBytes);
-}
-
-/**
- * The length that a block of a complete file has; null when the file has no such block, or is being
- * written.
- */
-export function blockLengthIn(file: FileInode, blockId: BlockId): number | null {
-  const index = file.isCompleted ? blockIndexIn(file, blockId) : null;
-  return index === null ? null : lengthAt(file, index);
 }
 
 /** The length of a block of an incomplete file; null when neither committed nor named as last. */

@@ -351,7 +351,8 @@ export type PersistRow = ReturnType<typeof persistRow.decode>;
 /** The versions of a file that its under store may have at its path. */
 export function versionsInStore(inode: Inode): readonly StoreVersion[] {
   if (inode.kind === "directory") return NO_VERSIONS;
-  const { isInUfs, ufsFingerprint, lengthBytes, replaces } = inode;
+  const { isInUfs, ufsFingerprint, replaces } = inode;
+  const { lengthBytes } = inode.extras?.edits?.queued ?? inode;
   return isInUfs ? [{ ufsFingerprint, lengthBytes }, ...replaces] : replaces;
 }
 
@@ -365,6 +366,7 @@ const applyValue = union({
   none: [1, struct({})],
   inode: [2, struct({ id: inodeId })],
   block: [3, struct({ blockId: inodeId })],
+  edit: [80, struct({ fileId: inodeId, revision: uint })],
   /** False when the metadata of the under store was outdated and ignored. */
   loaded: [4, struct({ isApplied: bool })],
   reclaimed: [5, struct({ hasMore: bool })],

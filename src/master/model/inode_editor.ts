@@ -15,7 +15,7 @@ import { invariant } from "../../common/invariant.ts";
 import type { KeyValueTransaction } from "../../kv/kv.ts";
 import { type IdsRow, idsRow, type RestoreRow, restoreRow } from "./cluster_rows.ts";
 import type { Command } from "./command.ts";
-import { blockIdsOf } from "./file_blocks.ts";
+import { heldBlockIdsOf } from "./edits/revisions.ts";
 import {
   type ApplyValue,
   type DirectoryInode,
@@ -312,7 +312,7 @@ export class NamespaceEditor {
     if (inode.isPinned) this.notePin({ ...inode, isPinned: false });
     if (asksForCopies(inode)) forgetCopies(this.transaction, inode.id);
     if (inode.formerId !== null) this.transaction.remove(idKey(TABLE.moved, inode.formerId));
-    for (const blockId of blockIdsOf(inode)) {
+    for (const blockId of heldBlockIdsOf(inode)) {
       this.#removedBlocks.push(blockId);
       if (!inode.isCompleted) this.removeBlockRow(blockId);
     }

@@ -10,6 +10,7 @@
 import { DecodeError } from "../../common/bytes.ts";
 import { type Codec, list, uint, type ValueOf } from "../../common/codec.ts";
 import { inodeId } from "./command.ts";
+import { editState } from "./edits/edit_state.ts";
 import { instant, special } from "./posix/codecs.ts";
 
 const FIELDS = {
@@ -28,6 +29,8 @@ const FIELDS = {
   /** See posix/hard_links.ts for these two. */
   otherNames: [17, list(inodeId)],
   linkOf: [18, inodeId],
+  /** Belongs to the blocks of this inode, so another version never inherits it. */
+  edits: [8, editState],
 } as const;
 
 type Name = keyof typeof FIELDS;

@@ -9,8 +9,10 @@
  */
 import { isRockpoolError } from "../../common/errors.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
+import { isBlockStored } from "../../common/revisions.ts";
 import type { KeyValueReader } from "../../kv/kv.ts";
 import type { Clock, Timer, Timers } from "../../world/ports.ts";
+import { storedRevisionOf } from "../model/edits/revisions.ts";
 import { blockIdsOf } from "../model/file_blocks.ts";
 import { type FileInode, inodeRow } from "../model/inode.ts";
 import { isHeld } from "../model/replication_index.ts";
@@ -164,14 +166,15 @@ export class Census {
   #countFile(file: FileInode, tally: Tally): void {
     if (!file.isCompleted) return;
     const { hasPlace } = this.#options;
-    const missing = blockIdsOf(file).filter((blockId) => !hasPlace(blockId)).length;
+    const missing = blockIdsOf(file).filter((blockId) => !hasPlace(blockId));
+    const lost = missing.filter((blockId) => !isBlockStored(blockId, storedRevisionOf(file)));
     tally.blockCount += file.blockCount;
     tally.fileBytes += file.lengthBytes;
-    if (missing > 0 && file.persistence !== "PERSISTED") {
-      tally.lostBlockCount += missing;
+    if (lost.length > 0) {
+      tally.lostBlockCount += lost.length;
       tally.lostFileCount += 1;
     }
-    if (missing > 0 || file.blockCount === 0) return;
+    if (missing.length > 0 || file.blockCount === 0) return;
     tally.cachedFileCount += 1;
     if (tally.cachedFileIds.length < LISTED_MAX) tally.cachedFileIds.push(file.id);
   }

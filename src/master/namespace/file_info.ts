@@ -4,8 +4,10 @@
  * @module
  */
 import type { Path } from "../../common/path.ts";
+import { isBlockStored } from "../../common/revisions.ts";
 import { defaultAclOf, extendedEntries } from "../model/acl.ts";
 import type { BlockInfo, BlockLocations, FileInfo } from "../model/api.ts";
+import { revisionOf, shownPersistenceOf, storedRevisionOf } from "../model/edits/revisions.ts";
 import { blockIdsOf, lengthAt } from "../model/file_blocks.ts";
 import { type FileInode, type Inode, NO_PARENT } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
@@ -28,7 +30,7 @@ type Cached = {
 const NO_BLOCKS: Cached = { blocks: [], inAlluxioPercentage: 0, inMemoryPercentage: 0 };
 
 function blocksOf(file: FileInode, locations: BlockFinder): Cached {
-  const isInUfs = file.persistence === "PERSISTED";
+  const storedRevision = storedRevisionOf(file);
   let cachedBytes = 0;
   let memoryBytes = 0;
   const blocks = blockIdsOf(file).map((blockId, index): BlockInfo => {
@@ -37,6 +39,7 @@ function blocksOf(file: FileInode, locations: BlockFinder): Cached {
     const places = locations.locationsOf(blockId);
     if (places.length > 0) cachedBytes += lengthBytes;
     if (places.some(({ tierAlias }) => tierAlias === MEMORY_TIER)) memoryBytes += lengthBytes;
+    const isInUfs = isBlockStored(blockId, storedRevision);
     return { blockId, lengthBytes, locations: offeredLocations(places, isInUfs) };
   });
   const total = file.lengthBytes;
@@ -110,9 +113,9 @@ function ownInfoOf(inode: Inode, path: Path, parts: Parts): FileInfo {
     defaultAcl: isFile ? null : defaultAclOf(inode.defaultAcl),
     ttlMs: inode.ttlMs,
     ttlAction: inode.ttlAction,
-    persistence: inode.persistence,
-    revision: 0,
-    storedRevision: inode.persistence === "PERSISTED" ? 0 : null,
+    persistence: shownPersistenceOf(inode),
+    revision: revisionOf(inode),
+    storedRevision: storedRevisionOf(inode),
     replicationMin: isFile ? copiesMin(inode) : inode.replicationMin,
     replicationMax: inode.replicationMax,
     ufsFingerprint: inode.ufsFingerprint,

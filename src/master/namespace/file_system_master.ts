@@ -23,6 +23,7 @@ import { PersistBarrier } from "../leader/durability/persist_barrier.ts";
 import { JournaledPersistQueue } from "../leader/durability/persist_queue.ts";
 import type { PersistQueue } from "../leader/durability/persist_scheduler.ts";
 import { PersistWaits } from "../leader/durability/persist_waits.ts";
+import { FileEdits } from "../leader/edits/file_edits.ts";
 import { ForgottenIds } from "../leader/forgotten_ids.ts";
 import { LeaderDuties } from "../leader/leader_duties.ts";
 import type { NamespaceEvent } from "../leader/master_event.ts";
@@ -104,6 +105,7 @@ export type NamespaceServices = {
   readonly posix: PosixMaster;
   readonly blockNamespace: BlockNamespace;
   readonly persistQueue: PersistQueue;
+  readonly edits: FileEdits;
   /** Changes that under stores have not made yet. */
   readonly storeChanges: StoreChanges;
   /** Applies TTL actions. */
@@ -120,6 +122,7 @@ export function createFileSystemMaster(parts: FileSystemMasterParts): NamespaceS
     posix: master.posix,
     blockNamespace: master.blockNamespace,
     persistQueue: master.persistQueue,
+    edits: master.edits,
     ttl: master.ttl,
     restored: () => master.restored(),
     storeChanges: master.storeChanges,
@@ -128,6 +131,7 @@ export function createFileSystemMaster(parts: FileSystemMasterParts): NamespaceS
 
 class JournaledFileSystemMaster implements FileSystemMaster {
   readonly persistQueue: PersistQueue;
+  readonly edits: FileEdits;
   readonly ttl: TtlChecker;
   readonly posix: PosixMaster;
   readonly storeChanges: StoreChanges;
@@ -200,6 +204,15 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const queue = new JournaledPersistQueue({ state, proposer, intents });
     this.persistQueue = queue;
     this.#barrier = new PersistBarrier({ state, proposer, queue, pause: this.#pause });
+    this.edits = new FileEdits({
+      state,
+      timers,
+      blocks: parts.blocks,
+      barrier: this.#barrier,
+      reader: this.#reader,
+      readBarrier: this.#pause,
+      change: (call, command) => this.#change(call, command),
+    });
     this.#waits = new PersistWaits({ state, proposer, world });
     this.ttl = new TtlChecker({
       ...{ state, proposer, intents, reclaimer, world, onEvent, writers },

@@ -10,7 +10,7 @@ import { checkCommitBlock } from "../commands/create.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { type Proposer, SYSTEM } from "../leader/proposer.ts";
 import type { BlockNamespace } from "../model/api.ts";
-import { blockIndexIn, blockLengthIn } from "../model/file_blocks.ts";
+import { heldBlock, holdsBlock, successorOf } from "../model/edits/revisions.ts";
 import { type FileInode, isSetAside } from "../model/inode.ts";
 
 export type JournaledBlocksParts = {
@@ -51,13 +51,18 @@ export class JournaledBlocks implements BlockNamespace {
 
   mayHave(blockId: BlockId): boolean {
     const file = this.#fileOf(blockId);
-    return file !== null && blockIndexIn(file, blockId) !== null;
+    return file !== null && holdsBlock(file, blockId);
   }
 
   blockLength(blockId: BlockId): number | null {
     const file = this.#fileOf(blockId);
     if (file === null) return null;
-    return blockLengthIn(file, blockId) ?? this.#parts.state.view.blockRow(blockId);
+    return heldBlock(file, blockId)?.lengthBytes ?? this.#parts.state.view.blockRow(blockId);
+  }
+
+  currentId(blockId: BlockId): BlockId {
+    const file = this.#fileOf(blockId);
+    return (file && successorOf(file, blockId))?.id ?? blockId;
   }
 
   /** Null when it was removed. */

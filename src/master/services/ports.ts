@@ -19,6 +19,7 @@ import {
 import type { HealthReport } from "../../telemetry/health_report.ts";
 import type { BackupJobs } from "../backup/backup_jobs.ts";
 import type { Reported } from "../health/activity.ts";
+import type { FileEdits } from "../leader/edits/file_edits.ts";
 import type { LoginTokens } from "../leader/login_tokens.ts";
 import type { Quotas } from "../leader/quotas/quotas.ts";
 import type { LoadJobs } from "../leader/replication/load_jobs.ts";
@@ -80,6 +81,7 @@ export type MasterServicePorts = {
     /** Tries them again now. */
     readonly retry: () => void;
   };
+  readonly edits: Pick<FileEdits, keyof FileEdits>;
   readonly loadJobs: Pick<LoadJobs, "submit" | "stopJob" | "progress">;
   readonly tokens: Pick<LoginTokens, "find" | "add" | "list" | "remove">;
   readonly quotas: Pick<Quotas, "set" | "at" | "all">;

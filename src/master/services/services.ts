@@ -22,6 +22,7 @@ import {
   metaConfigurationService,
   metaMasterService,
 } from "./configuration.ts";
+import { fileEditsService, replacedBlocksService } from "./edits.ts";
 import { fileSystemClientService } from "./file_system.ts";
 import { journalAdminService, journalClientService } from "./journal.ts";
 import { loginTokensService, tokenHoldersService } from "./login_tokens.ts";
@@ -68,6 +69,8 @@ export function masterServices(ports: MasterServicePorts): ServiceTable[] {
     blockClientService(ports),
     blockWorkerService(ports),
     workerFarewellService(ports),
+    fileEditsService(ports),
+    replacedBlocksService(ports),
     foundBlocksService(ports),
     userRightsService(ports),
     loginTokensService(ports),

@@ -41,7 +41,7 @@ async function check(ports: Ports, request: CheckUserRequest) {
     : infoOfId(ports, fileId));
   const isOther = file.isCompleted || file.id !== (writtenFileId ?? file.id);
   if (isCommit === true && isOther) throw notTheWrittenFile(file.path);
-  if (isWrite === true && file.isCompleted)
+  if (isWrite === true && file.isCompleted && request.isEdit !== true)
     throw new RockpoolError(
       "PERMISSION_DENIED",
       `${file.path} is complete, and its data cannot be changed`,

@@ -12,6 +12,7 @@ import type { TtlAction, WorkerNetAddress } from "../../common/file_facts.ts";
 import { type BlockId, type InodeId, sequenceOf, type WorkerId } from "../../common/ids.ts";
 import { XATTR_BYTES_MAX } from "../../common/limits.ts";
 import { parsePath } from "../../common/path.ts";
+import { serialOf } from "../../common/revisions.ts";
 import type { WorkerInfoInit } from "../../proto/gen/block_master.ts";
 import type * as wire from "../../proto/gen/common.ts";
 import { TtlAction as WireTtlAction } from "../../proto/gen/common.ts";
@@ -89,7 +90,8 @@ export function lengthFromWire(lengthBytes: number, what: string): number {
  * not exceed the maximum length of files.
  */
 export function blockLengthFromWire(blockId: BlockId, lengthBytes: number): number {
-  lengthFromWire(lengthBytes * (sequenceOf(blockId) + 1), `A file up to its block ${blockId}`);
+  const count = serialOf(blockId) > 0 ? 1 : sequenceOf(blockId) + 1;
+  lengthFromWire(lengthBytes * count, `A file up to its block ${blockId}`);
   return lengthBytes;
 }
 
@@ -233,6 +235,8 @@ export function fileInfoToWire(info: FileInfo): FileInfoInit {
     group: info.group,
     mode: info.mode,
     persistenceState: info.persistence,
+    revision: info.revision || undefined,
+    storedRevision: info.revision > 0 ? (info.storedRevision ?? undefined) : undefined,
     mountPoint: info.isMountPoint,
     ttlAction: ttlActionToWire(info.ttlAction),
     mountId: info.mountId,

@@ -7,8 +7,9 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
+import type { BlockId, InodeId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
+import { serialOf } from "../../common/revisions.ts";
 import { Semaphore } from "../../common/semaphore.ts";
 import { parseDurationMs } from "../../common/units.ts";
 import {
@@ -78,13 +79,25 @@ async function fileInfoOf(ports: MasterServicePorts, { fileId, options }: GetFil
     throw new RockpoolError("INVALID_ARGUMENT", "The request has no file id");
   const isCompared = options?.isCompared === true;
   try {
-    return { fileInfo: fileInfoToWire(await infoOfId(ports, fileId, isCompared)) };
+    const info = await infoOfId(ports, fileId, isCompared);
+    ports.edits.watch(info.id); // the blocks of an abandoned edit may be what fills the worker
+    const blockId = options?.blockId;
+    if (blockId === undefined || (info.revision === 0 && serialOf(blockId) === 0))
+      return { fileInfo: fileInfoToWire(info) };
+    const editedBlock = editedBlockOf(ports, blockIdFromWire(blockId));
+    return { fileInfo: fileInfoToWire({ ...info, blocks: [] }), editedBlock };
   } catch (error) {
     // Eviction sends no options and needs no path. It takes an error for an absent leader, and
     // then evicts nothing.
     if (!(error instanceof SetAsideError) || options !== undefined) throw error;
     return { fileInfo: { fileId, persistenceState: "NOT_PERSISTED" } };
   }
+}
+
+function editedBlockOf({ edits }: MasterServicePorts, blockId: BlockId) {
+  const { id: currentId, index, lengthBytes, versions } = edits.locate(blockId);
+  const stored = versions.map((one) => ({ fingerprint: one.ufsFingerprint, ...one }));
+  return { currentId, index, lengthBytes, versions: stored };
 }
 
 export async function infoOfId(

@@ -377,7 +377,8 @@ class BlockMasterOfReports implements SoftBlockMaster {
   }
 
   async getBlockInfo(blockId: BlockId): Promise<BlockInfo> {
-    const lengthBytes = this.#namespace.blockLength(blockId);
+    const currentId = this.#namespace.currentId?.(blockId) ?? blockId;
+    const lengthBytes = this.#namespace.blockLength(currentId);
     if (lengthBytes === null) {
       throw new RockpoolError(
         "NOT_FOUND",
@@ -385,7 +386,7 @@ class BlockMasterOfReports implements SoftBlockMaster {
         "Its file was removed or never completed: ask for the file's status again",
       );
     }
-    return { blockId, lengthBytes, locations: silentLast(this.locationsOf(blockId)) };
+    return { blockId, lengthBytes, locations: silentLast(this.locationsOf(currentId)) };
   }
 
   locationsOf(blockId: BlockId): readonly BlockLocation[] {

@@ -44,9 +44,10 @@ async function persistOne(session: Session, target: Target, timeoutMs: number): 
   const { signal } = session.console;
   const deadlineMs = performance.now() + timeoutMs;
   await target.files.persist(target.path, { signal });
-  for (;;) {
-    const status = await statusOf(target);
-    if (status.isPersisted) return;
+  const wanted = await statusOf(target);
+  for (let status = wanted; ; status = await statusOf(target)) {
+    // A file that keeps growing is never PERSISTED.
+    if (status.isPersisted || (status.storedRevision ?? -1) >= wanted.revision) return;
     if (performance.now() > deadlineMs)
       throw new RockpoolError(
         "DEADLINE_EXCEEDED",

@@ -34,7 +34,7 @@ export interface DataAccess {
     ufs: OpenUfsBlockOptions | null,
   ): Promise<OpenUfsBlockOptions | null>;
   /** @throws RockpoolError NOT_FOUND when the file is gone */
-  write(who: Who, blockId: BlockId): Promise<void>;
+  write(who: Who, blockId: BlockId, isEdit?: true): Promise<void>;
   /** @throws RockpoolError NOT_FOUND when the file is gone */
   writeToStore(who: Who, ufsPath: string): Promise<void>;
   administer(who: Who): Promise<void>;
@@ -73,8 +73,12 @@ export class CheckedAccess implements DataAccess {
     return { ...ufs, ...placeOf(blockId, await this.#mayRead(who, blockId, true)) };
   }
 
-  async write(who: Who, blockId: BlockId): Promise<void> {
-    await this.#ask(who, { fileId: fileIdOfBlock(blockId), isWrite: true });
+  async write(who: Who, blockId: BlockId, isEdit?: true): Promise<void> {
+    await this.#ask(who, {
+      fileId: fileIdOfBlock(blockId),
+      isWrite: true,
+      ...(isEdit && { isEdit }),
+    });
   }
 
   async writeToStore(who: Who, ufsPath: string): Promise<void> {

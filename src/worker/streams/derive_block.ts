@@ -53,7 +53,7 @@ export function blockEditsTable(deps: Deps): ServiceTable {
           continue;
         }
         const block = parse(request.block);
-        await deps.access.write(context, block.id);
+        await deps.access.write(context, block.id, true);
         await bases.advanceTo(block.base.id);
         derivation = new Derivation(deps, block, context.signal);
       }

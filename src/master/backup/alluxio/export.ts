@@ -22,6 +22,7 @@ import {
 } from "../../../proto/gen/alluxio_journal.ts";
 import type { World } from "../../../world/ports.ts";
 import { Turns } from "../../../world/turns.ts";
+import { withoutEdits } from "../../model/edits/revisions.ts";
 import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
 import type { DirectoryInode, FileInode, Inode } from "../../model/inode.ts";
 import { NamespaceView } from "../../model/inode_tree.ts";
@@ -177,7 +178,8 @@ class Export {
     }
   }
 
-  #addFile(file: FileInode, path: Path): void {
+  #addFile(edited: FileInode, path: Path): void {
+    const file = withoutEdits(edited); // Alluxio's workers derive offsets from block ids
     const { mount } = this.#mounts.resolve(path);
     const entry = fileEntryOf(file, this.#options.storeTypeOf(mount.ufsUri));
     const fromMs = this.#persistFromMs.get(file.id);

@@ -70,6 +70,11 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "setAttribute":
     case "setXattr":
       return withOtherNames(view, inodes(view, command.ids));
+    case "beginEdit":
+    case "commitEdit": // the file's own persist names the queued revision, which edits leave alone
+      return view.persistRow(command.fileId)?.state === "committing"
+        ? NONE
+        : inodes(view, [command.fileId]);
     case "persistLater":
       return command.isDue ? inodes(view, [command.fileId]) : NONE;
     case "filePersisted":
@@ -84,6 +89,7 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "unmount":
       return NONE;
 
+    case "abortEdit":
     case "addToken":
     case "adoptRules":
     case "commitBlock":

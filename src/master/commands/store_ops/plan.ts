@@ -7,6 +7,7 @@
  */
 import type { Path } from "../../../common/path.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
+import { dependsOnStore } from "../../model/edits/revisions.ts";
 import { type DirectoryInode, type Inode, isStored, versionsInStore } from "../../model/inode.ts";
 import { lastOf, targetOf } from "../../model/inode_tree.ts";
 import type { StoreAction } from "../../model/intent.ts";
@@ -133,7 +134,7 @@ function storeMove(
       toUfsPath: mounts.resolve(dstPath).ufsPath,
       source: versionsInStore(source),
       target: replaced === null ? NO_VERSIONS : versionsInStore(replaced),
-      isSuperseded: !source.isInUfs,
+      isSuperseded: !source.isInUfs && !dependsOnStore(source),
     },
   };
 }

@@ -7,6 +7,7 @@ import type { InodeId } from "../../../common/ids.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
 import type { Path } from "../../../common/path.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
+import { shownPersistenceOf } from "../../model/edits/revisions.ts";
 import { type FileInode, type Inode, NO_PARENT } from "../../model/inode.ts";
 import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
 import { waitPages } from "../../model/persist_wait_index.ts";
@@ -66,7 +67,7 @@ export async function pendingPersistWithin(
 ): Promise<Path | null> {
   const { view } = state;
   if (inode.kind === "file" && inode.persistence === "PERSISTED") return null;
-  if (inode.persistence === "TO_BE_PERSISTED") return view.pathOf(inode.id);
+  if (shownPersistenceOf(inode) === "TO_BE_PERSISTED") return view.pathOf(inode.id);
   for await (const files of pendingFiles(state, pause, inode.kind === "directory"))
     for (const file of files) if (isWithin(view, file, inode.id)) return view.pathOf(file.id);
   return null;

@@ -11,6 +11,7 @@ import type { InodeId } from "../../../common/ids.ts";
 import type { Path } from "../../../common/path.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import type { Call } from "../../model/api.ts";
+import { revisionOf, storedRevisionOf } from "../../model/edits/revisions.ts";
 import { type Proposer, SYSTEM } from "../proposer.ts";
 import { pendingPersistWithin } from "./pending_persists.ts";
 import type { JournaledPersistQueue } from "./persist_queue.ts";
@@ -74,11 +75,13 @@ export class PersistBarrier {
     const failures = new Map<InodeId, number>();
     for (let start = 0; scheduler !== null && start < fileIds.length; start += WINDOW) {
       const window = fileIds.slice(start, start + WINDOW);
-      await Promise.all(window.map((fileId) => this.#endDelay(fileId)));
-      for (let left = this.#queued(window); left.length > 0; left = this.#queued(left)) {
+      const isBehind = this.#goalOf(window);
+      for (;;) {
         if (givenUp?.aborted === true) throw new RockpoolError("CANCELLED", "Cancelled");
+        const left = await this.#enqueue(window.filter(isBehind));
+        if (left.length === 0) break;
         const failed = await scheduler.expedite(left);
-        if (failed === null || this.#queued([failed.fileId]).length === 0) continue;
+        if (failed === null || !isBehind(failed.fileId) || !this.#isQueued(failed.fileId)) continue;
         const count = (failures.get(failed.fileId) ?? 0) + 1;
         if (count === ATTEMPTS_MAX || mayBeAway(failed.error)) return failed;
         failures.set(failed.fileId, count);
@@ -87,9 +90,26 @@ export class PersistBarrier {
     return null;
   }
 
-  #queued(fileIds: readonly InodeId[]): readonly InodeId[] {
+  /** Tests whether the store lacks the revision that a file has now. Later edits do not count. */
+  #goalOf(fileIds: readonly InodeId[]): (fileId: InodeId) => boolean {
     const { view } = this.#parts.state;
-    return fileIds.filter((id) => view.persistRow(id) !== null && view.pathOf(id) !== null);
+    const wanted = new Map(fileIds.map((id) => [id, view.inode(id)]));
+    return (id) => {
+      const [then, now] = [wanted.get(id), view.inode(id)];
+      return !!then && now !== null && (storedRevisionOf(now) ?? -1) < revisionOf(then);
+    };
+  }
+
+  /** @returns those of the files that were in the queue, or have entered it */
+  async #enqueue(fileIds: readonly InodeId[]): Promise<readonly InodeId[]> {
+    const before = fileIds.filter((id) => this.#isQueued(id));
+    await Promise.all(fileIds.map((id) => this.#endDelay(id)));
+    return fileIds.filter((id) => before.includes(id) || this.#isQueued(id));
+  }
+
+  #isQueued(fileId: InodeId): boolean {
+    const { view } = this.#parts.state;
+    return view.persistRow(fileId) !== null && view.pathOf(fileId) !== null;
   }
 
   /** The row of the delay stays until its time, and has no effect then. */

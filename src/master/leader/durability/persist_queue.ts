@@ -8,7 +8,9 @@
 import { BoundedMap } from "../../../common/bounded_map.ts";
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { type InodeId, ROOT_INODE_ID } from "../../../common/ids.ts";
+import { isBlockStored } from "../../../common/revisions.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
+import { queuedVersionOf, storedRevisionOf } from "../../model/edits/revisions.ts";
 import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
 import { type Proposer, SYSTEM } from "../proposer.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";
@@ -76,9 +78,11 @@ export class JournaledPersistQueue implements PersistQueue {
     const path = view.pathOf(fileId);
     // The file is part of a removed tree whose inodes are yet to be deleted.
     if (file?.kind !== "file" || path === null) return null;
-    const blocks = blockIdsOf(file).map((blockId, index) => ({
+    const queued = queuedVersionOf(file);
+    const blocks = blockIdsOf(queued).map((blockId, index) => ({
       blockId,
-      lengthBytes: lengthAt(file, index),
+      lengthBytes: lengthAt(queued, index),
+      ...(isBlockStored(blockId, storedRevisionOf(file)) && { isStored: true }),
     }));
     const { owner, group, mode } = file;
     const tempUfsPath = this.#places.pathFor(fileId, givenUfsPath);

@@ -32,7 +32,12 @@ export type PersistTask = {
   readonly fileId: InodeId;
   /** Temporary path to write to; the namespace then renames it. */
   readonly tempUfsPath: string;
-  readonly blocks: readonly { readonly blockId: BlockId; readonly lengthBytes: number }[];
+  readonly blocks: readonly {
+    readonly blockId: BlockId;
+    readonly lengthBytes: number;
+    /** Any worker can read it from the under store. */
+    readonly isStored?: boolean;
+  }[];
   readonly owner: string;
   readonly group: string;
   readonly mode: number;
@@ -447,11 +452,11 @@ export class PersistScheduler {
     { blocks }: PersistTask,
     live: ReadonlyMap<WorkerId, WorkerNetAddress>,
   ): Map<WorkerId, number> | null {
-    if (blocks.length === 0) return new Map([...live.keys()].map((id) => [id, 0]));
-    const held = new Map<WorkerId, number>();
-    for (const { blockId, lengthBytes } of blocks) {
+    const isAnyAble = blocks.every(({ isStored }) => isStored);
+    const held = new Map(isAnyAble ? [...live.keys()].map((id) => [id, 0]) : []);
+    for (const { blockId, lengthBytes, isStored = false } of blocks) {
       const holders = this.#blocks.locationsOf(blockId).filter((at) => live.has(at.workerId));
-      if (holders.length === 0) return null;
+      if (holders.length === 0 && !isStored) return null;
       for (const { workerId } of preferResponsive(holders))
         held.set(workerId, (held.get(workerId) ?? 0) + lengthBytes);
     }

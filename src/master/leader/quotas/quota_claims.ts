@@ -8,6 +8,8 @@ import { checkCompleteFile } from "../../commands/create.ts";
 import { checkFinishFile } from "../../commands/finish.ts";
 import type { Principal } from "../../model/api.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
+import { planEdit } from "../../model/edits/next_layout.ts";
+import { editsOf } from "../../model/edits/revisions.ts";
 import type { Inode } from "../../model/inode.ts";
 import { type NamespaceView, targetOf, type Walk } from "../../model/inode_tree.ts";
 import { folderQuota, type Quota, userQuota } from "../../model/quota.ts";
@@ -158,6 +160,17 @@ function onCompletion(
   }
 }
 
+/** Checked at the begin to spare the workers, and again at the commit. */
+function onEdit(view: NamespaceView, command: CommandOf<"beginEdit" | "commitEdit">): Claims {
+  const claims = new Claims(view);
+  const chain = view.chainOf(command.fileId) ?? [];
+  const file = chain.at(-1);
+  if (file?.kind !== "file") return claims;
+  const edit = command.kind === "beginEdit" ? planEdit(file, command) : editsOf(file).pending;
+  const need = { ...NOTHING, bytes: (edit?.layout ?? file).lengthBytes - file.lengthBytes };
+  return claims.folders(chain, need).user(file.owner, need);
+}
+
 /** Claims of a command; empty also for commands that are never refused. */
 export function claimsOf(
   view: NamespaceView,
@@ -188,6 +201,9 @@ export function claimsOf(
       const need = { bytes, files: 0, hasMore: true };
       return new Claims(view).folders(above(walk), need).user(file.owner, need).found;
     }
+    case "beginEdit":
+    case "commitEdit":
+      return onEdit(view, command).found;
     case "rename":
     case "renameToPersist":
       return onMove(view, command).found;

@@ -5,6 +5,7 @@
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
+import { queuedVersionOf } from "../../model/edits/revisions.ts";
 import type { ActionOf } from "../../model/intent.ts";
 import {
   type Attempt,
@@ -91,5 +92,5 @@ export async function mayBeNamed(attempt: Attempt, { fileId, ufsPath }: Commit):
   const file = attempt.view.inode(fileId);
   // Only buckets name a file in several steps.
   if (file?.kind !== "file" || !(attempt.mayBeDone || isBucket(attempt))) return false;
-  return hasAnyOf(attempt, [file], ufsPath).catch(() => true);
+  return hasAnyOf(attempt, [queuedVersionOf(file)], ufsPath).catch(() => true);
 }

@@ -1,0 +1,216 @@
+/**
+ * Serves appends and patches on the leader. commands/edit.ts has their rules.
+ * @module
+ */
+import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import { type BlockId, fileIdOfBlock, type InodeId } from "../../../common/ids.ts";
+import { invariant } from "../../../common/invariant.ts";
+import type { Path } from "../../../common/path.ts";
+import { isBlockStored, serialOf } from "../../../common/revisions.ts";
+import type { Timers } from "../../../world/ports.ts";
+import {
+  checkEditable,
+  checkPendingEdit,
+  type EditPlan,
+  type EditRef,
+  needsNewId,
+} from "../../commands/edit.ts";
+import type {
+  BlockInfo,
+  BlockLocations,
+  Call,
+  FileInfo,
+  FileSystemMaster,
+} from "../../model/api.ts";
+import type { Command, CommandOf } from "../../model/command.ts";
+import {
+  atLayout,
+  type FoundBlock,
+  heldBlock,
+  revisionOf,
+  storedRevisionOf,
+  successorOf,
+} from "../../model/edits/revisions.ts";
+import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
+import { type DedupeRow, type FileInode, type Inode, versionsInStore } from "../../model/inode.ts";
+import type { NamespaceView } from "../../model/inode_tree.ts";
+import type { StoreVersion } from "../../model/store_version.ts";
+import type { PersistBarrier } from "../durability/persist_barrier.ts";
+import { SYSTEM } from "../proposer.ts";
+import { EditQueue } from "./edit_queue.ts";
+
+type Parts = {
+  readonly state: { readonly view: NamespaceView };
+  readonly blocks: Pick<BlockLocations, "locationsOf">;
+  readonly barrier: Pick<PersistBarrier, "forFile">;
+  readonly reader: Pick<FileSystemMaster, "getStatus"> & {
+    infoOf(inode: Inode, path: Path): FileInfo;
+  };
+  readonly timers: Timers;
+  readonly readBarrier: () => Promise<void>;
+  readonly change: (call: Call, command: Command) => Promise<DedupeRow>;
+};
+
+export type PlannedBlock = {
+  readonly id: BlockId;
+  readonly offsetBytes: number;
+  readonly lengthBytes: number;
+  readonly base: BlockInfo | null;
+};
+
+export type EditGrant = EditRef & {
+  readonly baseRevision: number;
+  readonly baseLengthBytes: number;
+  readonly blocks: readonly PlannedBlock[];
+};
+
+export class FileEdits {
+  readonly #parts: Parts;
+  readonly #queue: EditQueue;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    this.#queue = new EditQueue(parts.timers, (edit) => {
+      void this.abort({ principal: SYSTEM, operationId: null }, edit).catch((error: unknown) => {
+        if (!isRockpoolError(error)) throw error;
+      });
+    });
+  }
+
+  /** Not deduplicated: the edit of an attempt whose reply was lost just expires. */
+  begin(call: Call, command: CommandOf<"beginEdit">): Promise<EditGrant> {
+    return this.#queue.enter(command.fileId, async () => {
+      await this.#prepare(call, command);
+      for (;;) {
+        const { value } = await this.#parts.change(
+          { ...call, operationId: null, ageMs: 0 },
+          command,
+        );
+        invariant(value.kind === "edit", "an edit begins without the under store");
+        // An edit under the file's former id may have begun in the same batch.
+        if (this.#pendingRevision(value.fileId) !== value.revision) continue;
+        const grant = this.#grantOf(checkPendingEdit(this.#contextOf(call), value));
+        // Workers keep the blocks of entries that a rewound journal has given up.
+        if (grant.blocks.every(({ id }) => this.#parts.blocks.locationsOf(id).length === 0))
+          return grant;
+      }
+    });
+  }
+
+  async #prepare(call: Call, command: CommandOf<"beginEdit">): Promise<void> {
+    const { state, reader, barrier } = this.#parts;
+    const file = this.#file(state.view.currentId(command.fileId));
+    const path = file && state.view.pathOf(file.id);
+    if (file === null || path === null) return;
+    // An edit of a version that an external writer has replaced could never be persisted.
+    if (file.persistence === "PERSISTED")
+      await reader
+        .getStatus({ ...call, syncIntervalMs: 0 }, path, { loadMetadata: "once", accessBits: 0 })
+        .catch((error: unknown) => {
+          if (!isRockpoolError(error, "NOT_FOUND")) throw error; // it may only have been renamed
+        });
+    else if (file.isCompleted && needsNewId(state.view, file, command))
+      await barrier.forFile(call, file.id);
+  }
+
+  #grantOf({ file, pending: { layout } }: EditPlan): EditGrant {
+    const next = atLayout(file, layout);
+    const baseIds = blockIdsOf(file);
+    const baseAt = (index: number): BlockInfo | null => {
+      const blockId = baseIds[index];
+      if (blockId === undefined) return null;
+      const locations = this.#parts.blocks.locationsOf(blockId);
+      return { blockId, lengthBytes: lengthAt(file, index), locations };
+    };
+    const blocks = blockIdsOf(next).flatMap((id, index) => {
+      if (id === baseIds[index]) return [];
+      const offsetBytes = index * file.blockSizeBytes;
+      return { id, offsetBytes, lengthBytes: lengthAt(next, index), base: baseAt(index) };
+    });
+    const { id: fileId, lengthBytes: baseLengthBytes } = file;
+    return {
+      fileId,
+      revision: layout.revision,
+      baseRevision: revisionOf(file),
+      baseLengthBytes,
+      blocks,
+    };
+  }
+
+  renew(call: Call, edit: EditRef): void {
+    checkPendingEdit(this.#contextOf(call), edit);
+    this.#queue.renew(edit);
+  }
+
+  /** Ignores the call's conditions, whose failure may be the reason to abort. */
+  async abort({ principal }: Call, { fileId, revision }: EditRef): Promise<void> {
+    const command = { kind: "abortEdit", fileId, revision } as const;
+    if (this.#pendingRevision(fileId) === revision)
+      await this.#parts.change({ principal, operationId: null }, command);
+    this.#queue.end(command);
+  }
+
+  /** @returns null when the file was removed since */
+  async commit(call: Call, command: CommandOf<"commitEdit">): Promise<FileInfo | null> {
+    await this.#parts.change(call, command);
+    this.#queue.end(command);
+    return this.#infoOf(call, command.fileId);
+  }
+
+  /** Waits until the under store has the current revision, or the file is removed. */
+  async persist(call: Call, fileId: InodeId): Promise<FileInfo | null> {
+    await this.#parts.readBarrier();
+    await this.#parts.barrier.forFile(call, fileId);
+    return this.#infoOf(call, fileId);
+  }
+
+  /** Lets a pending edit expire, also one that began under an earlier leader. */
+  watch(fileId: InodeId): void {
+    const revision = this.#pendingRevision(fileId);
+    if (revision !== undefined) this.#queue.lease({ fileId, revision });
+  }
+
+  /**
+   * The block that has a block's bytes now, and the stored versions that have them.
+   * @throws RockpoolError NOT_FOUND when a patch has replaced them
+   */
+  locate(blockId: BlockId): FoundBlock & { readonly versions: readonly StoreVersion[] } {
+    const file = this.#file(fileIdOfBlock(blockId));
+    const found = file && successorOf(file, blockId);
+    if (file === null || found === null)
+      throw new RockpoolError("NOT_FOUND", `Block ${blockId} was replaced`, "Open its file again");
+    const isStored = isBlockStored(blockId, storedRevisionOf(file));
+    return { versions: isStored ? versionsInStore(file) : [], ...found };
+  }
+
+  /** Once true, it stays true. So even a deposed leader's answer is safe. */
+  isObsolete(blockId: BlockId): boolean {
+    const file = this.#file(fileIdOfBlock(blockId));
+    if (file === null || revisionOf(file) < Math.max(1, serialOf(blockId))) return false;
+    return heldBlock(file, blockId) === null;
+  }
+
+  #file(fileId: InodeId): FileInode | null {
+    const inode = this.#parts.state.view.inode(fileId);
+    return inode?.kind === "file" ? inode : null;
+  }
+
+  #pendingRevision(fileId: InodeId): number | undefined {
+    return this.#file(fileId)?.extras?.edits?.pending?.layout.revision;
+  }
+
+  #infoOf(call: Call, fileId: InodeId): FileInfo | null {
+    try {
+      const { file, path } = checkEditable(this.#contextOf(call), fileId);
+      return this.#parts.reader.infoOf(file, path);
+    } catch (error) {
+      if (!isRockpoolError(error)) throw error;
+      return null;
+    }
+  }
+
+  #contextOf({ principal }: Call) {
+    const { view } = this.#parts.state;
+    return { view, mounts: view.mounts(), principal };
+  }
+}

@@ -1,0 +1,38 @@
+/**
+ * The extended attributes that a file keeps when its bytes change. Pure.
+ *
+ * Rockpool's own describe one version, except for what S3 clients have said of an object: its
+ * headers, metadata, tags and locks stay (src/s3/attributes.ts has the format).
+ * @module
+ */
+type Xattr = Readonly<Record<string, Uint8Array>>;
+
+const OBJECT = "rockpool.s3";
+const OF_BYTES: readonly string[] = ["etag", "sum", "parts", "upload"];
+
+export function xattrForNewContent(old: Xattr): Xattr {
+  const kept = Object.entries(old).filter(([name]) => !name.startsWith("rockpool."));
+  const fields = fieldsOf(old[OBJECT]).filter(([name]) => !OF_BYTES.includes(name));
+  // One field is the version of the format.
+  if (fields.length > 1)
+    kept.push([OBJECT, new TextEncoder().encode(JSON.stringify(Object.fromEntries(fields)))]);
+  return Object.fromEntries(kept);
+}
+
+/** Any client can set the attribute, and deep nesting would overflow the stack of every master. */
+function isShallow(value: unknown, depthMax = 8): boolean {
+  if (typeof value !== "object" || value === null) return true;
+  return depthMax > 0 && Object.values(value).every((inner) => isShallow(inner, depthMax - 1));
+}
+
+/** None for a missing or damaged attribute. */
+function fieldsOf(bytes: Uint8Array | undefined): [string, unknown][] {
+  if (bytes === undefined) return [];
+  try {
+    const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
+    return value?.constructor === Object && isShallow(value) ? Object.entries(value) : [];
+  } catch (error) {
+    if (error instanceof SyntaxError) return [];
+    throw error;
+  }
+}
