@@ -81,6 +81,16 @@ function allChanges(command: Command, view: NamespaceView): readonly EdgeChange[
       const completed = change("completed", named);
       return named === path ? [completed] : [change("deleted", path), completed];
     }
+    case "link":
+      return [change("completed", command.dstPath)];
+    case "setPosixAttributes":
+      return [
+        {
+          ...change("changed", command.path),
+          reachesBelow: targetOf(view.walk(command.path))?.kind === "directory",
+        },
+      ];
+    case "makeSpecial":
     case "completeFile":
       return [change("completed", command.path)];
     case "remove":

@@ -9,6 +9,14 @@ import { aclEntryText, allAclEntries, hasExtendedAcl, modeText } from "../../com
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import { formatSize } from "../../common/units.ts";
 
+const TYPE_LETTERS: Partial<Record<FileStatus["type"], string>> = {
+  symlink: "l",
+  fifo: "p",
+  socket: "s",
+  characterDevice: "c",
+  blockDevice: "b",
+};
+
 /**
  * Formats a time with the default of `alluxio.user.date.format.pattern`: MM-dd-yyyy HH:mm:ss:SSS,
  * local time.
@@ -27,7 +35,7 @@ export function formatTime(timeMs: number): string {
  */
 export function formatPermissions(status: FileStatus): string {
   const plus = hasExtendedAcl(status) ? "+" : "";
-  return `${status.isDirectory ? "d" : "-"}${modeText(status.mode)}${plus}`;
+  return `${status.isDirectory ? "d" : (TYPE_LETTERS[status.type] ?? "-")}${modeText(status.mode)}${plus}`;
 }
 
 export type LsTimestamp = "created" | "modified" | "accessed";

@@ -28,10 +28,11 @@ async function search(target: Target, found: Found): Promise<void> {
     : [status];
   // This listing passes over such directories, and over names that only a store has.
   const unentered = new Set<string>();
-  for await (const { path, isDirectory, isPersisted, lengthBytes } of entries) {
+  for await (const { path, type, isDirectory, isPersisted, lengthBytes } of entries) {
     unentered.delete(dirname(path));
     if (isDirectory && lengthBytes > 0) unentered.add(path);
-    if (!isDirectory && !isPersisted) found.targets.push({ ...target, path });
+    if (type === "symlink" || (type === "file" && !isPersisted))
+      found.targets.push({ ...target, path });
   }
   for (const path of unentered)
     await search({ ...target, path }, found).catch((error: unknown) => {

@@ -14,10 +14,10 @@ export class Accounts {
     return this.#lookUp(database, String(id), 0, String(id));
   }
 
-  /** The number of an account; null when the system does not know the name. */
+  /** The number of an account; null for an unknown name that is no number itself. */
   async id(database: "passwd" | "group", name: string): Promise<number | null> {
     if (!/^[A-Za-z0-9_][A-Za-z0-9_.@-]*$/.test(name)) return null;
-    const id = await this.#lookUp(database, name, 2, "");
+    const id = await this.#lookUp(database, name, 2, /^\d{1,9}$/.test(name) ? name : "");
     return id === "" ? null : Number(id);
   }
 

@@ -154,7 +154,7 @@ class Export {
     const root = this.#view.existing(ROOT_INODE_ID);
     const open: Open[] = [];
     const add = (inode: Inode, path: Path) => {
-      if (inode.kind === "file") this.#addFile(inode, path);
+      if (inode.kind === "file") this.#addFile(asPlainFile(inode), path);
       else {
         const isMountPoint = inode.id !== ROOT_INODE_ID && this.#mounts.isMountPoint(path);
         const entry = InodeDirectoryEntry.encode(directoryEntryOf(inode, isMountPoint));
@@ -236,4 +236,10 @@ export async function exportToAlluxio(options: ExportOptions): Promise<number> {
   } finally {
     snapshot.close();
   }
+}
+
+/** Alluxio knows no links, so it gets the files that the store has for them. */
+function asPlainFile(file: FileInode): FileInode {
+  if ((file.extras?.linkOf ?? file.extras?.special) === undefined) return file;
+  return { ...file, blockCount: Math.ceil(file.lengthBytes / file.blockSizeBytes) };
 }

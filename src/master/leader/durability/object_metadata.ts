@@ -8,8 +8,10 @@
  */
 import { RockpoolError } from "../../../common/errors.ts";
 import type { Path } from "../../../common/path.ts";
+import { STICKY } from "../../../common/posix.ts";
 import { type Inode, isStored } from "../../model/inode.ts";
-import type { NamespaceView } from "../../model/inode_tree.ts";
+import { lastOf, type NamespaceView } from "../../model/inode_tree.ts";
+import { linkTargetOf, specialBitsOf } from "../../model/posix/attributes.ts";
 import { subtree } from "./subtree.ts";
 
 const ATTRIBUTE = "rockpool.s3";
@@ -31,6 +33,15 @@ function hasObjectMetadata({ xattr }: Inode): boolean {
   }
 }
 
+/** The metadata without which an inode would be unusable or unprotected; null for none. */
+function atStake(inode: Inode): string | null {
+  if (hasObjectMetadata(inode)) return "S3 metadata";
+  if (inode.kind === "directory")
+    return (specialBitsOf(inode) & STICKY) === 0 ? null : "sticky bit";
+  // The store has the links of older mounts as text.
+  return inode.extras?.special === undefined && linkTargetOf(inode) ? "symbolic-link flag" : null;
+}
+
 /** An object at or below a path that would be loaded again without its metadata, or null. */
 export async function unevictableWithin(
   view: NamespaceView,
@@ -38,7 +49,7 @@ export async function unevictableWithin(
   pause: () => Promise<void>,
 ): Promise<Path | null> {
   for await (const batch of subtree(view, path, pause)) {
-    const found = batch.find(({ inode }) => isStored(inode) && hasObjectMetadata(inode));
+    const found = batch.find(({ inode }) => isStored(inode) && atStake(inode) !== null);
     if (found !== undefined) return found.path;
   }
   return null;
@@ -56,7 +67,7 @@ export async function checkEvictable(
   const remedy = `Use \`rockpool fs free\` to reclaim space, or discard the metadata with \`rockpool fs rm --alluxioOnly -U ${flags} ${path}\``;
   throw new RockpoolError(
     "FAILED_PRECONDITION",
-    `Cannot evict ${path}: only the masters have the S3 metadata of ${object}. ${remedy}`,
+    `Cannot evict ${path}: only the masters have the ${atStake(lastOf(view.walk(object))) ?? "metadata"} of ${object}. ${remedy}`,
     remedy,
   );
 }
