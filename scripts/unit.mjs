@@ -36,6 +36,7 @@ const SLOW = [
   "src/ufs/hdfs/hdfs_router",
   "src/ufs/s3/s3_copy_notes",
   "src/ufs/s3/s3_dialect",
+  "test/sim/edits/edits",
   "test/sim/sim",
 ].map((path) => `${path}.test.ts`);
 

@@ -7,6 +7,8 @@ import assert from "node:assert/strict";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { FileSystem } from "../../src/client/file_system.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { AlluxioShells, javaToolchain } from "./java_client.ts";
 
@@ -54,6 +56,25 @@ describe("Alluxio's shell for files", {
     await shell("loadMetadata", "-F", "/d");
     assert.match(await shell("ls", "/d/f"), / 13 /);
     assert.equal(await shell("cat", "/d/f"), "third, longer");
+  });
+
+  test("appended and patched files are read from the cache, the store, and both", async (t) => {
+    const defaults = { persistWaitMs: 3_600_000 };
+    const files = await FileSystem.connect({ masters: cluster.masters, defaults });
+    t.after(() => files.close());
+    const free = async () => {
+      await files.getStatus("/log", { awaitsPersist: true });
+      await files.free("/log");
+      while ((await files.getStatus("/log")).inAlluxioPercentage > 0) await setTimeout(100);
+    };
+    await files.writeFile("/log", "aaaabbbbc", { writeType: "THROUGH", blockSizeBytes: 4 });
+    for (const text of ["c", "ccd", "d"]) await files.appendFile("/log", text);
+    assert.equal(await shell("cat", "/log"), "aaaabbbbccccdd");
+    await free();
+    assert.equal(await shell("cat", "/log"), "aaaabbbbccccdd");
+    await free();
+    await files.patchFile("/log", { writes: [{ offsetBytes: 5, content: "XY" }] });
+    assert.equal(await shell("cat", "/log"), "aaaabXYbccccdd");
   });
 
   test("load jobs are submitted, asked for and stopped", async () => {

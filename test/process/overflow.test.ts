@@ -43,6 +43,21 @@ async function start(t: TestContext, workers: number, ...more: readonly string[]
   return { cluster, files, store, hidden, isWhole };
 }
 
+test("a log of two appenders outgrows the cache", async (t) => {
+  const { files, store } = await start(t, 1);
+  const expected = Buffer.alloc(2 * CACHE_BYTES);
+  const appender = async (from: number) => {
+    for (let at = from; at < from + CACHE_BYTES; at += 1.5 * MIB) {
+      const record = bytes.subarray(at, at + 1.5 * MIB);
+      record.copy(expected, (await files.appendFile("/log", record)).offsetBytes);
+    }
+  };
+  await Promise.all([0, CACHE_BYTES].map(appender));
+  assert.ok(expected.equals(await files.readFile("/log")));
+  await files.getStatus("/log", { awaitsPersist: true });
+  assert.ok(expected.equals(readFileSync(join(store, "log"))));
+});
+
 test("a file outlives kill -9 of its workers, is persisted under its new name, and leaves nothing", async (t) => {
   const { cluster, files, store, hidden, isWhole } = await start(t, 2);
   await files.writeFile("/out/part", bytes, { persistWaitMs: -1 });

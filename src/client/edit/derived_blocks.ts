@@ -12,6 +12,7 @@ import type { Signal } from "../ports.ts";
 import { addressKey, workerForWrite } from "../workers/block_policy.ts";
 import { warnOfFewerCopies } from "../write/fewer_copies.ts";
 import { type Change, segmentsOf } from "./change.ts";
+import { isBlockStored } from "../../common/revisions.ts";
 
 export type Derivation = {
   readonly context: ClientContext;
@@ -27,21 +28,25 @@ export async function deriveBlock(edit: Derivation, block: PlannedBlock): Promis
   const { context, file, replicaCount, signal } = edit;
   const candidates = await candidatesFor(edit, block);
   const failures: unknown[] = [];
+  let count = 0;
+  // Leaving a silent worker is pointless if others would have to get the base from it.
+  const { blockId: baseId, locations = [] } = block.base ?? {};
+  const isBaseElsewhere = baseId === undefined || locations.length > 1 || isBlockStored(baseId, file.storedRevision);
+  const mayLeave = () => count > 0 || (candidates.length > 0 && isBaseElsewhere);
   const writeReplica = async () => {
     for (let worker = candidates.shift(); worker !== undefined; worker = candidates.shift())
       try {
-        await deriveOn(worker, edit, block);
-        return true;
+        await deriveOn(worker, edit, block, mayLeave);
+        count += 1;
+        return;
       } catch (error) {
         failures.push(error);
         context.workers.invalidate();
         if (!isRockpoolError(error) || signal?.aborted === true) break;
       }
-    return false;
   };
-  const outcomes = await Promise.all(Array.from({ length: replicaCount }, writeReplica));
+  await Promise.all(Array.from({ length: replicaCount }, writeReplica));
   throwIfAborted(signal);
-  const count = outcomes.filter(Boolean).length;
   if (count === 0)
     throw (
       failures[0] ??
@@ -74,13 +79,15 @@ async function deriveOn(
   worker: WorkerNetAddress,
   { context, file, change, baseLengthBytes, signal }: Derivation,
   block: PlannedBlock,
+  mayLeave: () => boolean,
 ): Promise<void> {
   const { id, lengthBytes, base } = block;
   const what = `Writing block ${id} to worker ${addressKey(worker)}`;
   const bounded = <T>(step: Promise<T>) =>
-    context.liveness.unlessSilent(worker, within(step, context.patience.commitMs, what));
-  const call = await context.workerPort.bidi(worker, BlockEdits.methods.Derive, signal);
+    context.liveness.unlessSilent(worker, within(step, context.patience.commitMs, what), mayLeave);
+  const opening = context.workerPort.bidi(worker, BlockEdits.methods.Derive, signal);
   try {
+    const call = await bounded(opening);
     const isFull = lengthBytes === file.blockSizeBytes;
     call.send({
       block: { id, lengthBytes, isFull, baseId: base?.blockId, baseLengthBytes: base?.length },
@@ -90,6 +97,6 @@ async function deriveOn(
     call.end();
     await bounded(call.responses.next());
   } finally {
-    call.cancel();
+    context.inBackground(opening.then((call) => call.cancel()));
   }
 }

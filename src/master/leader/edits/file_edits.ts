@@ -144,6 +144,7 @@ export class FileEdits {
 
   /** Ignores the call's conditions, whose failure may be the reason to abort. */
   async abort({ principal }: Call, { fileId, revision }: EditRef): Promise<void> {
+    this.#checkWriter({ principal }, fileId);
     const command = { kind: "abortEdit", fileId, revision } as const;
     if (this.#pendingRevision(fileId) === revision)
       await this.#parts.change({ principal, operationId: null }, command);
@@ -160,6 +161,7 @@ export class FileEdits {
   /** Waits until the under store has the current revision, or the file is removed. */
   async persist(call: Call, fileId: InodeId): Promise<FileInfo | null> {
     await this.#parts.readBarrier();
+    this.#checkWriter(call, fileId);
     await this.#parts.barrier.forFile(call, fileId);
     return this.#infoOf(call, fileId);
   }
@@ -199,6 +201,11 @@ export class FileEdits {
     return this.#file(fileId)?.extras?.edits?.pending?.layout.revision;
   }
 
+  /** @throws RockpoolError PERMISSION_DENIED, and nothing for a file that is gone */
+  #checkWriter(call: Pick<Call, "principal">, fileId: InodeId): void {
+    if (this.#parts.state.view.pathOf(fileId) !== null) checkEditable(this.#contextOf(call), fileId);
+  }
+
   #infoOf(call: Call, fileId: InodeId): FileInfo | null {
     try {
       const { file, path } = checkEditable(this.#contextOf(call), fileId);
@@ -209,7 +216,7 @@ export class FileEdits {
     }
   }
 
-  #contextOf({ principal }: Call) {
+  #contextOf({ principal }: Pick<Call, "principal">) {
     const { view } = this.#parts.state;
     return { view, mounts: view.mounts(), principal };
   }
