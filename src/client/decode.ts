@@ -87,6 +87,8 @@ export function fileStatusOf(wire: FileInfo): FileStatus {
   const posix = posixFromWire(wire);
   return {
     id: wire.fileId ?? -1n,
+    nodeId: wire.nodeId ?? wire.fileId ?? -1n,
+    isExternal: wire.isExternal ?? false,
     name: wire.name ?? "",
     path: wire.path ?? "",
     ufsPath: wire.ufsPath ?? "",

@@ -32,6 +32,10 @@ export type FileStatus = FileFacts &
   PosixFacts & {
     readonly id: bigint;
     readonly path: string;
+    /** Unlike `id`, it stays when the file is rewritten or synced. */
+    readonly nodeId: bigint;
+    /** An external writer has made this version in the under store, in place of a known one. */
+    readonly isExternal: boolean;
     readonly isPersisted: boolean;
     readonly isCacheable: boolean;
     readonly ttlAction: TtlAction;

@@ -70,6 +70,8 @@ import type { MasterPort, Signal, WorkerPort } from "./ports.ts";
 import { Posix } from "./posix.ts";
 import { type LoadOutcome, loadFile } from "./read/load_file.ts";
 import { OpenedFile, type ReadRange } from "./read/opened_file.ts";
+import type { Guard } from "./session/guard.ts";
+import { Sessions } from "./session/sessions.ts";
 import { WorkerLiveness } from "./workers/worker_liveness.ts";
 import { completeAbandoned } from "./write/abandoned_file.ts";
 import { closed, mayBeThere } from "./write/closed.ts";
@@ -135,6 +137,8 @@ export class FileSystem {
   readonly tokens: LoginTokens;
   /** Limits for folders and users. */
   readonly quotas: Quotas;
+  /** Sessions and file locks. */
+  readonly sessions: Sessions;
   /** Links, special files and POSIX attributes. */
   readonly posix: Posix;
 
@@ -142,11 +146,12 @@ export class FileSystem {
     context: ClientContext,
     defaults: { readonly given: DefaultsAtPath; readonly cluster: ClusterDefaults | null },
     background: Set<Promise<unknown>>,
-    others: Pick<FileSystem, "admin" | "loadJobs" | "tokens">,
+    others: Pick<FileSystem, "admin" | "loadJobs" | "tokens" | "sessions">,
   ) {
     this.admin = others.admin;
     this.loadJobs = others.loadJobs;
     this.tokens = others.tokens;
+    this.sessions = others.sessions;
     this.quotas = context.quotas;
     this.posix = new Posix(context.master, (path, signal) => this.#defaultsAt(path, signal));
     this.#context = context;
@@ -234,6 +239,7 @@ export class FileSystem {
       admin: new ClusterAdmin(masterPort, workerPort),
       loadJobs: new LoadJobs(masterPort),
       tokens: new LoginTokens(masterPort),
+      sessions: new Sessions(masterPort),
     });
   }
 
@@ -241,6 +247,11 @@ export class FileSystem {
   async #defaultsAt(path: string, signal: Signal): Promise<Defaults> {
     const theirs = await this.#clusterDefaults?.at(parsePath(path), signal);
     return { ...BUILT_IN, ...theirs, ...this.#given };
+  }
+
+  /** The default write type at a path. */
+  async writeTypeAt(path: string, options: CallOptions = {}): Promise<Defaults["writeType"]> {
+    return (await this.#defaultsAt(path, signalOf(options))).writeType;
   }
 
   /** @throws RockpoolError NOT_FOUND; PERMISSION_DENIED */
@@ -646,6 +657,16 @@ export class FileSystem {
     return new FileSystem({ ...this.#context, workers }, defaults, this.#background, this);
   }
 
+  /**
+   * A client whose calls have conditions. It is closed together with the original client.
+   * @param guard replaces that of this client. A function is called for each request; null keeps it
+   */
+  guarded(guard: Guard | (() => Guard | null)): FileSystem {
+    const master = this.#context.master.guarded(typeof guard === "function" ? guard : () => guard);
+    const defaults = { given: this.#given, cluster: this.#clusterDefaults };
+    return new FileSystem({ ...this.#context, master }, defaults, this.#background, this);
+  }
+
   /** "host:port" of the master that answered last; null before the first call. */
   leaderAddress(): string | null {
     return this.#context.master.leaderAddress();
@@ -653,7 +674,7 @@ export class FileSystem {
 
   /** Closes every connection. Streams that are still open fail. */
   async close(): Promise<void> {
-    await settledSoon(this.#background);
+    await Promise.all([this.sessions.close(), settledSoon(this.#background)]);
     await Promise.all([this.#context.master.close(), this.#context.workerPort.close()]);
   }
 }

@@ -68,6 +68,7 @@ import type {
 } from "./master_options.ts";
 import type { StatusOptions } from "./options.ts";
 import type { MasterPort, Signal } from "./ports.ts";
+import { type Guard, guardedPort } from "./session/guard.ts";
 
 /** Attributes that are left out do not change. */
 export type Attributes = {
@@ -182,6 +183,14 @@ export class MasterClient {
     return this.#port.unary(method, { options, ...request }, signal, how.settleMs);
   }
 
+  guarded(guard: () => Guard | null): MasterClient {
+    return new MasterClient(
+      guardedPort(this.#port, guard),
+      this.#syncIntervalMs,
+      this.#comparesWithStore,
+    );
+  }
+
   leaderAddress(): string | null {
     return this.#port.leaderAddress();
   }
@@ -200,6 +209,7 @@ export class MasterClient {
           commonOptions: { syncIntervalMs: options.syncIntervalMs ?? this.#syncIntervalMs },
           accessMode: options.accessBits === undefined ? undefined : bitsToWire(options.accessBits),
           awaitsPersist: options.awaitsPersist,
+          watch: options.watch,
         },
       },
       signal,

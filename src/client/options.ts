@@ -92,6 +92,8 @@ export type StatusOptions = CallOptions & {
    * masters ignore this, so check `persistence`.
    */
   readonly awaitsPersist?: boolean;
+  /** From `Session.watch`, for callers that cache the status. */
+  readonly watch?: { readonly sessionId: bigint; readonly durationMs: number } | undefined;
   /**
    * How old the masters' knowledge of the under store may be; 0: they compare the file. If the
    * store does not answer, what they know counts.

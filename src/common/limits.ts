@@ -101,3 +101,6 @@ export const TIMER_MS_MAX = 2 ** 31 - 1;
  * before the under store gets the file.
  */
 export const TRUSTED_MS = 1000;
+
+/** Open blocks that a session reports each second: about 1 MB. */
+export const OPEN_BLOCKS_MAX = 100_000;

@@ -66,6 +66,8 @@ function statusForClient(info: FileInfo): FileStatus {
     ...info,
     ...plainFacts(info.isDirectory, info.modifiedMs, info.accessedMs),
     blocks,
+    nodeId: info.nodeId ?? info.id,
+    isExternal: info.isExternal ?? false,
     isPersisted: info.persistence === "PERSISTED",
     isCacheable: true,
     pinnedMedia: [],

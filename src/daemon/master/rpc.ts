@@ -90,6 +90,7 @@ function servicePorts(
   };
   return {
     fileSystem: namespace.fileSystem,
+    sessions: namespace.sessions,
     posix: namespace.posix,
     blocks,
     edits: namespace.edits,

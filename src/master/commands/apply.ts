@@ -83,6 +83,7 @@ import {
   restoreRefusal,
   restoreRows,
 } from "./restore.ts";
+import { checkGuard, checkSetLock, endSession, openSession, setLock } from "./session.ts";
 import { checkSetAcl, setAcl } from "./set_acl.ts";
 import { intentsDone, intentsResolved, partlyDeleted } from "./store_ops/commit.ts";
 import { settleRefusals } from "./store_ops/refusals.ts";
@@ -241,6 +242,14 @@ export function check(context: CheckContext, command: Command): (change: ChangeC
         editor.setIds({ ...ids, nextContainerId });
         return NOTHING;
       };
+    case "openSession":
+      return (change) => openSession(change, command);
+    case "endSession":
+      return (change) => endSession(change, command);
+    case "setLock": {
+      const locks = checkSetLock(context, command);
+      return (change) => setLock(change, command.nodeId, locks);
+    }
     case "addToken":
       checkAddToken(context, command);
       return (change) => addToken(change, command);
@@ -326,6 +335,7 @@ export function applyEntry(
     const restoring = editor.restoring();
     if (restoring !== null && !isRestore(command)) throw restoreRefusal(restoring);
     checkUnreserved(editor.view, command);
+    checkGuard(editor.view, entry.guard);
     carryOut = check({ view: editor.view, mounts: editor.mounts(), principal }, command);
     checkHandedOver(editor.view, command);
   } catch (error) {

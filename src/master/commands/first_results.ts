@@ -42,6 +42,7 @@ const DEDUPE_TAGS: Partial<Record<Command["kind"], number>> = {
   mount: 26,
   unmount: 27,
   updateMount: 28,
+  setLock: 72,
   link: 88,
   makeSpecial: 90,
   setPosixAttributes: 91,

@@ -48,6 +48,12 @@ export const MASTER_STATE_DEFAULTS: MasterStateOptions = {
   countedAtOnce: 200, // a millisecond
 };
 
+export type Changes = {
+  /** Null for deleted ones. */
+  readonly inodes: ReadonlyMap<InodeId, Inode | null>;
+  readonly removedBlocks: readonly BlockId[];
+};
+
 export type MasterState = {
   readonly stateMachine: StateMachine<ApplyResult>;
   readonly store: KeyValueStore;
@@ -69,6 +75,8 @@ export type MasterState = {
   onIntents(listener: (intentIds: readonly number[]) => void): void;
   /** Called after each commit with the commands that succeeded; any number of listeners. */
   onCommands(listener: (commands: readonly Command[]) => void): void;
+  /** Called after each commit; any number of listeners. */
+  onChanges(listener: (changes: Changes) => void): void;
   /**
    * Called after each commit with the changed files that are complete and have a number of copies;
    * one listener.
@@ -145,6 +153,7 @@ export function createMasterState({
   const view = new NamespaceView(store, cache, tree);
   let tellIntents: (intentIds: readonly number[]) => void = () => {};
   const commandListeners: ((commands: readonly Command[]) => void)[] = [];
+  const commitListeners: ((changes: Changes) => void)[] = [];
   let tellCopiesWanted: ((fileIds: readonly InodeId[]) => void) | null = null;
   const changeListeners = new Set<(change: StoreChange) => void>();
   let tellCommitted: (intentId: number, value: ApplyValue) => void = () => {};
@@ -194,6 +203,7 @@ export function createMasterState({
     position = reached;
     usage = outcome.usage;
     for (const [id, inode] of outcome.inodes) cache.changed(id, inode);
+    for (const tell of commitListeners) tell(outcome);
     if (outcome.removedBlocks.length > 0) onBlocksRemoved(outcome.removedBlocks);
     if (outcome.newIntents.length > 0) tellIntents(outcome.newIntents);
     for (const tell of changeListeners) for (const change of outcome.storeChanges) tell(change);
@@ -250,6 +260,9 @@ export function createMasterState({
     },
     onIntents(listener) {
       tellIntents = listener;
+    },
+    onChanges(listener) {
+      commitListeners.push(listener);
     },
     onCommands(listener) {
       commandListeners.push(listener);

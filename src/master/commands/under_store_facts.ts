@@ -20,6 +20,7 @@ import {
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import type { IntentAction } from "../model/intent.ts";
 import { isTemporary } from "../model/mount_table.ts";
+import { nodeIdOf } from "../model/node_index.ts";
 import { asLink } from "../model/posix/attributes.ts";
 import { asksForCopies } from "../model/replication_index.ts";
 import { reserves } from "../model/rules.ts";
@@ -190,6 +191,8 @@ function loadChild(
   const isListKept = former?.kind === "file" && former.acl !== null && former.owner === found.owner;
   const { mode, acl } = isListKept ? former : found;
   const child = { ...found, isPinned, media, replicationMin, replicationMax, mode, acl };
+  const isVersion = former?.kind === "file" && child.kind === "file" && editor.view.rules() >= 12;
+  if (isVersion) child.extras = { ...child.extras, nodeId: nodeIdOf(former), externalId: child.id };
   editor.link(parentId, child, null);
   if (child.isPinned) editor.notePin(child);
   if (asksForCopies(child)) editor.noteCopies(child);

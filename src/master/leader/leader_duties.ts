@@ -7,6 +7,7 @@
  * worker's blocks are deleted.
  * @module
  */
+
 import { messageOf, RockpoolError } from "../../common/errors.ts";
 import { ROOT_PATH } from "../../common/path.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
@@ -21,6 +22,7 @@ import type { NamespaceEvent } from "./master_event.ts";
 import { storeIfUsable } from "./mounts/mounted_stores.ts";
 import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { Reclaimer } from "./reclaimer.ts";
+import type { Sessions } from "./sessions/sessions.ts";
 import type { UfsIntents } from "./store_ops/ufs_intents.ts";
 import type { TtlChecker } from "./ttl_checker.ts";
 
@@ -48,6 +50,7 @@ export type LeaderDutiesParts = {
   readonly proposer: Proposer;
   readonly intents: Pick<UfsIntents, "start" | "stop">;
   readonly reclaimer: Pick<Reclaimer, "start" | "stop">;
+  readonly sessions: Pick<Sessions, "start" | "stop">;
   readonly ttl: Pick<TtlChecker, "start" | "stop">;
   readonly options: InitialNamespaceOptions;
   readonly openUfs: MountedUfs;
@@ -123,12 +126,14 @@ export class LeaderDuties {
     this.#checkRootUfs();
     // It is in the log before any time to live ends. After a failure, the next call repeats it.
     if (this.#isRootOutdated()) this.#updateRoot().catch(() => {});
+    this.#parts.sessions.start();
     this.#parts.intents.start();
     this.#parts.reclaimer.start();
     this.#parts.ttl.start();
   }
 
   #endWork(): void {
+    this.#parts.sessions.stop();
     this.#parts.intents.stop();
     this.#parts.reclaimer.stop();
     this.#parts.ttl.stop();

@@ -6,6 +6,8 @@ import type { TtlAction } from "../../common/file_facts.ts";
 import type { Path } from "../../common/path.ts";
 
 export type NamespaceEvent =
+  /** A client was silent for its timeout, and has lost its locks. */
+  | { readonly kind: "sessionExpired"; readonly user: string; readonly label: string }
   | { readonly kind: "namespaceInitialized"; readonly rootUfsUri: string }
   /**
    * The previous leader ended during a restore; the cluster serves nothing until the restore is

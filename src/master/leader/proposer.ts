@@ -14,6 +14,7 @@ import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { Clock } from "../../world/ports.ts";
 import { type ApplyResult, check } from "../commands/apply.ts";
 import { firstResult, mayBeForgotten } from "../commands/first_results.ts";
+import { checkGuard } from "../commands/session.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { footprintOf, treesAt } from "../commands/store_ops/footprint.ts";
 import { TreeMoves } from "../commands/tree_moves.ts";
@@ -177,6 +178,7 @@ export class Proposer {
   /** Checks a command against the current state of this master. */
   check(principal: Principal, command: Command): void {
     const { view } = this.#state;
+    checkGuard(view, principal.guard);
     check({ view, mounts: view.mounts(), principal }, command);
   }
 
@@ -221,6 +223,8 @@ export class Proposer {
       timeMs,
       operationId,
       principal: { user, groups, isSuperuser },
+      // Before that, no session exists, and other masters cannot decode a guard.
+      guard: this.#state.view.rules() >= 12 ? principal.guard : undefined,
       command,
     });
     if (payload.length > ENTRY_BYTES_MAX)

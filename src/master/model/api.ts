@@ -3,6 +3,7 @@
  * and protobuf messages; code below the services never sees a protobuf message.
  * @module
  */
+
 import type { AclAction, AclEntry } from "../../common/acl.ts";
 import type {
   FileFacts,
@@ -13,6 +14,7 @@ import type {
 import type { BlockId, InodeId, WorkerId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
 import type { PosixFacts } from "../../common/posix.ts";
+import type { Guard } from "./session.ts";
 
 /**
  * The user who makes a call. The leader looks up groups and superuser status; the journal entry
@@ -22,6 +24,8 @@ export type Principal = {
   readonly user: string;
   readonly groups: readonly string[];
   readonly isSuperuser: boolean;
+  /** Conditions of the call, which every entry that it proposes carries. */
+  readonly guard?: Guard;
 };
 
 /** 128 random bits that identify one logical call of a client; all its retries have the same. */
@@ -105,6 +109,10 @@ export type BlockInfo = {
 
 export type FileInfo = FileFacts & {
   readonly id: InodeId;
+  /** Shared by all versions of a file. Undefined: `id`. */
+  readonly nodeId?: InodeId | undefined;
+  /** An external writer has made this version in the under store, in place of a known one. */
+  readonly isExternal?: true | undefined;
   readonly path: Path;
   readonly ttlAction: TtlAction;
   readonly xattr: Readonly<Record<string, Uint8Array>>;
@@ -197,6 +205,8 @@ export type StatusOptions = {
   readonly accessBits: number;
   /** Answers only when a file that is to be persisted is in its under store. */
   readonly awaitsPersist?: boolean;
+  /** The session caches the result for this time, and is told when it changes. */
+  readonly watch?: { readonly sessionId: bigint; readonly durationMs: number };
   /** First waits for changes of the path that its under store may have made already. */
   readonly awaitsStore?: boolean;
 };
@@ -406,6 +416,8 @@ export interface BlockNamespace {
   commitBlock(blockId: BlockId, lengthBytes: number, isWithFile?: boolean): Promise<void>;
   /** Whether a file has the block, or may have it once it is completed. */
   mayHave(blockId: BlockId): boolean;
+  /** Whether a client may have the block's file open, so that it outlives the file. */
+  mayBeOpen?(blockId: BlockId): boolean;
   /** The block that appends have made of this one, whose workers serve both. Default: itself. */
   currentId?(blockId: BlockId): BlockId;
   /**

@@ -8,6 +8,7 @@
  * journal's records carry CRCs, so that entries need no checksum.
  * @module
  */
+
 import { DecodeError } from "../../common/bytes.ts";
 import {
   bool,
@@ -34,8 +35,11 @@ import type { Path } from "../../common/path.ts";
 import { aclAction, aclEntry } from "./acl.ts";
 import { loadJob } from "./load_job.ts";
 import { newTime, special } from "./posix/codecs.ts";
+import { fileLock, type Guard, guard } from "./session.ts";
 
 const VERSION = 1;
+/** Since rules 12: the same fields, then a guard. */
+const VERSION_WITH_GUARD = 2;
 
 export const path: Codec<Path> = branded<Path, string>(text);
 export const inodeId: Codec<InodeId> = branded<InodeId, bigint>(i64);
@@ -359,6 +363,11 @@ const command = union({
     struct({ hash: bytes, user: text, canWrite: bool, label: text, endsMs: nullable(uint) }),
   ],
   removeTokens: [49, struct({ hashes: list(bytes) })],
+  openSession: [70, struct({ sessionId: i64, label: text, timeoutMs: uint })],
+  /** Releases the session's locks, and fences the entries that it guards. */
+  endSession: [71, struct({ sessionId: i64 })],
+  /** Takes, converts or releases an advisory lock. */
+  setLock: [72, struct({ nodeId: inodeId, lock: fileLock })],
   /**
    * Persists a file from a given time on, once it is complete. With `isDue`, that time has come.
    */
@@ -462,15 +471,18 @@ const entry = struct({
   principal: struct({ user: text, groups: list(text), isSuperuser: bool }),
   command,
 });
-export type JournalEntry = ValueOf<typeof entry>;
+export type JournalEntry = ValueOf<typeof entry> & { readonly guard?: Guard | undefined };
 
 export const journalEntry: Codec<JournalEntry> = {
   write(w, value) {
-    w.u8(VERSION);
+    w.u8(value.guard === undefined ? VERSION : VERSION_WITH_GUARD);
     entry.write(w, value);
+    if (value.guard !== undefined) guard.write(w, value.guard);
   },
   read(r) {
     const version = r.u8();
+    if (version === VERSION_WITH_GUARD)
+      return Object.assign(entry.read(r), { guard: guard.read(r) });
     if (version !== VERSION) throw new DecodeError(`Journal entry of version ${version}`);
     return entry.read(r);
   },

@@ -55,6 +55,10 @@ const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
   skipIds: 1,
   renameToPersist: 4,
   replaceFile: 4,
+
+  openSession: 12,
+  endSession: 12,
+  setLock: 12,
   abortEdit: 12,
   beginEdit: 12,
   commitEdit: 12,

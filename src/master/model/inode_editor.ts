@@ -40,6 +40,7 @@ import {
   ufsPathsOf,
 } from "./intent.ts";
 import type { MountTable } from "./mount_table.ts";
+import { indexNode, succeeding, unindexNode } from "./node_index.ts";
 import { withExtras } from "./posix/attributes.ts";
 import {
   addToIndex,
@@ -245,6 +246,7 @@ export class NamespaceEditor {
   link(parentId: InodeId, inode: Inode, timeMs: number | null): void {
     this.transaction.put(dentryKey(parentId, inode.name), dentryValue(inode.id));
     this.#tree?.setChild(parentId, inode.name, inode.id);
+    indexNode(this.transaction, inode);
     this.put(inode);
     this.#countChild(parentId, 1, timeMs);
     if (leadsToPrimary(this.view, inode)) addToIndex(this, inode);
@@ -309,6 +311,7 @@ export class NamespaceEditor {
       return;
     }
     if (isHardLinked(inode)) forgetName(this, inode);
+    unindexNode(this.transaction, inode);
     if (inode.isPinned) this.notePin({ ...inode, isPinned: false });
     if (asksForCopies(inode)) forgetCopies(this.transaction, inode.id);
     if (inode.formerId !== null) this.transaction.remove(idKey(TABLE.moved, inode.formerId));
@@ -325,8 +328,10 @@ export class NamespaceEditor {
    */
   reissue(before: FileInode, complete: FileInode): FileInode {
     const id = fileIdOf(this.takeContainerId());
-    const file: FileInode = { ...complete, id, lostSequences: [], formerId: before.id };
+    const next: FileInode = { ...complete, id, lostSequences: [], formerId: before.id };
+    const file = this.view.rules() >= 12 ? succeeding(complete, next) : next;
     this.removeInode(withoutLinks(before));
+    indexNode(this.transaction, file);
     this.transaction.put(dentryKey(file.parentId, file.name), dentryValue(id));
     this.transaction.put(idKey(TABLE.moved, before.id), dentryValue(id));
     this.put(file);

@@ -16,6 +16,8 @@ import { instant, special } from "./posix/codecs.ts";
 const FIELDS = {
   /** The identity that all versions of a file share. Left out: the inode's own id. */
   nodeId: [1, inodeId],
+  /** Equal to the inode's id if a sync has found this version, in place of a known one. */
+  externalId: [5, inodeId],
   /** The type of a file that is not a regular one. */
   special: [12, special],
   /** The setuid, setgid and sticky bits. */

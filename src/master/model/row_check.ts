@@ -5,6 +5,7 @@
  * Pure. Checks each row by itself, not whether the rows are consistent with each other.
  * @module
  */
+
 import { DecodeError } from "../../common/bytes.ts";
 import {
   dedupeRow,
@@ -17,11 +18,13 @@ import {
   stateRow,
 } from "./inode.ts";
 import { intentRow } from "./intent.ts";
+import { NODES } from "./node_index.ts";
 import { PERSIST_WAITS } from "./persist_wait_index.ts";
 import { PRIMARY_INDEX } from "./posix/hard_links.ts";
 import { FOLDER_QUOTAS, quotaRow, USER_QUOTAS, userOfKey } from "./quota.ts";
 import { resultOrderRow } from "./result_order.ts";
 import { idOfKey, nameOfDentryKey, pathOfConfigurationKey, TABLE } from "./row_keys.ts";
+import { LOCKS, locksRow, SESSIONS, sessionRow } from "./session.ts";
 
 const ID_KEY_BYTES = 9;
 const ID_BYTES = 8;
@@ -82,6 +85,9 @@ const CHECKS: ReadonlyMap<number | undefined, Check> = new Map<number, Check>([
   [TABLE.reclaim, byId(none)],
   [TABLE.pinned, byId(none)],
   [TABLE.moved, byId(id)],
+  [NODES, byId(id)],
+  [SESSIONS, byId(sessionRow.decode)],
+  [LOCKS, byId(locksRow.decode)],
   [FOLDER_QUOTAS, byId(quotaRow.decode)],
   [
     USER_QUOTAS,

@@ -92,6 +92,8 @@ function ownInfoOf(inode: Inode, path: Path, parts: Parts): FileInfo {
   const cached = isFile ? blocksOf(inode, parts.blocks) : NO_BLOCKS;
   return {
     id: inode.id,
+    nodeId: inode.extras?.nodeId,
+    isExternal: inode.extras?.externalId === inode.id || undefined,
     name: inode.name,
     path,
     ufsPath,

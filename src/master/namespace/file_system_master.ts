@@ -32,6 +32,7 @@ import { mountedStores } from "../leader/mounts/mounted_stores.ts";
 import { type Prepare, Proposer } from "../leader/proposer.ts";
 import { roomFor } from "../leader/quotas/quota_claims.ts";
 import { Reclaimer } from "../leader/reclaimer.ts";
+import { Sessions } from "../leader/sessions/sessions.ts";
 import { lookAtReplaced } from "../leader/store_ops/replaced_files.ts";
 import { StoreChanges } from "../leader/store_ops/store_changes.ts";
 import { UfsIntents } from "../leader/store_ops/ufs_intents.ts";
@@ -102,6 +103,7 @@ export type FileSystemMasterParts = {
 
 export type NamespaceServices = {
   readonly fileSystem: FileSystemMaster;
+  readonly sessions: Sessions;
   readonly posix: PosixMaster;
   readonly blockNamespace: BlockNamespace;
   readonly persistQueue: PersistQueue;
@@ -119,6 +121,7 @@ export function createFileSystemMaster(parts: FileSystemMasterParts): NamespaceS
   noticeWriters(master, master.writers);
   return {
     fileSystem: master,
+    sessions: master.sessions,
     posix: master.posix,
     blockNamespace: master.blockNamespace,
     persistQueue: master.persistQueue,
@@ -133,6 +136,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
   readonly persistQueue: PersistQueue;
   readonly edits: FileEdits;
   readonly ttl: TtlChecker;
+  readonly sessions: Sessions;
   readonly posix: PosixMaster;
   readonly storeChanges: StoreChanges;
   readonly writers: Writers;
@@ -194,7 +198,9 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     this.#loader = loader;
     this.#changes = new UserChanges({ state, proposer, intents, loader, clock: world.clock });
     const begin = () => this.#begin();
-    this.#reader = new NamespaceReader({ ...parts, ...options, ufs, loader, begin });
+    const sessions = new Sessions({ journal, state, proposer, world, begin, onEvent });
+    this.sessions = sessions;
+    this.#reader = new NamespaceReader({ ...parts, ...options, ufs, loader, begin, sessions });
     this.#mounter = new Mounter({
       ...{ state, ufs, openUfs, intents, loader, world, begin, onEvent },
       change: (call, command) => this.#change(call, command),
@@ -245,8 +251,9 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     this.blockNamespace = new JournaledBlocks({
       ...{ journal, state, proposer, begin, isReady: () => this.isReady() },
       noteNewest: (blockId) => forgotten.note(blockId),
+      mayBeOpen: (blockId) => sessions.mayBeOpen(blockId),
     });
-    this.#duties = new LeaderDuties({ ...asking, reclaimer, ttl: this.ttl, options });
+    this.#duties = new LeaderDuties({ ...asking, reclaimer, sessions, ttl: this.ttl, options });
   }
 
   restored(): void {
@@ -269,7 +276,9 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     onProposed?: () => void,
   ): Promise<DedupeRow> {
     await this.#begin();
-    return this.#changes.run(call, command, prepare, onProposed);
+    const result = await this.#changes.run(call, command, prepare, onProposed);
+    await this.sessions.whenCoherent();
+    return result;
   }
 
   #ufsPathOf(path: Path): string {

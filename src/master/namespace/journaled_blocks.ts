@@ -21,6 +21,7 @@ export type JournaledBlocksParts = {
   readonly begin: () => Promise<void>;
   readonly isReady: () => boolean;
   readonly noteNewest: (blockId: BlockId) => void;
+  readonly mayBeOpen: (blockId: BlockId) => boolean;
 };
 
 export class JournaledBlocks implements BlockNamespace {
@@ -47,6 +48,10 @@ export class JournaledBlocks implements BlockNamespace {
     }
     if (isWithFile) return;
     await this.#parts.proposer.propose(SYSTEM, { kind: "commitBlock", blockId, lengthBytes });
+  }
+
+  mayBeOpen(blockId: BlockId): boolean {
+    return this.#parts.mayBeOpen(blockId);
   }
 
   mayHave(blockId: BlockId): boolean {

@@ -6,6 +6,7 @@
  * walks trees in the same way.
  * @module
  */
+
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
@@ -18,9 +19,11 @@ import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
 import type { Timers, World } from "../../world/ports.ts";
 import type { ApplyResult } from "../commands/apply.ts";
 import { type CheckContext, notFound, walkToExisting } from "../commands/context.ts";
+import { checkNodes } from "../commands/session.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import type { NamespaceEvent } from "../leader/master_event.ts";
 import { storeIfUsable } from "../leader/mounts/mounted_stores.ts";
+import type { Sessions } from "../leader/sessions/sessions.ts";
 import { Evictions } from "../leader/sync/evictions.ts";
 import { recursiveWalk, type TreeWalk } from "../leader/sync/tree_walks.ts";
 import { type Freshness, freshnessFor, type UfsLoader } from "../leader/sync/ufs_loader.ts";
@@ -35,6 +38,7 @@ import type {
   LoadMetadata,
   MountedStore,
   MountPoint,
+  StatusOptions,
 } from "../model/api.ts";
 import { type DirectoryInode, type Inode, isSetAside } from "../model/inode.ts";
 import { lastOf, targetOf } from "../model/inode_tree.ts";
@@ -76,6 +80,7 @@ type NamespaceReaderParts = {
   readonly ufs: UfsRegistry;
   readonly blocks: BlockLocations;
   readonly loader: UfsLoader;
+  readonly sessions: Pick<Sessions, "watch">;
   readonly world: Pick<World, "clock" | "timers">;
   /** Host name of this machine, as its worker reports it; it has the data of local folders. */
   readonly localHost: string | null;
@@ -90,6 +95,7 @@ export class NamespaceReader {
   readonly #ufs: UfsRegistry;
   readonly #blocks: BlockLocations;
   readonly #loader: UfsLoader;
+  readonly #sessions: Pick<Sessions, "watch">;
   readonly #timers: Timers;
   readonly #places: BlockPlaces;
   readonly #beginCall: () => Promise<void>;
@@ -104,6 +110,7 @@ export class NamespaceReader {
     this.#ufs = ufs;
     this.#blocks = blocks;
     this.#loader = loader;
+    this.#sessions = parts.sessions;
     this.#timers = world.timers;
     this.#places = new BlockPlaces({ ufs, mounts: () => state.view.mounts(), world, localHost });
     this.#beginCall = begin;
@@ -136,16 +143,14 @@ export class NamespaceReader {
     };
   }
 
+  /** @throws RockpoolError with the reason NODE_MOVED */
   contextOf(call: Call): CheckContext {
     const { view } = this.#state;
+    if (call.principal.guard !== undefined) checkNodes(view, call.principal.guard);
     return { view, mounts: view.mounts(), principal: call.principal };
   }
 
-  async getStatus(
-    call: Call,
-    path: Path,
-    options: { readonly loadMetadata: LoadMetadata; readonly accessBits: number },
-  ): Promise<FileInfo> {
+  async getStatus(call: Call, path: Path, options: StatusOptions): Promise<FileInfo> {
     await this.#begin();
     await this.#loader.ensureLoaded(path, freshnessFor(call, options.loadMetadata));
     const isOpened = (options.accessBits & READ) !== 0 && options.loadMetadata !== "never";
@@ -153,6 +158,8 @@ export class NamespaceReader {
     const walk = walkToExisting(this.contextOf(call), path);
     const inode = lastOf(walk);
     if (options.accessBits !== 0) checkAccessTo(call.principal, walk, inode, options.accessBits);
+    const { watch } = options;
+    if (watch !== undefined) this.#sessions.watch(watch.sessionId, walk.inodes, watch.durationMs);
     const own = this.infoOf(inode, path);
     const reads = (options.accessBits & READ) !== 0;
     const info =

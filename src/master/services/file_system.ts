@@ -106,6 +106,7 @@ function reads(ports: MasterServicePorts) {
             loadMetadata: loadMetadataFromWire(options?.loadMetadataType),
             accessBits: options?.accessMode === undefined ? 0 : bitsFromWire(options.accessMode),
             ...(awaitsPersist ? { awaitsPersist } : {}),
+            ...(options?.watch === undefined ? {} : { watch: options.watch }),
           },
         );
         return encodeInfos([info]);

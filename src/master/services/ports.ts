@@ -2,6 +2,7 @@
  * Interfaces that a master provides to its services, and helpers that they share.
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import type { InodeId, WorkerId } from "../../common/ids.ts";
@@ -23,6 +24,7 @@ import type { FileEdits } from "../leader/edits/file_edits.ts";
 import type { LoginTokens } from "../leader/login_tokens.ts";
 import type { Quotas } from "../leader/quotas/quotas.ts";
 import type { LoadJobs } from "../leader/replication/load_jobs.ts";
+import type { Sessions } from "../leader/sessions/sessions.ts";
 import type { StoreChanges } from "../leader/store_ops/store_changes.ts";
 import type { BlockMaster, Call, FileSystemMaster, Principal } from "../model/api.ts";
 import type { PosixMaster } from "../namespace/posix/posix_calls.ts";
@@ -30,6 +32,7 @@ import type { OnlyCopies } from "../workers/only_copies.ts";
 import type { WorkerMetrics } from "../workers/worker_metrics.ts";
 import { operationTimes } from "./call_watch.ts";
 import type { ConfigurationPort } from "./configuration_port.ts";
+import { explainedByGuard, guardFromWire } from "./guards.ts";
 import type { JournalPort } from "./journal.ts";
 import { operationIdFromWire, seenFromWire } from "./wire_codec.ts";
 
@@ -74,6 +77,8 @@ export type MasterServicePorts = {
   readonly fileSystem: FileSystemMaster;
   readonly posix: PosixMaster;
   readonly blocks: BlockMaster;
+  /** Left out: the master serves no client sessions. */
+  readonly sessions?: Sessions;
   readonly storeChanges: Pick<StoreChanges, "list" | "pendingCount" | "settle">;
   /** Files that could not be persisted yet, with the latest error. */
   readonly unpersisted: {
@@ -159,6 +164,8 @@ export async function callOf(
   };
   if (call.operationId !== null) call.peer = context.peer;
   if (context.caller.via === "mount") call.links = "kept";
+  if (common.guard !== undefined)
+    call.principal = { guard: guardFromWire(common.guard), ...call.principal };
   if (ageMs !== undefined) call.ageMs = ageMs;
   if (syncIntervalMs !== undefined) call.syncIntervalMs = syncIntervalMs;
   if (presence !== undefined) call.client = presence;
@@ -195,7 +202,7 @@ export function leaderUnary<Q, S, QInit, SInit>(
 ): Method {
   return unary(shape, (request, context) => {
     requireServing(ports);
-    return handle(request, context);
+    return explainedByGuard(ports.sessions, request, () => handle(request, context));
   });
 }
 

@@ -31,6 +31,7 @@ import { type MasterServicePorts, requireServing } from "./ports.ts";
 import { posixService } from "./posix.ts";
 import { metaProxyService, Proxies } from "./proxies.ts";
 import { quotasService } from "./quotas.ts";
+import { sessionsService } from "./sessions.ts";
 import { underStoreAdminService } from "./store_changes.ts";
 import { userRightsService } from "./user_rights.ts";
 import {
@@ -76,6 +77,7 @@ export function masterServices(ports: MasterServicePorts): ServiceTable[] {
     loginTokensService(ports),
     tokenHoldersService(ports),
     quotasService(ports),
+    ...(ports.sessions === undefined ? [] : [sessionsService(ports, ports.sessions)]),
     posixService(ports),
     clusterIdentityService(ports),
     metaConfigurationService(ports),

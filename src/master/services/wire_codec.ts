@@ -217,6 +217,8 @@ export function blocksToWire({
 export function fileInfoToWire(info: FileInfo): FileInfoInit {
   return {
     fileId: info.id,
+    nodeId: info.nodeId,
+    isExternal: info.isExternal,
     name: info.name,
     path: info.path,
     ufsPath: info.ufsPath,

@@ -284,7 +284,12 @@ class BlockMasterOfReports implements SoftBlockMaster {
     }
     this.#namespace.noteNewest(this.#newest);
     this.#patrol();
-    return replyOf(holding.pendingFrees);
+    return replyOf(holding.pendingFrees, (blockId) => this.#isKeptOpen(wholeIdOf(blockId)));
+  }
+
+  /** A block that is only freed can be read from the under store again. */
+  #isKeptOpen(blockId: BlockId): boolean {
+    return this.#namespace.mayBeOpen?.(blockId) === true && !this.#namespace.mayHave(blockId);
   }
 
   /** A block in both lists was removed and then added again. */
@@ -488,7 +493,10 @@ class BlockMasterOfReports implements SoftBlockMaster {
  * The next blocks to delete. They move to the end of the queue, so that blocks in use do not delay
  * others.
  */
-function replyOf(pendingFrees: Set<BlockId>): HeartbeatReply {
+function replyOf(
+  pendingFrees: Set<BlockId>,
+  isKept: (blockId: BlockId) => boolean,
+): HeartbeatReply {
   if (pendingFrees.size === 0) return { kind: "nothing" };
   const blockIds: BlockId[] = [];
   for (const blockId of pendingFrees) {
@@ -499,7 +507,8 @@ function replyOf(pendingFrees: Set<BlockId>): HeartbeatReply {
     pendingFrees.delete(blockId);
     pendingFrees.add(blockId);
   }
-  return { kind: "free", blockIds };
+  const freed = blockIds.filter((blockId) => !isKept(blockId));
+  return freed.length === 0 ? { kind: "nothing" } : { kind: "free", blockIds: freed };
 }
 
 function tierRank(tierAlias: string): number {

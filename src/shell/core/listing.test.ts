@@ -35,6 +35,8 @@ const FILE: FileStatus = {
   revision: 0,
   storedRevision: null,
   isCacheable: true,
+  nodeId: 1n,
+  isExternal: false,
   mountId: 1n,
   lengthBytes: 57,
   blockSizeBytes: 67_108_864,

@@ -22,6 +22,7 @@ export function statusJson(status: FileStatus): { readonly [key: string]: Json }
   return {
     ...facts,
     id: String(id),
+    nodeId: String(status.nodeId),
     mountId: String(mountId),
     mode: mode.toString(8).padStart(4, "0"),
     linkTarget: status.linkTarget && Buffer.from(status.linkTarget).toString(),

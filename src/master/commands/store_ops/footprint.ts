@@ -31,6 +31,13 @@ function withOtherNames(view: NamespaceView, { paths, hasTrees }: Footprint): Fo
   return { paths: paths.flatMap((path) => [path, ...otherPathsOf(view, path)]), hasTrees };
 }
 
+function heldPathsOf(view: NamespaceView, sessionId: bigint): Path[] {
+  return view.intents(0, Infinity).flatMap(({ row }) => {
+    const entry = row.held?.entry;
+    return entry?.guard?.sessionId === sessionId ? footprintOf(view, entry.command).paths : [];
+  });
+}
+
 export function footprintOf(view: NamespaceView, command: Command): Footprint {
   switch (command.kind) {
     case "createWithParents":
@@ -75,6 +82,8 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
       return view.persistRow(command.fileId)?.state === "committing"
         ? NONE
         : inodes(view, [command.fileId]);
+    case "endSession": // its locks last until its held changes are visible
+      return treesAt(...heldPathsOf(view, command.sessionId));
     case "persistLater":
       return command.isDue ? inodes(view, [command.fileId]) : NONE;
     case "filePersisted":
@@ -99,6 +108,7 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "intentsDone":
     case "intentsResolved":
     case "newBlock":
+    case "openSession":
     case "partlyDeleted":
     case "putLoadJob":
     case "reclaim":
@@ -109,6 +119,7 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "restoreRows":
     case "setAcl":
     case "setFolderQuota":
+    case "setLock":
     case "setMedia":
     case "setPathConfiguration":
     case "settleRefusals":

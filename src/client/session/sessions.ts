@@ -1,0 +1,133 @@
+/**
+ * Sessions and advisory file locks, which hold among all clients and mounts.
+ *
+ *     const session = await files.sessions.open();
+ *     await files.sessions.lock(session, await files.getStatus("/lock"));
+ *     await files.guarded({ sessionId: session.id }).appendFile("/ledger", "…");
+ *     await session.close();
+ * @module
+ */
+import { randomBytes } from "node:crypto";
+import { hostname } from "node:os";
+import { hasReason, isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { type LockRange, TO_END } from "../../common/file_lock.ts";
+import { ClientSessions } from "../../proto/gen/sessions.ts";
+import { lockFromWire, lockToWire } from "../../rpc/wire_lock.ts";
+import type { FileStatus } from "../file_status.ts";
+import type { MasterPort, Signal } from "../ports.ts";
+import { Session, type SessionOptions } from "./session.ts";
+
+const { OpenSession, SetLock, TestLock, FindNode } = ClientSessions.methods;
+const TIMEOUT_MS = 30_000;
+
+/** Fields that are left out are those of an exclusive flock(2). */
+export type LockOptions = Partial<LockRange>;
+type File = Pick<FileStatus, "nodeId">;
+
+const WHOLE_FILE: LockRange = {
+  owner: 0n,
+  family: "flock",
+  type: "exclusive",
+  startBytes: 0,
+  endBytes: TO_END,
+  pid: 0,
+};
+
+function randomId(): bigint {
+  return (randomBytes(8).readBigUInt64LE() >> 1n) | 1n;
+}
+
+function requestOf({ id }: Session, { nodeId }: File, options: LockOptions) {
+  return { sessionId: id, nodeId, lock: lockToWire({ ...WHOLE_FILE, ...options }) };
+}
+
+export class Sessions {
+  readonly #port: MasterPort;
+  #opened: Session[] = [];
+
+  constructor(port: MasterPort) {
+    this.#port = port;
+  }
+
+  /** @throws RockpoolError FAILED_PRECONDITION while a master runs an older version */
+  async open(options: SessionOptions = {}): Promise<Session> {
+    const { label = hostname(), timeoutMs = TIMEOUT_MS } = options;
+    const sessionId = randomId();
+    try {
+      await this.#port.unary(OpenSession, { sessionId, label, timeoutMs }, null);
+    } catch (cause) {
+      if (!isRockpoolError(cause, "UNIMPLEMENTED")) throw cause;
+      throw new RockpoolError(
+        "FAILED_PRECONDITION",
+        "The masters have no client sessions, which mounts and locks need",
+        "Upgrade the masters first, then the workers, then mounts and clients",
+        { cause },
+      );
+    }
+    const session = new Session(this.#port, sessionId, options);
+    this.#opened = [...this.#opened.filter(({ hasEnded }) => !hasEnded), session];
+    return session;
+  }
+
+  /**
+   * Takes, converts or releases a lock. The session may be that of another user's client.
+   * @returns false when another owner holds a conflicting one
+   */
+  async tryLock(session: Session, file: File, options: LockOptions = {}): Promise<boolean> {
+    const operationId = { mostSignificantBits: randomId(), leastSignificantBits: randomId() };
+    try {
+      await this.#port.unary(SetLock, { operationId, ...requestOf(session, file, options) }, null);
+      return true;
+    } catch (error) {
+      if (hasReason(error, "LOCKED")) return false;
+      if (hasReason(error, "SESSION_ENDED")) session.noteExpired();
+      throw error;
+    }
+  }
+
+  /** Waits for a lock. @throws RockpoolError CANCELLED by the signal; it is not held then */
+  async lock(
+    session: Session,
+    file: File,
+    options: LockOptions = {},
+    signal: Signal = null,
+  ): Promise<void> {
+    while (!(await this.tryLock(session, file, options)))
+      await this.whenFree(session, file, options, signal);
+  }
+
+  async unlock(session: Session, file: File, options: LockOptions = {}): Promise<void> {
+    await this.tryLock(session, file, { ...options, type: "unlock" });
+  }
+
+  /** Resolves when a lock could have been taken. */
+  async whenFree(
+    session: Session,
+    file: File,
+    options: LockOptions,
+    signal: Signal,
+  ): Promise<void> {
+    const request = { waits: true, ...requestOf(session, file, options) };
+    while ((await this.#port.unary(TestLock, request, signal)).conflict !== undefined);
+  }
+
+  /** A held lock that conflicts with this one. Its `pid` is 0 if it is of another session. */
+  async conflictOf(
+    session: Session,
+    file: File,
+    options: LockOptions = {},
+  ): Promise<LockRange | null> {
+    const { conflict } = await this.#port.unary(TestLock, requestOf(session, file, options), null);
+    return conflict === undefined ? null : lockFromWire(conflict);
+  }
+
+  /** Where a file or directory is now, in whatever version. @throws RockpoolError NOT_FOUND */
+  async pathOf({ nodeId }: File): Promise<string> {
+    return (await this.#port.unary(FindNode, { nodeId }, null)).path;
+  }
+
+  /** Closes the sessions that this client has opened. */
+  async close(): Promise<void> {
+    await Promise.all(this.#opened.map((session) => session.close()));
+  }
+}

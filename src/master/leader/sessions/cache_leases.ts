@@ -1,0 +1,164 @@
+/**
+ * Keeps the metadata caches of clients coherent, by volume leases. Soft state of one term.
+ *
+ * A client that caches a status *watches* the inodes on its path, and a change of one *recalls*
+ * that path. The client uses its cache only during a short *lease*, whose grant carries all recalls
+ * so far. A change is acknowledged once each of its recalls is confirmed, or the lease that ran at
+ * the time has ended. So no client uses a status that an acknowledged change has outdated, and a
+ * dead client delays changes once, by one lease.
+ * @module
+ */
+import type { InodeId } from "../../../common/ids.ts";
+import { childOf, type Path, ROOT_PATH } from "../../../common/path.ts";
+import type { World } from "../../../world/ports.ts";
+import type { Inode } from "../../model/inode.ts";
+import { Waiters } from "./waiters.ts";
+
+/** A new leader assumes that its predecessor granted no longer ones. */
+export const CACHE_LEASE_MS = 250;
+/** Beyond these limits, a client's whole cache is recalled. */
+const WATCHES_MAX = 200_000;
+const RECALLS_MAX = 1000;
+
+type Recall = { readonly sequence: number; readonly path: Path; readonly leaseEndMs: number };
+type Watch = { readonly paths: Path[]; endMs: number };
+
+/** The leader's record of one client's cache. */
+export class ClientCache {
+  leaseEndMs = Number.NEGATIVE_INFINITY;
+  /** The number of the last recall. */
+  sequence = 0;
+  confirmed = 0;
+  /** Unconfirmed, oldest first. */
+  recalls: Recall[] = [];
+  /** Least recently renewed first. */
+  readonly watches = new Map<InodeId, Watch>();
+}
+
+/** New and removed children do not change where a directory leads, and who may pass it. */
+function isSameWay(before: Inode, after: Inode | null): boolean {
+  return (
+    after?.kind === "directory" &&
+    after.parentId === before.parentId &&
+    after.name === before.name &&
+    after.mode === before.mode &&
+    after.owner === before.owner &&
+    after.group === before.group &&
+    after.acl === before.acl
+  );
+}
+
+export class CacheLeases {
+  readonly #clock: World["clock"];
+  readonly #watched = new Map<InodeId, { readonly inode: Inode; readonly by: Set<ClientCache> }>();
+  /** Caches that may be in use although they are outdated. */
+  readonly #outdated = new Set<ClientCache>();
+  readonly #recalls: Waiters<ClientCache>;
+  readonly #confirmations: Waiters<ClientCache>;
+
+  constructor({ clock, timers }: Pick<World, "clock" | "timers">) {
+    this.#clock = clock;
+    this.#recalls = new Waiters(timers);
+    this.#confirmations = new Waiters(timers);
+  }
+
+  /** @param mayHoldLease whether an earlier leader knew the client */
+  add(mayHoldLease: boolean): ClientCache {
+    const cache = new ClientCache();
+    if (mayHoldLease) this.grant(cache);
+    this.#recall(cache, ROOT_PATH);
+    return cache;
+  }
+
+  /** Forgets all watches of a client, and recalls its whole cache. */
+  reset(cache: ClientCache): void {
+    for (const id of cache.watches.keys()) this.#unwatch(cache, id);
+    cache.recalls = [];
+    this.#recall(cache, ROOT_PATH);
+  }
+
+  /** The answer must carry `cache.recalls`. */
+  grant(cache: ClientCache): void {
+    cache.leaseEndMs = this.#clock.monotonicMs() + CACHE_LEASE_MS;
+  }
+
+  /**
+   * To be called in the turn in which the inodes were read.
+   * @param chain from the root to the cached inode
+   */
+  watch(cache: ClientCache, chain: readonly Inode[], durationMs: number): void {
+    if (cache.watches.size >= WATCHES_MAX) this.reset(cache);
+    const endMs = this.#clock.monotonicMs() + durationMs;
+    let path = ROOT_PATH;
+    for (const inode of chain) {
+      if (inode !== chain[0]) path = childOf(path, inode.name);
+      const watched = this.#watched.get(inode.id) ?? { inode, by: new Set() };
+      this.#watched.set(inode.id, watched);
+      watched.by.add(cache);
+      const watch = cache.watches.get(inode.id) ?? { paths: [], endMs };
+      if (!watch.paths.includes(path)) watch.paths.push(path);
+      watch.endMs = Math.max(watch.endMs, endMs);
+      cache.watches.delete(inode.id);
+      cache.watches.set(inode.id, watch);
+    }
+  }
+
+  dropEndedWatches(cache: ClientCache): void {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [id, { endMs }] of cache.watches) {
+      if (endMs > nowMs) return;
+      this.#unwatch(cache, id);
+    }
+  }
+
+  #unwatch(cache: ClientCache, id: InodeId): void {
+    cache.watches.delete(id);
+    const by = this.#watched.get(id)?.by;
+    if (by?.delete(cache) === true && by.size === 0) this.#watched.delete(id);
+  }
+
+  /** @param inodes of one commit; null for deleted ones */
+  changed(inodes: ReadonlyMap<InodeId, Inode | null>): void {
+    for (const [id, inode] of inodes) {
+      const watched = this.#watched.get(id);
+      if (watched === undefined || isSameWay(watched.inode, inode)) continue;
+      for (const cache of watched.by) {
+        for (const path of cache.watches.get(id)?.paths ?? []) this.#recall(cache, path);
+        this.#unwatch(cache, id);
+        if (cache.recalls.length > RECALLS_MAX) this.reset(cache);
+      }
+    }
+  }
+
+  #recall(cache: ClientCache, path: Path): void {
+    cache.sequence += 1;
+    cache.recalls.push({ sequence: cache.sequence, path, leaseEndMs: cache.leaseEndMs });
+    this.#outdated.add(cache);
+    this.#recalls.wake(cache);
+  }
+
+  /** The client has dropped what was recalled up to this number. */
+  confirm(cache: ClientCache, sequence: number): void {
+    cache.confirmed = Math.max(cache.confirmed, sequence);
+    cache.recalls = cache.recalls.filter((recall) => recall.sequence > sequence);
+    this.#confirmations.wake(cache);
+  }
+
+  async nextRecall(cache: ClientCache, limitMs: number): Promise<void> {
+    if (cache.recalls.length === 0) await this.#recalls.wait(cache, limitMs);
+  }
+
+  /** Resolves when no client uses what the commits so far have outdated; null if none does now. */
+  whenCoherent(): Promise<unknown> | null {
+    if (this.#outdated.size === 0) return null;
+    return Promise.all([...this.#outdated].map((cache) => this.#whenDropped(cache)));
+  }
+
+  async #whenDropped(cache: ClientCache): Promise<void> {
+    const { sequence } = cache;
+    const endMs = cache.recalls.at(-1)?.leaseEndMs ?? Number.NEGATIVE_INFINITY;
+    while (cache.confirmed < sequence && this.#clock.monotonicMs() < endMs)
+      await this.#confirmations.wait(cache, Math.ceil(endMs - this.#clock.monotonicMs()));
+    if (cache.sequence === sequence) this.#outdated.delete(cache);
+  }
+}

@@ -1,0 +1,71 @@
+/**
+ * ClientSessions: sessions, file locks and file identity.
+ * @module
+ */
+import { RockpoolError } from "../../common/errors.ts";
+import type { BlockId, InodeId } from "../../common/ids.ts";
+import { OPEN_BLOCKS_MAX } from "../../common/limits.ts";
+import {
+  ClientSessions,
+  type LockRequest,
+  type OpenSessionRequest,
+} from "../../proto/gen/sessions.ts";
+import type { ServiceTable } from "../../rpc/service.ts";
+import { lockFromWire, lockToWire } from "../../rpc/wire_lock.ts";
+import type { Sessions } from "../leader/sessions/sessions.ts";
+import { callOf, leaderChange, leaderUnary, type MasterServicePorts } from "./ports.ts";
+
+const TIMEOUT_MS = { min: 3000, max: 3_600_000 };
+const LABEL_CHARS_MAX = 200;
+
+function sessionFromWire({ sessionId, label, timeoutMs }: OpenSessionRequest) {
+  if (sessionId <= 0n || !(timeoutMs >= TIMEOUT_MS.min && timeoutMs <= TIMEOUT_MS.max))
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      `A session needs a positive id and a timeout from 3 s to 1 h, not ${timeoutMs} ms`,
+      "For a mount, set rockpool.mount.session.timeout",
+    );
+  return { sessionId, label: label.slice(0, LABEL_CHARS_MAX), timeoutMs };
+}
+
+/** Any number can be a node id: locks outlive their files. */
+function lockOf({ sessionId, nodeId, lock }: LockRequest) {
+  return [nodeId as InodeId, { sessionId, ...lockFromWire(lock) }] as const;
+}
+
+export function sessionsService(ports: MasterServicePorts, sessions: Sessions): ServiceTable {
+  const { methods, name } = ClientSessions;
+  return {
+    name,
+    isAuthenticated: true,
+    methods: [
+      leaderChange(ports, methods.OpenSession, async (request, context) => {
+        await sessions.open(await callOf(ports, context), sessionFromWire(request));
+        return {};
+      }),
+      leaderUnary(ports, methods.CloseSession, async ({ sessionId }, context) => {
+        await sessions.close(await callOf(ports, context), sessionId);
+        return {};
+      }),
+      leaderUnary(ports, methods.Heartbeat, ({ open, ...beat }) => {
+        const openBlocks = (open?.blockIds.slice(0, OPEN_BLOCKS_MAX) ?? null) as BlockId[] | null;
+        return sessions.heartbeat({ openBlocks, ...beat });
+      }),
+      leaderChange(ports, methods.SetLock, async (request, context) => {
+        const call = await callOf(ports, context, { operationId: request.operationId });
+        await sessions.setLock(call, ...lockOf(request));
+        return {};
+      }),
+      leaderUnary(ports, methods.TestLock, async (request, context) => {
+        const call = await callOf(ports, context);
+        const held = await sessions.testLock(call, ...lockOf(request), request.waits === true);
+        if (held === null) return {};
+        const pid = held.sessionId === request.sessionId ? held.pid : 0;
+        return { conflict: lockToWire({ ...held, owner: 0n, pid }) };
+      }),
+      leaderUnary(ports, methods.FindNode, async ({ nodeId }, context) => ({
+        path: await sessions.pathOfNode(await callOf(ports, context), nodeId as InodeId),
+      })),
+    ],
+  };
+}
