@@ -4,6 +4,7 @@
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import { isBlockStored } from "../../common/revisions.ts";
 import { BlockEdits, type PlannedBlock } from "../../proto/gen/edits.ts";
 import { type ClientContext, throwIfAborted, within } from "../context.ts";
 import { blockLocationsOf } from "../decode.ts";
@@ -12,7 +13,6 @@ import type { Signal } from "../ports.ts";
 import { addressKey, workerForWrite } from "../workers/block_policy.ts";
 import { warnOfFewerCopies } from "../write/fewer_copies.ts";
 import { type Change, segmentsOf } from "./change.ts";
-import { isBlockStored } from "../../common/revisions.ts";
 
 export type Derivation = {
   readonly context: ClientContext;
@@ -31,7 +31,8 @@ export async function deriveBlock(edit: Derivation, block: PlannedBlock): Promis
   let count = 0;
   // Leaving a silent worker is pointless if others would have to get the base from it.
   const { blockId: baseId, locations = [] } = block.base ?? {};
-  const isBaseElsewhere = baseId === undefined || locations.length > 1 || isBlockStored(baseId, file.storedRevision);
+  const isBaseElsewhere =
+    baseId === undefined || locations.length > 1 || isBlockStored(baseId, file.storedRevision);
   const mayLeave = () => count > 0 || (candidates.length > 0 && isBaseElsewhere);
   const writeReplica = async () => {
     for (let worker = candidates.shift(); worker !== undefined; worker = candidates.shift())

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { NO_ATTRIBUTES } from "./change.ts";
 import { test } from "node:test";
 import { encode } from "../../common/codec.ts";
 import { type InodeId, ROOT_INODE_ID } from "../../common/ids.ts";
@@ -13,12 +12,18 @@ import type { FileInode } from "../model/inode.ts";
 import { RULES } from "../model/rules.ts";
 import { at, BOB, ROOT_USER } from "../namespace/master_fixture.ts";
 import type { ApplyResult } from "./apply.ts";
+import { NO_ATTRIBUTES } from "./change.ts";
 import { needsNewId } from "./edit.ts";
 import { INITIALIZE, Replica } from "./state_fixture.ts";
 
 const appending = (fileId: InodeId): CommandOf<"beginEdit"> => ({
-  kind: "beginEdit", fileId, ifRevision: null, truncateBytes: null,
-  ranges: [{ offsetBytes: 0, lengthBytes: 2 }], isFromEnd: true, lengthMinBytes: 0,
+  kind: "beginEdit",
+  fileId,
+  ifRevision: null,
+  truncateBytes: null,
+  ranges: [{ offsetBytes: 0, lengthBytes: 2 }],
+  isFromEnd: true,
+  lengthMinBytes: 0,
 });
 
 const errorOf = (result: ApplyResult) => (result.isOk ? null : (result.reason ?? result.status));
@@ -28,8 +33,26 @@ function withFile(lengthBytes = 25) {
   const replica = new Replica();
   replica.run({ kind: "adoptRules", rules: RULES });
   replica.run(INITIALIZE);
-  const facts = [{ name: "f", isDirectory: false, lengthBytes, lastModifiedMs: 1, owner: "alice", group: "", mode: 0o644, fingerprint: "v" }];
-  replica.run({ kind: "loadedFromUfs", directoryId: ROOT_INODE_ID, childVersion: 0, facts, blockSizeBytes: 10, isListed: true });
+  const facts = [
+    {
+      name: "f",
+      isDirectory: false,
+      lengthBytes,
+      lastModifiedMs: 1,
+      owner: "alice",
+      group: "",
+      mode: 0o644,
+      fingerprint: "v",
+    },
+  ];
+  replica.run({
+    kind: "loadedFromUfs",
+    directoryId: ROOT_INODE_ID,
+    childVersion: 0,
+    facts,
+    blockSizeBytes: 10,
+    isListed: true,
+  });
   const file = () => replica.state.view.child(ROOT_INODE_ID, "f") as FileInode;
   /** @returns the command that commits it */
   const begin = (shape: Partial<CommandOf<"beginEdit">> = {}): CommandOf<"commitEdit"> => {
@@ -69,9 +92,14 @@ test("a file that has outgrown its id gets a new one once it is persisted", () =
   const { id } = file();
   const scattered = (from: number) => ({
     isFromEnd: false,
-    ranges: Array.from({ length: 6000 }, (_, n) => ({ offsetBytes: from + 20 * n, lengthBytes: 1 })),
+    ranges: Array.from({ length: 6000 }, (_, n) => ({
+      offsetBytes: from + 20 * n,
+      lengthBytes: 1,
+    })),
   });
-  assert.ok(needsNewId(replica.state.view, withEdits(file(), { lastSerial: SERIAL_MAX }), appending(id)));
+  assert.ok(
+    needsNewId(replica.state.view, withEdits(file(), { lastSerial: SERIAL_MAX }), appending(id)),
+  );
   replica.run(begin(scattered(0)));
   assert.equal(errorOf(replica.run({ ...appending(id), ...scattered(150_000) })), "NOT_EDITABLE");
   replica.run({ kind: "setAttribute", ids: [id], ...NO_ATTRIBUTES, isPersisted: true });
@@ -83,7 +111,10 @@ test("a file that has outgrown its id gets a new one once it is persisted", () =
 
 test("an edit drops an object's digests and keeps its other attributes", () => {
   const { replica, file, begin } = withFile();
-  const xattr = { "user.a": Buffer.from("1"), "rockpool.s3": Buffer.from('{"v":1,"etag":"e","tags":[]}') };
+  const xattr = {
+    "user.a": Buffer.from("1"),
+    "rockpool.s3": Buffer.from('{"v":1,"etag":"e","tags":[]}'),
+  };
   replica.run({ kind: "setXattr", ids: [file().id], strategy: "TRUNCATE", xattr });
   replica.run(begin());
   const values = Object.values(file().xattr).map((value) => String(Buffer.from(value)));
@@ -96,9 +127,20 @@ test("commands and the inode's field keep their encoding", () => {
   replica.run({ kind: "schedulePersist", path: at("/f") });
   replica.run(begin({ isFromEnd: false }));
   const fileId = file().id;
-  const commands: Command[] = [{ ...appending(fileId), ifRevision: 2, truncateBytes: 9 }, begin(), { kind: "abortEdit", fileId, revision: 3 }];
-  const entries = commands.map((command) => encodeEntry({ timeMs: 1, operationId: null, principal: ROOT_USER, command }));
-  assert.deepEqual(entries.map((entry) => decodeEntry(entry).command), commands);
-  const lines = [...entries, encode(editState, editsOf(file()))].map((bytes) => `${Buffer.from(bytes).toString("hex")}\n`);
+  const commands: Command[] = [
+    { ...appending(fileId), ifRevision: 2, truncateBytes: 9 },
+    begin(),
+    { kind: "abortEdit", fileId, revision: 3 },
+  ];
+  const entries = commands.map((command) =>
+    encodeEntry({ timeMs: 1, operationId: null, principal: ROOT_USER, command }),
+  );
+  assert.deepEqual(
+    entries.map((entry) => decodeEntry(entry).command),
+    commands,
+  );
+  const lines = [...entries, encode(editState, editsOf(file()))].map(
+    (bytes) => `${Buffer.from(bytes).toString("hex")}\n`,
+  );
   assert.equal(lines.join(""), readFileSync("test/fixtures/edits-v1.hex", "utf8"));
 });

@@ -4,7 +4,16 @@ import { test } from "node:test";
 import { sequenceOfSerial } from "../../common/revisions.ts";
 import type { BlockStore } from "./block_store.ts";
 import { unlessOfDisk } from "./disk.ts";
-import { dataFile, id, inFolder, killedAfter, open, pattern, read, write } from "./store_fixture.ts";
+import {
+  dataFile,
+  id,
+  inFolder,
+  killedAfter,
+  open,
+  pattern,
+  read,
+  write,
+} from "./store_fixture.ts";
 
 const BYTES = pattern(150_000, 7);
 const base = { id: id(1), lengthBytes: 70_000 };

@@ -203,7 +203,8 @@ export class FileEdits {
 
   /** @throws RockpoolError PERMISSION_DENIED, and nothing for a file that is gone */
   #checkWriter(call: Pick<Call, "principal">, fileId: InodeId): void {
-    if (this.#parts.state.view.pathOf(fileId) !== null) checkEditable(this.#contextOf(call), fileId);
+    if (this.#parts.state.view.pathOf(fileId) !== null)
+      checkEditable(this.#contextOf(call), fileId);
   }
 
   #infoOf(call: Call, fileId: InodeId): FileInfo | null {
