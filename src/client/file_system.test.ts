@@ -394,7 +394,7 @@ test("a worker that dies once a file has its name in the under store costs nothi
   assert.equal(cluster.files.get("/f")?.isPersisted, true);
 });
 
-test("a worker that dies in that moment with a large file leaves the outcome open, and the error says so", async () => {
+test("a worker that dies in that moment with a large file leaves the outcome open, on masters without leases", async () => {
   const { cluster, files } = await setUp({ workers: ["w1", "w2"] }, { hostName: "w1" });
   cluster.worker("w1").losesCommit = true;
   const out = await files.createFile("/f", { writeType: "THROUGH" });
@@ -403,7 +403,6 @@ test("a worker that dies in that moment with a large file leaves the outcome ope
   const written = pipeline(Readable.from(Array.from({ length: 5 }, () => piece)), out);
   await assert.rejects(written, (error: unknown) => {
     assert.ok(isRockpoolError(error, "UNAVAILABLE"), String(error));
-    assert.match(error.message, /may have finished \/f in the under store$/);
     return true;
   });
   if (!out.closed) await once(out, "close");

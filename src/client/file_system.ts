@@ -15,7 +15,7 @@
  */
 
 import { hostname, userInfo } from "node:os";
-import { addAbortSignal, type Readable } from "node:stream";
+import type { Readable } from "node:stream";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
 import { READS_MAX, SMALL_FILES_MAX, WHOLE_WRITES_MAX } from "../common/limits.ts";
@@ -76,7 +76,7 @@ import { WorkerLiveness } from "./workers/worker_liveness.ts";
 import { completeAbandoned } from "./write/abandoned_file.ts";
 import { closed, mayBeThere } from "./write/closed.ts";
 import { FileOutStream } from "./write/file_out_stream.ts";
-import { createVersion, ReplacingStream } from "./write/replacing_stream.ts";
+import { openForWriting } from "./write/open_for_writing.ts";
 import { ReplayMemory } from "./write/replay_memory.ts";
 import { writeContent } from "./write/whole_write.ts";
 
@@ -100,7 +100,7 @@ export type {
   Xattr,
 } from "./file_status.ts";
 export type { AclChange, Attributes } from "./master_client.ts";
-export type { IfUnchanged, SeenPath } from "./master_options.ts";
+export type { IfUnchanged, Publication, SeenPath } from "./master_options.ts";
 export type {
   CallOptions,
   ConnectOptions,
@@ -323,9 +323,15 @@ export class FileSystem {
     const writeType = options.writeType ?? defaults.writeType;
     const replicationDurable = options.replicationDurable ?? defaults.replicationDurable;
     const writing = { writeType, persistWaitMs, mayOverflow, replicationDurable, signal };
-    const { master, patience } = this.#context;
     const target = parsePath(path);
+    const { isRewrite = false, isOverwrite = isRewrite } = options;
+    const isStaged = Boolean(
+      options.isStaged || isRewrite || (isOverwrite && options.replacesAtEnd),
+    );
     const wanted = {
+      isOverwrite,
+      isStaged,
+      isRewrite,
       isRecursive: options.isRecursive ?? true,
       mode: options.mode ?? 0o666 & ~defaults.umask,
       blockSizeBytes: options.blockSizeBytes ?? defaults.blockSizeBytes,
@@ -336,16 +342,14 @@ export class FileSystem {
       ttlAction: options.ttlAction ?? defaults.ttlAction,
       xattr: options.xattr ?? new Map(),
     };
-    const create = (at: string, isOverwrite: boolean) =>
-      master.createFile(at, { ...wanted, isOverwrite }, signal, patience.settleMs);
-    const { created, isBeside } =
-      options.isOverwrite && options.replacesAtEnd
-        ? await createVersion(master, target, writing, create)
-        : { created: await create(target, options.isOverwrite ?? false), isBeside: false };
-    const out = isBeside
-      ? new ReplacingStream(target, this.#context, created, { ...writing, signal: null })
-      : new FileOutStream(this.#context, created, writing);
-    if (isBeside && signal !== null) addAbortSignal(signal, out);
+    const created = await openForWriting(this.#context, target, wanted, signal);
+    // Gaining a name counts as a rename.
+    const persists =
+      persistWaitMs < 0 && options.persistWaitMs === undefined && defaults.persistsOnRename;
+    const publication = isStaged
+      ? { path: target, isOverwrite, persistWaitMs: persists ? 0 : persistWaitMs }
+      : {};
+    const out = new FileOutStream(this.#context, created, writing, publication);
     if (signal?.aborted === true) {
       // The signal fired while the master created the file.
       await closed(out);

@@ -137,6 +137,23 @@ function seenOf(seen: SeenPath | undefined) {
   return { seen: { path: seen.path, fileId: seen.id, xattr } };
 }
 
+function operationOf(hex: string | undefined) {
+  if (hex === undefined) return {};
+  if (!/^[0-9a-f]{32}$/i.test(hex))
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      `Bad option operationId: "${hex}"`,
+      "Give 32 hexadecimal digits",
+    );
+  const id = Buffer.from(hex, "hex");
+  return {
+    operationId: {
+      mostSignificantBits: id.readBigInt64BE(0),
+      leastSignificantBits: id.readBigInt64BE(8),
+    },
+  };
+}
+
 function mountOptionsOf(options: MountOptions): MountPOptionsInit {
   const { isReadOnly: readOnly = false, isShared: shared = false, properties } = options;
   return { readOnly, shared, properties: properties ?? new Map(), commonOptions: commonOptions() };
@@ -272,14 +289,17 @@ export class MasterClient {
     signal: Signal,
     settleMs: number,
   ): Promise<CreatedFile> {
-    const { fileInfo, blockId, roomBytes } = await this.#port.unary(
+    const { fileInfo, blockId, roomBytes, isNamed } = await this.#port.unary(
       FILES.CreateFile,
       {
         path,
         options: {
           blockSizeBytes: options.blockSizeBytes,
           recursive: options.isRecursive,
-          overwrite: options.isOverwrite,
+          overwrite: options.isOverwrite && !options.isStaged,
+          keepsOld: true,
+          isStaged: options.isStaged,
+          isRewrite: options.isRewrite,
           mode: modeToWire(options.mode),
           writeType: WritePType[options.writeType],
           replicationMin: options.replicationMin,
@@ -294,6 +314,7 @@ export class MasterClient {
     );
     return {
       status: fileStatusOf(present(fileInfo, path)),
+      lease: isNamed === undefined ? null : isNamed ? "named" : "unnamed",
       firstBlockId: blockId ?? null,
       roomBytes: roomBytes ?? Infinity,
     };
@@ -316,9 +337,11 @@ export class MasterClient {
     { path, id: writtenFileId }: WrittenFile,
     options: CompleteFileOptions,
     signal: Signal,
-  ): Promise<void> {
-    const persistenceWaitTime = options.persistWaitMs;
-    await this.#port.unary(
+  ): Promise<FileStatus | null> {
+    const { persistWaitMs: persistenceWaitTime, publication = {} } = options;
+    const { ifUnchanged = [], operationId } = publication;
+    for (const seen of ifUnchanged) await this.#compare(seen, signal);
+    const { fileInfo } = await this.#port.unary(
       FILES.CompleteFile,
       {
         path,
@@ -330,19 +353,29 @@ export class MasterClient {
           lastBlockLength: options.lastBlock?.lengthBytes,
           lastBlockWorkerId: options.lastBlockWorkerId ?? undefined,
           writtenLength: options.writtenBytes,
-          newPath: options.place?.path,
-          isOverwrite: options.place?.isOverwrite,
-          commonOptions: { ...this.#commonOptions(), writtenFileId },
+          newPath: publication.path,
+          isOverwrite: publication.isOverwrite,
+          seen: ifUnchanged.flatMap((one) => seenOf(one).seen ?? []),
+          xattr: publication.xattr ?? new Map(),
+          mode: publication.mode,
+          ttl: publication.ttlMs,
+          returnsStatus: publication.returnsStatus,
+          commonOptions: { writtenFileId, ...this.#commonOptions(), ...operationOf(operationId) },
         },
       },
       signal,
     );
+    return fileInfo === undefined ? null : fileStatusOf(fileInfo);
   }
 
   /** Tells the masters that this client still writes a file. */
-  async stillWrites({ path, id: writtenFileId }: WrittenFile): Promise<void> {
+  async renewLease({ path, id: writtenFileId }: WrittenFile): Promise<void> {
     const commonOptions = { ...this.#commonOptions(), writtenFileId };
-    await this.#port.unary(FILES.GetStatus, { path, options: { commonOptions } }, null);
+    await this.#port.unary(
+      FILES.GetStatus,
+      { path, options: { commonOptions, loadMetadataType: LoadMetadataPType.NEVER } },
+      null,
+    );
   }
 
   /** Has the masters compare the path of a condition with its under store, which must answer. */

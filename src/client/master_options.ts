@@ -19,6 +19,8 @@ export type CreateDirectoryOptions = {
 export type CreateFileOptions = {
   readonly isRecursive: boolean;
   readonly isOverwrite: boolean;
+  readonly isStaged?: boolean;
+  readonly isRewrite?: boolean;
   readonly mode: number;
   readonly blockSizeBytes: number;
   readonly writeType: WriteType;
@@ -31,6 +33,8 @@ export type CreateFileOptions = {
 
 export type CreatedFile = {
   readonly status: FileStatus;
+  /** Null from masters without write leases. */
+  readonly lease: "named" | "unnamed" | null;
   /**
    * Null: the client must ask for it. Masters that give it also take the last block and a new place
    * when the file is completed.
@@ -42,8 +46,23 @@ export type CreatedFile = {
 
 export type WrittenBlock = { readonly id: bigint; readonly lengthBytes: number };
 
-/** The path that a file takes when it is completed. */
-export type NewPlace = { readonly path: string; readonly isOverwrite: boolean };
+/** How a written file gets its name. */
+export type Publication = {
+  /** Another target in the same mount, whose directory must exist. */
+  readonly path?: string;
+  /** False: the target must be absent. Default: as the file was created. */
+  readonly isOverwrite?: boolean;
+  /** Fails with ABORTED unless all these paths are as seen. */
+  readonly ifUnchanged?: readonly SeenPath[];
+  /** Added to the file's extended attributes. */
+  readonly xattr?: Xattr;
+  readonly mode?: number | undefined;
+  readonly ttlMs?: number | undefined;
+  readonly persistWaitMs?: number;
+  /** 32 hexadecimal digits. Of several files that are published with one id, the first counts. */
+  readonly operationId?: string | undefined;
+  readonly returnsStatus?: boolean;
+};
 
 export type CompleteFileOptions = {
   /** Length of the file that the writer stored in the under store; null when it did not. */
@@ -59,7 +78,7 @@ export type CompleteFileOptions = {
   readonly lastBlockWorkerId?: bigint | null;
   /** The masters refuse a file whose blocks do not add up to it. */
   readonly writtenBytes?: number;
-  readonly place?: NewPlace | null;
+  readonly publication?: Publication;
 };
 
 /**

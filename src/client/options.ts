@@ -123,12 +123,19 @@ export type CreateDirectoryOptions = CallOptions & {
 export type CreateFileOptions = CallOptions & {
   /** Creates missing parent directories; default: true. */
   readonly isRecursive?: boolean;
-  /** Replaces an existing file. */
-  readonly isOverwrite?: boolean;
   /**
-   * With `isOverwrite`: the old file outlasts a write that fails, which takes room for both
-   * versions. Default false: the old file is removed when the new one is created.
+   * Replaces an existing file, which stays readable until the new one is complete. The write
+   * follows renames of that file, and fails if others delete or overwrite it.
    */
+  readonly isOverwrite?: boolean;
+  /** The file has no name until it is complete; see `FileOutStream.publish`. */
+  readonly isStaged?: boolean;
+  /**
+   * Stages the next version of an existing file, which keeps its attributes. Needs permission to
+   * write the file, not its directory.
+   */
+  readonly isRewrite?: boolean;
+  /** With `isOverwrite`: the same as `isStaged`. */
   readonly replacesAtEnd?: boolean;
   readonly mode?: number;
   readonly blockSizeBytes?: number;

@@ -25,12 +25,28 @@ export function removedOnceCreated(path: string): RockpoolError {
   );
 }
 
-/** The error for a file of which a former writer of its path has got a block. */
-export function writtenByOthers(path: string): RockpoolError {
+/** The error for a call by path that may come from either of several writers. */
+export function ambiguousWriter(path: string): RockpoolError {
   return new RockpoolError(
-    "ABORTED",
-    `${path} is not completed: another program that has this path open has written into it`,
-    "End that program, and write the file again",
+    "NOT_FOUND",
+    `${path} is not the file any more that was being written, or the masters cannot tell: several programs have opened this path, and the caller has reconnected since`,
+    "Write it again, or to another path",
+  );
+}
+
+export function needsLeases(path: string): RockpoolError {
+  return new RockpoolError(
+    "FAILED_PRECONDITION",
+    `Cannot replace ${path} atomically: not all masters run a version with write leases`,
+    "Upgrade the masters first",
+  );
+}
+
+export function notStaged(ufsPath: string, lengthBytes: number): RockpoolError {
+  return new RockpoolError(
+    "FAILED_PRECONDITION",
+    `${ufsPath} is not in the under store with the ${lengthBytes} bytes that were written`,
+    "Write the file again",
   );
 }
 

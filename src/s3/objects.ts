@@ -97,7 +97,8 @@ const attributeOf = ({ xattr }: FileStatus) => xattr.get(ATTRIBUTE) ?? new Uint8
 
 /** What decides whether an object may be changed: which one it is, and its attributes and lock. */
 function seen(status: FileStatus): SeenPath {
-  return { path: status.path, id: status.id, xattr: new Map([[ATTRIBUTE, attributeOf(status)]]) };
+  const { path, id, revision } = status;
+  return { path, id, revision, xattr: new Map([[ATTRIBUTE, attributeOf(status)]]) };
 }
 
 /** Others have changed or replaced the object that a write was made from. */
@@ -108,7 +109,9 @@ export class Overtaken extends S3Error {
 }
 
 const isAsSeen = (now: FileStatus, before: FileStatus) =>
-  now.id === before.id && Buffer.compare(attributeOf(now), attributeOf(before)) === 0;
+  now.id === before.id &&
+  now.revision === before.revision &&
+  Buffer.compare(attributeOf(now), attributeOf(before)) === 0;
 
 export type ObjectsOptions = {
   /** Whose permissions `files` has. */
@@ -247,12 +250,7 @@ export class Objects {
         isPrivate,
         xattr: async () => this.#encodeNew(await locks, await attributes()),
         isNew: condition.kind === "absent",
-        look: async () => {
-          // The masters check one path. Another completion changes both the key and the upload.
-          const atKey = await lookAtKey();
-          const atUpload = await upload?.();
-          return atKey === undefined ? atUpload : atKey;
-        },
+        look: async () => [await lookAtKey(), await upload?.()].filter((one) => one !== undefined),
       });
     } catch (error) {
       if (isRockpoolError(error, "NOT_FOUND")) await this.bucket(bucket);

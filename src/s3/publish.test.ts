@@ -38,7 +38,7 @@ test("a write that fails at the first bytes ends their source", async () => {
   const full = new RockpoolError("RESOURCE_EXHAUSTED", "There is no room");
   const out = new Writable({ write: (_bytes, _encoding, callback) => callback(full) });
   const fake: Partial<Record<keyof FileSystem, unknown>> = {
-    createFile: async () => Object.assign(out, { fate: "removed" }),
+    createFile: async () => Object.assign(out, { dropOn() {} }),
     getStatus: async () => ({ id: 1n, lengthBytes: 0, xattr: new Map() }),
   };
   const { signal } = new AbortController();
@@ -48,51 +48,18 @@ test("a write that fails at the first bytes ends their source", async () => {
   assert.equal(isOpen, false);
 });
 
-test("a file whose name was refused is described again before it takes the name", async () => {
-  const taken = new RockpoolError("ALREADY_EXISTS", "The store has another file there");
-  const status = { path: "/b/hidden" };
-  const hidden = new Writable({
-    write: (_bytes, _encoding, callback) => callback(),
-    final: (callback) => callback(taken),
-  });
-  const changes: unknown[] = [];
-  const fake: Partial<Record<keyof FileSystem, unknown>> = {
-    createFile: async (path: string) => {
-      if (path === "/b/k") throw taken;
-      return Object.assign(hidden, {
-        status,
-        fate: "unknown",
-        dropOn() {},
-        completeAt: () => true,
-      });
-    },
-    getStatus: async () => ({ isDirectory: false }),
-    setAttribute: async (path: string, { xattr }: { xattr: unknown }) => changes.push(path, xattr),
-    rename: async (from: string, to: string) => changes.push(from, to),
-  };
-  async function* source() {
-    yield Buffer.from("x");
-  }
-  const xattr = encodeAttributes({ etag: "e" });
-  const { signal } = new AbortController();
-  const file = { path: "/b/k", root: "/b", source: source(), isNew: false, signal };
-  await publish(fake as unknown as FileSystem, { ...file, xattr: () => xattr });
-  assert.deepEqual(changes, ["/b/hidden", xattr, "/b/hidden", "/b/k"]);
-});
-
 test("a small file that the store refuses fails with that reason", async () => {
   const refusal = new RockpoolError("ALREADY_EXISTS", "It is below a file in the under store");
   const fake: Partial<Record<keyof FileSystem, unknown>> = {
     createFile: async (path: string) => {
       const out = new Writable({
         write: (_bytes, _encoding, callback) => callback(),
-        final: (callback) => callback(refusal),
       });
       return Object.assign(out, {
-        status: { path },
+        status: { path, ttlMs: -1 },
         fate: "removed",
         dropOn() {},
-        completeAt: () => true,
+        publish: () => Promise.reject(refusal),
       });
     },
     getStatus: async () => ({ isDirectory: false }),

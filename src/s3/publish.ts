@@ -1,23 +1,18 @@
 /**
  * Writes a file that appears whole or not at all.
  *
- * The bytes go into a hidden file beside the new one, which takes its name by a rename when they
- * are complete and checked. Until then readers see the old file, and an upload that breaks off
- * leaves nothing.
- *
- * A small file whose name is free is written in its place, which takes half of the masters' work.
- * Its bytes are complete and checked before it is created, and S3 shows no incomplete files.
+ * The bytes go into a staged file, which gets its name when they are complete and checked. Until
+ * then readers see the old file, and an upload that breaks off leaves nothing.
  * @module
  */
 
-import { randomBytes } from "node:crypto";
-import { finished } from "node:stream/promises";
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem, SeenPath } from "../client/file_system.ts";
 import { AS_KNOWN, STAYS } from "../client/options.ts";
 import { closed } from "../client/write/closed.ts";
 import type { FileOutStream } from "../client/write/file_out_stream.ts";
 import { hasReason, isRockpoolError } from "../common/errors.ts";
+import { orNull } from "../common/or_null.ts";
 import { ATTRIBUTE, decodeAttributes, encodeAttributes, type Xattr } from "./attributes.ts";
 import { preconditionFailed } from "./conditions.ts";
 import { S3Error } from "./errors.ts";
@@ -25,11 +20,6 @@ import { ttlOutlasting } from "./locks.ts";
 import { HIDDEN, parentOf } from "./names.ts";
 import { fileMode } from "./protection.ts";
 
-/**
- * Files that end within so much are described when they are created. That saves a change of the
- * metadata, which takes as long as the bytes.
- */
-const SMALL_BYTES_MAX = 64 * 1024;
 /** Another client may remove an empty directory between its creation and that of the file. */
 export const CREATE_TRIES = 5;
 /**
@@ -59,9 +49,9 @@ export type Publication = {
   /**
    * Called before the file gets its name, and again when others change what is there: looks whether
    * it may be replaced.
-   * @returns a path that must stay as seen; null: nothing is there; undefined: whatever is may go
+   * @returns the paths that must stay as seen; null among them: the name must stay free
    */
-  readonly look?: () => Promise<SeenPath | null | undefined>;
+  readonly look?: () => Promise<readonly (SeenPath | null)[]>;
   readonly signal: AbortSignal;
 };
 
@@ -96,18 +86,6 @@ export type Begun = {
   readonly rest: AsyncIterator<Uint8Array> | null;
 };
 
-async function begin(source: AsyncIterable<Uint8Array>): Promise<Begun> {
-  const rest = source[Symbol.asyncIterator]();
-  const pieces: Uint8Array[] = [];
-  for (let lengthBytes = 0; ; ) {
-    const { done, value } = await rest.next();
-    if (done === true) return { pieces, rest: null };
-    lengthBytes += value.length;
-    if (lengthBytes > SMALL_BYTES_MAX) return { pieces: [...pieces, value], rest };
-    pieces.push(Buffer.from(value)); // the source uses its memory again
-  }
-}
-
 /** All bytes of a source. A reader that stops early ends it, also among the first bytes. */
 export async function* wholeOf({ pieces, rest }: Begun): AsyncGenerator<Uint8Array> {
   try {
@@ -132,73 +110,26 @@ function written(out: FileOutStream, bytes: Uint8Array): Promise<void> {
 export const isChanged = (error: unknown) =>
   isRockpoolError(error, "ABORTED") || isRockpoolError(error, "NOT_FOUND");
 
-/** Creates a file at `place`, in the directory of the new one, which may have to be made. */
-async function create(
+/** Runs a step that needs the file's directory, which may have to be made. */
+async function inDirectory<T>(
   files: FileSystem,
-  { path, root, life, isPrivate, signal }: Publication,
-  place: string,
-  described: { readonly persistWaitMs: number; readonly xattr: Xattr },
-): Promise<FileOutStream> {
+  { path, root }: Publication,
+  step: () => Promise<T>,
+): Promise<T> {
   for (let tries = 1; ; tries++) {
     try {
       if (tries > 1) await makeParents(files, root, path);
-      return await files.createFile(place, {
-        isRecursive: false,
-        ...described,
-        ...life,
-        ...fileMode(isPrivate),
-        signal,
-      });
+      return await step();
     } catch (error) {
-      if (!isChanged(error) || tries === CREATE_TRIES) throw error;
+      if (hasReason(error, "IS_DIRECTORY"))
+        throw new S3Error("ExistingObjectIsDirectory", null, {}, error);
+      if (hasReason(error, "PARENT_IS_FILE")) throw refusalOf(error);
+      if (!isRockpoolError(error, "NOT_FOUND") || tries === CREATE_TRIES) throw error;
     }
   }
 }
 
-async function createHidden(
-  files: FileSystem,
-  publication: Publication,
-  xattr: Xattr,
-): Promise<FileOutStream> {
-  const hidden = `${parentOf(publication.path)}/${HIDDEN}${randomBytes(12).toString("hex")}`;
-  try {
-    // Persisted under its final name only: a store such as S3 would have to copy it.
-    return await create(files, publication, hidden, { persistWaitMs: -1, xattr });
-  } catch (error) {
-    throw refusalOf(error);
-  }
-}
-
-/**
- * Writes a small file in its place.
- * @returns false when others have the name, or have taken it meanwhile
- */
-async function writeInPlace(
-  files: FileSystem,
-  publication: Publication,
-  pieces: readonly Uint8Array[],
-  xattr: Xattr,
-): Promise<boolean> {
-  const { path, root, signal } = publication;
-  let out: FileOutStream | null = null;
-  try {
-    out = await create(files, publication, path, { persistWaitMs: 0, xattr });
-    out.on("error", () => undefined); // the next call reports it
-    for (const bytes of pieces) await written(out, bytes);
-    out.end();
-    await finished(out, { signal });
-    return true;
-  } catch (error) {
-    out?.destroy();
-    if (out !== null) await closed(out);
-    if (isRockpoolError(error, "ALREADY_EXISTS") || isRockpoolError(error, "NOT_FOUND"))
-      return false;
-    await removeImplied(files, root, path).catch(() => undefined);
-    throw refusalOf(error);
-  }
-}
-
-/** Whether a gateway writes a file in its place, or has left it there when it died. */
+/** Whether a gateway of an earlier release writes a file in its place, or has left it there. */
 function isHalfWritten({ isDirectory, isCompleted, xattr }: FileStatus): boolean {
   return !isDirectory && !isCompleted && xattr.has(ATTRIBUTE);
 }
@@ -214,97 +145,57 @@ async function removeIncomplete(files: FileSystem, file: FileStatus): Promise<vo
   }
 }
 
-/** Frees the name of a file that must be new from an incomplete one, which S3 does not show. */
-async function freeName(files: FileSystem, path: string): Promise<void> {
-  try {
-    await removeIncomplete(files, await files.getStatus(path));
-  } catch (error) {
-    if (!isRockpoolError(error, "NOT_FOUND")) throw error;
-  }
-}
-
-async function isDirectory(files: FileSystem, path: string): Promise<boolean> {
-  try {
-    return (await files.getStatus(path)).isDirectory;
-  } catch (error) {
-    if (isRockpoolError(error, "NOT_FOUND")) return false; // others have just removed it
-    throw error;
-  }
-}
-
-/**
- * Gives the file its name, and completes it if that is not done yet.
- * @param first what `look` has seen before the bytes were written; undefined: it looks now
- */
-async function take(
-  files: FileSystem,
-  out: FileOutStream,
-  { path, isNew, look, signal }: Publication,
-  xattr: Xattr,
-  first: SeenPath | null | undefined,
-): Promise<void> {
-  const persists = out.writeType === "ASYNC_THROUGH";
+/** Gives the file its name, as soon as `look` has seen a state that stays. */
+async function swapIn(files: FileSystem, out: FileOutStream, publication: Publication) {
+  const { path, isNew, look } = publication;
+  const xattr = await publication.xattr();
+  const ttlMs = ttlOutlasting(decodeAttributes(xattr).lock, out.status)?.ttlMs;
   for (let tries = 1; ; tries++) {
-    const seen = tries === 1 && first !== undefined ? first : await look?.();
-    if (isNew) await freeName(files, path);
-    const isOverwrite = !isNew && seen !== null;
+    const seen = (await look?.()) ?? [];
+    const isOverwrite = !isNew && !seen.includes(null);
+    const how = { isOverwrite, ifUnchanged: seen.filter((one) => one !== null), xattr, ttlMs };
     try {
-      // A refused completion cannot be repeated, so only an unconditional name comes with it.
-      const isNamed =
-        seen === undefined && !out.writableEnded && out.completeAt(path, { isOverwrite });
-      if (isNamed) out.dropOn(signal);
-      if (!out.writableEnded) {
-        out.end();
-        await finished(out, { signal });
-      }
-      if (isNamed) return;
-      const how = { isOverwrite, persists, ifUnchanged: seen ?? undefined, signal };
-      return await files.rename(out.status.path, path, how);
+      return await inDirectory(files, publication, () => out.publish(how));
     } catch (error) {
-      if (isRockpoolError(error, "ABORTED") && tries < CHANGED_TRIES) continue;
-      if (!isRockpoolError(error, "ALREADY_EXISTS")) throw error;
-      if (await isDirectory(files, path))
-        throw new S3Error("ExistingObjectIsDirectory", null, {}, error);
-      if (isNew) throw preconditionFailed("If-None-Match");
-      if (tries >= CHANGED_TRIES || out.fate === "removed") throw error;
-      // A removal under its new name may have left its bytes in the store, and nothing else.
-      await files.setAttribute(out.status.path, { xattr });
+      const isTaken = isRockpoolError(error, "ALREADY_EXISTS") && !isOverwrite;
+      if (!(isTaken || isRockpoolError(error, "ABORTED")) || tries === CHANGED_TRIES) throw error;
+      if (!isTaken || !isNew) continue;
+      const there = await orNull(files.getStatus(path));
+      if (there === null || !isHalfWritten(there)) throw preconditionFailed("If-None-Match");
+      await removeIncomplete(files, there);
     }
   }
 }
 
 /** @throws S3Error PreconditionFailed, ObjectParentIsFile, ExistingObjectIsDirectory */
 export async function publish(files: FileSystem, publication: Publication): Promise<void> {
-  const { path, root, source, xattr } = publication;
-  const begun = await begin(source);
-  const known = begun.rest === null ? await xattr() : null;
-  // A write that must be first, or that has a lock or condition, names a complete file.
-  const mayBeInPlace = known !== null && !publication.isNew;
-  const seen = mayBeInPlace ? await publication.look?.() : undefined;
-  if (mayBeInPlace && seen === undefined)
-    if (await writeInPlace(files, publication, begun.pieces, known)) return;
-  let out: FileOutStream;
+  const { path, root, source, life, isPrivate, signal } = publication;
+  const options = {
+    isStaged: true,
+    isRecursive: false,
+    persistWaitMs: 0,
+    signal,
+    ...life,
+    ...fileMode(isPrivate),
+  };
+  const open = async () => {
+    const opened = await inDirectory(files, publication, () => files.createFile(path, options));
+    opened.on("error", () => undefined); // the next call reports it
+    opened.dropOn(signal);
+    return opened;
+  };
+  let out: FileOutStream | null = null;
   try {
-    out = await createHidden(files, publication, known ?? new Map());
+    // Opened inside the loop, which ends the source after an error.
+    for await (const bytes of source) {
+      out ??= await open();
+      await written(out, bytes);
+    }
+    out ??= await open();
+    await swapIn(files, out, publication);
   } catch (error) {
-    await begun.rest?.return?.();
-    throw error;
-  }
-  try {
-    out.on("error", () => undefined); // the next call reports it
-    for await (const bytes of wholeOf(begun)) await written(out, bytes);
-    const described = known ?? (await xattr());
-    const ttl = ttlOutlasting(decodeAttributes(described).lock, out.status);
-    if (known === null || ttl !== null)
-      out.completeAfter(files.setAttribute(out.status.path, { xattr: described, ...ttl }));
-    await take(files, out, publication, described, seen);
-  } catch (error) {
-    out.destroy();
-    await closed(out);
-    // The first error is reported. A file that stays is removed by a later listing. The under store
-    // may have one that the masters have refused to complete.
-    if (out.fate !== "removed") await files.delete(out.status.path).catch(() => undefined);
-    await removeImplied(files, root, path).catch(() => undefined);
+    if (out !== null) await closed(out.destroy());
+    await removeImplied(files, root, path).catch(() => undefined); // the first error is reported
     throw error;
   }
 }

@@ -9,6 +9,7 @@
 import { posix } from "node:path";
 import { BoundedMap } from "../common/bounded_map.ts";
 import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../common/errors.ts";
+import type { StagingWriter } from "../common/staging.ts";
 import { MetricType } from "../proto/gen/common.ts";
 import type { Clock } from "../world/ports.ts";
 import { isFinal } from "./store_error.ts";
@@ -136,13 +137,23 @@ function meteredWriter(writer: UfsWriter, meter: StoreMeter): UfsWriter {
   });
 }
 
+function meteredStaging(writer: StagingWriter, meter: StoreMeter): StagingWriter {
+  return decorated(writer, {
+    write: (...args) => meter.measure(writer.write(...args), WRITE),
+    finish: () => meter.measure(writer.finish(), BULK),
+  });
+}
+
 function meteredStore(store: UnderFileSystem, meter: StoreMeter): UnderFileSystem {
   const bulk =
     (name: string) =>
     (...args: readonly unknown[]) =>
       meter.measure(Reflect.get(store, name).apply(store, args), BULK);
   const openVersion = store.openVersion?.bind(store);
+  const stage = store.stage?.bind(store);
   return decorated<UnderFileSystem>(store, {
+    ...(stage && { stage: (...args) => meteredStaging(stage(...args), meter) }),
+    ...(store.publish && { publish: bulk("publish") as typeof store.publish }),
     ...(openVersion && {
       openVersion: async (...args) => meteredReader(await openVersion(...args), meter),
     }),

@@ -7,6 +7,7 @@
  */
 
 import { RockpoolError } from "../common/errors.ts";
+import type { StagedObject, StagedUpload, StagingWriter } from "../common/staging.ts";
 import type { KnownDirectory } from "./known_tree.ts";
 
 export type UfsStatus = {
@@ -77,7 +78,24 @@ export type UfsEmptying = { readonly isExact?: boolean | undefined };
  * Whether missing parents of a new file are made, except the root of the store. Default: true. A
  * directory that was renamed meanwhile must not be made again by a temporary file.
  */
-export type UfsFounding = { readonly makesParents?: boolean };
+export type UfsFounding = {
+  readonly makesParents?: boolean;
+  /** The name is temporary: it need not be durable, and may follow a rename of its directory. */
+  readonly isStaging?: boolean;
+};
+
+export type UfsStaging = {
+  /** Stored with the object, so that a repeated `publish` recognizes it. */
+  readonly key: string;
+  /** The file's final path as of now. */
+  readonly target: () => Promise<string>;
+};
+
+export type UfsPublishing = Pick<UfsStaging, "key"> & {
+  /** Whether an existing object may be replaced. */
+  readonly isMeant: (version: UfsVersion) => boolean;
+  readonly confirm: Confirm;
+};
 
 /**
  * Looking at what is there may take long. So this is called right before a store is changed; when
@@ -297,6 +315,23 @@ export interface UnderFileSystem {
     path: string,
     options: UfsCreateOptions & UfsReplacing & UfsEmptying & UfsFounding & UfsConfirming,
   ): Promise<UfsWriter>;
+  /**
+   * Stages an object so that `publish` need not copy it. These three methods are missing in stores
+   * with a native rename, where a file under the staging name serves.
+   */
+  stage?(stagingPath: string, options: UfsStaging): StagingWriter;
+  /**
+   * Gives staged bytes their name. Can be repeated.
+   * @param staged null: only looks whether an earlier call has done it
+   * @returns the fingerprint; null when there is nothing to publish
+   * @throws RockpoolError ALREADY_EXISTS when another version than the meant one is there
+   */
+  publish?(
+    staged: StagedObject | null,
+    path: string,
+    options: UfsPublishing,
+  ): Promise<string | null>;
+  discard?(upload: StagedUpload): Promise<void>;
   open(path: string): Promise<UfsReader>;
   /**
    * Like `open`, without a request: each read has the version as its condition, and fails unless

@@ -3,6 +3,7 @@
  * worker in a temporary folder, and a client's channel to it.
  * @module
  */
+
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -18,7 +19,12 @@ import {
   type FileInfoInit,
   FileSystemMasterWorkerService,
 } from "../proto/gen/file_system_master.ts";
-import { ClusterIdentity, FoundBlocks, WorkerFarewell } from "../proto/gen/rockpool_internal.ts";
+import {
+  ClusterIdentity,
+  FoundBlocks,
+  UserRights,
+  WorkerFarewell,
+} from "../proto/gen/rockpool_internal.ts";
 import { ServiceVersionClientService } from "../proto/gen/version.ts";
 import type { RpcServerEvent } from "../rpc/call_runner.ts";
 import type { RpcChannel } from "../rpc/channel.ts";
@@ -109,6 +115,8 @@ export class FakeMaster {
       },
     });
     server.addService(authentication.table());
+    const methods = [unary(UserRights.methods.Check, () => ({}))];
+    server.addService({ name: UserRights.name, isAuthenticated: true, methods });
     for (const table of this.#tables()) server.addService(table);
     this.port = await server.listen("127.0.0.1", this.port);
     this.#server = server;

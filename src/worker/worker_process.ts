@@ -371,7 +371,7 @@ async function open(
     containerHost: address.containerHost ?? "",
     dataPort: address.dataPort ?? 0,
   });
-  server.addService(workerControlTable(persister, standing, { store, peers, place }, mounts));
+  server.addService(workerControlTable(persister, standing, { store, peers, place }));
   const rpcPort = await server.listen(options.bindHost, options.rpcPort);
   address = addressOf(options, rpcPort);
   await readers?.start();

@@ -61,8 +61,6 @@ function requestFor(name: string, { path, blockId }: File): unknown {
     GetOnlyCopies: { workerHost: "localhost", workerWebPort: 0 },
     GetQuotas: {},
     SetQuota: { user: "eve" },
-    FindFile: { mountId: 1n, ufsPath: "/none" },
-    FindWrittenFile: { mountId: 1n, ufsPath: "/none" },
     FindToken: { hash: new Uint8Array(32) },
     RemoveTokens: { ids: ["none"] },
     DecommissionWorker: { workerHostname: "localhost" },

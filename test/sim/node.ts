@@ -266,7 +266,6 @@ export class MasterProcess {
         locationsOf: (id) => late.blocks?.locationsOf(id) ?? [],
         blocksRemoved: (ids) => late.blocks?.blocksRemoved(ids),
       },
-      isSeenByWorkers: async () => false,
       world: mainWorld,
       options: { rootUfsUri: "/", rootOwner: "root", rootGroup: "root" },
       onEvent: () => {},

@@ -35,8 +35,12 @@ export async function completeAbandoned(
 ): Promise<boolean> {
   const lastBlock = await lastBlockOf(master, file);
   if (lastBlock === null) return false;
-  const place = { path: parsePath(newPath), isOverwrite: false };
+  const publication = { path: parsePath(newPath), isOverwrite: false };
   const isAsyncPersist = writeType !== "MUST_CACHE";
-  await master.completeFile(file, { ufsLengthBytes: null, isAsyncPersist, lastBlock, place }, null);
+  await master.completeFile(
+    file,
+    { ufsLengthBytes: null, isAsyncPersist, lastBlock, publication },
+    null,
+  );
   return true;
 }

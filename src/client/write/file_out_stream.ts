@@ -7,17 +7,23 @@
  * the stream is closed.
  * @module
  */
+
 import { addAbortSignal, Writable } from "node:stream";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { parsePath } from "../../common/path.ts";
+import { needsLeases, notTheWrittenFile } from "../../common/written_file_error.ts";
+import { checked } from "../checked_options.ts";
 import { type ClientContext, quiet, within } from "../context.ts";
 import type { FileStatus, WriteType } from "../file_status.ts";
-import type { CreatedFile } from "../master_options.ts";
+import { storesInUfs } from "../file_status.ts";
+import type { CreatedFile, Publication } from "../master_options.ts";
+import { AS_KNOWN } from "../options.ts";
 import type { Signal } from "../ports.ts";
 import { FileWriter, type WriteOptions } from "./file_writer.ts";
 
-/** Far less than the masters wait for a silent writer whose connection broke. */
-const TELL_MS = 5 * 60_000;
+/** Far less than the ten minutes after which a lease can expire. */
+const RENEW_MS = 2 * 60_000;
+const NO_BYTES = new Uint8Array(0);
 /** Bytes that wait while a chunk is sent. */
 const WAITING_BYTES = 1024 * 1024;
 /** Time for the streams to workers to end after a cancellation. */
@@ -32,18 +38,23 @@ export type FileFate = "writing" | "complete" | "removed" | "unknown";
  */
 export class FileOutStream extends Writable {
   readonly writeType: WriteType;
+  /** The status at creation: incomplete, length 0. */
+  readonly status: FileStatus;
   readonly #context: ClientContext;
   readonly #writer: FileWriter;
   #fate: FileFate = "writing";
   /** The current chunk. Its streams must end before the file is removed. */
-  #current: Promise<void> = Promise.resolve();
+  #current: Promise<unknown> = Promise.resolve();
   #isCompleting = false;
-  #keepsMoved = false;
+  readonly #hasLease: boolean;
+  /** The options with which `end` publishes the file. */
+  #publication: Publication;
 
   constructor(
     context: ClientContext,
     created: CreatedFile,
     options: WriteOptions & { readonly signal: Signal },
+    publication: Publication = {},
   ) {
     super({ highWaterMark: WAITING_BYTES, decodeStrings: true });
     const { path, blockSizeBytes } = created.status;
@@ -52,17 +63,14 @@ export class FileOutStream extends Writable {
     this.writeType = options.writeType;
     this.#context = context;
     this.#writer = new FileWriter(context, created, options);
-    // Otherwise a file that grows slowly would count as abandoned after a broken connection.
-    const tell = () => void this.#writer.tell().catch(() => undefined);
-    const telling = setInterval(tell, TELL_MS).unref();
-    this.once("close", () => clearInterval(telling));
+    this.status = created.status;
+    this.#hasLease = created.lease !== null;
+    this.#publication = publication;
+    const renew = () => void context.master.renewLease(this.status).catch(() => undefined);
+    const renewing = setInterval(renew, RENEW_MS).unref();
+    this.once("close", () => clearInterval(renewing));
     // Must be last: a signal that has already fired destroys the stream here.
     if (options.signal !== null) addAbortSignal(options.signal, this);
-  }
-
-  /** The status at creation: incomplete, length 0. Its path follows when others rename the file. */
-  get status(): FileStatus {
-    return this.#writer.file;
   }
 
   /** Number of bytes accepted so far. */
@@ -82,15 +90,28 @@ export class FileOutStream extends Writable {
       persists = true,
     }: { readonly isOverwrite: boolean; readonly persists?: boolean },
   ): boolean {
-    return this.#writer.completeAt({ path: parsePath(path), isOverwrite }, persists);
+    this.#publication = { path: parsePath(path), isOverwrite, persistWaitMs: persists ? 0 : -1 };
+    return true;
   }
 
   /**
-   * Changes the file while its last bytes are on their way. To be called before `end`.
-   * @param change must be done when the file is complete; if it fails, the file is given up
+   * Completes the file and gives it its name in one atomic step, and ends the stream. After a
+   * rejection the bytes stay staged: call it again, or `destroy` the stream.
+   * @returns the file's status if `returnsStatus` is set and it still exists
+   * @throws RockpoolError ALREADY_EXISTS; ABORTED for `ifUnchanged`; NOT_FOUND when the directory
+   * is missing or the lease was revoked
    */
-  completeAfter(change: Promise<void>): void {
-    this.#writer.completeAfter(change);
+  async publish(options: Publication = {}): Promise<FileStatus | null> {
+    const extra = options.ifUnchanged ?? options.xattr ?? options.mode ?? options.ttlMs;
+    if (!this.#hasLease && extra !== undefined) throw needsLeases(this.status.path);
+    const publication = Object.assign({}, this.#publication, checked(options));
+    if (options.path !== undefined) parsePath(options.path);
+    await new Promise<void>((resolve, reject) => {
+      this.write(NO_BYTES, (error) => (error ? reject(this.errored ?? error) : resolve()));
+    });
+    const status = await this.#complete(publication);
+    if (!this.destroyed) this.end();
+    return status;
   }
 
   /**
@@ -103,19 +124,17 @@ export class FileOutStream extends Writable {
   }
 
   /** Leaves the incomplete file to the caller if the stream fails after others have moved it. */
-  keepMoved(): void {
-    this.#keepsMoved = true;
-  }
+  keepMoved(): void {}
 
   /**
-   * Gives a file that is to take another name up as soon as the signal fires, without waiting for
+   * Gives a staged file up as soon as the signal fires, without waiting for
    * the outcome of its completion: a further try could replace what was written since.
    */
   dropOn(signal: AbortSignal): void {
     const drop = () => {
-      if (!this.#writer.hasNewPlace || this.#hasCompleted()) return;
+      if (this.#publication.path === undefined || this.#hasCompleted()) return;
       this.destroy(new RockpoolError("CANCELLED", `${this.status.path} was given up`));
-      this.#writer.cancelCalls();
+      this.#writer.cancel();
     };
     if (signal.aborted) drop();
     signal.addEventListener("abort", drop);
@@ -145,16 +164,22 @@ export class FileOutStream extends Writable {
   }
 
   override _final(callback: (error?: Error) => void): void {
-    this.#current = this.#writer.ending(() => this.#complete());
-    this.#current.then(() => callback(), callback);
+    if (this.#hasCompleted()) callback();
+    else this.#complete(this.#publication).then(() => callback(), callback);
   }
 
-  async #complete(): Promise<void> {
-    await this.#writer.sendRest();
-    if (this.destroyed) throw new RockpoolError("CANCELLED", `${this.status.path} was given up`);
-    this.#isCompleting = true;
-    await this.#writer.complete();
-    this.#fate = "complete";
+  #complete(publication: Publication): Promise<FileStatus | null> {
+    const completion = this.#writer.ending(async () => {
+      await this.#writer.sendRest();
+      if (this.destroyed) throw new RockpoolError("CANCELLED", `${this.status.path} was given up`);
+      this.#isCompleting = true;
+      await this.#writer.seal();
+      const status = await this.#writer.complete(publication);
+      this.#fate = "complete";
+      return status;
+    });
+    this.#current = completion;
+    return completion;
   }
 
   override _destroy(error: Error | null, callback: (error: Error | null) => void): void {
@@ -186,26 +211,27 @@ export class FileOutStream extends Writable {
     return this.#fate === "complete";
   }
 
-  /** Removes the incomplete file wherever it is, unless it is complete after all. */
+  /** Gives the lease up, which removes the file unless it is complete after all. */
   async #removeIncomplete(): Promise<FileFate> {
     const { master } = this.#context;
-    const writer = this.#writer;
-    // The file may be in the under store under its name although no master knows it. Masters may
-    // find it there later.
-    const { isInUfs } = writer;
+    const { id, path } = this.status;
     try {
-      // Masters of the first release remove whatever the path names, so it is looked at before.
-      const { path } = this.status;
-      let found = await writer.findAt(path, null);
-      const now = found !== null || this.#keepsMoved ? path : await writer.pathNow(null);
-      if (now !== path) found = await writer.findAt(now, null);
-      if (found?.isCompleted === true) return "complete";
-      if (found !== null) await master.removeIncomplete(found, null);
-      if (found !== null && !isInUfs) return "removed";
+      if (!this.#hasLease) {
+        // The oldest masters remove whatever the path names.
+        const found = await master.getStatus(path, AS_KNOWN, null);
+        if (found.id !== id) throw notTheWrittenFile(path);
+        if (found.isCompleted) return "complete";
+      }
+      await master.removeIncomplete(this.status, null);
+      const mayBeStored = !this.#hasLease && this.#isCompleting && storesInUfs(this.writeType);
+      return mayBeStored ? "unknown" : "removed";
     } catch (error) {
       if (isRockpoolError(error, "ALREADY_EXISTS")) return "complete";
       if (!isRockpoolError(error, "NOT_FOUND")) throw error;
+      // It may have been completed, and replaced since.
+      return this.#isCompleting && !isRockpoolError(this.errored, "NOT_FOUND")
+        ? "unknown"
+        : "removed";
     }
-    return isInUfs || writer.hasNewPlace ? "unknown" : "removed";
   }
 }

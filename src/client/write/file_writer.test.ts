@@ -28,12 +28,13 @@ async function writeUncached(refusedId: number) {
   const context = { ...contextWith(async () => streamTo(false)), master };
   const writer = new FileWriter(
     context as unknown as ClientContext,
-    { status: file, firstBlockId: 0n, roomBytes: Infinity },
+    { status: file, lease: "named", firstBlockId: 0n, roomBytes: Infinity },
     { writeType: "CACHE_THROUGH", persistWaitMs: 0 },
   );
   await writer.write(Buffer.alloc(4 * BLOCK_BYTES + 5));
   await writer.sendRest();
-  await writer.complete();
+  await writer.seal();
+  await writer.complete({});
   return { askedCount, lastBlocks: completions.map(({ lastBlock }) => lastBlock) };
 }
 

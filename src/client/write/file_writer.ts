@@ -7,18 +7,16 @@
  * chunk, what `worker_write.ts` keeps, and the id of each block.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
-import { TRUSTED_MS } from "../../common/limits.ts";
-import { orNull } from "../../common/or_null.ts";
+
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { parentOf, parsePath } from "../../common/path.ts";
 import { isQuotaExceeded, quotaExceeded } from "../../common/quota_error.ts";
 import { formatSize } from "../../common/units.ts";
-import { blocksForgotten, notTheWrittenFile } from "../../common/written_file_error.ts";
+import { blocksForgotten } from "../../common/written_file_error.ts";
 import type { WriteRequestCommandInit } from "../../proto/gen/block_worker.ts";
 import type { ClientContext } from "../context.ts";
 import { type FileStatus, storesInUfs, storesOnWorkers, type WriteType } from "../file_status.ts";
-import type { CreatedFile, NewPlace, WrittenBlock } from "../master_options.ts";
-import { AS_KNOWN } from "../options.ts";
-import type { Signal } from "../ports.ts";
+import type { CreatedFile, Publication, WrittenBlock } from "../master_options.ts";
 import { type Chunk, GrowingChunk } from "./chunk_memory.ts";
 import { COPIES_MAX, CopiedWrite } from "./copied_write.ts";
 import { warnOfFewerCopies } from "./fewer_copies.ts";
@@ -42,7 +40,7 @@ export type WriteOptions = {
 /** One call at a time. */
 export class FileWriter {
   readonly #context: ClientContext;
-  #file: FileStatus;
+  readonly #file: FileStatus;
   readonly #writeType: WriteType;
   readonly #persistWaitMs: number;
   readonly #mayOverflow: boolean;
@@ -50,7 +48,6 @@ export class FileWriter {
   readonly #copyCount: number;
   /** The fewest that have committed one. */
   #fewestCount = Infinity;
-  readonly #createdMs = performance.now();
   readonly #cancelled = new AbortController();
   readonly #ufs: PlacedWrite | null;
   readonly #written: WrittenBlocks;
@@ -73,16 +70,14 @@ export class FileWriter {
   /** Length for which quotas have room, as far as is known. */
   #roomBytes: number;
   #blockCount = 0;
-  #isInUfs = false;
   /** The block that came with the file, until it is used. */
   #firstBlockId: bigint | null;
-  /** Whether the masters take the last block and a new place together with the completion. */
+  /** Whether the masters take the last block together with the completion. */
   readonly #finishesAtOnce: boolean;
   #blockId = 0n;
   #lastBlock: WrittenBlock | null = null;
-  #place: NewPlace | null = null;
-  #persistsAtPlace = true;
-  #change: Promise<void> | null = null;
+  #sealed: Promise<void> | null = null;
+  readonly #isUnnamed: boolean;
 
   constructor(context: ClientContext, created: CreatedFile, options: WriteOptions) {
     const { writeType } = options;
@@ -92,6 +87,7 @@ export class FileWriter {
     this.#finishesAtOnce = firstBlockId !== null;
     this.#context = context;
     this.#file = file;
+    this.#isUnnamed = created.lease === "unnamed";
     this.#written = new WrittenBlocks(context);
     this.#writeType = writeType;
     this.#persistWaitMs = options.persistWaitMs;
@@ -113,22 +109,18 @@ export class FileWriter {
       : null;
   }
 
-  /** The file at its creation, with its path now. */
-  get file(): FileStatus {
-    return this.#file;
-  }
-
   get lengthBytes(): number {
     return this.#lengthBytes;
   }
 
-  /** True when the under store has the file under its final name, or may have it. */
-  get isInUfs(): boolean {
-    return this.#isInUfs;
-  }
-
   /** The caller may reuse the memory of the bytes when the promise resolves. */
   async write(bytes: Uint8Array): Promise<void> {
+    if (this.#sealed !== null && bytes.length > 0)
+      throw new RockpoolError(
+        "FAILED_PRECONDITION",
+        `${this.#file.path} takes no bytes after publish()`,
+        "Write a new file",
+      );
     if (this.#lengthBytes + bytes.length > this.#roomBytes) await this.#findRoom(bytes.length);
     for (let at = 0; at < bytes.length; ) {
       const rest = at === 0 ? bytes : bytes.subarray(at);
@@ -182,14 +174,17 @@ export class FileWriter {
    */
   async #findRoom(addedBytes: number): Promise<void> {
     const { signal } = this.#cancelled;
-    const { quotas } = await this.#following(() =>
-      this.#context.quotas.at(this.#file.path, { signal }),
-    );
-    // The masters count the full blocks of this file already.
+    const { id, path: opened } = this.#file;
+    const at = this.#isUnnamed
+      ? parentOf(parsePath(opened))
+      : await this.#context.master.pathOf(id, signal);
+    const { quotas } = await this.#context.quotas.at(at, { signal });
+    // The masters count the full blocks of this file already; in folders, once it has a name.
     const countedBytes = Math.max(0, this.#blockCount - 1) * this.#file.blockSizeBytes;
     this.#roomBytes = Infinity;
     for (const { path, user, bytesMax = Infinity, bytes } of quotas) {
-      const roomBytes = bytesMax - bytes + countedBytes;
+      const roomBytes =
+        bytesMax - bytes + (this.#isUnnamed && path !== undefined ? 0 : countedBytes);
       if (this.#lengthBytes + addedBytes > roomBytes)
         throw quotaExceeded(
           `${path === undefined ? `User ${user}` : `Folder ${path}`} may have ${formatSize(bytesMax)}, and has ${formatSize(bytes)}; ${this.#file.path} needs more than the rest`,
@@ -203,38 +198,28 @@ export class FileWriter {
    * others have their streams to workers already. A store that hangs holds up only its own files.
    * @throws RockpoolError CANCELLED when the file is given up before its turn
    */
-  ending(work: () => Promise<void>): Promise<void> {
+  ending<T>(work: () => Promise<T>): Promise<T> {
     if (this.#sentBytes > 0) return work();
     const turns = this.#context.smallFileTurns.of(this.#ufs === null ? null : this.#file.mountId);
     return turns.run(work, this.#cancelled.signal);
   }
 
-  /** @returns false when the file must be completed first, and then renamed */
-  completeAt(place: NewPlace, persists: boolean): boolean {
-    if (!this.#finishesAtOnce) return false;
-    this.#place = place;
-    this.#persistsAtPlace = persists;
-    return true;
+  /** Ends the streams to workers, after `sendRest`. No bytes may follow. */
+  seal(): Promise<void> {
+    this.#sealed ??= this.#seal();
+    return this.#sealed;
   }
 
-  /** Has the completion wait for a change of the file. Its error becomes that of the completion. */
-  completeAfter(change: Promise<void>): void {
-    change.catch(() => undefined); // `complete` reports it
-    this.#change = change;
-  }
-
-  get hasNewPlace(): boolean {
-    return this.#place !== null;
-  }
-
-  async complete(): Promise<void> {
-    await Promise.all([this.#closeInUfs(), this.#cache(() => this.#finishBlocks()), this.#change]);
+  async #seal(): Promise<void> {
+    await Promise.all([this.#ufs?.close(this.#isAlong), this.#cache(() => this.#finishBlocks())]);
     if (this.#ufs !== null) await this.#numberBlocks();
     // A file that fills no block has been committed just now.
     if (this.#lengthBytes >= this.#file.blockSizeBytes) await this.requireBlocks();
-    // A file that gets its final name now is persisted as if it were renamed.
-    const atPlaceMs = this.#persistsAtPlace ? 0 : -1;
-    const persistWaitMs = this.#place === null ? this.#persistWaitMs : atPlaceMs;
+  }
+
+  /** Completes a sealed file. Can be repeated after a rejection. */
+  async complete(publication: Publication): Promise<FileStatus | null> {
+    const { persistWaitMs = this.#persistWaitMs, path = this.#file.path } = publication;
     const options = {
       ufsLengthBytes: this.#ufs === null ? null : this.#lengthBytes,
       isAsyncPersist: this.#writeType === "ASYNC_THROUGH" && persistWaitMs >= 0,
@@ -243,89 +228,24 @@ export class FileWriter {
       lastBlock: this.#lastBlock,
       lastBlockWorkerId: this.#ufs?.lastBlockWorkerId ?? null,
       writtenBytes: this.#lengthBytes,
-      place: this.#place,
+      publication,
     };
-    const { master } = this.#context;
-    const { signal } = this.#cancelled;
-    await this.#following(() => master.completeFile(this.#file, options, signal));
+    const status = await this.#context.master.completeFile(
+      this.#file,
+      options,
+      this.#cancelled.signal,
+    );
     if (this.#fewestCount < this.#copyCount)
-      warnOfFewerCopies((this.#place ?? this.#file).path, this.#fewestCount, this.#copyCount);
+      warnOfFewerCopies(path, this.#fewestCount, this.#copyCount);
+    return status;
   }
 
   async requireBlocks(): Promise<void> {
     if (this.#ufs === null) await this.#written.require(this.#file.path, this.#cancelled.signal);
   }
 
-  /**
-   * Runs a call for the file, which others may have renamed since it was created. A copy in the
-   * under store stays at its old place, so the writer of one does not follow.
-   */
-  async #following<T>(call: () => Promise<T>): Promise<T> {
-    for (;;)
-      try {
-        return await call();
-      } catch (error) {
-        const isMissing = this.#ufs === null && isRockpoolError(error, "NOT_FOUND");
-        if (!(isMissing && (await this.#locate()))) throw error;
-      }
-  }
-
-  /** @returns whether the file has another path by now */
-  async #locate(): Promise<boolean> {
-    const { path: before } = this.#file;
-    const path = await this.pathNow(this.#cancelled.signal);
-    this.#file = { ...this.#file, path };
-    return path !== before;
-  }
-
-  /** Where the file is; its last known path when it was removed, or the masters do not tell. */
-  pathNow(signal: Signal): Promise<string> {
-    const { id, path } = this.#file;
-    return this.#context.master.pathOf(id, signal).catch(() => path);
-  }
-
-  /** Tells the masters that the file is still being written, wherever it is. */
-  async tell(): Promise<void> {
-    await this.#context.master.stillWrites({ id: this.#file.id, path: await this.pathNow(null) });
-  }
-
-  async #closeInUfs(): Promise<void> {
-    if (this.#ufs === null) return;
-    const isOld = performance.now() - this.#createdMs > TRUSTED_MS;
-    if (isOld || this.#lengthBytes > CHUNK_BYTES) await this.#checkInPlace();
-    try {
-      await this.#ufs.close(this.#isAlong);
-      this.#isInUfs = true;
-    } catch (error) {
-      this.#isInUfs = this.#ufs.mayBeDone;
-      throw error;
-    }
-  }
-
-  /**
-   * Keeps bytes out of the store whose file others have moved or removed. Small files that
-   * were just created save this call.
-   * @throws RockpoolError NOT_FOUND; the completion reports all else
-   */
-  async #checkInPlace(): Promise<void> {
-    const { path } = this.#file;
-    const found = await this.findAt(path, this.#cancelled.signal).catch(() => this.#file);
-    if (found === null) throw notTheWrittenFile(path);
-  }
-
-  /** The file's status; null when it is not at that path. */
-  async findAt(path: string, signal: Signal): Promise<FileStatus | null> {
-    const found = await orNull(this.#context.master.getStatus(path, AS_KNOWN, signal));
-    return found?.id === this.#file.id ? found : null;
-  }
-
-  /** Lets a store go on that is taking the file: only then can that be found and removed. */
-  cancelCalls(): void {
-    this.#cancelled.abort();
-  }
-
   cancel(): void {
-    this.cancelCalls();
+    this.#cancelled.abort();
     this.#ufs?.cancel();
     this.#cancelBlocks();
   }
@@ -382,7 +302,7 @@ export class FileWriter {
   async #nextCommand(): Promise<WriteRequestCommandInit> {
     const id =
       this.#firstBlockId ??
-      (await this.#following(() => this.#newBlockId()).catch((error: unknown) => {
+      (await this.#newBlockId().catch((error: unknown) => {
         this.#getsIds = false;
         throw error;
       }));

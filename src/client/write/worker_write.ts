@@ -13,7 +13,6 @@
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import { isFullStore } from "../../common/full_store.ts";
-import { TRUSTED_MS } from "../../common/limits.ts";
 import { isQuotaExceeded } from "../../common/quota_error.ts";
 import {
   RequestType,
@@ -26,7 +25,6 @@ import { type WriteMessageInit, writeBlockShape } from "../../rpc/write_messages
 import { type ClientContext, pause, throwIfAborted, within } from "../context.ts";
 import type { Signal } from "../ports.ts";
 import { addressKey, type WorkerView, workerForWrite } from "../workers/block_policy.ts";
-import { CHECK_MS } from "../workers/worker_liveness.ts";
 import type { Chunk } from "./chunk_memory.ts";
 import { CHUNK_BYTES } from "./replay_memory.ts";
 
@@ -103,7 +101,7 @@ export class WorkerWrite {
     if (this.#failure !== null) throw this.#failure;
   }
 
-  /** Version of the closed file in the under store; "" for a block. */
+  /** The worker's receipt for a staged file; "" for a block. */
   get contentHash(): string {
     return this.#contentHash;
   }
@@ -195,7 +193,6 @@ export class PlacedWrite {
   #hasLostStream = false;
   /** A worker was told to commit, and may have. */
   #isRepeat = false;
-  #mayBeDone = false;
   #isWithFile = false;
 
   constructor(context: ClientContext, placement: Placement) {
@@ -216,7 +213,7 @@ export class PlacedWrite {
     return this.#address === null ? "" : addressKey(this.#address);
   }
 
-  /** Version of the closed file in the under store; "" for a block. */
+  /** The worker's receipt for a staged file; "" for a block. */
   get contentHash(): string {
     return this.#stream?.contentHash ?? "";
   }
@@ -224,11 +221,6 @@ export class PlacedWrite {
   /** As in {@link WorkerWrite}. */
   get lastBlockWorkerId(): bigint | null {
     return this.#stream?.lastBlockWorkerId ?? null;
-  }
-
-  /** After a failed `close`: whether the under store may have the whole file all the same. */
-  get mayBeDone(): boolean {
-    return this.#mayBeDone;
   }
 
   async write(chunk: Sent): Promise<void> {
@@ -307,7 +299,7 @@ export class PlacedWrite {
     for (;;) {
       if (last !== null) this.#dropStream(last);
       const chunks = this.#replay;
-      if (chunks === null) throw andClose ? this.#unsettled(last) : last;
+      if (chunks === null) throw last;
       const address = await this.#place(deadlineMs, last);
       const begunMs = performance.now();
       try {
@@ -332,10 +324,8 @@ export class PlacedWrite {
   #unlessSilent<T>(step: Promise<T>): Promise<T> {
     const address = this.#address;
     if (address === null) return step;
-    // For so long a worker commits without asking whether the file is still wanted.
-    const trustedUntilMs = performance.now() + TRUSTED_MS + CHECK_MS / 2;
     // Without an answer of the masters, the write stays where it is.
-    const mayLeave = () => performance.now() > trustedUntilMs && this.#canMove().catch(() => false);
+    const mayLeave = () => this.#canMove().catch(() => false);
     return this.#context.liveness.unlessSilent(address, step, mayLeave);
   }
 
@@ -360,22 +350,6 @@ export class PlacedWrite {
   #searchEnd(failure: unknown): number {
     const isOver = this.#placement.isExtra && isRockpoolError(failure, "RESOURCE_EXHAUSTED");
     return performance.now() + (isOver ? 0 : this.#context.patience.workerSearchMs);
-  }
-
-  /**
-   * The error of a worker that was lost while it committed bytes that are not kept. It may have
-   * given the file its name in the under store.
-   */
-  #unsettled(error: unknown): unknown {
-    const { what, command } = this.#placement;
-    if (command.type !== RequestType.UFS_FILE || !isRockpoolError(error)) return error;
-    this.#mayBeDone = true;
-    return new RockpoolError(
-      error.status,
-      `${error.message}; it may have finished ${what}`,
-      "Look whether the file is there, with its whole length, before you write it again",
-      { cause: error },
-    );
   }
 
   #dropStream(failure: unknown): void {

@@ -25,7 +25,6 @@ import type {
 } from "../../edge/ports.ts";
 import type { EdgePlaces, EdgeStatus } from "../../edge/words.ts";
 import type { BlockLocation, Call, FileInfo, OperationId } from "../../master/model/api.ts";
-import { targetOf } from "../../master/model/inode_tree.ts";
 import { mayFind, mayTraverse } from "../../master/model/permissions.ts";
 import {
   type CallWatchOptions,
@@ -34,7 +33,7 @@ import {
 } from "../../master/services/call_watch.ts";
 import { LazyClient } from "../process_web.ts";
 import { edgeStatus } from "./edge_status.ts";
-import { createFile, persistsOnRename, replaceFile } from "./edge_upload.ts";
+import { upload } from "./edge_upload.ts";
 import type { MasterParts } from "./parts.ts";
 
 /** Maximum number of users that edge clients write for at the same time. */
@@ -82,9 +81,7 @@ function operationId(hex: string | null): OperationId | null {
 
 export type EdgeFilesDeps = {
   readonly configuration: Configuration;
-  readonly parts: Pick<MasterParts, "namespace" | "principals" | "state"> & {
-    readonly configuration: Pick<MasterParts["configuration"], "clusterDefaults" | "pathDefaults">;
-  };
+  readonly parts: Pick<MasterParts, "namespace" | "principals" | "state">;
   /**
    * Returns the signed path and query to read a block from a worker; null when the cluster has no
    * secret.
@@ -191,24 +188,12 @@ export class EdgeFiles implements EdgeFilesPort {
     user: string,
     path: string,
     body: EdgeBody,
-    { isOverwrite, operation, signal }: EdgeWriteOptions,
+    options: EdgeWriteOptions,
   ): Promise<EdgeStatus> {
-    const { state, configuration } = this.#deps.parts;
     const writer = this.#writer(user);
     writer.uses++;
     try {
-      const client = await writer.client.get();
-      return await (isOverwrite ? replaceFile : createFile)(path, body, signal, {
-        client,
-        // Here and not through the client, which would ask the next leader if this one lost its
-        // leadership meanwhile.
-        rename: (uploaded) => {
-          const persists = persistsOnRename(configuration, path);
-          return this.rename(user, uploaded, path, { isOverwrite, operation, persists, signal });
-        },
-        status: (of) => this.status(user, of),
-        isThere: (uploaded) => targetOf(state.view.walk(parsePath(uploaded))) !== null,
-      });
+      return await upload(await writer.client.get(), path, body, options);
     } finally {
       writer.uses--;
     }
@@ -233,14 +218,13 @@ export class EdgeFiles implements EdgeFilesPort {
     to: string,
     options: {
       readonly isOverwrite: boolean;
-      readonly persists?: boolean;
     } & EdgeAttempt,
   ): Promise<void> {
     const { fileSystem } = this.#deps.parts.namespace;
-    const { isOverwrite, operation, persists = false } = options;
+    const { isOverwrite, operation } = options;
     const call = { ...(await this.#call(user, operation)), givenUp: options.signal };
     await this.#watched("Rename", user, { path, dstPath: to }, () =>
-      fileSystem.rename(call, parsePath(path), parsePath(to), { isOverwrite, persists }),
+      fileSystem.rename(call, parsePath(path), parsePath(to), { isOverwrite }),
     );
   }
 

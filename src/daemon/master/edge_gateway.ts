@@ -4,7 +4,6 @@
  * @module
  */
 import type { IncomingMessage } from "node:http";
-import { UPLOAD_PREFIX } from "../../client/write/replacing_stream.ts";
 import { isFileId } from "../../common/ids.ts";
 import { childOf, type Path, parentOf } from "../../common/path.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
@@ -51,6 +50,8 @@ export function edgeRefusal(
   return `Pages of ${origin} may not connect: add it to ${EdgeKeys.edgeAllowedOrigins.key}`;
 }
 
+/** Clients of the previous release stage their uploads under such names. */
+const UPLOAD_PREFIX = ".rockpool-upload-";
 const ROOT = "/" as Path; // a valid one
 
 /** The changes that watchers are notified of after a command. */
@@ -67,9 +68,20 @@ function allChanges(command: Command, view: NamespaceView): readonly EdgeChange[
     case "createDirectory":
     case "createFile":
     case "replaceFile":
-      if (isUpload(command.path))
-        return parentsMadeWith(command.path, view).map((path) => change("created", path));
       return [change("created", command.path, command.isRecursive)];
+    case "openFile": {
+      const { path, isRecursive } = command.file;
+      if (command.placement === "named" || command.placement === "shadow")
+        return [change("created", path, isRecursive)];
+      return isRecursive ? parentsMadeWith(path, view).map((made) => change("created", made)) : [];
+    }
+    case "publishFile": {
+      const named = command.place?.path ?? command.path;
+      const isMoved = named !== command.path && targetOf(view.walk(command.path)) === null;
+      return [...(isMoved ? [change("deleted", command.path)] : []), change("completed", named)];
+    }
+    case "revokeLease":
+      return targetOf(view.walk(command.path)) === null ? [change("deleted", command.path)] : [];
     case "createWithParents":
       return allChanges(command.creation, view);
     case "byWriter":
@@ -154,15 +166,14 @@ function allChanges(command: Command, view: NamespaceView): readonly EdgeChange[
   }
 }
 
-/**
- * The directories that one entry made with a file, from the top. Under load entries share a time:
- * then a directory may be told of twice.
- */
+/** The directories that may have been made for a staged file, from the top. */
 function parentsMadeWith(path: Path, view: NamespaceView): readonly Path[] {
-  const walk = view.walk(path);
-  const createdMs = targetOf(walk)?.createdMs;
-  return walk.inodes
-    .filter((inode) => inode.kind === "directory" && inode.createdMs === createdMs)
+  const { inodes } = view.walk(parentOf(path));
+  const parent = inodes.at(-1);
+  if (parent?.kind !== "directory" || parent.childVersion > 0) return [];
+  return inodes
+    .slice(1)
+    .filter(({ createdMs }) => createdMs === parent.createdMs)
     .flatMap(({ id }) => view.pathOf(id) ?? []);
 }
 

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { uploadPathFor } from "../../client/write/replacing_stream.ts";
 import { Watches } from "../../edge/watches.ts";
 import type { EdgeEvent } from "../../edge/words.ts";
 import {
@@ -103,11 +102,11 @@ test("edgeChanges() reports the directories that an upload makes, and not the up
   await fileSystem.createDirectory(root, at("/d"), CREATE_DIRECTORY);
   const heard: string[] = [];
   state.onCommands((commands) => heard.push(...commands.flatMap((one) => said(one, state.view))));
-  for (const path of ["/d/x/y/first", "/d/x/y/second"])
-    await fileSystem.createFile(root, at(uploadPathFor(path)), {
-      ...CREATE_FILE,
-      isRecursive: true,
-    });
+  await fileSystem.createFile(root, at("/d/x/y/f"), {
+    ...CREATE_FILE,
+    placement: "staged",
+    isRecursive: true,
+  });
   assert.deepEqual(heard, ["created /d/x", "created /d/x/y"]);
 });
 

@@ -24,7 +24,6 @@ import { ReplicationKeeper } from "../../master/leader/replication/replication_k
 import { NamespaceReplicationTargets } from "../../master/leader/replication/replication_targets.ts";
 import { WorkerSlots } from "../../master/leader/replication/worker_slots.ts";
 import { RulesAdoption, type RulesEvent } from "../../master/leader/rules_adoption.ts";
-import { isSeenByWorkers } from "../../master/leader/writes/worker_views.ts";
 import {
   createFileSystemMaster,
   type NamespaceServices,
@@ -153,7 +152,6 @@ function createNamespace(
   journal: ReplicatedJournal<ApplyResult>,
   state: MasterState,
   late: LateParts,
-  control: WorkerControlClient,
 ): NamespaceServices {
   return createFileSystemMaster({
     journal,
@@ -163,8 +161,6 @@ function createNamespace(
       locationsOf: (blockId) => late.blocks?.locationsOf(blockId) ?? [],
       blocksRemoved: (blockIds) => late.blocks?.blocksRemoved(blockIds),
     },
-    isSeenByWorkers: async (file) =>
-      late.blocks !== null && isSeenByWorkers({ blocks: late.blocks, control }, file),
     world,
     options: {
       rootUfsUri: rootUnderStore(configuration),
@@ -245,7 +241,7 @@ export function createParts(context: DaemonContext, options: PartsOptions): Mast
   const journalTimes = new JournalTimes();
   const journal = openJournal(context, place, state, condition, journalTimes);
   const control = new WorkerControlClient(processCredentials(configuration));
-  const namespace = createNamespace(context, options, journal, state, late, control);
+  const namespace = createNamespace(context, options, journal, state, late);
   const blocks = createBlocks(context, namespace, journal, late);
   late.blocks = blocks;
   const persists = createPersists(context, namespace, blocks, control);

@@ -31,6 +31,7 @@ import {
   checkCreateDirectory,
   checkCreateFile,
   checkIsWriting,
+  checkMayGrow,
   checkNewBlock,
   commitBlock,
   completeFile,
@@ -95,6 +96,14 @@ import {
   loadedFromUfs,
   syncedWithUfs,
 } from "./under_store_facts.ts";
+import {
+  checkLease,
+  checkOpenFile,
+  checkRevokeLease,
+  openFile,
+  revokeLease,
+} from "./writes/open.ts";
+import { checkPublishFile, publishFile } from "./writes/publish.ts";
 import { checkSetXattr, setXattr } from "./xattr.ts";
 
 /** The result of an entry, which is the same on every master; errors are results too. */
@@ -156,6 +165,22 @@ export function check(context: CheckContext, command: Command): (change: ChangeC
     case "newBlock": {
       const file = checkNewBlock(context, command);
       return (change) => newBlock(change, file);
+    }
+    case "openFile": {
+      const walk = checkOpenFile(context, command);
+      return (change) => openFile(change, walk, command);
+    }
+    case "addBlock": {
+      const file = checkMayGrow(context, checkLease(context, command).file, command);
+      return (change) => newBlock(change, file);
+    }
+    case "publishFile": {
+      const plan = checkPublishFile(context, command);
+      return (change) => publishFile(change, plan, command);
+    }
+    case "revokeLease": {
+      const lease = checkRevokeLease(context, command);
+      return (change) => revokeLease(change, lease, command);
     }
     case "byWriter":
       checkIsWriting(context, command.fileId, command.change.path);

@@ -17,10 +17,10 @@ test("a client that writes a file cannot change another one that has its name by
   for (const change of [
     () => fileSystem.newBlockId(writer, at("/f")),
     () => fileSystem.completeFile(writer, at("/f"), COMPLETE),
-    () => fileSystem.remove(writer, at("/f"), removal),
     () => fileSystem.setAttribute(writer, at("/f"), { ...NO_ATTRIBUTES, isRecursive: false }),
   ])
     await rejects(change(), "NOT_FOUND", /removed, moved or replaced/);
+  await fileSystem.remove(writer, at("/f"), removal);
   const other = { ...root, writtenFileId: theirs.id };
   await blockNamespace.commitBlock(await fileSystem.newBlockId(other, at("/f")), 5);
   await fileSystem.completeFile(other, at("/f"), COMPLETE);

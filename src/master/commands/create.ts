@@ -37,6 +37,7 @@ import {
 } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { lastOf, targetOf, type Walk } from "../model/inode_tree.ts";
+import { leaseOf, openFileOf } from "../model/lease.ts";
 import { checkTraversal, mayAccess, WRITE } from "../model/permissions.ts";
 import { isMetadataOnly } from "../model/posix/attributes.ts";
 import { isHardLinked, siblingsOf } from "../model/posix/hard_links.ts";
@@ -142,7 +143,7 @@ export function addDirectory(
  * Creates the missing parent directories of a walk.
  * @returns the id of the direct parent
  */
-function addParents(context: ChangeContext, walk: Walk, mode: number): InodeId {
+export function addParents(context: ChangeContext, walk: Walk, mode: number): InodeId {
   let parentId = lastOf(walk).id;
   for (const name of walk.missing.slice(0, -1))
     parentId = addDirectory(context, parentId, name, mode | MAKER_BITS).id;
@@ -170,7 +171,10 @@ export function createDirectory(
 
 type FileCreation = CommandOf<"createFile" | "replaceFile">;
 
-export function checkCreateFile(context: CheckContext, command: FileCreation): Walk {
+export function checkCreateFile(
+  context: CheckContext,
+  command: Pick<FileCreation, "path" | "blockSizeBytes" | "isOverwrite" | "isRecursive">,
+): Walk {
   const { path, blockSizeBytes, isOverwrite, isRecursive } = command;
   const walk = context.view.walk(path);
   checkTraversal(context.principal, walk);
@@ -184,6 +188,7 @@ export function checkCreateFile(context: CheckContext, command: FileCreation): W
         ? `${path} already exists. Directories cannot be overwritten with create`
         : `Not allowed to create file because path already exists: ${path}`,
       "Choose another path",
+      { reason: "IS_DIRECTORY" },
     );
   if (target !== null && !isOverwrite)
     throw new RockpoolError(
@@ -204,13 +209,25 @@ export function createFile(
   command: FileCreation,
   parentMode = PARENT_MODE,
 ): Outcome {
-  const { editor, principal, timeMs } = context;
   const replaced = targetOf(walk);
   const isKept = command.kind === "replaceFile";
   const intentIds =
     replaced === null ? [] : detach(context, replaced, isKept ? "keep" : "removeTree");
   const name = walk.names[walk.names.length - 1] ?? "";
   const parentId = replaced?.parentId ?? addParents(context, walk, parentMode);
+  const replaces = isKept && replaced !== null ? versionsInStore(replaced) : NO_VERSIONS;
+  const file = { ...newFileInode(context, parentId, name, command), replaces };
+  linkFile(context, file);
+  return { value: { kind: "inode", id: file.id }, intentIds };
+}
+
+export function newFileInode(
+  context: ChangeContext,
+  parentId: InodeId,
+  name: string,
+  command: Omit<FileCreation, "kind">,
+): FileInode {
+  const { editor, principal, timeMs } = context;
   const parent = editor.directory(parentId);
   const file: FileInode = {
     kind: "file",
@@ -239,16 +256,27 @@ export function createFile(
     blockCount: 0,
     lostSequences: [],
     formerId: null,
-    replaces: isKept && replaced !== null ? versionsInStore(replaced) : NO_VERSIONS,
+    replaces: NO_VERSIONS,
   };
-  editor.link(parentId, withNewBits(context, parent, file, command.mode), timeMs);
+  return withNewBits(context, parent, file, command.mode);
+}
+
+export function linkFile({ editor, timeMs }: ChangeContext, file: FileInode): void {
+  editor.link(file.parentId, file, timeMs);
   if (file.isPinned) editor.notePin(file);
   if (asksForCopies(file)) editor.noteCopies(file);
-  return { value: { kind: "inode", id: file.id }, intentIds };
+}
+
+export function alreadyCompleted(file: Inode): RockpoolError {
+  return new RockpoolError(
+    "ALREADY_EXISTS",
+    `File ${file.name} has already been completed.`,
+    "Remove it first to write it again",
+  );
 }
 
 /**
- * The incomplete file at a path. Its owner may always write it, since its mode may be read-only
+ * The unleased file at a path. Its owner may always write it, since its mode may be read-only
  * already.
  */
 function checkBeingWritten(context: CheckContext, path: CommandOf<"newBlock">["path"]): FileInode {
@@ -262,12 +290,8 @@ function checkBeingWritten(context: CheckContext, path: CommandOf<"newBlock">["p
       `Permission denied: user=${context.principal.user}, access=-w-, path=${path}`,
       `Only ${file.owner} may continue to write it`,
     );
-  if (file.isCompleted)
-    throw new RockpoolError(
-      "ALREADY_EXISTS",
-      `File ${file.name} has already been completed.`,
-      "Remove it first to write it again",
-    );
+  if (file.isCompleted) throw alreadyCompleted(file);
+  if (leaseOf(context.view, file.id) !== null) throw notTheWrittenFile(path);
   return file;
 }
 
@@ -278,16 +302,18 @@ function checkBeingWritten(context: CheckContext, path: CommandOf<"newBlock">["p
 export function checkIsWriting({ view }: CheckContext, fileId: InodeId, path: Path): void {
   const file = targetOf(view.walk(path));
   if (file === null || file.id !== fileId) throw notTheWrittenFile(path);
-  if (file.kind === "file" && file.isCompleted)
-    throw new RockpoolError(
-      "ALREADY_EXISTS",
-      `File ${file.name} has already been completed.`,
-      "Remove it first to write it again",
-    );
+  if (file.kind === "file" && file.isCompleted) throw alreadyCompleted(file);
 }
 
 export function checkNewBlock(context: CheckContext, command: CommandOf<"newBlock">): FileInode {
-  const file = checkBeingWritten(context, command.path);
+  return checkMayGrow(context, checkBeingWritten(context, command.path), command);
+}
+
+export function checkMayGrow(
+  context: CheckContext,
+  file: FileInode,
+  command: { readonly path: Path },
+): FileInode {
   if (file.blockCount >= FILE_BLOCKS_MAX)
     throw invalid(`File ${command.path} has ${FILE_BLOCKS_MAX} blocks`, "Use larger blocks");
   // Workers may have other data under the next block ids of such a file.
@@ -317,9 +343,17 @@ export function checkCompleteFile(
   command: CommandOf<"completeFile">,
   finish: Pick<CommandOf<"finishFile">, "lastBlock"> | null = null,
 ): FileCompletion {
+  return completionOf(context, checkBeingWritten(context, command.path), command, finish);
+}
+
+/** Computes a file's length and blocks. */
+export function completionOf(
+  context: CheckContext,
+  file: FileInode,
+  { path, ufsLengthBytes }: Pick<CommandOf<"completeFile">, "path" | "ufsLengthBytes">,
+  finish: Pick<CommandOf<"finishFile">, "lastBlock"> | null,
+): FileCompletion {
   const lastBlock = finish?.lastBlock ?? null;
-  const { path, ufsLengthBytes } = command;
-  const file = checkBeingWritten(context, path);
   const container = containerIdOf(file.id);
   const committed = (sequence: number) =>
     writtenLengthOf(context.view, blockIdOf(container, sequence), lastBlock);
@@ -457,7 +491,10 @@ export function checkCommitBlock(
   { blockId, lengthBytes }: { readonly blockId: BlockId; readonly lengthBytes: number },
 ): number | null {
   const file = view.inode(fileIdOfBlock(blockId));
-  const isGone = file === null || file.kind !== "file" || view.chainOf(file.id) === null;
+  const isGone =
+    file === null ||
+    file.kind !== "file" ||
+    (view.chainOf(file.id) ?? openFileOf(view, file.id)) === null;
   if (isGone || !holdsBlock(file, blockId))
     throw new RockpoolError(
       "NOT_FOUND",

@@ -103,11 +103,17 @@ test("a file that is persisted later goes to its new name", async () => {
 });
 
 test("a file in the under store is moved there, and its writer hears when the name is there", async () => {
-  const master = await begin();
-  const { fileSystem, journal, writer, put, root: folder, firstBlockId } = master;
+  const master = createMaster();
+  const { fileSystem, journal, put, root: folder } = master;
+  const { id, ufsPath } = await fileSystem.createFile(root, at("/new"), {
+    ...CREATE_FILE,
+    isThrough: true,
+  });
+  const writer = { ...root, writtenFileId: id };
+  const firstBlockId = await fileSystem.newBlockId(writer, at("/new"));
   put("f", "old");
   assert.equal((await fileSystem.getStatus(root, at("/f"), STATUS)).lengthBytes, 3);
-  put("new", "12345");
+  put(ufsPath.slice(folder.length), "12345");
   const before = journal.log.length;
   await fileSystem.completeFile(writer, at("/new"), {
     ...{ ...COMPLETE, ufsLengthBytes: 5, contentHash: "hash" },
@@ -117,7 +123,10 @@ test("a file in the under store is moved there, and its writer hears when the na
   assert.equal(journal.log.length, before + 2); // reservation and commit
   assert.equal(readFileSync(join(folder, "f"), "utf8"), "12345");
   const info = await fileSystem.getStatus(root, at("/f"), STATUS);
-  assert.deepEqual([info.persistence, info.ufsFingerprint], ["PERSISTED", "hash"]);
+  assert.deepEqual(
+    [info.persistence, info.ufsFingerprint],
+    ["PERSISTED", (await master.ufs.status(join(folder, "f")))?.fingerprint],
+  );
   // The next leader finds the rename, and does not mind that it was done.
   const next = master.takeOver();
   assert.deepEqual(await list(next, "/"), ["/f"]);

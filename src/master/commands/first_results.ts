@@ -32,10 +32,14 @@ const DEDUPE_TAGS: Partial<Record<Command["kind"], number>> = {
   createDirectory: 2,
   createFile: 3,
   replaceFile: 3, // the same call
+  openFile: 3, // the same call
   newBlock: 4,
+  addBlock: 4, // the same call
   completeFile: 5,
   finishFile: 5, // the same call
+  publishFile: 5, // the same call
   remove: 6,
+  revokeLease: 6, // the same call
   removeUnchecked: 6, // the same call
   rename: 7,
   renameToPersist: 7, // the same call

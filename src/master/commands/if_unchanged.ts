@@ -3,6 +3,7 @@
  * only if it has a certain ETag. Pure; see commands/context.ts for what a check may do.
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import { REVISION_ATTRIBUTE, revisionAttributeOf } from "../../common/revisions.ts";
 import type { Call } from "../model/api.ts";
@@ -10,6 +11,7 @@ import type { Command, CommandOf } from "../model/command.ts";
 import { revisionOf } from "../model/edits/revisions.ts";
 import type { Inode } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
+import { openFilesOn } from "../model/lease.ts";
 import { shownAt } from "../model/posix/symbolic_links.ts";
 import type { CheckContext } from "./context.ts";
 
@@ -26,13 +28,22 @@ function attributeOf(inode: Inode, name: string): Uint8Array | undefined {
 /** @throws RockpoolError ABORTED when something else is at the path by now */
 export function checkUnchanged(
   { view, principal }: CheckContext,
-  { seen: { path, id, xattr } }: CommandOf<"ifUnchanged">,
+  {
+    seen: { path, id, xattr },
+    change,
+  }: Pick<CommandOf<"ifUnchanged">, "seen"> & { readonly change?: Command },
 ): void {
   const found = shownAt(view, principal, path).find((inode) => inode.id === id);
   const isAsSeen =
     found !== undefined &&
     Object.entries(xattr).every(([name, value]) => isSame(attributeOf(found, name), value));
-  if (isAsSeen) return;
+  // A directory that looks empty may hold the staged bytes of a running write.
+  const isInUse =
+    change?.kind === "remove" &&
+    !change.isRecursive &&
+    found?.kind === "directory" &&
+    openFilesOn(view, found).length > 0;
+  if (isAsSeen && !isInUse) return;
   throw new RockpoolError(
     "ABORTED",
     `${path} was replaced, changed or removed by others meanwhile`,

@@ -2,6 +2,7 @@
  * For tests: the state machine without a journal; tests apply the entries.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { type BlockId, type InodeId, ROOT_INODE_ID } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
@@ -12,6 +13,7 @@ import type { StatePosition } from "../../raft/messages.ts";
 import { type Command, type CommandOf, encodeEntry } from "../model/command.ts";
 import { type Inode, inodeRow, NO_PARENT } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
+import { allLeases } from "../model/lease.ts";
 import { asksForCopies } from "../model/replication_index.ts";
 import { idOfKey, TABLE } from "../model/row_keys.ts";
 import { ttlEndOf, ttlEnds } from "../model/ttl_index.ts";
@@ -107,6 +109,7 @@ export function checkRows({ store, state }: Pick<Replica, "store" | "state">): v
     assert.deepEqual(view.inode(inode.id), inode, "the cache shows the rows");
   }
   const removed = new Set(view.reclaimable(10_000));
+  for (const { fileId } of allLeases(view)) removed.add(fileId);
   for (const { row } of view.intents(0, 10_000)) {
     if (row.refusal !== null) continue;
     if (row.action.kind === "removeKnown") removed.add(row.action.directoryId);
@@ -131,7 +134,9 @@ export function checkRows({ store, state }: Pick<Replica, "store" | "state">): v
   }
   for (const { path } of view.mounts().rows)
     assert.equal(targetOf(view.walk(path as Path))?.kind, "directory", "a mount has its directory");
-  const pinned = [...inodes.values()].filter(({ kind, isPinned }) => kind === "file" && isPinned);
+  const pinned = [...inodes.values()].filter(
+    ({ kind, isPinned, parentId }) => kind === "file" && isPinned && parentId !== NO_PARENT,
+  );
   assert.deepEqual(
     view.pinnedFiles(null, 10_000),
     pinned.map(({ id }) => id),

@@ -92,6 +92,10 @@ export class TreeMoves {
       case "byWriter":
       case "ifUnchanged":
         return this.run(command.change, journal);
+      case "openFile":
+        return this.#enter(command.file.path, null, journal);
+      case "publishFile":
+        return this.#enter((command.place ?? command).path, null, journal);
       case "finishFile": {
         const { completion, place } = command;
         // Only one place, as for a rename: two could wait for each other.

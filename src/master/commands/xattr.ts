@@ -47,18 +47,22 @@ function sizeOf(xattr: Xattr): number {
   );
 }
 
+export function checkXattrSize(path: string, xattr: Xattr): void {
+  const sizeBytes = sizeOf(xattr);
+  if (sizeBytes > XATTR_BYTES_MAX)
+    throw invalid(
+      `The extended attributes of ${path} would take ${sizeBytes} bytes`,
+      `Names and values of one file or directory may take ${XATTR_BYTES_MAX} bytes together`,
+    );
+}
+
 export function checkSetXattr(
   context: CheckContext,
   command: CommandOf<"setXattr">,
 ): readonly InodeId[] {
   return checkEach(context, command.ids, (inode, walk) => {
     checkAccessTo(context.principal, walk, inode, WRITE);
-    const sizeBytes = sizeOf(changed(inode.xattr, command));
-    if (sizeBytes > XATTR_BYTES_MAX)
-      throw invalid(
-        `The extended attributes of ${walk.path} would take ${sizeBytes} bytes`,
-        `Names and values of one file or directory may take ${XATTR_BYTES_MAX} bytes together`,
-      );
+    checkXattrSize(walk.path, changed(inode.xattr, command));
     return inode.id;
   });
 }

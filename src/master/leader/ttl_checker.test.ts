@@ -26,7 +26,7 @@ const DELETE_IN_AN_HOUR = { ...NO_CHANGE, ttlMs: HOUR_MS, ttlAction: "DELETE" } 
 const FREE_IN_AN_HOUR = { ...NO_CHANGE, ttlMs: HOUR_MS, ttlAction: "FREE" } as const;
 
 const NO_WRITERS: TtlCheckerParts["writers"] = {
-  async removeAbandoned() {},
+  async expire() {},
   isWritten: () => false,
 };
 

@@ -36,7 +36,7 @@ import { type Proposer, SYSTEM } from "./proposer.ts";
 import type { Reclaimer } from "./reclaimer.ts";
 import { handOverAll } from "./store_ops/handovers.ts";
 import type { UfsIntents } from "./store_ops/ufs_intents.ts";
-import type { Writers } from "./writes/writers.ts";
+import type { LeaseKeeper } from "./writes/lease_keeper.ts";
 import { WrittenBelow } from "./writes/written_below.ts";
 
 /** Interval of the checks. */
@@ -67,7 +67,7 @@ export type TtlCheckerParts = {
   readonly intents: Pick<UfsIntents, "pendingCount" | "pendingAt" | "ended">;
   readonly reclaimer: Pick<Reclaimer, "wake">;
   readonly waits: Pick<PersistWaits, "end">;
-  readonly writers: Pick<Writers, "removeAbandoned" | "isWritten">;
+  readonly writers: Pick<LeaseKeeper, "expire" | "isWritten">;
   readonly world: Pick<World, "clock" | "timers">;
   readonly onEvent: (event: NamespaceEvent) => void;
 };
@@ -163,7 +163,7 @@ export class TtlChecker {
     }
     const throughMs = world.clock.wallMs();
     await waits.end(throughMs, turns.pause);
-    await writers.removeAbandoned();
+    await writers.expire();
     if (signal.aborted) return false;
     let found: ReturnType<Pending> | null = null;
     const pending: Pending = () => {

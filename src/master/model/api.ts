@@ -170,13 +170,23 @@ export type CreateFileOptions = {
   readonly firstBlock?: "given" | "kept";
   /** The client says regularly that it still writes the file. */
   readonly tellsOfWriting?: boolean;
+  /** See write_commands.ts. Default: "named". */
+  readonly placement?: "named" | "shadow" | "staged" | "rewrite";
 };
 
 /** A new file, with its first block if that was to be given and there is one. */
 export type CreatedFile = FileInfo & {
-  readonly firstBlockId?: BlockId;
+  readonly firstBlockId?: BlockId | undefined;
+  /** Left out for a file without a lease. */
+  readonly isNamed?: boolean | undefined;
   /** Length for which quotas have room; left out when there are none. */
   readonly roomBytes?: number | undefined;
+};
+
+export type LeasedFile = {
+  readonly info: FileInfo;
+  readonly user: string;
+  readonly stagingUfsPath: string | null;
 };
 
 export type CompleteFileOptions = {
@@ -194,8 +204,15 @@ export type CompleteFileOptions = {
   readonly lastBlock?: { readonly blockId: BlockId; readonly lengthBytes: number };
   /** The path that the file takes in the same step. Needs the call's `writtenFileId`. */
   readonly place?: { readonly path: Path; readonly isOverwrite: boolean };
-  /** The client caches from the first byte on, or not at all. Needs the call's `writtenFileId`. */
-  readonly isFromStart?: boolean;
+  /** Paths that must be unchanged. */
+  readonly seen?: readonly SeenPath[];
+  /** Attributes that are set in the same step. */
+  readonly xattr?: Readonly<Record<string, Uint8Array>>;
+  readonly mode?: number;
+  readonly ttlMs?: number;
+  readonly returnsStatus?: boolean;
+  /** The id of the call that created the file, if the client repeats it. */
+  readonly createOperation?: OperationId;
   /** The length of the file by its client's count. Needs the call's `writtenFileId`. */
   readonly writtenBytes?: number;
 };
@@ -349,7 +366,10 @@ export interface FileSystemMaster {
   createDirectory(call: Call, path: Path, options: CreateDirectoryOptions): Promise<void>;
   createFile(call: Call, path: Path, options: CreateFileOptions): Promise<CreatedFile>;
   newBlockId(call: Call, path: Path): Promise<BlockId>;
-  completeFile(call: Call, path: Path, options: CompleteFileOptions): Promise<void>;
+  /** @returns the file's status, if the options ask for it and the file still exists */
+  completeFile(call: Call, path: Path, options: CompleteFileOptions): Promise<FileInfo | undefined>;
+  /** A file under a valid write lease, as if it had its name already; null for others. */
+  leasedFile(id: InodeId): Promise<LeasedFile | null>;
   remove(call: Call, path: Path, options: RemoveOptions): Promise<void>;
   rename(call: Call, path: Path, dstPath: Path, options: RenameOptions): Promise<void>;
   setAttribute(call: Call, path: Path, options: SetAttributeOptions): Promise<void>;

@@ -32,10 +32,12 @@ import {
 import type { PersistenceState, TtlAction } from "../../common/file_facts.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
+import { stagedReference } from "../../common/staging.ts";
 import { aclAction, aclEntry } from "./acl.ts";
 import { loadJob } from "./load_job.ts";
 import { newTime, special } from "./posix/codecs.ts";
 import { fileLock, type Guard, guard } from "./session.ts";
+import { holder, placement, writeType } from "./write_commands.ts";
 
 const VERSION = 1;
 /** Since rules 12: the same fields, then a guard. */
@@ -425,6 +427,47 @@ const command = union({
       place: nullable(struct({ path, isOverwrite: bool })),
     }),
   ],
+  /** Creates a file with its write lease (lease.ts). A shadow without a complete file is named. */
+  openFile: [
+    60,
+    struct({
+      file: newFile,
+      parentMode: uint,
+      placement,
+      writeType,
+      holder,
+      takesBlock: bool,
+      stagingKey: text,
+    }),
+  ],
+  /** Here and in the next two, `path` serves only messages and watchers. */
+  addBlock: [61, struct({ fileId: inodeId, path })],
+  /** See commands/writes/publish.ts. */
+  publishFile: [
+    62,
+    struct({
+      fileId: inodeId,
+      path,
+      /** Null: the path of its lease. */
+      place: nullable(struct({ path, isOverwrite: bool })),
+      /** Conditions, as in `ifUnchanged`. */
+      seen: list(struct({ path, id: inodeId, xattr })),
+      lastBlock: nullable(struct({ blockId, lengthBytes: uint })),
+      /** The length that the file must have. */
+      writtenBytes: nullable(uint),
+      ufsLengthBytes: nullable(uint),
+      staged: nullable(stagedReference),
+      /** For staged bytes, the outcome of their intent supplies it. */
+      contentHash: text,
+      /** Negative: the file is not queued to be persisted. */
+      persistWaitMs: int,
+      xattr,
+      mode: nullable(uint),
+      ttlMs: nullable(int),
+    }),
+  ],
+  /** Deletes an unpublished file. `keepsRow`: its holder may still call. */
+  revokeLease: [63, struct({ fileId: inodeId, path, keepsRow: bool })],
   /** Limits the bytes, and the files and directories, below a directory (quota.ts). */
   setFolderQuota: [52, struct({ path, ...limits })],
   /** Limits what a user may own. */

@@ -66,6 +66,10 @@ const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
   link: 12,
   makeSpecial: 12,
   setPosixAttributes: 12,
+  addBlock: 12,
+  openFile: 12,
+  publishFile: 12,
+  revokeLease: 12,
   intentsResolved: 12,
   partlyDeleted: 12,
 };

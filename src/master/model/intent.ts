@@ -8,6 +8,7 @@
  * ```
  * @module
  */
+
 import {
   bool,
   list,
@@ -19,6 +20,7 @@ import {
   union,
   type ValueOf,
 } from "../../common/codec.ts";
+import { stagedReference } from "../../common/staging.ts";
 import { inodeId, journalEntry } from "./command.ts";
 import { storeVersions } from "./store_version.ts";
 
@@ -48,6 +50,19 @@ const intentAction = union({
   removeKnown: [6, struct({ directoryId: inodeId, ufsPath: text })],
   /** Deletes a file if it has one of these versions. */
   removeVersions: [10, struct({ ufsPath: text, versions: storeVersions })],
+  /** Gives staged bytes a name that is free, or has one of the target versions. */
+  publish: [
+    20,
+    struct({
+      fileId: inodeId,
+      staged: stagedReference,
+      stagingPaths: list(text),
+      ufsPath: text,
+      target: storeVersions,
+      lengthBytes: uint,
+      ...ownership,
+    }),
+  ],
   move: [
     12,
     struct({

@@ -18,6 +18,7 @@ import {
   stateRow,
 } from "./inode.ts";
 import { intentRow } from "./intent.ts";
+import { LEASES, LEASES_BY_INODE, LEASES_BY_PATH, leaseRow } from "./lease.ts";
 import { NODES } from "./node_index.ts";
 import { PERSIST_WAITS } from "./persist_wait_index.ts";
 import { PRIMARY_INDEX } from "./posix/hard_links.ts";
@@ -76,12 +77,20 @@ function checkPath(key: Uint8Array): void {
   if (!path.startsWith("/")) throw new DecodeError("The path of a configuration is not absolute");
 }
 
+function checkLeaseIndex(key: Uint8Array, value: Uint8Array): void {
+  requireLength(key.length === ID_KEY_BYTES + ID_BYTES, "key of a lease", key);
+  none(value);
+}
+
 const CHECKS: ReadonlyMap<number | undefined, Check> = new Map<number, Check>([
   [TABLE.block, byId(lengthRow.decode)],
   [TABLE.mount, byId(mountRow.decode)],
   [TABLE.persist, byId(persistRow.decode)],
   [TABLE.intent, byId(intentRow.decode)],
   [TABLE.dedupeOrder, byId((value) => dedupeKey(resultOrderRow.decode(value).key))],
+  [LEASES, byId(leaseRow.decode)],
+  [LEASES_BY_INODE, checkLeaseIndex],
+  [LEASES_BY_PATH, checkLeaseIndex],
   [TABLE.reclaim, byId(none)],
   [TABLE.pinned, byId(none)],
   [TABLE.moved, byId(id)],

@@ -19,6 +19,7 @@
  * 0d path                      → path configuration           (defaults of clients below this path)
  * 0e fromMs:8 fileId:8         → nothing                      (files to be persisted later: persist_wait_index.ts)
  * 0f, 10                       → quotas of folders and users: quota.ts
+ * 11, 12, 13                   → write leases: lease.ts
  * 1d parentId:8 name           → nothing                      (ways to hard-linked files: posix/hard_links.ts)
  * 14                           → current versions of files: node_index.ts
  * 15, 16                       → client sessions and file locks: session.ts

@@ -8,10 +8,8 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
-import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
-import { nameOf, type Path } from "../../common/path.ts";
-import { removedOnceCreated } from "../../common/written_file_error.ts";
+import type { BlockId, InodeId } from "../../common/ids.ts";
+import type { Path } from "../../common/path.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { MountedUfs, UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { World } from "../../world/ports.ts";
@@ -30,10 +28,8 @@ import type { NamespaceEvent } from "../leader/master_event.ts";
 import { Mounter } from "../leader/mounts/mount_checks.ts";
 import { mountedStores } from "../leader/mounts/mounted_stores.ts";
 import { type Prepare, Proposer } from "../leader/proposer.ts";
-import { roomFor } from "../leader/quotas/quota_claims.ts";
 import { Reclaimer } from "../leader/reclaimer.ts";
 import { Sessions } from "../leader/sessions/sessions.ts";
-import { lookAtReplaced } from "../leader/store_ops/replaced_files.ts";
 import { StoreChanges } from "../leader/store_ops/store_changes.ts";
 import { UfsIntents } from "../leader/store_ops/ufs_intents.ts";
 import { UnseenFiles } from "../leader/store_ops/unseen_files.ts";
@@ -41,11 +37,8 @@ import { UserChanges } from "../leader/store_ops/user_changes.ts";
 import { StorePatience } from "../leader/sync/store_patience.ts";
 import { freshnessFor, UfsLoader } from "../leader/sync/ufs_loader.ts";
 import { TtlChecker } from "../leader/ttl_checker.ts";
-import { blockOfFirstTry, FirstBlocks } from "../leader/writes/first_blocks.ts";
-import { LeftVersions } from "../leader/writes/left_versions.ts";
-import type { StoreFile } from "../leader/writes/worker_views.ts";
-import { byWriter, noticeWriters, Writers } from "../leader/writes/writers.ts";
-import { WrittenFiles } from "../leader/writes/written_files.ts";
+import { FileWrites } from "../leader/writes/file_writes.ts";
+import { LeaseKeeper } from "../leader/writes/lease_keeper.ts";
 import type {
   BlockLocations,
   BlockNamespace,
@@ -56,6 +49,7 @@ import type {
   CreateFileOptions,
   FileInfo,
   FileSystemMaster,
+  LeasedFile,
   ListOptions,
   ListPage,
   ListPageOptions,
@@ -72,10 +66,10 @@ import type {
 import type { Command } from "../model/command.ts";
 import type { DedupeRow, DirectoryInode } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
+import { openFileOf } from "../model/lease.ts";
 import type { Listed } from "../model/listing.ts";
 import { checkAccessTo, checkTraversal, EXECUTE, READ } from "../model/permissions.ts";
 import { AttributeChanger } from "./attribute_changer.ts";
-import { Completions } from "./completions.ts";
 import { checkMayRemoveTree, freeTree, inconsistentPaths, type Tree } from "./free_and_check.ts";
 import { JournaledBlocks } from "./journaled_blocks.ts";
 import { FILE_SYSTEM_MASTER_DEFAULTS, type FileSystemMasterOptions } from "./namespace_options.ts";
@@ -93,8 +87,6 @@ export type FileSystemMasterParts = {
   readonly state: MasterState;
   readonly openUfs: MountedUfs;
   readonly blocks: BlockLocations;
-  /** Whether a worker sees a file of a local under store. */
-  readonly isSeenByWorkers: (file: StoreFile) => Promise<boolean>;
   readonly world: World;
   readonly options: Omit<FileSystemMasterOptions, keyof typeof FILE_SYSTEM_MASTER_DEFAULTS> &
     Partial<FileSystemMasterOptions>;
@@ -118,7 +110,6 @@ export type NamespaceServices = {
 
 export function createFileSystemMaster(parts: FileSystemMasterParts): NamespaceServices {
   const master = new JournaledFileSystemMaster(parts);
-  noticeWriters(master, master.writers);
   return {
     fileSystem: master,
     sessions: master.sessions,
@@ -139,7 +130,6 @@ class JournaledFileSystemMaster implements FileSystemMaster {
   readonly sessions: Sessions;
   readonly posix: PosixMaster;
   readonly storeChanges: StoreChanges;
-  readonly writers: Writers;
   readonly #journal: JournalSystem<ApplyResult>;
   readonly #state: MasterState;
   readonly #ufs: UfsRegistry;
@@ -150,16 +140,14 @@ class JournaledFileSystemMaster implements FileSystemMaster {
   readonly #intents: UfsIntents;
   readonly #loader: UfsLoader;
   readonly #unseen: UnseenFiles;
-  readonly #written: WrittenFiles;
   readonly #reclaimer: Reclaimer;
   readonly #duties: LeaderDuties;
   readonly #barrier: PersistBarrier;
   readonly #waits: PersistWaits;
   readonly #attributes: AttributeChanger;
   readonly #renames: Renames;
-  readonly #completions: Completions;
+  readonly #writes: FileWrites;
   readonly #changes: UserChanges;
-  readonly #firstBlocks: FirstBlocks;
   readonly #umask: () => number;
   readonly blockNamespace: BlockNamespace;
   readonly #pause = () => this.#journal.readBarrier();
@@ -179,17 +167,15 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     this.#reclaimer = reclaimer;
     const onJournaled = () => reclaimer.wake();
     const patience = new StorePatience(world);
+    const leases = new LeaseKeeper({ journal, state, proposer, ufs, world, onEvent });
     const intents = new UfsIntents({
+      inlineOf: (fileId) => leases.inlineOf(fileId),
       ...{ state, proposer, ufs, patience, world, onEvent, onJournaled },
     });
     this.#intents = intents;
-    const writers = new Writers({ journal, state, proposer, world, onEvent });
-    this.writers = writers;
     const asking = { ...parts, proposer, intents, ufs, patience, timers };
-    const left = new LeftVersions(state, proposer);
-    this.#unseen = new UnseenFiles({ ...asking, writers, left });
+    this.#unseen = new UnseenFiles(asking);
     this.storeChanges = new StoreChanges({ state, proposer, intents });
-    this.#written = new WrittenFiles({ ...asking, left });
     const loader = new UfsLoader({
       journal,
       ...{ state, proposer, intents, ufs, patience, world, onEvent },
@@ -221,7 +207,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     });
     this.#waits = new PersistWaits({ state, proposer, world });
     this.ttl = new TtlChecker({
-      ...{ state, proposer, intents, reclaimer, world, onEvent, writers },
+      ...{ state, proposer, intents, reclaimer, world, onEvent, writers: leases },
       waits: this.#waits,
     });
     this.posix = new PosixCalls({
@@ -243,9 +229,19 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       change: (call, command, prepare) => this.#change(call, command, prepare),
     };
     this.#renames = new Renames(changing);
-    const { turns } = left;
-    this.#completions = new Completions({ ...changing, journal, written: this.#written, turns });
-    this.#firstBlocks = new FirstBlocks({ journal, state, proposer });
+    this.#writes = new FileWrites({
+      state,
+      proposer,
+      intents,
+      loader,
+      leases,
+      unseen: this.#unseen,
+      random: world.random,
+      umask: options.umask,
+      infoOf: (inode, path) => this.#reader.infoOf(inode, path),
+      change: (call, command, prepare) => this.#change(call, command, prepare),
+      prepareToMake: (call, path, look) => this.#prepareToMake({ call, path, kind: "file", look }),
+    });
     this.#umask = options.umask;
     const forgotten = new ForgottenIds({ journal, state, proposer, world, onEvent });
     this.blockNamespace = new JournaledBlocks({
@@ -269,14 +265,9 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     return this.#duties.begin();
   }
 
-  async #change(
-    call: Call,
-    command: Command,
-    prepare: Prepare = () => {},
-    onProposed?: () => void,
-  ): Promise<DedupeRow> {
+  async #change(call: Call, command: Command, prepare: Prepare = () => {}): Promise<DedupeRow> {
     await this.#begin();
-    const result = await this.#changes.run(call, command, prepare, onProposed);
+    const result = await this.#changes.run(call, command, prepare);
     await this.sessions.whenCoherent();
     return result;
   }
@@ -288,6 +279,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
   // Reads: see namespace_reader.ts
 
   getStatus(call: Call, path: Path, options: StatusOptions): Promise<FileInfo> {
+    this.#writes.renew(call, call.writtenFileId ?? null);
     const read = () => this.#reader.getStatus(call, path, options);
     if (options.awaitsStore === true)
       return this.#intents.whenClear([this.#ufsPathOf(path)], "above").then(read);
@@ -369,79 +361,47 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     return prepareToMake(parts, creation);
   }
 
-  async createFile(
-    call: Call,
-    path: Path,
-    { firstBlock, isAsyncPersist = false, isThrough, ...options }: CreateFileOptions,
-  ): Promise<CreatedFile> {
+  async createFile(call: Call, path: Path, options: CreateFileOptions): Promise<CreatedFile> {
     if (!this.isReady()) await this.#begin();
-    const isKeeping = options.isOverwrite && isAsyncPersist && this.#state.view.rules() >= 4;
-    const creation = { kind: isKeeping ? "replaceFile" : "createFile", path, ...options } as const;
-    const isInstead = call.writtenFileId !== undefined; // of an abandoned file, which has parents
-    const command = isInstead
-      ? byWriter(this.#state, call, creation)
-      : withParents(this.#state, creation, this.#umask);
-    let block: Promise<BlockId | null> | null = null;
-    let hasParents = false;
-    const look = async () => {
-      if (!isAsyncPersist) await this.#unseen.checkDisk(path);
-      if (isThrough === true) hasParents = await this.#written.beginEarly(call, command, path);
-      if (!options.isOverwrite) return;
-      const check = () => this.#proposer.check(call.principal, command);
-      check();
-      if (isThrough === true) await this.#written.checkOverwrite(path);
-      if (isKeeping) await lookAtReplaced({ state: this.#state, loader: this.#loader }, path);
-      await this.#unseen.uncover(path, check);
-    };
-    const prepare = () => this.#prepareToMake({ call, path, kind: "file", look });
-    const { value } = await this.#change(call, command, prepare, () => {
-      if (firstBlock !== undefined) block = this.#firstBlocks.propose(call, path);
-    });
-    const proposed = await (block as Promise<BlockId | null> | null);
-    if (isThrough === true && !hasParents) await this.#written.begin(path);
-    // The client writes to the under store at once, where an earlier removal may still be pending.
-    await this.#intents.whenClear([this.#ufsPathOf(path)]);
-    const { view } = this.#state;
-    const inode = value.kind === "inode" ? view.inode(view.currentId(value.id)) : null;
-    const now = inode === null ? null : view.pathOf(inode.id);
-    if (inode === null || now === null) throw removedOnceCreated(path);
-    // A client that gets it so may send `lastBlock` and `place`, which need rules 1.
-    const isGiven = firstBlock === "given" && view.rules() >= 1;
-    const blockId = block === null && isGiven ? blockOfFirstTry(inode) : proposed;
-    const isOwnBlock = blockId !== null && fileIdOfBlock(blockId) === inode.id;
-    if (isOwnBlock && !isGiven) this.#firstBlocks.keep(inode.id, blockId);
-    return {
-      ...this.#reader.infoOf(inode, now),
-      // The requested path, even if another client has moved the file since.
-      ...{ name: nameOf(path), path },
-      ...(isOwnBlock && isGiven ? { firstBlockId: blockId } : {}),
-      ...(this.#state.hasQuotas() ? { roomBytes: roomFor(view, inode) } : {}),
-    };
+    return this.#writes.open(call, path, options);
   }
 
   async newBlockId(call: Call, path: Path): Promise<BlockId> {
     await this.#begin();
-    const first = await this.#firstBlocks.take(call, path);
-    if (first !== null) return first;
-    const { value } = await this.#change(
-      call,
-      byWriter(this.#state, call, { kind: "newBlock", path }),
-    );
-    if (value.kind !== "block")
-      throw new RockpoolError("INTERNAL", `No block was made for ${path}`, "");
-    return value.blockId as bigint as BlockId;
+    return this.#writes.addBlock(call, path);
   }
 
-  completeFile(call: Call, path: Path, options: CompleteFileOptions): Promise<void> {
-    return this.#completions.complete(call, path, options);
+  async completeFile(
+    call: Call,
+    path: Path,
+    options: CompleteFileOptions,
+  ): Promise<FileInfo | undefined> {
+    await this.#begin();
+    const published = await this.#writes.complete(call, path, options);
+    if (published === null || options.returnsStatus !== true) return undefined;
+    const { view } = this.#state;
+    const id = view.currentId(published);
+    const now = view.pathOf(id);
+    return now === null ? undefined : this.#reader.infoOf(view.existing(id), now);
+  }
+
+  async leasedFile(id: InodeId): Promise<LeasedFile | null> {
+    await this.#begin();
+    const open = openFileOf(this.#state.view, id);
+    if (open === null) return null;
+    const { user, staging } = open.lease;
+    return {
+      info: this.#reader.infoOf(open.file, open.path),
+      user,
+      stagingUfsPath: staging?.ufsPath ?? null,
+    };
   }
 
   async remove(call: Call, path: Path, options: RemoveOptions): Promise<void> {
     const { unmounts = false, isUnchecked = false, isRecursive, isAlluxioOnly } = options;
     if (call.writtenFileId !== undefined) {
-      const removal = { kind: "remove", path, isRecursive: false, isAlluxioOnly: true } as const;
-      const change = byWriter(this.#state, call, removal);
-      return void (await this.#change(call, change, () => this.#unseen.noteFolderOf(path)));
+      await this.#begin();
+      return this.#writes.abort(call, path, call.writtenFileId);
     }
     const takesTree = isRecursive && !isAlluxioOnly;
     const isChecked = takesTree && !isUnchecked;

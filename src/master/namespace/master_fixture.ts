@@ -234,10 +234,6 @@ export type MasterFixture = NamespaceServices & {
   /** Blocks that workers were told to drop although their files still exist. */
   readonly freedBlocks: BlockId[];
   readonly locations: Map<BlockId, BlockLocation[]>;
-  /** Paths in under stores that a worker sees. */
-  readonly seenByWorkers: Set<string>;
-  /** Paths whose files a worker has put there. */
-  readonly writtenByWorkers: Set<string>;
   /** Creates another master with the same state, which becomes the leader. */
   takeOver(): MasterFixture;
 };
@@ -265,8 +261,6 @@ export function createMasterFixture(options: {
   const freedBlocks: BlockId[] = [];
   const events: NamespaceEvent[] = [];
   const locations = new Map<BlockId, BlockLocation[]>();
-  const seenByWorkers = new Set<string>();
-  const writtenByWorkers = new Set<string>();
   const state = createMasterState({
     store,
     options: dedupeEntriesMax === undefined ? {} : { dedupeEntriesMax },
@@ -281,8 +275,6 @@ export function createMasterFixture(options: {
       locationsOf: (id) => locations.get(id) ?? [],
       blocksRemoved: (ids) => freedBlocks.push(...ids),
     },
-    isSeenByWorkers: async ({ ufsPath, fileId }) =>
-      (fileId === undefined ? seenByWorkers : writtenByWorkers).has(ufsPath),
     world,
     options: {
       ...{ rootUfsUri, rootOwner: "root", rootGroup: "root", awaitsRestore },
@@ -311,8 +303,6 @@ export function createMasterFixture(options: {
     removedBlocks,
     freedBlocks,
     locations,
-    seenByWorkers,
-    writtenByWorkers,
     takeOver() {
       if (journal.isServing()) journal.lose();
       return createMasterFixture({ ...options, store, world });

@@ -42,6 +42,7 @@ import type {
 } from "../model/api.ts";
 import { type DirectoryInode, type Inode, isSetAside } from "../model/inode.ts";
 import { lastOf, targetOf } from "../model/inode_tree.ts";
+import { leaseOf } from "../model/lease.ts";
 import {
   type Frame,
   framesAfter,
@@ -408,7 +409,8 @@ export class NamespaceReader {
     const path = view.pathOf(id);
     if (path !== null && mayFind(principal, view.walk(path))) return path;
     const inode = view.inode(id);
-    if (inode?.kind === "file" && isSetAside(inode)) throw new SetAsideError(id);
+    if (inode?.kind === "file" && isSetAside(inode) && leaseOf(view, id) === null)
+      throw new SetAsideError(id);
     throw new RockpoolError("NOT_FOUND", `inodeId ${id} does not exist`, "Check the id");
   }
 

@@ -51,7 +51,7 @@ export async function prepareToMake(
 /** Adds a mode for missing parents, since that of the path may let all users write. */
 export function withParents(
   { view }: Pick<Parts, "view">,
-  creation: CommandOf<"createDirectory" | "createFile" | "replaceFile">,
+  creation: CommandOf<"createDirectory">,
   umask: () => number,
 ): Command {
   if (!creation.isRecursive || view.rules() < 1) return creation;

@@ -3,7 +3,7 @@ import { readFileSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { COMPLETE, createMaster, list, newFolder, rejects, root } from "../leader/ufs_fixture.ts";
-import { SILENT_MS } from "../leader/writes/writers.ts";
+import { SILENT_MS } from "../leader/writes/lease_keeper.ts";
 import { at, CREATE_DIRECTORY, CREATE_FILE, NO_CHANGE, until } from "./master_fixture.ts";
 
 const HOUR_MS = 3_600_000;

@@ -5,7 +5,6 @@
  */
 import { isRockpoolError } from "../../common/errors.ts";
 import type { Path } from "../../common/path.ts";
-import { ifUnchanged } from "../commands/if_unchanged.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { checkEvictable } from "../leader/durability/object_metadata.ts";
 import { checkPersisted } from "../leader/durability/pending_persists.ts";
@@ -24,7 +23,7 @@ type Removal = { readonly call: Call; readonly path: Path; readonly options: Rem
 export type RemovalParts = {
   readonly state: MasterState;
   readonly loader: Pick<UfsLoader, "ensureLoaded" | "ensureListed" | "whenLoadedWithin">;
-  readonly unseen: Pick<UnseenFiles, "checkClosed" | "checkNone" | "noteFolderOf" | "discardLeft">;
+  readonly unseen: Pick<UnseenFiles, "checkClosed" | "checkNone">;
   readonly proposer: Pick<Proposer, "hold" | "check">;
   readonly barrier: Pick<PersistBarrier, "beforeDelete">;
   readonly mayRemoveTree: (
@@ -84,7 +83,7 @@ function isOrdered({ state, proposer }: RemovalParts, { call, path, options }: R
 
 /** @returns whether files that are on their way to the under store must be searched for */
 async function checkTaken(
-  { state, loader, unseen, proposer, mayRemoveTree }: RemovalParts,
+  { state, loader, unseen, mayRemoveTree }: RemovalParts,
   { call, path, options: { isRecursive, isAlluxioOnly, isUnchecked = false } }: Removal,
 ): Promise<boolean> {
   const { view } = state;
@@ -103,11 +102,6 @@ async function checkTaken(
       await mayRemoveTree(call, target, takesTree && isUnchecked ? "once" : "never");
     // A directory with mounts is refused later, so it is not checked here.
     if (isChecked && view.mounts().within(path).length === 0) await unseen.checkNone(path);
-  } else if (!target.isCompleted) {
-    await unseen.noteFolderOf(path);
-    const removal = { kind: "remove", path, isRecursive, isAlluxioOnly } as const;
-    const check = () => proposer.check(call.principal, ifUnchanged(view, call, removal));
-    if (!isAlluxioOnly) await unseen.discardLeft(path, check);
   } else if (!isAlluxioOnly) await unseen.checkClosed(call);
   const isReplacing = target.kind === "file" && target.replaces.length > 0;
   // Below a read-only mount, no other removal gives a file up.

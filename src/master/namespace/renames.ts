@@ -42,7 +42,7 @@ export class Renames {
     dstPath: Path,
     { isOverwrite, persists = false, replacesDirectory = false }: RenameOptions,
   ): Promise<void> {
-    const { state, loader, unseen, proposer, change } = this.#parts;
+    const { state, loader, unseen, change } = this.#parts;
     const { view } = state;
     const reach = replacesDirectory && view.rules() >= 12 ? { replacesDirectory } : {};
     const commandFor = (kind: "rename" | "renameToPersist") =>
@@ -50,7 +50,6 @@ export class Renames {
     const command = commandFor(persists && view.rules() >= 4 ? "renameToPersist" : "rename");
     const prepare = async () => {
       await loader.ensureLoaded(path, freshnessFor(call));
-      await unseen.noteMoved(call, path);
       const moved = targetOf(view.walk(path));
       const isInUfs = moved?.isInUfs === true;
       await (moved?.kind === "directory" && !isInUfs
@@ -63,8 +62,6 @@ export class Renames {
       if (!isOverwrite) return wanted;
       const source = targetOf(view.walk(path));
       if (source?.isInUfs === false) await lookAtReplaced(this.#parts, dstPath);
-      if (source?.isInUfs === true)
-        await unseen.uncover(dstPath, () => proposer.check(call.principal, wanted));
       if (persists || !(await this.#isDelayed(source, dstPath))) return wanted;
       return ifUnchanged(view, call, commandFor("renameToPersist"));
     };

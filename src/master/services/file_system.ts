@@ -9,6 +9,7 @@ import { LIST_BATCH } from "../../common/limits.ts";
 import { type Path, parsePath } from "../../common/path.ts";
 import {
   type CompleteFilePOptions,
+  type CreateFilePOptions,
   FileSystemMasterClientService,
   type FileSystemMasterCommonPOptions,
   type ListStatusPartialPOptions,
@@ -47,6 +48,8 @@ import {
   loadMetadataFromWire,
   mountOptionsFromWire,
   mountPointToWire,
+  operationIdFromWire,
+  seenFromWire,
   ttlActionFromWire,
   ttlFromWire,
   workerIdFromWire,
@@ -261,9 +264,21 @@ function isCached(type: WritePType | undefined): boolean {
   return type !== WritePType.THROUGH && type !== WritePType.NONE;
 }
 
-function finishOf(
-  options: CompleteFilePOptions | undefined,
-): Pick<CompleteFileOptions, "lastBlock" | "place" | "writtenBytes"> {
+/** The default is "named", which clients of the previous release rely on. */
+function placementOf(options: CreateFilePOptions | undefined) {
+  if (options?.isStaged === true)
+    return {
+      placement: options.isRewrite === true ? "rewrite" : "staged",
+      isOverwrite: true,
+    } as const;
+  const keepsOld = options?.keepsOld ?? options?.takesBlock === undefined;
+  return options?.overwrite === true && keepsOld ? ({ placement: "shadow" } as const) : null;
+}
+
+function finishOf(options: CompleteFilePOptions | undefined): Partial<CompleteFileOptions> {
+  const createOperation = operationIdFromWire(
+    options?.asyncPersistOptions?.commonOptions?.operationId,
+  );
   const { lastBlockId, lastBlockLength = 0, newPath, isOverwrite = false } = options ?? {};
   const blockId = lastBlockId === undefined ? null : blockIdFromWire(lastBlockId);
   return {
@@ -272,7 +287,18 @@ function finishOf(
       : { lastBlock: { blockId, lengthBytes: blockLengthFromWire(blockId, lastBlockLength) } }),
     ...(newPath === undefined ? {} : { place: { path: parsePath(newPath), isOverwrite } }),
     ...(options?.writtenLength === undefined ? {} : { writtenBytes: options.writtenLength }),
+    ...(createOperation !== null && { createOperation }),
+    ...(options?.seen.length ? { seen: options.seen.map(seenFromWire) } : {}),
+    ...(options?.xattr.size ? { xattr: xattrFromWire(options.xattr) } : {}),
+    ...(options?.mode !== undefined && { mode: options.mode & 0o7777 }),
+    ...(options?.ttl !== undefined && { ttlMs: ttlFromWire(options.ttl) }),
+    ...(options?.returnsStatus === true && { returnsStatus: true }),
   };
+}
+
+/** Writers are told apart by their connections, also in calls without an operation id. */
+async function writerCallOf(...[ports, context, common]: Parameters<typeof callOf>) {
+  return Object.assign(await callOf(ports, context, common), { peer: context.peer });
 }
 
 function creations(ports: MasterServicePorts) {
@@ -293,7 +319,7 @@ function creations(ports: MasterServicePorts) {
     }),
     leaderUnary(ports, methods.CreateFile, async ({ path, options }, context) => {
       const common = options?.commonOptions;
-      const asked = await callOf(ports, context, common);
+      const asked = await writerCallOf(ports, context, common);
       const call = options?.overwrite === true ? await whileAwaited(asked, context) : asked;
       const blockSizeBytes = lengthFromWire(
         options?.blockSizeBytes ?? BLOCK_SIZE_BYTES,
@@ -317,21 +343,22 @@ function creations(ports: MasterServicePorts) {
           : {}),
         // Alluxio's clients do not know this option.
         ...(options?.takesBlock === undefined ? {} : { tellsOfWriting: true }),
+        ...placementOf(options),
       });
-      const { firstBlockId: blockId, roomBytes } = info;
-      return { fileInfo: fileInfoToWire(info), blockId, roomBytes };
+      const { firstBlockId: blockId, roomBytes, isNamed } = info;
+      return { fileInfo: fileInfoToWire(info), blockId, roomBytes, isNamed };
     }),
     leaderUnary(ports, methods.GetNewBlockIdForFile, async ({ path, options }, context) => {
       // Our clients send an operation id here, Alluxio's do not.
-      const call = await callOf(ports, context, options?.commonOptions);
+      const call = await writerCallOf(ports, context, options?.commonOptions);
       return { id: await fileSystem.newBlockId(call, pathOf(path)) };
     }),
     leaderUnary(ports, methods.CompleteFile, async ({ path, options }, context) => {
       const finish = finishOf(options);
       // Uses this id, not the one in asyncPersistOptions, which repeats that of createFile.
-      const asked = await callOf(ports, context, options?.commonOptions);
+      const asked = await writerCallOf(ports, context, options?.commonOptions);
       const call = finish.place?.isOverwrite === true ? await whileAwaited(asked, context) : asked;
-      await fileSystem.completeFile(call, pathOf(path), {
+      const info = await fileSystem.completeFile(call, pathOf(path), {
         ufsLengthBytes:
           options?.ufsLength === undefined
             ? null
@@ -343,7 +370,14 @@ function creations(ports: MasterServicePorts) {
       });
       if (options?.lastBlockWorkerId !== undefined && finish.lastBlock !== undefined)
         blocks.noteCopy(workerIdFromWire(options.lastBlockWorkerId), finish.lastBlock.blockId);
-      return {};
+      if (info === undefined) return {};
+      // The last block's location may have become known just now.
+      const located = info.blocks.map((block) =>
+        block.locations.length > 0
+          ? block
+          : { ...block, locations: blocks.locationsOf(block.blockId) },
+      );
+      return { fileInfo: fileInfoToWire({ ...info, blocks: located }) };
     }),
   ];
 }

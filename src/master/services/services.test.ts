@@ -314,7 +314,12 @@ test("CreateFile, CompleteFile and Remove carry options and the operation id of 
   assert.match(peer, /^127\.0\.0\.1:\d+$/);
   const call = { ...CALL, operationId: { high: -5n, low: 2n ** 62n }, peer };
   const { signal: givenUp } = new AbortController();
-  const completed = { isAsyncPersist: true, persistWaitMs: 0, contentHash: "" };
+  const completed = {
+    createOperation: { high: 1n, low: 1n },
+    isAsyncPersist: true,
+    persistWaitMs: 0,
+    contentHash: "",
+  };
   assert.deepEqual(calls, [
     [
       "createFile",
@@ -331,10 +336,11 @@ test("CreateFile, CompleteFile and Remove carry options and the operation id of 
         ttlAction: "DELETE",
         xattr: {},
         firstBlock: "kept",
+        placement: "shadow",
       },
     ],
     ["completeFile", call, "/a", { ...completed, ufsLengthBytes: null }],
-    ["completeFile", CALL, "/b", { ...completed, ufsLengthBytes: 0 }],
+    ["completeFile", { ...CALL, peer: call.peer }, "/b", { ...completed, ufsLengthBytes: 0 }],
     [
       "remove",
       { ...CALL, givenUp },

@@ -2,8 +2,11 @@
  * Tells workers what their users may do. Workers know blocks, not permissions.
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
+import type { InodeId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
+import { parseStagingPath } from "../../common/staging.ts";
 import { notTheWrittenFile } from "../../common/written_file_error.ts";
 import { type CheckUserRequest, UserRights } from "../../proto/gen/rockpool_internal.ts";
 import type { ServiceTable } from "../../rpc/service.ts";
@@ -36,6 +39,12 @@ async function check(ports: Ports, request: CheckUserRequest) {
       "Only the user who runs the masters and members of the supergroup may",
     );
   }
+  const staging = parseStagingPath(ufsPath ?? "");
+  const leasedId = staging?.fileId ?? (fileId as InodeId | undefined);
+  const leased = leasedId === undefined ? null : await ports.fileSystem.leasedFile(leasedId);
+  if (leased !== null && (principal.isSuperuser || principal.user === leased.user))
+    if (ufsPath === undefined || ufsPath === leased.stagingUfsPath) return placeOf(leased.info);
+  if (staging !== null) throw notTheWrittenFile(ufsPath ?? "");
   const file = await (fileId === undefined
     ? fileAt(ports, ufsPath ?? "")
     : infoOfId(ports, fileId));
@@ -52,6 +61,13 @@ async function check(ports: Ports, request: CheckUserRequest) {
   const seen = await statusFor(ports, principal, file.path, bits);
   if (seen.id !== file.id)
     throw new RockpoolError("UNAVAILABLE", `${file.path} is being renamed`, "Ask again");
+  // Only the leader puts a leased file at its final name.
+  if (fileId === undefined && (await ports.fileSystem.leasedFile(file.id)) !== null)
+    throw notTheWrittenFile(file.path);
+  return placeOf(file);
+}
+
+function placeOf(file: FileInfo) {
   return { ufsPath: file.ufsPath, blockBytes: file.blockSizeBytes, fileId: file.id };
 }
 

@@ -105,6 +105,8 @@ export async function infoOfId(
   fileId: bigint,
   isCompared = false,
 ): Promise<FileInfo> {
+  const leased = await ports.fileSystem.leasedFile(fileId as InodeId);
+  if (leased !== null) return leased.info;
   for (let tries = 0; tries < LOOKUPS_MAX; tries++) {
     // Any number is accepted; unknown ids are not found.
     const path = await ports.fileSystem.getFilePath(SYSTEM_CALL, fileId as InodeId);

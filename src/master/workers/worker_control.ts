@@ -13,7 +13,6 @@ import { WorkerControl as WorkerControlService } from "../../proto/gen/rockpool_
 import { type Credentials, openChannel, type RpcChannel } from "../../rpc/channel.ts";
 import type { PersistTask, WorkerControl } from "../leader/durability/persist_scheduler.ts";
 import type { CopyControl, CopyTask } from "../leader/replication/replication_keeper.ts";
-import type { StoreFile } from "../leader/writes/worker_views.ts";
 
 /** An under store that is slower than this counts as stuck. */
 const BYTES_PER_MS_MIN = 1000;
@@ -29,8 +28,6 @@ const COPY_DEADLINE_MIN_MS = 60_000;
  * be unreachable.
  */
 const STANDING_WITHIN_MS = 15_000;
-/** Deadline for a look at a file, for which a client waits. */
-const FIND_WITHIN_MS = 2000;
 /** Two lost pings, after which the worker also counts as lost. */
 const KEEPALIVE = { timeMs: 10_000, timeoutMs: 5000 };
 /** Maximum number of open connections; beyond it, the least recently used idle ones are closed. */
@@ -164,17 +161,6 @@ export class WorkerControlClient implements WorkerControl, CopyControl {
    * @throws RockpoolError UNAVAILABLE or DEADLINE_EXCEEDED when it does not answer; UNIMPLEMENTED
    * from older workers
    */
-  async findFile(worker: WorkerNetAddress, file: StoreFile): Promise<boolean> {
-    const { FindFile, FindWrittenFile } = WorkerControlService.methods;
-    const { isThere } = await this.#call(worker, ({ channel }) =>
-      // The deadline begins when the connection is open.
-      channel.unary(file.fileId === undefined ? FindFile : FindWrittenFile, file, {
-        deadlineMs: FIND_WITHIN_MS,
-        signal: AbortSignal.timeout(FIND_WITHIN_MS),
-      }),
-    );
-    return isThere;
-  }
 
   close(): void {
     for (const { channel } of this.#entries.values()) channel.close();

@@ -10,7 +10,6 @@
  * counts as copied.
  * @module
  */
-import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createReadStream } from "node:fs";
 import { dirname } from "node:path";
@@ -486,40 +485,22 @@ export class TreeCopy {
     await pipeline(source, print, { signal });
   }
 
-  /**
-   * Writes a file. A complete file is kept until the new one is complete, and so is a version in
-   * the under store that an incomplete one hides.
-   */
-  async #upload(source: Readable, job: Job & { readonly to: ClusterPlace }): Promise<void> {
-    const { from, to, entry } = job;
-    const replaced = this.#options.isOverwriting ? await this.#entryOf(to) : null;
-    if (replaced?.isWhole !== true) return this.#fill(source, job, replaced !== null);
-    if (replaced.isDirectory) {
+  /** Writes a file. With `--overwrite`, the old one stays until the new one is complete. */
+  async #upload(
+    source: Readable,
+    { from, to, entry }: Job & { readonly to: ClusterPlace },
+  ): Promise<void> {
+    const isOverwrite = this.#options.isOverwriting;
+    const replaced = isOverwrite ? await this.#entryOf(to) : null;
+    if (replaced?.isDirectory === true) {
       source.destroy();
       throw alreadyExists(to, replaced);
     }
-    const name = `.${randomUUID()}.copy`;
-    const beside = { ...to, path: `${to.path.slice(0, to.path.lastIndexOf("/"))}/${name}` };
-    await this.#fill(source, { from, to: beside, entry }, false, replaced.mode);
-    try {
-      await to.files.rename(beside.path, to.path, { isOverwrite: true });
-    } catch (error) {
-      await to.files.delete(beside.path).catch(() => undefined); // the first error is reported
-      throw error;
-    }
-  }
-
-  async #fill(
-    source: Readable,
-    { from, to, entry }: Job & { readonly to: ClusterPlace },
-    isOverwrite: boolean,
-    replacedMode?: number,
-  ): Promise<void> {
     const { signal } = this.#console;
     let sink: FileOutStream;
     try {
       // A private file stays private when it is written anew.
-      const mode = this.#options.isPreserving ? entry.mode : replacedMode;
+      const mode = this.#options.isPreserving ? entry.mode : replaced?.mode;
       const options = { isOverwrite, signal, ...(mode === undefined ? {} : { mode }) };
       sink = await to.files.createFile(to.path, { ...options, replacesAtEnd: true });
     } catch (error) {

@@ -254,8 +254,13 @@ export class AzureBucket implements ObjectBucket {
     }
   }
 
-  async putNew(key: string, bytes: Uint8Array, maker: string): Promise<string> {
-    const options = { metadata: { [MAKER]: maker }, conditions: conditionOf("nothing") };
+  async putNew(
+    key: string,
+    bytes: Uint8Array,
+    maker: string,
+    replaces: Replaces = "nothing",
+  ): Promise<string> {
+    const options = { metadata: { [MAKER]: maker }, conditions: conditionOf(replaces) };
     return this.#upload(key, bytes, options, { isOnce: true });
   }
 

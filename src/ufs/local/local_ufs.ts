@@ -383,7 +383,9 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       const clean = await this.#locate(path);
       const parent = await this.#holdParent(clean, options, check);
       const file = await makeTemporary(parent, clean, options.mode, this.#notes, check);
-      const { handle, temporary } = file;
+      const { handle } = file;
+      const held = (at: string) => (options.isStaging ? `${parent.path}/${basename(at)}` : at);
+      const temporary = held(file.temporary);
       return new LocalWriter(file, async (checkCommit) => {
         await describeFile(handle, options, this.#accounts);
         // Before it has its name: a repeated write trusts what it finds there.
@@ -393,10 +395,10 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         const written = await lstat(temporary);
         await options.confirm?.();
         checkCommit();
-        if (options.replaces === true) await rename(temporary, clean);
+        if (options.replaces === true) await rename(temporary, held(clean));
         else await moveToFree(temporary, clean, { check: checkCommit });
         file.forget();
-        await parent.sync();
+        if (!options.isStaging) await parent.sync();
         await this.#noteDisk(clean, written);
         return this.#statusOf(clean, written);
       });

@@ -209,19 +209,24 @@ export class S3Bucket {
   }
 
   /**
-   * Makes an object unless the key exists. The call is made only once.
+   * Makes an object, by default unless the key exists. The call is made only once.
    * @returns its etag; "" when the store tells none
    * @throws S3Error 412 when the key exists; 409 when somebody is making it now; UNAVAILABLE when
    * the object may have been made
    */
-  async putNew(key: string, bytes: Uint8Array, maker: string): Promise<string> {
+  async putNew(
+    key: string,
+    bytes: Uint8Array,
+    maker: string,
+    replaces: Replaces = "nothing",
+  ): Promise<string> {
     const { ETag } = await this.#call(`make ${this.#at(key)}`, ({ sdk, once }) =>
       once.send(
         new sdk.PutObjectCommand({
           ...this.#key(key),
           ...this.#sealed(),
           Body: bodyOf(bytes),
-          IfNoneMatch: "*",
+          ...conditionOf(replaces),
           Metadata: { [MAKER]: maker },
         }),
       ),

@@ -11,9 +11,12 @@
  * - A reader sees one version of a file, or fails.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import type { StagedObject, StagedUpload, StagingWriter } from "../../common/staging.ts";
 import type { KnownDirectory } from "../known_tree.ts";
 import { SequentialReader } from "../sequential_reader.ts";
+import { isFinal } from "../store_error.ts";
 import type { PinnedVersion } from "../under_file_system.ts";
 import {
   directoryStays,
@@ -27,9 +30,11 @@ import {
   type UfsCreateOptions,
   type UfsEmptying,
   type UfsMoving,
+  type UfsPublishing,
   type UfsReader,
   type UfsRemoval,
   type UfsReplacing,
+  type UfsStaging,
   type UfsStatus,
   type UfsTree,
   type UfsWriter,
@@ -61,8 +66,9 @@ import { S3Mover } from "./s3_move.ts";
 import { NameOrder } from "./s3_name_order.ts";
 import { S3Parents } from "./s3_parents.ts";
 import { S3Remover } from "./s3_remover.ts";
+import { InlineWriter, publishObject } from "./s3_staging.ts";
 import { type Children, S3TreeLister } from "./s3_tree_listing.ts";
-import { S3Writer } from "./s3_upload.ts";
+import { type Finish, S3Writer } from "./s3_upload.ts";
 import { UploadBudget } from "./upload_budget.ts";
 
 export type S3UfsOptions = S3Options & {
@@ -306,10 +312,15 @@ export class S3UnderFileSystem implements UnderFileSystem {
     // conditions.
     const requireNoFile = replaces ? null : this.#requireNoFile(path, key);
     await Promise.all([this.#requirePlace(path, key), requireNoFile]);
-    return new S3Writer(this.#bucket, key, this.#uploads, {
+    const finish = { ...this.#finishAt(path, replaces), replacedEtag: seen?.etag ?? "", confirm };
+    return new S3Writer(this.#bucket, key, this.#uploads, finish);
+  }
+
+  #finishAt(path: string, replaces: boolean): Finish {
+    const key = this.#check(path);
+    return {
       replaces,
-      replacedEtag: seen?.etag ?? "",
-      confirm,
+      replacedEtag: "",
       refusal: () => exists(path, IN_THE_WAY),
       status: async (maker, etag) => {
         const object = await this.#bucket.head(key);
@@ -322,7 +333,67 @@ export class S3UnderFileSystem implements UnderFileSystem {
           throw exists(path, "was replaced as soon as it was written");
         return this.#fileStatus(key, object);
       },
+    };
+  }
+
+  stage(stagingPath: string, { key: maker, target }: UfsStaging): StagingWriter {
+    return new InlineWriter(async () => {
+      // An upload that cannot be completed under a condition becomes a temporary object.
+      const isDirect = this.#bucket.joinsWithConditions;
+      const path = isDirect ? await target() : stagingPath;
+      const finish = this.#finishAt(path, true);
+      const writer = new S3Writer(this.#bucket, this.#check(path), this.#uploads, finish, maker);
+      return {
+        write: (bytes) => writer.write(bytes),
+        finish: async () =>
+          isDirect
+            ? writer.stage()
+            : { kind: "file", fingerprint: (await writer.commit()).fingerprint },
+        abort: () => writer.abort(),
+      };
     });
+  }
+
+  async publish(
+    staged: StagedObject | null,
+    path: string,
+    options: UfsPublishing,
+  ): Promise<string | null> {
+    const key = this.#check(path);
+    const [there] = await Promise.all([this.#bucket.head(key), this.#requirePlace(path, key)]);
+    if (staged === null) return there?.maker === options.key ? there.etag : null;
+    if (staged.kind === "inline" || staged.path === path)
+      return publishObject(this.#bucket, staged, { key, there }, options);
+    if (there?.maker !== options.key) {
+      if (there !== null && !options.isMeant(versionOf(there))) throw exists(path, IN_THE_WAY);
+      return this.#publishRenamed(staged, path, options);
+    }
+    await this.#removeOwn(staged.path, options);
+    return there.etag;
+  }
+
+  /** An upload can only be completed where it began, so a file that was renamed since is moved. */
+  async #publishRenamed(upload: StagedUpload, path: string, options: UfsPublishing) {
+    const { isMeant, confirm } = options;
+    await this.publish(upload, upload.path, { ...options, isMeant: () => false });
+    try {
+      const how = { replaces: true, isExact: true, isMeant, confirm, confirmStep: confirm };
+      await this.rename(upload.path, path, { ...how, kind: "file" });
+    } catch (error) {
+      if (isFinal(error)) await this.#removeOwn(upload.path, options);
+      throw error;
+    }
+    return (await this.#bucket.head(this.#check(path)))?.etag ?? "";
+  }
+
+  async #removeOwn(path: string, { key: maker, confirm }: UfsPublishing): Promise<void> {
+    const key = this.#check(path);
+    const object = await this.#bucket.head(key);
+    if (object?.maker === maker) await this.#bucket.removeSeen(key, object.etag, confirm);
+  }
+
+  async discard({ path, uploadId }: StagedUpload): Promise<void> {
+    await this.#bucket.abandon(this.#check(path), uploadId);
   }
 
   async #requireNoFile(path: string, key: string): Promise<void> {

@@ -6,9 +6,12 @@
  * store that would cost money.
  * @module
  */
+
 import { setMaxListeners } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { RockpoolError } from "../../common/errors.ts";
+import { invariant } from "../../common/invariant.ts";
+import type { StagedUpload } from "../../common/staging.ts";
 import { StoreError } from "../store_error.ts";
 import {
   TEMPORARY_PREFIX,
@@ -71,7 +74,7 @@ export class S3Writer implements UfsWriter {
   readonly #key: string;
   readonly #budget: UploadBudget;
   readonly #finish: Finish;
-  readonly #maker = newMaker();
+  readonly #maker: string;
   readonly #cut = new AbortController();
   readonly #parts: S3Part[] = [];
   #upload: Running | null = null;
@@ -82,7 +85,14 @@ export class S3Writer implements UfsWriter {
   #isOpen = true;
   #etag = "";
 
-  constructor(bucket: ObjectBucket, key: string, budget: UploadBudget, finish: Finish) {
+  constructor(
+    bucket: ObjectBucket,
+    key: string,
+    budget: UploadBudget,
+    finish: Finish,
+    maker = newMaker(),
+  ) {
+    this.#maker = maker;
     this.#bucket = bucket;
     this.#key = key;
     this.#budget = budget;
@@ -173,6 +183,13 @@ export class S3Writer implements UfsWriter {
     return this.#finish.status(this.#maker, this.#etag);
   }
 
+  /** Ends the writer like `commit`, but leaves the upload's completion to the caller. */
+  async stage(): Promise<StagedUpload> {
+    const { key, uploadId, parts } = await this.#sendRest();
+    this.#isOpen = false;
+    return { kind: "upload", path: `/${key}`, uploadId, etags: parts.map(({ etag }) => etag) };
+  }
+
   async #put(bytes: Uint8Array): Promise<void> {
     const { replaces, confirm } = this.#finish;
     if (replaces) return this.#putOver(bytes);
@@ -201,13 +218,18 @@ export class S3Writer implements UfsWriter {
     if (made === "exists") throw this.#finish.refusal();
   }
 
-  async #complete(): Promise<void> {
+  async #sendRest() {
     if (this.#usedBytes > 0) await this.#send();
-    if (this.#upload === null) return;
+    invariant(this.#upload !== null, "an upload has a part");
     const { key, uploadId, done } = this.#upload;
     await Promise.all(done);
     if (this.#failure !== null) throw this.#failure.error;
     const parts = this.#parts.toSorted((left, right) => left.number - right.number);
+    return { key, uploadId, parts };
+  }
+
+  async #complete(): Promise<void> {
+    const { key, uploadId, parts } = await this.#sendRest();
     const upload = { uploadId, parts, maker: this.#maker };
     await this.#finish.confirm?.();
     if (this.#finish.replaces) return void (await this.#bucket.complete(this.#key, upload));

@@ -20,9 +20,7 @@ import type { BlockStore } from "../store/block_store.ts";
 import type { ReadDeps } from "./block_source.ts";
 import type { CacheWish } from "./cache_jobs.ts";
 import { dropCopy, type SpareCopyDeps } from "./drop_extra_copy.ts";
-import { findFile, findWrittenFile } from "./find_file.ts";
 import { createLocalBlockHandler, openLocalBlockHandler } from "./local_block.ts";
-import type { Mounts } from "./mounts.ts";
 import type { Persister } from "./persist_file.ts";
 import { type OtherCopies, readBlockHandler } from "./read_block.ts";
 import { type WriteDeps, writeBlockHandler } from "./write_block.ts";
@@ -192,7 +190,6 @@ export function workerControlTable(
   persister: Persister,
   standing: ServiceState,
   copies: SpareCopyDeps,
-  mounts: Pick<Mounts, "locate" | "written">,
 ): ServiceTable {
   return {
     name: WorkerControl.name,
@@ -208,12 +205,6 @@ export function workerControlTable(
         await dropCopy(copies, required(blockId), keeper ?? null);
         return {};
       }),
-      unary(WorkerControl.methods.FindFile, async (request) => ({
-        isThere: await findFile(mounts, request),
-      })),
-      unary(WorkerControl.methods.FindWrittenFile, async (request) => ({
-        isThere: await findWrittenFile(mounts, request),
-      })),
     ],
   };
 }

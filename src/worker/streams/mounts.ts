@@ -14,7 +14,6 @@ import type { MountedUfs } from "../../ufs/ufs_uri.ts";
 import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
 import type { World } from "../../world/ports.ts";
 import type { LeaderPort, MountFacts } from "../api/worker_api.ts";
-import { WrittenVersions } from "./written_versions.ts";
 
 const FACTS_TTL_MS = 1000;
 /**
@@ -28,10 +27,15 @@ const MOUNTS_MAX = 1024;
 /** The functions of an under store that a worker uses. */
 type BlockSourceStore = Pick<
   UnderFileSystem,
-  "type" | "open" | "openVersion" | "create" | "remove" | "sync"
+  "type" | "open" | "openVersion" | "create" | "stage" | "remove"
 >;
 
-export type UfsLocation = { readonly ufs: BlockSourceStore; readonly path: string };
+export type UfsLocation = {
+  readonly ufs: BlockSourceStore;
+  readonly path: string;
+  /** The path of the mount within its store. */
+  readonly root: string;
+};
 
 type Mount = {
   readonly facts: MountFacts;
@@ -51,7 +55,6 @@ export function isBelow(rootUri: string, uri: string): boolean {
 type MountsWorld = Pick<World, "clock" | "timers">;
 
 export class Mounts {
-  readonly written = new WrittenVersions();
   readonly #leader: LeaderPort;
   readonly #registry: MountedUfs;
   readonly #world: MountsWorld;
@@ -96,7 +99,8 @@ export class Mounts {
         `Cannot write ${ufsPath}: mount ${mountId} is read-only`,
         "Mount the under store without --readonly, or write elsewhere",
       );
-    return { ufs: mount.ufs, path: `/${canonicalLocation(ufsPath).names.join("/")}` };
+    const pathOf = (uri: string) => `/${canonicalLocation(uri).names.join("/")}`;
+    return { ufs: mount.ufs, path: pathOf(ufsPath), root: pathOf(ufsUri) };
   }
 
   /** The mount, or the last answer about one that is gone. */

@@ -6,7 +6,7 @@
  * with `flush` is answered with the position once all bytes so far are written. When the client
  * half-closes the stream, the write is committed; a client that announced it must send
  * `commit_length` first (see rpc/write_messages.ts). The status OK means that the block is complete
- * and known to the master, or that the file is visible and durable. If the stream ends in any other
+ * and known to the master, or that the file is staged. If the stream ends in any other
  * way, such as a cancel or a broken connection, nothing is left.
  *
  * Clients with `alluxio.user.file.ufs.tier.enabled` use UFS_FALLBACK_BLOCK, for a block that goes
@@ -36,8 +36,6 @@ import { forJava } from "./java_errors.ts";
 import type { LocalWrites } from "./local_writes.ts";
 import type { Mounts } from "./mounts.ts";
 import { OverflowingWrite } from "./overflow_write.ts";
-import { namespaceCheck } from "./removed_file.ts";
-import { SteadyPeers } from "./steady_peers.ts";
 import { openUfsSink, type Sink } from "./write_ufs_file.ts";
 
 export type WriteDeps = {
@@ -75,7 +73,6 @@ function forCopies({ committer, ...deps }: WriteDeps): WriteDeps {
 
 export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, WriteResponseInit> {
   const copyDeps = forCopies(deps);
-  const steady = new SteadyPeers();
   return async (requests, out, context) => {
     let sink: Sink | null = null;
     let blocks: BlocksAlong | null = null;
@@ -102,11 +99,7 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
             continue;
           }
           checkOffset(command, 0);
-          const ufsPath = command.createUfsFileOptions?.ufsPath ?? "";
-          const fileId = mayCommit || command.id === -1n ? undefined : command.id;
-          const isFresh = !mayCommit && steady.note(context.peer, deps.clock.monotonicMs());
-          const confirm = namespaceCheck(deps, context, { ufsPath, fileId }, isFresh);
-          sink = await openUfsSink(command, deps, isRepeat, confirm);
+          sink = await openUfsSink(command, deps, context.caller?.user ?? "");
           const open = async (block: WriteRequestCommand) => {
             await checkWriter(block, context, deps.access);
             // A client that lost its worker sends the blocks before, too, perhaps to the same one.

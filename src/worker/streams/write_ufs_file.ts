@@ -1,21 +1,24 @@
 /**
- * Writes a client's bytes into a file of the under store.
+ * Stages a client's bytes in the under store, and answers with a receipt (common/staging.ts).
  *
- * A client that committed a file but got no answer writes it again, usually through another worker.
- * The first worker may have completed the file before it died. So for a repeated write, an existing
- * file is compared with the client's bytes. If they are equal, the write succeeds; if not, the file
- * belongs to somebody else, and is left alone.
+ * The worker gives them no final name, so a stream that is late, repeated or revoked does no harm.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError } from "../../common/errors.ts";
 import { markFullStore } from "../../common/full_store.ts";
-import { orNull } from "../../common/or_null.ts";
+import {
+  encodeReceipt,
+  parseStagingPath,
+  type StagingName,
+  type StagingWriter,
+  stagingPathIn,
+} from "../../common/staging.ts";
 import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/block_worker.ts";
-import type { UfsReader } from "../../ufs/under_file_system.ts";
-import type { WorkerCounters } from "../api/worker_api.ts";
+import { UserRights } from "../../proto/gen/rockpool_internal.ts";
+import type { UfsCreateOptions, UfsWriter } from "../../ufs/under_file_system.ts";
+import type { LeaderCalls, WorkerCounters } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
-import type { Mounts } from "./mounts.ts";
-import type { NamespaceCheck } from "./removed_file.ts";
+import type { Mounts, UfsLocation } from "./mounts.ts";
 
 /** Target of one WriteBlock stream. */
 export interface Sink {
@@ -31,39 +34,40 @@ export interface Sink {
 }
 
 const MODE_DEFAULT = 0o644;
+const MODE_PRIVATE = 0o600;
 
 type Deps = {
   readonly mounts: Mounts;
+  readonly leaderCalls: Pick<LeaderCalls, "unary">;
   readonly counters: WorkerCounters;
   readonly store: Pick<BlockStore, "noteWriteThrough">;
 };
 
-/**
- * @param isRepeat whether the client has already committed the same bytes to this path without
- * getting an answer
- * @param confirm called before the commit, and again right before the file gets its name
- */
 export async function openUfsSink(
-  { createUfsFileOptions: options }: WriteRequestCommand,
-  { mounts, counters, store }: Deps,
-  isRepeat: boolean,
-  confirm: NamespaceCheck,
+  { id, createUfsFileOptions: options }: WriteRequestCommand,
+  { mounts, leaderCalls, counters, store }: Deps,
+  user: string,
 ): Promise<Sink> {
-  const { ufs, path } = await mounts.locate(options?.mountId, options?.ufsPath, "write");
-  const there = isRepeat ? await orNull(ufs.open(path)) : null;
-  if (there !== null) return compareWith(there, path, async () => ufs.sync?.(path));
+  const { mountId, ufsPath, owner = "", group = "", mode = MODE_DEFAULT } = options ?? {};
+  const location = await mounts.locate(mountId, ufsPath, "write");
+  const { ufs, path } = location;
+  // Without the bits that let others run a program as its owner.
+  const rights = { owner, group, mode: mode & 0o777 };
+  /** @throws RockpoolError unless the leader confirms that the file is still being written */
+  const target = async () => {
+    const writtenFileId = id === -1n ? undefined : id;
+    const request = { user, ufsPath, isWrite: true, isCommit: true, writtenFileId };
+    const file = await leaderCalls.unary(UserRights.methods.Check, request);
+    return (await mounts.locate(mountId, file.ufsPath ?? ufsPath, "write")).path;
+  };
+  const name = parseStagingPath(path);
+  const open = async () => {
+    if (name === null) return asStaging(await ufs.create(path, rights));
+    return ufs.stage?.(path, { key: name.key, target }) ?? stageFile(location, name, rights);
+  };
   // HDFS charges a whole block for each open file, so its room may be back in a moment.
   const refuse = ufs.type === "hdfs" ? (error: unknown) => Promise.reject(error) : markFullStore;
-  let isCommitting = false;
-  const create = ufs.create(path, {
-    owner: options?.owner ?? "",
-    group: options?.group ?? "",
-    // Without the bits that let others run a program as its owner.
-    mode: (options?.mode ?? MODE_DEFAULT) & 0o777,
-    // Stores also call it for each missing folder.
-    confirm: () => (isCommitting ? confirm().then(() => {}) : undefined),
-  });
-  const writer = await (isRepeat ? create.catch(lookAgain) : create).catch(refuse);
+  const writer = await open().catch(refuse);
   let lengthBytes = 0;
   let isOver = false;
   return {
@@ -75,14 +79,13 @@ export async function openUfsSink(
     },
     flush: async () => {},
     commit: async () => {
-      // A wait for the leader within the store's call would take one of its few lanes.
-      const fileId = await confirm();
-      isCommitting = true;
-      const commit = writer.commit().catch(refuse);
-      mounts.written.note(options?.ufsPath ?? "", fileId, commit);
-      const { fingerprint } = await (isRepeat ? commit.catch(lookAgain) : commit);
+      // A file opened before the masters' upgrade has no lease, and goes to its final name.
+      if (name === null) await target();
+      const staged = await writer.finish().catch(refuse);
       isOver = true;
-      return { offset: lengthBytes, contentHash: fingerprint };
+      const fingerprint = staged.kind === "file" ? staged.fingerprint : "";
+      const receipt = name && encodeReceipt({ fileId: name.fileId, lengthBytes, staged });
+      return { offset: lengthBytes, contentHash: receipt ?? fingerprint };
     },
     abort: async () => {
       if (isOver) return;
@@ -92,38 +95,27 @@ export async function openUfsSink(
   };
 }
 
-/**
- * The file appeared while it was being written again: the first write may just have ended. Asks the
- * client to repeat, which then compares the bytes.
- */
-function lookAgain(error: unknown): never {
-  if (!isRockpoolError(error, "ALREADY_EXISTS")) throw error;
-  throw new RockpoolError("UNAVAILABLE", error.message, "Write the same again");
+/** A directory that was renamed or deleted is not recreated: the mount's root serves instead. */
+async function stageFile(
+  { ufs, path, root }: UfsLocation,
+  { key, fileId }: StagingName,
+  { owner, group, mode }: UfsCreateOptions,
+): Promise<StagingWriter> {
+  // Another worker may have staged the same bytes, and lost its reply.
+  const options = { owner, group, mode, replaces: true, makesParents: false, isStaging: true };
+  try {
+    return asStaging(await ufs.create(path, options));
+  } catch (error) {
+    if (!isRockpoolError(error, "NOT_FOUND")) throw error;
+    const inRoot = stagingPathIn(root, key, fileId);
+    return asStaging(await ufs.create(inRoot, { ...options, mode: MODE_PRIVATE }));
+  }
 }
 
-/** @param sync makes the name durable, which the first worker may not have done */
-function compareWith(reader: UfsReader, path: string, sync: () => Promise<void>): Sink {
-  const refuse = () =>
-    new RockpoolError(
-      "ALREADY_EXISTS",
-      `${path} exists in the under store, with other bytes than were written`,
-      "Choose another name, or remove it",
-    );
-  let lengthBytes = 0;
+function asStaging(writer: UfsWriter): StagingWriter {
   return {
-    append: async (bytes) => {
-      const there = Buffer.allocUnsafe(bytes.length);
-      const count = await reader.read(there, lengthBytes);
-      if (count < bytes.length || !there.equals(bytes)) throw refuse();
-      lengthBytes += bytes.length;
-    },
-    flush: async () => {},
-    commit: async () => {
-      const { lengthBytes: wholeBytes, fingerprint } = reader.version;
-      if (wholeBytes !== lengthBytes) throw refuse();
-      await sync();
-      return { offset: lengthBytes, contentHash: fingerprint };
-    },
-    abort: () => reader.close(),
+    write: (bytes) => writer.write(bytes),
+    finish: async () => ({ kind: "file", fingerprint: (await writer.commit()).fingerprint }),
+    abort: () => writer.abort(),
   };
 }

@@ -52,7 +52,7 @@ function resolveHeld(context: ChangeContext, row: HoldingRow, outcome: Resolutio
   const isConflict = conflict === "stale" || conflict === "uncertain";
   const isDone = outcome.refusal === null || (isConflict && yieldsToExternal(editor, row));
   editor.removeIntent(id);
-  const refusal = isDone ? commit(context, id, row.held, check) : outcome.refusal;
+  const refusal = isDone ? commit(context, outcome, row.held, check) : outcome.refusal;
   if (refusal !== null || conflict !== null) distrustAround(editor, row.held);
   if (refusal === null) {
     if (isMove(row.action)) fileMoved(editor, editor.view.currentId(row.action.inodeId), outcome);
@@ -70,9 +70,15 @@ function yieldsToExternal({ view }: NamespaceEditor, { action, held }: HoldingRo
 }
 
 /** @returns null, or the error of the check, which the reservation should have ruled out */
-function commit(context: ChangeContext, id: number, { entry }: HeldEntry, check: Check) {
+function commit(
+  context: ChangeContext,
+  { id, ufsFingerprint }: Resolution,
+  { entry }: HeldEntry,
+  check: Check,
+) {
   const { editor, timeMs } = context;
-  const { command, principal } = entry;
+  const { command: held, principal } = entry;
+  const command = held.kind === "publishFile" ? { ...held, contentHash: ufsFingerprint } : held;
   // Permissions were checked before the store was changed.
   const permitted = { ...principal, isSuperuser: true };
   let apply: ReturnType<Check>;

@@ -5,12 +5,15 @@
  * permissions aside.
  * @module
  */
+
 import type { InodeId } from "../../../common/ids.ts";
 import { unreachable } from "../../../common/invariant.ts";
 import type { Path } from "../../../common/path.ts";
 import type { Command } from "../../model/command.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
+import { openFileOf } from "../../model/lease.ts";
 import { otherPathsOf } from "../../model/posix/hard_links.ts";
+import { pathsOfPublish } from "../writes/publish.ts";
 
 export type Footprint = {
   readonly paths: readonly Path[];
@@ -62,6 +65,14 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "rename":
     case "renameToPersist":
       return treesAt(command.path, command.dstPath);
+    case "openFile":
+      return treesAt(command.file.path);
+    case "publishFile":
+      return treesAt(...pathsOfPublish(view, command));
+    case "revokeLease": {
+      const open = openFileOf(view, command.fileId);
+      return open === null ? NONE : { paths: [open.path], hasTrees: false };
+    }
     case "finishFile": {
       const { completion, place } = command;
       return place === null ? treesAt(completion.path) : treesAt(completion.path, place.path);
@@ -99,6 +110,7 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
       return NONE;
 
     case "abortEdit":
+    case "addBlock":
     case "addToken":
     case "adoptRules":
     case "commitBlock":

@@ -5,6 +5,7 @@
  * are the same for every attempt and every leader.
  * @module
  */
+
 import type { Path } from "../../../common/path.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
 import { dependsOnStore } from "../../model/edits/revisions.ts";
@@ -17,6 +18,7 @@ import type { CheckContext } from "../context.ts";
 import { listOf, MAKER_BITS } from "../create.ts";
 import { groupBelow } from "../posix/attributes.ts";
 import { checkHandOver, movesStoredFile } from "../posix/handover.ts";
+import { storeChangeOfPublish } from "../writes/publish.ts";
 
 export type StoreChange = {
   /** Directories of the namespace, from the root, that the store must have first. */
@@ -55,6 +57,8 @@ export function storeChangeOf(context: CheckContext, command: Command): StoreCha
         ? storeMove(context, names.primary, command)
         : null;
     }
+    case "publishFile":
+      return storeChangeOfPublish(context, command);
     case "finishFile":
       return placement(context, command);
     default:

@@ -2,16 +2,20 @@
  * Computes what a command adds to the quotas of folders and users.
  * @module
  */
+
 import { isRockpoolError } from "../../../common/errors.ts";
 import type { Path } from "../../../common/path.ts";
 import { checkCompleteFile } from "../../commands/create.ts";
 import { checkFinishFile } from "../../commands/finish.ts";
+import { checkPublishFile } from "../../commands/writes/publish.ts";
 import type { Principal } from "../../model/api.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
 import { planEdit } from "../../model/edits/next_layout.ts";
 import { editsOf } from "../../model/edits/revisions.ts";
 import type { Inode } from "../../model/inode.ts";
+import { NO_PARENT } from "../../model/inode.ts";
 import { type NamespaceView, targetOf, type Walk } from "../../model/inode_tree.ts";
+import { openFileOf } from "../../model/lease.ts";
 import { folderQuota, type Quota, userQuota } from "../../model/quota.ts";
 import { ownUsage, type Usage, usageBelow, usageOfUser } from "../../model/usage_index.ts";
 
@@ -79,7 +83,10 @@ function above({ inodes, missing }: Walk): readonly Inode[] {
 function onCreation(
   view: NamespaceView,
   { user }: Principal,
-  { path, kind }: CommandOf<"createFile" | "replaceFile" | "createDirectory">,
+  {
+    path,
+    kind,
+  }: Pick<CommandOf<"createFile" | "replaceFile" | "createDirectory">, "path" | "kind">,
 ): Claims {
   const claims = new Claims(view);
   const walk = view.walk(path);
@@ -171,6 +178,39 @@ function onEdit(view: NamespaceView, command: CommandOf<"beginEdit" | "commitEdi
   return claims.folders(chain, need).user(file.owner, need);
 }
 
+/** An unnamed file counts for its owner, but for no folder yet. It frees the file at its path. */
+function onGrowth(view: NamespaceView, file: Inode, path: Path, need: Need): Claims {
+  const walk = view.walk(path);
+  const claims = new Claims(view);
+  if (file.parentId !== NO_PARENT) return claims.folders(above(walk), need).user(file.owner, need);
+  const old = targetOf(walk);
+  const bytes = need.bytes - (old === null ? 0 : bytesOf(old));
+  return claims
+    .folders(above(walk), { ...need, bytes: bytes + bytesOf(file), files: old === null ? 1 : 0 })
+    .user(file.owner, old?.owner === file.owner ? { ...need, bytes } : need);
+}
+
+function onPublication(
+  view: NamespaceView,
+  principal: Principal,
+  command: CommandOf<"publishFile">,
+): Claims {
+  try {
+    const { file, completion, to } = checkPublishFile(
+      { view, mounts: view.mounts(), principal },
+      command,
+    );
+    const bytes = completion.lengthBytes - bytesOf(file);
+    const path = view.pathOf(file.id);
+    if (path === null) return onGrowth(view, file, to.path, { ...NOTHING, bytes });
+    const isStored = command.staged === null && command.ufsLengthBytes !== null;
+    return isStored ? new Claims(view) : onMove(view, { path, dstPath: to.path }, bytes);
+  } catch (error) {
+    if (!isRockpoolError(error)) throw error;
+    return new Claims(view); // it is refused when it is applied
+  }
+}
+
 /** Claims of a command; empty also for commands that are never refused. */
 export function claimsOf(
   view: NamespaceView,
@@ -193,6 +233,16 @@ export function claimsOf(
       const file = targetOf(view.walk(command.path));
       return file === null ? [] : onNewName(view, command.dstPath, file.owner, bytesOf(file)).found;
     }
+    case "openFile":
+      return onCreation(view, principal, { kind: "createFile", path: command.file.path }).found;
+    case "addBlock": {
+      const open = openFileOf(view, command.fileId);
+      if (open === null) return [];
+      const bytes = open.file.blockCount === 0 ? 0 : open.file.blockSizeBytes;
+      return onGrowth(view, open.file, open.path, { bytes, files: 0, hasMore: true }).found;
+    }
+    case "publishFile":
+      return onPublication(view, principal, command).found;
     case "newBlock": {
       const walk = view.walk(command.path);
       const file = targetOf(walk);
@@ -216,12 +266,10 @@ export function claimsOf(
 }
 
 /** The length up to which quotas have room for a new file; undefined when none limits bytes. */
-export function roomFor(view: NamespaceView, file: Inode): number | undefined {
-  const claims = new Claims(view).folders(view.chainOf(file.id) ?? [], NOTHING);
-  const rooms = claims
-    .user(file.owner, NOTHING)
-    .found.flatMap(({ quota: { bytesMax }, used }) =>
-      bytesMax === null ? [] : [Math.max(0, bytesMax - Number(used.bytes))],
-    );
+export function roomFor(view: NamespaceView, file: Inode, path: Path): number | undefined {
+  const rooms = onGrowth(view, file, path, NOTHING).found.flatMap(
+    ({ quota: { bytesMax }, used, bytes }) =>
+      bytesMax === null ? [] : [Math.max(0, bytesMax - Number(used.bytes) - bytes)],
+  );
   return rooms.length === 0 ? undefined : Math.min(...rooms);
 }

@@ -2,7 +2,10 @@
  * One attempt to carry out an intent: its store, and the steps that several actions share.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import type { InodeId } from "../../../common/ids.ts";
+import type { StagedObject } from "../../../common/staging.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type {
@@ -31,6 +34,8 @@ export type Attempt = {
   readonly mayBeDone: boolean;
   /** When the intent was journaled. */
   readonly madeMs: number;
+  /** The bytes of a small object, if its writer has sent them to this leader. */
+  readonly inlineOf?: (fileId: InodeId) => StagedObject | null;
 };
 
 export const isBucket = ({ store }: Attempt): boolean => OF_OBJECTS.test(store.type);

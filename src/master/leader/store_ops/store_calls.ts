@@ -16,6 +16,7 @@ import { LINE_MAX } from "../sync/ufs_facts.ts";
 import { deleteFrom, lossesBelow } from "./deletes.ts";
 import { move } from "./moves.ts";
 import { commitFile, mayBeNamed } from "./persisted_file.ts";
+import { publishStaged } from "./staged_file.ts";
 import {
   type Attempt,
   applyAttributes,
@@ -50,6 +51,8 @@ export async function execute(
     const fingerprint = (await carryOut(attempt, action)) ?? "";
     return { refusal: null, conflict: null, ufsFingerprint: fingerprint.slice(0, LINE_MAX) };
   } catch (refusal) {
+    if (isRockpoolError(refusal) && refusal.reason === "RESEND")
+      return { refusal, conflict: "stale", ufsFingerprint: "" };
     if (!isRefusal(refusal, action)) throw refusal;
     const isConflict = refusal.status === "ALREADY_EXISTS" || refusal.reason === "EXTERNAL_CHANGE";
     const conflict = !isConflict ? null : mayBeDone ? "uncertain" : "stale";
@@ -73,6 +76,8 @@ async function carryOut(attempt: Attempt, action: StoreAction): Promise<string |
   switch (action.kind) {
     case "move":
       return move(attempt, action);
+    case "publish":
+      return publishStaged(attempt, action);
     case "commitFile":
       return commitFile(attempt, action);
     case "makeDirectory":
@@ -90,7 +95,8 @@ async function carryOut(attempt: Attempt, action: StoreAction): Promise<string |
 
 /** A full store refuses new names. Deletes, which free space, are retried. */
 function isRefusal(error: unknown, { kind }: StoreAction): error is RockpoolError {
-  const isMaking = kind === "makeDirectory" || kind === "commitFile" || kind === "move";
+  const isMaking =
+    kind === "makeDirectory" || kind === "commitFile" || kind === "move" || kind === "publish";
   return isFinal(error) || (isMaking && isRockpoolError(error, "RESOURCE_EXHAUSTED"));
 }
 

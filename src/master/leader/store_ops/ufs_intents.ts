@@ -10,6 +10,7 @@
  * request (leadership_proof.ts).
  * @module
  */
+
 import { backoffMs } from "../../../common/backoff.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
 import { invariant } from "../../../common/invariant.ts";
@@ -29,6 +30,7 @@ import type { NamespaceEvent } from "../master_event.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { type Proposer, SYSTEM } from "../proposer.ts";
 import type { StorePatience } from "../sync/store_patience.ts";
+import type { Attempt } from "./store_attempt.ts";
 import { execute, type StoreOutcome } from "./store_calls.ts";
 
 /** Concurrent calls to one mounted store; more would only queue in the thread pool or the store. */
@@ -57,6 +59,7 @@ type Parts = {
   readonly ufs: UfsRegistry;
   readonly patience: Pick<StorePatience, "answers">;
   readonly world: World;
+  readonly inlineOf: NonNullable<Attempt["inlineOf"]>;
   readonly onEvent: (event: NamespaceEvent) => void;
   /** Called when outcomes were journaled, after which removed trees may be deleted. */
   readonly onJournaled: () => void;
@@ -386,7 +389,7 @@ export class UfsIntents {
   }
 
   async #attempt(pending: Pending, isNew: boolean): Promise<StoreOutcome> {
-    const { proposer, state, ufs } = this.#parts;
+    const { proposer, state, ufs, inlineOf } = this.#parts;
     const { signal } = this.#leadership;
     const { id, mayBeDone } = pending;
     const row = state.view.intent(id);
@@ -400,7 +403,7 @@ export class UfsIntents {
     };
     pending.mayBeDone = true;
     const store = ufs(pending.ufsPaths[0] ?? "");
-    const attempt = { store, view: state.view, confirm, mayBeDone, madeMs: row.madeMs };
+    const attempt = { store, view: state.view, confirm, mayBeDone, madeMs: row.madeMs, inlineOf };
     return execute(attempt, { ...row, id }, (command) => proposer.propose(SYSTEM, command));
   }
 

@@ -46,35 +46,21 @@ test("the first block is kept for the first client that asks, without another en
   assert.deepEqual((await Promise.all(both)).map(sequenceOf).sort(), [0, 1]);
 });
 
-test("a repeated request gets the first block again", async () => {
-  const master = createMaster();
-  await master.fileSystem.createFile(root, at("/f"), KEPT);
-  const asking = { ...root, operationId: { high: 1n, low: 2n } };
-  assert.equal((await next(master, at("/f"), asking)).sequence, 0);
-  assert.equal(
-    (await next(master, at("/f"), { ...asking, operationId: { high: 1n, low: 3n } })).sequence,
-    1,
-  );
-  assert.equal((await next(master, at("/f"), asking)).sequence, 0);
-});
-
-test("a kept block is not given to strangers, for another file, or after the file is complete", async () => {
+test("a kept block is not given to strangers, or after the file is complete", async () => {
   const master = createMaster();
   const { fileSystem } = master;
   await fileSystem.setAttribute(root, at("/"), { ...NO_CHANGE, mode: 0o777 });
   await fileSystem.createFile(callBy(ALICE), at("/f"), KEPT);
   await rejects(fileSystem.newBlockId(callBy(BOB), at("/f")), "PERMISSION_DENIED");
-  const { id } = await fileSystem.createFile(root, at("/other"), CREATE_FILE);
-  await rejects(fileSystem.newBlockId({ ...root, writtenFileId: id }, at("/f")), "NOT_FOUND");
   await fileSystem.completeFile(root, at("/f"), COMPLETE);
   await rejects(fileSystem.newBlockId(callBy(ALICE), at("/f")), "ALREADY_EXISTS");
 });
 
 test("a kept block that would come after a later one is not used", async () => {
   const master = createMaster();
-  await master.fileSystem.createFile(root, at("/f"), KEPT);
+  const { id: fileId } = await master.fileSystem.createFile(root, at("/f"), KEPT);
   // Another leader's entry, which this one applied as a standby.
-  const command = { kind: "newBlock", path: at("/f") } as const;
+  const command = { kind: "addBlock", fileId, path: at("/f") } as const;
   await master.journal.propose(encodeEntry({ timeMs: 1, ...root, command }));
   assert.deepEqual(await next(master, at("/f")), { sequence: 2, entryCount: 1 });
 });

@@ -23,23 +23,17 @@ test("a private directory is in the store before a worker writes below it", asyn
     const master = await withDirectory(mode);
     await master.fileSystem.createFile(root, at("/a/b/c/f"), THROUGH);
     assert.equal(statSync(`${master.root}/a/b`).mode & 0o777, mode);
-    assert.deepEqual(readdirSync(`${master.root}/a/b`), []); // the open one is left to the worker
+    assert.deepEqual(readdirSync(`${master.root}/a/b`), ["c"]);
   }
 });
 
-test("nothing is made for a cached file, nor for open directories", async () => {
-  const cases = [
-    [0o700, CREATE_FILE],
-    [0o755, THROUGH],
-  ] as const;
-  for (const [mode, options] of cases) {
-    const master = await withDirectory(mode);
-    await master.fileSystem.createFile(root, at("/a/b/f"), options);
-    assert.deepEqual(readdirSync(master.root), []);
-  }
+test("nothing is made for a cached file", async () => {
+  const master = await withDirectory(0o700);
+  await master.fileSystem.createFile(root, at("/a/b/f"), CREATE_FILE);
+  assert.deepEqual(readdirSync(master.root), []);
 });
 
-test("a store that refuses the masters leaves the directories to the worker", async () => {
+test("a store that refuses the masters a directory does not fail the create", async () => {
   const master = await withDirectory(0o700);
   master.ufs.before = (call) => {
     if (call.startsWith("mkdir")) throw new RockpoolError("PERMISSION_DENIED", "refused", "");
@@ -49,7 +43,7 @@ test("a store that refuses the masters leaves the directories to the worker", as
   assert.deepEqual(readdirSync(master.root), []);
 });
 
-test("a directory that its owner may not change is left to the worker", async () => {
+test("a directory that its owner may not change is not made in advance", async () => {
   const master = await withDirectory(0o700);
   const create = (path: string, mode: number) =>
     master.fileSystem.createDirectory(root, at(path), { ...CREATE_DIRECTORY, mode });
@@ -75,7 +69,7 @@ test("an empty private directory that a full store refuses does not count as per
     if (call.startsWith("mkdir")) throw new RockpoolError("RESOURCE_EXHAUSTED", "full", "");
   };
   await master.fileSystem.createFile(root, at("/a/b/f"), THROUGH);
-  assert.equal(master.state.view.walk(at("/a/b")).inodes.at(-1)?.isInUfs, false);
+  assert.equal(master.state.view.walk(at("/a/b")).inodes.at(-1)?.persistence, "NOT_PERSISTED");
 });
 
 test("private directories that come with the file are made, too", async () => {

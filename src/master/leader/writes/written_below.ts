@@ -8,17 +8,17 @@ import type { InodeId } from "../../../common/ids.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import { type Listed, walkTree } from "../../model/listing.ts";
-import type { Writers } from "./writers.ts";
+import type { LeaseKeeper } from "./lease_keeper.ts";
 
 const DIRECTORIES_MAX = 10_000;
 
 export class WrittenBelow {
   readonly #state: Pick<MasterState, "view">;
-  readonly #writers: Pick<Writers, "isWritten">;
+  readonly #writers: Pick<LeaseKeeper, "isWritten">;
   /** By directory: the file that the last search has found. */
   readonly #found = new BoundedMap<InodeId, InodeId>(DIRECTORIES_MAX);
 
-  constructor(state: Pick<MasterState, "view">, writers: Pick<Writers, "isWritten">) {
+  constructor(state: Pick<MasterState, "view">, writers: Pick<LeaseKeeper, "isWritten">) {
     this.#state = state;
     this.#writers = writers;
   }

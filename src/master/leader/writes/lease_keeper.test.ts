@@ -20,7 +20,7 @@ import {
 } from "../../namespace/master_fixture.ts";
 import { Proposer, SYSTEM } from "../proposer.ts";
 import { createMaster as createWatched } from "../ufs_fixture.ts";
-import { LEFT_MS, MUTE_MS, SILENT_MS } from "./writers.ts";
+import { LEFT_MS, MUTE_MS, SILENT_MS } from "./lease_keeper.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "rockpool-writers-"));
 after(() => rmSync(folder, { recursive: true, force: true }));
@@ -78,29 +78,6 @@ test("a reconnected client keeps its file, and after a change of leaders it is k
   await second.fileSystem.createFile(other, at("/f"), CREATE_FILE);
 });
 
-test("a file whose writer comes back while another client replaces it is not lost", async () => {
-  const { fileSystem, world, ufs } = createWatched();
-  const writer = { ...callBy(ROOT_USER), client: { leftMs: 0 } };
-  const { id } = await fileSystem.createFile(writer, at("/f"), CREATE_FILE);
-  world.pass(LEFT_MS);
-  let goOn = () => {};
-  const completed = new Promise<void>((resolve) => {
-    goOn = resolve;
-  });
-  let isAsked = false;
-  ufs.before = () => {
-    isAsked = true;
-    return completed;
-  };
-  const now = { ...callBy(ROOT_USER), syncIntervalMs: 0 };
-  const other = fileSystem.createFile(now, at("/f"), CREATE_FILE);
-  await until(() => isAsked);
-  await fileSystem.completeFile({ ...writer, writtenFileId: id }, at("/f"), COMPLETE);
-  goOn();
-  await assert.rejects(other, isRefused);
-  assert.equal((await fileSystem.getStatus(callBy(ROOT_USER), at("/f"), STATUS)).id, id);
-});
-
 test("only an overwrite takes the place of a killed client's file that hides an older one", async () => {
   const { fileSystem, world, root: store, put } = createWatched();
   put("f", "old");
@@ -122,7 +99,7 @@ async function pass(world: FakeWorld, ms: number): Promise<void> {
   await until(() => world.timerCount > 0);
 }
 
-test("files of killed clients are removed after a day or a week, and those of others never", async () => {
+test("files of killed clients are removed after a day or a week, and those of connected ones never", async () => {
   const { fileSystem, blockNamespace, world, events, state } = createMaster("swept");
   const killed: { leftMs: number | null } = { leftMs: null };
   const writer = { ...callBy(ROOT_USER), client: killed };
@@ -138,10 +115,9 @@ test("files of killed clients are removed after a day or a week, and those of ot
   await fileSystem.completeFile(writer, at("/whole"), COMPLETE);
   await create(slow, "/slow");
   await create(callBy(ROOT_USER), "/unseen");
-  const { id } = await create(writer, "/told");
-  await fileSystem.newBlockId({ ...writer, writtenFileId: id }, at("/told"));
   const telling = { ...CREATE_FILE, tellsOfWriting: true };
   await fileSystem.createFile(writer, at("/telling"), telling);
+  await fileSystem.createFile(writer, at("/staged"), { ...telling, placement: "staged" });
   const names = () => state.view.children(ROOT_INODE_ID, null, 10).map(({ name }) => name);
   const told = () =>
     events.flatMap((event) => (event.kind === "abandonedRemoved" ? event.path : []));
@@ -150,12 +126,12 @@ test("files of killed clients are removed after a day or a week, and those of ot
   await pass(world, LEFT_MS - 1000);
   assert.deepEqual(told(), []);
   await pass(world, LEFT_MS);
-  assert.deepEqual(told(), [], "a client that lost its connection may still write");
+  assert.deepEqual(told(), ["/staged"], "a named file is kept for a client that may come back");
   await pass(world, SILENT_MS);
-  assert.deepEqual(told(), ["/told", "/telling"], "others may fill a block without a call");
+  assert.deepEqual(told(), ["/staged", "/telling"], "others may fill a block without a call");
   await pass(world, MUTE_MS);
-  assert.deepEqual(names(), ["slow", "unseen", "whole"]);
-  assert.deepEqual(told().slice(2), ["/empty", "/begun", "/bytes"]);
+  assert.deepEqual(names(), ["slow", "whole"]);
+  assert.deepEqual(told().slice(2), ["/empty", "/begun", "/bytes", "/unseen"]);
   await fileSystem.newBlockId(slow, at("/slow"));
 });
 
@@ -172,34 +148,15 @@ test("a file that is completed or moved before its removal is applied stays", as
   assert.equal((await fileSystem.getStatus(call, at("/f"), STATUS)).id, id);
 });
 
-for (const isRemoved of [false, true])
-  test(`a client that names its file by path alone does not write that of another one (removed: ${isRemoved})`, async () => {
-    const { fileSystem } = createMaster(`moved-${isRemoved}`);
-    const first = { ...callBy(ROOT_USER), client: { leftMs: null } };
-    const second = { ...callBy(ROOT_USER), client: { leftMs: null } };
-    const path = at("/in/f");
-    await fileSystem.createFile(first, path, CREATE_FILE);
-    await fileSystem.newBlockId(first, path);
-    await fileSystem.rename(second, at("/in"), at("/in.done"), { isOverwrite: false });
-    const removal = { isRecursive: true, isAlluxioOnly: false };
-    if (isRemoved) await fileSystem.remove(second, at("/in.done"), removal);
-    const { id } = await fileSystem.createFile(second, path, CREATE_FILE);
-    const isLost = (error: unknown) => isRockpoolError(error, "NOT_FOUND");
-    await assert.rejects(fileSystem.newBlockId(first, path), isLost);
-    await assert.rejects(fileSystem.completeFile(first, path, COMPLETE), isLost);
-    await fileSystem.completeFile(second, path, COMPLETE);
-    assert.equal((await fileSystem.getStatus(second, path, STATUS)).id, id);
-    // The same connection may write another file there.
-    await fileSystem.createFile(first, path, { ...CREATE_FILE, isOverwrite: true });
-    await fileSystem.newBlockId(first, path);
-  });
-
 for (const namesId of [true, false])
   test(`only a writer that names its file keeps a part of it cached: ${namesId}`, async () => {
     const { fileSystem, blockNamespace } = createMaster(`partly-${namesId}`);
     const connection = { ...callBy(ROOT_USER), client: { leftMs: null } };
     const path = at("/f");
-    const { id } = await fileSystem.createFile(connection, path, CREATE_FILE);
+    const { id } = await fileSystem.createFile(connection, path, {
+      ...CREATE_FILE,
+      tellsOfWriting: namesId,
+    });
     const call = namesId ? { ...connection, writtenFileId: id } : connection;
     await blockNamespace.commitBlock(await fileSystem.newBlockId(call, path), 100);
     await fileSystem.newBlockId(call, path);
@@ -211,8 +168,8 @@ for (const namesId of [true, false])
 for (const ask of ["newBlockId", "completeFile"] as const)
   test(`${ask} by path does not reach a file that replaces the caller's at that moment`, async () => {
     const { fileSystem, journal } = createMaster(`same-moment-${ask}`);
-    const connection = () => ({ ...callBy(ROOT_USER), client: { leftMs: null } });
-    const [first, second] = [connection(), connection()];
+    const connection = (peer: string) => ({ ...callBy(ROOT_USER), peer });
+    const [first, second] = [connection("a:1"), connection("a:2")];
     const path = at("/f");
     await fileSystem.createFile(first, path, CREATE_FILE);
     const propose = journal.propose.bind(journal);
@@ -232,119 +189,10 @@ for (const ask of ["newBlockId", "completeFile"] as const)
 
 test("a process may write a new file of an old name by another connection", async () => {
   const { fileSystem } = createMaster("connections");
-  const [one, other] = [0, 1].map(() => ({ ...callBy(ROOT_USER), client: { leftMs: null } }));
+  const [one, other] = [0, 1].map((port) => ({ ...callBy(ROOT_USER), peer: `a:${port}` }));
   assert.ok(one !== undefined && other !== undefined);
   await fileSystem.createFile(one, at("/f"), CREATE_FILE);
   await fileSystem.completeFile(other, at("/f"), COMPLETE);
   await fileSystem.createFile(other, at("/f"), { ...CREATE_FILE, isOverwrite: true });
   await fileSystem.newBlockId(one, at("/f"));
-});
-
-for (const first of ["moved", "new"] as const)
-  test(`the writer of a moved file does not complete a new one of its connection (${first} one closed first)`, async () => {
-    const { fileSystem, blockNamespace } = createMaster(`rotated-${first}`);
-    const call = { ...callBy(ROOT_USER), client: { leftMs: null } };
-    const path = at("/log");
-    const begin = async (lengthBytes: number) => {
-      await fileSystem.createFile(call, path, CREATE_FILE);
-      const blockId = await fileSystem.newBlockId(call, path);
-      return async () => {
-        await blockNamespace.commitBlock(blockId, lengthBytes);
-        await fileSystem.completeFile(call, path, COMPLETE);
-      };
-    };
-    const closeMoved = await begin(3);
-    await fileSystem.rename(call, path, at("/log.1"), { isOverwrite: false });
-    const closeNew = await begin(5);
-    if (first === "new") await closeNew();
-    await assert.rejects(closeMoved());
-    if (first === "moved") await closeNew();
-    assert.equal((await fileSystem.getStatus(call, path, STATUS)).lengthBytes, 5);
-  });
-
-const TEMPORARY = "/final.alluxio.0x000001A2B3F684C7.tmp";
-
-/** A connection has written a block, and its open file is now /final. */
-async function renamedWhileOpen(
-  name: string,
-  { from = TEMPORARY, isByWriter = true, persists = false } = {},
-) {
-  const master = createMaster(name);
-  const { fileSystem, blockNamespace } = master;
-  const call = { ...callBy(ROOT_USER), client: { leftMs: null } };
-  const [path, final] = [at(from), at("/final")];
-  await fileSystem.createFile(call, path, CREATE_FILE);
-  const blockId = await fileSystem.newBlockId(call, path);
-  const mover = isByWriter ? call : callBy(ROOT_USER);
-  await fileSystem.rename(mover, path, final, { isOverwrite: false, persists });
-  return {
-    ...{ fileSystem, path },
-    commit: () => blockNamespace.commitBlock(blockId, 5),
-    complete: (more = {}) => fileSystem.completeFile(call, path, { ...COMPLETE, ...more }),
-    status: () => fileSystem.getStatus(call, final, STATUS),
-  };
-}
-
-for (const persists of [false, true])
-  test(`a job worker completes the copy that it has renamed (persist on rename: ${persists})`, async () => {
-    const { commit, complete, status } = await renamedWhileOpen(`own-${persists}`, { persists });
-    await assert.rejects(complete(), { status: "NOT_FOUND" }, "its block is still open");
-    await commit();
-    await complete();
-    const { isCompleted, lengthBytes, persistence } = await status();
-    const wanted = persists ? "TO_BE_PERSISTED" : "NOT_PERSISTED";
-    assert.deepEqual([isCompleted, lengthBytes, persistence], [true, 5, wanted]);
-  });
-
-for (const how of ["by others", "in the store", "name taken again", "usual name"] as const)
-  test(`a renamed file is not completed under its first name (${how})`, async () => {
-    const { fileSystem, path, commit, complete, status } = await renamedWhileOpen(how, {
-      from: how === "usual name" ? "/log" : TEMPORARY,
-      isByWriter: how !== "by others",
-    });
-    await commit();
-    if (how === "name taken again")
-      await fileSystem.createFile(callBy(ROOT_USER), path, CREATE_FILE);
-    await assert.rejects(complete(how === "in the store" ? { ufsLengthBytes: 5 } : {}), {
-      status: "NOT_FOUND",
-    });
-    assert.equal((await status()).isCompleted, false);
-  });
-
-/** A file whose client sends its id, and a former writer of its path, new to the leader. */
-async function overwritten(name: string, isNewLeader: boolean) {
-  const { fileSystem, blockNamespace } = createMaster(name);
-  const path = at("/f");
-  // A new leader has not seen who created the file.
-  const how = isNewLeader ? CREATE_FILE : ({ ...CREATE_FILE, tellsOfWriting: true } as const);
-  const { id } = await fileSystem.createFile(callBy(ROOT_USER), path, how);
-  const writer = { ...callBy(ROOT_USER), writtenFileId: id };
-  const former = { ...callBy(ROOT_USER), client: { leftMs: null } };
-  return { fileSystem, blockNamespace, path, writer, former };
-}
-
-for (const isNewLeader of [false, true])
-  test(`calls by path do not reach a file that is written by its id (new leader: ${isNewLeader})`, async () => {
-    const { fileSystem, path, writer, former } = await overwritten(
-      `id-${isNewLeader}`,
-      isNewLeader,
-    );
-    if (isNewLeader) await fileSystem.newBlockId(writer, path);
-    await assert.rejects(fileSystem.newBlockId(former, path), { status: "NOT_FOUND" });
-    await assert.rejects(fileSystem.completeFile(former, path, COMPLETE), { status: "NOT_FOUND" });
-    await fileSystem.completeFile(writer, path, COMPLETE);
-  });
-
-test("a writer does not complete its file with a block that a new leader gave to another", async () => {
-  const { fileSystem, blockNamespace, path, writer, former } = await overwritten("mixed", true);
-  const foreign = await fileSystem.newBlockId(former, path);
-  await blockNamespace.commitBlock(foreign, CREATE_FILE.blockSizeBytes);
-  await blockNamespace.commitBlock(await fileSystem.newBlockId(writer, path), 5);
-  await assert.rejects(fileSystem.completeFile(writer, path, COMPLETE), { status: "ABORTED" });
-});
-
-test("a refused call of another user does not fail a write", async () => {
-  const { fileSystem, path, writer } = await overwritten("refused", true);
-  await assert.rejects(fileSystem.newBlockId(callBy(ALICE), path), { status: "PERMISSION_DENIED" });
-  await fileSystem.completeFile(writer, path, COMPLETE);
 });

@@ -1,0 +1,26 @@
+/**
+ * Creates a file on the masters. Those without write leases take a staged file for a plain one.
+ * @module
+ */
+import { hasReason, isRockpoolError } from "../../common/errors.ts";
+import { needsLeases } from "../../common/written_file_error.ts";
+import type { ClientContext } from "../context.ts";
+import type { CreatedFile, CreateFileOptions } from "../master_options.ts";
+import type { Signal } from "../ports.ts";
+
+export async function openForWriting(
+  { master, patience }: ClientContext,
+  path: string,
+  options: CreateFileOptions,
+  signal: Signal,
+): Promise<CreatedFile> {
+  const creation = master.createFile(path, options, signal, patience.settleMs);
+  if (!options.isStaged) return creation;
+  const created = await creation.catch((error: unknown) => {
+    const metFile = isRockpoolError(error, "ALREADY_EXISTS") && !hasReason(error, "IS_DIRECTORY");
+    throw metFile ? needsLeases(path) : error;
+  });
+  if (created.lease !== null) return created;
+  await master.removeIncomplete(created.status, null);
+  throw needsLeases(path);
+}

@@ -1,0 +1,76 @@
+/**
+ * Bytes that a worker has staged for an under store, and its receipt for them. Pure.
+ *
+ * The writer passes the receipt to the leader, which alone gives the bytes their name. It travels
+ * as the `contentHash` of the write, which Alluxio's client forwards unread:
+ * ```
+ * "staged:" base64(u8 version (1), file id, length, staged bytes)
+ * ```
+ * @module
+ */
+import { DecodeError } from "./bytes.ts";
+import { bytes, i64, list, row, struct, text, uint, union, type ValueOf } from "./codec.ts";
+import { RockpoolError } from "./errors.ts";
+import type { InodeId } from "./ids.ts";
+
+/** Objects up to this size travel in their receipt, and cost the store a single PUT. */
+export const INLINE_BYTES_MAX = 64 * 1024;
+
+/** A complete file under the staging name. */
+const file = struct({ fingerprint: text });
+/** A multipart upload that lacks only its completion. It is bound to a path within the store. */
+const upload = struct({ path: text, uploadId: text, etags: list(text) });
+
+const staged = union({ file: [1, file], upload: [2, upload], inline: [3, struct({ bytes })] });
+export type Staged = ValueOf<typeof staged>;
+export type StagedUpload = Extract<Staged, { kind: "upload" }>;
+export type StagedObject = Exclude<Staged, { kind: "file" }>;
+
+/** The same for the journal, which holds no file contents. */
+export const stagedReference = union({
+  file: [1, file],
+  upload: [2, upload],
+  inline: [3, struct({})],
+});
+
+export interface StagingWriter {
+  /** Appends. The buffer may be reused when the promise resolves. */
+  write(bytes: Uint8Array): Promise<void>;
+  finish(): Promise<Staged>;
+  abort(): Promise<void>;
+}
+
+const STAGING_NAME = /\/\.rockpool\.tmp\.([0-9a-f]+)\.lease-(\d{1,19})$/;
+
+/** @param key random hexadecimal digits, since clusters that share a store have the same ids */
+export function stagingPathIn(directory: string, key: string, fileId: InodeId): string {
+  return `${directory.replace(/\/$/, "")}/.rockpool.tmp.${key}.lease-${fileId}`;
+}
+
+export type StagingName = { readonly key: string; readonly fileId: InodeId };
+
+/** @returns null for a final name */
+export function parseStagingPath(path: string): StagingName | null {
+  const [, key, id] = STAGING_NAME.exec(path) ?? [];
+  return key === undefined || id === undefined ? null : { key, fileId: BigInt(id) as InodeId };
+}
+
+const RECEIPT_PREFIX = "staged:";
+const receiptRow = row(struct({ fileId: i64, lengthBytes: uint, staged }));
+export type Receipt = ReturnType<typeof receiptRow.decode>;
+
+export function encodeReceipt(receipt: Receipt): string {
+  return RECEIPT_PREFIX + Buffer.from(receiptRow.encode(receipt)).toString("base64");
+}
+
+/** @returns null for a plain fingerprint, which workers before leases send */
+export function decodeReceipt(contentHash: string): Receipt | null {
+  if (!contentHash.startsWith(RECEIPT_PREFIX)) return null;
+  try {
+    return receiptRow.decode(Buffer.from(contentHash.slice(RECEIPT_PREFIX.length), "base64"));
+  } catch (cause) {
+    if (!(cause instanceof DecodeError)) throw cause;
+    const remedy = "Pass the worker's content hash on unchanged";
+    throw new RockpoolError("INVALID_ARGUMENT", "The content hash is damaged", remedy, { cause });
+  }
+}

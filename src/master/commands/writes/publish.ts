@@ -1,0 +1,219 @@
+/**
+ * Publishes a file: completes it, swaps it in for the file at its target, and ends its lease, all
+ * in one entry. The one atomic replace of all front ends. Pure; see commands/context.ts.
+ * @module
+ */
+import { crossMount } from "../../../common/cross_mount_error.ts";
+import { fileIdOfBlock } from "../../../common/ids.ts";
+import { nameOf, type Path } from "../../../common/path.ts";
+import { blocksForgotten, notStaged } from "../../../common/written_file_error.ts";
+import { withMode } from "../../model/acl.ts";
+import type { CommandOf } from "../../model/command.ts";
+import { xattrForNewContent } from "../../model/edits/content_attributes.ts";
+import { type FileInode, type Inode, versionsInStore } from "../../model/inode.ts";
+import { type NamespaceView, targetOf, type Walk } from "../../model/inode_tree.ts";
+import type { StoreAction } from "../../model/intent.ts";
+import { type Lease, openFileOf, removeLease, stagingPathsOf } from "../../model/lease.ts";
+import { succeeding } from "../../model/node_index.ts";
+import { pathOfUfs } from "../../model/store_paths.ts";
+import { NO_VERSIONS } from "../../model/store_version.ts";
+import {
+  type ChangeContext,
+  type CheckContext,
+  checkMayChangeEntries,
+  invalid,
+  type Outcome,
+} from "../context.ts";
+import {
+  checkCommitBlock,
+  completeFile,
+  completionOf,
+  type FileCompletion,
+  linkFile,
+} from "../create.ts";
+import { checkUnchanged } from "../if_unchanged.ts";
+import { persistLater } from "../persist_later.ts";
+import { detach } from "../remove.ts";
+import { distrust } from "../unlink.ts";
+import { checkXattrSize } from "../xattr.ts";
+import { checkLease, checkTarget, storedParents } from "./open.ts";
+
+type Publish = CommandOf<"publishFile">;
+
+export type PublishPlan = FileCompletion & {
+  readonly lease: Lease;
+  readonly to: Walk;
+  /** Another file that has the name now. */
+  readonly replaced: Inode | null;
+  /** The file with its final name and attributes, but still incomplete. */
+  readonly published: FileInode;
+};
+
+export function checkPublishFile(context: CheckContext, command: Publish): PublishPlan {
+  const { view, mounts } = context;
+  const { lease, file, path } = checkLease(context, command);
+  const { place, lastBlock, ufsLengthBytes, writtenBytes } = command;
+  for (const seen of command.seen) checkUnchanged(context, { seen });
+  const target = place?.path ?? path;
+  const to = view.walk(target);
+  const isInPlace =
+    target === path && (lease.placement === "named" || lease.placement === "shadow");
+  if (!isInPlace) {
+    if (ufsLengthBytes !== null && command.staged === null) throw notStaged(target, ufsLengthBytes);
+    const { blockSizeBytes } = file;
+    const isOverwrite = place?.isOverwrite ?? false;
+    checkTarget(
+      context,
+      { path: target, isOverwrite, isRecursive: false, blockSizeBytes },
+      lease.placement,
+    );
+    if (lease.placement === "named") checkMayChangeEntries(context, view.walk(path));
+    const from = lease.staging ? mounts.holding(lease.staging.ufsPath) : mounts.resolve(path).mount;
+    if (from?.mountId !== mounts.resolve(target).mount.mountId) throw crossMount(path, target);
+  }
+  if (lastBlock !== null) {
+    if (fileIdOfBlock(lastBlock.blockId) !== file.id)
+      throw invalid(`Block ${lastBlock.blockId} is not one of ${path}`, "Write the file again");
+    checkCommitBlock(context, lastBlock);
+  }
+  const isFromStart = !lease.holder.isPathOnly || lastBlock !== null;
+  const { completion } = completionOf(context, file, command, isFromStart ? { lastBlock } : null);
+  if (writtenBytes !== null && completion.lengthBytes !== writtenBytes)
+    throw ufsLengthBytes === null
+      ? blocksForgotten(path)
+      : notStaged(mounts.resolve(target).ufsPath, ufsLengthBytes);
+  const replaced = targetOf(to)?.id === file.id ? null : targetOf(to);
+  const published = publishedInode({ lease, file, to, replaced }, command);
+  if (published.xattr !== file.xattr) checkXattrSize(target, published.xattr);
+  const changesStore =
+    ufsLengthBytes !== null || (published.replaces.length > 0 && !keepsStored(lease, command));
+  if (changesStore) mounts.checkWritable(target);
+  return { lease, file, completion, to, replaced, published };
+}
+
+function publishedInode(
+  { lease, file, to, replaced }: Pick<PublishPlan, "lease" | "file" | "to" | "replaced">,
+  { xattr, mode, ttlMs }: Publish,
+): FileInode {
+  const there = targetOf(to);
+  const next = replaced === null ? file : inheriting(lease, replaced, file);
+  return {
+    ...next,
+    parentId: (to.inodes[to.names.length - 1] as Inode).id, // the check saw it exist
+    name: nameOf(to.path),
+    replaces: there === null ? NO_VERSIONS : versionsInStore(there),
+    xattr: Object.keys(xattr).length === 0 ? next.xattr : { ...next.xattr, ...xattr },
+    mode: mode === null ? next.mode : mode & 0o777,
+    acl: mode === null ? next.acl : withMode(next.acl, mode),
+    ttlMs: ttlMs ?? next.ttlMs,
+  };
+}
+
+/** A file with what it takes over from the one that it replaces. */
+function inheriting({ placement, shadowed }: Lease, old: Inode, file: FileInode): FileInode {
+  if (placement === "named") return file;
+  if (placement === "rewrite") return succeeding(old, asNextVersion(old, file));
+  if (shadowed === null) return succeeding(old, file);
+  // A chmod or chown during the write has reached the old file.
+  const owner = old.owner === shadowed.owner ? file.owner : old.owner;
+  const group = old.group === shadowed.group ? file.group : old.group;
+  const mode = old.mode === shadowed.mode ? file.mode : old.mode;
+  const acl = mode === file.mode ? file.acl : withMode(file.acl, mode);
+  return succeeding(old, { ...file, owner, group, mode, acl });
+}
+
+function asNextVersion(old: Inode, file: FileInode): FileInode {
+  return {
+    ...file,
+    createdMs: old.createdMs || file.createdMs,
+    owner: old.owner,
+    group: old.group,
+    mode: old.mode,
+    acl: old.acl,
+    isPinned: old.isPinned,
+    media: old.media,
+    ttlMs: old.ttlMs,
+    ttlAction: old.ttlAction,
+    replicationMin: old.replicationMin,
+    replicationMax: old.replicationMax,
+    xattr: { ...xattrForNewContent(old.xattr), ...file.xattr },
+  };
+}
+
+/** Whether the store keeps the old version until the new one is persisted. */
+function keepsStored({ writeType }: Lease, { persistWaitMs }: Publish): boolean {
+  return writeType === "async" || persistWaitMs >= 0;
+}
+
+export function publishFile(context: ChangeContext, plan: PublishPlan, command: Publish): Outcome {
+  const { editor, timeMs } = context;
+  const { lease, to, replaced, published, completion } = plan;
+  const { path, ufsLengthBytes, contentHash, persistWaitMs } = command;
+  const file = keepsStored(lease, command) ? published : { ...published, replaces: NO_VERSIONS };
+  if (targetOf(to)?.id !== file.id) {
+    if (replaced !== null) detach(context, replaced, "keep");
+    if (lease.placement === "named") editor.unlink(plan.file, timeMs);
+    // The stored version that it hid under its first name shows again.
+    if (plan.file.replaces.length > 0) distrust(editor, plan.file.parentId);
+    linkFile(context, file);
+  }
+  removeLease(editor.transaction, lease);
+  const isAsyncPersist = persistWaitMs === 0;
+  completeFile(
+    context,
+    { file, completion },
+    { kind: "completeFile", path, ufsLengthBytes, contentHash, isAsyncPersist },
+  );
+  if (persistWaitMs > 0) {
+    const fromMs = Math.min(timeMs + persistWaitMs, Number.MAX_SAFE_INTEGER);
+    persistLater(context, { kind: "persistLater", fileId: file.id, fromMs, isDue: false });
+  }
+  return { value: { kind: "inode", id: file.id }, intentIds: [] };
+}
+
+/** What the under store must do first, and the directories that it needs; see store_ops/plan.ts. */
+export function storeChangeOfPublish(
+  context: CheckContext,
+  command: Publish,
+): { readonly parents?: readonly Inode[]; readonly action: StoreAction } | null {
+  const { fileId, staged, ufsLengthBytes: lengthBytes } = command;
+  if (staged === null && (lengthBytes !== null || command.persistWaitMs >= 0)) return null;
+  const { lease, to, published } = checkPublishFile(context, command);
+  const { owner, group, mode, replaces: target } = published;
+  const { ufsPath } = context.mounts.resolve(to.path);
+  if (staged === null || lengthBytes === null) {
+    if (target.length === 0 || keepsStored(lease, command)) return null;
+    return { action: { kind: "removeVersions", ufsPath, versions: target } };
+  }
+  const stagingPaths = stagingPathsOf(context.view, lease);
+  return {
+    parents: storedParents(to.inodes.slice(0, to.names.length)),
+    action: {
+      kind: "publish",
+      fileId,
+      staged,
+      stagingPaths,
+      ufsPath,
+      target,
+      lengthBytes,
+      owner,
+      group,
+      mode,
+    },
+  };
+}
+
+/** The paths on which a publication depends; see store_ops/footprint.ts. */
+export function pathsOfPublish(
+  view: NamespaceView,
+  { fileId, place, seen, staged }: Publish,
+): Path[] {
+  const open = openFileOf(view, fileId);
+  if (open === null) return [];
+  const paths = [place?.path ?? open.path, open.path, ...seen.map(({ path }) => path)];
+  if (staged?.kind === "upload") {
+    const [origin = ""] = /^\w+:\/\/[^/]*/.exec(open.lease.staging?.ufsPath ?? "") ?? [];
+    paths.push(pathOfUfs(view.mounts(), origin + staged.path) ?? open.path);
+  }
+  return [...new Set(paths)];
+}

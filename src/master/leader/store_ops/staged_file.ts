@@ -1,0 +1,111 @@
+/**
+ * Gives the staged bytes of a write-through file their name in the under store (common/staging.ts).
+ * @module
+ */
+import { RockpoolError } from "../../../common/errors.ts";
+import { parseStagingPath, type StagedObject } from "../../../common/staging.ts";
+import { notStaged } from "../../../common/written_file_error.ts";
+import { isFinal } from "../../../ufs/store_error.ts";
+import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
+import type { UfsStatus } from "../../../ufs/under_file_system.ts";
+import type { ActionOf } from "../../model/intent.ts";
+import { isOneOf } from "./known_version.ts";
+import {
+  type Attempt,
+  applyAttributes,
+  isAnyOf,
+  isBucket,
+  renameOver,
+  requireStore,
+  statusAt,
+} from "./store_attempt.ts";
+
+type Publish = ActionOf<"publish">;
+
+/** @returns the file's fingerprint */
+export function publishStaged(attempt: Attempt, action: Publish): Promise<string> {
+  const { staged, fileId } = action;
+  if (staged.kind === "file") return publishFile(attempt, action, staged.fingerprint);
+  return publishObject(
+    attempt,
+    action,
+    staged.kind === "upload" ? staged : (attempt.inlineOf?.(fileId) ?? null),
+  );
+}
+
+async function publishObject(
+  { store, confirm }: Attempt,
+  action: Publish,
+  staged: StagedObject | null,
+) {
+  const { stagingPaths, ufsPath, target, lengthBytes } = action;
+  const key = parseStagingPath(stagingPaths[0] ?? "")?.key;
+  if (store.publish === undefined || key === undefined) throw notStaged(ufsPath, lengthBytes);
+  const options = { key, isMeant: isOneOf(target), confirm };
+  const fingerprint = await store.publish(staged, pathWithinStore(ufsPath), options);
+  if (fingerprint !== null) return fingerprint;
+  throw new RockpoolError(
+    "UNAVAILABLE",
+    `Only the previous leader had the bytes of ${ufsPath}`,
+    "Complete the file again",
+    { reason: "RESEND" },
+  );
+}
+
+async function publishFile(
+  attempt: Attempt,
+  action: Publish,
+  fingerprint: string,
+): Promise<string> {
+  const { stagingPaths, ufsPath, lengthBytes } = action;
+  for (const stagingPath of stagingPaths) {
+    const found = await statusAt(attempt, stagingPath);
+    if (found === null) continue;
+    if (found.lengthBytes !== lengthBytes) throw notStaged(ufsPath, lengthBytes);
+    const published = await rename(attempt, action, stagingPath, found);
+    if (published !== null) return published;
+  }
+  await requireStore(attempt, ufsPath);
+  const earlier = attempt.mayBeDone ? await publishedAlready(attempt, action, fingerprint) : null;
+  if (earlier !== null) return earlier;
+  if (fingerprint === "" || attempt.store.type !== "local") throw notStaged(ufsPath, lengthBytes);
+  throw new RockpoolError(
+    "FAILED_PRECONDITION",
+    `The masters do not find ${ufsPath}, which a worker has just written: mount the same shared folder there on all masters and workers`,
+    "Then write the file again",
+  );
+}
+
+/** @returns the fingerprint; null when the staged file has vanished */
+async function rename(attempt: Attempt, action: Publish, fromUfsPath: string, found: UfsStatus) {
+  const { ufsPath: toUfsPath, target } = action;
+  await applyAttributes(attempt, {
+    ufsPath: fromUfsPath,
+    owner: found.owner === action.owner ? null : action.owner,
+    group: found.group === action.group ? null : action.group,
+    mode: found.mode === action.mode ? null : action.mode,
+  });
+  try {
+    const moved = await renameOver(attempt, { fromUfsPath, toUfsPath, target }, "file");
+    return moved && (moved.copy?.fingerprint ?? found.fingerprint);
+  } catch (error) {
+    // A bucket may take the copy and refuse to delete the staged object, which is hidden.
+    const mayBeNamed =
+      isFinal(error) &&
+      (attempt.mayBeDone || (isBucket(attempt) && error.status !== "ALREADY_EXISTS"));
+    const published = mayBeNamed
+      ? await publishedAlready(attempt, action, found.fingerprint)
+      : null;
+    if (published === null) throw error;
+    return published;
+  }
+}
+
+async function publishedAlready(attempt: Attempt, action: Publish, ufsFingerprint: string) {
+  const { ufsPath, lengthBytes, target } = action;
+  const there = await statusAt(attempt, ufsPath);
+  if (!(await isAnyOf(attempt, [{ ufsFingerprint, lengthBytes }], ufsPath, there))) return null;
+  // Without a fingerprint, the old version may look the same.
+  const isOld = ufsFingerprint === "" && (await isAnyOf(attempt, target, ufsPath, there));
+  return isOld ? null : (there?.fingerprint ?? null);
+}

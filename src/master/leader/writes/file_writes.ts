@@ -1,0 +1,345 @@
+/**
+ * Serves the calls of a writer on the leader: open, add blocks, then publish or abort.
+ * @module
+ */
+
+import { hasReason, isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import { type BlockId, blockIdOf, containerIdOf, type InodeId } from "../../../common/ids.ts";
+import { invariant } from "../../../common/invariant.ts";
+import { orNull } from "../../../common/or_null.ts";
+import { nameOf, type Path, parentOf } from "../../../common/path.ts";
+import { decodeReceipt, type Receipt } from "../../../common/staging.ts";
+import { needsLeases, notStaged, removedOnceCreated } from "../../../common/written_file_error.ts";
+import type { Random } from "../../../world/ports.ts";
+import { firstResult } from "../../commands/first_results.ts";
+import type { MasterState } from "../../commands/state_machine.ts";
+import { storedParents } from "../../commands/writes/open.ts";
+import type {
+  Call,
+  CompleteFileOptions,
+  CreatedFile,
+  CreateFileOptions,
+  FileInfo,
+  Principal,
+} from "../../model/api.ts";
+import type { Command, CommandOf } from "../../model/command.ts";
+import { type DedupeRow, type Inode, isStored } from "../../model/inode.ts";
+import { targetOf } from "../../model/inode_tree.ts";
+import { hasLeases, type Lease, leaseOf, openFileOf } from "../../model/lease.ts";
+import { type Prepare, type Proposer, SYSTEM } from "../proposer.ts";
+import { roomFor } from "../quotas/quota_claims.ts";
+import { lookAtReplaced } from "../store_ops/replaced_files.ts";
+import type { UfsIntents } from "../store_ops/ufs_intents.ts";
+import type { UnseenFiles } from "../store_ops/unseen_files.ts";
+import { LINE_MAX } from "../sync/ufs_facts.ts";
+import { freshnessFor, type UfsLoader } from "../sync/ufs_loader.ts";
+import type { LeaseKeeper } from "./lease_keeper.ts";
+import { fileOfCaller, operationText } from "./path_only.ts";
+import { byWriter, unleasedCompletion, unleasedCreation } from "./unleased.ts";
+
+type Open = CommandOf<"openFile">;
+type Publish = CommandOf<"publishFile">;
+
+type Parts = {
+  readonly state: MasterState;
+  readonly proposer: Pick<Proposer, "propose" | "check">;
+  readonly intents: Pick<UfsIntents, "whenClear">;
+  readonly loader: UfsLoader;
+  readonly unseen: Pick<UnseenFiles, "checkDisk" | "checkClosed" | "statusInStore">;
+  readonly leases: LeaseKeeper;
+  readonly random: Random;
+  readonly umask: () => number;
+  readonly infoOf: (inode: Inode, path: Path) => FileInfo;
+  readonly change: (call: Call, command: Command, prepare?: Prepare) => Promise<DedupeRow>;
+  /** Loads what the store has on the way to a new file, and calls `look`. */
+  readonly prepareToMake: (call: Call, path: Path, look: () => Promise<void>) => Promise<void>;
+};
+
+/** Thousands of years; the journal takes no larger number than JavaScript keeps exactly. */
+const WAIT_MAX_MS = 2 ** 48;
+
+const firstBlockOf = (fileId: InodeId) => blockIdOf(containerIdOf(fileId), 0);
+
+export class FileWrites {
+  readonly #parts: Parts;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  async open(call: Call, path: Path, options: CreateFileOptions): Promise<CreatedFile> {
+    const { state, intents, change, prepareToMake } = this.#parts;
+    const { view } = state;
+    const open = this.#openCommand(call, path, options);
+    if (!hasLeases(view) && isStaged(open)) throw needsLeases(path);
+    const command = hasLeases(view) ? open : unleasedCreation(view, open);
+    let isRetry = true;
+    const { value } = await change(call, command, () => {
+      isRetry = false;
+      return prepareToMake(call, path, () => this.#lookBeforeOpen(call, open));
+    });
+    invariant(value.kind === "inode", "a created file has an id");
+    if (open.writeType === "through") {
+      // The worker needs the directory, which the store may still be creating.
+      const ufsPath =
+        leaseOf(view, value.id)?.staging?.ufsPath ?? view.mounts().resolve(path).ufsPath;
+      await intents.whenClear([ufsPath], "above");
+    }
+    // A retry may come after the first block was handed out.
+    const firstBlock = isRetry && options.firstBlock === "kept" ? undefined : options.firstBlock;
+    return this.#created(call, path, view.currentId(value.id), firstBlock);
+  }
+
+  #openCommand(call: Call, path: Path, options: CreateFileOptions): Open {
+    const { random, umask } = this.#parts;
+    const {
+      firstBlock,
+      isAsyncPersist,
+      isThrough,
+      tellsOfWriting,
+      placement = "named",
+      ...file
+    } = options;
+    const digits = () => random.uint32().toString(16).padStart(8, "0");
+    return {
+      kind: "openFile",
+      file: { path, ...file },
+      parentMode: 0o777 & ~umask(),
+      placement,
+      writeType: isThrough ? "through" : isAsyncPersist ? "async" : "cache",
+      holder: {
+        peer: call.peer ?? "",
+        operation: operationText(call.operationId),
+        isPathOnly: tellsOfWriting !== true,
+      },
+      takesBlock: firstBlock !== undefined,
+      stagingKey: isThrough ? digits() + digits() : "",
+    };
+  }
+
+  async #lookBeforeOpen({ principal }: Call, open: Open): Promise<void> {
+    const { state, proposer, unseen, leases } = this.#parts;
+    const { path, isOverwrite } = open.file;
+    if (open.writeType !== "async") await unseen.checkDisk(path);
+    if (open.writeType === "through") await this.#storeParents(principal, open);
+    if (isStaged(open)) return;
+    if (isOverwrite) return lookAtReplaced(this.#parts, path);
+    // An abandoned file gives way, unless it hides a stored one.
+    const there = targetOf(state.view.walk(path));
+    if (there?.kind !== "file" || there.isCompleted || isStored(there)) return;
+    if (leases.isWritten(there) || state.view.rules() < 1) return;
+    proposer.check(principal, { kind: "remove", path, isRecursive: false, isAlluxioOnly: true });
+    await proposer.propose(SYSTEM, { kind: "removeAbandoned", ended: [{ id: there.id, path }] });
+  }
+
+  /** Done before the file is created, so that an unavailable store leaves no incomplete file. */
+  async #storeParents(principal: Principal, open: Open): Promise<void> {
+    const { state, proposer, intents } = this.#parts;
+    const { view } = state;
+    const parent = storedParents(view.walk(parentOf(open.file.path)).inodes).at(-1);
+    const path = parent?.kind === "directory" && !parent.isInUfs ? view.pathOf(parent.id) : null;
+    if (path === null) return;
+    proposer.check(principal, open);
+    await orNull(proposer.propose(SYSTEM, { kind: "schedulePersist", path }));
+    await intents.whenClear([view.mounts().resolve(path).ufsPath], "above");
+  }
+
+  #created(
+    call: Call,
+    path: Path,
+    id: InodeId,
+    firstBlock: CreateFileOptions["firstBlock"],
+  ): CreatedFile {
+    const { state, leases, infoOf } = this.#parts;
+    const { view } = state;
+    const open = openFileOf(view, id);
+    const now = open?.path ?? view.pathOf(id);
+    if (now === null) throw removedOnceCreated(path);
+    const file = view.existing(id);
+    const hasBlock = open?.file.blockCount === 1;
+    const renewal = open && leases.renew(call, open.lease);
+    if (renewal !== null && firstBlock === "kept") renewal.hasSpareBlock = hasBlock;
+    const info = infoOf(file, now);
+    return Object.assign(info, {
+      // The requested path, even if another client has moved the file since.
+      path,
+      name: nameOf(path),
+      ufsPath: open?.lease.staging?.ufsPath ?? info.ufsPath,
+      isNamed: open === null ? undefined : open.lease.placement === "named",
+      firstBlockId: hasBlock && firstBlock === "given" ? firstBlockOf(id) : undefined,
+      roomBytes: state.hasQuotas() ? roomFor(view, file, now) : undefined,
+    });
+  }
+
+  /** @returns the lease of a file, valid or revoked */
+  renew(call: Call, fileId: InodeId | null) {
+    const lease = fileId === null ? null : leaseOf(this.#parts.state.view, fileId);
+    return lease && { lease, renewal: this.#parts.leases.renew(call, lease) };
+  }
+
+  async addBlock(call: Call, path: Path): Promise<BlockId> {
+    const { state, change } = this.#parts;
+    const { view } = state;
+    const held = this.renew(call, call.writtenFileId ?? fileOfCaller(view, call, path, null));
+    if (held?.renewal?.hasSpareBlock === true) {
+      // If this reply is lost, the file does without that number (model/file_blocks.ts).
+      held.renewal.hasSpareBlock = false;
+      const { fileId } = held.lease;
+      if (openFileOf(view, fileId)?.file.blockCount === 1) return firstBlockOf(fileId);
+    }
+    const command: Command =
+      held === null
+        ? byWriter(view, call, { kind: "newBlock", path })
+        : { kind: "addBlock", fileId: held.lease.fileId, path };
+    const { value } = await change(call, command);
+    invariant(value.kind === "block", "a new block has an id");
+    return value.blockId as bigint as BlockId;
+  }
+
+  /** @returns the file that this call, or its first attempt, has published */
+  async complete(call: Call, path: Path, options: CompleteFileOptions): Promise<InodeId | null> {
+    const { state, leases } = this.#parts;
+    const receipt = decodeReceipt(options.contentHash);
+    const named = call.writtenFileId ?? (receipt?.fileId as InodeId | undefined);
+    const held = this.renew(call, named ?? this.#closedBy(call, path, options));
+    if (held === null)
+      return this.#completeUnleased(
+        named === undefined ? call : { ...call, writtenFileId: named },
+        path,
+        options,
+      );
+    const { lease, renewal } = held;
+    if (renewal !== null) renewal.staged = receipt?.staged ?? null;
+    try {
+      const now = openFileOf(state.view, lease.fileId)?.path ?? path;
+      const { value } = await this.#publish(
+        call,
+        lease,
+        publishCommand(lease, now, options, receipt),
+      );
+      // A front end has repeated a whole upload whose first attempt had succeeded.
+      if (leaseOf(state.view, lease.fileId) !== null) await this.#revoke(call, lease, false);
+      leases.published(lease.fileId);
+      return value.kind === "inode" ? value.id : null;
+    } catch (error) {
+      // Alluxio's client never aborts, and no user could delete what it has staged.
+      const hasStaged = lease.staging !== null || lease.placement !== "named";
+      const isFinal = isRockpoolError(error) && error.status !== "UNAVAILABLE";
+      if (lease.holder.isPathOnly && hasStaged && isFinal && renewal !== null)
+        await this.#revoke(call, lease, true).catch(() => undefined); // else it expires
+      throw error;
+    }
+  }
+
+  /** The file of a path-only client. A retry has none: its path may have a new writer by now. */
+  #closedBy(call: Call, path: Path, options: CompleteFileOptions): InodeId | null {
+    const { view, store } = this.#parts.state;
+    const { principal, operationId } = call;
+    const command = unleasedCompletion(view, call, path, options);
+    if (firstResult(store, { principal, operationId, command }) !== null) return null;
+    return fileOfCaller(view, call, path, { createOperation: options.createOperation ?? null });
+  }
+
+  async #publish(call: Call, lease: Lease, command: Publish): Promise<DedupeRow> {
+    const { loader, unseen, change } = this.#parts;
+    const { place, staged } = command;
+    const prepare = async () => {
+      for (const seen of command.seen) await unseen.checkClosed({ ...call, seen });
+      // For a write-through file, the store itself checks the precondition.
+      if (place === null || staged !== null) return;
+      await loader.ensureLoadedForMove(place.path, freshnessFor(call), false);
+      if (lease.writeType === "async" || command.persistWaitMs >= 0)
+        await lookAtReplaced(this.#parts, place.path);
+    };
+    try {
+      return await change(call, command, prepare);
+    } catch (error) {
+      // The store had a file that the namespace has only now loaded.
+      if (!hasReason(error, "STALE_VERSION") || place?.isOverwrite !== true) throw error;
+      return change(call, command, prepare);
+    }
+  }
+
+  /** Also answers retries, and reports why a file has no lease any more. */
+  async #completeUnleased(call: Call, path: Path, options: CompleteFileOptions) {
+    const { state, proposer, loader, unseen, change } = this.#parts;
+    const { place, ufsLengthBytes } = options;
+    const command = unleasedCompletion(state.view, call, path, options);
+    const { value } = await change(call, command, async () => {
+      if (place !== undefined)
+        await loader.ensureLoadedForMove(place.path, freshnessFor(call), ufsLengthBytes !== null);
+      if (ufsLengthBytes === null || call.writtenFileId !== undefined) return;
+      // Alluxio's client also completes a file whose write has failed.
+      if ((await unseen.statusInStore(path))?.lengthBytes === ufsLengthBytes) return;
+      proposer.check(call.principal, command);
+      throw notStaged(state.view.mounts().resolve(path).ufsPath, ufsLengthBytes);
+    });
+    return value.kind === "inode" ? value.id : null;
+  }
+
+  /** @throws RockpoolError ALREADY_EXISTS when the file is complete; NOT_FOUND when it is gone */
+  async abort(call: Call, path: Path, fileId: InodeId): Promise<void> {
+    const { state, change } = this.#parts;
+    const { view } = state;
+    const lease = leaseOf(view, fileId);
+    if (lease !== null) return this.#revoke(call, lease, lease.holder.isPathOnly);
+    const writtenFileId = view.currentId(fileId);
+    const removal = {
+      kind: "remove",
+      path: view.pathOf(writtenFileId) ?? path,
+      isRecursive: false,
+      isAlluxioOnly: true,
+    } as const;
+    await change(call, byWriter(view, { ...call, writtenFileId }, removal));
+  }
+
+  async #revoke({ principal, operationId }: Call, lease: Lease, keepsRow: boolean): Promise<void> {
+    const { state, leases, change } = this.#parts;
+    const { fileId } = lease;
+    const path = state.view.pathOf(fileId) ?? lease.path;
+    // Without the call's guard: a holder may give up after its session has ended.
+    const { user, groups, isSuperuser } = principal;
+    const call = { principal: { user, groups, isSuperuser }, operationId };
+    await change(call, { kind: "revokeLease", fileId, path, keepsRow });
+    void leases.discardStaged(lease);
+  }
+}
+
+function isStaged({ placement }: Open): boolean {
+  return placement === "staged" || placement === "rewrite";
+}
+
+function publishCommand(
+  lease: Lease,
+  path: Path,
+  options: CompleteFileOptions,
+  receipt: Receipt | null,
+): Publish {
+  const { fileId } = lease;
+  const { ufsLengthBytes, persistWaitMs = 0 } = options;
+  const isThrough = lease.staging !== null && ufsLengthBytes !== null;
+  if (receipt !== null && (receipt.fileId !== fileId || !isThrough))
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      `The content hash for ${path} belongs to another write`,
+      "Write the file again",
+    );
+  // Only this many characters are compared with the store's fingerprint.
+  const fingerprint = receipt === null ? options.contentHash.slice(0, LINE_MAX) : "";
+  return {
+    kind: "publishFile",
+    fileId,
+    path,
+    place: options.place ?? null,
+    seen: options.seen ?? [],
+    lastBlock: options.lastBlock ?? null,
+    writtenBytes: receipt?.lengthBytes ?? options.writtenBytes ?? null,
+    ufsLengthBytes,
+    staged: isThrough ? (receipt?.staged ?? { kind: "file", fingerprint }) : null,
+    contentHash: fingerprint,
+    persistWaitMs: options.isAsyncPersist ? Math.max(-1, Math.min(persistWaitMs, WAIT_MAX_MS)) : -1,
+    xattr: options.xattr ?? {},
+    mode: options.mode ?? null,
+    ttlMs: options.ttlMs ?? null,
+  };
+}

@@ -1,0 +1,174 @@
+/**
+ * The leader's memory of write leases (model/lease.ts): their renewals, and hence their expiry.
+ *
+ * Every call of a holder renews its lease. Rockpool's clients also renew regularly. Alluxio's do
+ * not, and may fill a block for days without a call. A new leader counts from its election.
+ * @module
+ */
+import { isRockpoolError } from "../../../common/errors.ts";
+import type { InodeId } from "../../../common/ids.ts";
+import type { Staged } from "../../../common/staging.ts";
+import type { JournalSystem } from "../../../journal/api/journal_system.ts";
+import { forEachOf } from "../../../ufs/attempts.ts";
+import { pathWithinStore, type UfsRegistry } from "../../../ufs/ufs_uri.ts";
+import type { World } from "../../../world/ports.ts";
+import type { ApplyResult } from "../../commands/apply.ts";
+import type { MasterState } from "../../commands/state_machine.ts";
+import { isReserved } from "../../commands/store_ops/footprint.ts";
+import type { Call } from "../../model/api.ts";
+import { type Inode, NO_PARENT } from "../../model/inode.ts";
+import {
+  allLeases,
+  type Lease,
+  leaseOf,
+  openFileOf,
+  openFilesOn,
+  stagingPathsOf,
+} from "../../model/lease.ts";
+import type { NamespaceEvent } from "../master_event.ts";
+import { type Proposer, SYSTEM } from "../proposer.ts";
+
+/** A holder counts as gone so long after its connection has ended, or its renewals. */
+export const LEFT_MS = 10 * 60_000;
+/** The same when neither is known. Also how long a gone holder's named file is kept. */
+export const SILENT_MS = 24 * 60 * 60_000;
+/** How long the file of a holder is kept that never renews. */
+export const MUTE_MS = 7 * SILENT_MS;
+const SWEEP_MS = 60_000;
+const REVOKED_AT_ONCE = 64;
+
+export type Renewal = {
+  atMs: number;
+  client: Call["client"];
+  /** The block that came with the file has not been handed out yet. */
+  hasSpareBlock: boolean;
+  /** From the holder's last attempt to publish. */
+  staged: Staged | null;
+};
+
+type Parts = {
+  readonly journal: Pick<JournalSystem<ApplyResult>, "onLeadership">;
+  readonly state: MasterState;
+  readonly proposer: Pick<Proposer, "propose">;
+  readonly ufs: UfsRegistry;
+  readonly world: Pick<World, "clock">;
+  readonly onEvent: (event: NamespaceEvent) => void;
+};
+
+export class LeaseKeeper {
+  readonly #parts: Parts;
+  readonly #renewals = new Map<InodeId, Renewal>();
+  #electedMs: number;
+  #sweptMs: number;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    this.#electedMs = this.#nowMs();
+    this.#sweptMs = this.#electedMs;
+    parts.journal.onLeadership(() => {
+      this.#renewals.clear();
+      this.#electedMs = this.#nowMs();
+    });
+  }
+
+  #nowMs(): number {
+    return this.#parts.world.clock.monotonicMs();
+  }
+
+  /** @returns null unless the caller may be the holder */
+  renew({ client, principal }: Call, { fileId, user }: Lease): Renewal | null {
+    if (principal.user !== user && !principal.isSuperuser) return null;
+    const renewal = this.#renewals.get(fileId) ?? {
+      atMs: 0,
+      client,
+      hasSpareBlock: false,
+      staged: null,
+    };
+    renewal.atMs = this.#nowMs();
+    renewal.client = client;
+    this.#renewals.set(fileId, renewal);
+    return renewal;
+  }
+
+  /** The bytes of a small object, which are not journaled. */
+  inlineOf(fileId: InodeId): Extract<Staged, { kind: "inline" }> | null {
+    const staged = this.#renewals.get(fileId)?.staged;
+    return staged?.kind === "inline" ? staged : null;
+  }
+
+  published(fileId: InodeId): void {
+    this.#renewals.delete(fileId);
+  }
+
+  /** Whether a file is being written or overwritten by a client that may still be there. */
+  isWritten(inode: Inode | null): boolean {
+    if (inode?.kind !== "file") return false;
+    const { view } = this.#parts.state;
+    if (inode.isCompleted) return openFilesOn(view, inode).some(({ file }) => this.isWritten(file));
+    const renews = leaseOf(view, inode.id)?.holder.isPathOnly === false;
+    const isObserved = renews || this.#renewals.get(inode.id)?.client !== undefined;
+    return this.#absenceMs(inode.id) < (isObserved ? LEFT_MS : SILENT_MS);
+  }
+
+  #silenceMs(fileId: InodeId): number {
+    return this.#nowMs() - (this.#renewals.get(fileId)?.atMs ?? this.#electedMs);
+  }
+
+  /** 0 while the holder is connected. */
+  #absenceMs(fileId: InodeId): number {
+    const client = this.#renewals.get(fileId)?.client;
+    if (client === undefined) return this.#silenceMs(fileId);
+    return client.leftMs === null ? 0 : this.#nowMs() - client.leftMs;
+  }
+
+  #isExpired({ fileId, holder, placement }: Lease, isValid: boolean): boolean {
+    const absenceMs = this.#absenceMs(fileId);
+    if (isValid && holder.isPathOnly) return absenceMs >= MUTE_MS;
+    if (isValid && placement === "named") return absenceMs >= SILENT_MS;
+    // No user sees the rest, so it also goes when a connected client has forgotten it.
+    if (holder.isPathOnly) return absenceMs >= SILENT_MS || this.#silenceMs(fileId) >= MUTE_MS;
+    return absenceMs >= LEFT_MS || this.#silenceMs(fileId) >= SILENT_MS;
+  }
+
+  /** Must be called regularly while this master leads. */
+  async expire(): Promise<void> {
+    if (this.#nowMs() - this.#sweptMs < SWEEP_MS) return;
+    this.#sweptMs = this.#nowMs();
+    const { state, proposer, onEvent } = this.#parts;
+    const { view } = state;
+    for (const id of this.#renewals.keys())
+      if (leaseOf(view, id) === null) this.#renewals.delete(id);
+    await forEachOf(allLeases(view), REVOKED_AT_ONCE, async (lease) => {
+      const { fileId } = lease;
+      const open = openFileOf(view, fileId);
+      const isExpired = this.#isExpired(lease, open !== null);
+      const isRevokedShadow = open === null && view.inode(fileId)?.parentId === NO_PARENT;
+      if (!(isExpired || isRevokedShadow) || (open !== null && isReserved(view, open.path))) return;
+      const path = open?.path ?? lease.path;
+      try {
+        await proposer.propose(SYSTEM, { kind: "revokeLease", fileId, path, keepsRow: !isExpired });
+      } catch (error) {
+        if (leaseOf(view, fileId) === null) return; // its holder was faster
+        throw error;
+      }
+      void this.discardStaged(lease);
+      if (open !== null) onEvent({ kind: "abandonedRemoved", path });
+    });
+  }
+
+  /** Deletes what was staged under a revoked lease. If the store fails, it stays there, hidden. */
+  async discardStaged(lease: Lease): Promise<void> {
+    const { state, ufs, onEvent } = this.#parts;
+    const staged = this.#renewals.get(lease.fileId)?.staged;
+    const paths = stagingPathsOf(state.view, lease);
+    if (paths[0] === undefined || staged?.kind === "inline") return;
+    try {
+      const store = ufs(paths[0]);
+      if (staged?.kind === "upload") await store.discard?.(staged);
+      else for (const path of paths) await store.remove(pathWithinStore(path), false);
+    } catch (error) {
+      if (!isRockpoolError(error)) throw error;
+      onEvent({ kind: "backgroundFailed", what: `delete ${paths[0]}`, message: error.message });
+    }
+  }
+}

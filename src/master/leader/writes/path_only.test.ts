@@ -1,0 +1,75 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fileIdOfBlock } from "../../../common/ids.ts";
+import { at, CREATE_FILE, STATUS } from "../../namespace/master_fixture.ts";
+import { COMPLETE, createMaster, REMOVE, rejects, root } from "../ufs_fixture.ts";
+
+const PATH = at("/d/f");
+const OVERWRITE = { ...CREATE_FILE, isOverwrite: true };
+const from = (peer: string, low?: bigint) => ({
+  ...root,
+  peer,
+  operationId: low === undefined ? null : { high: 0n, low },
+});
+
+for (const how of ["overwritten", "deleted with its directory"])
+  test(`a writer whose file was ${how} stays out of the next one, also after a failover`, async () => {
+    const first = createMaster();
+    await first.fileSystem.createFile(from("a:1"), PATH, CREATE_FILE);
+    if (how !== "overwritten") await first.fileSystem.remove(root, at("/d"), REMOVE);
+    const { id } = await first.fileSystem.createFile(from("b:1"), PATH, OVERWRITE);
+    await rejects(first.fileSystem.newBlockId(from("a:1"), PATH), "NOT_FOUND");
+    const { fileSystem } = first.takeOver();
+    await rejects(fileSystem.newBlockId(from("a:2"), PATH), "NOT_FOUND");
+    await rejects(fileSystem.completeFile(from("a:2"), PATH, COMPLETE), "NOT_FOUND");
+    assert.equal(fileIdOfBlock(await fileSystem.newBlockId(from("b:2"), PATH)), id);
+    await fileSystem.completeFile(from("b:2"), PATH, COMPLETE);
+  });
+
+test("of two writers on one host, a new connection is refused unless it repeats its create's id", async () => {
+  const { fileSystem } = createMaster();
+  await fileSystem.createFile(from("a:1", 1n), PATH, CREATE_FILE);
+  await fileSystem.createFile(from("a:2", 2n), PATH, OVERWRITE);
+  await rejects(fileSystem.newBlockId(from("a:3"), PATH), "NOT_FOUND", /cannot tell/);
+  await fileSystem.newBlockId(from("a:2"), PATH);
+  const complete = (low: bigint) =>
+    fileSystem.completeFile(from("a:3"), PATH, { ...COMPLETE, createOperation: { high: 0n, low } });
+  await rejects(complete(1n), "NOT_FOUND");
+  await complete(2n);
+});
+
+test("a retried completion leaves the path's next writer alone", async () => {
+  const { fileSystem } = createMaster();
+  await fileSystem.createFile(from("a:1"), PATH, CREATE_FILE);
+  await fileSystem.completeFile(from("a:1", 1n), PATH, COMPLETE);
+  await fileSystem.createFile(from("b:1"), PATH, OVERWRITE);
+  await fileSystem.completeFile(from("a:1", 1n), PATH, COMPLETE);
+  await fileSystem.newBlockId(from("b:1"), PATH);
+});
+
+test("calls by path never reach a file that is written by its id", async () => {
+  const first = createMaster();
+  await first.fileSystem.createFile(from("a:1"), PATH, { ...CREATE_FILE, tellsOfWriting: true });
+  const { fileSystem } = first.takeOver();
+  await rejects(fileSystem.newBlockId(from("a:1"), PATH), "NOT_FOUND");
+  await rejects(fileSystem.completeFile(from("a:1"), PATH, COMPLETE), "NOT_FOUND");
+});
+
+for (const isOldFirst of [true, false])
+  test(`a rotated log and its successor keep their own blocks (old closed first: ${isOldFirst})`, async () => {
+    const { fileSystem, blockNamespace } = createMaster();
+    const begin = async (lengthBytes: number) => {
+      await fileSystem.createFile(root, PATH, CREATE_FILE);
+      const blockId = await fileSystem.newBlockId(root, PATH);
+      return async () => {
+        await blockNamespace.commitBlock(blockId, lengthBytes);
+        await fileSystem.completeFile(root, PATH, COMPLETE);
+      };
+    };
+    const closeOld = await begin(3);
+    await fileSystem.rename(root, PATH, at("/old"), { isOverwrite: false });
+    const closeNew = await begin(5);
+    for (const close of isOldFirst ? [closeOld, closeNew] : [closeNew, closeOld]) await close();
+    assert.equal((await fileSystem.getStatus(root, at("/old"), STATUS)).lengthBytes, 3);
+    assert.equal((await fileSystem.getStatus(root, PATH, STATUS)).lengthBytes, 5);
+  });

@@ -1,0 +1,62 @@
+/**
+ * Finds the lease for a call of Alluxio's client, which names an open file only by the path at
+ * which it was created. Pure.
+ *
+ * Mostly one writer has opened that path. Otherwise the call's connection or host must tell which
+ * one is calling, or it fails. Two open streams of one process at one path cannot be told apart.
+ * @module
+ */
+import type { InodeId } from "../../../common/ids.ts";
+import type { Path } from "../../../common/path.ts";
+import { ambiguousWriter } from "../../../common/written_file_error.ts";
+import type { Call, OperationId } from "../../model/api.ts";
+import { blockIdsOf } from "../../model/file_blocks.ts";
+import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
+import { type Lease, leaseOf, leasesAt, openFileOf } from "../../model/lease.ts";
+
+export function operationText(id: OperationId | null): string {
+  return id === null ? "" : `${id.high.toString(36)}.${id.low.toString(36)}`;
+}
+
+const hostOf = (peer: string) => peer.slice(0, peer.lastIndexOf(":"));
+
+/**
+ * @param closing set for a completion. That of ASYNC_THROUGH repeats the create's operation id
+ * @returns the caller's file, whose lease may be revoked; null when it has no lease there
+ * @throws RockpoolError NOT_FOUND when unsure
+ */
+export function fileOfCaller(
+  view: NamespaceView,
+  { peer = "", principal }: Call,
+  path: Path,
+  closing: { readonly createOperation: OperationId | null } | null,
+): InodeId | null {
+  let leases = leasesAt(view, path);
+  if (leases.length === 0) return renamedTo(view, path, peer);
+  const operation = operationText(closing?.createOperation ?? null);
+  const clues: readonly ((lease: Lease) => boolean)[] = [
+    ({ holder }) => operation !== "" && holder.operation === operation,
+    ({ user }) => user === principal.user,
+    ({ holder }) => holder.peer === peer,
+    ({ holder }) => hostOf(holder.peer) === hostOf(peer),
+  ];
+  for (const clue of clues) if (leases.some(clue)) leases = leases.filter(clue);
+  if (new Set(leases.map(({ holder }) => holder.peer)).size > 1) throw ambiguousWriter(path);
+  // The process has given its earlier files up, or has rotated a log and now closes the old one.
+  const closed =
+    closing === null ? undefined : leases.slice(0, -1).find((one) => hasBlocks(view, one));
+  return (closed ?? leases.at(-1))?.fileId ?? null;
+}
+
+/** Alluxio's client commits blocks only when it closes their file. */
+function hasBlocks(view: NamespaceView, { fileId }: Lease): boolean {
+  const open = openFileOf(view, fileId);
+  return open !== null && blockIdsOf(open.file).some((id) => view.blockRow(id) !== null);
+}
+
+/** The file at a path, if this very connection has opened it under another name. */
+function renamedTo(view: NamespaceView, path: Path, peer: string): InodeId | null {
+  const file = targetOf(view.walk(path));
+  const lease = file === null ? null : leaseOf(view, file.id);
+  return lease?.holder.isPathOnly === true && lease.holder.peer === peer ? lease.fileId : null;
+}
