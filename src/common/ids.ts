@@ -66,8 +66,8 @@ export function usableContainerId(counter: bigint): bigint {
 }
 
 /**
- * Files have at most a million blocks, so the two highest bits of a sequence are free. The other one
- * marks the blocks of edits (revisions.ts).
+ * Files have at most a million blocks, so the two highest bits of a sequence are free. The other
+ * one marks the blocks of edits (revisions.ts).
  */
 const PARTIAL_BIT = 0x80_0000n;
 

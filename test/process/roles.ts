@@ -7,6 +7,7 @@ import { readFileSync } from "node:fs";
 import { isRockpoolError } from "../../src/common/errors.ts";
 import * as blockMaster from "../../src/proto/gen/block_master.ts";
 import * as blockWorker from "../../src/proto/gen/block_worker.ts";
+import * as edits from "../../src/proto/gen/edits.ts";
 import * as fileSystemMaster from "../../src/proto/gen/file_system_master.ts";
 import * as journalMaster from "../../src/proto/gen/journal_master.ts";
 import * as masterRole from "../../src/proto/gen/master_role.ts";
@@ -23,6 +24,7 @@ type Shape = MethodShape<unknown, unknown>;
 type Service = { readonly name: string; readonly methods: Readonly<Record<string, Shape>> };
 
 const MODULES = [
+  edits,
   ...[blockMaster, blockWorker, fileSystemMaster, journalMaster, metaMaster, metricMaster],
   ...[internal, masterRole, sasl, version],
 ];
@@ -55,10 +57,14 @@ function* allMethods(): Iterable<{ readonly name: string; readonly shape: Shape 
 
 /** A request that names the file, in whichever fields the method has. */
 function requestFor(name: string, { path, blockId }: File): unknown {
+  const fileId = blockId | 0xff_ffffn;
+  if (name.startsWith("FileEdits/"))
+    return { fileId, revision: 1, isFromEnd: true, lengthMinBytes: 0 };
   const others: Readonly<Record<string, unknown>> = {
     AddQuorumServer: { address: "localhost:1" },
     AddToken: { user: "eve", hash: new Uint8Array(32), canWrite: false },
     GetOnlyCopies: { workerHost: "localhost", workerWebPort: 0 },
+    Derive: { block: { id: blockId | 0x40_0000n, lengthBytes: 1, isFull: false } },
     GetQuotas: {},
     SetQuota: { user: "eve" },
     FindToken: { hash: new Uint8Array(32) },

@@ -66,8 +66,8 @@ export function checkEditable(context: CheckContext, fileId: InodeId) {
 }
 
 /**
- * Whether the file's id cannot name the blocks of this edit. After a restore, workers may have other
- * bytes under its next serials.
+ * Whether the file's id cannot name the blocks of this edit. After a restore, workers may have
+ * other bytes under its next serials.
  */
 export function needsNewId(view: NamespaceView, file: FileInode, shape: EditShape): boolean {
   const { revision, runs } = planEdit(file, shape).layout;

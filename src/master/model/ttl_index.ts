@@ -10,6 +10,7 @@
 import { ByteReader, ByteWriter } from "../../common/bytes.ts";
 import type { InodeId } from "../../common/ids.ts";
 import type { KeyValueReader, KeyValueTransaction } from "../../kv/kv.ts";
+import { shownPersistenceOf } from "./edits/revisions.ts";
 import type { Inode } from "./inode.ts";
 
 export const TTL_TABLE = 0xf3;
@@ -26,7 +27,7 @@ export function ttlEndOf(inode: Inode): number | null {
   const isKept =
     inode.kind === "file" &&
     ((ttlAction === "FREE" && persistence !== "PERSISTED") ||
-      (ttlAction === "DELETE_ALLUXIO" && persistence === "TO_BE_PERSISTED"));
+      (ttlAction === "DELETE_ALLUXIO" && shownPersistenceOf(inode) === "TO_BE_PERSISTED"));
   return isKept ? null : Math.min(inode.createdMs + inode.ttlMs, Number.MAX_SAFE_INTEGER);
 }
 

@@ -175,6 +175,9 @@ test("GetStatus carries every field, and addresses equal to those in the list of
     lastAccessTimeMs: 1_700_000_000_003,
     xattr: new Map([["k", Uint8Array.of(1, 2)]]),
     mediumType: [],
+    revision: undefined,
+    storedRevision: undefined,
+    posix: undefined,
   });
   assert.deepEqual(
     fileBlockInfos.map(({ offset, blockInfo }) => [offset, blockInfo?.blockId, blockInfo?.length]),

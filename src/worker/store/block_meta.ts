@@ -17,8 +17,8 @@
  * length: the masters decide what becomes of such a block, which may be the only copy
  * (found_blocks.ts). Steps to remove a block: remove the data, then the side file.
  *
- * An append links a block's file to a new id and extends it. So a file may be longer than its block,
- * whose length is that in the side file.
+ * An append links a block's file to a new id and extends it. So a file may be longer than its
+ * block, whose length is that in the side file.
  * @module
  */
 import { basename, dirname, join } from "node:path";

@@ -105,7 +105,7 @@ export async function openSource(range: BlockRange, deps: ReadDeps): Promise<Blo
   );
 }
 
-/** Readers without options of the store ask the masters themselves, so they get no error of these. */
+/** Readers without store options ask the masters themselves, and get NOT_FOUND for any error. */
 async function locate({ blockId, ufs }: BlockRange, deps: ReadDeps): Promise<Located> {
   const ask = (signal?: AbortSignal) => deps.storeFiles.locate(blockId, signal);
   if (ufs !== null) return ask();

@@ -1,7 +1,7 @@
 /**
  * Derive: writes a block of an edit from the client's bytes and from its base, the block that it
- * replaces. The base never changes. A block that begins with all of its base shares the base's file,
- * so an append writes only its own bytes.
+ * replaces. The base never changes. A block that begins with all of its base shares the base's
+ * file, so an append writes only its own bytes.
  * @module
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
@@ -66,7 +66,7 @@ export function blockEditsTable(deps: Deps): ServiceTable {
   return { name: BlockEdits.name, isAuthenticated: true, methods: [derive] };
 }
 
-/** Frees the bases of a file's earlier edits. Until the next heartbeat they could fill the cache. */
+/** Frees the bases of a file's earlier edits, which could fill the cache between heartbeats. */
 class FormerBases {
   readonly #deps: Deps;
   readonly #byFile = new BoundedMap<InodeId, readonly BlockId[]>(FILES_MAX);

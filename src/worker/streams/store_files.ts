@@ -9,8 +9,8 @@
  * OUT_OF_RANGE. After this status Alluxio's clients, too, give up the stream and look the file up
  * again; after any other they would retry for minutes.
  *
- * An edited file keeps its id while the store gets new revisions. So the masters are asked about each
- * of its blocks: at which offset it is, and which stored versions have it.
+ * An edited file keeps its id while the store gets new revisions. So the masters are asked about
+ * each of its blocks: at which offset it is, and which stored versions have it.
  * @module
  */
 import { BoundedMap } from "../../common/bounded_map.ts";

@@ -239,7 +239,7 @@ export const appendsUnderFaults: Case = async (cluster, random) => {
     }
   };
   for (const [round, kind] of random.shuffled(FAULTS).entries()) {
-    const fault = { kind, on: "ms", nth: 1 + random.below(100), durationMs: 2500 } as const;
+    const fault = { kind, on: "ms", nth: 1 + random.below(30), durationMs: 2500 } as const;
     cluster.injectFaults({ salt: random.below(1000), steps: [], faults: [fault] });
     await Promise.all(["a", "b", "c"].map((name) => appender(name + round)));
     assert.deepEqual(await cluster.heal(), [kind]);

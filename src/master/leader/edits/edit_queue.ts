@@ -25,7 +25,7 @@ export class EditQueue {
     this.#onExpired = onExpired;
   }
 
-  /** Runs `begin` after the file's earlier edits. The next one waits for the lease of its result. */
+  /** Runs `begin` after the file's earlier edits. The next one waits until its lease ends. */
   enter<T extends EditRef>(fileId: InodeId, begin: () => Promise<T>): Promise<T> {
     const begun = (this.#tails.get(fileId) ?? Promise.resolve()).then(begin);
     const tail: Promise<void> = begun
