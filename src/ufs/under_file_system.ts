@@ -119,6 +119,8 @@ export type UfsMoving = UfsReplacing &
     readonly onVisible?: (() => void) | undefined;
     /** Called when a file was moved by a copy, if the store has named the copy's version. */
     readonly onCopied?: ((copy: UfsCopy) => void) | undefined;
+    /** The same for each file of a moved directory, by its path within that. */
+    readonly onCopiedBelow?: ((path: string, copy: UfsCopy) => void) | undefined;
     /**
      * The kind that is meant. A directory in the place of a file is refused, and in a bucket an
      * object of a directory's name stays. Left out: whatever has the old name is moved.
@@ -404,6 +406,8 @@ export interface UnderFileSystem {
   realRoot?(): Promise<string | null>;
   /** Whether a path below the root is a symbolic link. Missing in stores without links. */
   isLink?(path: string): Promise<boolean>;
+  /** Whether all masters see the same inode number for a file, so that `stem` is not enough. */
+  hasStableInodes?(path: string): Promise<boolean>;
   /** Space as `df` counts it; null when the store does not tell. */
   space(): Promise<UfsSpace | null>;
 }

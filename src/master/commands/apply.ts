@@ -86,7 +86,7 @@ import {
 } from "./restore.ts";
 import { checkGuard, checkSetLock, endSession, openSession, setLock } from "./session.ts";
 import { checkSetAcl, setAcl } from "./set_acl.ts";
-import { intentsDone, intentsResolved, partlyDeleted } from "./store_ops/commit.ts";
+import { filesCopied, intentsDone, intentsResolved, partlyDeleted } from "./store_ops/commit.ts";
 import { settleRefusals } from "./store_ops/refusals.ts";
 import { checkUnreserved, reserve } from "./store_ops/reserve.ts";
 import {
@@ -292,6 +292,8 @@ export function check(context: CheckContext, command: Command): (change: ChangeC
       return (change) => intentsDone(change, command);
     case "intentsResolved":
       return (change) => intentsResolved(change, command, check);
+    case "filesCopied":
+      return (change) => filesCopied(change, command);
     case "partlyDeleted":
       return (change) => partlyDeleted(change, command);
     case "settleRefusals":

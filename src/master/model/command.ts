@@ -261,6 +261,8 @@ const command = union({
   ],
   /** The store has deleted these inodes of a tree, and refuses to delete the kept directories. */
   partlyDeleted: [57, struct({ gone: list(inodeId), kept: list(inodeId) })],
+  /** The new fingerprints of files whose reserved directory a bucket has moved by copying it. */
+  filesCopied: [96, struct({ files: list(struct({ id: inodeId, ufsFingerprint: text })) })],
   /** Deletes inodes of trees that were removed. */
   reclaim: [14, struct({ inodesMax: uint })],
   /**

@@ -72,6 +72,7 @@ const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
   revokeLease: 12,
   intentsResolved: 12,
   partlyDeleted: 12,
+  filesCopied: 12,
 };
 
 export function minimumRules(command: Command): number {

@@ -24,8 +24,8 @@ import type { TreeEntry, TreeStore } from "../known_tree.ts";
 import { type Confirm, nameTaken, TEMPORARY_PREFIX } from "../under_file_system.ts";
 import { type HeldNames, holdFolder, O_PATH, synced } from "./held_folder.ts";
 import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
+import { isMeantFile } from "./local_inodes.ts";
 import { dropOldName, exactStats, isSameFile } from "./local_old_name.ts";
-import { versionOf } from "./local_reader.ts";
 import type { StepCheck, Steps } from "./lost_calls.ts";
 
 /** Errors of file systems that have no hard links, or allow only the owner to make them. */
@@ -307,7 +307,7 @@ export const localTree = (names: HeldNames, check: StepCheck, confirm?: Confirm)
       if (isMeant !== undefined) {
         const stats = await lstat(held).catch(nullIfNowhere);
         // A link has no bytes to lose.
-        if (stats?.isFile() && !isMeant(versionOf(stats))) return false;
+        if (stats?.isFile() && !(await isMeantFile(held, stats, isMeant))) return false;
       }
       await confirm?.();
       check();

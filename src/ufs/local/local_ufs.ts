@@ -62,6 +62,7 @@ import {
   removeTree,
   UNFINISHED_MODE,
 } from "./local_folders.ts";
+import { hasStableInodes, isMeantFile } from "./local_inodes.ts";
 import { type ListedStore, listFolder } from "./local_listing.ts";
 import {
   changeInside,
@@ -509,7 +510,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       if (clean === this.#root) throw rootStays(path);
       try {
         const stats = await lstat(clean);
-        if (stats.isFile() && isMeant?.(versionOf(stats)) === false) throw othersStay(path);
+        if (stats.isFile() && !(await isMeantFile(clean, stats, isMeant))) throw othersStay(path);
         await confirm?.();
         check();
         if (!stats.isDirectory()) await unlink(clean);
@@ -589,6 +590,10 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     const give = (uid: number, gid: number) =>
       changeInside(this.#root, path, (itself) => chown(itself, uid, gid), check);
     return this.#accounts.give(give, to.owner, to.group);
+  }
+
+  hasStableInodes(path: string): Promise<boolean> {
+    return this.#atOnce("measure", [path], () => hasStableInodes(dirname(path)));
   }
 
   async space(): Promise<UfsSpace | null> {

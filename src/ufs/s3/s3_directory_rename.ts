@@ -17,9 +17,10 @@ import { createHash, randomBytes } from "node:crypto";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { forEachOf } from "../attempts.ts";
 import { isFinal } from "../store_error.ts";
-import { TEMPORARY_PREFIX, type UfsConfirming } from "../under_file_system.ts";
+import { TEMPORARY_PREFIX, type UfsConfirming, type UfsMoving } from "../under_file_system.ts";
 import type { ObjectBucket, S3Object } from "./s3_client.ts";
 import { exists, folderOf, IN_THE_WAY, nameOf, prefixOf, requireFitting } from "./s3_keys.ts";
+import { versionOf } from "./s3_known.ts";
 import { isAfter, type ListedKey, OrderedKeys } from "./s3_listing.ts";
 import { MOVES_MAX, type S3Mover } from "./s3_move.ts";
 import type { S3Remover } from "./s3_remover.ts";
@@ -35,7 +36,7 @@ import {
 
 const COPIES_AT_ONCE = 16;
 
-type Parts = UfsConfirming & {
+type Parts = Pick<UfsMoving, "confirm" | "onCopiedBelow"> & {
   readonly bucket: ObjectBucket;
   readonly mover: S3Mover;
   readonly remover: S3Remover;
@@ -52,6 +53,7 @@ export class S3DirectoryRename {
   readonly #halfDone: Set<string>;
   /** Called before each copy and removal: others may have new files at the old names by then. */
   readonly #confirm: NonNullable<UfsConfirming["confirm"]>;
+  readonly #onCopied: UfsMoving["onCopiedBelow"];
   readonly #from: string;
   readonly #to: string;
   readonly #note: string;
@@ -75,13 +77,18 @@ export class S3DirectoryRename {
   #mayBeHalfDone = false;
 
   /** @param from key of the directory, as `to` */
-  constructor({ bucket, mover, remover, halfDone, confirm }: Parts, from: string, to: string) {
+  constructor(
+    { bucket, mover, remover, halfDone, confirm, onCopiedBelow }: Parts,
+    from: string,
+    to: string,
+  ) {
     const digest = createHash("sha256").update(`${from}\0${to}`).digest("hex").slice(0, 32);
     this.#bucket = bucket;
     this.#mover = mover;
     this.#remover = remover;
     this.#halfDone = halfDone;
     this.#confirm = confirm ?? (() => {});
+    this.#onCopied = onCopiedBelow;
     this.#from = prefixOf(from);
     this.#to = prefixOf(to);
     this.#note = `${folderOf(to)}${TEMPORARY_PREFIX}rename.${digest}`;
@@ -284,7 +291,7 @@ export class S3DirectoryRename {
         this.#isSorted &&= isAfter(object.key, former);
         former = object.key;
         const copy = this.#isBegun ? await copies.find(this.#newKeyOf(object.key)) : null;
-        if (copy !== null && (await this.#isCopy(copy, object))) this.#add(object);
+        if (copy !== null && (await this.#isCopy(copy, object))) this.#add(object, copy.etag);
         // The listing lacks copies that arrive late, and may hide those in another order.
         else if (!(await this.#isNew(object))) missing.push({ object, mayHaveCopy: this.#isBegun });
       }
@@ -300,7 +307,10 @@ export class S3DirectoryRename {
     return this.#from + key.slice(this.#to.length);
   }
 
-  #add(object: ListedKey): void {
+  /** @param fingerprint of its copy; "" when that is unknown */
+  #add(object: ListedKey, fingerprint: string): void {
+    const copy = { original: versionOf({ ...object, formerEtags: [] }), fingerprint };
+    if (fingerprint !== "") this.#onCopied?.(object.key.slice(this.#from.length), copy);
     this.#copied.add(object);
     this.#lastCopied.set(object);
   }
@@ -315,8 +325,7 @@ export class S3DirectoryRename {
       const { key } = source.object;
       await this.#confirm();
       try {
-        await this.#copy(source);
-        this.#add(source.object);
+        this.#add(source.object, await this.#copy(source));
       } catch (error) {
         const isChanged = error instanceof OriginalChanged;
         if (!isChanged && !isRockpoolError(error, "NOT_FOUND")) throw error;
@@ -330,11 +339,12 @@ export class S3DirectoryRename {
     await this.#copyAll(rewritten, attempts + 1);
   }
 
-  async #copy({ object, mayHaveCopy }: Source): Promise<void> {
+  /** @returns the etag of the copy, or "" */
+  async #copy({ object, mayHaveCopy }: Source): Promise<string> {
     const to = this.#newKeyOf(object.key);
     // Some stores take longer keys, which could not be read here afterwards.
     if (Buffer.byteLength(to) > Buffer.byteLength(object.key)) requireFitting(to, this.#bucket.uri);
-    if (await this.#isHidden(object)) return;
+    if (await this.#isHidden(object)) return "";
     // XML cannot hold most control characters, and not all stores encode them.
     if (object.key.includes("\ufffd") && (await this.#bucket.head(object.key)) === null)
       throw new RockpoolError(
@@ -343,14 +353,15 @@ export class S3DirectoryRename {
         "Rename it first, to a name without control characters",
       );
     // Empty objects of directories are written anew: some stores cannot copy them.
-    if (to.endsWith("/") && object.lengthBytes === 0) return this.#bucket.put(to, new Uint8Array());
+    if (to.endsWith("/") && object.lengthBytes === 0)
+      return this.#bucket.put(to, new Uint8Array()).then(() => "");
     const there = mayHaveCopy ? await this.#bucket.head(to) : null;
     if (there !== null && !(await this.#isOlderCopy(there, object.key)))
       throw exists(`/${to}`, IN_THE_WAY);
     const replaces = there === null ? "nothing" : { etag: there.etag };
-    await (mayHaveCopy
+    return mayHaveCopy
       ? this.#mover.copy(object.key, to, object, replaces, this.#confirm)
-      : this.#mover.copyToFree(object.key, to, object, this.#confirm));
+      : this.#mover.copyToFree(object.key, to, object, this.#confirm);
   }
 
   /** Whether a file has the name of a directory's object, before or after it was moved. */

@@ -464,9 +464,9 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const source = this.#check(from);
     const target = this.#check(to);
     if (source === target) return;
-    const { confirm } = options;
+    const { confirm, onCopiedBelow } = options;
     const [bucket, mover, remover] = [this.#bucket, this.#mover, this.#remover];
-    const parts = { bucket, mover, remover, halfDone: this.#halfDone, confirm };
+    const parts = { bucket, mover, remover, halfDone: this.#halfDone, confirm, onCopiedBelow };
     const directory = new S3DirectoryRename(parts, source, target);
     const isRepeated = options.kind === "directory" && options.isFirst === false;
     await directory.attempt(() => this.#rename(source, target, options, directory), isRepeated);

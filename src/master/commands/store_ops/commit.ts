@@ -191,3 +191,14 @@ export function partlyDeleted(
   for (const id of kept) if (view.inode(id)?.kind === "directory") distrust(editor, id);
   return NOTHING;
 }
+
+export function filesCopied(
+  { editor }: ChangeContext,
+  { files }: CommandOf<"filesCopied">,
+): Outcome {
+  for (const { id, ufsFingerprint } of files) {
+    const file = editor.view.inode(id);
+    if (file?.kind === "file") editor.put({ ...file, ufsFingerprint });
+  }
+  return NOTHING;
+}

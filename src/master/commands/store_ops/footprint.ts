@@ -115,6 +115,7 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "adoptRules":
     case "commitBlock":
     case "endRestore":
+    case "filesCopied":
     case "free":
     case "initializeNamespace":
     case "intentsDone":

@@ -34,6 +34,7 @@ export type Attempt = {
   readonly mayBeDone: boolean;
   /** When the intent was journaled. */
   readonly madeMs: number;
+  readonly onCopiedBelow?: UfsMoving["onCopiedBelow"];
   /** The bytes of a small object, if its writer has sent them to this leader. */
   readonly inlineOf?: (fileId: InodeId) => StagedObject | null;
 };
@@ -62,6 +63,18 @@ export async function hasAnyOf(attempt: Attempt, versions: Versions, ufsPath: st
   return isAnyOf(attempt, versions, ufsPath, await statusAt(attempt, ufsPath));
 }
 
+/** Stricter than `isAnyOf`, which also accepts the inode number that a worker has seen. */
+async function isReplaceable(
+  attempt: Attempt,
+  versions: Versions,
+  ufsPath: string,
+  found: UfsStatus | null,
+) {
+  if (found === null || !(await isAnyOf(attempt, versions, ufsPath, found))) return false;
+  if (isOneOf(versions)({ formerFingerprints: [], stem: "", ...found })) return true;
+  return (await attempt.store.hasStableInodes?.(pathWithinStore(ufsPath))) !== true;
+}
+
 /** Options that replace one of these versions and no other, by a check right before the change. */
 export async function inPlaceOf(
   attempt: Attempt,
@@ -69,11 +82,13 @@ export async function inPlaceOf(
   ufsPath: string,
 ): Promise<UfsMoving & { readonly replaces: boolean }> {
   const { confirm } = attempt;
-  if (!(await hasAnyOf(attempt, versions, ufsPath))) return { replaces: false, confirm };
+  const first = versions.length === 0 ? null : await statusAt(attempt, ufsPath);
+  if (!(await isReplaceable(attempt, versions, ufsPath, first)))
+    return { replaces: false, confirm };
   const confirmVersion = async () => {
     await confirm();
     const found = await statusAt(attempt, ufsPath);
-    if (found !== null && !(await isAnyOf(attempt, versions, ufsPath, found)))
+    if (found !== null && !(await isReplaceable(attempt, versions, ufsPath, found)))
       throw new RockpoolError(
         "ALREADY_EXISTS",
         `Others have just written ${ufsPath}, which stays as it is`,
@@ -95,7 +110,7 @@ export async function renameOver(
   { fromUfsPath, toUfsPath, target }: Rename,
   kind: "file" | "directory",
 ): Promise<{ readonly copy?: UfsCopy } | null> {
-  const { store, confirm, mayBeDone } = attempt;
+  const { store, confirm, mayBeDone, onCopiedBelow } = attempt;
   // A bucket's driver checks the version with a request that it makes anyway.
   const condition = isBucket(attempt)
     ? { replaces: target.length > 0, isExact: true, isMeant: isOneOf(target), confirm }
@@ -104,7 +119,14 @@ export async function renameOver(
   const onCopied = (copy: UfsCopy) => {
     moved = { copy };
   };
-  const options = { ...condition, confirmStep: confirm, kind, isFirst: !mayBeDone, onCopied };
+  const options = {
+    ...condition,
+    confirmStep: confirm,
+    kind,
+    isFirst: !mayBeDone,
+    onCopied,
+    onCopiedBelow,
+  };
   try {
     await store.rename(pathWithinStore(fromUfsPath), pathWithinStore(toUfsPath), options);
     return moved;

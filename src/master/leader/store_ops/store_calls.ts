@@ -12,7 +12,9 @@ import type { Command } from "../../model/command.ts";
 import { versionsInStore } from "../../model/inode.ts";
 import { type ActionOf, type IntentRow, type StoreAction, ufsPathsOf } from "../../model/intent.ts";
 import { inodeAt } from "../../model/store_paths.ts";
+import { failAsLeader } from "../leader_error.ts";
 import { LINE_MAX } from "../sync/ufs_facts.ts";
+import { CopiedFiles } from "./copied_files.ts";
 import { deleteFrom, lossesBelow } from "./deletes.ts";
 import { move } from "./moves.ts";
 import { commitFile, mayBeNamed } from "./persisted_file.ts";
@@ -48,7 +50,12 @@ export async function execute(
     if (mayBeDone) await syncPaths(attempt, action);
     // Drivers confirm right before each delete and rename, which can be withdrawn until then.
     if (action.kind !== "move" && !action.kind.startsWith("remove")) await attempt.confirm();
-    const fingerprint = (await carryOut(attempt, action)) ?? "";
+    const isHeldMove = action.kind === "move" && intent.held !== undefined;
+    const copies = isHeldMove ? new CopiedFiles(view, action.inodeId) : null;
+    const fingerprint = (await carryOut({ onCopiedBelow: copies?.note, ...attempt }, action)) ?? "";
+    // The store has made the change, so a failure of the journal must lead to a retry.
+    for (const command of copies?.commands() ?? [])
+      await journal(command).catch((error: unknown) => failAsLeader(error, "UNAVAILABLE"));
     return { refusal: null, conflict: null, ufsFingerprint: fingerprint.slice(0, LINE_MAX) };
   } catch (refusal) {
     if (isRockpoolError(refusal) && refusal.reason === "RESEND")

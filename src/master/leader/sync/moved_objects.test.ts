@@ -1,8 +1,10 @@
 /** Renames in stores of objects, which copy and may give copies other etags. */
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
+import { RockpoolError } from "../../../common/errors.ts";
 import { FakeS3 } from "../../../ufs/s3/s3_fixture.ts";
 import { S3UnderFileSystem } from "../../../ufs/s3/s3_ufs.ts";
+import { decodeEntry } from "../../model/command.ts";
 import {
   at,
   CREATE_FILE,
@@ -41,7 +43,7 @@ test("files in a renamed directory stay the same ones when they have other etags
     s3.asked = [];
     assert.deepEqual(await list(master, "/e", always), ["/e/f", "/e/sub", "/e/sub/g"]);
     const looks = s3.asked.filter((asked) => asked === "HEAD e/f").length;
-    assert.equal(looks, round === 1 ? 1 : 0, "a file is asked for once");
+    assert.equal(looks, 0, `the new etag is known in round ${round}`);
   }
   for (const name of names) {
     const moved = at(name.replace("/d/", "/e/"));
@@ -52,6 +54,52 @@ test("files in a renamed directory stay the same ones when they have other etags
   s3.put("e/f", "BYTES OF /d/f");
   await list(master, "/e", always);
   assert.equal((await fileSystem.getStatus(root, at("/e/f"), STATUS)).ttlMs, -1);
+});
+
+/** The file /d/f, which has a TTL, and gets another etag from each move. */
+async function withMovable() {
+  s3.hasEtagsByKey = true;
+  s3.put("d/f", "bytes");
+  const { fileSystem, journal, world } = createMaster();
+  await fileSystem.setAttribute(root, at("/d/f"), { ...NO_CHANGE, ttlMs: 1e9 });
+  const move = (from: string, to: string) =>
+    fileSystem.rename(root, at(from), at(to), { isOverwrite: false });
+  const isKept = async (path: string) =>
+    (await fileSystem.getStatus(root, at(path), { ...STATUS, loadMetadata: "always" })).ttlMs > 0;
+  return { journal, world, move, isKept };
+}
+
+test("a rewrite right after a directory's move is noticed, though it keeps length and metadata", async () => {
+  const { move, isKept } = await withMovable();
+  await move("/d", "/e");
+  s3.objects.set("e/f", {
+    ...(s3.objects.get("e/f") ?? assert.fail()),
+    bytes: Buffer.from("BYTES"),
+  });
+  assert.equal(await isKept("/e/f"), false);
+});
+
+test("a file keeps its attributes through many moves whose copies tell no former etags", async () => {
+  const { move, isKept } = await withMovable();
+  s3.keepsMetadata = false;
+  for (let n = 0; n < 9; n++) await move(n === 0 ? "/d" : `/d${n}`, `/d${n + 1}`);
+  assert.equal(await isKept("/d9/f"), true);
+});
+
+test("a copy whose etag has missed the journal is recognized by its metadata", async () => {
+  const { journal, world, move, isKept } = await withMovable();
+  const propose = journal.propose.bind(journal);
+  let isLost = false;
+  journal.propose = async (payload) => {
+    if (decodeEntry(payload).command.kind !== "filesCopied") return propose(payload);
+    isLost = true;
+    throw new RockpoolError("RESOURCE_EXHAUSTED", "The journal is busy");
+  };
+  const moved = move("/d", "/e");
+  await until(() => isLost);
+  world.pass(1000);
+  await moved;
+  assert.equal(await isKept("/e/f"), true);
 });
 
 test("a renamed file that others had written in the store counts as changed", async () => {

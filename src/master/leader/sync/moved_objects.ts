@@ -2,9 +2,10 @@
  * Recognizes files in stores of objects whose fingerprint changed although their bytes did not.
  *
  * These stores copy the files of a renamed directory. A copy may get another etag, as in S3 for an
- * object of several parts, and always in Azure. It notes the former ones, but a listing does not
- * show them. So such a file is asked for once. Without that it would count as replaced, and lose
- * its extended attributes, its time to live and its cached blocks.
+ * object of several parts, and always in Azure. The leader journals those (copied_files.ts), unless
+ * the rename was interrupted or made by an older release. The copy also notes its former etags, but
+ * a listing does not show them. So such a file is asked for once. Without that it would count as
+ * replaced, and lose its extended attributes, its TTL and its cached blocks.
  * @module
  */
 import { BoundedMap } from "../../../common/bounded_map.ts";
