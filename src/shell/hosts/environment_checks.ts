@@ -73,8 +73,13 @@ function knock({ host, port }: HostPort): Promise<"open" | "refused" | string> {
       end(`no answer within ${CONNECT_WITHIN_MS / 1000} s`),
     );
     socket.once("connect", () => end("open"));
+    // The check of a free port listens for a moment, and resets who connects just then.
     socket.once("error", (error: NodeJS.ErrnoException) =>
-      end(error.code === "ECONNREFUSED" ? "refused" : (error.code ?? error.message)),
+      end(
+        error.code === "ECONNREFUSED" || error.code === "ECONNRESET"
+          ? "refused"
+          : (error.code ?? error.message),
+      ),
     );
   });
 }
