@@ -112,11 +112,6 @@ export type UfsCopy = { readonly original: UfsVersion; readonly fingerprint: str
 
 export type UfsMoving = UfsReplacing &
   UfsConfirming & {
-    /**
-     * Called when the new name can be seen, although a crash of the machine may still take it back.
-     * Stores that cannot tell this moment do not call it.
-     */
-    readonly onVisible?: (() => void) | undefined;
     /** Called when a file was moved by a copy, if the store has named the copy's version. */
     readonly onCopied?: ((copy: UfsCopy) => void) | undefined;
     /** The same for each file of a moved directory, by its path within that. */
@@ -140,6 +135,8 @@ export type UfsMoving = UfsReplacing &
   };
 
 export type UfsRemoval = UfsConfirming & {
+  /** Whether that version is also meant while others hold it open. Default: false. */
+  readonly takesOpen?: boolean;
   /** Whether a file is the one to remove. Left out: any file of that name is. */
   readonly isMeant?: ((version: UfsVersion) => boolean) | undefined;
 };

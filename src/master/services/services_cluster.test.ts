@@ -121,7 +121,7 @@ test("workers can query ids, leases, mounts, pinned files and file information",
   assert.deepEqual(pinnedFileIds, [FILE.id]);
   const { fileInfo } = await channel.unary(fsWorker.GetFileInfo, { fileId: FILE.id });
   assert.equal(fileInfo?.path, "/d/f");
-  assert.deepEqual(calls.at(-1)?.[3], { loadMetadata: "never", accessBits: 0 });
+  assert.deepEqual(calls.at(-1)?.[3], { loadMetadata: "never", accessBits: 0, awaitsStore: false });
   await channel.unary(blockWorker.CommitBlock, {
     workerId: 7n,
     blockId: 5n,

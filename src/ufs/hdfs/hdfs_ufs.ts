@@ -404,14 +404,18 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
   async remove(
     path: string,
     isRecursive: boolean,
-    { isMeant, confirm }: UfsRemoval = {},
+    { isMeant, takesOpen = false, confirm }: UfsRemoval = {},
   ): Promise<boolean> {
     const clean = this.#check(path);
     if (clean === this.#root) throw rootStays(path);
     const before = await this.#find(clean);
     if (before === null) return false;
     const isExact = isMeant !== undefined && !before.isDirectory;
-    if (isExact && !(await this.#isMeant(clean, before, isMeant))) throw othersStay(path);
+    if (
+      isExact &&
+      !(takesOpen ? isMeant(versionOf(before)) : await this.#isMeant(clean, before, isMeant))
+    )
+      throw othersStay(path);
     // An exact removal is not repeated here: others may have appended to the file by then.
     if (await this.#remove(clean, isRecursive, isExact ? null : before.fileId, confirm))
       return true;

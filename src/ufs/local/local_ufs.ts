@@ -456,7 +456,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   async rename(
     from: string,
     to: string,
-    { replaces = false, kind, confirm, confirmStep, onVisible, onCopied, isFirst }: UfsMoving = {},
+    { replaces = false, kind, confirm, confirmStep, onCopied, isFirst }: UfsMoving = {},
   ): Promise<void> {
     await this.#atOnce("rename", [from, to], async (check) => {
       const source = await this.#locate(from);
@@ -491,7 +491,6 @@ export class LocalUnderFileSystem implements UnderFileSystem {
           return moveAcross(this, source, target, move);
         }
         check();
-        onVisible?.();
         if (!isBeside) await syncFolder(dirname(target));
         await (folder?.sync() ?? syncFolder(dirname(source)));
       } finally {

@@ -482,7 +482,6 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const file = source === "" || kind === "directory" ? null : await this.#bucket.head(source);
     if (file !== null) return this.#renameFile(source, target, file, options);
     if (kind === "file" && (await this.#isDirectory(source))) throw directoryStays(`/${source}`);
-    await options.confirm?.();
     if (isWithin(source, target))
       throw new RockpoolError(
         "INVALID_ARGUMENT",

@@ -3,6 +3,7 @@
  * knows none, so its retry stops at any file that is newer than the user's call.
  * @module
  */
+
 import { isRockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
@@ -13,6 +14,7 @@ import { othersStay } from "../../../ufs/under_file_system.ts";
 import type { CommandOf } from "../../model/command.ts";
 import type { ActionOf } from "../../model/intent.ts";
 import { isTemporary } from "../../model/mount_table.ts";
+import { inodeAt } from "../../model/store_paths.ts";
 import { isOneOf } from "./known_version.ts";
 import type { Attempt } from "./store_attempt.ts";
 import { knownIn } from "./unseen_files.ts";
@@ -26,7 +28,8 @@ export async function deleteFrom(attempt: Attempt, action: Delete): Promise<void
   const { store, view, confirm } = attempt;
   const path = pathWithinStore(action.ufsPath);
   if (action.kind === "removeVersions") {
-    await store.remove(path, false, { confirm, isMeant: isOneOf(action.versions) });
+    const takesOpen = attempt.isByUser === true && inodeAt(view, action.ufsPath)?.isInUfs === true;
+    await store.remove(path, false, { confirm, isMeant: isOneOf(action.versions), takesOpen });
   } else if (action.kind === "removeKnown") {
     const known = knownIn(view, action.directoryId, { isExact: true });
     const left = await store.removeKnown(path, { ...known, confirm });

@@ -32,6 +32,8 @@ export type Attempt = {
   readonly confirm: Confirm;
   /** Whether an earlier attempt may have made the change. */
   readonly mayBeDone: boolean;
+  /** Whether a user has named the path. Default: false. */
+  readonly isByUser?: boolean;
   /** When the intent was journaled. */
   readonly madeMs: number;
   readonly onCopiedBelow?: UfsMoving["onCopiedBelow"];
