@@ -475,6 +475,11 @@ export class FakeCluster {
             leading();
             await this.atPoint?.("CreateFile", "came");
             const answer = this.#once("CreateFile", options?.commonOptions?.operationId, () => {
+              if (options?.isStaged === true) {
+                const hidden = `${path}.staged`;
+                this.files.set(hidden, this.#newFile(false, options.blockSizeBytes ?? 0));
+                return { fileInfo: this.#info(hidden), isNamed: false };
+              }
               if (this.files.has(path) && !this.abandoned.delete(path))
                 throw new RockpoolError("ALREADY_EXISTS", `${path} already exists`);
               this.files.set(path, this.#newFile(false, options?.blockSizeBytes ?? 0));
@@ -503,6 +508,8 @@ export class FakeCluster {
               this.#finish(file, ufsLength ?? sizes.reduce((sum, size) => sum + size, 0));
               file.isPersisted = ufsLength !== undefined;
               file.wantsPersist = options?.asyncPersistOptions !== undefined;
+              this.files.delete(path);
+              this.files.set(options?.newPath ?? path, file);
               return {};
             });
             await this.atPoint?.("CompleteFile", "done");

@@ -86,7 +86,7 @@ describe("versions of a file in the TypeScript client", () => {
     });
 
   for (const writeType of ["MUST_CACHE", "ASYNC_THROUGH", "CACHE_THROUGH", "THROUGH"] as const)
-    test(`a version that an incomplete file hides outlasts failed writes of ${writeType}`, async () => {
+    test(`a version that another client overwrites outlasts failed writes of ${writeType}`, async () => {
       const path = `/hidden-${writeType}/f`;
       const setting = `-Dalluxio.user.file.writetype.default=${writeType}`;
       const copy = (from: string) =>
@@ -116,7 +116,7 @@ describe("versions of a file in the TypeScript client", () => {
     });
 
   for (const writeType of ["MUST_CACHE", "ASYNC_THROUGH", "CACHE_THROUGH", "THROUGH"] as const)
-    test(`a new version of ${writeType} whose directory is renamed takes the named path, or fails`, async () => {
+    test(`a new version of ${writeType} whose directory is renamed takes the named path`, async () => {
       const [folder, moved] = [`/before-${writeType}`, `/after-${writeType}`];
       await files.writeFile(`${folder}/f`, "old", { writeType: "CACHE_THROUGH" });
       const how = { writeType, isOverwrite: true, replacesAtEnd: true };
@@ -124,10 +124,9 @@ describe("versions of a file in the TypeScript client", () => {
       await files.rename(folder, moved);
       await files.writeFile(`${folder}/f`, "other", { writeType: "CACHE_THROUGH" });
       await closed(out.end("new"));
-      const isCached = writeType === "MUST_CACHE" || writeType === "ASYNC_THROUGH";
       assert.deepEqual(
         [out.writableFinished, await read(`${moved}/f`), await read(`${folder}/f`)],
-        [isCached, "old", isCached ? "new" : "other"],
+        [true, "old", "new"],
       );
       assert.deepEqual([await names(folder), await names(moved)], [["f"], ["f"]]);
       await cluster.until("it has left", () => readdirSync(stored(moved)).length === 1);
@@ -158,7 +157,6 @@ describe("versions of a file in the TypeScript client", () => {
     const left = await files.createFile(path, how);
     left.on("error", () => undefined); // it is removed
     assert.equal(await read(path), "old");
-    await files.delete(left.status.path);
     await closed(left.destroy());
     assert.deepEqual([await read(path), readFileSync(stored(path), "utf8")], ["old", "old"]);
 
@@ -175,7 +173,7 @@ describe("versions of a file in the TypeScript client", () => {
     assert.deepEqual([await read(path), readFileSync(stored(path), "utf8")], ["new", "old"]);
   });
 
-  test("a name that the store has yet to give is no success", async (t) => {
+  test("a writer that loses the reply learns that its file is complete", async (t) => {
     const path = "/late/f";
     await files.writeFile(path, "old", { writeType: "CACHE_THROUGH" });
     const { completeFile } = MasterClient.prototype;
@@ -184,13 +182,13 @@ describe("versions of a file in the TypeScript client", () => {
       "completeFile",
       async function (this: MasterClient, ...given: Parameters<typeof completeFile>) {
         await completeFile.apply(this, given);
-        throw new RockpoolError("UNAVAILABLE", "The under store has not done this");
+        throw new RockpoolError("UNAVAILABLE", "The connection broke");
       },
     );
     const how = { writeType: "CACHE_THROUGH", isOverwrite: true, replacesAtEnd: true } as const;
     const out = await files.createFile(path, how);
     await closed(out.end("new"));
-    assert.equal(out.fate, "unknown");
+    assert.equal(out.fate, "complete");
   });
 
   test("a reader of a file that is only cached learns that it was replaced", async () => {
@@ -211,7 +209,7 @@ describe("versions of a file in the TypeScript client", () => {
     }
   });
 
-  test("a plain overwrite needs room for one version only", async () => {
+  test("a plain overwrite needs quota for one version only", async () => {
     await files.writeFile("/tight/f", LONG, { writeType: "MUST_CACHE" });
     await files.quotas.set({ path: "/tight" }, { bytesMax: LONG.length + BLOCK_BYTES });
     const content = "b".repeat(LONG.length);

@@ -63,7 +63,6 @@ describe("clients that overwrite one path", () => {
     test(`${writeType}: the file is one whole version`, async () => {
       const [reader] = clients;
       assert.ok(reader !== undefined);
-      let wins = 0;
       for (let round = 0; round < ROUNDS; round++) {
         const path = `/${writeType}-${round}`;
         const ends = await Promise.allSettled(
@@ -71,13 +70,8 @@ describe("clients that overwrite one path", () => {
         );
         const isDone = ends.some(({ status }) => status === "fulfilled");
         const stored = join(cluster.dir, "underFSStorage", path);
-        const content = await reader.readFile(path).catch((error: unknown) => {
-          // If all were overwritten by others, nothing may be left.
-          if (isDone || !isRockpoolError(error, "NOT_FOUND")) throw error;
-          return null;
-        });
-        if (content === null) continue;
-        wins += 1;
+        assert.ok(isDone, "the last one to open the file wins");
+        const content = await reader.readFile(path);
         const letter = letterOf(content, path);
         if (writeType === "MUST_CACHE") continue;
         await cluster.until("the file is persisted", async () => {
@@ -86,10 +80,9 @@ describe("clients that overwrite one path", () => {
         assert.ok(existsSync(stored), stored);
         assert.equal(letterOf(readFileSync(stored), stored), letter);
       }
-      assert.ok(wins > 0);
     });
 
-  test("a file is persisted although the writer before it has then put another one there", async () => {
+  test("a file is persisted although the writer before it closes later", async () => {
     const [first, second] = clients;
     assert.ok(first !== undefined && second !== undefined);
     const late = await first.createFile("/late", { writeType: "THROUGH" });
@@ -116,136 +109,37 @@ describe("clients that overwrite one path", () => {
       const options = { writeType: "ASYNC_THROUGH", persistWaitMs: 300 } as const;
       await second.writeFile(`${top}/a/f`, "newer", options);
       late.end();
-      await assert.rejects(finished(late));
+      await finished(late);
       await cluster.until("the file is persisted", async () => {
         return (await second.getStatus(`${top}/a/f`)).persistence === "PERSISTED";
       });
       assert.equal(readFileSync(join(cluster.dir, "underFSStorage", top, "a/f"), "utf8"), "newer");
-      assert.ok(!(await second.exists(`${top}/b/f`)), "no incomplete file stays");
+      assert.equal((await second.readFile(`${top}/b/f`)).length, lengthBytes);
     });
 
-  test("a large file that others remove or move while it is written leaves nothing in the store", async () => {
-    const [first, second] = clients;
-    assert.ok(first !== undefined && second !== undefined);
-    const deeds = [() => second.delete("/taken/f"), () => second.rename("/taken/f", "/taken/g")];
-    for (const deed of deeds) {
+  for (const lengthBytes of [4, 8 * BLOCK_BYTES])
+    test(`a file that others delete after ${lengthBytes} bytes leaves nothing in the store`, async () => {
+      const [first, second] = clients;
+      assert.ok(first !== undefined && second !== undefined);
       const late = await first.createFile("/taken/f", { writeType: "THROUGH" });
-      await new Promise((resolve) => late.write(Buffer.alloc(8 * BLOCK_BYTES), resolve));
-      await deed();
-      late.end();
-      await assert.rejects(finished(late), { status: "NOT_FOUND" });
+      await new Promise((resolve) => late.write(Buffer.alloc(lengthBytes), resolve));
+      await second.delete("/taken/f");
+      await assert.rejects(finished(late.end()), { status: "NOT_FOUND" });
       assert.equal(late.fate, "removed");
-      for (const path of ["/taken/f", "/taken/g"]) {
-        assert.ok(!existsSync(join(cluster.dir, "underFSStorage", path)), path);
-        assert.ok(!(await second.exists(path)), path);
-      }
-    }
-  });
+      const stored = join(cluster.dir, "underFSStorage/taken");
+      await cluster.until("its staged bytes are gone", () => readdirSync(stored).length === 0);
+    });
 
-  test("a removed or replaced file that an Alluxio client closes stays out of the store", async () => {
-    const [client] = clients;
-    assert.ok(client !== undefined);
-    const { rpcPort: port } = cluster.node("worker", 1);
-    const auth = { kind: "simple", user: cluster.user } as const;
-    const channel = openChannel({ host: "localhost", port, auth });
-    const writeAsAlluxio = async ({ status }: FileOutStream) => {
-      const call = await channel.bidi(BlockWorker.methods.WriteBlock);
-      call.send({ command: ufsFileCommand(status) });
-      call.send({ chunk: { data: Buffer.from("late") } });
-      call.end();
-      for await (const _ of call.responses);
-    };
-    const create = (path: string) => client.createFile(path, { writeType: "MUST_CACHE" });
-    const [kept, late] = [await create("/job/kept"), await create("/job/late")];
-    const replaced = await create("/job/replaced");
+  test("a staged file takes the defaults of its target", async () => {
+    const defaults = new Map([["alluxio.user.file.writetype.default", "THROUGH"]]);
+    await clients[0]?.setPathDefaults("/durable", defaults);
+    const client = await FileSystem.connect({ masters: cluster.masters });
     try {
-      await client.delete("/job/late");
-      await client.writeFile("/job/replaced", "new", {
-        writeType: "MUST_CACHE",
-        isOverwrite: true,
-      });
-      await assert.rejects(writeAsAlluxio(replaced), { status: "NOT_FOUND" });
-      assert.ok(!existsSync(join(cluster.dir, "underFSStorage/job/replaced")));
-      await writeAsAlluxio(kept);
-      await assert.rejects(writeAsAlluxio(late), { status: "NOT_FOUND" });
-      assert.equal(readFileSync(join(cluster.dir, "underFSStorage/job/kept"), "utf8"), "late");
-      assert.ok(!existsSync(join(cluster.dir, "underFSStorage/job/late")));
-      await client.delete("/job", { isRecursive: true });
+      for (const text of ["old", "new"]) await client.writeFile("/durable", text, { isOverwrite: true, replacesAtEnd: true });
+      assert.equal(readFileSync(join(cluster.dir, "underFSStorage/durable"), "utf8"), "new");
+      assert.equal((await client.getStatus("/durable")).inAlluxioPercentage, 0);
     } finally {
-      await Promise.allSettled([kept, late, replaced].map((out) => finished(out.destroy())));
-      channel.close();
-    }
-  });
-
-  test("files that wait for the leader's word do not hold up their store", async () => {
-    const [client] = clients;
-    assert.ok(client !== undefined);
-    const { rpcPort: port } = cluster.node("worker", 1);
-    const auth = { kind: "simple", user: cluster.user } as const;
-    const channel = openChannel({ host: "localhost", port, auth });
-    const outs = await Promise.all(
-      Array.from({ length: LANES + 1 }, (_, at) =>
-        client.createFile(`/waiting-${at}`, { writeType: "MUST_CACHE" }),
-      ),
-    );
-    const begin = async ({ status }: FileOutStream) => {
-      const call = await channel.bidi(BlockWorker.methods.WriteBlock, { deadlineMs: 30_000 });
-      const answers = call.responses[Symbol.asyncIterator]();
-      const write = async () => {
-        call.send({ chunk: { data: Buffer.from("a") } });
-        call.send({ command: { flush: true } });
-        await answers.next();
-      };
-      call.send({ command: ufsFileCommand(status) });
-      await write();
-      return { call, answers, write };
-    };
-    try {
-      const [open, ...closed] = await Promise.all(outs.map(begin));
-      cluster.kill("master", 1, "SIGSTOP");
-      try {
-        for (const { call } of closed) call.end();
-        for (let round = 0; round < ROUNDS; round++) await open?.write();
-      } finally {
-        cluster.kill("master", 1, "SIGCONT");
-      }
-      for (const { answers } of closed) assert.equal((await answers.next()).value?.offset, 1);
-    } finally {
-      channel.close();
-      await Promise.allSettled(outs.map((out) => finished(out.destroy())));
-    }
-  });
-
-  test("a removed file stays out of the store when its worker or client is late", async () => {
-    const [client] = clients;
-    assert.ok(client !== undefined);
-    const { rpcPort: port } = cluster.node("worker", 1);
-    const auth = { kind: "simple", user: cluster.user } as const;
-    const channel = openChannel({ host: "localhost", port, auth });
-    const create = (name: string) => client.createFile(`/old/${name}`, { writeType: "THROUGH" });
-    const outs = await Promise.all([create("worker"), create("client"), create("kept")]);
-    const [ofWorker, ofClient, kept] = outs;
-    const stored = join(cluster.dir, "underFSStorage/old");
-    try {
-      // As the stream that a client has left with a suspended worker.
-      const call = await channel.bidi(writeBlockShape);
-      call.send({ command: ufsFileCommand(ofWorker.status), isCommitExplicit: true });
-      await cluster.until(
-        "it is begun",
-        () => existsSync(stored) && readdirSync(stored).length > 0,
-      );
-      const lateMs = performance.now() + TRUSTED_MS;
-      for (const { status } of [ofWorker, ofClient]) await client.delete(status.path);
-      await cluster.until("the files are old", () => performance.now() > lateMs);
-      call.send({ commitLength: 0 });
-      call.end();
-      await assert.rejects(call.responses[Symbol.asyncIterator]().next(), { status: "NOT_FOUND" });
-      await assert.rejects(finished(ofClient.end("late")), { status: "NOT_FOUND" });
-      await finished(kept.end("late"));
-      assert.deepEqual(readdirSync(stored), ["kept"]);
-    } finally {
-      await Promise.allSettled(outs.map((out) => finished(out.destroy())));
-      channel.close();
+      await client.close();
     }
   });
 

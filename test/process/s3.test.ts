@@ -261,7 +261,7 @@ describe("the S3 API", () => {
     await client.send(new CreateBucketCommand(other));
     await client.send(new PutObjectCommand({ ...other, Key: "deep/one", Body: "x" }));
     await leave("/interrupted/one");
-    writeFileSync(await leave("/interrupted/deep/.rockpool-s3-1"), "stored, too");
+    await leave("/interrupted/deep/.rockpool-s3-1");
     const prefixes = async () =>
       (await client.send(new ListObjectsV2Command({ ...other, Delimiter: "/" }))).CommonPrefixes;
     for (const at of [2, 3, 4, 5]) await leave(`/interrupted/deep/.rockpool-s3-${at}`);

@@ -3,6 +3,8 @@
  * cluster, so that the other change comes at a known step.
  * @module
  */
+import { type Publication } from "../../src/client/master_options.ts";
+import { FileOutStream } from "../../src/client/write/file_out_stream.ts";
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
@@ -202,37 +204,32 @@ describe("requests of the S3 API that others overtake", () => {
         if (condition === NONE) await put(key, "old");
         const { complete, abort } = await uploaded(key, condition);
         // The gateway is held after its last look, at the call that names the object.
-        const { rename, createFile } = FileSystem.prototype;
         const overtake = async () => {
           t.mock.restoreAll();
           await (end === "aborted" ? abort() : complete(others));
           await others.remove(bucket, key, () => {});
         };
-        t.mock.method(files, "createFile", async (...given: Parameters<typeof createFile>) => {
-          const out = await createFile.apply(files, given);
-          out.completeAt = () => false;
-          return out;
-        });
-        t.mock.method(files, "rename", async (...given: Parameters<typeof rename>) => {
+        t.mock.method(FileOutStream.prototype, "publish", async function (this: FileOutStream, how: Publication) {
           await overtake();
-          return rename.apply(files, given);
+          return this.publish(how);
         });
         await assert.rejects(complete(gateway()), { code: "NoSuchUpload" });
         assert.equal(await others.find(bucket, key), null);
       });
 
   for (const condition of [NONE, { kind: "absent" } as const])
-    for (const step of ["setAttribute", "rename"] as const)
+    for (const step of ["setAttribute", "publish"] as const)
       test(`a completion (${condition.kind}) that is held at its ${step} yields to one that died after naming`, async (t) => {
         const key = `twice-${condition.kind}-${step}`;
         const { complete } = await uploaded(key, condition);
-        t.mock.method(files, step, async (...given: unknown[]) => {
+        const owner = (step === "publish" ? FileOutStream.prototype : files) as FileSystem & FileOutStream;
+ t.mock.method(owner, step, async function (this: unknown, ...given: unknown[]) {
           t.mock.restoreAll();
           t.mock.method(Uploads.prototype, "abort", () => Promise.reject(new Error("killed")));
           await assert.rejects(complete(others), /killed/);
           t.mock.restoreAll();
           await put(key, "newer");
-          return Reflect.apply(files[step], files, given);
+          return Reflect.apply(owner[step], this, given);
         });
         await assert.rejects(complete(gateway()));
         assert.equal(await textOf(key), "newer");
@@ -249,11 +246,33 @@ describe("requests of the S3 API that others overtake", () => {
       assert.equal(await textOf(key), "newer");
     });
 
+  test("a completion with If-Match writes nothing once its upload is aborted", async (t) => {
+    await put("matched", "old");
+    const { etag } = await others.get(bucket, "matched");
+    const { complete, abort } = await uploaded("matched", { kind: "matches", etag });
+    t.mock.method(FileOutStream.prototype, "publish", async function (this: FileOutStream, how: Publication) {
+      t.mock.restoreAll();
+      await abort();
+      return this.publish(how);
+    });
+    await assert.rejects(complete(gateway()), { code: "NoSuchUpload" });
+    assert.equal(await textOf("matched"), "old");
+  });
+
+  test("an object stays while another client overwrites it in place", async () => {
+    await put("kept", "old");
+    const out = await files.createFile(`/${bucket}/kept`, { isOverwrite: true });
+    assert.equal(await textOf("kept"), "old");
+    out.write("new");
+    await out.publish();
+    assert.equal(await textOf("kept"), "new");
+  });
+
   test("a completion that loses its turn gets an error that clients repeat", async (t) => {
     const { complete } = await uploaded("lost-turn", NONE);
     t.mock.method(files, "setAttribute", async (...given: unknown[]) => {
       t.mock.restoreAll();
-      t.mock.method(files, "rename", () => Promise.reject(new Error("killed")));
+      t.mock.method(FileOutStream.prototype, "publish", () => Promise.reject(new Error("killed")));
       await assert.rejects(complete(gateway()), /killed/);
       t.mock.restoreAll();
       return Reflect.apply(files.setAttribute, files, given);
@@ -289,7 +308,7 @@ describe("requests of the S3 API that others overtake", () => {
     const { id, complete } = await uploaded("awaited-turn", NONE);
     t.mock.method(files, "setAttribute", async (...given: unknown[]) => {
       t.mock.restoreAll();
-      t.mock.method(files, "rename", () => Promise.reject(new Error("held")));
+      t.mock.method(FileOutStream.prototype, "publish", () => Promise.reject(new Error("held")));
       await assert.rejects(complete(gateway()), /held/);
       t.mock.restoreAll();
       t.mock.method(files, "exists", async () => {

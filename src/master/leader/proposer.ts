@@ -53,6 +53,7 @@ function requireWanted(givenUp: Call["givenUp"]): void {
 
 /** The path of a command that may make directories; null for others. */
 function createdBy(command: Command): Path | null {
+  if (command.kind === "openFile") return command.file.path;
   if (command.kind === "createWithParents") return command.creation.path;
   return command.kind === "createDirectory" ? command.path : null;
 }

@@ -1,4 +1,5 @@
 /** Others put a file where a directory is known, or a directory where a file is. */
+import { encodeReceipt } from "../../../common/staging.ts";
 import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { after, before, beforeEach, test } from "node:test";
@@ -45,10 +46,13 @@ test("an object of a directory's name stops its unchecked removal, and renames i
   assert.deepEqual(s3.texts, { d: "theirs", "d/f": "ours", g: "ours" });
 });
 
-test("it stops an overwrite below it before the old file is removed", async () => {
+test("it stops an overwrite below it, and the old file stays", async () => {
   const fileSystem = await withObjectOverDirectory();
   const options = { ...CREATE_FILE, isOverwrite: true, isThrough: true };
-  await rejects(fileSystem.createFile(root, at("/d/f"), options), "ALREADY_EXISTS");
+  const { id: fileId } = await fileSystem.createFile(root, at("/d/f"), options);
+  const contentHash = encodeReceipt({ fileId, lengthBytes: 1, staged: { kind: "inline", bytes: Uint8Array.of(1) } });
+  const completion = { ufsLengthBytes: 1, isAsyncPersist: false, contentHash };
+  await rejects(fileSystem.completeFile(root, at("/d/f"), completion), "ALREADY_EXISTS");
   assert.equal(s3.texts["d/f"], "ours");
 });
 

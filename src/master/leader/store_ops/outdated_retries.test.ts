@@ -1,4 +1,5 @@
 /** Refused changes that an administrator retries after their users have gone on. */
+import { COMPLETE } from "../ufs_fixture.ts";
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
@@ -47,9 +48,8 @@ test("the old file of a refused overwrite stays", async () => {
   const master = createMaster();
   const { fileSystem } = master;
   master.put("f");
-  await refuse(master, () =>
-    fileSystem.createFile(root, at("/f"), { ...CREATE_FILE, isOverwrite: true }),
-  );
+  await fileSystem.createFile(root, at("/f"), { ...CREATE_FILE, isOverwrite: true });
+  await refuse(master, () => fileSystem.completeFile(root, at("/f"), COMPLETE));
   await assertNotRetried(master);
   assert.ok(existsSync(`${master.root}/f`));
 });

@@ -32,6 +32,8 @@ type Refusal = Pick<RockpoolError, "status" | "message" | "remedy" | "reason"> &
 /** The fields that all tries of a call share. Null for other kinds of commands. */
 function fieldsOf(command: Command): readonly (string | boolean)[] | null {
   switch (command.kind) {
+    case "openFile":
+      return ["create", command.file.path, command.file.isOverwrite];
     case "createFile":
     case "replaceFile":
       return ["create", command.path, command.isOverwrite];

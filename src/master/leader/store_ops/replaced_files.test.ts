@@ -276,6 +276,7 @@ test("what others wrote under a name that is being overwritten stays", async () 
   const rename = fileSystem.rename(root, at("/d/other"), at("/d/f"), OVERWRITE);
   await rejects(rename, "ALREADY_EXISTS");
   await rejects(fileSystem.remove(root, at("/d"), REMOVE), "FAILED_PRECONDITION", /never listed/);
+  await fileSystem.remove(root, at("/d/f"), REMOVE);
   assert.equal(textAt(fixture, "d/f"), "of others");
   assert.equal(await shownLength(fixture, "/d/f"), 9);
 });

@@ -117,9 +117,9 @@ class Run {
     const ufsFingerprint = fingerprintOf(lengthBytes);
     const isAsyncPersist = how === "async";
     const isThrough = how === "through";
-    await fileSystem.createFile(root, at(path), { ...WRITE, isThrough, isAsyncPersist });
+    const { ufsPath } = await fileSystem.createFile(root, at(path), { ...WRITE, isThrough, isAsyncPersist });
     if (isThrough) {
-      this.#store.files.set(path, lengthBytes);
+      this.#store.files.set(ufsPath, lengthBytes);
       const stored = { ufsLengthBytes: lengthBytes, contentHash: ufsFingerprint };
       await fileSystem.completeFile(root, at(path), { ...COMPLETE, ...stored });
       return;

@@ -156,7 +156,7 @@ test("a file that was written and has left the cluster is found, though an earli
   await until(() => answers.length === 1);
   const [late] = answers.splice(0);
   const write = async () => {
-    await fileSystem.createFile(root, FILE, { ...CREATE_FILE, isThrough: true });
+    await fileSystem.createFile(root, FILE, CREATE_FILE);
     set(1);
     const stored = { ufsLengthBytes: 1, contentHash: fingerprintOf(1) };
     await fileSystem.completeFile(root, FILE, { ...COMPLETE, ...stored });
