@@ -96,11 +96,5 @@ export const DEDUPE_ENTRIES_MAX = 100_000;
 /** Node's timers fire at once when they are set for longer. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/**
- * For so long a writer assumes that its file still has its path. After that it asks the masters
- * before the under store gets the file.
- */
-export const TRUSTED_MS = 1000;
-
 /** Open blocks that a session reports each second: about 1 MB. */
 export const OPEN_BLOCKS_MAX = 100_000;

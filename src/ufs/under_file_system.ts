@@ -302,11 +302,6 @@ export interface UnderFileSystem {
    * stores where it does.
    */
   isBeingWritten?(path: string): Promise<boolean>;
-  /**
-   * Missing in stores that cannot have a file below another one.
-   * @throws RockpoolError ALREADY_EXISTS when a file has the name of a directory above the path
-   */
-  requireNoFileAbove?(path: string): Promise<void>;
   /** Makes a directory with its parents. No error when it exists. */
   createDirectory(path: string, options: UfsMaking): Promise<void>;
   /** `confirm` is called right before the file gets its name. It must not ask this store. */

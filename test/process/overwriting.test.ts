@@ -10,14 +10,9 @@ import { finished } from "node:stream/promises";
 import { after, before, describe, test } from "node:test";
 import type { WriteType } from "../../src/client/file_status.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
-import type { FileOutStream } from "../../src/client/write/file_out_stream.ts";
 import { ufsFileCommand } from "../../src/client/write/worker_write.ts";
-import { isRockpoolError } from "../../src/common/errors.ts";
-import { TRUSTED_MS } from "../../src/common/limits.ts";
-import { BlockWorker } from "../../src/proto/gen/block_worker.ts";
 import { openChannel } from "../../src/rpc/channel.ts";
 import { writeBlockShape } from "../../src/rpc/write_messages.ts";
-import { LANES } from "../../src/ufs/local/store_lanes.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 const BLOCK_BYTES = 256 * 1024;
@@ -135,7 +130,8 @@ describe("clients that overwrite one path", () => {
     await clients[0]?.setPathDefaults("/durable", defaults);
     const client = await FileSystem.connect({ masters: cluster.masters });
     try {
-      for (const text of ["old", "new"]) await client.writeFile("/durable", text, { isOverwrite: true, replacesAtEnd: true });
+      for (const text of ["old", "new"])
+        await client.writeFile("/durable", text, { isOverwrite: true, replacesAtEnd: true });
       assert.equal(readFileSync(join(cluster.dir, "underFSStorage/durable"), "utf8"), "new");
       assert.equal((await client.getStatus("/durable")).inAlluxioPercentage, 0);
     } finally {

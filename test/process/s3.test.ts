@@ -4,7 +4,7 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { Readable } from "node:stream";
 import { after, before, describe, test } from "node:test";
 import {
@@ -472,17 +472,20 @@ describe("the S3 API", () => {
 
   test("a client that vanishes in the middle of an upload leaves nothing", async () => {
     const Body = new Readable({ read() {} });
-    Body.push(Buffer.alloc(100_000));
+    Body.push(Buffer.alloc(2_000_000));
+    const { ufsPath } = await files.getStatus("/photos");
+    const isStaged = () =>
+      readdirSync(ufsPath.replace("file://", "")).some((name) => name.includes(".lease-"));
     const gone = new AbortController();
     const upload = client.send(
-      new PutObjectCommand({ Bucket, Key: "half", Body, ContentLength: 200_000 }),
+      new PutObjectCommand({ Bucket, Key: "half", Body, ContentLength: 4_000_000 }),
       { abortSignal: gone.signal },
     );
     upload.catch(() => undefined);
-    await cluster.until("the upload has begun", async () => (await hidden()).length > 0);
+    await cluster.until("the upload has begun", isStaged);
     gone.abort();
     await assert.rejects(upload, { name: "AbortError" });
-    await cluster.until("its bytes are removed", async () => (await hidden()).length === 0);
+    await cluster.until("its bytes are removed", () => !isStaged());
     assert.equal(await files.exists("/photos/half"), false);
   });
 

@@ -3,14 +3,15 @@
  * cluster, so that the other change comes at a known step.
  * @module
  */
-import { type Publication } from "../../src/client/master_options.ts";
-import { FileOutStream } from "../../src/client/write/file_out_stream.ts";
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { MasterClient } from "../../src/client/master_client.ts";
+import type { Publication } from "../../src/client/master_options.ts";
+import { FileOutStream } from "../../src/client/write/file_out_stream.ts";
 import { RockpoolError } from "../../src/common/errors.ts";
 import type { S3Call } from "../../src/s3/call.ts";
 import { multipartEtag } from "../../src/s3/checksums/digests.ts";
@@ -209,10 +210,14 @@ describe("requests of the S3 API that others overtake", () => {
           await (end === "aborted" ? abort() : complete(others));
           await others.remove(bucket, key, () => {});
         };
-        t.mock.method(FileOutStream.prototype, "publish", async function (this: FileOutStream, how: Publication) {
-          await overtake();
-          return this.publish(how);
-        });
+        t.mock.method(
+          FileOutStream.prototype,
+          "publish",
+          async function (this: FileOutStream, how: Publication) {
+            await overtake();
+            return this.publish(how);
+          },
+        );
         await assert.rejects(complete(gateway()), { code: "NoSuchUpload" });
         assert.equal(await others.find(bucket, key), null);
       });
@@ -222,8 +227,9 @@ describe("requests of the S3 API that others overtake", () => {
       test(`a completion (${condition.kind}) that is held at its ${step} yields to one that died after naming`, async (t) => {
         const key = `twice-${condition.kind}-${step}`;
         const { complete } = await uploaded(key, condition);
-        const owner = (step === "publish" ? FileOutStream.prototype : files) as FileSystem & FileOutStream;
- t.mock.method(owner, step, async function (this: unknown, ...given: unknown[]) {
+        const owner = (step === "publish" ? FileOutStream.prototype : files) as FileSystem &
+          FileOutStream;
+        t.mock.method(owner, step, async function (this: unknown, ...given: unknown[]) {
           t.mock.restoreAll();
           t.mock.method(Uploads.prototype, "abort", () => Promise.reject(new Error("killed")));
           await assert.rejects(complete(others), /killed/);
@@ -249,12 +255,16 @@ describe("requests of the S3 API that others overtake", () => {
   test("a completion with If-Match writes nothing once its upload is aborted", async (t) => {
     await put("matched", "old");
     const { etag } = await others.get(bucket, "matched");
-    const { complete, abort } = await uploaded("matched", { kind: "matches", etag });
-    t.mock.method(FileOutStream.prototype, "publish", async function (this: FileOutStream, how: Publication) {
-      t.mock.restoreAll();
-      await abort();
-      return this.publish(how);
-    });
+    const { complete, abort } = await uploaded("matched", { kind: "matches", header: etag });
+    t.mock.method(
+      FileOutStream.prototype,
+      "publish",
+      async function (this: FileOutStream, how: Publication) {
+        t.mock.restoreAll();
+        await abort();
+        return this.publish(how);
+      },
+    );
     await assert.rejects(complete(gateway()), { code: "NoSuchUpload" });
     assert.equal(await textOf("matched"), "old");
   });

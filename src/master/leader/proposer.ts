@@ -105,30 +105,19 @@ export class Proposer {
   /**
    * Executes a user's command. A retry of an operation gets the result of the first execution.
    * @param prepare runs before the first check, unless the operation is a retry
-   * @param onProposed called in the turn in which the command is proposed; not for a retry
    * @throws RockpoolError the error of the check; UNAVAILABLE when leadership was lost meanwhile;
    * UNKNOWN for a retry whose first result may be forgotten; CANCELLED, see `Call.givenUp`
    */
-  async change(
-    call: Call,
-    wanted: Command,
-    prepare: Prepare,
-    onProposed?: () => void,
-  ): Promise<DedupeRow> {
+  async change(call: Call, wanted: Command, prepare: Prepare): Promise<DedupeRow> {
     try {
-      return await this.#try(call, wanted, prepare, onProposed);
+      return await this.#try(call, wanted, prepare);
     } catch (error) {
       this.#refused.note(call, wanted, error);
       throw error;
     }
   }
 
-  async #try(
-    call: Call,
-    wanted: Command,
-    prepare: Prepare,
-    onProposed: (() => void) | undefined,
-  ): Promise<DedupeRow> {
+  async #try(call: Call, wanted: Command, prepare: Prepare): Promise<DedupeRow> {
     const { principal, operationId } = call;
     const known = () => firstResult(this.#state.store, { operationId, principal, command: wanted });
     const first = known();
@@ -156,9 +145,7 @@ export class Proposer {
     }
     requireWanted(call.givenUp);
     this.#refused.requireNone(call, wanted);
-    const proposed = this.propose(principal, command, operationId, call.times, call.givenUp);
-    onProposed?.();
-    return proposed;
+    return this.propose(principal, command, operationId, call.times, call.givenUp);
   }
 
   #heldAt(command: Command): Promise<void> | null {

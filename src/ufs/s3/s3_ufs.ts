@@ -400,10 +400,6 @@ export class S3UnderFileSystem implements UnderFileSystem {
     if ((await this.#bucket.head(key)) !== null) throw exists(path, IN_THE_WAY);
   }
 
-  async requireNoFileAbove(path: string): Promise<void> {
-    await this.#parents.requireNoFileAbove(this.#check(path));
-  }
-
   /** Refuses a new name that is a directory, or lies below a file. */
   async #requirePlace(path: string, key: string): Promise<void> {
     const [isDirectory] = await Promise.all([

@@ -1,7 +1,5 @@
 /** Files and directories that are moved while their under store is asked or changed. */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
 import {
   at,
@@ -11,16 +9,7 @@ import {
   STATUS,
   until,
 } from "../../namespace/master_fixture.ts";
-import {
-  COMPLETE,
-  createMaster,
-  list,
-  persistNext,
-  REMOVE,
-  rejects,
-  root,
-  writeAsync,
-} from "../ufs_fixture.ts";
+import { createMaster, list, REMOVE, rejects, root } from "../ufs_fixture.ts";
 
 const TO_FREE = { isOverwrite: false };
 

@@ -1,8 +1,9 @@
 /** Others put a file where a directory is known, or a directory where a file is. */
-import { encodeReceipt } from "../../../common/staging.ts";
+
 import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { after, before, beforeEach, test } from "node:test";
+import { encodeReceipt } from "../../../common/staging.ts";
 import { FakeS3 } from "../../../ufs/s3/s3_fixture.ts";
 import { S3UnderFileSystem } from "../../../ufs/s3/s3_ufs.ts";
 import { at, CREATE_FILE, createMasterFixture } from "../../namespace/master_fixture.ts";
@@ -50,7 +51,11 @@ test("it stops an overwrite below it, and the old file stays", async () => {
   const fileSystem = await withObjectOverDirectory();
   const options = { ...CREATE_FILE, isOverwrite: true, isThrough: true };
   const { id: fileId } = await fileSystem.createFile(root, at("/d/f"), options);
-  const contentHash = encodeReceipt({ fileId, lengthBytes: 1, staged: { kind: "inline", bytes: Uint8Array.of(1) } });
+  const contentHash = encodeReceipt({
+    fileId,
+    lengthBytes: 1,
+    staged: { kind: "inline", bytes: Uint8Array.of(1) },
+  });
   const completion = { ufsLengthBytes: 1, isAsyncPersist: false, contentHash };
   await rejects(fileSystem.completeFile(root, at("/d/f"), completion), "ALREADY_EXISTS");
   assert.equal(s3.texts["d/f"], "ours");

@@ -1,11 +1,11 @@
 /** Refused changes that an administrator retries after their users have gone on. */
-import { COMPLETE } from "../ufs_fixture.ts";
+
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { RockpoolError } from "../../../common/errors.ts";
 import { at, CREATE_FILE } from "../../namespace/master_fixture.ts";
-import { createMaster, list, newFolder, REMOVE, rejects, root } from "../ufs_fixture.ts";
+import { COMPLETE, createMaster, list, newFolder, REMOVE, rejects, root } from "../ufs_fixture.ts";
 
 type Master = ReturnType<typeof createMaster>;
 const TO_FREE = { isOverwrite: false };

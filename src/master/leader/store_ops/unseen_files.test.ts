@@ -3,8 +3,6 @@ import { existsSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSy
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { RockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
-import type { Path } from "../../../common/path.ts";
 import { FakeS3 } from "../../../ufs/s3/s3_fixture.ts";
 import { S3UnderFileSystem } from "../../../ufs/s3/s3_ufs.ts";
 import {

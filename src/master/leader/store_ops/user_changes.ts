@@ -45,12 +45,7 @@ export class UserChanges {
   }
 
   /** See `Proposer.change`. @throws RockpoolError also the store's refusal, or a timeout */
-  async run(
-    call: Call,
-    wanted: Command,
-    prepare: Prepare,
-    onProposed?: () => void,
-  ): Promise<DedupeRow> {
+  async run(call: Call, wanted: Command, prepare: Prepare): Promise<DedupeRow> {
     const { state, proposer, intents, clock } = this.#parts;
     const begunMs = clock.wallMs() - (call.ageMs ?? 0);
     let command = ifUnchanged(state.view, call, wanted);
@@ -62,7 +57,7 @@ export class UserChanges {
       if (handovers.length > 0) await this.#handOver(call, command, handovers);
       return command;
     };
-    const result = await proposer.change(call, command, prepareAll, onProposed);
+    const result = await proposer.change(call, command, prepareAll);
     if (result.intentIds.length === 0) return result;
     try {
       return await this.#whenStored(call, command, result);

@@ -117,7 +117,11 @@ class Run {
     const ufsFingerprint = fingerprintOf(lengthBytes);
     const isAsyncPersist = how === "async";
     const isThrough = how === "through";
-    const { ufsPath } = await fileSystem.createFile(root, at(path), { ...WRITE, isThrough, isAsyncPersist });
+    const { ufsPath } = await fileSystem.createFile(root, at(path), {
+      ...WRITE,
+      isThrough,
+      isAsyncPersist,
+    });
     if (isThrough) {
       this.#store.files.set(ufsPath, lengthBytes);
       const stored = { ufsLengthBytes: lengthBytes, contentHash: ufsFingerprint };

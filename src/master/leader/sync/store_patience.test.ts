@@ -6,7 +6,7 @@ import { S3UnderFileSystem } from "../../../ufs/s3/s3_ufs.ts";
 import { FakeWorld } from "../../namespace/master_fixture.ts";
 import { AWAY_MAX_MS, StorePatience } from "./store_patience.ts";
 
-for (const question of ["requireNoFileAbove", "missingDisk", "isLink", "isBeingWritten"] as const)
+for (const question of ["missingDisk", "isLink", "isBeingWritten"] as const)
   test(`a bucket stays away when ${question}() is answered without it`, async (t) => {
     const s3 = new FakeS3();
     await s3.start();

@@ -35,10 +35,7 @@ const LONG_MS = 1000;
 export const ASK_AGAIN_MS = 30_000;
 const PROBE_EVERY_MS = 1000;
 
-export type AskedStore = Pick<
-  UnderFileSystem,
-  "type" | "status" | "requireNoFileAbove" | "listTree"
-> &
+export type AskedStore = Pick<UnderFileSystem, "type" | "status" | "listTree"> &
   Required<Pick<UnderFileSystem, "isBeingWritten" | "isLink" | "listInPieces" | "missingDisk">> & {
     /** The first bytes of a file. */
     readonly read: (path: string, lengthBytes: number) => Promise<Uint8Array>;
@@ -172,8 +169,6 @@ export class StorePatience {
       isBeingWritten: async (path) =>
         store.isBeingWritten !== undefined && this.#ask(place, store.isBeingWritten(path)),
       // It may be answered from memory, which does not show that the store is there.
-      requireNoFileAbove: async (path) =>
-        store.requireNoFileAbove && this.#answerOf(place, store.requireNoFileAbove(path), null),
       listInPieces: (path, take) => {
         const taking: Taking = { isBusy: false, isOver: false };
         const takeInTime: TakePiece = async (children, before) => {
