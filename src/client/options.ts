@@ -34,7 +34,7 @@ export type ConnectOptions = {
   readonly impersonate?: string | undefined;
   /**
    * Groups of the calling process, the primary one first, in addition to those that the masters
-   * find. Where logins are required, they count only as far as `user` may impersonate their members.
+   * find. Where logins are required, they count only if `user` may impersonate their members.
    */
   readonly groups?: readonly string[] | undefined;
   /** Names the service for which this client asks, such as "s3", in the masters' audit log. */

@@ -63,7 +63,7 @@ function statusForClient(info: FileInfo): FileStatus {
   });
   return {
     ...info,
-    ...plainFacts(info.isDirectory, info.modifiedMs, info.accessedMs),
+    ...(info.posix ?? plainFacts(info.isDirectory, info.modifiedMs, info.accessedMs)),
     blocks,
     nodeId: info.nodeId ?? info.id,
     isExternal: info.isExternal ?? false,
@@ -230,7 +230,8 @@ export class EdgeFiles implements EdgeFilesPort {
 
   async #call(user: string, operation: string | null): Promise<Call> {
     const principal = await this.#deps.parts.principals.principalOf(user);
-    return { principal, operationId: operationId(operation) };
+    // A link could lead out of the paths that a token allows.
+    return { principal, links: "refused", operationId: operationId(operation) };
   }
 
   async #info(user: string, path: string, accessBits: number): Promise<FileInfo> {

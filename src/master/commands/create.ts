@@ -57,9 +57,9 @@ import {
   ufsPathOf,
   walkToExisting,
 } from "./context.ts";
-import { revisionPersisted } from "./edit.ts";
 import { groupBelow, withNewBits } from "./posix/attributes.ts";
 import { detach } from "./remove.ts";
+import { revisionPersisted } from "./revisions.ts";
 
 /** Mode of missing parent directories, unless the entry gives one. */
 const PARENT_MODE = 0o755;

@@ -9,6 +9,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import { containerIdOf, type InodeId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import { FILE_BLOCKS_MAX } from "../../common/limits.ts";
+import type { Path } from "../../common/path.ts";
 import { SERIAL_MAX } from "../../common/revisions.ts";
 import type { CommandOf } from "../model/command.ts";
 import { xattrForNewContent } from "../model/edits/content_attributes.ts";
@@ -17,16 +18,15 @@ import {
   asLastPatch,
   atLayout,
   editsOf,
-  heldBlockIdsOf,
   revisionOf,
   withEdits,
   withoutEdits,
 } from "../model/edits/revisions.ts";
 import type { FileInode } from "../model/inode.ts";
-import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { lastOf, type NamespaceView } from "../model/inode_tree.ts";
-import { checkAccessTo, WRITE } from "../model/permissions.ts";
-import { persistWaitKey } from "../model/persist_wait_index.ts";
+import { checkAccessTo, mayTraverse, WRITE } from "../model/permissions.ts";
+import { isRegularFile } from "../model/posix/attributes.ts";
+import { otherPathsOf, primaryOf, siblingsOf } from "../model/posix/hard_links.ts";
 import {
   type ChangeContext,
   type CheckContext,
@@ -36,11 +36,11 @@ import {
   walkToExisting,
 } from "./context.ts";
 import { afterWrite } from "./posix/attributes.ts";
+import { renewNames } from "./posix/hard_links.ts";
+import { beforeChange, putRevised } from "./revisions.ts";
 
 /** Bounds the inode's row. */
 const RUNS_MAX = 10_000;
-/** Each persist writes the whole file, so longer ones wait longer: a second per 16 MiB. */
-const PERSIST_DELAY = { minMs: 2000, maxMs: 60_000, bytesPerMs: 16 * 1024 };
 
 export type EditPlan = { readonly file: FileInode; readonly pending: PendingEdit };
 export type EditRef = { readonly fileId: InodeId; readonly revision: number };
@@ -51,9 +51,11 @@ export function checkEditable(context: CheckContext, fileId: InodeId) {
   const path = view.pathOf(view.currentId(fileId));
   if (path === null)
     throw new RockpoolError("NOT_FOUND", `File ${fileId} was removed or replaced`, "Open it again");
-  const walk = walkToExisting(context, path);
-  const file = lastOf(walk);
-  if (file.kind !== "file") throw invalid(`Path "${path}" must be a file.`, "Name a file");
+  const isReachable = (name: Path) => mayTraverse(principal, view.walk(name));
+  const walk = walkToExisting(context, otherPathsOf(view, path).find(isReachable) ?? path);
+  const file = primaryOf(view, lastOf(walk));
+  if (file.kind !== "file" || !isRegularFile(file))
+    throw invalid(`Path "${path}" must be a file.`, "Name a file");
   if (file.owner !== principal.user) checkAccessTo(principal, walk, file, WRITE);
   mounts.checkWritable(path);
   if (!file.isCompleted)
@@ -143,52 +145,6 @@ export function commitEdit(
     modifiedMs: context.timeMs,
     xattr: xattrForNewContent(file.xattr),
   });
+  renewNames(context, file.id, siblingsOf(context.editor.view, file));
   return NOTHING;
-}
-
-/** Arranges that the next revision gets persisted, without disturbing a persist under way. */
-function beforeChange(context: ChangeContext, file: FileInode, waitMs: number | null): FileInode {
-  const { revision, runs, queued, persistFromMs } = editsOf(file);
-  const { persistence, lengthBytes } = file;
-  if (persistence === "PERSISTED")
-    return delayed(context, aheadOfStore(file, revision, lengthBytes), waitMs ?? 0);
-  if (persistence === "TO_BE_PERSISTED")
-    return withEdits(file, { queued: queued ?? { revision, runs, lengthBytes } });
-  return persistFromMs === null && waitMs !== null ? delayed(context, file, waitMs) : file;
-}
-
-/** Turns a persisted file into one that is to replace its stored revision. */
-function aheadOfStore(file: FileInode, storedRevision: number, lengthBytes: number): FileInode {
-  return {
-    ...withEdits(file, { storedRevision }),
-    persistence: "NOT_PERSISTED",
-    isInUfs: false,
-    ufsFingerprint: "",
-    replaces: [{ ufsFingerprint: file.ufsFingerprint, lengthBytes }],
-  };
-}
-
-function delayed({ editor, timeMs }: ChangeContext, file: FileInode, leastMs: number): FileInode {
-  const { minMs, maxMs, bytesPerMs } = PERSIST_DELAY;
-  const byLengthMs = Math.min(maxMs, Math.floor(file.lengthBytes / bytesPerMs));
-  const fromMs = timeMs + Math.max(minMs, byLengthMs, leastMs);
-  editor.transaction.put(persistWaitKey({ fileId: file.id, fromMs }), new Uint8Array(0));
-  return withEdits(file, { persistFromMs: fromMs });
-}
-
-/** Stores an edited file whose queued revision has reached the store. Later ones go next. */
-export function revisionPersisted(context: ChangeContext, persisted: FileInode): void {
-  const { editor } = context;
-  const { queued, persistFromMs: fromMs } = editsOf(persisted);
-  if (fromMs !== null) editor.transaction.remove(persistWaitKey({ fileId: persisted.id, fromMs }));
-  const file = withEdits(persisted, { queued: null, persistFromMs: null });
-  const ahead = queued && aheadOfStore(file, queued.revision, queued.lengthBytes);
-  putRevised(editor, ahead === null ? file : delayed(context, ahead, 0));
-}
-
-/** Stores a file, and frees the blocks that it no longer holds. */
-function putRevised(editor: NamespaceEditor, file: FileInode): void {
-  const held = new Set(heldBlockIdsOf(file));
-  editor.freeBlocks(heldBlockIdsOf(editor.file(file.id)).filter((id) => !held.has(id)));
-  editor.put(file);
 }

@@ -329,7 +329,7 @@ export class NamespaceEditor {
   reissue(before: FileInode, complete: FileInode): FileInode {
     const id = fileIdOf(this.takeContainerId());
     const next: FileInode = { ...complete, id, lostSequences: [], formerId: before.id };
-    const file = this.view.rules() >= 12 ? succeeding(complete, next) : next;
+    const file = this.view.rules() >= 12 ? succeeding(withoutLinks(complete), next) : next;
     this.removeInode(withoutLinks(before));
     indexNode(this.transaction, file);
     this.transaction.put(dentryKey(file.parentId, file.name), dentryValue(id));

@@ -15,7 +15,7 @@ import { READ, WRITE } from "../model/permissions.ts";
 import { leaderUnary, type MasterServicePorts, SYSTEM_CALL } from "./ports.ts";
 import { infoOfId } from "./worker.ts";
 
-type Ports = Pick<MasterServicePorts, "fileSystem" | "principalOf">;
+type Ports = Pick<MasterServicePorts, "fileSystem" | "posix" | "principalOf">;
 
 export function userRightsService(ports: MasterServicePorts): ServiceTable {
   const { methods, name } = UserRights;
@@ -58,7 +58,7 @@ async function check(ports: Ports, request: CheckUserRequest) {
     );
   // The owner may write a new file whatever its mode is, as in POSIX.
   const bits = isWrite !== true ? READ : principal.user === file.owner ? 0 : WRITE;
-  const seen = await statusFor(ports, principal, file.path, bits);
+  const seen = await statusByAnyName(ports, principal, file.path, bits);
   if (seen.id !== file.id)
     throw new RockpoolError("UNAVAILABLE", `${file.path} is being renamed`, "Ask again");
   // Only the leader puts a leased file at its final name.
@@ -76,7 +76,19 @@ async function fileAt(ports: Ports, ufsPath: string): Promise<FileInfo> {
   return statusFor(ports, SYSTEM_CALL.principal, path, 0);
 }
 
+/** A user may reach a file only through one of its hard links. */
+async function statusByAnyName(ports: Ports, principal: Principal, path: Path, bits: number) {
+  try {
+    return await statusFor(ports, principal, path, bits);
+  } catch (error) {
+    const others = ports.posix
+      .otherNames(path)
+      .map((name) => statusFor(ports, principal, name, bits));
+    return Promise.any(others).catch(() => Promise.reject(error));
+  }
+}
+
 function statusFor({ fileSystem }: Ports, principal: Principal, path: Path, accessBits: number) {
   const options = { loadMetadata: "never", accessBits } as const;
-  return fileSystem.getStatus({ principal, operationId: null }, path, options);
+  return fileSystem.getStatus({ principal, operationId: null, links: "kept" }, path, options);
 }

@@ -46,6 +46,7 @@ async function persistOne(session: Session, target: Target, timeoutMs: number): 
   const deadlineMs = performance.now() + timeoutMs;
   await target.files.persist(target.path, { signal });
   const wanted = await statusOf(target);
+  if (wanted.type === "symlink") return; // it shows the state of its target
   for (let status = wanted; ; status = await statusOf(target)) {
     // A file that keeps growing is never PERSISTED.
     if (status.isPersisted || (status.storedRevision ?? -1) >= wanted.revision) return;

@@ -93,7 +93,8 @@ export class Persister {
     });
     let isCommitted = false;
     try {
-      let lengthBytes = 0;
+      if (request.content !== undefined) await writer.write(request.content);
+      let lengthBytes = request.content?.length ?? 0;
       for (const { blockId, length } of blocks) {
         // Ids that the master gave out are block ids.
         const copier = new BlockCopier(this.#deps, blockId as BlockId, length);

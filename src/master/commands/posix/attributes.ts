@@ -19,7 +19,6 @@ import {
 import {
   mtimeOf,
   specialBitsOf,
-  TIMES_XATTR,
   withExtras,
   withoutPrivileges,
   withSpecialBits,
@@ -168,7 +167,6 @@ export function keepingMtime(context: ChangeContext, inode: Inode): Inode {
 
 /** The attributes of a file whose content a principal has changed. */
 export function afterWrite(principal: Principal, file: FileInode): FileInode {
-  const { [TIMES_XATTR]: _, ...xattr } = file.xattr;
-  const written = withExtras({ ...file, xattr }, { mtime: undefined });
+  const written = withExtras(file, { mtime: undefined });
   return principal.isSuperuser ? written : withoutPrivileges(written);
 }

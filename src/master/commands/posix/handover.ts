@@ -11,6 +11,7 @@ import type { Path } from "../../../common/path.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
 import { type FileInode, isStored, versionsInStore } from "../../model/inode.ts";
 import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
+import { openFileOf } from "../../model/lease.ts";
 import { withExtras } from "../../model/posix/attributes.ts";
 import {
   type Handover,
@@ -28,13 +29,13 @@ import {
 import { newName, placeOf, queueCopy, rebind } from "./hard_links.ts";
 
 /** The path whose file or tree a command removes or replaces. */
-function displacedBy(command: Command): Path | null {
+function displacedBy(view: NamespaceView, command: Command): Path | null {
   switch (command.kind) {
     case "createWithParents":
-      return displacedBy(command.creation);
+      return displacedBy(view, command.creation);
     case "byWriter":
     case "ifUnchanged":
-      return displacedBy(command.change);
+      return displacedBy(view, command.change);
     case "remove":
     case "removeUnchecked":
       return command.path;
@@ -44,6 +45,13 @@ function displacedBy(command: Command): Path | null {
     case "rename":
     case "renameToPersist":
       return command.isOverwrite && command.path !== command.dstPath ? command.dstPath : null;
+    case "openFile":
+      return command.placement === "named" && command.file.isOverwrite ? command.file.path : null;
+    case "publishFile": {
+      const open = openFileOf(view, command.fileId);
+      if (open === null || open.lease.placement === "rewrite") return null;
+      return command.place?.path ?? open.path;
+    }
     case "finishFile":
       return command.place?.path ?? null;
     default:
@@ -52,7 +60,7 @@ function displacedBy(command: Command): Path | null {
 }
 
 export function handoversBefore(view: NamespaceView, command: Command): Handover[] {
-  const path = displacedBy(command);
+  const path = displacedBy(view, command);
   const displaced = path === null ? null : targetOf(view.walk(path));
   return displaced === null ? [] : [...handoversFor(view, displaced)];
 }

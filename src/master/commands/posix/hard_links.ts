@@ -7,12 +7,20 @@ import { RockpoolError } from "../../../common/errors.ts";
 import { fileIdOf, type InodeId } from "../../../common/ids.ts";
 import { nameOf } from "../../../common/path.ts";
 import type { CommandOf } from "../../model/command.ts";
-import { type FileInode, isStored, versionsInStore } from "../../model/inode.ts";
+import { type FileInode, type Inode, isStored, versionsInStore } from "../../model/inode.ts";
 import { lastOf } from "../../model/inode_tree.ts";
+import { openFilesOn, putLease, removeLease } from "../../model/lease.ts";
 import { nodeIdOf } from "../../model/node_index.ts";
 import { mayAccess, notPermitted, READ, WRITE } from "../../model/permissions.ts";
 import { withExtras } from "../../model/posix/attributes.ts";
-import { NAMES_MAX, primaryOf, setOtherNames, withoutLinks } from "../../model/posix/hard_links.ts";
+import {
+  isHardLinked,
+  NAMES_MAX,
+  primaryOf,
+  setOtherNames,
+  siblingsOf,
+  withoutLinks,
+} from "../../model/posix/hard_links.ts";
 import { NO_VERSIONS } from "../../model/store_version.ts";
 import { type ChangeContext, type CheckContext, type Outcome, walkToExisting } from "../context.ts";
 import { toBePersisted } from "../create.ts";
@@ -91,9 +99,23 @@ export function rebind(
   after: FileInode,
 ): void {
   const { id, modifiedMs, extras } = editor.directory(before.parentId);
+  // An overwrite that is under way is meant for the name.
+  for (const { lease } of openFilesOn(editor.view, before)) {
+    removeLease(editor.transaction, lease);
+    const shadowed = lease.shadowed && { ...lease.shadowed, id: after.id };
+    putLease(editor.transaction, { ...lease, shadowed });
+  }
   editor.unlink(before, timeMs);
   editor.link(id, after, timeMs);
   editor.put({ ...editor.directory(id), modifiedMs, extras });
+}
+
+/** Lets a new version replace a file under any of its names. @returns the others, to be renewed */
+export function releaseNames({ editor }: ChangeContext, name: Inode): FileInode[] {
+  if (name.kind !== "file" || !isHardLinked(name)) return [];
+  const others = siblingsOf(editor.view, name);
+  setOtherNames(editor, primaryOf(editor.view, name), []);
+  return others.map(({ id }) => editor.file(id));
 }
 
 /**

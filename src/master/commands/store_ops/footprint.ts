@@ -89,10 +89,12 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "setXattr":
       return withOtherNames(view, inodes(view, command.ids));
     case "beginEdit":
-    case "commitEdit": // the file's own persist names the queued revision, which edits leave alone
-      return view.persistRow(command.fileId)?.state === "committing"
-        ? NONE
-        : inodes(view, [command.fileId]);
+    case "commitEdit": {
+      const { paths } = withOtherNames(view, inodes(view, [command.fileId]));
+      // The file's own persist names the queued revision, which edits leave alone.
+      const isPersisting = view.persistRow(command.fileId)?.state === "committing";
+      return { paths: isPersisting ? paths.slice(1) : paths, hasTrees: false };
+    }
     case "endSession": // its locks last until its held changes are visible
       return treesAt(...heldPathsOf(view, command.sessionId));
     case "persistLater":

@@ -24,11 +24,13 @@ import {
 } from "../../model/lease.ts";
 import { succeeding } from "../../model/node_index.ts";
 import { checkAccessTo, checkTraversal, mayAccess, WRITE } from "../../model/permissions.ts";
+import { isRegularFile } from "../../model/posix/attributes.ts";
 import {
   type ChangeContext,
   type CheckContext,
   checkMayChangeEntries,
   ensureInUfs,
+  invalid,
   NOTHING,
   type Outcome,
   ufsPathOf,
@@ -61,6 +63,8 @@ export function checkTarget(
   const walk = walkToExisting(context, target.path);
   const old = lastOf(walk);
   if (old.kind === "directory" || !target.isOverwrite) return checkCreateFile(context, target);
+  if (!isRegularFile(old))
+    throw invalid(`${target.path} is not a regular file`, "Name one, or overwrite it instead");
   context.mounts.checkWritable(target.path);
   if (old.owner !== context.principal.user) checkAccessTo(context.principal, walk, old, WRITE);
   return walk;

@@ -14,7 +14,9 @@ import { type FileInode, type Inode, versionsInStore } from "../../model/inode.t
 import { type NamespaceView, targetOf, type Walk } from "../../model/inode_tree.ts";
 import type { StoreAction } from "../../model/intent.ts";
 import { type Lease, openFileOf, removeLease, stagingPathsOf } from "../../model/lease.ts";
-import { succeeding } from "../../model/node_index.ts";
+import { nodeIdOf, succeeding } from "../../model/node_index.ts";
+import { specialBitsOf, withExtras, withSpecialBits } from "../../model/posix/attributes.ts";
+import { otherPathsOf } from "../../model/posix/hard_links.ts";
 import { pathOfUfs } from "../../model/store_paths.ts";
 import { NO_VERSIONS } from "../../model/store_version.ts";
 import {
@@ -33,6 +35,8 @@ import {
 } from "../create.ts";
 import { checkUnchanged } from "../if_unchanged.ts";
 import { persistLater } from "../persist_later.ts";
+import { afterWrite } from "../posix/attributes.ts";
+import { releaseNames, renewNames } from "../posix/hard_links.ts";
 import { detach } from "../remove.ts";
 import { distrust } from "../unlink.ts";
 import { checkXattrSize } from "../xattr.ts";
@@ -112,19 +116,22 @@ function publishedInode(
 /** A file with what it takes over from the one that it replaces. */
 function inheriting({ placement, shadowed }: Lease, old: Inode, file: FileInode): FileInode {
   if (placement === "named") return file;
-  if (placement === "rewrite") return succeeding(old, asNextVersion(old, file));
+  if (placement === "rewrite") return asNextVersion(old, file);
   if (shadowed === null) return succeeding(old, file);
   // A chmod or chown during the write has reached the old file.
   const owner = old.owner === shadowed.owner ? file.owner : old.owner;
   const group = old.group === shadowed.group ? file.group : old.group;
   const mode = old.mode === shadowed.mode ? file.mode : old.mode;
   const acl = mode === file.mode ? file.acl : withMode(file.acl, mode);
-  return succeeding(old, { ...file, owner, group, mode, acl });
+  const bits = owner === file.owner && group === file.group ? specialBitsOf(file) : 0;
+  return succeeding(old, withSpecialBits({ ...file, owner, group, mode, acl }, bits));
 }
 
 function asNextVersion(old: Inode, file: FileInode): FileInode {
+  const { specialBits, atime } = old.extras ?? {};
   return {
-    ...file,
+    ...withExtras(file, { nodeId: nodeIdOf(old), specialBits, atime }),
+    accessedMs: old.accessedMs,
     createdMs: old.createdMs || file.createdMs,
     owner: old.owner,
     group: old.group,
@@ -147,11 +154,15 @@ function keepsStored({ writeType }: Lease, { persistWaitMs }: Publish): boolean 
 
 export function publishFile(context: ChangeContext, plan: PublishPlan, command: Publish): Outcome {
   const { editor, timeMs } = context;
-  const { lease, to, replaced, published, completion } = plan;
+  const { lease, to, replaced, completion } = plan;
+  const rewritten = lease.placement === "rewrite" ? replaced : null;
+  const published =
+    rewritten === null ? plan.published : afterWrite(context.principal, plan.published);
+  const otherNames = rewritten === null ? [] : releaseNames(context, rewritten);
   const { path, ufsLengthBytes, contentHash, persistWaitMs } = command;
   const file = keepsStored(lease, command) ? published : { ...published, replaces: NO_VERSIONS };
   if (targetOf(to)?.id !== file.id) {
-    if (replaced !== null) detach(context, replaced, "keep");
+    if (replaced !== null) detach(context, editor.view.existing(replaced.id), "keep");
     if (lease.placement === "named") editor.unlink(plan.file, timeMs);
     // The stored version that it hid under its first name shows again.
     if (plan.file.replaces.length > 0) distrust(editor, plan.file.parentId);
@@ -164,6 +175,7 @@ export function publishFile(context: ChangeContext, plan: PublishPlan, command: 
     { file, completion },
     { kind: "completeFile", path, ufsLengthBytes, contentHash, isAsyncPersist },
   );
+  if (otherNames.length > 0) renewNames(context, editor.view.currentId(file.id), otherNames);
   if (persistWaitMs > 0) {
     const fromMs = Math.min(timeMs + persistWaitMs, Number.MAX_SAFE_INTEGER);
     persistLater(context, { kind: "persistLater", fileId: file.id, fromMs, isDue: false });
@@ -211,6 +223,8 @@ export function pathsOfPublish(
   const open = openFileOf(view, fileId);
   if (open === null) return [];
   const paths = [place?.path ?? open.path, open.path, ...seen.map(({ path }) => path)];
+  if (open.lease.placement === "rewrite")
+    paths.push(...otherPathsOf(view, place?.path ?? open.path));
   if (staged?.kind === "upload") {
     const [origin = ""] = /^\w+:\/\/[^/]*/.exec(open.lease.staging?.ufsPath ?? "") ?? [];
     paths.push(pathOfUfs(view.mounts(), origin + staged.path) ?? open.path);

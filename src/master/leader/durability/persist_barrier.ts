@@ -12,6 +12,7 @@ import type { Path } from "../../../common/path.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import type { Call } from "../../model/api.ts";
 import { revisionOf, storedRevisionOf } from "../../model/edits/revisions.ts";
+import { siblingsOf } from "../../model/posix/hard_links.ts";
 import { type Proposer, SYSTEM } from "../proposer.ts";
 import { pendingPersistWithin } from "./pending_persists.ts";
 import type { JournaledPersistQueue } from "./persist_queue.ts";
@@ -39,11 +40,18 @@ export class PersistBarrier {
   }
 
   /**
-   * Waits for one file. Returns at once unless it is queued or has a persist delay.
+   * Waits for all names of a file. Returns at once unless one is queued or has a persist delay.
    * @throws RockpoolError UNAVAILABLE when a retry may succeed; otherwise FAILED_PRECONDITION, or
    * RESOURCE_EXHAUSTED for a full store
    */
   async forFile(call: Call, fileId: InodeId): Promise<void> {
+    const { view } = this.#parts.state;
+    await this.#forName(call, fileId);
+    const file = view.inode(view.currentId(fileId));
+    for (const { id } of file === null ? [] : siblingsOf(view, file)) await this.#forName(call, id);
+  }
+
+  async #forName(call: Call, fileId: InodeId): Promise<void> {
     const { state, pause } = this.#parts;
     const file = state.view.inode(fileId);
     const path = file?.kind === "file" ? await pendingPersistWithin(state, file, pause) : null;

@@ -12,6 +12,8 @@ import { isBlockStored } from "../../../common/revisions.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import { queuedVersionOf, storedRevisionOf } from "../../model/edits/revisions.ts";
 import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
+import { primaryOf } from "../../model/posix/hard_links.ts";
+import { encodeLinkFile } from "../../model/posix/link_file.ts";
 import { type Proposer, SYSTEM } from "../proposer.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";
 import {
@@ -78,16 +80,20 @@ export class JournaledPersistQueue implements PersistQueue {
     const path = view.pathOf(fileId);
     // The file is part of a removed tree whose inodes are yet to be deleted.
     if (file?.kind !== "file" || path === null) return null;
-    const queued = queuedVersionOf(file);
+    const primary = primaryOf(view, file);
+    const queued = primary === file ? queuedVersionOf(file) : primary;
     const blocks = blockIdsOf(queued).map((blockId, index) => ({
       blockId,
       lengthBytes: lengthAt(queued, index),
-      ...(isBlockStored(blockId, storedRevisionOf(file)) && { isStored: true }),
+      ...(isBlockStored(blockId, storedRevisionOf(primary)) && { isStored: true }),
     }));
     const { owner, group, mode } = file;
     const tempUfsPath = this.#places.pathFor(fileId, givenUfsPath);
     const mountId = BigInt(view.mounts().resolve(path).mount.mountId);
-    return { fileId, tempUfsPath, blocks, owner, group, mode, mountId };
+    const task = { fileId, tempUfsPath, blocks, owner, group, mode, mountId };
+    const special = file.extras?.special;
+    const link = special?.kind === "symlink" && { content: encodeLinkFile(special.target) };
+    return link ? { ...task, ...link } : task;
   }
 
   async persisted(

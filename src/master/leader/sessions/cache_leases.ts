@@ -120,13 +120,19 @@ export class CacheLeases {
   /** @param inodes of one commit; null for deleted ones */
   changed(inodes: ReadonlyMap<InodeId, Inode | null>): void {
     for (const [id, inode] of inodes) {
-      const watched = this.#watched.get(id);
-      if (watched === undefined || isSameWay(watched.inode, inode)) continue;
-      for (const cache of watched.by) {
-        for (const path of cache.watches.get(id)?.paths ?? []) this.#recall(cache, path);
-        this.#unwatch(cache, id);
-        if (cache.recalls.length > RECALLS_MAX) this.reset(cache);
-      }
+      this.#outdate(id, inode);
+      // Hard links show the status of their primary.
+      for (const other of inode?.extras?.otherNames ?? []) this.#outdate(other, inode);
+    }
+  }
+
+  #outdate(id: InodeId, inode: Inode | null): void {
+    const watched = this.#watched.get(id);
+    if (watched === undefined || isSameWay(watched.inode, inode)) return;
+    for (const cache of watched.by) {
+      for (const path of cache.watches.get(id)?.paths ?? []) this.#recall(cache, path);
+      this.#unwatch(cache, id);
+      if (cache.recalls.length > RECALLS_MAX) this.reset(cache);
     }
   }
 
