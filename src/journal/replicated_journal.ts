@@ -41,6 +41,7 @@ import type {
 } from "./api/journal_system.ts";
 import { Applier } from "./applier.ts";
 import { FailoverStory } from "./failover_story.ts";
+import { LINGER_MS } from "./group_size.ts";
 import { SEGMENT_BYTES } from "./log/segment_file.ts";
 import { checkNewcomer } from "./members/member_steps.ts";
 import { WaitingProposals, WaitingReads } from "./waiting.ts";
@@ -107,6 +108,7 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
   readonly #proposals = new WaitingProposals<R>(() => this.#nowMs());
   readonly #reads = new WaitingReads();
   #isFlushScheduled = false;
+  #linger: Timer | null = null;
   #transferId = 0;
   #transfers = new Map<number, { settle: (isBegun: boolean) => void }>();
   #leaderWatchers = new Set<(leader: MemberId | null) => void>();
@@ -349,6 +351,18 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
 
   #scheduleFlush(): void {
     if (this.#isFlushScheduled || !(this.#proposals.isDue || this.#reads.isDue)) return;
+    const { timers } = this.#options.world;
+    if (![this.#proposals, this.#reads].some(({ isDue, isGathered }) => isDue && isGathered)) {
+      this.#linger ??= timers.after(LINGER_MS, () => this.#flushSoon());
+      return;
+    }
+    this.#flushSoon();
+  }
+
+  /** After the calls that arrive in this turn of the event loop. */
+  #flushSoon(): void {
+    this.#linger?.cancel();
+    this.#linger = null;
     this.#isFlushScheduled = true;
     this.#options.world.timers.soon(() => {
       this.#isFlushScheduled = false;
@@ -422,7 +436,9 @@ export class ReplicatedJournal<R> implements JournalSystem<R> {
     return {
       isServing: this.isServing(),
       ...shownStatus(this.#softState, this.#status, this.#applier.applied),
-      ...{ lastGainedMs, lastLostMs, lastFailover },
+      lastGainedMs,
+      lastLostMs,
+      lastFailover,
     };
   }
 

@@ -14,6 +14,7 @@ import { ENTRY_BYTES_MAX, PROPOSALS_MAX } from "../common/limits.ts";
 import { bundle } from "./api/bundle.ts";
 import { ENTRY_KINDS, type Packed, pack, unpackInto } from "./api/journal_protocol.ts";
 import type { ProposalTimes } from "./api/journal_system.ts";
+import { GroupSize } from "./group_size.ts";
 
 /**
  * Requests that may be on their way at once. Later proposals wait and go together: each request
@@ -72,6 +73,7 @@ type Request<R> = {
 
 export class WaitingProposals<R> {
   readonly #nowMs: () => number;
+  readonly #group = new GroupSize();
   #queued: Proposal<R>[] = [];
   #requested = new Map<number, Request<R>>();
   /** Sorted by index. */
@@ -107,12 +109,18 @@ export class WaitingProposals<R> {
         ),
       );
     this.#count += 1;
+    this.#group.note(this.#count);
     this.#bytes += payload.length;
     const addedMs = times === undefined ? 0 : this.#nowMs();
     const stopwatch = times === undefined ? null : { times, addedMs, sentMs: addedMs };
     return new Promise((resolve, reject) => {
       this.#queued.push({ payload, stopwatch, resolve, reject });
     });
+  }
+
+  /** Whether enough are queued that their round need not wait for more. */
+  get isGathered(): boolean {
+    return this.#group.isReached(this.#queued.length);
   }
 
   /** Whether proposals wait that should be sent now. */
@@ -133,6 +141,7 @@ export class WaitingProposals<R> {
     readonly payloads: Packed;
   } | null {
     if (this.#queued.length === 0) return null;
+    if (!this.isGathered) this.#group.missed();
     const proposals = this.#queued;
     this.#queued = [];
     this.#requestId += 1;
@@ -293,6 +302,7 @@ type Reader = {
 };
 
 export class WaitingReads {
+  readonly #group = new GroupSize();
   #queued: Reader[] = [];
   /** By the context that was sent to Raft's core. */
   #asked = new Map<number, readonly Reader[]>();
@@ -312,9 +322,15 @@ export class WaitingReads {
         ),
       );
     this.#count += 1;
+    this.#group.note(this.#count);
     return new Promise((resolve, reject) => {
       this.#queued.push({ resolve, reject });
     });
+  }
+
+  /** Whether enough are queued that their round need not wait for more. */
+  get isGathered(): boolean {
+    return this.#group.isReached(this.#queued.length);
   }
 
   /**
@@ -329,6 +345,7 @@ export class WaitingReads {
   /** A new context for the reads added since the last call; null when there are none. */
   takeQueued(): number | null {
     if (this.#queued.length === 0) return null;
+    if (!this.isGathered) this.#group.missed();
     this.#context += 1;
     this.#asked.set(this.#context, this.#queued);
     this.#queued = [];

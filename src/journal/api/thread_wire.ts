@@ -7,7 +7,7 @@
 import type { Timer, Timers } from "../../world/ports.ts";
 
 /** The longest time that a message waits for others. */
-const PATIENCE_MS = 2;
+const PATIENCE_MS = 10;
 
 export type WireOptions<M> = {
   readonly timers: Timers;

@@ -339,6 +339,7 @@ export class FrameReader {
     const type = view.getUint8(4);
     // Entries stay in memory, so they get one copy of their own and do not keep the socket's
     // chunks.
-    return frameOf(type, type === FRAME_TYPES.message ? body.slice() : body);
+    const isShared = bytes.length < bytes.buffer.byteLength;
+    return frameOf(type, type === FRAME_TYPES.message && isShared ? body.slice() : body);
   }
 }

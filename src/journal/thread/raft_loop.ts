@@ -53,7 +53,7 @@ const STATUS_INTERVAL_MS = 100;
  * A standby applies entries this often, since a transaction costs as much as several entries. When
  * it begins to lead, it applies the rest at once.
  */
-const STANDBY_DELIVERY_MS = 20;
+const STANDBY_DELIVERY_MS = 50;
 /** Time that a removed master has to tell its callers; a removed leader also hands over in it. */
 const EXPELLED_AFTER_MS = 500;
 /** Delay after a failed fetch of a checkpoint. The next one continues from the same place. */
