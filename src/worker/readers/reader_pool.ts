@@ -21,6 +21,7 @@ import {
 
 const RESTART_MS = 1000;
 const PREAMBLE_TIMEOUT_MS = 10_000;
+const READERS_MIN = 4;
 const READERS_MAX = 8;
 const MEMORY_PER_READER_BYTES = 1024 ** 3;
 
@@ -34,10 +35,10 @@ export type ReaderOptions = {
   readonly script: URL;
 };
 
-/** One for every two cores. A single one would only add a hop, so small hosts get none. */
+/** One for every two cores. Relaying writes costs CPU, which small hosts cannot spare. */
 export function defaultReaderCount(cores: number, memoryBytes: number): number {
   const count = Math.floor(Math.min(cores / 2, memoryBytes / MEMORY_PER_READER_BYTES, READERS_MAX));
-  return count < 2 ? 0 : count;
+  return count < READERS_MIN ? 0 : count;
 }
 
 export class ReaderPool implements Relays {
@@ -46,8 +47,8 @@ export class ReaderPool implements Relays {
   readonly #onEvent: (event: ReaderEvent) => void;
   readonly #server = createServer((socket) => this.#admit(socket));
   readonly #running = new Set<ChildProcess>();
-  /** The next one to get a connection is the first. */
   readonly #ready = new Set<ChildProcess>();
+  #takenCount = 0;
   #serve: (socket: Socket, remote: Remote) => void = (socket) => socket.destroy();
 
   constructor(
@@ -77,10 +78,11 @@ export class ReaderPool implements Relays {
   }
 
   take(accepted: Socket): boolean {
-    const [child] = this.#ready;
+    const ready = [...this.#ready];
+    // Each round begins one further, since clients open busy and idle connections in a pattern.
+    const turn = this.#takenCount++;
+    const child = ready[(turn + Math.floor(turn / ready.length)) % ready.length];
     if (child === undefined) return false;
-    this.#ready.delete(child);
-    this.#ready.add(child);
     child.send("connection", accepted, () => accepted.destroy());
     return true;
   }

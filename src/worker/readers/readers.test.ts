@@ -199,8 +199,8 @@ test("a preamble counts only with the worker's secret", () => {
 
 test("small hosts and containers get no reader processes", () => {
   assert.deepEqual(
-    [2, 3, 4, 9, 64].map((cores) => defaultReaderCount(cores, 2 ** 36)),
-    [0, 0, 2, 4, 8],
+    [2, 7, 8, 9, 64].map((cores) => defaultReaderCount(cores, 2 ** 36)),
+    [0, 0, 4, 4, 8],
   );
   assert.equal(defaultReaderCount(64, 2 ** 30), 0);
 });
