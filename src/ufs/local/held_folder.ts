@@ -5,6 +5,7 @@
 import { constants, existsSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { codeOf } from "../../common/errors.ts";
+import { GroupSync } from "../../world/shared_calls.ts";
 import { nullIfNowhere } from "./local_errors.ts";
 
 /** Flag of Linux: opens a file of any kind only to refer to it, not to read or write it. */
@@ -38,11 +39,28 @@ export async function synced(handle: FileHandle): Promise<void> {
 
 /** Opening a folder has an NFS client ask its server for the names in it again. */
 export async function holdFolder(path: string): Promise<HeldFolder> {
+  return (await holdTogether(path, 1))();
+}
+
+/** Opens a folder for several changes, which share its syncs. @returns gives each its hold */
+export async function holdTogether(path: string, holderCount: number): Promise<() => HeldFolder> {
   const handle = await open(path, constants.O_RDONLY | constants.O_DIRECTORY);
-  return {
-    path: HAS_HANDLES ? `${HANDLES}/${handle.fd}` : path,
-    sync: () => synced(handle),
-    close: () => handle.close(),
+  // A handle reports a failure once, and it may concern any holder.
+  let synchronized = Promise.resolve();
+  const syncs = new GroupSync(() => {
+    synchronized = synchronized.then(() => synced(handle));
+    return synchronized;
+  });
+  const closed = new Set<HeldFolder>();
+  return () => {
+    const hold: HeldFolder = {
+      path: HAS_HANDLES ? `${HANDLES}/${handle.fd}` : path,
+      sync: () => syncs.run(),
+      async close() {
+        if (closed.add(hold).size === holderCount) await handle.close();
+      },
+    };
+    return hold;
   };
 }
 

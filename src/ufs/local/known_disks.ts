@@ -13,10 +13,12 @@
  * A folder in HDFS is noted by its location, which stands for the mount point, too.
  * @module
  */
+
 import { mkdir, opendir, readFile, realpath, rename, stat, writeFile } from "node:fs/promises";
 import { dirname, isAbsolute, join, relative } from "node:path";
 import { RockpoolError } from "../../common/errors.ts";
 import { type MountEntry, mountIn, readMounts } from "../../world/mount_table.ts";
+import { SharedCalls } from "../../world/shared_calls.ts";
 import { TEMPORARY_PREFIX } from "../under_file_system.ts";
 import { nullIfNowhere } from "./local_errors.ts";
 import { identityOf } from "./local_listing.ts";
@@ -81,6 +83,7 @@ export class KnownDisks {
   readonly #file: string | null;
   readonly #look: DiskLook;
   readonly #devices = new Map<string, number>();
+  readonly #identityCalls = new SharedCalls((root) => this.#identityOf(root));
   readonly #identities = new Map<string, string>();
   /** Devices within stores that are no mounts: subvolumes of Btrfs. */
   readonly #subvolumes = new Set<number>();
@@ -278,7 +281,7 @@ export class KnownDisks {
   }
 
   async #requireFor(root: string): Promise<void> {
-    if ((await this.#identityOf(root)) === this.#identities.get(root)) return;
+    if ((await this.#identityCalls.run(root)) === this.#identities.get(root)) return;
     const disk = await this.missingFor(root);
     if (disk === null) {
       await this.note(root);

@@ -13,6 +13,7 @@ import { freemem, totalmem } from "node:os";
 import { dirname } from "node:path";
 import { codeOf, isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
+import { GroupSync } from "../../world/shared_calls.ts";
 
 export interface DiskFile {
   /** Reads until `into` is full or the file ends. @returns bytes read */
@@ -281,7 +282,13 @@ async function plainFilesIn(path: string): Promise<string[]> {
   return names;
 }
 
+async function syncDirectory(path: string): Promise<void> {
+  const folder = await fsp.open(path, "r");
+  await folder.sync().finally(() => folder.close());
+}
+
 export function nodeDisk(): Disk {
+  const directorySyncs = new Map<string, GroupSync>();
   /** Folders where neither the umask nor a default list of permissions changes new files. */
   const plainFolders = new Set<string>();
 
@@ -340,14 +347,10 @@ export function nodeDisk(): Disk {
         await fsp.chmod(path, mode);
       }),
     setMode: (path, mode) => named("chmod", path, () => fsp.chmod(path, mode)),
-    syncDirectory: (path) =>
-      named("sync directory", path, async () => {
-        const folder = await fsp.open(path, "r");
-        try {
-          await folder.sync();
-        } finally {
-          await folder.close();
-        }
-      }),
+    syncDirectory(path) {
+      const syncs = directorySyncs.get(path) ?? new GroupSync(() => syncDirectory(path));
+      directorySyncs.set(path, syncs);
+      return named("sync directory", path, () => syncs.run());
+    },
   };
 }

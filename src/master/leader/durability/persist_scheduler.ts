@@ -116,6 +116,11 @@ export type PersistSchedulerOptions = {
    */
   readonly concurrencyMax: number;
   readonly perWorkerMax: number;
+  /**
+   * A shorter file takes a quarter of a slot. It needs little memory, and more of them at a time
+   * share their syncs and journal entries. Default: 0.
+   */
+  readonly smallFileBytes?: number;
   /** How often the queue is read when nothing else triggers it. */
   readonly pollMs: number;
 };
@@ -145,6 +150,7 @@ type Running = {
   readonly workerId: WorkerId;
   readonly mountId: bigint;
   readonly startedMs: number;
+  readonly slots: number;
   readonly abort: AbortController;
   /** Whether the worker has not answered yet. */
   isWriting: boolean;
@@ -196,6 +202,7 @@ export class PersistScheduler {
    */
   #cursor: InodeId | null = null;
   #round = 0;
+  #refill: Promise<void> | null = null;
   #timer: Timer | null = null;
 
   constructor(parts: {
@@ -297,7 +304,7 @@ export class PersistScheduler {
         continue;
       }
       const state = this.#stateOf(task.mountId);
-      if (free[state] > 0 && this.#start(task, live)) free[state] -= 1;
+      if (free[state] > 0 && this.#start(task, live)) free[state] -= this.#slotsOf(task);
     }
     return failed;
   }
@@ -347,9 +354,13 @@ export class PersistScheduler {
       if (!this.#isDue(fileId) || free[state] <= 0) continue;
       left -= READ_COST;
       const task = read();
-      if (task !== null && this.#start(task, live)) free[state] -= 1;
+      if (task !== null && this.#start(task, live)) free[state] -= this.#slotsOf(task);
     }
     return true;
+  }
+
+  #slotsOf(task: PersistTask): number {
+    return lengthOf(task) < (this.#options.smallFileBytes ?? 0) ? 0.25 : 1;
   }
 
   #stateOf(mountId: bigint | null): keyof FreeSlots {
@@ -360,7 +371,7 @@ export class PersistScheduler {
     const { concurrencyMax, perWorkerMax } = this.#options;
     const max = Math.min(concurrencyMax, perWorkerMax * live.size);
     const free = { there: max, away: max };
-    for (const { mountId } of this.#running.values()) free[this.#stateOf(mountId)] -= 1;
+    for (const { mountId, slots } of this.#running.values()) free[this.#stateOf(mountId)] -= slots;
     return free;
   }
 
@@ -438,8 +449,12 @@ export class PersistScheduler {
     const address = workerId === null ? undefined : live.get(workerId);
     if (workerId === null || address === undefined) return false;
     const running: Running = {
-      ...{ workerId, mountId: task.mountId, startedMs: this.#world.clock.monotonicMs() },
-      ...{ abort: new AbortController(), isWriting: true },
+      workerId,
+      mountId: task.mountId,
+      startedMs: this.#world.clock.monotonicMs(),
+      slots: this.#slotsOf(task),
+      abort: new AbortController(),
+      isWriting: true,
     };
     this.#running.set(task.fileId, running);
     // Rejects only on a bug, which must end the process.
@@ -486,9 +501,9 @@ export class PersistScheduler {
   /** Files that each worker writes to stores in this state. */
   #takenSlots(state: keyof FreeSlots): ReadonlyMap<WorkerId, number> {
     const taken = new Map<WorkerId, number>();
-    for (const { workerId, mountId, isWriting } of this.#running.values())
+    for (const { workerId, mountId, isWriting, slots } of this.#running.values())
       if (isWriting && this.#stateOf(mountId) === state)
-        taken.set(workerId, (taken.get(workerId) ?? 0) + 1);
+        taken.set(workerId, (taken.get(workerId) ?? 0) + slots);
     return taken;
   }
 
@@ -514,7 +529,7 @@ export class PersistScheduler {
         });
       if (leading.aborted) return;
       checkLength(task, written.lengthBytes);
-      await this.#queue.persisted(fileId, { ...written, tempUfsPath });
+      await this.#queue.persisted(fileId, { tempUfsPath, ...written });
       if (leading.aborted) return;
       this.#retries.delete(fileId);
       this.#persistedMs.set(task.mountId, this.#world.clock.monotonicMs());
@@ -527,7 +542,11 @@ export class PersistScheduler {
       this.#failed(task, error);
     }
     this.#running.delete(fileId);
-    this.#pump();
+    // Files that one journal entry has ended are replaced by one scan.
+    this.#refill ??= Promise.resolve().then(() => {
+      this.#refill = null;
+      this.#pump();
+    });
   }
 
   #failed({ fileId, mountId }: PersistTask, error: unknown): void {
@@ -575,9 +594,13 @@ export function mayBeAway(error: unknown): boolean {
   return isRockpoolError(error, "UNAVAILABLE") || isRockpoolError(error, "DEADLINE_EXCEEDED");
 }
 
+function lengthOf({ blocks }: PersistTask): number {
+  return blocks.reduce((sum, block) => sum + block.lengthBytes, 0);
+}
+
 /** Prevents a truncated file from replacing the whole one in the under store. */
 function checkLength(task: PersistTask, lengthBytes: number): void {
-  const expected = task.blocks.reduce((sum, block) => sum + block.lengthBytes, 0);
+  const expected = lengthOf(task);
   if (lengthBytes === expected) return;
   throw new RockpoolError(
     "DATA_LOSS",

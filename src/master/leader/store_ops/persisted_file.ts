@@ -45,7 +45,10 @@ export async function commitFile(attempt: Attempt, action: Commit): Promise<stri
   const status = await statusAt(attempt, ufsPath);
   // Others may have changed the file since it got its name, be it a moment ago.
   if (status !== null && (await isAnyOf(attempt, [ours], ufsPath, status))) {
-    await applyAttributes(attempt, action);
+    // The worker has set them, unless they were changed while it wrote.
+    const { owner, group, mode } = status;
+    if (owner !== action.owner || group !== action.group || mode !== action.mode)
+      await applyAttributes(attempt, action);
     return status.fingerprint;
   }
   // Others have taken it as soon as it appeared: written again, it would reach them twice.
