@@ -9,6 +9,7 @@
  */
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { setFlagsFromString } from "node:v8";
 import { EXIT, messageOf, RockpoolError, remedyOf } from "./common/errors.ts";
 import { CommonKeys } from "./conf/common_keys.ts";
 import type { Configuration } from "./conf/configuration.ts";
@@ -258,6 +259,10 @@ async function run(words: readonly string[]): Promise<void> {
     fatal(exitCodeOf(thrown), `cannot start: ${messageOf(error)}`, detail);
   }
 }
+
+// Calls leave little for a young collection to copy, so waking helper threads costs more than it
+// saves.
+setFlagsFromString("--no-parallel-scavenge");
 
 run(process.argv.slice(2)).catch((error: unknown) => {
   // The logger does not exist yet: the command line or the configuration is invalid.

@@ -88,18 +88,26 @@ type StructOf<F extends Record<string, Codec<unknown>>> = {
 
 /** An object with these fields, in this order. */
 export function struct<F extends Record<string, Codec<unknown>>>(fields: F): Codec<StructOf<F>>;
-export function struct(fields: Fields): Codec<Record<string, never>> {
-  const entries = Object.entries(fields);
-  return {
-    write(w, value) {
-      for (const [name, codec] of entries) codec.write(w, value[name] as never);
-    },
-    read(r) {
-      const value: Record<string, never> = {};
-      for (const [name, codec] of entries) value[name] = codec.read(r);
-      return value;
-    },
+export function struct(fields: Fields): Codec<unknown> {
+  const codec: Codec<unknown> = {
+    write: (w, value) => compiled().write(w, value),
+    read: (r) => compiled().read(r),
   };
+  const compiled = () => Object.assign(codec, compileStruct(fields));
+  return codec;
+}
+
+/**
+ * Gives a struct functions of its own. In one loop for all structs, each field would cost a lookup
+ * by name and a change of the object's shape. Only the declared names enter the source text.
+ */
+function compileStruct(fields: Fields): Codec<unknown> {
+  const names = Object.keys(fields).map((name) => JSON.stringify(name));
+  const source = `return {
+    write(w, value) { ${names.map((name, at) => `c${at}.write(w, value[${name}]);`).join(" ")} },
+    read: (r) => ({ ${names.map((name, at) => `${name}: c${at}.read(r)`).join(", ")} }),
+  };`;
+  return new Function(...names.map((_, at) => `c${at}`), source)(...Object.values(fields));
 }
 
 type UnionOf<V extends Record<string, readonly [number, Codec<unknown>]>> = {
@@ -132,10 +140,15 @@ export function union<const V extends Record<string, readonly [number, Codec<unk
   };
 }
 
-/** @param capacityBytes expected size; a larger result must be copied */
-export function encode<T>(codec: Codec<T>, value: T, capacityBytes?: number): Uint8Array {
-  const writer = new ByteWriter(capacityBytes);
+/** Reused, since its memory costs more than most encodings. Null while it is in use. */
+let idleWriter: ByteWriter | null = null;
+const IDLE_WRITER_BYTES_MAX = 64 * 1024;
+
+export function encode<T>(codec: Codec<T>, value: T): Uint8Array {
+  const writer = idleWriter ?? new ByteWriter();
+  idleWriter = null;
   codec.write(writer, value);
+  if (writer.lengthBytes <= IDLE_WRITER_BYTES_MAX) idleWriter = writer;
   return writer.take();
 }
 

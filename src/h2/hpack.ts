@@ -166,25 +166,21 @@ function putInteger(into: number[], flags: number, mask: number, value: number):
 
 /** Encodes fields as a block that is valid on any connection. Names and values are latin1. */
 export function encodeFields(fields: readonly Field[]): Buffer {
-  const parts: Uint8Array[] = [];
+  const bytes: number[] = [];
   const text = (value: string) => {
-    const length: number[] = [];
-    putInteger(length, 0, 0x7f, value.length);
-    parts.push(Uint8Array.from(length), Buffer.from(value, "latin1"));
+    putInteger(bytes, 0, 0x7f, value.length);
+    for (let at = 0; at < value.length; at++) bytes.push(value.charCodeAt(at));
   };
   for (const { name, value } of fields) {
-    const head: number[] = [];
-    const whole = value === "" ? undefined : staticIndexes.get(`${name}\n${value}`);
+    const named = staticIndexes.get(name) ?? 0;
+    const whole = named === 0 || value === "" ? undefined : staticIndexes.get(`${name}\n${value}`);
     if (whole !== undefined) {
-      putInteger(head, 0x80, 0x7f, whole);
-      parts.push(Uint8Array.from(head));
+      putInteger(bytes, 0x80, 0x7f, whole);
       continue;
     }
-    const named = staticIndexes.get(name) ?? 0;
-    putInteger(head, 0, 0x0f, named);
-    parts.push(Uint8Array.from(head));
+    putInteger(bytes, 0, 0x0f, named);
     if (named === 0) text(name);
     text(value);
   }
-  return Buffer.concat(parts);
+  return Buffer.from(bytes);
 }

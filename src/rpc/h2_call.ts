@@ -31,6 +31,7 @@ const HEADERS = [
 ];
 export const HEADERS_BLOCK = encodeFields(HEADERS);
 export const OK_BLOCK = encodeFields([{ name: "grpc-status", value: "0" }]);
+const EMPTY_OK_BLOCK = Buffer.concat([HEADERS_BLOCK, OK_BLOCK]);
 const UNIT_MS: Readonly<Record<string, number>> = {
   H: 3_600_000,
   M: 60_000,
@@ -187,16 +188,16 @@ export class H2Call implements StreamHandler, TransportCall, MessageSink {
     const told: Status | null = this.#isLate
       ? { code: STATUS_CODES.DEADLINE_EXCEEDED, details: "The deadline is over" }
       : status;
-    if (told === null && this.#hasAnswered) {
-      this.#stream.sendFields(OK_BLOCK, true);
+    if (told === null) {
+      this.#stream.sendFields(this.#hasAnswered ? OK_BLOCK : EMPTY_OK_BLOCK, true);
       return;
     }
-    const { code, details, remedy } = told ?? { code: STATUS_CODES.OK, details: "" };
+    const { code, details, remedy } = told;
     const trailers = [
       { name: "grpc-status", value: `${code}` },
       ...(details === "" ? [] : [{ name: "grpc-message", value: percentEncode(details) }]),
       ...(remedy === undefined ? [] : [{ name: REMEDY, value: percentEncode(remedy) }]),
-      ...(code === STATUS_CODES.OK ? [] : [{ name: REASON, value: told?.reason ?? NO_REASON }]),
+      ...(code === STATUS_CODES.OK ? [] : [{ name: REASON, value: told.reason ?? NO_REASON }]),
     ];
     // If nothing was sent before, the trailers are sent together with the headers.
     const block = this.#hasAnswered ? trailers : [...HEADERS, ...trailers];

@@ -58,6 +58,9 @@ const NO_CODEC: Pick<Served, "decode" | "encode"> = {
   encode: () => new Uint8Array(0),
 };
 
+/** Awaited so that the frames behind the headers, mostly the whole request, are received. */
+const REST_OF_READ = Promise.resolve();
+
 const PLAIN = [{ name: "content-type", value: "text/plain" }];
 const PLAIN_OK = encodeFields([{ name: ":status", value: "200" }, ...PLAIN]);
 const PLAIN_REFUSAL = encodeFields([{ name: ":status", value: "415" }, ...PLAIN]);
@@ -183,7 +186,8 @@ export class H2Server implements RpcServer {
     const work = async (context: CallContext): Promise<void> => {
       if (method.kind === "unary") {
         const handle = method.handle as unknown as UnaryHandler<unknown, unknown>;
-        const request = await requests.only();
+        await REST_OF_READ;
+        const request = requests.onlyNow() ?? (await requests.only());
         // The login may have ended between the call's headers and its message.
         if (isAuthenticated) this.#options.authenticator.callerOf(call.channelId);
         const answer = handle(request, context);
@@ -197,7 +201,7 @@ export class H2Server implements RpcServer {
       }
     };
     void this.#runner.run(path, served, call, work, !isAttendant).then((status) => {
-      this.#attendants.delete(end);
+      if (isAttendant) this.#attendants.delete(end);
       call.finish(status);
     });
   }

@@ -64,7 +64,6 @@ export class MessageAssembler {
   readonly #bytesMax: number;
   readonly #memory: MessageMemory | null;
   readonly #deliver: (message: Buffer) => void;
-  readonly #prefix = Buffer.alloc(PREFIX_BYTES);
   #prefixBytes = 0;
   /** The incomplete message; null between two messages. */
   #message: Buffer | null = null;
@@ -114,12 +113,13 @@ export class MessageAssembler {
 
   #readPrefix(bytes: Buffer, start: number): number {
     const end = Math.min(start + PREFIX_BYTES - this.#prefixBytes, bytes.length);
-    bytes.copy(this.#prefix, this.#prefixBytes, start, end);
-    this.#prefixBytes += end - start;
+    for (let at = start; at < end; at++) {
+      const byte = bytes[at] as number; // within it
+      if (this.#prefixBytes++ > 0) this.#lengthBytes = 256 * this.#lengthBytes + byte;
+      else if (byte === 0) this.#lengthBytes = 0;
+      else throw new RockpoolError("UNIMPLEMENTED", "Compressed messages are not taken");
+    }
     if (this.#prefixBytes < PREFIX_BYTES) return end;
-    if (this.#prefix[0] !== 0)
-      throw new RockpoolError("UNIMPLEMENTED", "Compressed messages are not taken");
-    this.#lengthBytes = this.#prefix.readUInt32BE(1);
     if (this.#lengthBytes > this.#bytesMax)
       throw new RockpoolError(
         "RESOURCE_EXHAUSTED",

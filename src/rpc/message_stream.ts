@@ -49,6 +49,8 @@ export interface MessageSink {
   write(message: Buffer, onTaken: (error?: Error | null) => void): unknown;
 }
 
+const notOneMessage = () => new RockpoolError("INVALID_ARGUMENT", "The call takes one message");
+
 /** Iterates over the messages of a call. Only one consumer, with one `next` at a time. */
 export class MessagePull<T> implements AsyncIterableIterator<T> {
   readonly #source: MessageSource;
@@ -128,7 +130,15 @@ export class MessagePull<T> implements AsyncIterableIterator<T> {
   async only(): Promise<T> {
     const { value, done } = await this.next();
     if (done !== true && (await this.next()).done === true) return value;
-    throw new RockpoolError("INVALID_ARGUMENT", "The call takes one message");
+    throw notOneMessage();
+  }
+
+  /** As {@link only}; undefined while the request is incomplete. */
+  onlyNow(): T | undefined {
+    if (this.#outcome !== null) return undefined;
+    const bytes = this.#source.read();
+    if (bytes !== null && this.#source.read() === null) return this.#decode(bytes);
+    throw notOneMessage();
   }
 
   return(): Promise<IteratorResult<T, undefined>> {

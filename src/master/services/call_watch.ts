@@ -52,7 +52,7 @@ export type CallWatchOptions = {
   readonly onCall: (call: WatchedCall) => void;
 };
 
-type Source = Pick<CallContext, "caller" | "peer">;
+type Source = Pick<CallContext, "caller" | "peer"> & { [TIMES]?: OperationTimes };
 
 /** Command names that differ from the method's name. */
 const COMMANDS: Readonly<Record<string, string>> = {
@@ -62,12 +62,12 @@ const COMMANDS: Readonly<Record<string, string>> = {
   Remove: "delete",
 };
 
-/** Times by the call's context, which the handlers have: see `operationTimes`. */
-const timesOf = new WeakMap<Source, OperationTimes>();
+/** The times are kept on the call's context: a WeakMap would slow down every garbage collection. */
+const TIMES = Symbol("times");
 
 /** Object in which handlers sum the times of a recorded call; undefined for other calls. */
-export function operationTimes(context: CallContext): OperationTimes | undefined {
-  return timesOf.get(context);
+export function operationTimes(context: Source): OperationTimes | undefined {
+  return context[TIMES];
 }
 
 function commandOf(path: string): string {
@@ -101,10 +101,12 @@ class CallWatch {
 
   /** Runs a call and reports its end. */
   async watch<T>(
-    { path, request, context }: { path: string; request: unknown; context: Source },
-    run: () => Promise<T>,
+    command: string,
+    request: unknown,
+    context: Source,
+    run: () => T | Promise<T>,
   ): Promise<T> {
-    const end = this.#begin(path, request, context);
+    const end = this.#begin(command, request, context);
     try {
       const answer = await run();
       end(null);
@@ -115,12 +117,12 @@ class CallWatch {
     }
   }
 
-  #begin(path: string, request: unknown, context: Source): (error: unknown) => void {
+  #begin(command: string, request: unknown, context: Source): (error: unknown) => void {
     const { nowMs, isServing, permissionOf, onCall } = this.#options;
     if (!isServing()) return () => {};
     const startedMs = nowMs();
     const times = { queueMs: 0, journalMs: 0, applyMs: 0, underStoreMs: 0 };
-    timesOf.set(context, times);
+    context[TIMES] = times;
     const source = textField(request, ["path", "alluxioPath", "ufsUri", "ufsPath"]);
     const destination = textField(request, ["dstPath"]);
     // Read before the call, which may remove the path.
@@ -129,7 +131,7 @@ class CallWatch {
       const isRefused =
         isRockpoolError(error, "PERMISSION_DENIED") || isRockpoolError(error, "UNAUTHENTICATED");
       onCall({
-        command: commandOf(path),
+        command,
         source,
         destination,
         user: context.caller?.user ?? "",
@@ -145,12 +147,12 @@ class CallWatch {
   }
 
   method(method: Method): Method {
-    const { path } = method.shape;
+    const command = commandOf(method.shape.path);
     // Service tables have no message types; the wrapper passes messages through unchanged.
     if (method.kind === "unary") {
       const inner = method.handle as unknown as UnaryHandler<unknown, unknown>;
       const handle: UnaryHandler<unknown, unknown> = (request, context) =>
-        this.watch({ path, request, context }, async () => await inner(request, context));
+        this.watch(command, request, context, () => inner(request, context));
       return { ...method, handle: handle as unknown as typeof method.handle };
     }
     if (method.kind === "bidi") return method;
@@ -159,7 +161,7 @@ class CallWatch {
       request,
       out: Outbound<unknown>,
       context,
-    ) => this.watch({ path, request, context }, async () => await inner(request, out, context));
+    ) => this.watch(command, request, context, () => inner(request, out, context));
     return { ...method, handle: handle as unknown as typeof method.handle };
   }
 }
@@ -170,7 +172,7 @@ export function recorded<T>(
   call: WatchedRequest,
   run: () => Promise<T>,
 ): Promise<T> {
-  return new CallWatch(options).watch(call, run);
+  return new CallWatch(options).watch(commandOf(call.path), call.request, call.context, run);
 }
 
 /** Returns the same table with a wrapper that reports every call. */
