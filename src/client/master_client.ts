@@ -6,7 +6,7 @@
  * @module
  */
 
-import { randomBytes } from "node:crypto";
+import { randomUUID } from "node:crypto";
 import type { AclAction, AclEntry } from "../common/acl.ts";
 import { RockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
@@ -117,7 +117,8 @@ function commonOptions(
   ttlMs = -1,
   ttlAction: TtlAction = "FREE",
 ): FileSystemMasterCommonPOptionsInit {
-  const id = randomBytes(16);
+  // Unlike randomBytes, it draws from a cache.
+  const id = Buffer.from(randomUUID().replaceAll("-", ""), "hex");
   return {
     ttl: ttlMs,
     ttlAction: ttlActionToWire(ttlAction),

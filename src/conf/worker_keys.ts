@@ -113,7 +113,7 @@ export const WorkerKeys = {
   ),
   readerProcesses: unsetKeySpec("rockpool.worker.reader.processes", integer({ min: 0, max: 64 }), {
     scope: "WORKER",
-    doc: "Processes that serve cached reads and TLS; unset: half of the cores, at most 8, and none below 4 cores",
+    doc: "Processes that serve cached reads and TLS; unset: half of the cores, at most 8, and none below 8 cores",
   }),
   fillsBlocks: keySpec("rockpool.worker.fetch.whole.blocks", BOOLEAN, "false", {
     scope: "WORKER",

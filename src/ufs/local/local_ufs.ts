@@ -19,6 +19,7 @@ import type { Stats } from "node:fs";
 import { chown, lstat, realpath, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import { codeOf, RockpoolError } from "../../common/errors.ts";
+import { SharedCalls } from "../../world/shared_calls.ts";
 import { ExactFolders } from "../exact_folders.ts";
 import {
   findUnknownIn,
@@ -49,7 +50,7 @@ import {
   type UnderFileSystem,
 } from "../under_file_system.ts";
 import { Accounts } from "./accounts.ts";
-import { type HeldFolder, HeldNames, holdFolder } from "./held_folder.ts";
+import { type HeldFolder, HeldNames, holdFolder, holdTogether } from "./held_folder.ts";
 import type { KnownDisks } from "./known_disks.ts";
 import { moveAcross } from "./local_across.ts";
 import { findArrived } from "./local_arrivals.ts";
@@ -100,6 +101,9 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   readonly #lanes: StoreLanes;
   readonly #readers: LocalReaders;
   readonly #exact = new ExactFolders();
+  /** Many files of one folder are often written at once. */
+  readonly #realFolders = new SharedCalls((path) => realpath(path));
+  readonly #heldFolders = new SharedCalls(holdTogether);
   readonly #lost: LostCalls;
   /** The root without links, as it was until lately. */
   #realRoot = "";
@@ -199,7 +203,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       try {
         if (!isInside(this.#root, at)) return false; // the root was missing, and may be back
         // One call at a time: each call to a store that hangs blocks a thread.
-        const folder = await realpath(at);
+        const folder = await this.#realFolders.run(at);
         if (performance.now() < this.#rootUntilMs && isInside(this.#realRoot, folder))
           return isThere;
         const root = await realpath(this.#root).catch(nullIfNowhere);
@@ -235,7 +239,8 @@ export class LocalUnderFileSystem implements UnderFileSystem {
 
   /** Opens the folder of a path before a change; null when it is missing or may not be read. */
   async #holdToChange(path: string): Promise<HeldFolder | null> {
-    const folder = await holdFolder(dirname(path)).catch(() => null);
+    const hold = await this.#heldFolders.run(dirname(path)).catch(() => null);
+    const folder = hold?.() ?? null;
     try {
       if (folder === null) await lookAnew(dirname(path));
       await this.#disks?.require(this.#root, path);
