@@ -24,7 +24,7 @@ describe("staged objects", () => {
 
   for (const [lengthBytes, requestCount] of [
     [5, 3],
-    [INLINE_BYTES_MAX + 1, 5],
+    [INLINE_BYTES_MAX + 1, 6], // one HEAD because this server names no ETag in its reply
   ] as const) {
     test(`${lengthBytes} bytes appear only when published, after ${requestCount} requests`, async () => {
       const { publish, find } = await stage(lengthBytes);

@@ -57,6 +57,7 @@ type Parts = {
 
 /** Thousands of years; the journal takes no larger number than JavaScript keeps exactly. */
 const WAIT_MAX_MS = 2 ** 48;
+const STALE_ATTEMPTS_MAX = 8;
 
 const firstBlockOf = (fileId: InodeId) => blockIdOf(containerIdOf(fileId), 0);
 
@@ -241,7 +242,7 @@ export class FileWrites {
   }
 
   async #publish(call: Call, lease: Lease, command: Publish): Promise<DedupeRow> {
-    const { loader, unseen, change } = this.#parts;
+    const { state, intents, loader, unseen, change } = this.#parts;
     const { place, staged } = command;
     const prepare = async () => {
       for (const seen of command.seen) await unseen.checkClosed({ ...call, seen });
@@ -251,13 +252,16 @@ export class FileWrites {
       if (lease.writeType === "async" || command.persistWaitMs >= 0)
         await lookAtReplaced(this.#parts, place.path);
     };
-    try {
-      return await change(call, command, prepare);
-    } catch (error) {
-      // The store had a file that the namespace has only now loaded.
-      if (!hasReason(error, "STALE_VERSION") || place?.isOverwrite !== true) throw error;
-      return change(call, command, prepare);
-    }
+    for (let attempt = 1; ; attempt++)
+      try {
+        return await change(call, command, prepare);
+      } catch (error) {
+        const isStale = hasReason(error, "STALE_VERSION") && attempt < STALE_ATTEMPTS_MAX;
+        if (!isStale || place?.isOverwrite !== true) throw error;
+        // The store has a file that must be loaded first, which other writers' reservations delay.
+        await intents.whenClear([state.view.mounts().resolve(place.path).ufsPath]);
+        await loader.ensureLoaded(place.path, { load: "always", syncIntervalMs: 0 });
+      }
   }
 
   /** Also answers retries, and reports why a file has no lease any more. */
