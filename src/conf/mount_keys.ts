@@ -24,7 +24,11 @@ export const MountKeys = {
   }),
   metadataTime: keySpec("rockpool.mount.metadata.cache.time", DURATION, "1s", {
     scope: "CLIENT",
-    doc: "How long the kernel uses names and attributes without asking: after this time changes of other clients are seen",
+    doc: "How long the kernel uses names and attributes without asking. An open always sees what other clients have closed",
+  }),
+  sessionTimeout: keySpec("rockpool.mount.session.timeout", DURATION, "30s", {
+    scope: "CLIENT",
+    doc: "A mount that the leader has not heard from for this time loses its file locks; from 3s to 1h",
   }),
   spoolPath: keySpec("rockpool.mount.spool.path", LOCATION, `\${alluxio.work.dir}/spool`, {
     scope: "CLIENT",

@@ -3,7 +3,8 @@
  * it.
  * @module
  */
-import { join } from "node:path";
+
+import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ownDefaults } from "../client/cluster_defaults.ts";
 import { UserClients } from "../client/user_clients.ts";
@@ -16,9 +17,10 @@ import { formatHostPort } from "../conf/key_spec.ts";
 import { isMountReadOnly, MountKeys } from "../conf/mount_keys.ts";
 import { dialTls } from "../conf/security_keys.ts";
 import { UserKeys } from "../conf/user_keys.ts";
-import { Accounts } from "../fuse/accounts.ts";
-import { FuseDevice } from "../fuse/device.ts";
-import { finishFile } from "../fuse/leftovers.ts";
+import { Spool } from "../fuse/files/scratch.ts";
+import { Accounts } from "../fuse/host/accounts.ts";
+import { FuseDevice } from "../fuse/kernel/device.ts";
+import { DESCRIPTOR_VARIABLE } from "../fuse/kernel/fusermount.ts";
 import {
   abort,
   detach,
@@ -28,13 +30,8 @@ import {
   readFurtherAhead,
   realFolder,
   unmount,
-} from "../fuse/mount_point.ts";
-import { MountedFiles } from "../fuse/mounted_files.ts";
-import { Nodes } from "../fuse/nodes.ts";
-import type { MountEvent, UnfinishedNotes } from "../fuse/open_files.ts";
-import { Spool } from "../fuse/scratch.ts";
-import { finishOthers, UnfinishedFiles } from "../fuse/unfinished.ts";
-import { View } from "../fuse/view.ts";
+} from "../fuse/kernel/mount_point.ts";
+import { type MountEvent, MountedFiles } from "../fuse/mounted_files.ts";
 import { type NeededLogin, neededLogin } from "../shell/core/credentials.ts";
 import type { MountEntry } from "../world/mount_table.ts";
 import { nodeWorld } from "../world/node_world.ts";
@@ -44,8 +41,6 @@ import { masterInquiry } from "./zookeeper_masters.ts";
 
 /** At a stop, programs that use the mount have this long to close their files. */
 const CLOSE_WITHIN_MS = 1000;
-/** The mount waits so long at most while half-written files are removed. */
-const FINISH_WITHIN_MS = 5000;
 
 /**
  * How the mount logs in for a user. With a token, all connections are of its holder, who acts for
@@ -60,18 +55,20 @@ function loginFor(user: string, login: NeededLogin | null) {
 
 function userClients(configuration: Configuration, login: NeededLogin | null): UserClients {
   const localBlocks = new LocalBlocks();
-  return new UserClients(async (user) => {
+  return new UserClients(async (user, groups) => {
     const { FileSystem } = await import("../client/file_system.ts");
     return FileSystem.connect({
       masters:
         masterInquiry(configuration, nodeWorld()) ??
         masterRpcAddresses(configuration).map(formatHostPort),
       ...loginFor(user, login),
+      groups,
       via: "mount",
-      comparesWithStore: false, // a draft compares its file before it replaces it
+      comparesWithStore: false, // the mount syncs such files itself
       localBlocks,
       authentication: configuration.get(CommonKeys.authenticationType),
-      defaults: ownDefaults(configuration),
+      // Programs cannot know the size of the cache.
+      defaults: { mayOverflow: true, ...ownDefaults(configuration) },
       clusterDefaults: configuration.get(UserKeys.clusterDefaultEnabled),
       tls: dialTls(configuration),
       callTimeoutMs: configuration.get(UserKeys.rpcRetryMaxDuration),
@@ -94,7 +91,6 @@ class MountDaemon implements Daemon {
     /** Another mount may have the folder later. */
     readonly entry: MountEntry | null;
   } | null = null;
-  #unfinished: UnfinishedFiles | null = null;
   #isStopping = false;
   /** The kernel sends no more requests. */
   #hasEnded = false;
@@ -119,38 +115,39 @@ class MountDaemon implements Daemon {
         "Name a directory",
       );
     const folder = this.#folder;
-    await prepareFolder(folder);
-    const onEvent = telemetry.listen<MountEvent>("mount", {
-      writeLost: "error",
-      requestFailed: "warn",
-    });
-    const view = new View({
-      nodes: new Nodes(this.#path, status),
+    const files = await MountedFiles.open({
+      root: status,
       clients: this.#clients,
+      ownUser: user,
       accounts: new Accounts(
         this.#login === null ? null : { name: user, id: process.getuid?.() ?? 0 },
       ),
-      ownUser: user,
+      spool: new Spool(
+        configuration.get(MountKeys.spoolPath),
+        configuration.get(MountKeys.spoolSize),
+      ),
+      kernel: {
+        dropAttributes: (node) => device.dropAttributes(node),
+        dropPages: (node) => device.dropPages(node),
+      },
       validMs: configuration.get(MountKeys.metadataTime),
+      session: {
+        label: `${hostname()}:${folder}`,
+        timeoutMs: configuration.get(MountKeys.sessionTimeout),
+      },
+      onEvent: telemetry.listen<MountEvent>("mount", {
+        writeLost: "error",
+        sessionExpired: "warn",
+        requestFailed: "warn",
+      }),
     });
-    const spool = new Spool(
-      configuration.get(MountKeys.spoolPath),
-      configuration.get(MountKeys.spoolSize),
-    );
-    const unfinished = await this.#finishOthers(user, onEvent);
-    const files = new MountedFiles(view, { spool, unfinished }, onEvent);
-    const descriptor = await mount({
-      folder,
-      source: `rockpool:${this.#path}`,
-      isReadOnly: isMountReadOnly(configuration),
-    });
-    const device = new FuseDevice(descriptor, {
+    const device: FuseDevice = new FuseDevice(await this.#mount(), {
       take(request) {
         void files.answer(request).then((answer) => {
           if (answer !== null) device.send(request.unique, answer.header, answer.pieces);
         });
       },
-      givenUp: (request) => files.givenUp(request),
+      interrupt: (unique) => files.interrupt(unique),
     });
     device.start();
     this.#mounted = { files, device, entry: mountAt(folder) };
@@ -159,30 +156,13 @@ class MountDaemon implements Daemon {
     return { path: this.#path, folder };
   }
 
-  /** Removes what killed mounts of this host have left half written, and begins own notes. */
-  async #finishOthers(
-    user: string,
-    onEvent: (event: MountEvent) => void,
-  ): Promise<UnfinishedNotes> {
-    const { configuration } = this.#context;
-    const folder = join(configuration.get(MountKeys.spoolPath), "unfinished");
-    const failed = (operation: string) => (error: unknown) => {
-      onEvent({ kind: "requestFailed", operation, error });
-      return null;
-    };
-    const { clusterId } = await this.#clients.use(user, (files) => files.clusterInfo());
-    const finished = finishOthers(
-      folder,
-      clusterId,
-      (file) => finishFile(this.#clients, user, file),
-      (file) => finishFile(this.#clients, user, file, { onlyPutsBack: true }),
-    ).catch(failed("removing half-written files"));
-    await Promise.race([finished, sleep(FINISH_WITHIN_MS, undefined, { ref: false })]);
-    if (!isMountReadOnly(configuration))
-      this.#unfinished = await UnfinishedFiles.open(folder, clusterId).catch(
-        failed(`noting half-written files in ${folder}`),
-      );
-    return this.#unfinished ?? { begin() {}, beginDurably: () => false, end() {} };
+  /** @returns the descriptor of /dev/fuse */
+  async #mount(): Promise<number> {
+    const inherited = process.env[DESCRIPTOR_VARIABLE];
+    if (inherited !== undefined) return Number(inherited);
+    await prepareFolder(this.#folder);
+    const isReadOnly = isMountReadOnly(this.#context.configuration);
+    return mount({ folder: this.#folder, source: `rockpool:${this.#path}`, isReadOnly });
   }
 
   /** Somebody has unmounted the folder. */
@@ -203,13 +183,10 @@ class MountDaemon implements Daemon {
     if (mounted === null) return;
     const { entry } = mounted;
     const hasFolder = entry !== null && mountAt(this.#folder)?.device === entry.device;
-    const isAborted = hasFolder && this.#hasEnded; // as by `umount -f`: programs had their files
     if (hasFolder && !(await unmount(this.#folder))) await detach(this.#folder);
     // Programs may also use it after a lazy unmount, or in another mount namespace.
     await Promise.race([mounted.device.ended, sleep(CLOSE_WITHIN_MS)]);
-    const isUsed = entry !== null && mounted.files.isRewrittenAt(entry); // as after `umount -fl`
-    await mounted.files.close({ areClosed: this.#hasEnded && !isAborted && !isUsed });
-    this.#unfinished?.close();
+    await mounted.files.close();
     await this.#clients.close();
     // The number of a mount that has ended may be another one's.
     if (entry !== null && !this.#hasEnded) await abort(entry);

@@ -2,42 +2,74 @@
  * Answers the kernel's requests from the cluster.
  * @module
  */
-import type { MountEntry } from "../world/mount_table.ts";
+import type { FileStatus } from "../client/file_status.ts";
+import type { UserClients } from "../client/user_clients.ts";
+import { Cluster } from "./cluster.ts";
+import { OpenFiles } from "./files/open_files.ts";
+import type { Spool } from "./files/scratch.ts";
+import type { Accounts } from "./host/accounts.ts";
+import { Identities } from "./host/identities.ts";
 import {
-  type Attributes,
   attributesAnswer,
   countAnswer,
   createdAnswer,
   entryAnswer,
   headerOf,
   initAnswer,
+  lockAnswer,
   openedAnswer,
   statisticsAnswer,
   statusAnswer,
-} from "./answer.ts";
-import { Directories } from "./directories.ts";
-import { FuseError, fuseErrorOf } from "./errno.ts";
-import { MissingNames } from "./missing_names.ts";
-import type { Node } from "./nodes.ts";
-import { type MountEvent, OpenFiles, type UnfinishedNotes } from "./open_files.ts";
-import { usesMount } from "./processes.ts";
-import { OPEN_MODE, TRANSFER_BYTES_MAX } from "./protocol.ts";
-import type { FuseRequest } from "./request.ts";
-import type { Spool } from "./scratch.ts";
-import { checkStorable } from "./storable_names.ts";
+} from "./kernel/answer.ts";
+import type { KernelCache } from "./kernel/device.ts";
+import { answering, FuseError, fuseErrorOf } from "./kernel/errno.ts";
+import { TRANSFER_BYTES_MAX } from "./kernel/protocol.ts";
+import type { FuseRequest, OperationOf } from "./kernel/request.ts";
+import type { Actor } from "./names/addressing.ts";
+import { Directories } from "./names/directories.ts";
+import { ExternalWrites } from "./names/external_writes.ts";
+import { type Node, Nodes } from "./names/nodes.ts";
+import { Retries } from "./names/retries.ts";
+import { type Known, View } from "./names/view.ts";
+import { Xattrs } from "./names/xattrs.ts";
+import { Space } from "./space.ts";
 import { Tree } from "./tree.ts";
-import type { View } from "./view.ts";
-import { Xattrs } from "./xattrs.ts";
 
 /** The header of an answer, and pieces of its body that are sent from where they are. */
 export type Answer = { readonly header: Uint8Array; readonly pieces?: readonly Uint8Array[] };
+/** A whole message, the pieces of a body, or plain success. */
+type Result = Uint8Array | readonly Uint8Array[] | undefined;
+
+export type MountEvent =
+  /** Changes of a file have not reached the cluster. */
+  | { readonly kind: "writeLost"; readonly path: string; readonly error: unknown }
+  | { readonly kind: "sessionExpired"; readonly lostLockCount: number }
+  | { readonly kind: "requestFailed"; readonly operation: string; readonly error: unknown };
+
+export type MountParts = {
+  /** The mounted directory. */
+  readonly root: FileStatus;
+  readonly clients: UserClients;
+  /** The user that runs the mount. */
+  readonly ownUser: string;
+  readonly accounts: Accounts;
+  readonly spool: Spool;
+  readonly kernel: KernelCache;
+  /** How long names and attributes are cached. */
+  readonly validMs: number;
+  readonly session: { readonly label: string; readonly timeoutMs: number };
+  readonly onEvent: (event: MountEvent) => void;
+};
 
 /** Failures that programs cause all the time. Others are worth a line in the log. */
 const EXPECTED = new Set([
   ...["ENOENT", "EEXIST", "EACCES", "EPERM", "ENODATA", "ENOTEMPTY", "EXDEV", "ENOSYS"],
   ...["EOPNOTSUPP", "EINTR", "ENAMETOOLONG", "ESTALE", "EBADF", "EBUSY", "ERANGE", "EINVAL"],
-  "ENOTCONN",
+  ...["ENOTCONN", "EAGAIN", "ENOTDIR"],
 ]);
+
+/** How far the kernel may read ahead; it takes the least of this and its own limit. */
+const READAHEAD_BYTES = 8 * TRANSFER_BYTES_MAX;
 
 export class MountedFiles {
   readonly #view: View;
@@ -45,226 +77,212 @@ export class MountedFiles {
   readonly #tree: Tree;
   readonly #directories: Directories;
   readonly #xattrs: Xattrs;
-  readonly #missing: MissingNames;
-  readonly #onEvent: (event: MountEvent) => void;
-  /** Closes that are under way, for which no program waits. */
-  readonly #releases = new Set<Promise<void>>();
+  readonly #space: Space;
+  readonly #identities: Identities;
+  readonly #retries = new Retries();
+  readonly #onEvent: MountParts["onEvent"];
+  /** Requests that wait for a lock. */
+  readonly #waits = new Map<number, AbortController>();
   #isClosed = false;
 
-  constructor(
-    view: View,
-    local: { readonly spool: Spool; readonly unfinished: UnfinishedNotes },
-    onEvent: (event: MountEvent) => void,
-  ) {
+  private constructor(parts: MountParts) {
+    const { accounts, spool, kernel, onEvent } = parts;
+    const cluster: Cluster = new Cluster(parts.clients, parts.ownUser, {
+      openFiles: () => this.#files.statuses(),
+      onExpired: () => onEvent({ kind: "sessionExpired", lostLockCount: cluster.lockHolders.size }),
+      ...parts.session,
+    });
+    const view = new View(cluster, new Nodes(parts.root), accounts, parts.validMs);
+    const external = new ExternalWrites(view);
     this.#view = view;
-    this.#files = new OpenFiles(view, local, onEvent);
-    this.#tree = new Tree(view, this.#files);
+    this.#files = new OpenFiles({ view, spool, kernel }, external, (path, error) =>
+      onEvent({ kind: "writeLost", path, error }),
+    );
     this.#directories = new Directories(view);
+    this.#tree = new Tree(view, this.#files, this.#directories, external);
     this.#xattrs = new Xattrs(view);
-    this.#missing = new MissingNames(view.validMs);
+    this.#space = new Space(cluster, parts.root.path);
+    this.#identities = new Identities(accounts);
     this.#onEvent = onEvent;
   }
 
+  /** @throws RockpoolError FAILED_PRECONDITION while a master runs an older version */
+  static async open(parts: MountParts): Promise<MountedFiles> {
+    const files = new MountedFiles(parts);
+    await files.#view.cluster.session();
+    return files;
+  }
+
   /**
-   * Never rejects. What it needs of the request's data is copied before it returns the promise.
+   * Never rejects. The data of a write is copied before it returns the promise.
    * @returns null for requests that have no answer
    */
   async answer(request: FuseRequest): Promise<Answer | null> {
+    const { unique, operation } = request;
+    if (operation.kind === "forget") {
+      for (const { node, count } of operation.nodes) this.#view.nodes.forget(node, count);
+      return null;
+    }
     try {
-      return await this.#answer(request);
+      // The kernel says the same when the process of a mount is gone.
+      if (this.#isClosed) throw new FuseError("ENOTCONN");
+      const result = (await this.#answer(request)) ?? [];
+      if (result instanceof Uint8Array) return { header: result };
+      const bodyBytes = result.reduce((sum, piece) => sum + piece.length, 0);
+      return { header: headerOf(unique, bodyBytes), pieces: result };
     } catch (error) {
       const { code, errno, cause } = fuseErrorOf(error);
-      if (!EXPECTED.has(code)) {
-        const { kind } = request.operation;
-        this.#onEvent({ kind: "requestFailed", operation: kind, error: cause ?? error });
-      }
-      return { header: statusAnswer(request.unique, errno) };
-    } finally {
-      this.#missing.after(request);
+      if (!EXPECTED.has(code))
+        this.#onEvent({ kind: "requestFailed", operation: operation.kind, error: cause ?? error });
+      return { header: statusAnswer(unique, errno) };
     }
   }
 
-  async #answer(request: FuseRequest): Promise<Answer | null> {
+  /** A signal has come for the program that waits for a request. */
+  interrupt(unique: number): void {
+    this.#waits.get(unique)?.abort();
+  }
+
+  async #answer(request: FuseRequest): Promise<Result> {
     const { unique, operation } = request;
-    // The kernel says the same when the process of a mount is gone.
-    if (this.#isClosed && operation.kind !== "forget") throw new FuseError("ENOTCONN");
+    const files = this.#files;
     switch (operation.kind) {
       case "init":
-        return { header: initAnswer(unique, Math.max(operation.readaheadBytes, READAHEAD_BYTES)) };
-      case "forget":
-        for (const { node, count } of operation.nodes) this.#view.nodes.forget(node, count);
-        return null;
-      case "write": {
-        const { handle, offsetBytes, data, isAppended, isMapped } = operation;
-        const count = data.length;
-        await this.#files.write(handle, offsetBytes, data, { isAppended, isMapped });
-        return { header: countAnswer(unique, count) };
-      }
+        return initAnswer(unique, Math.max(operation.readaheadBytes, READAHEAD_BYTES));
       case "read": {
-        const { handle, offsetBytes, lengthBytes } = operation;
-        const pieces = await this.#files.read(handle, offsetBytes, lengthBytes);
-        const bodyBytes = pieces.reduce((sum, piece) => sum + piece.length, 0);
-        return { header: headerOf(unique, bodyBytes), pieces };
+        const handle = files.get(operation.handle);
+        return handle.file.read(handle, operation.offsetBytes, operation.lengthBytes);
       }
+      case "write":
+        await files.write(operation);
+        return countAnswer(unique, operation.data.length);
       case "flush":
-        await this.#files.flush(operation.handle, request);
-        return done(unique);
+        return void (await files.flush(operation, request.pid));
       case "fsync":
-        await this.#files.fsync(operation.handle);
-        return done(unique);
+        return void (await files.fsync(operation.handle));
       case "release":
-        await this.#release(operation.handle);
-        return done(unique);
-      case "readDirectory":
-        return { header: await this.#directories.read(unique, operation, request) };
+        return void (await files.release(operation.handle));
+      case "testLock":
+        return lockAnswer(
+          unique,
+          await files.locks.test(files.get(operation.handle), operation.lock),
+        );
+      case "setLock":
+        return void (await this.#setLock(unique, operation));
       case "releaseDirectory":
-        this.#directories.release(operation.handle);
-        return done(unique);
+        return void this.#directories.release(operation.handle);
       case "destroy":
       case "syncDirectory":
-        return done(unique);
-      case "unknown":
-        // The kernel does without, and does not ask again.
-        throw new FuseError("ENOSYS");
-      case "link":
-        throw new FuseError("EPERM"); // what link(2) says of file systems without hard links
+        return undefined;
       default:
-        return this.#answerAbout(this.#view.nodes.get(request.node), request);
+        return this.#answerAsCaller(request);
     }
   }
 
-  /** A program no longer waits for a request. After a close, others may write its file. */
-  givenUp({ node, operation }: FuseRequest): void {
-    if (operation.kind === "flush") this.#view.nodes.get(node).draft?.giveWay();
+  async #setLock(unique: number, { handle, lock, waits }: OperationOf<"setLock">): Promise<void> {
+    const wait = waits ? new AbortController() : null;
+    if (wait !== null) this.#waits.set(unique, wait);
+    try {
+      const set = this.#files.locks.set(this.#files.get(handle), lock, wait?.signal ?? null);
+      await answering(set, { RESOURCE_EXHAUSTED: "ENOLCK" });
+    } finally {
+      this.#waits.delete(unique);
+    }
   }
 
-  #release(handle: number): Promise<void> {
-    const release = this.#files.release(handle).finally(() => this.#releases.delete(release));
-    this.#releases.add(release);
-    return release;
+  async #answerAsCaller(request: FuseRequest): Promise<Result> {
+    const node = this.#view.nodes.get(request.node);
+    const identity = await this.#identities.of(request);
+    const actor = { identity, pid: request.pid, isRetry: this.#retries.isRetry(request) };
+    try {
+      const result = await this.#answerAbout(actor, node, request);
+      this.#retries.answered(request, node.name, null);
+      return result;
+    } catch (cause) {
+      const error = fuseErrorOf(cause);
+      this.#retries.answered(request, node.name, error.code);
+      throw error;
+    }
   }
 
-  /** Requests about a node by itself. */
-  async #answerAbout(node: Node, request: FuseRequest): Promise<Answer> {
-    const { unique, operation } = request;
-    const finding = <T>(call: () => Promise<T>) => this.#files.moves.finding(node, call);
-    const checkName = (name: string, into = node) => checkStorable(this.#view, into, name, request);
+  async #answerAbout(
+    actor: Actor,
+    node: Node,
+    { unique, operation }: FuseRequest,
+  ): Promise<Result> {
+    const tree = this.#tree;
     switch (operation.kind) {
       case "lookup":
-        return this.#lookup(node, operation.name, request);
-      case "getAttributes": {
-        const attributes = await finding(() => this.#tree.attributes(node, request));
-        return this.#attributes(request, node, attributes);
-      }
-      case "setAttributes": {
-        const { change, handle } = operation;
-        const attributes = await this.#tree.setAttributes(node, change, handle, request);
-        return this.#attributes(request, node, attributes);
-      }
-      case "makeDirectory": {
-        const { name, mode } = operation;
-        await checkName(name);
-        return this.#entry(request, await this.#tree.makeDirectory(node, name, mode, request));
-      }
-      case "makeFile": {
-        const { name, mode } = operation;
-        await checkName(name);
-        return this.#entry(request, await this.#tree.makeFile(node, name, mode, request));
-      }
-      case "makeSymbolicLink": {
-        const { name, target } = operation;
-        await checkName(name);
-        return this.#entry(request, await this.#tree.makeSymbolicLink(node, name, target, request));
-      }
-      case "readSymbolicLink": {
-        const target = await this.#tree.readSymbolicLink(node, request);
-        return { header: headerOf(unique, target.length), pieces: [target] };
-      }
+        return entryAnswer(unique, await tree.lookup(actor, node, operation.name));
+      case "getAttributes":
+        return this.#attributes(unique, node, await this.#view.recent(actor, node));
+      case "setAttributes":
+        return this.#attributes(unique, node, await tree.setAttributes(actor, node, operation));
+      case "makeDirectory":
+        return entryAnswer(unique, await tree.makeDirectory(actor, node, operation));
+      case "makeFile":
+        return entryAnswer(unique, await tree.makeFile(actor, node, operation));
+      case "makeSymbolicLink":
+        return entryAnswer(unique, await tree.makeSymbolicLink(actor, node, operation));
+      case "link":
+        return entryAnswer(unique, await tree.link(actor, node, operation));
+      case "readSymbolicLink":
+        return [await tree.readSymbolicLink(actor, node)];
       case "unlink":
-        await finding(() => this.#tree.unlink(node, operation.name, request));
-        return done(unique);
       case "removeDirectory":
-        await this.#tree.removeDirectory(node, operation.name, request);
-        return done(unique);
+        return void (await tree.remove(actor, node, operation));
       case "rename":
-        await checkName(operation.toName, this.#view.nodes.get(operation.toNode));
-        await this.#tree.rename(node, operation, request);
-        return done(unique);
+        return void (await tree.rename(actor, node, operation));
+      case "access":
+        return void (await tree.access(actor, node, operation.bits));
       case "open": {
-        const open = () => this.#files.open(node, operation.flags, request);
-        const writes = (operation.flags & (OPEN_MODE.ACCESS_MASK | OPEN_MODE.TRUNCATE)) !== 0;
-        const [handle, flags] = await (writes ? this.#files.moves.opening(node, open) : open());
-        return { header: openedAnswer(unique, handle, flags) };
+        const { handle, flags } = await this.#files.open(actor, node, operation.flags);
+        return openedAnswer(unique, handle, flags);
       }
       case "create": {
-        await checkName(operation.name);
-        const create = () => this.#files.create(node, operation.name, operation, request);
-        const made = await this.#files.moves.opening(node, create);
-        const entry = await this.#view.entryOf(made.node, made.status);
-        return { header: createdAnswer(unique, entry, made.handle, 0) };
+        const { entry, handle, flags } = await this.#files.create(actor, node, operation);
+        return createdAnswer(unique, entry, handle, flags);
       }
       case "openDirectory":
-        return { header: openedAnswer(unique, await this.#directories.open(node, request), 0) };
+        return openedAnswer(unique, await this.#directories.open(actor, node), 0);
+      case "readDirectory":
+        return this.#directories.read(actor, unique, operation);
       case "statistics":
-        return { header: statisticsAnswer(unique, await this.#tree.statistics(request)) };
-      case "access":
-        await finding(() => this.#tree.access(node, operation.bits, request));
-        return done(unique);
+        return statisticsAnswer(unique, await this.#space.statistics(actor.identity));
       case "listXattr":
-        return sized(unique, await this.#xattrs.list(node, request), operation.lengthBytes);
-      case "getXattr": {
-        const value = await this.#xattrs.get(node, operation.name, request);
-        return sized(unique, value, operation.lengthBytes);
-      }
+        return sized(unique, await this.#xattrs.list(actor, node), operation.lengthBytes);
+      case "getXattr":
+        return sized(
+          unique,
+          await this.#xattrs.get(actor, node, operation.name),
+          operation.lengthBytes,
+        );
       case "setXattr":
-        await this.#xattrs.set(node, operation, request);
-        return done(unique);
+        return void (await this.#xattrs.set(actor, node, operation));
       case "removeXattr":
-        await this.#xattrs.remove(node, operation.name, request);
-        return done(unique);
+        return void (await this.#xattrs.remove(actor, node, operation.name));
       default:
-        throw new FuseError("ENOSYS");
+        throw new FuseError("ENOSYS"); // the kernel does without, and does not ask again
     }
   }
 
-  #lookup(parent: Node, name: string, request: FuseRequest): Promise<Answer> {
-    const look = async () => this.#entry(request, await this.#view.lookup(parent, name, request));
-    return this.#missing.find(request, name, () => this.#files.moves.finding(parent, look));
+  async #attributes(unique: number, node: Node, known: Known): Promise<Uint8Array> {
+    const { attributes, attributesValidMs } = await this.#view.attributesOf(node, known);
+    return attributesAnswer(unique, attributes, attributesValidMs);
   }
 
-  #attributes({ unique }: FuseRequest, node: Node, attributes: Attributes): Answer {
-    const { attributesValidMs } = this.#view.validityOf(node);
-    return { header: attributesAnswer(unique, attributes, attributesValidMs) };
-  }
-
-  async #entry(request: FuseRequest, node: Node): Promise<Answer> {
-    const status = await this.#view.statusOf(node, request);
-    return { header: entryAnswer(request.unique, await this.#view.entryOf(node, status)) };
-  }
-
-  /** Whether a process that has made, emptied or changed a file still has a descriptor. */
-  isRewrittenAt(entry: MountEntry): boolean {
-    return [...this.#files.rewriterPids].some((pid) => usesMount(pid, entry));
-  }
-
-  /** Refuses further requests, and ends all opens; see `OpenFiles.close`. */
-  async close(options: { readonly areClosed: boolean }): Promise<void> {
+  /** Refuses further requests, ends all opens (see `OpenFiles.close`), and releases all locks. */
+  async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#files.close(options);
-    await Promise.allSettled(this.#releases); // `answer` reports their errors
+    for (const wait of this.#waits.values()) wait.abort();
+    await this.#files.close();
+    await this.#view.cluster.close();
   }
-}
-
-/** How far the kernel may read ahead; it takes the least of this and its own limit. */
-const READAHEAD_BYTES = 8 * TRANSFER_BYTES_MAX;
-
-function done(unique: number): Answer {
-  return { header: statusAnswer(unique, 0) };
 }
 
 /** The answer to a question for text of at most some bytes, or, with 0, for its length. */
-function sized(unique: number, value: Uint8Array, lengthBytes: number): Answer {
-  if (lengthBytes === 0) return { header: countAnswer(unique, value.length) };
+function sized(unique: number, value: Uint8Array, lengthBytes: number): Result {
+  if (lengthBytes === 0) return countAnswer(unique, value.length);
   if (value.length > lengthBytes) throw new FuseError("ERANGE");
-  return { header: headerOf(unique, value.length), pieces: [value] };
+  return [value];
 }

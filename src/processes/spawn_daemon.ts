@@ -24,6 +24,8 @@ export type DaemonCommand = {
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
   readonly logFile: string;
+  /** A command that prepares the process, and then executes the rest of its arguments. */
+  readonly launcher?: readonly string[];
 };
 
 export type SpawnedDaemon = {
@@ -37,11 +39,12 @@ export type SpawnedDaemon = {
 type Started = Omit<DaemonCommand, "logFile">;
 
 function start(
-  { mainScript, kind, confDir, definitions, cwd, env }: Started,
+  { mainScript, kind, confDir, definitions, cwd, env, launcher = [] }: Started,
   options: SpawnOptions,
 ): ChildProcess {
   const words = [mainScript, kind, "--conf-dir", confDir, ...definitions.map((one) => `-D${one}`)];
-  return spawn(process.execPath, ["--enable-source-maps", ...words], {
+  const [program, ...rest] = [...launcher, process.execPath, "--enable-source-maps", ...words];
+  return spawn(program as string, rest, {
     cwd,
     env: { UV_THREADPOOL_SIZE: FILE_THREADS, ...env },
     ...options,

@@ -8,7 +8,7 @@ import { closeSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { abort, detach, mount, mountAt } from "../../src/fuse/mount_point.ts";
+import { abort, detach, mount, mountAt } from "../../src/fuse/kernel/mount_point.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
 

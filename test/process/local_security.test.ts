@@ -9,7 +9,7 @@ import { after, before, test } from "node:test";
 import { clusterDefaultsOf } from "../../src/conf/dynamic_keys.ts";
 import { EdgeKeys } from "../../src/conf/edge_keys.ts";
 import { loadConfiguration } from "../../src/conf/load.ts";
-import { mountAt } from "../../src/fuse/mount_point.ts";
+import { mountAt } from "../../src/fuse/kernel/mount_point.ts";
 import { runningGateways } from "../../src/local/gateways.ts";
 import { askHealth } from "../../src/processes/probe.ts";
 import { isRunning } from "../../src/processes/process_table.ts";

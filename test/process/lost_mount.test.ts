@@ -9,7 +9,7 @@ import { closeSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { detach, mount } from "../../src/fuse/mount_point.ts";
+import { detach, mount } from "../../src/fuse/kernel/mount_point.ts";
 import { readMounts } from "../../src/world/mount_table.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";

@@ -33,7 +33,7 @@ import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { formatSize } from "../../src/common/units.ts";
-import { mountAt } from "../../src/fuse/mount_point.ts";
+import { mountAt } from "../../src/fuse/kernel/mount_point.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { randomOperations } from "./random_file.ts";
 import { hasProgram, reasonNotToMount } from "./this_host.ts";

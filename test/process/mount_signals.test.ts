@@ -6,7 +6,6 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { constants } from "node:os";
 import { describe, type TestContext, test } from "node:test";
-import { lineageOf, lineageXattr } from "../../src/fuse/lineage.ts";
 import { useMount } from "./mounted_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
 
@@ -58,8 +57,7 @@ describe("a call that waits", { skip: reasonNotToMount() }, () => {
   test("a close that Ctrl-C has ended leaves what another mount writes later", async (t) => {
     const { cluster, files } = mounted;
     await files.writeFile("/shared", "old");
-    const xattr = lineageXattr(lineageOf(await files.getStatus("/shared")));
-    await files.writeFile("/version", "theirs", { xattr });
+    await files.writeFile("/version", "theirs");
     cluster.kill("worker", 1, "SIGSTOP");
     t.after(() => cluster.kill("worker", 1, "SIGCONT"));
     const writer = startWriter(t, "/shared", WRITER.replace("O_CREAT", "O_TRUNC"));

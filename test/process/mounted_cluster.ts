@@ -1,5 +1,5 @@
 /**
- * A cluster of one master and one worker whose root is mounted, for the tests of one suite.
+ * A cluster with one worker whose root is mounted, for the tests of one suite.
  * @module
  */
 import assert from "node:assert/strict";
@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { mountAt } from "../../src/fuse/mount_point.ts";
+import { mountAt } from "../../src/fuse/kernel/mount_point.ts";
 import { LocalCluster } from "./local_cluster.ts";
 
 /**
@@ -17,7 +17,7 @@ import { LocalCluster } from "./local_cluster.ts";
  * @param options of `rockpool mount`
  * @param hostCount how many mounts there are
  */
-export function useMount(options: readonly string[] = [], hostCount = 1) {
+export function useMount(options: readonly string[] = [], hostCount = 1, { masters = 1 } = {}) {
   let cluster: LocalCluster;
   let files: FileSystem;
   const folders: string[] = [];
@@ -31,12 +31,12 @@ export function useMount(options: readonly string[] = [], hostCount = 1) {
       ...words,
     );
   const folderOf = (host: number) => folders[host] ?? assert.fail("no such host");
-  const mount = async (folder: string) => {
-    const result = await cli("mount", ...options, "/", folder);
+  const mount = async (folder: string, ...more: readonly string[]) => {
+    const result = await cli("mount", ...options, ...more, "/", folder);
     assert.equal(result.exit, 0, result.stdout + result.stderr);
   };
   before(async () => {
-    cluster = await LocalCluster.start({ masters: 1, workers: 1 });
+    cluster = await LocalCluster.start({ masters, workers: 1 });
     files = await FileSystem.connect({ masters: cluster.masters });
     while (folders.length < hostCount) {
       const folder = await mkdtemp(join(tmpdir(), "rockpool-mount-"));
@@ -64,7 +64,7 @@ export function useMount(options: readonly string[] = [], hostCount = 1) {
     /** Where a host has a path of the cluster. */
     at: (path: string, host = 0) => join(folderOf(host), path),
     cli,
-    mount: (host: number) => mount(folderOf(host)),
+    mount: (host: number, ...more: readonly string[]) => mount(folderOf(host), ...more),
     unmount: (host: number, ...flags: readonly string[]) =>
       cli("unmount", ...flags, folderOf(host)),
     async mountAgain(host: number): Promise<void> {

@@ -1,6 +1,6 @@
 /**
  * File identity. An inode is one version of a file, since block ids derive from its id. All
- * versions share a node id, which is the id of the first. Pure.
+ * versions and hard links share a node id, which is the id of the first. Pure.
  *
  * ```
  * 14 nodeId:8                  → inodeId:8                    (only for later versions)

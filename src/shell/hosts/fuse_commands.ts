@@ -6,12 +6,14 @@
  * named after the mounted folder.
  * @module
  */
+
 import { stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf, RockpoolError } from "../../common/errors.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
-import { MountKeys } from "../../conf/mount_keys.ts";
+import { isMountReadOnly, MountKeys } from "../../conf/mount_keys.ts";
+import { fusermountLauncher, isRoot } from "../../fuse/kernel/fusermount.ts";
 import {
   allMounts,
   detach,
@@ -19,7 +21,7 @@ import {
   prepareFolder,
   realFolder,
   unmount,
-} from "../../fuse/mount_point.ts";
+} from "../../fuse/kernel/mount_point.ts";
 import { lastLines, logEnd } from "../../processes/daemon_log.ts";
 import { PidFile } from "../../processes/pid_file.ts";
 import { isRunning } from "../../processes/process_table.ts";
@@ -90,7 +92,7 @@ async function mountInBackground(
   const { key } = CommonKeys.logsDir;
   makeFolder(logs, `logs (${key})`, `Set ${key} to a folder that this user may make`);
   const { child, process, logFromByte } = spawnDaemon({
-    ...commandOf(session, definitions, mainScript),
+    ...commandOf(session, { folder, path }, definitions, mainScript),
     logFile,
   });
   let ended: string | null = null;
@@ -116,12 +118,32 @@ async function mountInBackground(
   await say(session.console, `Mounted ${path} on ${folder}`);
 }
 
-function commandOf(session: Session, definitions: readonly string[], mainScript: string) {
+function launcherOf(
+  session: Session,
+  { folder, path }: Wanted,
+  definitions: readonly string[],
+): readonly string[] {
+  if (isRoot()) return [];
+  const chosen = definitions.findLast((one) => one.startsWith(`${MountKeys.isReadOnly.key}=`));
+  const isReadOnly = chosen?.endsWith("=true") ?? isMountReadOnly(session.configuration);
+  return fusermountLauncher(
+    { folder, source: `rockpool:${path}`, isReadOnly },
+    process.env["PATH"] ?? "",
+  );
+}
+
+function commandOf(
+  session: Session,
+  wanted: Wanted,
+  definitions: readonly string[],
+  mainScript: string,
+) {
   const { siteFile, confDir } = session.loaded();
   const { console } = session;
   return {
     mainScript,
     kind: "fuse",
+    launcher: launcherOf(session, wanted, definitions),
     confDir: siteFile === null ? confDir : dirname(siteFile),
     definitions: [...session.definitions, ...definitions],
     cwd: console.home,
@@ -154,7 +176,7 @@ function mountCommand(mainScript: string): Command {
     ],
     manual: {
       description: [
-        "The mount is served by a process of its own, which writes its log beside those of the daemons. It needs root and /dev/fuse.",
+        "The mount is served by a process of its own, which writes its log beside those of the daemons. It needs /dev/fuse, and either root or fusermount3 and python3.",
         "Without arguments, path and folder are those of alluxio.fuse.mount.alluxio.path and alluxio.fuse.mount.point.",
       ],
       examples: [
@@ -177,7 +199,8 @@ function mountCommand(mainScript: string): Command {
         `${MountKeys.mountedPath.key}=${wanted.path}`,
         ...(await mastersOf(session, given.positional[0] ?? "")),
       ];
-      if (given.has("foreground")) return runDaemon(commandOf(session, definitions, mainScript));
+      if (given.has("foreground"))
+        return runDaemon(commandOf(session, wanted, definitions, mainScript));
       await mountInBackground(session, wanted, definitions, mainScript);
       return EXIT_OK;
     },

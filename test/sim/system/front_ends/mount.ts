@@ -8,14 +8,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { getSystemErrorName } from "node:util";
 import type { FileSystem } from "../../../../src/client/file_system.ts";
 import { UserClients } from "../../../../src/client/user_clients.ts";
-import { ROOT_PATH } from "../../../../src/common/path.ts";
 import { Semaphore } from "../../../../src/common/semaphore.ts";
-import { Accounts } from "../../../../src/fuse/accounts.ts";
+import { Spool } from "../../../../src/fuse/files/scratch.ts";
+import { Accounts } from "../../../../src/fuse/host/accounts.ts";
+import type { Operation as Request } from "../../../../src/fuse/kernel/request.ts";
 import { MountedFiles } from "../../../../src/fuse/mounted_files.ts";
-import { Nodes } from "../../../../src/fuse/nodes.ts";
-import type { Operation as Request } from "../../../../src/fuse/request.ts";
-import { Spool } from "../../../../src/fuse/scratch.ts";
-import { View } from "../../../../src/fuse/view.ts";
 import {
   ABSENT,
   bytesOf,
@@ -124,7 +121,7 @@ class Kernel {
       await half(0);
       await sleep(write.openMs);
       await half(bytes.length / 2);
-      await this.#send(node, { kind: "flush", handle });
+      await this.#send(node, { kind: "flush", handle, lockOwner: 0n });
     } finally {
       await this.#send(node, { kind: "release", handle });
     }
@@ -147,12 +144,19 @@ class Kernel {
 export async function mountFrontEnd(files: FileSystem, spoolFolder: string): Promise<FrontEnd> {
   const accounts = new Accounts({ name: "sim", id: 0 });
 
-  const nodes = new Nodes(ROOT_PATH, await files.getStatus("/"));
-  const clients = new UserClients(async () => files);
-  const view = new View({ nodes, accounts, clients, ownUser: "sim", validMs: 0 });
-  const unfinished = { begin() {}, beginDurably: () => true, end() {} };
-  const spool = new Spool(spoolFolder, 2 ** 20);
-  const kernel = new Kernel(new MountedFiles(view, { spool, unfinished }, () => {}));
+  const kernel = new Kernel(
+    await MountedFiles.open({
+      root: await files.getStatus("/"),
+      clients: new UserClients(async () => files),
+      ownUser: "sim",
+      accounts,
+      spool: new Spool(spoolFolder, 2 ** 20),
+      kernel: { dropAttributes() {}, async dropPages() {} },
+      validMs: 0,
+      session: { label: "sim", timeoutMs: 30_000 },
+      onEvent() {},
+    }),
+  );
   const perform: FrontEnd = async (operation) => {
     try {
       if (operation.kind === "read")

@@ -1,0 +1,83 @@
+/**
+ * The mount's connection to the cluster: a client for each identity, and one session.
+ *
+ * The changes of a user who holds locks are fenced by the session of those locks. If that expires,
+ * the mount opens another one, but this user's changes fail until the lost locks are released.
+ * @module
+ */
+import type { FileSystem } from "../client/file_system.ts";
+import type { Guard } from "../client/session/guard.ts";
+import type { Session, SessionOptions } from "../client/session/session.ts";
+import type { HeldClient, UserClients } from "../client/user_clients.ts";
+import { isRockpoolError } from "../common/errors.ts";
+import type { Identity } from "./host/identities.ts";
+
+export type LockHolder = { readonly identity: Identity; readonly session: Session };
+
+export class Cluster {
+  /** The user that runs the mount. */
+  readonly own: Identity;
+  /** Oldest first. */
+  readonly lockHolders = new Set<LockHolder>();
+  readonly #clients: UserClients;
+  readonly #options: SessionOptions;
+  #session: Session | null = null;
+  #opening: Promise<Session> | null = null;
+
+  constructor(clients: UserClients, ownUser: string, options: SessionOptions) {
+    this.own = { uid: -1, user: ownUser, groups: [], key: ownUser };
+    this.#clients = clients;
+    this.#options = options;
+  }
+
+  session(): Session | Promise<Session> {
+    if (this.#session?.hasEnded === false) return this.#session;
+    this.#opening ??= this.#openSession().finally(() => {
+      this.#opening = null;
+    });
+    return this.#opening;
+  }
+
+  async #openSession(): Promise<Session> {
+    const { files } = await this.hold(this.own); // for as long as the mount runs
+    this.#session = await files.sessions.open(this.#options);
+    return this.#session;
+  }
+
+  /** The session that must live for a change by this user; undefined without locks. */
+  fenceOf({ uid }: Identity): bigint | undefined {
+    for (const { identity, session } of this.lockHolders)
+      if (identity.uid === uid) return session.id;
+    return undefined;
+  }
+
+  hold({ user, groups }: Identity): Promise<HeldClient> {
+    return this.#clients.hold(user, groups);
+  }
+
+  as<T>(
+    identity: Identity,
+    call: (files: FileSystem) => Promise<T>,
+    given: Guard = {},
+  ): Promise<T> {
+    const { sessionId = this.fenceOf(identity), nodes = [] } = given;
+    const isPlain = sessionId === undefined && nodes.length === 0;
+    const guarded = (files: FileSystem) => call(files.guarded({ sessionId, nodes }));
+    return this.#clients.use(identity.user, isPlain ? call : guarded, identity.groups);
+  }
+
+  /** Permissions were checked at the open. If its user has lost them since, the mount's own acts. */
+  async asOpener<T>(opener: Identity, call: (identity: Identity) => Promise<T>): Promise<T> {
+    try {
+      return await call(opener);
+    } catch (error) {
+      if (!isRockpoolError(error, "PERMISSION_DENIED") || opener.user === this.own.user)
+        throw error;
+      return call(this.own);
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#session?.close();
+  }
+}

@@ -1,0 +1,238 @@
+/**
+ * The changes of an open file since its last commit, and the client call that they become:
+ *
+ * | changes                  | call            | if others have rewritten the file meanwhile |
+ * |--------------------------|-----------------|---------------------------------------------|
+ * | a new or emptied file    | a whole version | the last commit wins                        |
+ * | only writes by O_APPEND  | `appendFile`    | they go to the end of the new version       |
+ * | anything else            | `patchFile`     | ESTALE                                      |
+ *
+ * A long whole version is streamed while it is written. Writes into the part that is sent already
+ * become a patch after it.
+ * @module
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { FileStatus } from "../../client/file_status.ts";
+import type { EditOptions, FileSystem } from "../../client/file_system.ts";
+import type { HeldClient } from "../../client/user_clients.ts";
+import { hasReason, isRockpoolError } from "../../common/errors.ts";
+import { instantOf } from "../../common/posix.ts";
+import type { Identity } from "../host/identities.ts";
+import { FuseError } from "../kernel/errno.ts";
+import { isSameContent } from "../names/addressing.ts";
+import { SYNCED } from "../names/external_writes.ts";
+import { type Node, versionOf } from "../names/nodes.ts";
+import type { View } from "../names/view.ts";
+import type { Spool } from "./scratch.ts";
+import { Upload } from "./upload.ts";
+import { VersionReader } from "./version_reader.ts";
+import { type Base, NO_BASE, WriteBuffer } from "./write_buffer.ts";
+
+/** How often others may have replaced the file again before a commit reaches it. */
+const ATTEMPTS_MAX = 50;
+/** A commit waits this long for the host that has just created the file. */
+const CREATOR_WAITS_MS = [10, 20, 50, 100, 200, 400, 800];
+
+export type Committed = {
+  readonly status: FileStatus;
+  /** Whether the file also has changes of others, which the kernel's pages lack. */
+  readonly isMerged: boolean;
+};
+
+function isOvertaken(error: unknown): boolean {
+  return isRockpoolError(error, "NOT_FOUND") || isRockpoolError(error, "ABORTED");
+}
+
+export class Draft {
+  readonly author: Identity;
+  modified = instantOf(Date.now());
+  /** All writes went to the end of the file; with `isAppendOnly`, by O_APPEND. */
+  isSequential = true;
+  isAppendOnly = true;
+  buffer: WriteBuffer;
+  readonly #view: View;
+  readonly #spool: Spool;
+  readonly #node: Node;
+  #upload: Upload | null;
+  /** The session of the locks under which it was written. */
+  #fence: bigint | undefined;
+
+  /** @param created the upload of a new file */
+  constructor(
+    { view, spool }: { readonly view: View; readonly spool: Spool },
+    node: Node,
+    author: Identity,
+    created: Upload | null = null,
+  ) {
+    this.#view = view;
+    this.#spool = spool;
+    this.#node = node;
+    this.author = author;
+    this.buffer = new WriteBuffer(spool);
+    this.#upload = created;
+    this.#fence = view.cluster.fenceOf(author);
+  }
+
+  get isNew(): boolean {
+    return this.#upload?.isNamed === true;
+  }
+
+  get isWhole(): boolean {
+    return this.#upload !== null || this.buffer.replacesAll;
+  }
+
+  /** The upload, once it has bytes. The buffer then lies over those. */
+  get stream(): Upload | null {
+    return this.#upload !== null && this.#upload.lengthBytes > 0 ? this.#upload : null;
+  }
+
+  lengthOver(base: FileStatus): number {
+    return this.buffer.lengthOver((this.stream ?? base).lengthBytes);
+  }
+
+  touch(writer: Identity): void {
+    this.modified = instantOf(Date.now());
+    this.#fence ??= this.#view.cluster.fenceOf(writer);
+  }
+
+  async truncate(lengthBytes: number): Promise<void> {
+    if (lengthBytes === 0 && !this.isNew) await this.#dropUpload();
+    this.buffer.truncate(lengthBytes);
+    this.isSequential = lengthBytes === 0;
+    this.isAppendOnly = false;
+  }
+
+  async beginStream(): Promise<void> {
+    this.#upload ??= await this.#stage();
+    await this.#upload.fill(this.buffer, NO_BASE);
+    await this.buffer.close();
+    this.buffer = new WriteBuffer(this.#spool);
+  }
+
+  #stage(): Promise<Upload> {
+    const { cluster, address } = this.#view;
+    return cluster.asOpener(this.author, (identity) =>
+      address.byIdentity(identity, this.#node, (files, path) =>
+        Upload.begin(files, path, { isRewrite: true }),
+      ),
+    );
+  }
+
+  /** @param replaced the only version that may be replaced */
+  #publish(upload: Upload, replaced?: FileStatus): Promise<FileStatus> {
+    const [node, sessionId] = [this.#node, this.#fence];
+    if (upload.isNamed) return upload.publish({ sessionId });
+    return this.#view.address.byIdentity(this.author, node, (_, path) => {
+      const condition =
+        replaced === undefined
+          ? {}
+          : { ifUnchanged: [{ path, id: replaced.id, revision: replaced.revision }] };
+      return upload.publish(
+        { sessionId, nodes: [{ path, nodeId: node.nodeId }] },
+        { path, ...condition },
+      );
+    });
+  }
+
+  /** @throws FuseError ESTALE when the file is removed, or rewritten under a patch */
+  async commit(base: FileStatus, options: EditOptions): Promise<Committed> {
+    const { stream } = this;
+    if (stream !== null) {
+      const status = await this.#publish(stream);
+      if (this.buffer.isEmpty) return { status, isMerged: false };
+      return this.#edit(status, options);
+    }
+    const isUnchanged = base.lengthBytes === 0 && this.lengthOver(base) === 0;
+    if (!this.isNew && (isUnchanged || this.buffer.isEmpty))
+      return { status: base, isMerged: false };
+    // An edit of an outdated version could never be persisted.
+    let target = base.isPersisted && !this.isWhole ? await this.#current(base) : base;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        const { status, isMerged } = await this.#commitTo(target, options);
+        return { status, isMerged: isMerged || versionOf(target) !== versionOf(base) };
+      } catch (error) {
+        if (!isOvertaken(error) || attempt === ATTEMPTS_MAX) throw error;
+      }
+      await this.#dropUpload();
+      target = await this.#current(base);
+      if (isUnchanged) return { status: target, isMerged: true };
+    }
+  }
+
+  async #commitTo(target: FileStatus, options: EditOptions): Promise<Committed> {
+    if (this.isWhole) return this.#commitWhole(NO_BASE);
+    if (target.isCompleted) return this.#edit(target, options);
+    let now = target;
+    for (const waitMs of CREATOR_WAITS_MS) {
+      await sleep(waitMs);
+      now = await this.#current(target);
+      if (now.isCompleted)
+        return { status: (await this.#edit(now, options)).status, isMerged: true };
+    }
+    // Its creator then commits on top of this version, unless it has sent its bytes away.
+    if (now.blocks.length > 1) throw new FuseError("EBUSY");
+    return this.#commitWhole(NO_BASE, now);
+  }
+
+  async #commitWhole(base: Base, replaced?: FileStatus): Promise<Committed> {
+    this.#upload ??= await this.#stage();
+    await this.#upload.fill(this.buffer, base);
+    return { status: await this.#publish(this.#upload, replaced), isMerged: false };
+  }
+
+  #edit(target: FileStatus, options: EditOptions): Promise<Committed> {
+    const { cluster } = this.#view;
+    const patch = this.buffer.asPatch();
+    const appended = this.isAppendOnly ? patch.writes?.[0] : undefined;
+    const edit = async (files: FileSystem) => {
+      try {
+        const { status, baseRevision, revision } = await (appended === undefined
+          ? files.patchFile(target, patch, options)
+          : files.appendFile(target, appended.content, options));
+        return {
+          status,
+          isMerged: baseRevision !== target.revision || status.revision !== revision,
+        };
+      } catch (error) {
+        const isInPlace = appended === undefined || appended.offsetBytes === target.lengthBytes;
+        if (!hasReason(error, "NOT_EDITABLE") || !isInPlace) throw error;
+        const reader = new VersionReader(files.openKnown(target));
+        return this.#commitWhole(reader, target).finally(() => reader.close());
+      }
+    };
+    return cluster.asOpener(this.author, (identity) =>
+      cluster.as(identity, edit, { sessionId: this.#fence }),
+    );
+  }
+
+  /** The version to which changes of `base` go. */
+  async #current(base: FileStatus): Promise<FileStatus> {
+    const now = (await this.#view.refresh(this.author, this.#node, SYNCED))?.status;
+    const fitsAny = this.isWhole || this.isAppendOnly || base.lengthBytes === 0;
+    if (now !== undefined && (fitsAny || now.id === base.id || isSameContent(base, now)))
+      return now;
+    throw new FuseError("ESTALE");
+  }
+
+  /** Saves the bytes as another file. Of a stream, only what was written in sequence. */
+  async saveAs({ files }: HeldClient, path: string, base: Base, mode: number): Promise<void> {
+    if (this.stream !== null)
+      return void (await this.stream.publish({}, { path, isOverwrite: false, mode }));
+    await this.#dropUpload();
+    this.#upload = await Upload.begin(files, path, { mode });
+    await this.#upload.fill(this.buffer, base);
+    await this.#upload.publish({});
+  }
+
+  async #dropUpload(): Promise<void> {
+    const upload = this.#upload;
+    this.#upload = null;
+    await upload?.discard();
+  }
+
+  async close(): Promise<void> {
+    await this.#dropUpload();
+    await this.buffer.close();
+  }
+}

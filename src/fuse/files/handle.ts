@@ -1,0 +1,27 @@
+/**
+ * One open(2) of a file, which all copies of its descriptor share.
+ * @module
+ */
+import type { FuseError } from "../kernel/errno.ts";
+import type { Opener, OpenFile } from "./open_file.ts";
+
+export type Handle = Opener & {
+  readonly file: OpenFile;
+  /** The thread that has opened it. */
+  readonly pid: number;
+  readonly writes: boolean;
+  /** Since its last close or sync. "opened": the open itself has created or emptied the file. */
+  change: "none" | "opened" | "mapped" | "written";
+  /**
+   * A failed commit that it has yet to report. After the loss of a whole version it stays, since
+   * further writes would go into the old one.
+   */
+  failure: { readonly error: FuseError; readonly isFinal: boolean } | null;
+};
+
+export function reportFailure(handle: Handle): void {
+  const { failure } = handle;
+  if (failure === null) return;
+  if (!failure.isFinal) handle.failure = null;
+  throw failure.error;
+}

@@ -1,0 +1,140 @@
+/**
+ * flock(2) and fcntl(2) locks. The masters decide all conflicts, also among programs of this host.
+ *
+ * A file is committed before a lock is released, and read anew after one is taken.
+ * @module
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { hasReason, isRockpoolError } from "../../common/errors.ts";
+import { type FileLock, type LockRange, TO_END, withLock } from "../../common/file_lock.ts";
+import { Semaphore } from "../../common/semaphore.ts";
+import type { Cluster, LockHolder } from "../cluster.ts";
+import { FuseError } from "../kernel/errno.ts";
+import type { Handle } from "./handle.ts";
+import type { OpenFile } from "./open_file.ts";
+
+const RETRY_MS = 200;
+
+/** An owner of locks on one file. */
+type Holder = LockHolder &
+  Pick<LockRange, "owner" | "family"> & {
+    readonly nodeId: bigint;
+    /** The open by which it has last locked. */
+    handle: Handle;
+    /** Includes locks whose outcome is unknown. */
+    locks: readonly FileLock[];
+  };
+
+type FileLocks = { readonly turns: Semaphore; readonly holders: Set<Holder> };
+
+function unlockAll({ owner, family }: Pick<LockRange, "owner" | "family">): LockRange {
+  return { owner, family, type: "unlock", startBytes: 0, endBytes: TO_END, pid: 0 };
+}
+
+export class Locks {
+  readonly #cluster: Cluster;
+  readonly #byFile = new WeakMap<OpenFile, FileLocks>();
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  async test({ file, client }: Handle, lock: LockRange): Promise<LockRange | null> {
+    const session = await this.#cluster.session();
+    return this.#inTurn(file, () => client.files.sessions.conflictOf(session, file.node, lock));
+  }
+
+  /**
+   * @param signal ends the wait; null: do not wait
+   * @throws FuseError EAGAIN
+   */
+  async set(handle: Handle, lock: LockRange, signal: AbortSignal | null): Promise<void> {
+    const { file, client, identity } = handle;
+    const change = (range: LockRange) =>
+      this.#inTurn(file, (holders) => this.#change(holders, handle, range));
+    while (!(await change(lock))) {
+      // As on Linux, a conversion gives the old lock up. Otherwise two would wait for each other.
+      if (lock.family === "flock") await change(unlockAll(lock));
+      if (signal === null) throw new FuseError("EAGAIN");
+      await client.files.sessions.whenFree(await this.#cluster.session(), file.node, lock, signal);
+    }
+    if (lock.type !== "unlock") await file.catchUp(identity);
+  }
+
+  /** A process closes a descriptor, which ends its fcntl locks on the file. */
+  flush({ file }: Handle, owner: bigint): Promise<void> | undefined {
+    return this.#releaseAll(file, (holder) => holder.family === "posix" && holder.owner === owner);
+  }
+
+  /** Also ends fcntl locks, since the kernel sends no flush for a read-only descriptor. */
+  release(handle: Handle): Promise<void> | undefined {
+    return this.#releaseAll(handle.file, (holder) => holder.handle === handle);
+  }
+
+  #releaseAll(file: OpenFile, isMeant: (holder: Holder) => boolean): Promise<void> | undefined {
+    if (!this.#byFile.has(file)) return undefined;
+    return this.#inTurn(file, async (holders) => {
+      for (const holder of [...holders].filter(isMeant))
+        await this.#change(holders, holder.handle, unlockAll(holder));
+    });
+  }
+
+  #inTurn<T>(file: OpenFile, work: (holders: Set<Holder>) => Promise<T>): Promise<T> {
+    const locks = this.#byFile.get(file) ?? { turns: new Semaphore(1), holders: new Set() };
+    this.#byFile.set(file, locks);
+    return locks.turns.run(() => work(locks.holders));
+  }
+
+  /** @returns false after a conflict */
+  async #change(holders: Set<Holder>, handle: Handle, lock: LockRange): Promise<boolean> {
+    const { file, identity } = handle;
+    const { owner, family } = lock;
+    const known = [...holders].find((one) => one.owner === owner && one.family === family);
+    if (known === undefined && lock.type === "unlock") return true;
+    await file.commit().catch(() => undefined); // its writers report that
+    const session = known?.session ?? (await this.#cluster.session());
+    const holder = known ?? {
+      identity,
+      session,
+      owner,
+      family,
+      nodeId: file.node.nodeId,
+      handle,
+      locks: [],
+    };
+    const before = holder.locks;
+    holder.locks = withLock(before, { sessionId: session.id, ...lock });
+    holder.handle = handle;
+    try {
+      if (await this.#send(holder, lock)) return true;
+      holder.locks = before;
+      return false;
+    } catch (error) {
+      if (known !== undefined || !hasReason(error, "SESSION_ENDED")) throw error;
+      holder.locks = []; // it had nothing to lose
+      return await this.#change(holders, handle, lock);
+    } finally {
+      for (const set of [holders, this.#cluster.lockHolders])
+        if (holder.locks.length > 0) set.add(holder);
+        else set.delete(holder);
+    }
+  }
+
+  /** An unlock is repeated for as long as the session, and so the lock, may live. */
+  async #send(holder: Holder, lock: LockRange): Promise<boolean> {
+    const { session } = holder;
+    const send = () =>
+      this.#cluster.asOpener(holder.identity, (identity) =>
+        this.#cluster.as(identity, (files) => files.sessions.tryLock(session, holder, lock)),
+      );
+    if (lock.type !== "unlock") return send();
+    while (!session.hasEnded)
+      try {
+        return await send();
+      } catch (error) {
+        if (isRockpoolError(error, "UNAVAILABLE")) await sleep(RETRY_MS);
+        else if (!session.hasEnded) throw error;
+      }
+    return true;
+  }
+}

@@ -1,0 +1,390 @@
+/**
+ * A file that programs of this host have open: one version in the cluster, and a draft over it.
+ *
+ * It follows appends and patches of others. If they rewrite or remove the file, it keeps its
+ * version, until a program takes a lock or commits. Changes take turns.
+ * @module
+ */
+import { type FileStatus, storesInUfs } from "../../client/file_status.ts";
+import type { HeldClient } from "../../client/user_clients.ts";
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { NAME_BYTES_MAX } from "../../common/limits.ts";
+import { childOf, nameOf, type Path, parentOf } from "../../common/path.ts";
+import type { Instant } from "../../common/posix.ts";
+import { Semaphore } from "../../common/semaphore.ts";
+import type { Identity } from "../host/identities.ts";
+import type { KernelCache } from "../kernel/device.ts";
+import { FuseError, fuseErrorOf } from "../kernel/errno.ts";
+import { isSameContent } from "../names/addressing.ts";
+import { type Node, type OpenVersion, versionOf } from "../names/nodes.ts";
+import type { View } from "../names/view.ts";
+import { Draft } from "./draft.ts";
+import { MEMORY_BYTES_MAX, type Spool } from "./scratch.ts";
+import type { Upload } from "./upload.ts";
+import { VersionReader } from "./version_reader.ts";
+
+/** A file that grows at its end is committed or streamed before more than this is spooled. */
+const SPOOLED_BYTES_MAX = 64 * 1024 * 1024;
+/** Other hosts see a slowly growing file after this time. */
+const APPENDED_MS = 1000;
+const GROWING_MS = 5000;
+
+export type OpenFileParts = {
+  readonly view: View;
+  readonly spool: Spool;
+  readonly kernel: KernelCache;
+  /** A commit has failed, and its changes are dropped. */
+  readonly onLost: (file: OpenFile, error: FuseError, wasWhole: boolean) => void;
+};
+
+/** One open(2) of the file. */
+export type Opener = {
+  readonly identity: Identity;
+  readonly client: HeldClient;
+  readonly reads: boolean;
+};
+
+/** The name is cut by whole characters, so that the ending fits. */
+export function unfinishedPath(path: Path, number: number): Path {
+  const ending = `.unfinished-${number}`;
+  const { read } = new TextEncoder().encodeInto(
+    nameOf(path),
+    new Uint8Array(NAME_BYTES_MAX - ending.length),
+  );
+  return childOf(parentOf(path), nameOf(path).slice(0, read) + ending);
+}
+
+export class OpenFile implements OpenVersion {
+  readonly node: Node;
+  status: FileStatus;
+  /** This mount has removed its last name, so changes stay here. */
+  isRemoved = false;
+  /** A write-through file was committed without waiting for its under store. */
+  awaitsStore = false;
+  readonly #parts: OpenFileParts;
+  readonly #turns = new Semaphore(1);
+  #turnCount = 0;
+  /** Readers and uploads outlive the open that has begun them. */
+  readonly #clients = new Map<string, Promise<HeldClient>>();
+  /** The tick of `status`; infinite during a commit. */
+  #statusAt: number;
+  #reader: VersionReader | null = null;
+  #draft: Draft | null = null;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(parts: OpenFileParts, node: Node, status: FileStatus) {
+    this.#parts = parts;
+    this.node = node;
+    this.status = status;
+    this.#statusAt = parts.view.nodes.tick();
+  }
+
+  get lengthBytes(): number {
+    return this.#draft?.lengthOver(this.status) ?? this.status.lengthBytes;
+  }
+
+  get modified(): Instant | null {
+    return this.#draft?.modified ?? null;
+  }
+
+  /** Nothing is uncommitted or under way. */
+  get isSettled(): boolean {
+    return this.#draft === null && this.#turnCount === 0;
+  }
+
+  get hasOnlyAppends(): boolean {
+    return this.#draft?.isAppendOnly === true;
+  }
+
+  clientOf(identity: Identity): Promise<HeldClient> {
+    const client = this.#clients.get(identity.key) ?? this.#parts.view.cluster.hold(identity);
+    this.#clients.set(identity.key, client);
+    return client;
+  }
+
+  /** Runs at once if no other change is under way. */
+  async inTurn<T>(work: () => Promise<T>): Promise<T> {
+    this.#turnCount += 1;
+    try {
+      return await this.#turns.run(work);
+    } finally {
+      this.#turnCount -= 1;
+    }
+  }
+
+  observe(now: FileStatus, askedAt: number): boolean {
+    const known = this.status;
+    if (askedAt < this.#statusAt || this.isRemoved) return true;
+    if (now.id === known.id && now.revision < known.revision) return true;
+    // These drafts fit any version, and their commit brings the newest.
+    const isDeferred = this.#draft?.isWhole === true || this.hasOnlyAppends;
+    if (isDeferred && versionOf(now) !== versionOf(known)) return true;
+    if (now.id !== known.id && known.lengthBytes > 0 && !isSameContent(known, now)) return false;
+    this.adopt(now, askedAt);
+    return true;
+  }
+
+  adopt(status: FileStatus, askedAt: number): void {
+    if (versionOf(status) !== versionOf(this.status)) this.#dropReader();
+    this.status = status;
+    this.#statusAt = askedAt;
+  }
+
+  #dropReader(): void {
+    this.#reader?.close();
+    this.#reader = null;
+  }
+
+  readerOf({ files }: HeldClient): VersionReader {
+    this.#reader ??= new VersionReader(files.openKnown(this.status));
+    return this.#reader;
+  }
+
+  async read(
+    opener: Opener,
+    offsetBytes: number,
+    lengthBytes: number,
+  ): Promise<readonly Uint8Array[]> {
+    const before = versionOf(this.status);
+    try {
+      return await this.#read(opener, offsetBytes, lengthBytes);
+    } catch (error) {
+      // A patch may have replaced the block.
+      if (!isRockpoolError(error, "OUT_OF_RANGE") && !isRockpoolError(error, "NOT_FOUND"))
+        throw error;
+      const now = await this.#parts.view.refresh(opener.identity, this.node);
+      if (now !== null) this.observe(now.status, now.askedAt);
+      if (versionOf(this.status) === before) throw new FuseError("ESTALE", error);
+      return this.read(opener, offsetBytes, lengthBytes);
+    }
+  }
+
+  #read({ client }: Opener, offsetBytes: number, lengthBytes: number) {
+    if (this.#draft === null) return this.readerOf(client).read(offsetBytes, lengthBytes);
+    return this.inTurn(async () => {
+      if (this.#draft?.stream) await this.#commit(); // only published bytes can be read back
+      const reader = this.readerOf(client);
+      if (this.#draft === null) return reader.read(offsetBytes, lengthBytes);
+      return [await this.#draft.buffer.read(reader, offsetBytes, lengthBytes)];
+    });
+  }
+
+  /** Begins the first version of a file that this mount has just created. */
+  created({ identity }: Opener, upload: Upload, isAppended: boolean): void {
+    this.#draft = new Draft(this.#parts, this.node, identity, upload);
+    this.#draft.isAppendOnly = isAppended;
+    if (isAppended) this.#commitLater(this.#draft);
+  }
+
+  #draftOf({ identity }: Opener): Draft {
+    this.#draft ??= new Draft(this.#parts, this.node, identity);
+    this.#draft.touch(identity);
+    return this.#draft;
+  }
+
+  /**
+   * @param offsetBytes with `isAppended`, only what the kernel takes for the end
+   * @param data is copied before this returns its promise
+   */
+  write(opener: Opener, offsetBytes: number, data: Uint8Array, isAppended: boolean): Promise<void> {
+    const isSentAtOnce = this.#turnCount === 0 && this.#streamAt(offsetBytes) !== null;
+    const bytes = isSentAtOnce ? data : Buffer.from(data);
+    return this.inTurn(() => this.#write(opener, offsetBytes, bytes, isAppended));
+  }
+
+  #streamAt(offsetBytes: number): Upload | null {
+    const draft = this.#draft;
+    const isNext = draft?.stream?.lengthBytes === offsetBytes && draft.buffer.endsBy(offsetBytes);
+    return isNext ? draft.stream : null;
+  }
+
+  async #write(
+    opener: Opener,
+    offsetBytes: number,
+    bytes: Uint8Array,
+    isAppended: boolean,
+  ): Promise<void> {
+    // As part of a patch, appended bytes could overwrite those of other hosts.
+    const mixes = this.#draft?.isWhole === false && this.hasOnlyAppends !== isAppended;
+    if (mixes) await this.#commit({ isEarly: true });
+    const at = isAppended ? this.lengthBytes : offsetBytes;
+    if (at !== offsetBytes) this.#dropPages();
+    this.#checkHole(at);
+    const draft = this.#draftOf(opener);
+    draft.isSequential &&= at === this.lengthBytes;
+    draft.isAppendOnly &&= isAppended;
+    this.#commitLater(draft);
+    const stream = this.#streamAt(at);
+    if (stream !== null) return this.#orLose(draft, stream.append(bytes));
+    const mayDrain = !draft.buffer.isEmpty && draft.buffer.usedBytes > 0 && !this.isRemoved;
+    try {
+      await draft.buffer.write(at, bytes);
+    } catch (error) {
+      this.#dropPages();
+      if (!mayDrain || fuseErrorOf(error).code !== "ENOSPC") throw error;
+      await this.#drain(draft);
+      return this.#write(opener, offsetBytes, bytes, isAppended);
+    }
+    // A program that also reads may come back to its bytes, which is cheaper in the spool.
+    const limitBytes = draft.isWhole && !opener.reads ? MEMORY_BYTES_MAX : SPOOLED_BYTES_MAX;
+    if (draft.isSequential && draft.buffer.usedBytes >= limitBytes && !this.isRemoved)
+      await this.#drain(draft);
+  }
+
+  /** Empties the buffer into the cluster. */
+  #drain(draft: Draft): Promise<void> {
+    const streams = draft.isWhole && draft.isSequential && draft.stream === null;
+    return streams ? this.#orLose(draft, draft.beginStream()) : this.#commit({ isEarly: true });
+  }
+
+  /** Holes are stored as zeros. */
+  #checkHole(endBytes: number): void {
+    if (endBytes - this.lengthBytes > this.#parts.spool.limitBytes) throw new FuseError("EFBIG");
+  }
+
+  truncate(opener: Opener, lengthBytes: number): Promise<void> {
+    return this.inTurn(() => {
+      this.#checkHole(lengthBytes);
+      return this.#draftOf(opener).truncate(lengthBytes);
+    });
+  }
+
+  /** Shows a log to other hosts. A file that grows fast, or is large, waits for its close. */
+  #commitLater(draft: Draft): void {
+    if (this.#timer !== undefined || !draft.isSequential) return;
+    const beforeBytes = this.lengthBytes;
+    const commit = async () => {
+      if (this.#draft !== draft) return;
+      this.#timer = undefined;
+      if (!draft.isSequential) return;
+      if (draft.isWhole && !draft.isAppendOnly) {
+        if (this.lengthBytes > SPOOLED_BYTES_MAX) return;
+        if (this.lengthBytes - beforeBytes > MEMORY_BYTES_MAX) return this.#commitLater(draft);
+      }
+      await this.#commit({ isEarly: true });
+    };
+    const run = () => void this.inTurn(commit).catch(() => undefined); // `onLost` has reported it
+    this.#timer = setTimeout(run, draft.isAppendOnly ? APPENDED_MS : GROWING_MS).unref();
+  }
+
+  commit(): Promise<void> {
+    return this.inTurn(() => this.#commit());
+  }
+
+  /** @param options `isEarly`: no program has asked for it */
+  async #commit({ isEarly = false } = {}): Promise<void> {
+    const draft = this.#draft;
+    if (draft === null || this.isRemoved) return;
+    const { node } = this;
+    const { view } = this.#parts;
+    const defers = isEarly && (await this.#isWriteThrough(draft.author));
+    this.awaitsStore ||= defers;
+    const hasPages = node.pagesVersion === versionOf(this.status);
+    this.#statusAt = Number.POSITIVE_INFINITY;
+    const commit = draft.commit(this.status, defers ? { writeType: "ASYNC_THROUGH" } : {});
+    const { status, isMerged } = await this.#orLose(draft, commit);
+    view.changed(node);
+    this.adopt(status, view.learn(node, { status, ...view.asking(draft.author) }).askedAt);
+    const closing = this.#dropDraft();
+    if (isMerged || !hasPages) this.#dropPages();
+    else node.pagesVersion = versionOf(status);
+    await closing;
+  }
+
+  async #isWriteThrough(author: Identity): Promise<boolean> {
+    return storesInUfs(await (await this.clientOf(author)).files.writeTypeAt(this.status.path));
+  }
+
+  /** As on a local disk, changes that could not be written are reported and not tried again. */
+  async #orLose<T>(draft: Draft, step: Promise<T>): Promise<T> {
+    const { isWhole } = draft;
+    try {
+      return await step;
+    } catch (cause) {
+      const error = fuseErrorOf(cause, { NOT_FOUND: "ESTALE", ABORTED: "ESTALE" });
+      await this.#dropDraft();
+      this.#parts.view.changed(this.node);
+      this.#statusAt = this.node.changedAt;
+      this.#dropPages();
+      this.#parts.onLost(this, error, isWhole);
+      throw error;
+    }
+  }
+
+  async #dropDraft(): Promise<void> {
+    const draft = this.#draft;
+    this.#draft = null;
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    await draft?.close();
+  }
+
+  /** Does not wait: the kernel may hold a page for a request that waits for this turn. */
+  #dropPages(): void {
+    this.node.pagesVersion = "";
+    this.#parts.kernel.dropAttributes(this.node.id);
+    void this.#parts.kernel.dropPages(this.node.id);
+  }
+
+  /** Commits, and moves on to the newest version. For a program that has just taken a lock. */
+  async catchUp(identity: Identity): Promise<void> {
+    const { view, kernel } = this.#parts;
+    await this.inTurn(async () => {
+      await this.#commit();
+      const now = this.isRemoved ? null : await view.refresh(identity, this.node);
+      if (now !== null) this.adopt(now.status, view.nodes.tick());
+    });
+    const version = versionOf(this.status);
+    if (this.node.pagesVersion === version) return;
+    await kernel.dropPages(this.node.id);
+    this.node.pagesVersion = version;
+  }
+
+  /**
+   * Runs a change that takes a name of the file. The store loses its copy then, and the cache may
+   * evict its own, so the bytes are spooled for a program that reads them.
+   */
+  removing(
+    identity: Identity,
+    reader: Opener | undefined,
+    removal: () => Promise<void>,
+  ): Promise<void> {
+    const { view, spool } = this.#parts;
+    return this.inTurn(async () => {
+      if (this.#draft?.stream) await this.#commit();
+      // Without room, they last as long as the cache has them.
+      if (reader !== undefined && this.status.linkCount === 1)
+        await this.readerOf(reader.client)
+          .keep(spool)
+          .catch(() => undefined);
+      await removal();
+      this.isRemoved = (await view.refresh(identity, this.node)) === null;
+    });
+  }
+
+  /** The mount ends while a program writes: the file stays as it is, and the draft goes beside it. */
+  abandon(): Promise<void> {
+    return this.inTurn(async () => {
+      const draft = this.#draft;
+      if (draft !== null && !this.isRemoved) await this.#orLose(draft, this.#saveUnfinished(draft));
+    });
+  }
+
+  async #saveUnfinished(draft: Draft): Promise<never> {
+    let message = "The mount was stopped while a program was writing the file";
+    if (this.lengthBytes > 0) {
+      const client = await this.clientOf(draft.author);
+      await this.#parts.view.refresh(draft.author, this.node);
+      const path = unfinishedPath(this.node.foundAt ?? this.node.path, Date.now());
+      await draft.saveAs(client, path, this.readerOf(client), this.status.mode);
+      message += `. The new bytes are in ${path}`;
+    }
+    throw new RockpoolError("CANCELLED", message);
+  }
+
+  async close(): Promise<void> {
+    this.#dropReader();
+    if (this.#draft !== null) await this.#dropDraft();
+    for (const client of this.#clients.values()) (await client).release();
+  }
+}

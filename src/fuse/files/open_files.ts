@@ -1,0 +1,391 @@
+/**
+ * Opens and closes files, and decides which close commits.
+ * @module
+ */
+import type { FileStatus } from "../../client/file_status.ts";
+import { AS_KNOWN } from "../../client/options.ts";
+import { isRockpoolError } from "../../common/errors.ts";
+import { SETGID, SETUID } from "../../common/posix.ts";
+import { isSameProcess, writesFile } from "../host/processes.ts";
+import type { Entry } from "../kernel/answer.ts";
+import { answering, FuseError } from "../kernel/errno.ts";
+import { OPEN_FLAG, OPEN_MODE } from "../kernel/protocol.ts";
+import type { OperationOf } from "../kernel/request.ts";
+import { type Actor, childPath } from "../names/addressing.ts";
+import { type ExternalWrites, SYNCED } from "../names/external_writes.ts";
+import { type Node, versionOf } from "../names/nodes.ts";
+import { checkStorable } from "../names/storable_names.ts";
+import { READ, type View, WRITE } from "../names/view.ts";
+import { type Handle, reportFailure } from "./handle.ts";
+import { Locks } from "./locks.ts";
+import { OpenFile, type OpenFileParts } from "./open_file.ts";
+import { Upload } from "./upload.ts";
+import { WHOLE_BYTES_MAX } from "./version_reader.ts";
+
+const PERSISTED = { awaitsPersist: true, ...AS_KNOWN } as const;
+
+export type Opened = { readonly handle: number; readonly flags: number };
+type Mode = ReturnType<typeof modeOf>;
+type Shared = { readonly file: OpenFile; readonly handles: Set<Handle> };
+
+function modeOf(flags: number) {
+  const access = flags & OPEN_MODE.ACCESS_MASK;
+  const truncates = (flags & OPEN_MODE.TRUNCATE) !== 0;
+  return {
+    reads: access !== OPEN_MODE.WRITE_ONLY,
+    writes: access !== OPEN_MODE.READ_ONLY || truncates,
+    truncates,
+    appends: (flags & OPEN_MODE.APPEND) !== 0,
+  };
+}
+
+export class OpenFiles {
+  readonly locks: Locks;
+  readonly #parts: OpenFileParts;
+  readonly #view: View;
+  readonly #external: ExternalWrites;
+  readonly #byNode = new Map<Node, Shared>();
+  readonly #handles = new Map<number, Handle>();
+  #lastHandle = 0;
+
+  constructor(
+    parts: Omit<OpenFileParts, "onLost">,
+    external: ExternalWrites,
+    onLost: (path: string, error: unknown) => void,
+  ) {
+    this.#parts = {
+      onLost: ({ node }, error, isFinal) => {
+        for (const handle of this.#handlesOf(node))
+          if (handle.change !== "none") handle.failure = { error, isFinal };
+        // The store has a file of that name, which the program's cleanup would remove.
+        if (error.code === "EEXIST") external.protect(node.path);
+        onLost(node.path, error.cause ?? error);
+      },
+      ...parts,
+    };
+    this.#view = parts.view;
+    this.#external = external;
+    this.locks = new Locks(parts.view.cluster);
+  }
+
+  /** The versions that are open. */
+  statuses(): FileStatus[] {
+    return [...this.#byNode.values()].map(({ file }) => file.status);
+  }
+
+  get(handle: number): Handle {
+    const found = this.#handles.get(handle);
+    if (found === undefined) throw new FuseError("EBADF");
+    return found;
+  }
+
+  #handlesOf(node: Node): Handle[] {
+    return [...(this.#byNode.get(node)?.handles ?? [])];
+  }
+
+  async open(actor: Actor, node: Node, flags: number): Promise<Opened> {
+    const mode = modeOf(flags);
+    node.openCount += 1;
+    try {
+      const file = await this.#currentFile(actor, node, mode);
+      if (mode.reads && !mode.truncates) this.#external.noteRead(file.status);
+      return await this.#addHandle(actor, file, mode, null);
+    } catch (error) {
+      await this.#leave(node);
+      throw error;
+    }
+  }
+
+  /** The file with all that any host has committed so far. */
+  async #currentFile(actor: Actor, node: Node, mode: Mode): Promise<OpenFile> {
+    const open = this.#byNode.get(node)?.file;
+    if (open?.hasOnlyAppends === true && mode.reads) await open.commit().catch(() => undefined);
+    const find = async () => {
+      const askedAt = this.#view.nodes.tick();
+      const status = await this.#permitted(actor, node, mode);
+      if (status.type !== node.type) throw new FuseError("ESTALE");
+      const file = this.#fileOf(node, status);
+      // The next lookup gives the new version a node of its own.
+      if (!file.observe(status, askedAt) && !actor.isRetry) throw new FuseError("ESTALE");
+      return file;
+    };
+    const file = await (open?.inTurn(find) ?? find());
+    if (!mode.writes && node.pagesVersion !== versionOf(file.status))
+      await this.#prefetch(actor, file);
+    return file;
+  }
+
+  async #permitted(
+    actor: Actor,
+    node: Node,
+    { reads, writes, truncates, appends }: Mode,
+  ): Promise<FileStatus> {
+    if (writes) {
+      const accessBits = WRITE | (reads ? READ : 0);
+      const status = await this.#view.confirm(actor, node, { accessBits, ...SYNCED });
+      if (truncates || !(reads || appends)) this.#external.checkVersion(status);
+      return status;
+    }
+    // An empty file may have grown in its store, and a large one is worth fresh block locations.
+    const cached = await this.#view.current(actor, node, READ);
+    if (cached !== null && cached.lengthBytes > 0 && cached.lengthBytes <= WHOLE_BYTES_MAX)
+      return cached;
+    return this.#view.confirm(actor, node, { accessBits: READ });
+  }
+
+  /** Reading shows when the store has another version. Before the first byte, that is no error. */
+  async #prefetch({ identity }: Actor, file: OpenFile): Promise<void> {
+    const { node, status } = file;
+    if (node.openCount > 1 || !status.isPersisted) return;
+    const client = await file.clientOf(identity);
+    try {
+      await file.readerOf(client).prefetch();
+      if (status.lengthBytes > WHOLE_BYTES_MAX && status.blocks[0]?.locations.length === 0)
+        await client.files.openKnown(status, "NO_CACHE").readAt(0, 1);
+    } catch {
+      const now = await this.#view.refresh(identity, node);
+      if (now === null) throw new FuseError("ESTALE");
+      if (node.openCount === 1) file.adopt(now.status, now.askedAt);
+    }
+  }
+
+  #fileOf(node: Node, status: FileStatus): OpenFile {
+    const shared = this.#byNode.get(node) ?? {
+      file: new OpenFile(this.#parts, node, status),
+      handles: new Set(),
+    };
+    this.#byNode.set(node, shared);
+    node.open = shared.file;
+    return shared.file;
+  }
+
+  async #addHandle(
+    { identity, pid }: Actor,
+    file: OpenFile,
+    mode: Mode,
+    created: Upload | null,
+  ): Promise<Opened> {
+    const { node } = file;
+    const { reads, truncates } = mode;
+    const writes = mode.writes || created !== null;
+    const change = truncates || created !== null ? "opened" : "none";
+    const client = await file.clientOf(identity);
+    const handle: Handle = { file, identity, client, pid, reads, writes, change, failure: null };
+    if (created !== null) file.created(handle, created, mode.appends);
+    if (truncates) await file.truncate(handle, 0);
+    this.#byNode.get(node)?.handles.add(handle);
+    this.#handles.set(++this.#lastHandle, handle);
+    const version = versionOf(file.status);
+    if (node.lengthVersion !== version && created === null)
+      this.#parts.kernel.dropAttributes(node.id);
+    const keepsPages = node.pagesVersion === version;
+    node.pagesVersion = version;
+    const flags = (keepsPages ? OPEN_FLAG.KEEP_CACHE : 0) | (writes ? 0 : OPEN_FLAG.NO_FLUSH);
+    return { handle: this.#lastHandle, flags };
+  }
+
+  async create(
+    actor: Actor,
+    parent: Node,
+    request: OperationOf<"create">,
+  ): Promise<Opened & { readonly entry: Entry }> {
+    const view = this.#view;
+    const { name, mode, flags } = request;
+    await checkStorable(view, actor, parent, name);
+    const upload = await view.address
+      .byName(actor, [parent], (files) =>
+        Upload.begin(files, childPath(parent.path, name), { mode: mode & 0o7777 }),
+      )
+      .catch((error: unknown) => {
+        if (isRockpoolError(error, "ALREADY_EXISTS") && (flags & OPEN_MODE.EXCLUSIVE) === 0)
+          return null;
+        throw isRockpoolError(error, "ABORTED") ? new FuseError("ESTALE", error) : error;
+      });
+    view.changed(parent);
+    if (upload === null) return this.#openInstead(actor, parent, request);
+    const known = { status: upload.status, ...view.asking(actor.identity) };
+    const node = view.nodeAt(parent, name, known);
+    node.openCount += 1;
+    const opened = await this.#addHandle(
+      actor,
+      this.#fileOf(node, known.status),
+      modeOf(flags),
+      upload,
+    );
+    return { entry: await view.entryOf(node, known), ...opened };
+  }
+
+  /** Another host has made the file since the kernel looked for it. */
+  async #openInstead(actor: Actor, parent: Node, { name, flags }: OperationOf<"create">) {
+    const view = this.#view;
+    const known = await answering(view.lookup(actor, parent, name), { NOT_FOUND: "ESTALE" });
+    if (known.status.type !== "file") throw new FuseError("ESTALE");
+    const node = view.nodeAt(parent, name, known);
+    try {
+      const opened = await this.open({ ...actor, isRetry: true }, node, flags);
+      return { entry: await view.entryOf(node, known), ...opened };
+    } catch (error) {
+      view.nodes.forget(node.id, 1);
+      throw error;
+    }
+  }
+
+  /** Copies the data before it returns its promise. */
+  async write({
+    handle,
+    offsetBytes,
+    data,
+    isAppended,
+    isMapped,
+  }: OperationOf<"write">): Promise<void> {
+    const writer = this.get(handle);
+    const { file } = writer;
+    reportFailure(writer);
+    if (!isMapped) writer.change = "written";
+    // The kernel sends the pages of all mappings by one descriptor, which need not be theirs.
+    else
+      for (const one of this.#handlesOf(file.node))
+        if (one.reads && one.writes && one.change !== "written") one.change = "mapped";
+    await file
+      .write(writer, offsetBytes, data, isAppended && !isMapped)
+      .finally(() => reportFailure(writer));
+    // The masters clear these bits at the commit.
+    if (
+      (file.status.specialBits & (SETUID | SETGID)) !== 0 &&
+      writer.identity.uid !== 0 &&
+      file.status.isCompleted
+    ) {
+      await this.#commit(writer);
+      this.#parts.kernel.dropAttributes(file.node.id);
+    }
+  }
+
+  async truncate(
+    actor: Actor,
+    node: Node,
+    lengthBytes: number,
+    given: number | null,
+  ): Promise<void> {
+    const number = given ?? (await this.open(actor, node, OPEN_MODE.WRITE_ONLY)).handle;
+    try {
+      const handle = this.get(number);
+      reportFailure(handle);
+      handle.change = "written";
+      await handle.file.truncate(handle, lengthBytes);
+      if (given === null) await this.#commit(handle);
+    } finally {
+      if (given === null) {
+        node.pagesVersion = ""; // the kernel has not seen this open
+        await this.release(number);
+      }
+    }
+  }
+
+  /**
+   * The kernel flushes at each close of any copy of a descriptor. A shell closes one before its
+   * command writes, and each child closes those that it has inherited. Neither commits, as long as
+   * the opener's own close is still to come.
+   */
+  async flush({ handle: number, lockOwner }: OperationOf<"flush">, pid: number): Promise<void> {
+    const handle = this.get(number);
+    const { file, change } = handle;
+    await this.locks.flush(handle, lockOwner);
+    if (change === "none") return reportFailure(handle);
+    const isOwn = change !== "opened" && isSameProcess(handle.pid, pid);
+    if (!isOwn && writesFile(handle.pid, file.node.inode)) return;
+    await this.#commit(handle);
+    if (file.awaitsStore) await this.#persist(handle);
+  }
+
+  async #commit(handle: Handle): Promise<void> {
+    try {
+      await handle.file.commit();
+    } finally {
+      // Another thread may have written meanwhile.
+      if (handle.file.isSettled) handle.change = "none";
+      reportFailure(handle);
+    }
+  }
+
+  /** Commits the file, and waits until it is durable, whichever descriptor has written it. */
+  async fsync(number: number): Promise<void> {
+    const handle = this.get(number);
+    await handle.file.commit();
+    reportFailure(handle);
+    await this.#persist(handle);
+  }
+
+  async #persist({ file, identity }: Handle): Promise<void> {
+    file.awaitsStore = false;
+    // A version that has replaced the committed one may contain its bytes.
+    for (let { id } = file.status; !file.isRemoved; ) {
+      const now = await answering(this.#view.refresh(identity, file.node, PERSISTED), {
+        FAILED_PRECONDITION: "EIO",
+      });
+      if (now !== null) file.observe(now.status, now.askedAt);
+      if (now?.status.persistence !== "TO_BE_PERSISTED" || now.status.id === id) return;
+      id = now.status.id;
+    }
+  }
+
+  /** The last descriptor of an open is closed. No program waits for this. */
+  async release(number: number): Promise<void> {
+    const handle = this.get(number);
+    const { file } = handle;
+    this.#handles.delete(number);
+    this.#byNode.get(file.node)?.handles.delete(handle);
+    try {
+      const commit = handle.change === "none" ? null : file.commit().catch(() => undefined); // logged
+      await this.locks.release(handle);
+      await commit;
+    } finally {
+      await this.#leave(file.node);
+    }
+  }
+
+  async #leave(node: Node): Promise<void> {
+    node.openCount -= 1;
+    if (node.openCount > 0) return;
+    const file = this.#byNode.get(node)?.file;
+    this.#byNode.delete(node);
+    node.open = null;
+    this.#view.nodes.forget(node.id, 0);
+    await file?.close();
+  }
+
+  async commit(node: Node): Promise<void> {
+    await this.#byNode.get(node)?.file.commit();
+  }
+
+  /** A rename publishes what its caller has written, and never puts an incomplete file in place. */
+  async beforeRename({ pid }: Actor, node: Node): Promise<void> {
+    const isMidway = this.#handlesOf(node).some(
+      (one) => one.change !== "none" && !isSameProcess(one.pid, pid),
+    );
+    if (!isMidway || node.open?.status.isCompleted === false) await this.commit(node);
+  }
+
+  /** See `OpenFile.removing`. */
+  async removing(
+    { identity }: Actor,
+    node: Node | undefined,
+    removal: () => Promise<void>,
+  ): Promise<void> {
+    const file = node && this.#byNode.get(node)?.file;
+    if (file === undefined) return removal();
+    const reader = this.#handlesOf(file.node).find(({ reads }) => reads);
+    file.node.openCount += 1;
+    await file.removing(identity, reader, removal).finally(() => this.#leave(file.node));
+  }
+
+  /** The mount ends. Commits all files but those that programs are in the middle of rewriting. */
+  async close(): Promise<void> {
+    const end = async ({ file, handles }: Shared) => {
+      const isMidway = [...handles].some(
+        ({ change }) => change === "opened" || change === "written",
+      );
+      await (isMidway && !file.hasOnlyAppends ? file.abandon() : file.commit());
+    };
+    await Promise.allSettled([...this.#byNode.values()].map(end)); // failures are logged
+  }
+}

@@ -1,0 +1,174 @@
+/**
+ * The bytes of a file that is being written in any order: in memory while they are few, otherwise
+ * in a local file.
+ *
+ * The local file has no name from its first moment, so that it vanishes with the process. All of
+ * them share a limit.
+ * @module
+ */
+import { randomBytes } from "node:crypto";
+import { mkdirSync } from "node:fs";
+import { type FileHandle, open, unlink } from "node:fs/promises";
+import { join } from "node:path";
+import type { OpenedFile } from "../../client/read/opened_file.ts";
+import { RockpoolError } from "../../common/errors.ts";
+
+const MiB = 1024 * 1024;
+export const MEMORY_BYTES_MAX = MiB;
+const CHUNK_BYTES = MiB;
+
+/** The folder of the local files, and how much they may take together. */
+export class Spool {
+  readonly #folder: string;
+  readonly limitBytes: number;
+  #usedBytes = 0;
+
+  constructor(folder: string, limitBytes: number) {
+    this.#folder = folder;
+    this.limitBytes = limitBytes;
+  }
+
+  /** @throws RockpoolError RESOURCE_EXHAUSTED */
+  take(bytes: number): void {
+    if (this.#usedBytes + bytes > this.limitBytes)
+      throw new RockpoolError(
+        "RESOURCE_EXHAUSTED",
+        `Files that are being changed would take more than ${this.limitBytes} bytes in ${this.#folder}`,
+        "Close files, or raise rockpool.mount.spool.size",
+      );
+    this.#usedBytes += bytes;
+  }
+
+  giveBack(bytes: number): void {
+    this.#usedBytes -= bytes;
+  }
+
+  async open(): Promise<FileHandle> {
+    mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+    const path = join(this.#folder, randomBytes(12).toString("hex"));
+    const file = await open(path, "wx+", 0o600);
+    await unlink(path);
+    return file;
+  }
+}
+
+export class Scratch {
+  readonly #spool: Spool;
+  #memory = Buffer.alloc(0);
+  #file: FileHandle | null = null;
+  #lengthBytes = 0;
+  /** The file's share of the spool: its longest length. */
+  #takenBytes = 0;
+
+  constructor(spool: Spool) {
+    this.#spool = spool;
+  }
+
+  get lengthBytes(): number {
+    return this.#lengthBytes;
+  }
+
+  get isInMemory(): boolean {
+    return this.#file === null;
+  }
+
+  async #makeRoom(lengthBytes: number): Promise<void> {
+    if (this.#file === null && lengthBytes <= MEMORY_BYTES_MAX) {
+      if (lengthBytes <= this.#memory.length) return;
+      const larger = Buffer.alloc(Math.min(MEMORY_BYTES_MAX, Math.max(4096, lengthBytes * 2)));
+      this.#memory.copy(larger, 0, 0, this.#lengthBytes);
+      this.#memory = larger;
+      return;
+    }
+    if (lengthBytes > this.#takenBytes) {
+      this.#spool.take(lengthBytes - this.#takenBytes);
+      this.#takenBytes = lengthBytes;
+    }
+    if (this.#file !== null) return;
+    const file = await this.#spool.open();
+    try {
+      await writeAll(file, this.#memory.subarray(0, this.#lengthBytes), 0);
+    } catch (error) {
+      // The disk is full. The bytes are still in memory.
+      await file.close();
+      throw error;
+    }
+    this.#file = file;
+    this.#memory = Buffer.alloc(0);
+  }
+
+  async write(offsetBytes: number, bytes: Uint8Array): Promise<void> {
+    const endBytes = offsetBytes + bytes.length;
+    await this.#makeRoom(endBytes);
+    if (this.#file === null) this.#memory.set(bytes, offsetBytes);
+    else await this.#writeFile(this.#file, bytes, offsetBytes);
+    this.#lengthBytes = Math.max(this.#lengthBytes, endBytes);
+  }
+
+  async #writeFile(file: FileHandle, bytes: Uint8Array, offsetBytes: number): Promise<void> {
+    try {
+      await writeAll(file, bytes, offsetBytes);
+    } catch (error) {
+      // What was written behind the end must not appear when the file is made longer.
+      await file.truncate(this.#lengthBytes);
+      throw error;
+    }
+  }
+
+  /** Bytes that nobody has written are 0. */
+  async truncate(lengthBytes: number): Promise<void> {
+    await this.#makeRoom(lengthBytes);
+    if (this.#file !== null) await this.#file.truncate(lengthBytes);
+    else if (lengthBytes < this.#lengthBytes) this.#memory.fill(0, lengthBytes, this.#lengthBytes);
+    this.#lengthBytes = lengthBytes;
+  }
+
+  /**
+   * Fetches the beginning of a file of the cluster.
+   * @throws RockpoolError RESOURCE_EXHAUSTED, before it fetches anything
+   */
+  async load(file: OpenedFile, lengthBytes: number): Promise<void> {
+    await this.truncate(lengthBytes);
+    let at = 0;
+    for await (const chunk of file.chunks({ lengthBytes })) {
+      await this.write(at, chunk);
+      at += chunk.length;
+    }
+  }
+
+  /** Fewer bytes only at the end. */
+  async read(offsetBytes: number, lengthBytes: number): Promise<Uint8Array> {
+    const endBytes = Math.min(offsetBytes + lengthBytes, this.#lengthBytes);
+    if (endBytes <= offsetBytes) return new Uint8Array(0);
+    if (this.#file === null) return Buffer.from(this.#memory.subarray(offsetBytes, endBytes));
+    const into = Buffer.allocUnsafe(endBytes - offsetBytes);
+    let filled = 0;
+    while (filled < into.length) {
+      const rest = into.length - filled;
+      const { bytesRead } = await this.#file.read(into, filled, rest, offsetBytes + filled);
+      if (bytesRead === 0) break;
+      filled += bytesRead;
+    }
+    // The rest of a file that was made longer and never written.
+    return into.fill(0, filled);
+  }
+
+  async *chunks(): AsyncGenerator<Uint8Array, void, undefined> {
+    for (let at = 0; at < this.#lengthBytes; at += CHUNK_BYTES)
+      yield await this.read(at, CHUNK_BYTES);
+  }
+
+  async close(): Promise<void> {
+    this.#spool.giveBack(this.#takenBytes);
+    this.#takenBytes = 0;
+    await this.#file?.close();
+    this.#file = null;
+    this.#memory = Buffer.alloc(0);
+    this.#lengthBytes = 0;
+  }
+}
+
+async function writeAll(file: FileHandle, bytes: Uint8Array, offsetBytes: number): Promise<void> {
+  for (let at = 0; at < bytes.length; )
+    at += (await file.write(bytes, at, bytes.length - at, offsetBytes + at)).bytesWritten;
+}

@@ -1,0 +1,117 @@
+/**
+ * A whole version of a file on its way to the cluster. Small writes are gathered into pieces, and one
+ * piece is sent while the next is filled.
+ * @module
+ */
+import type { FileStatus } from "../../client/file_status.ts";
+import type { CreateFileOptions, FileSystem } from "../../client/file_system.ts";
+import type { Publication } from "../../client/master_options.ts";
+import type { Guard } from "../../client/session/guard.ts";
+import { closed } from "../../client/write/closed.ts";
+import type { FileOutStream } from "../../client/write/file_out_stream.ts";
+import type { Base, WriteBuffer } from "./write_buffer.ts";
+
+const PIECE_BYTES = 1024 * 1024;
+
+export class Upload {
+  /** True for the first version of a new file, which has its name from the start. */
+  readonly isNamed: boolean;
+  lengthBytes = 0;
+  readonly #out: FileOutStream;
+  readonly #setGuard: (guard: Guard) => void;
+  #piece: Buffer | null = null;
+  #spare: Buffer | null = null;
+  #filledBytes = 0;
+  #sending: Promise<void> = Promise.resolve();
+
+  private constructor(out: FileOutStream, isNamed: boolean, setGuard: (guard: Guard) => void) {
+    this.#setGuard = setGuard;
+    this.#out = out;
+    this.isNamed = isNamed;
+    out.on("error", () => undefined); // the next write or the publication reports it
+  }
+
+  /** @param files its guard counts only for the creation */
+  static async begin(files: FileSystem, path: string, options: CreateFileOptions): Promise<Upload> {
+    let guard: Guard | null = null;
+    const out = await files
+      .guarded(() => guard)
+      .createFile(path, { isRecursive: false, ...options });
+    guard = {};
+    return new Upload(out, options.isRewrite !== true, (next) => {
+      guard = next;
+    });
+  }
+
+  /** At the creation. */
+  get status(): FileStatus {
+    return this.#out.status;
+  }
+
+  /** @param bytes are copied before this returns its promise */
+  async append(bytes: Uint8Array): Promise<void> {
+    this.lengthBytes += bytes.length;
+    let rest = Buffer.from(bytes.subarray(this.#take(bytes)));
+    while (this.#filledBytes === PIECE_BYTES) {
+      await this.#sendPiece();
+      rest = rest.subarray(this.#take(rest));
+    }
+  }
+
+  /** Sends the first bytes. */
+  async fill(buffer: WriteBuffer, base: Base): Promise<void> {
+    this.lengthBytes = buffer.lengthOver(base.lengthBytes);
+    for (let at = 0; at < this.lengthBytes; at += PIECE_BYTES)
+      await this.#send(await buffer.read(base, at, PIECE_BYTES));
+  }
+
+  #take(bytes: Uint8Array): number {
+    if (bytes.length === 0) return 0;
+    if (this.#piece === null)
+      [this.#piece, this.#spare] = [this.#spare ?? Buffer.allocUnsafeSlow(PIECE_BYTES), null];
+    const part = bytes.subarray(0, PIECE_BYTES - this.#filledBytes);
+    this.#piece.set(part, this.#filledBytes);
+    this.#filledBytes += part.length;
+    return part.length;
+  }
+
+  async #sendPiece(): Promise<void> {
+    const piece = this.#piece;
+    if (piece === null) return;
+    const bytes = piece.subarray(0, this.#filledBytes);
+    this.#piece = null;
+    this.#filledBytes = 0;
+    await this.#send(bytes, piece);
+  }
+
+  /** Waits for the piece before. @param spare is free once the bytes are sent */
+  async #send(bytes: Uint8Array, spare: Buffer | null = null): Promise<void> {
+    await this.#sending;
+    this.#sending = new Promise((resolve, reject) => {
+      this.#out.write(bytes, (error) => {
+        this.#spare = spare;
+        if (error) reject(this.#out.errored ?? error);
+        else resolve();
+      });
+    });
+    this.#sending.catch(() => undefined);
+  }
+
+  /** May be called again after a rejection. */
+  async publish(guard: Guard, publication: Publication = {}): Promise<FileStatus> {
+    await this.#sendPiece();
+    await this.#sending;
+    this.#setGuard(guard);
+    const published = await this.#out
+      .publish({ returnsStatus: true, ...publication })
+      .finally(() => this.#setGuard({}));
+    const { status, lengthBytes } = this;
+    // Without an answer, others have replaced it already.
+    return published ?? { ...status, isCompleted: true, lengthBytes };
+  }
+
+  /** Removes the bytes, unless they are published. */
+  async discard(): Promise<void> {
+    if (this.#out.fate === "writing") await closed(this.#out.destroy());
+  }
+}

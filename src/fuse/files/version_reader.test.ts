@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import type { OpenedFile } from "../../client/read/opened_file.ts";
+import { VersionReader, WHOLE_BYTES_MAX } from "./version_reader.ts";
+
+test("close() ends a stream that waits for the next read", async () => {
+  let openCount = 0;
+  const file = {
+    lengthBytes: 2 * WHOLE_BYTES_MAX,
+    readAt: async () => new Uint8Array(1),
+    async *chunks() {
+      openCount += 1;
+      try {
+        yield new Uint8Array(1);
+      } finally {
+        openCount -= 1;
+      }
+    },
+  } as unknown as OpenedFile;
+  const reader = new VersionReader(file);
+  for (const at of [0, 1]) await reader.read(at, 1);
+  assert.equal(openCount, 1);
+  reader.close();
+  await setImmediate();
+  assert.equal(openCount, 0);
+});

@@ -1,0 +1,133 @@
+/**
+ * Calls to the masters about nodes. Each names the path that the mount believes a node to have, and
+ * is guarded by the node's identity, so it never acts on another file that has taken the path.
+ * @module
+ */
+import type { FileStatus } from "../../client/file_status.ts";
+import type { FileSystem } from "../../client/file_system.ts";
+import { hasReason } from "../../common/errors.ts";
+import { NAME_BYTES_MAX } from "../../common/limits.ts";
+import { orNull } from "../../common/or_null.ts";
+import { childOf, type Path, parsePath } from "../../common/path.ts";
+import type { Cluster } from "../cluster.ts";
+import type { Identity } from "../host/identities.ts";
+import { FuseError } from "../kernel/errno.ts";
+import type { Node, Nodes } from "./nodes.ts";
+
+/** How often a node may have moved again before a call reaches it. */
+const MOVES_MAX = 100;
+
+/** The sender of a request. For `isRetry`, see retries.ts. */
+export type Actor = {
+  readonly identity: Identity;
+  readonly pid: number;
+  readonly isRetry: boolean;
+};
+
+export type PathCall<T> = (files: FileSystem, path: Path) => Promise<T>;
+
+/** @throws FuseError ENAMETOOLONG */
+export function childPath(directory: Path, name: string): Path {
+  if (Buffer.byteLength(name) > NAME_BYTES_MAX) throw new FuseError("ENAMETOOLONG");
+  try {
+    return parsePath(childOf(directory, name));
+  } catch (error) {
+    throw new FuseError("ENAMETOOLONG", error); // the kernel sends no name that is invalid otherwise
+  }
+}
+
+/** Whether a file is the known version under another id, as after a reload from its store. */
+export function isSameContent(known: FileStatus, now: FileStatus): boolean {
+  if (!known.isCompleted || !now.isPersisted || now.lengthBytes !== known.lengthBytes) return false;
+  if (known.isPersisted)
+    return now.ufsFingerprint !== "" && now.ufsFingerprint === known.ufsFingerprint;
+  return now.nodeId === known.nodeId && now.modifiedMs === known.modifiedMs;
+}
+
+export class Addressing {
+  readonly #cluster: Cluster;
+  readonly #nodes: Nodes;
+
+  constructor(cluster: Cluster, nodes: Nodes) {
+    this.#cluster = cluster;
+    this.#nodes = nodes;
+  }
+
+  /** The mounted directory goes by its path. */
+  #guardOf(node: Node, path: Path) {
+    return node === this.#nodes.root ? [] : [{ path, nodeId: node.nodeId }];
+  }
+
+  /**
+   * For a system call with paths, which `call` reads from the nodes.
+   * @throws FuseError ESTALE if the kernel has used an outdated name; ENOENT for a removed node
+   */
+  async byName<T>(
+    { identity, isRetry }: Actor,
+    nodes: readonly Node[],
+    call: (files: FileSystem) => Promise<T>,
+  ): Promise<T> {
+    const guarded = (files: FileSystem) => {
+      const guards = nodes.flatMap((node) => this.#guardOf(node, node.path));
+      return call(files.guarded({ sessionId: this.#cluster.fenceOf(identity), nodes: guards }));
+    };
+    for (let moves = 0; ; moves++) {
+      try {
+        return await this.#cluster.as(identity, guarded);
+      } catch (error) {
+        if (!hasReason(error, "NODE_MOVED")) throw error;
+        if (!isRetry || moves === MOVES_MAX) throw new FuseError("ESTALE", error);
+      }
+      for (const node of nodes) {
+        const path = await this.#locate(identity, node);
+        if (path === null) throw new FuseError("ENOENT");
+        if (path !== node.path) this.#nodes.anchor(node, path);
+      }
+    }
+  }
+
+  /**
+   * For a descriptor: follows the node wherever it has moved.
+   * @throws FuseError ESTALE for a removed node
+   */
+  async byIdentity<T>(identity: Identity, node: Node, call: PathCall<T>): Promise<T> {
+    for (let moves = 0; moves < MOVES_MAX; moves++) {
+      const path = node.foundAt ?? node.path;
+      try {
+        const nodes = this.#guardOf(node, path);
+        return await this.#cluster.as(identity, (files) => call(files, path), { nodes });
+      } catch (error) {
+        if (!hasReason(error, "NODE_MOVED")) throw error;
+      }
+      node.foundAt = await this.#locate(identity, node);
+      if (node.foundAt === null) break;
+    }
+    throw new FuseError("ESTALE");
+  }
+
+  /** For requests that do not tell whether a program has given a path or a descriptor. */
+  byEither<T>(actor: Actor, node: Node, call: PathCall<T>): Promise<T> {
+    if (node.openCount > 0) return this.byIdentity(actor.identity, node, call);
+    return this.byName(actor, [node], (files) => call(files, node.path));
+  }
+
+  /** Null for a removed node. */
+  async #locate(identity: Identity, node: Node): Promise<Path | null> {
+    if (node === this.#nodes.root) return node.path;
+    // The masters tell a path only to users who may list its directory.
+    for (const asking of [identity, this.#cluster.own]) {
+      const path = await orNull(this.#cluster.as(asking, (files) => files.sessions.pathOf(node)));
+      if (path !== null) return parsePath(path);
+    }
+    const path = node.foundAt ?? node.path;
+    const now = await orNull(this.#cluster.as(identity, (files) => files.getStatus(path)));
+    if (now?.type !== node.type) return null;
+    const isReloaded =
+      node.open === null
+        ? now.isDirectory && now.isPersisted
+        : isSameContent(node.open.status, now);
+    if (!isReloaded) return null;
+    this.#nodes.reidentify(node, now);
+    return path;
+  }
+}

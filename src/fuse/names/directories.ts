@@ -1,0 +1,209 @@
+/**
+ * Open directories. They are listed in pages while a program reads them, and follow renames.
+ * @module
+ */
+import type { FileStatus } from "../../client/file_status.ts";
+import type { FileSystem } from "../../client/file_system.ts";
+import { BoundedMap } from "../../common/bounded_map.ts";
+import { childOf, type Path } from "../../common/path.ts";
+import { DirectoryAnswer } from "../kernel/answer.ts";
+import { FuseError, hasCode } from "../kernel/errno.ts";
+import { FILE_TYPE } from "../kernel/protocol.ts";
+import type { OperationOf } from "../kernel/request.ts";
+import type { Actor } from "./addressing.ts";
+import { inodeOf, type Node } from "./nodes.ts";
+import { type Asked, type Known, READ, type View } from "./view.ts";
+
+/** The kernel continues a listing at a position: 0 is ".", 1 is "..", and 2 the first child. */
+const FIRST_CHILD = 2;
+const PAGE_NAMES = 1000;
+/** With more nodes, a listing tells only names, or `find` would fill this process and the kernel. */
+const LISTED_NODES_MAX = 200_000;
+/** Names that a thread looks up in their order until a page is fetched for the next ones. */
+const LOOKUPS_IN_A_ROW = 8;
+const THREADS_MAX = 64;
+
+type Listing = { readonly node: Node; children: Known[]; isComplete: boolean };
+type Scan = {
+  readonly parent: Node;
+  last: string;
+  count: number;
+  begun: Asked;
+  ahead: Map<string, Known>;
+};
+
+async function firstPage(
+  files: FileSystem,
+  path: Path,
+  startAfter: string,
+): Promise<readonly FileStatus[]> {
+  for await (const page of files.listPages(path, { startAfter, pageEntries: PAGE_NAMES }))
+    return page;
+  return [];
+}
+
+export class Directories {
+  readonly #view: View;
+  readonly #open = new Map<number, Listing>();
+  readonly #scans = new BoundedMap<number, Scan>(THREADS_MAX);
+  /**
+   * By thread: a directory whose listing has failed. BusyBox's `mv` takes that for the end, and then
+   * opens it again to remove all of it. So that open fails, too.
+   */
+  readonly #failed = new WeakMap<Node, number>();
+  readonly #toSync = new WeakSet<Node>();
+  #lastHandle = 0;
+
+  constructor(view: View) {
+    this.#view = view;
+  }
+
+  /**
+   * A program is about to copy a tree and remove it, so it must see all that the store has. The sync
+   * waits for the next open, since the kernel blocks other renames during this one.
+   */
+  syncAtOpen(node: Node): void {
+    this.#toSync.add(node);
+  }
+
+  async open(actor: Actor, node: Node): Promise<number> {
+    if (this.#failed.get(node) === actor.pid) {
+      this.#failed.delete(node);
+      throw new FuseError("EIO", new Error(`The last listing of ${node.path} has failed`));
+    }
+    if ((await this.#view.current(actor, node, READ)) === null)
+      await this.#view.confirm(actor, node, { accessBits: READ });
+    if (this.#toSync.has(node))
+      await this.#sync(actor, node).finally(() => this.#toSync.delete(node));
+    node.openCount += 1;
+    this.#open.set(++this.#lastHandle, { node, children: [], isComplete: false });
+    return this.#lastHandle;
+  }
+
+  #sync({ identity }: Actor, node: Node): Promise<void> {
+    return this.#view.address.byIdentity(identity, node, async (files, path) => {
+      const options = { isRecursive: true, isStrict: false, loadMetadata: "ALWAYS" } as const;
+      for await (const _ of files.listStatus(path, options));
+    });
+  }
+
+  async #page({ identity }: Actor, node: Node, after: string): Promise<Known[]> {
+    const asked = this.#view.asking(identity);
+    const page = await this.#view.address.byIdentity(identity, node, (files, path) =>
+      firstPage(files, path, after),
+    );
+    return page.map((status) => ({ status, ...asked }));
+  }
+
+  async #extend(actor: Actor, listing: Listing): Promise<void> {
+    const after = listing.children.at(-1)?.status.name ?? "";
+    try {
+      const page = await this.#page(actor, listing.node, after);
+      listing.children.push(...page);
+      listing.isComplete = page.length < PAGE_NAMES;
+    } catch (error) {
+      // readdir(3) takes ENOENT for the end, which is right only before the first name.
+      if (hasCode(error, "ESTALE") && after === "") throw new FuseError("ENOENT");
+      this.#failed.set(listing.node, actor.pid);
+      throw error;
+    }
+  }
+
+  async read(
+    actor: Actor,
+    unique: number,
+    { handle, offset, lengthBytes, isPlus }: OperationOf<"readDirectory">,
+  ): Promise<Uint8Array> {
+    const listing = this.#open.get(handle);
+    if (listing === undefined) throw new FuseError("EBADF");
+    if (offset === 0) Object.assign(listing, { children: [], isComplete: false });
+    const first = Math.max(0, offset - FIRST_CHILD);
+    while (first >= listing.children.length && !listing.isComplete)
+      await this.#extend(actor, listing);
+    const { node, children } = listing;
+    const answer = new DirectoryAnswer(unique, lengthBytes, isPlus);
+    const type = FILE_TYPE.directory;
+    if (offset < 1) answer.add({ name: ".", inode: node.inode, type, next: 1 }, null);
+    if (offset < 2)
+      answer.add({ name: "..", inode: (node.parent ?? node).inode, type, next: 2 }, null);
+    for (let at = first; at < children.length; at++)
+      if (!(await this.#add(answer, node, children[at] as Known, at, isPlus))) break;
+    return answer.end();
+  }
+
+  async #add(
+    answer: DirectoryAnswer,
+    parent: Node,
+    child: Known,
+    index: number,
+    isPlus: boolean,
+  ): Promise<boolean> {
+    const view = this.#view;
+    const { status } = child;
+    const { name } = status;
+    const known = view.nodes.find(status);
+    const hasRoom = known !== undefined || view.nodes.count < LISTED_NODES_MAX;
+    const node =
+      isPlus && hasRoom && this.#isRecent(parent, child) ? view.nodeAt(parent, name, child) : null;
+    const inode = (node ?? known)?.inode ?? inodeOf(status.nodeId);
+    const named = { name, inode, type: FILE_TYPE[status.type], next: FIRST_CHILD + index + 1 };
+    const isAdded = answer.add(named, node && (await view.entryOf(node, child)));
+    if (node !== null && !isAdded) view.nodes.forget(node.id, 1);
+    return isAdded;
+  }
+
+  /** Whether a listed child may stand for a lookup. */
+  #isRecent(parent: Node, child: Known): boolean {
+    const view = this.#view;
+    const node = view.nodes.find(child.status) ?? parent;
+    return (
+      child.status.path === childOf(parent.path, child.status.name) &&
+      view.remainingMs(parent, child) > 0 &&
+      view.remainingMs(node, child) > 0 &&
+      (node === parent || (view.lastKnown(node)?.askedAt ?? 0) <= child.askedAt)
+    );
+  }
+
+  /**
+   * Programs such as `ls -l` look up one known name after the other, long after they have listed
+   * the directory. Then a page of the listing answers the next lookups, each once.
+   */
+  async lookAhead(actor: Actor, parent: Node, name: string): Promise<Known | null> {
+    if (actor.isRetry || parent.children.get(name)?.type !== "file") return null;
+    const scan = this.#scans.get(actor.pid);
+    if (scan?.parent !== parent || name <= scan.last) {
+      this.#scans.set(actor.pid, {
+        parent,
+        last: name,
+        count: 0,
+        begun: this.#view.asking(actor.identity),
+        ahead: new Map(),
+      });
+      return null;
+    }
+    const found = () => {
+      const child = scan.ahead.get(name);
+      return child?.identity.key === actor.identity.key && this.#isRecent(parent, child)
+        ? child
+        : null;
+    };
+    // A page is of no use to a program that is slow, or changes the directory.
+    const isStill = this.#view.remainingMs(parent, scan.begun) > 0;
+    if (found() === null && ++scan.count >= LOOKUPS_IN_A_ROW) {
+      const page = isStill ? await this.#page(actor, parent, scan.last).catch(() => []) : [];
+      scan.ahead = new Map(page.map((child) => [child.status.name, child]));
+      scan.count = 0;
+      scan.begun = this.#view.asking(actor.identity);
+    }
+    scan.last = name;
+    return found();
+  }
+
+  release(handle: number): void {
+    const node = this.#open.get(handle)?.node;
+    this.#open.delete(handle);
+    if (node === undefined) return;
+    node.openCount -= 1;
+    this.#view.nodes.forget(node.id, 0);
+  }
+}

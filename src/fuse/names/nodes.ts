@@ -1,0 +1,157 @@
+/**
+ * The inodes that the kernel knows, each standing for one file identity of the cluster. Pure.
+ *
+ * The kernel keeps one page cache for a node. So a file that others rewrite while it is open here
+ * gets a second node, and programs that have the first one open keep their bytes.
+ * @module
+ */
+import type { FileStatus } from "../../client/file_status.ts";
+import { containerIdOf, type InodeId, isFileId } from "../../common/ids.ts";
+import { childOf, type Path, ROOT_PATH } from "../../common/path.ts";
+import type { FileType, Instant } from "../../common/posix.ts";
+import { FuseError } from "../kernel/errno.ts";
+import { ROOT_NODE } from "../kernel/protocol.ts";
+
+/** The number that stat(2) shows for an id. The root's id is 0, which readdir(3) passes over. */
+export function inodeOf(clusterId: bigint): number {
+  const id = clusterId as InodeId;
+  // The low bits of long ids repeat. Even numbers are free, since the id of a file is odd.
+  if (id > Number.MAX_SAFE_INTEGER && isFileId(id)) return 2 ** 52 + 2 * Number(containerIdOf(id));
+  return Number(BigInt.asUintN(53, id)) || Number.MAX_SAFE_INTEGER;
+}
+
+/** Equal for statuses with equal bytes. */
+export function versionOf({ id, revision, lengthBytes }: FileStatus): string {
+  return `${id}:${revision}:${lengthBytes}`;
+}
+
+/** A file as the programs see it that have it open. */
+export interface OpenVersion {
+  readonly status: FileStatus;
+  readonly lengthBytes: number;
+  /** The time of the last write that is not committed. */
+  readonly modified: Instant | null;
+  readonly isRemoved: boolean;
+  /** @returns false for a version that has replaced the open one */
+  observe(status: FileStatus, askedAt: number): boolean;
+}
+
+export class Node {
+  readonly id: number;
+  readonly inode: number;
+  readonly type: FileType;
+  nodeId: bigint;
+  /** The last name that the kernel was told. Without a parent, `anchor` is the path. */
+  parent: Node | null = null;
+  name = "";
+  anchor = ROOT_PATH;
+  readonly children = new Map<string, Node>();
+  /** Where it was found after others had moved it. */
+  foundAt: Path | null = null;
+  /** Until then, the kernel may also reach it by another name. */
+  aliasedUntilMs = Number.NEGATIVE_INFINITY;
+  /** How often the kernel was told of it. */
+  lookups = 0;
+  openCount = 0;
+  open: OpenVersion | null = null;
+  /** The tick of the last change by this mount. */
+  changedAt = 0;
+  /** The versions whose pages and whose length the kernel may have. */
+  pagesVersion = "";
+  lengthVersion = "";
+
+  constructor(id: number, inode: number, { nodeId, type }: FileStatus) {
+    this.id = id;
+    this.inode = inode;
+    this.nodeId = nodeId;
+    this.type = type;
+  }
+
+  /** Where the kernel believes it to be. */
+  get path(): Path {
+    return this.parent === null ? this.anchor : childOf(this.parent.path, this.name);
+  }
+}
+
+export class Nodes {
+  readonly root: Node;
+  readonly #byId = new Map<number, Node>();
+  readonly #byNodeId = new Map<bigint, Node>();
+  #lastId = ROOT_NODE;
+  #ticks = 0;
+
+  /** @param status of the mounted directory */
+  constructor(status: FileStatus) {
+    this.root = new Node(ROOT_NODE, inodeOf(status.nodeId), status);
+    this.root.anchor = status.path as Path;
+    this.#byId.set(ROOT_NODE, this.root);
+  }
+
+  get count(): number {
+    return this.#byId.size;
+  }
+
+  /** Orders requests to the masters and changes, since answers can overtake each other. */
+  tick(): number {
+    return ++this.#ticks;
+  }
+
+  /** @throws FuseError ESTALE for a node that the kernel has forgotten */
+  get(id: number): Node {
+    const node = this.#byId.get(id);
+    if (node === undefined) throw new FuseError("ESTALE");
+    return node;
+  }
+
+  find({ nodeId }: FileStatus): Node | undefined {
+    return this.#byNodeId.get(nodeId);
+  }
+
+  /** The node that shows a status. */
+  of(status: FileStatus, askedAt: number): Node {
+    const known = this.find(status);
+    if (known?.type === status.type && known.open?.observe(status, askedAt) !== false) return known;
+    // By another inode number, `tail -F` notices that its descriptor is left behind.
+    const inode = inodeOf(known === undefined ? status.nodeId : status.id);
+    const node = new Node(++this.#lastId, inode, status);
+    this.#byId.set(node.id, node);
+    this.#byNodeId.set(node.nodeId, node);
+    return node;
+  }
+
+  /** The masters have evicted the node's metadata, and loaded it again. */
+  reidentify(node: Node, { nodeId }: FileStatus): void {
+    if (this.#byNodeId.get(node.nodeId) === node) this.#byNodeId.delete(node.nodeId);
+    node.nodeId = nodeId;
+    if (!this.#byNodeId.has(nodeId)) this.#byNodeId.set(nodeId, node);
+  }
+
+  name(node: Node, parent: Node, name: string): void {
+    this.#unname(node);
+    node.parent = parent;
+    node.name = name;
+    node.foundAt = null;
+    parent.children.set(name, node);
+  }
+
+  /** For a node that the kernel reaches without a name, such as a working directory. */
+  anchor(node: Node, path: Path): void {
+    this.#unname(node);
+    node.parent = null;
+    node.anchor = path;
+  }
+
+  #unname(node: Node): void {
+    if (node.parent?.children.get(node.name) === node) node.parent.children.delete(node.name);
+  }
+
+  forget(id: number, count: number): void {
+    const node = this.#byId.get(id);
+    if (node === undefined || node === this.root) return;
+    node.lookups -= count;
+    if (node.lookups > 0 || node.openCount > 0) return;
+    this.#byId.delete(id);
+    if (this.#byNodeId.get(node.nodeId) === node) this.#byNodeId.delete(node.nodeId);
+    this.#unname(node);
+  }
+}

@@ -1,0 +1,236 @@
+/**
+ * The statuses of nodes: fetched, cached, and shown to the kernel.
+ *
+ * Attributes may be `validMs` old. An open uses a cached status only while the session proves it
+ * current, which makes the mount close-to-open consistent.
+ * @module
+ */
+import type { FileStatus } from "../../client/file_status.ts";
+import type { FileSystem } from "../../client/file_system.ts";
+import type { StatusOptions } from "../../client/options.ts";
+import type { Watch } from "../../client/session/session.ts";
+import { BoundedMap } from "../../common/bounded_map.ts";
+import type { Path } from "../../common/path.ts";
+import type { Cluster } from "../cluster.ts";
+import type { Accounts } from "../host/accounts.ts";
+import type { Identity } from "../host/identities.ts";
+import type { Attributes, Entry } from "../kernel/answer.ts";
+import { FuseError, hasCode } from "../kernel/errno.ts";
+import { FILE_TYPE } from "../kernel/protocol.ts";
+import { type Actor, Addressing, childPath } from "./addressing.ts";
+import { type Node, type Nodes, versionOf } from "./nodes.ts";
+
+export const READ = 4;
+export const WRITE = 2;
+const STATUSES_MAX = 100_000;
+/** The kernel counts the time of a name from when the program that asked runs again. */
+const NAME_LATE_MS = 1000;
+
+/** A request to the masters. */
+export type Asked = {
+  readonly identity: Identity;
+  readonly askedAt: number;
+  readonly askedMs: number;
+};
+
+/** Its answer. */
+export type Known = Asked & {
+  readonly status: FileStatus;
+  readonly watch?: Watch | undefined;
+  /** The permissions that the masters have confirmed. */
+  readonly accessBits?: number | undefined;
+};
+
+/** Whether the mode alone gives a user these rights, whatever groups the user is in. */
+export function isAllowedByMode(
+  { owner, mode, acl }: FileStatus,
+  user: string,
+  bits: number,
+): boolean {
+  const has = (shift: number) => ((mode >> shift) & bits) === bits;
+  return user === owner ? has(6) : acl.length === 0 && has(3) && has(0);
+}
+
+export class View {
+  readonly cluster: Cluster;
+  readonly nodes: Nodes;
+  readonly accounts: Accounts;
+  readonly address: Addressing;
+  readonly #validMs: number;
+  readonly #known = new BoundedMap<Node, Known>(STATUSES_MAX);
+
+  constructor(cluster: Cluster, nodes: Nodes, accounts: Accounts, validMs: number) {
+    this.cluster = cluster;
+    this.nodes = nodes;
+    this.accounts = accounts;
+    this.address = new Addressing(cluster, nodes);
+    this.#validMs = validMs;
+  }
+
+  /** To be called before the request is sent. */
+  asking(identity: Identity): Asked {
+    return { identity, askedAt: this.nodes.tick(), askedMs: performance.now() };
+  }
+
+  /** This mount has changed a node. */
+  changed(node: Node): void {
+    node.changedAt = this.nodes.tick();
+  }
+
+  learn(node: Node, known: Known): Known {
+    if (known.askedAt > (this.#known.get(node)?.askedAt ?? 0)) this.#known.set(node, known);
+    return known;
+  }
+
+  lastKnown(node: Node): Known | undefined {
+    return this.#known.get(node);
+  }
+
+  /** For how much longer an answer about a node may be shown. */
+  remainingMs(node: Node, { askedAt, askedMs }: Asked): number {
+    return askedAt < node.changedAt ? 0 : Math.max(0, askedMs + this.#validMs - performance.now());
+  }
+
+  async #fetch(
+    identity: Identity,
+    files: FileSystem,
+    path: Path,
+    options: StatusOptions,
+  ): Promise<Known> {
+    const { accessBits } = options;
+    // A writer would only wait for the recall of its own watch.
+    const isWatched = this.#validMs > 0 && ((accessBits ?? 0) & WRITE) === 0;
+    const watch = isWatched ? (await this.cluster.session()).watch(this.#validMs) : undefined;
+    const asked = this.asking(identity);
+    const status = await files.getStatus(path, { watch, ...options });
+    return { status, watch, accessBits, ...asked };
+  }
+
+  /** Missing names are not cached, so that a file is found as soon as another host has made it. */
+  lookup(actor: Actor, parent: Node, name: string): Promise<Known> {
+    return this.address.byName(actor, [parent], (files) =>
+      this.#fetch(actor.identity, files, childPath(parent.path, name), {}),
+    );
+  }
+
+  /** The cached status, if it is current and shows that the caller has these rights. */
+  async current({ identity }: Actor, node: Node, bits: number): Promise<FileStatus | null> {
+    const known = this.#known.get(node);
+    if (known?.watch === undefined || known.identity.key !== identity.key) return null;
+    const { status, watch, accessBits = 0 } = known;
+    const isAllowed = (accessBits & bits) === bits || isAllowedByMode(status, identity.user, bits);
+    // The content of a hard link belongs to an inode that may not be watched.
+    if (!isAllowed || status.linkCount > 1 || status.path !== node.path || this.#isAliased(node))
+      return null;
+    return (await (await this.cluster.session()).isCurrent(status.path, watch)) ? status : null;
+  }
+
+  #isAliased(node: Node): boolean {
+    return performance.now() < node.aliasedUntilMs;
+  }
+
+  /**
+   * The status of a node that a program has named by a path.
+   * @throws FuseError ESTALE unless that path still leads to it
+   */
+  async confirm(actor: Actor, node: Node, options: StatusOptions): Promise<FileStatus> {
+    const { identity, isRetry } = actor;
+    if (!isRetry && this.#isAliased(node)) throw new FuseError("ESTALE");
+    try {
+      const fetch = (files: FileSystem) => this.#fetch(identity, files, node.path, options);
+      return this.learn(node, await this.address.byName(actor, [node], fetch)).status;
+    } catch (error) {
+      // It was removed after this call's lookup, or is reached through /proc/PID/fd.
+      const last = node.open?.status ?? this.#known.get(node)?.status;
+      if (!hasCode(error, "ENOENT") || last === undefined) throw error;
+      if (identity.uid === 0 || isAllowedByMode(last, identity.user, options.accessBits ?? 0))
+        return last;
+      throw error;
+    }
+  }
+
+  /** The status of an open node now; null if it was removed. */
+  async refresh(opener: Identity, node: Node, options: StatusOptions = {}): Promise<Known | null> {
+    try {
+      return await this.cluster.asOpener(opener, async (identity) => {
+        const asked = this.asking(identity);
+        const status = await this.address.byIdentity(identity, node, (files, path) =>
+          files.getStatus(path, options),
+        );
+        return this.learn(node, { status, ...asked });
+      });
+    } catch (error) {
+      if (hasCode(error, "ESTALE")) return null;
+      throw error;
+    }
+  }
+
+  /** A status that is recent enough for stat(2). */
+  async recent(actor: Actor, node: Node): Promise<Known> {
+    const known = this.#known.get(node);
+    if (known !== undefined && this.remainingMs(node, known) > 0) return known;
+    const asked = this.asking(actor.identity);
+    if (node.openCount === 0) {
+      const status = await this.address.byName(actor, [node], (files) =>
+        files.getStatus(node.path),
+      );
+      return this.learn(node, { status, ...asked });
+    }
+    const now = node.open?.isRemoved === true ? null : await this.refresh(actor.identity, node);
+    if (now !== null) node.open?.observe(now.status, now.askedAt);
+    const last = node.open?.status ?? known?.status;
+    if (now !== null) return now;
+    if (last === undefined) throw new FuseError("ESTALE");
+    return this.learn(node, { status: { ...last, linkCount: 0 }, ...asked });
+  }
+
+  async attributesOf(
+    node: Node,
+    known: Known,
+  ): Promise<Pick<Entry, "attributes" | "attributesValidMs">> {
+    const { owner, group, type, mode, specialBits, linkCount, linkTarget, device } = known.status;
+    const uid = await this.accounts.users.idOf(owner);
+    const gid = await this.accounts.groups.idOf(group);
+    const { open } = node;
+    const content = open?.status ?? known.status;
+    const modified = open?.modified ?? null;
+    node.lengthVersion = versionOf(content);
+    const attributes: Attributes = {
+      inode: node.inode,
+      sizeBytes:
+        type === "directory" ? 4096 : (linkTarget?.length ?? (open ?? content).lengthBytes),
+      accessed: content.atime,
+      modified: modified ?? content.mtime,
+      changed: modified ?? content.ctime,
+      mode: FILE_TYPE[type] | (type === "symlink" ? 0o777 : specialBits | mode),
+      linkCount,
+      uid,
+      gid,
+      device,
+    };
+    // A commit changes the times, which tar would report if the kernel showed that late.
+    const isSettled = modified === null && content.isCompleted;
+    return { attributes, attributesValidMs: isSettled ? this.remainingMs(node, known) : 0 };
+  }
+
+  /** The node of a name, which the kernel is about to be told. */
+  nodeAt(parent: Node, name: string, known: Known): Node {
+    const node = this.nodes.of(known.status, known.askedAt);
+    // The kernel keeps one name of a directory, and any number of a file.
+    if (
+      node.lookups > 0 &&
+      node.type !== "directory" &&
+      (node.parent !== parent || node.name !== name)
+    )
+      node.aliasedUntilMs = performance.now() + this.#validMs + NAME_LATE_MS;
+    this.nodes.name(node, parent, name);
+    this.learn(node, known);
+    node.lookups += 1;
+    return node;
+  }
+
+  async entryOf(node: Node, known: Known): Promise<Entry> {
+    const validMs = this.remainingMs(node, known);
+    return { node: node.id, validMs, ...(await this.attributesOf(node, known)) };
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * The figures of `df`: the under store of the mounted directory if it tells its size, otherwise the
+ * workers; and the quota that leaves the least space, if there is less.
+ * @module
+ */
+import type { FileSystem } from "../client/file_system.ts";
+import { isRockpoolError } from "../common/errors.ts";
+import type { Cluster } from "./cluster.ts";
+import type { Identity } from "./host/identities.ts";
+import type { Statistics } from "./kernel/answer.ts";
+
+const STATISTICS_MS = 5000;
+
+export class Space {
+  readonly #cluster: Cluster;
+  readonly #path: string;
+  #statistics: { readonly value: Promise<Statistics>; readonly askedMs: number } | null = null;
+
+  constructor(cluster: Cluster, path: string) {
+    this.#cluster = cluster;
+    this.#path = path;
+  }
+
+  statistics(identity: Identity): Promise<Statistics> {
+    const nowMs = performance.now();
+    if (this.#statistics === null || nowMs - this.#statistics.askedMs > STATISTICS_MS) {
+      const value = this.#cluster.as(identity, async (files) =>
+        this.#withinQuotas(files, await this.#measure(files)),
+      );
+      value.catch(() => {
+        this.#statistics = null;
+      });
+      this.#statistics = { value, askedMs: nowMs };
+    }
+    return this.#statistics.value;
+  }
+
+  async #withinQuotas(files: FileSystem, whole: Statistics): Promise<Statistics> {
+    const { quotas } = await files.quotas.at(this.#path).catch((error: unknown) => {
+      // Some users may not see the directory.
+      if (isRockpoolError(error)) return { quotas: [] };
+      throw error;
+    });
+    const ofFolders = quotas.filter((one) => one.path !== undefined);
+    return ofFolders.reduce((least, { bytesMax, bytes }) => {
+      const freeBytes = Math.max(0, (bytesMax ?? Infinity) - bytes);
+      if (freeBytes >= least.freeBytes) return least;
+      return { capacityBytes: bytes + freeBytes, freeBytes, unusedBytes: freeBytes };
+    }, whole);
+  }
+
+  async #measure(files: FileSystem): Promise<Statistics> {
+    const root = `${this.#path}/`;
+    const [store] = (await mountTable(files))
+      .filter(({ path }) => root.startsWith(path === "/" ? path : `${path}/`))
+      .sort((a, b) => b.path.length - a.path.length);
+    if (store !== undefined && store.ufsCapacityBytes > 0) {
+      const { ufsCapacityBytes: capacityBytes, ufsUsedBytes, ufsFreeBytes } = store;
+      const unusedBytes = Math.max(0, capacityBytes - Math.max(0, ufsUsedBytes));
+      return {
+        capacityBytes,
+        unusedBytes,
+        freeBytes: ufsFreeBytes < 0 ? unusedBytes : ufsFreeBytes,
+      };
+    }
+    const workers = await files.workers();
+    const capacityBytes = workers.reduce((sum, worker) => sum + worker.capacityBytes, 0);
+    // Copies are evicted when room is needed.
+    return { capacityBytes, freeBytes: capacityBytes, unusedBytes: capacityBytes };
+  }
+}
+
+/** Empty for users who may not see it. */
+async function mountTable(files: FileSystem) {
+  try {
+    return await files.getMountTable();
+  } catch (error) {
+    if (isRockpoolError(error, "PERMISSION_DENIED")) return [];
+    throw error;
+  }
+}
