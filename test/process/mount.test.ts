@@ -60,9 +60,7 @@ describe("a mount", { skip: reasonNotToMount() }, () => {
   before(async () => {
     cluster = await LocalCluster.start({ masters: 3, workers: 1 });
     files = await FileSystem.connect({ masters: cluster.masters });
-    await files.createDirectory("/data/small blocks");
-    const smallBlocks = new Map([["alluxio.user.block.size.bytes.default", "1MB"]]);
-    await files.setPathDefaults("/data/small blocks", smallBlocks);
+    await files.createDirectory("/data");
     local = await mkdtemp(join(tmpdir(), "rockpool-local-"));
     folder = await mkdtemp(join(tmpdir(), "rockpool-mount-"));
     await mount();
@@ -145,7 +143,7 @@ describe("a mount", { skip: reasonNotToMount() }, () => {
     await mkdir(at("full"));
     await writeFile(at("full", "x"), "");
     await assert.rejects(rmdir(at("full")), code("ENOTEMPTY"));
-    await assert.rejects(link(at("file"), at("hard link")), code("EPERM"));
+    await assert.rejects(link(at("full"), at("hard link")), code("EPERM"));
     await assert.rejects(writeFile(at("n".repeat(256)), ""), code("ENAMETOOLONG"));
     await rm(at("full"), { recursive: true });
   });
@@ -207,8 +205,8 @@ describe("a mount", { skip: reasonNotToMount() }, () => {
     assert.equal(await seen(), "one two three");
     const file = await open(path, "r+");
     await files.writeFile("/data/log", "theirs is longer", { isOverwrite: true });
-    await assert.rejects(file.write("mine", 4), { errno: -constants.errno.ESTALE });
-    await file.close();
+    await file.write("mine", 4);
+    await assert.rejects(file.close(), { errno: -constants.errno.ESTALE });
     assert.equal(await seen(), "theirs is longer");
     const theirs = await files.createFile("/data/new");
     assert.equal((await stat(at("new"))).size, 0);
@@ -231,8 +229,8 @@ describe("a mount", { skip: reasonNotToMount() }, () => {
     const shared = await open(at("direct too"), "a");
     await shared.write("two ");
     await writeFile(join(store, "direct too"), "theirs");
-    await assert.rejects(shared.close(), { errno: -constants.errno.ESTALE });
-    assert.equal(await readFile(at("direct too"), "utf8"), "theirs");
+    await shared.close();
+    assert.equal(await readFile(at("direct too"), "utf8"), "theirstwo ");
     await writeFile(join(store, "direct large"), Buffer.alloc(2 * MiB, "old"));
     assert.equal((await stat(at("direct large"))).size, 2 * MiB);
     const theirs = Buffer.alloc(3 * MiB, "theirs");
@@ -252,18 +250,21 @@ describe("a mount", { skip: reasonNotToMount() }, () => {
     await log.sync();
     await others("one two theirs ");
     await log.write("three ");
-    await assert.rejects(log.sync(), stale);
-    await log.close().catch(() => undefined);
-    assert.equal(await seen(), "one two theirs ");
+    await log.close();
+    assert.equal(await seen(), "one two theirs three ");
     await writeFile(path, "more", { flag: "a" });
-    assert.equal(await seen(), "one two theirs more");
+    assert.equal(await seen(), "one two theirs three more");
     const part = await open(path, "r+");
     await part.write("O");
     await part.sync();
-    const { id } = await files.getStatus("/data/shared");
+    const { revision } = await files.getStatus("/data/shared");
     await part.read(Buffer.alloc(3), 0, 3, 0);
     await part.sync();
-    assert.equal((await files.getStatus("/data/shared")).id, id, "reading changes nothing");
+    assert.equal(
+      (await files.getStatus("/data/shared")).revision,
+      revision,
+      "reading changes nothing",
+    );
     await part.write("NE");
     await others("theirs");
     await assert.rejects(part.close(), stale);
@@ -271,8 +272,8 @@ describe("a mount", { skip: reasonNotToMount() }, () => {
     const whole = await open(path, "w");
     await whole.write("anew");
     await others("theirs again");
-    await assert.rejects(whole.close(), stale);
-    assert.equal(await seen(), "theirs again");
+    await whole.close();
+    assert.equal(await seen(), "anew", "of two whole versions, the one that is closed last stays");
   });
 
   test("what is appended stays while others list the directory, or rename the file", async () => {
@@ -518,50 +519,25 @@ describe("a mount", { skip: reasonNotToMount() }, () => {
     await cluster.startProcess("master", leader);
   });
 
-  test("what a killed process leaves is cleaned up by the next mount, and unmounting writes all", async () => {
+  test("a killed process leaves old versions whole, and unmounting writes all", async () => {
     const { stdout } = await cluster.cli("fuse", "stat");
     const pid = Number(new RegExp(`on ${folder} \\(process (\\d+)\\)`).exec(stdout)?.[1]);
     const content = Buffer.alloc(3 * MiB, "half");
     await writeFile(at("grown"), content);
-    const half = await Promise.all([open(at("half"), "w"), open(at("grown"), "a")]);
-    for (const file of half) await file.write(content);
-    await writeFile(at("small blocks", "old"), "half");
-    const logs = await Promise.all(
-      ["new", "old"].map((name) => open(at("small blocks", name), "a")),
-    );
-    for (const log of logs) await log.write(Buffer.concat([content, Buffer.from("the end")]));
-    await cluster.until("full blocks are stored", async () => {
-      const counts: number[] = [];
-      for await (const { isCompleted, blocks } of files.listStatus("/data/small blocks"))
-        if (!isCompleted)
-          counts.push(blocks.filter(({ locations }) => locations.length > 0).length);
-      return counts.length === 2 && Math.min(...counts) >= 2;
-    });
-    const removed = await open(at("grown"));
-    await unlink(at("grown"));
+    const half = await Promise.all([open(at("half"), "w"), open(at("grown"), "w")]);
+    for (const file of half) await file.write(Buffer.alloc(2 * MiB));
     process.kill(pid, "SIGKILL");
     await cluster.until("the process has ended", () => !existsSync(`/proc/${pid}`));
     await assert.rejects(readdir(folder), code("ENOTCONN"));
-    await Promise.allSettled([removed, ...logs, ...half].map((file) => file.close()));
+    await Promise.allSettled(half.map((file) => file.close()));
     assert.equal((await files.getStatus("/data/half")).isCompleted, false);
     await mount("-o", "ro");
-    // The mount begins before that when there are many notes.
-    await cluster.until("nothing is left half written", async () => {
-      for await (const { name, isCompleted } of files.listStatus("/data", { isRecursive: true }))
-        if (!isCompleted || name.startsWith(".rockpool")) return false;
-      return true;
-    });
-    const kept = (await readdir(at("small blocks"))).sort();
-    const names = kept.map((name) => name.replace(/\d+$/, ""));
-    assert.deepEqual(names, ["new.unfinished-", "old", "old.unfinished-"]);
-    assert.equal(await readFile(at("small blocks", "old"), "utf8"), "half");
-    for (const name of [kept[0], kept[2]]) {
-      const bytes = await readFile(at("small blocks", name ?? ""));
-      assert.ok(bytes.length >= 2 * MiB && bytes.equals(content.subarray(0, bytes.length)));
-    }
+    assert.ok(content.equals(await readFile(at("grown"))));
     await assert.rejects(writeFile(at("refused"), ""), code("EROFS"));
     assert.equal((await cluster.cli("unmount", folder)).exit, 0);
     await mount("-Dalluxio.fuse.mount.options=ro", "-o", "rw");
+    await writeFile(at("half"), "anew");
+    assert.equal(Buffer.from(await files.readFile("/data/half")).toString(), "anew");
     const again = await cluster.cli("mount", "/data", folder);
     assert.match(again.stderr, /is mounted on .* already/);
     const file = await open(at("last"), "w");

@@ -1,15 +1,15 @@
 /**
- * Symbolic links of a mount, as the under store keeps them.
+ * Links and special files on a mount.
  * @module
  */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { lstat, readlink, symlink } from "node:fs/promises";
+import { execFileSync, spawnSync } from "node:child_process";
+import { link, lstat, readlink, symlink, unlink } from "node:fs/promises";
 import { describe, test } from "node:test";
 import { useMount } from "./mounted_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
 
-describe("symbolic links of a mount", { skip: reasonNotToMount() }, () => {
+describe("links and special files on a mount", { skip: reasonNotToMount() }, () => {
   const mounted = useMount();
   const { at, text } = mounted;
 
@@ -23,10 +23,35 @@ describe("symbolic links of a mount", { skip: reasonNotToMount() }, () => {
       return (await files.getStatus("/link")).persistence === "PERSISTED";
     });
     assert.equal((await cluster.cli("fs", "rm", "--alluxioOnly", "/link")).exit, 0);
-    assert.equal(await text("/link"), target);
-    // The kernel does not remember this name as a link.
     await files.rename("/link", "/loaded");
-    execFileSync("sh", ["-c", 'ln -sfn "$(cat "$0")" "$0"', at("/loaded")]);
     assert.equal(await readlink(at("/loaded")), target);
+  });
+
+  test("a hard link publishes an open file once, and outlives its first name", async () => {
+    const file = await mounted.open(at("/temporary"), "w");
+    await file.write("commit");
+    await link(at("/temporary"), at("/final"));
+    await assert.rejects(link(at("/temporary"), at("/final")), { code: "EEXIST" });
+    const [first, second] = [await file.stat(), await lstat(at("/final"))];
+    assert.deepEqual([second.ino, second.nlink, await text("/final")], [first.ino, 2, "commit"]);
+    await unlink(at("/temporary"));
+    await file.write("ted");
+    await file.close();
+    assert.deepEqual([(await lstat(at("/final"))).nlink, await text("/final")], [1, "committed"]);
+  });
+
+  test("a process acts with its own groups, and makes a FIFO in a setgid directory", async () => {
+    execFileSync("install", ["-d", "-g", "4000", "-m", "2770", at("/team")]);
+    const make = (groups: string) =>
+      spawnSync("setpriv", [
+        "--reuid=4001",
+        "--regid=4001",
+        `--groups=${groups}`,
+        "mkfifo",
+        at("/team/pipe"),
+      ]).status;
+    assert.deepEqual([make("4002"), make("4000")], [1, 0]);
+    const pipe = await lstat(at("/team/pipe"));
+    assert.deepEqual([pipe.isFIFO(), pipe.uid, pipe.gid], [true, 4001, 4000]);
   });
 });

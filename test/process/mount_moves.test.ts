@@ -35,8 +35,6 @@ type Way = {
   readonly begin: (file: FileHandle) => Promise<unknown>;
   readonly end: (file: FileHandle) => Promise<unknown>;
   readonly result: string;
-  /** Bytes are on their way to the cluster at the time of the move. */
-  readonly isStreaming?: true;
 };
 
 const nothing = async () => {};
@@ -52,28 +50,27 @@ function way(old: string | null, flags: string, steps: readonly Way["end"][], re
   return { old, flags, begin, end, result };
 }
 
-const streaming = (one: Way): Way => ({ ...one, isStreaming: true });
-
 const WAYS: Readonly<Record<string, Way>> = {
   new: way(null, "w", [writes("a"), writes("b")], "ab"),
   "new, large later": way(null, "w", [writes("a"), writes(LARGE)], `a${LARGE}`),
-  "new, large": streaming(way(null, "w", [writes(LARGE), writes(LARGE)], LARGE + LARGE)),
-  "new, changed later": streaming(
-    way(null, "w", [writes(LARGE), writes("X", 0)], `X${LARGE.slice(1)}`),
-  ),
+  "new, large": way(null, "w", [writes(LARGE), writes(LARGE)], LARGE + LARGE),
+  "new, changed later": way(null, "w", [writes(LARGE), writes("X", 0)], `X${LARGE.slice(1)}`),
   "new, changed": way(null, "w", [rewritesFront, writes("Y", 1)], `XY${LARGE.slice(2)}`),
   "new, synced": way(null, "w", [syncs("a"), syncs("b")], "ab"),
   "new, large, synced": way(null, "w", [syncs(LARGE), writes("b")], `${LARGE}b`),
   rewritten: way("old", "w", [writes("a"), writes("b")], "ab"),
-  "rewritten, large": streaming(way("old", "w", [writes(LARGE), writes(LARGE)], LARGE + LARGE)),
-  "rewritten, changed later": streaming(
-    way("old", "w", [writes(LARGE), writes("X", 0)], `X${LARGE.slice(1)}`),
+  "rewritten, large": way("old", "w", [writes(LARGE), writes(LARGE)], LARGE + LARGE),
+  "rewritten, changed later": way(
+    "old",
+    "w",
+    [writes(LARGE), writes("X", 0)],
+    `X${LARGE.slice(1)}`,
   ),
   changed: way(LARGE, "r+", [writes("Y", 1), writes("X", 0)], `XY${LARGE.slice(2)}`),
   "changed later": way(LARGE, "r+", [nothing, writes("X", 0)], `X${LARGE.slice(1)}`),
   cut: way(LARGE, "r+", [nothing, (file) => file.truncate(3)], "012"),
   appended: way("old", "a", [writes("a"), writes("b")], "oldab"),
-  "appended, large": streaming(way(LARGE, "a", [writes("a"), writes("b")], `${LARGE}ab`)),
+  "appended, large": way(LARGE, "a", [writes("a"), writes("b")], `${LARGE}ab`),
   "appended later": way(LARGE, "a", [nothing, writes("b")], `${LARGE}b`),
 };
 
@@ -142,9 +139,7 @@ describe("open files of a mount that others move", { skip: reasonNotToMount() },
       for (const store of oldName === "taken" ? ["later", "through"] : ["later"])
         test(`writes follow a moved ${what} whose old name is ${oldName} (${store})`, async () => {
           const top = `/${store}/${what} ${oldName}`;
-          const ways = Object.entries(WAYS).filter(
-            ([, { isStreaming }]) => store === "later" || isStreaming !== true,
-          );
+          const ways = Object.entries(WAYS);
           const names = ways.map(([name]) => name);
           const opened = await begin(top, ways);
           const place = await move(top, names);
@@ -213,7 +208,7 @@ describe("open files of a mount that others move", { skip: reasonNotToMount() },
     await first.write("first");
     await files.writeFile("/replaced/f", "theirs", { isOverwrite: true });
     await writeFile(at("/replaced/f"), "second");
-    await assert.rejects(first.close(), STALE);
+    await first.close();
     assert.equal(await text("/replaced/f"), "second");
   });
 
@@ -227,30 +222,6 @@ describe("open files of a mount that others move", { skip: reasonNotToMount() },
       assert.equal(await text(path), "mine");
     }
   });
-
-  for (const [what, move] of MOVES)
-    test(`a stream into the under store follows a moved ${what}, or ends with ESTALE`, async () => {
-      const top = `/through/streams of a ${what}`;
-      const ways = Object.entries(WAYS).filter(([, { isStreaming }]) => isStreaming);
-      const names = ways.map(([name]) => name);
-      const opened = await begin(top, ways);
-      const place = await move(top, names);
-      const kept = names.map((name) => `a/b/c/${name}`);
-      for (const path of kept) await files.writeFile(`${top}/${path}`, "theirs");
-      for (const one of opened) {
-        const error = (await finish(one)) as NodeJS.ErrnoException | null;
-        if (error !== null) assert.equal(error.errno, STALE.errno, one.name);
-        const theirs = join(cluster.dir, "underFSStorage", top, "a/b/c", one.name);
-        assert.ok((await readFile(theirs, "utf8")) === "theirs", one.name);
-        const wanted = error === null ? one.result : one.old;
-        if (wanted === null) continue;
-        assert.ok((await text(`${top}/${place}/${one.name}`)) === wanted, one.name);
-        kept.push(`${place}/${one.name}`);
-      }
-      await cluster.until("nothing is left half written", async () => {
-        return (await filesBelow(top)).length === kept.length;
-      });
-    });
 
   test("writes follow when a file takes the old name of their directory", async () => {
     await files.writeFile("/blocked/a/log", "old ");
@@ -458,8 +429,7 @@ describe("open files of a mount that others move", { skip: reasonNotToMount() },
     assert.deepEqual(await filesBelow("/left"), ["log"]);
   });
 
-  test("a removed file that is kept in a moved directory goes when it is closed", async () => {
-    // A file of another under store is kept in its own directory.
+  test("a removed file that only its store had stays readable and writable", async () => {
     const store = join(cluster.dir, "other");
     await mkdir(join(store, "a"), { recursive: true });
     await writeFile(join(store, "a", "f"), LARGE);

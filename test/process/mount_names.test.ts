@@ -86,7 +86,7 @@ describe("names of a mount that others have taken", { skip: reasonNotToMount() }
     assert.equal(await text("/other/empty/f"), "mine");
   });
 
-  test("an empty directory that is made anew has its own access control lists", async () => {
+  test("an empty directory keeps its access control lists after a failed rename over it", async () => {
     const { cluster, files } = mounted;
     await files.writeFile("/large/f", "too much");
     for (const path of ["/small/plain", "/small/listed"]) await files.createDirectory(path);

@@ -39,24 +39,24 @@ describe("read-only files of a user in a mount", { skip: reasonNotToMount() }, (
   test("others do not set the times of a file that is being written", async () => {
     const file = await mounted.open(at("/own/open"), "w");
     await file.write("text");
-    await assert.rejects(shell("touch -c -d @1000 open"), /Permission denied/);
+    await assert.rejects(shell("touch -c -d @1000 open"), /Operation not permitted/);
     await file.close();
     assert.notEqual((await stat(at("/own/open"))).mtimeMs, 1_000_000);
   });
 
   for (const mode of [0o666, 0o644])
-    test(`the mode ${mode.toString(8)} says who sets the times of a moved open file`, async () => {
+    test(`the mode ${mode.toString(8)} says who touches a moved open file`, async () => {
       const path = `/own/moved-${mode}`;
       await mounted.files.writeFile(path, "a", { mode });
       const file = await mounted.open(at(path), "a");
       await file.write("b");
       await mounted.files.rename(path, `${path}-away`);
       // With "-", touch uses its standard output.
-      const touch = spawn("touch", ["-d", "@1000", "-"], { ...nobody, stdio: ["ignore", file.fd] });
+      const touch = spawn("touch", ["-"], { ...nobody, stdio: ["ignore", file.fd] });
       const [code] = await once(touch, "exit");
       await file.close();
-      const { mtimeMs } = await stat(at(`${path}-away`));
-      assert.deepEqual([code, mtimeMs === 1_000_000], mode === 0o666 ? [0, true] : [1, false]);
+
+      assert.deepEqual([code, await text(`${path}-away`)], [mode === 0o666 ? 0 : 1, "ab"]);
     });
 
   /** The user has a file open, which becomes read-only. Others act, and the user appends. */
@@ -87,7 +87,7 @@ describe("read-only files of a user in a mount", { skip: reasonNotToMount() }, (
       const path = `/own/${name}`;
       await shell(`echo old >${name}`);
       await mounted.files.setAttribute(path, { ttlMs: 3_600_000, ttlAction: "DELETE" });
-      const file = await mounted.open(at(path), "a");
+      const file = await mounted.open(at(path), "w");
       await file.write(Buffer.alloc(2 * 1024 ** 2)); // so much begins the new version
       await mounted.files.setAttribute(path, { ttlMs, ttlAction, mode: 0o444 });
       await file.close();
@@ -97,7 +97,7 @@ describe("read-only files of a user in a mount", { skip: reasonNotToMount() }, (
 
   test("a new version keeps no time to live that only its directory gave it", async () => {
     await shell("mkdir timed; echo old >timed/f");
-    const file = await mounted.open(at("/own/timed/f"), "a");
+    const file = await mounted.open(at("/own/timed/f"), "w");
     await file.write(Buffer.alloc(2 * 1024 ** 2));
     assert.equal((await mounted.cluster.cli("fs", "setTtl", "/own/timed", "1h")).exit, 0);
     await mounted.files.setAttribute("/own/timed/f", { ttlMs: -1 });
@@ -108,7 +108,7 @@ describe("read-only files of a user in a mount", { skip: reasonNotToMount() }, (
   test("a new version keeps no mode or owner that only its directory gave it", async () => {
     await run("sh", wordsOf("mkdir opened; echo old >opened/f"));
     const { mode, owner } = await mounted.files.getStatus("/own/opened/f");
-    const file = await mounted.open(at("/own/opened/f"), "a");
+    const file = await mounted.open(at("/own/opened/f"), "w");
     await file.write(Buffer.alloc(2 * 1024 ** 2));
     assert.equal((await mounted.cluster.cli("fs", "chmod", "-R", "777", "/own/opened")).exit, 0);
     assert.equal((await mounted.cluster.cli("fs", "chown", "-R", "nobody", "/own/opened")).exit, 0);
@@ -146,7 +146,10 @@ describe("read-only files of a user in a mount", { skip: reasonNotToMount() }, (
       assert.deepEqual([now.mode, now.acl, await text(path)], [0o640, before.acl, "a\nb\n"]);
     });
 
-  test("they appear again after others have removed them", async () => {
-    await appendAfter("removed", (path) => mounted.files.delete(path));
+  test("their writer does not bring them back after others have removed them", async () => {
+    await assert.rejects(
+      appendAfter("removed", (path) => mounted.files.delete(path)),
+      { status: "NOT_FOUND" },
+    );
   });
 });

@@ -149,7 +149,6 @@ describe("a mount that is stopped", { skip: reasonNotToMount() }, () => {
     const path = at("lost", 1);
     await writeFile(path, "old");
     const file = await open(path, "r+");
-    // The close of an inherited descriptor does not wait.
     const cat = spawn("cat", { stdio: ["pipe", file.fd, "inherit"] });
     await file.close();
     cat.stdin?.write("n");
