@@ -66,7 +66,7 @@ export class Cluster {
     return this.#clients.use(identity.user, isPlain ? call : guarded, identity.groups);
   }
 
-  /** Permissions were checked at the open. If its user has lost them since, the mount's own acts. */
+  /** Permissions were checked at the open. If its user has lost them, the mount's own acts. */
   async asOpener<T>(opener: Identity, call: (identity: Identity) => Promise<T>): Promise<T> {
     try {
       return await call(opener);

@@ -21,8 +21,8 @@ import type { Known, View } from "./names/view.ts";
 const TYPES = Object.keys(FILE_TYPE) as FileType[];
 
 /**
- * The nodes that the names of a removal or rename must still lead to. In a retry the kernel has just
- * looked them up, and what has taken a name since is as good.
+ * The nodes that the names of a removal or rename must still lead to. In a retry the kernel has
+ * just looked them up, and what has taken a name since is as good.
  */
 function expected({ isRetry }: Actor, ...nodes: readonly (Node | undefined)[]): Node[] {
   return isRetry ? [] : nodes.filter((node) => node !== undefined);

@@ -149,17 +149,20 @@ describe("a mount that is stopped", { skip: reasonNotToMount() }, () => {
     const path = at("lost", 1);
     await writeFile(path, "old");
     const file = await open(path, "r+");
+    // The close of an inherited descriptor does not wait while its opener has the file open.
+    const other = await open(path, "r+");
     const cat = spawn("cat", { stdio: ["pipe", file.fd, "inherit"] });
     await file.close();
     cat.stdin?.write("n");
     await cluster.until("it has written", async () => (await readFile(path, "utf8")) === "nld");
     await files.writeFile("/theirs", "theirs");
-    await files.rename("/theirs", "/lost", { isOverwrite: true });
     cluster.kill("worker", 1, "SIGSTOP");
     cat.stdin?.end();
     await once(cat, "exit");
+    await other.close();
     const unmounted = mounted.unmount(1);
     await cluster.until("the folder is free", () => mountAt(dirname(path)) === null);
+    await files.rename("/theirs", "/lost", { isOverwrite: true });
     cluster.kill("worker", 1, "SIGCONT");
     const { exit, stdout, stderr } = await unmounted;
     assert.notEqual(exit, 0, stdout);

@@ -362,7 +362,7 @@ export class OpenFile implements OpenVersion {
     });
   }
 
-  /** The mount ends while a program writes: the file stays as it is, and the draft goes beside it. */
+  /** The mount ends while a program writes: the file stays, and the draft goes beside it. */
   abandon(): Promise<void> {
     return this.inTurn(async () => {
       const draft = this.#draft;

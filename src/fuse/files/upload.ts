@@ -1,6 +1,6 @@
 /**
- * A whole version of a file on its way to the cluster. Small writes are gathered into pieces, and one
- * piece is sent while the next is filled.
+ * A whole version of a file on its way to the cluster. Small writes are gathered into pieces, and
+ * one piece is sent while the next is filled.
  * @module
  */
 import type { FileStatus } from "../../client/file_status.ts";

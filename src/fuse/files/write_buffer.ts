@@ -1,6 +1,6 @@
 /**
- * Uncommitted changes of a file, as an overlay on its bytes in the cluster. It takes memory or spool
- * space only for the pages that were written.
+ * Uncommitted changes of a file, as an overlay on its bytes in the cluster. It takes memory or
+ * spool space only for the pages that were written.
  * @module
  */
 import type { Patch } from "../../client/file_system.ts";

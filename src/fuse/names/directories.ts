@@ -17,7 +17,7 @@ import { type Asked, type Known, READ, type View } from "./view.ts";
 /** The kernel continues a listing at a position: 0 is ".", 1 is "..", and 2 the first child. */
 const FIRST_CHILD = 2;
 const PAGE_NAMES = 1000;
-/** With more nodes, a listing tells only names, or `find` would fill this process and the kernel. */
+/** With more nodes, a listing tells only names, or `find` would fill the memory. */
 const LISTED_NODES_MAX = 200_000;
 /** Names that a thread looks up in their order until a page is fetched for the next ones. */
 const LOOKUPS_IN_A_ROW = 8;
@@ -47,8 +47,8 @@ export class Directories {
   readonly #open = new Map<number, Listing>();
   readonly #scans = new BoundedMap<number, Scan>(THREADS_MAX);
   /**
-   * By thread: a directory whose listing has failed. BusyBox's `mv` takes that for the end, and then
-   * opens it again to remove all of it. So that open fails, too.
+   * By thread: a directory whose listing has failed. BusyBox's `mv` takes that for the end, and
+   * then opens it again to remove all of it. So that open fails, too.
    */
   readonly #failed = new WeakMap<Node, number>();
   readonly #toSync = new WeakSet<Node>();
@@ -59,8 +59,8 @@ export class Directories {
   }
 
   /**
-   * A program is about to copy a tree and remove it, so it must see all that the store has. The sync
-   * waits for the next open, since the kernel blocks other renames during this one.
+   * A program is about to copy a tree and remove it, so it must see all that the store has. The
+   * sync waits for the next open, since the kernel blocks other renames during this one.
    */
   syncAtOpen(node: Node): void {
     this.#toSync.add(node);

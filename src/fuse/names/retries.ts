@@ -2,7 +2,7 @@
  * Recognizes a system call that the kernel repeats.
  *
  * The kernel resolves paths by cached names. After ESTALE it looks all of them up again and repeats
- * the call, but only once. The nodes of that second attempt are right even if they have moved since.
+ * the call, but only once. The nodes of that second attempt are right even if they have moved.
  * @module
  */
 import { BoundedMap } from "../../common/bounded_map.ts";

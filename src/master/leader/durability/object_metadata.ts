@@ -6,12 +6,15 @@
  * src/s3/attributes.ts has the format.
  * @module
  */
+
 import { RockpoolError } from "../../../common/errors.ts";
 import type { Path } from "../../../common/path.ts";
 import { STICKY } from "../../../common/posix.ts";
 import { type Inode, isStored } from "../../model/inode.ts";
 import { lastOf, type NamespaceView } from "../../model/inode_tree.ts";
+import { nodeIdOf } from "../../model/node_index.ts";
 import { linkTargetOf, specialBitsOf } from "../../model/posix/attributes.ts";
+import { locksOf } from "../../model/session.ts";
 import { subtree } from "./subtree.ts";
 
 const ATTRIBUTE = "rockpool.s3";
@@ -34,7 +37,8 @@ function hasObjectMetadata({ xattr }: Inode): boolean {
 }
 
 /** The metadata without which an inode would be unusable or unprotected; null for none. */
-function atStake(inode: Inode): string | null {
+function atStake(view: NamespaceView, inode: Inode): string | null {
+  if (locksOf(view.rows, nodeIdOf(inode)).length > 0) return "locks";
   if (hasObjectMetadata(inode)) return "S3 metadata";
   if (inode.kind === "directory")
     return (specialBitsOf(inode) & STICKY) === 0 ? null : "sticky bit";
@@ -49,7 +53,7 @@ export async function unevictableWithin(
   pause: () => Promise<void>,
 ): Promise<Path | null> {
   for await (const batch of subtree(view, path, pause)) {
-    const found = batch.find(({ inode }) => isStored(inode) && atStake(inode) !== null);
+    const found = batch.find(({ inode }) => isStored(inode) && atStake(view, inode) !== null);
     if (found !== undefined) return found.path;
   }
   return null;
@@ -67,7 +71,7 @@ export async function checkEvictable(
   const remedy = `Use \`rockpool fs free\` to reclaim space, or discard the metadata with \`rockpool fs rm --alluxioOnly -U ${flags} ${path}\``;
   throw new RockpoolError(
     "FAILED_PRECONDITION",
-    `Cannot evict ${path}: only the masters have the ${atStake(lastOf(view.walk(object))) ?? "metadata"} of ${object}. ${remedy}`,
+    `Cannot evict ${path}: only the masters have the ${atStake(view, lastOf(view.walk(object))) ?? "metadata"} of ${object}. ${remedy}`,
     remedy,
   );
 }
