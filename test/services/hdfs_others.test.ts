@@ -169,6 +169,14 @@ describe("others in HDFS", { skip: why === null ? false : `NOT RUN: ${why}` }, (
     assert.equal(await store.status(path), null);
   });
 
+  test("a file that is moved into a tree has arrived, whatever its time", async () => {
+    for (const path of ["/arrivals/old", "/arrivals/top/tree/d/f"]) await create(hdfs, path, OURS);
+    const sinceMs = Date.now();
+    assert.equal(await store.findArrived?.("/arrivals/top/tree", sinceMs), null);
+    await store.rename("/arrivals/old", "/arrivals/top/tree/d/old");
+    assert.equal(await store.findArrived?.("/arrivals/top/tree", sinceMs), "/arrivals/top/tree/d");
+  });
+
   test("an open file stays in a removed tree, and goes when it is named", async () => {
     await create(hdfs, "/tree/closed", OURS);
     const close = await hold(hdfs, "/tree/log");

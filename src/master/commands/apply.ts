@@ -86,7 +86,13 @@ import {
 } from "./restore.ts";
 import { checkGuard, checkSetLock, endSession, openSession, setLock } from "./session.ts";
 import { checkSetAcl, setAcl } from "./set_acl.ts";
-import { filesCopied, intentsDone, intentsResolved, partlyDeleted } from "./store_ops/commit.ts";
+import {
+  fileStaged,
+  filesCopied,
+  intentsDone,
+  intentsResolved,
+  partlyDeleted,
+} from "./store_ops/commit.ts";
 import { settleRefusals } from "./store_ops/refusals.ts";
 import { checkUnreserved, reserve } from "./store_ops/reserve.ts";
 import {
@@ -294,6 +300,8 @@ export function check(context: CheckContext, command: Command): (change: ChangeC
       return (change) => intentsResolved(change, command, check);
     case "filesCopied":
       return (change) => filesCopied(change, command);
+    case "fileStaged":
+      return (change) => fileStaged(change, command);
     case "partlyDeleted":
       return (change) => partlyDeleted(change, command);
     case "settleRefusals":

@@ -263,6 +263,8 @@ const command = union({
   partlyDeleted: [57, struct({ gone: list(inodeId), kept: list(inodeId) })],
   /** The new fingerprints of files whose reserved directory a bucket has moved by copying it. */
   filesCopied: [96, struct({ files: list(struct({ id: inodeId, ufsFingerprint: text })) })],
+  /** The leader has made the temporary file of an empty one that is being persisted. */
+  fileStaged: [58, struct({ fileId: inodeId, ufsFingerprint: text })],
   /** Deletes inodes of trees that were removed. */
   reclaim: [14, struct({ inodesMax: uint })],
   /**

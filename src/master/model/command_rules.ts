@@ -71,6 +71,7 @@ const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
   publishFile: 12,
   revokeLease: 12,
   intentsResolved: 12,
+  fileStaged: 12,
   partlyDeleted: 12,
   filesCopied: 12,
 };

@@ -46,6 +46,7 @@ const OUTCOMES: readonly [Command, string][] = [
     "0105000175000038010101026e6f01760101",
   ],
   [{ kind: "partlyDeleted", gone: [inodeId], kept: [] }, "010500017500003901ffffff0f00"],
+  [{ kind: "fileStaged", fileId: inodeId, ufsFingerprint: "v" }, "010500017500003affffff0f0176"],
 ];
 
 for (const [command, fixture] of OUTCOMES)

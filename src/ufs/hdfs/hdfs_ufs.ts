@@ -148,6 +148,22 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
       await this.#client.call("PUT", this.#root, "MKDIRS", { permission: "755" });
   }
 
+  /** A tree is deleted atomically, so only others change the times of its directories. */
+  async findArrived(path: string, sinceMs: number): Promise<string | null> {
+    const top = await this.status(path);
+    if (top === null) return null;
+    // The tree itself may have been moved here.
+    const parentMs = (await this.status(parentOf(path)))?.lastModifiedMs ?? 0;
+    if (Math.max(top.lastModifiedMs, parentMs) > sinceMs) return path;
+    const directories = [path];
+    for (const directory of directories)
+      for (const { name, isDirectory, lastModifiedMs } of (await this.list(directory)) ?? []) {
+        if (lastModifiedMs > sinceMs) return `${directory}/${name}`;
+        if (isDirectory) directories.push(`${directory}/${name}`);
+      }
+    return null;
+  }
+
   list(path: string): Promise<readonly UfsStatus[] | null> {
     return joinPieces((take) => this.listInPieces(path, take));
   }

@@ -202,3 +202,12 @@ export function filesCopied(
   }
   return NOTHING;
 }
+
+export function fileStaged(
+  { editor }: ChangeContext,
+  { fileId, ufsFingerprint }: CommandOf<"fileStaged">,
+): Outcome {
+  const file = editor.view.inode(fileId);
+  if (file?.persistence === "TO_BE_PERSISTED") editor.put({ ...file, ufsFingerprint });
+  return NOTHING;
+}

@@ -118,6 +118,7 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "commitBlock":
     case "endRestore":
     case "filesCopied":
+    case "fileStaged":
     case "free":
     case "initializeNamespace":
     case "intentsDone":

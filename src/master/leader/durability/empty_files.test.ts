@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { readdirSync, readFileSync, statSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { at, CREATE_FILE, STATUS, until } from "../../namespace/master_fixture.ts";
@@ -35,17 +35,26 @@ test("an empty file that overwrites an empty one is a new file in the store", as
   assert.notEqual(statSync(join(master.root, "empty")).ino, old.ino);
 });
 
-test("the next leader takes the empty file that the former one has made", async () => {
-  const master = createMaster();
-  const create = master.ufs.create.bind(master.ufs);
-  master.ufs.create = async (path, options) => {
-    const writer = await create(path, options);
-    return { ...writer, commit: () => writer.commit().then(() => new Promise(() => {})) };
-  };
-  void writeAsync(master, "/empty", []).catch(() => {}); // its leader is lost
-  await until(() => readdirSync(master.root).includes("empty"));
-  assert.equal(await settled(master.takeOver()), "PERSISTED");
-});
+for (const isOwn of [true, false])
+  test(`the next leader ${isOwn ? "takes its own" : "spares an external"} empty file`, async () => {
+    const master = createMaster();
+    const rename = master.ufs.rename.bind(master.ufs);
+    let isThere = false;
+    master.ufs.rename = async (...words) => {
+      master.ufs.rename = rename;
+      if (isOwn) await rename(...words);
+      else {
+        master.put("empty", "");
+        utimesSync(join(master.root, "empty"), 1, 1);
+      }
+      isThere = true;
+      await new Promise(() => {});
+    };
+    await writeAsync(master, "/empty", []);
+    await until(() => isThere);
+    assert.equal(await settled(master.takeOver()), isOwn ? "PERSISTED" : "TO_BE_PERSISTED");
+    assert.deepEqual(readdirSync(master.root), ["empty"]);
+  });
 
 test("a deposed leader does not name an empty file that the next one has removed", async () => {
   const master = createMaster();

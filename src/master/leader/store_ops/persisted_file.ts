@@ -2,18 +2,23 @@
  * Gives a persisted file its name in the under store, in place of the versions that it replaces.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
+import { TEMPORARY_PREFIX } from "../../../ufs/under_file_system.ts";
 import { queuedVersionOf } from "../../model/edits/revisions.ts";
 import type { ActionOf } from "../../model/intent.ts";
+import { ufsParentOf } from "../../model/mount_table.ts";
+import { reserves } from "../../model/rules.ts";
+import { isOneOf } from "./known_version.ts";
 import {
   type Attempt,
   applyAttributes,
   hasAnyOf,
-  inPlaceOf,
   isAnyOf,
   isBucket,
+  type Journal,
   renameOver,
   requireStore,
   retryIfMissing,
@@ -24,12 +29,26 @@ import {
 type Commit = ActionOf<"commitFile">;
 
 /** @returns the file's fingerprint */
-export async function commitFile(attempt: Attempt, action: Commit): Promise<string> {
-  const { fileId, tempUfsPath, ufsPath, lengthBytes } = action;
-  const file = attempt.view.inode(fileId);
-  const target = file?.kind === "file" ? file.replaces : [];
-  if (tempUfsPath === null) return makeEmpty(attempt, action, target);
-  const known = { ufsFingerprint: file?.ufsFingerprint ?? "", lengthBytes };
+export function commitFile(attempt: Attempt, action: Commit, journal: Journal): Promise<string> {
+  const { fileId, tempUfsPath } = action;
+  if (tempUfsPath === null) return commitEmpty(attempt, action, journal);
+  const ufsFingerprint = attempt.view.inode(fileId)?.ufsFingerprint ?? "";
+  return giveName(attempt, { ...action, tempUfsPath }, ufsFingerprint);
+}
+
+function replacedBy({ view }: Attempt, { fileId }: Commit): Versions {
+  const file = view.inode(fileId);
+  return file?.kind === "file" ? file.replaces : [];
+}
+
+async function giveName(
+  attempt: Attempt,
+  action: Commit & { readonly tempUfsPath: string },
+  ufsFingerprint: string,
+): Promise<string> {
+  const { tempUfsPath, ufsPath, lengthBytes } = action;
+  const target = replacedBy(attempt, action);
+  const known = { ufsFingerprint, lengthBytes };
   const rename = { fromUfsPath: tempUfsPath, toUfsPath: ufsPath, target };
   const moved = await renameOver(attempt, rename, "file").catch(async (error: unknown) => {
     // An external file with the same bytes may have the same ETag.
@@ -62,31 +81,37 @@ export async function commitFile(attempt: Attempt, action: Commit): Promise<stri
   );
 }
 
-/** Empty files look alike, so one that this intent may have made counts as its own. */
-async function makeEmpty(attempt: Attempt, action: Commit, target: Versions): Promise<string> {
-  const { ufsPath, owner, group, mode } = action;
-  const { replaces, isExact, confirm } = await inPlaceOf(attempt, target, ufsPath);
-  const emptyFile = async () => {
-    const there = await statusAt(attempt, ufsPath);
-    return there !== null && !there.isDirectory && there.lengthBytes === 0 ? there : null;
-  };
-  const before = await emptyFile();
-  if (before !== null && attempt.mayBeDone) return before.fingerprint;
+/**
+ * Empty files look alike, so each gets an identity before its name: in a bucket a key in its
+ * metadata, elsewhere the journaled fingerprint of a temporary file.
+ */
+async function commitEmpty(attempt: Attempt, action: Commit, journal: Journal): Promise<string> {
+  const { store, view, confirm, madeMs } = attempt;
+  const { fileId, ufsPath, owner, group, mode } = action;
+  const key = `${madeMs}-${fileId}`;
+  if (store.publish !== undefined) {
+    const options = { key, isMeant: isOneOf(replacedBy(attempt, action)), confirm };
+    const empty = { kind: "inline", bytes: new Uint8Array() } as const;
+    return (await store.publish(empty, pathWithinStore(ufsPath), options)) ?? "";
+  }
+  const tempUfsPath = `${ufsParentOf(ufsPath)}/${TEMPORARY_PREFIX}empty.${key}`;
+  const temporary = pathWithinStore(tempUfsPath);
+  let ufsFingerprint = attempt.mayBeDone ? (view.inode(fileId)?.ufsFingerprint ?? "") : "";
+  if (ufsFingerprint === "") {
+    const options = { owner, group, mode, replaces: true, isStaging: true, confirm };
+    const staged = store.create(temporary, options).then((writer) => writer.commit());
+    ufsFingerprint = (await staged.catch(retryIfMissing)).fingerprint;
+    if (reserves(view)) await journal({ kind: "fileStaged", fileId, ufsFingerprint });
+  }
   try {
-    const options = { owner, group, mode, replaces, isExact, confirm: attempt.confirm };
-    const writer = await attempt.store.create(pathWithinStore(ufsPath), options);
-    try {
-      await confirm?.();
-    } catch (error) {
-      await writer.abort();
-      throw error;
-    }
-    return (await writer.commit()).fingerprint;
+    return await giveName(attempt, { ...action, tempUfsPath }, ufsFingerprint);
   } catch (error) {
-    // An earlier leader may have made it just now, or a request whose reply was lost.
-    const mayBeOurs = before === null && isRockpoolError(error, "ALREADY_EXISTS");
-    const there = mayBeOurs ? await emptyFile() : null;
-    return there === null ? retryIfMissing(error) : there.fingerprint;
+    if (!isFinal(error)) throw error;
+    await store.remove(temporary, false, { confirm });
+    // Older rules have no identity for it.
+    const there = attempt.mayBeDone && !reserves(view) ? await statusAt(attempt, ufsPath) : null;
+    if (there?.isDirectory === false && there.lengthBytes === 0) return there.fingerprint;
+    throw error;
   }
 }
 

@@ -15,6 +15,7 @@ import type {
   UfsStatus,
   UnderFileSystem,
 } from "../../../ufs/under_file_system.ts";
+import type { Command } from "../../model/command.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
 import type { ActionOf } from "../../model/intent.ts";
 import type { StoreVersion } from "../../model/store_version.ts";
@@ -23,6 +24,9 @@ import { isOneOf } from "./known_version.ts";
 import { isVersionAt } from "./stored_version.ts";
 
 export type Versions = readonly StoreVersion[];
+
+/** Records a step of an attempt. Its failure leads to a retry. */
+export type Journal = (command: Command) => Promise<unknown>;
 
 export type Attempt = {
   readonly store: UnderFileSystem;

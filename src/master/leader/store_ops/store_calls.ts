@@ -8,7 +8,6 @@ import { unreachable } from "../../../common/invariant.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import { currentAction } from "../../commands/replay/old_actions.ts";
-import type { Command } from "../../model/command.ts";
 import { versionsInStore } from "../../model/inode.ts";
 import { type ActionOf, type IntentRow, type StoreAction, ufsPathsOf } from "../../model/intent.ts";
 import { inodeAt } from "../../model/store_paths.ts";
@@ -24,6 +23,7 @@ import {
   applyAttributes,
   isAnyOf,
   isBucket,
+  type Journal,
   makeDirectory,
   statusAt,
 } from "./store_attempt.ts";
@@ -36,15 +36,16 @@ export type StoreOutcome = {
 };
 
 /**
- * @param journal records the part of a refused change that has happened
  * @throws any error after which the outcome is unknown, so that the intent is retried
  */
 export async function execute(
   attempt: Attempt,
   intent: Pick<IntentRow, "action" | "held"> & { readonly id: number },
-  journal: (command: Command) => Promise<unknown>,
+  propose: Journal,
 ): Promise<StoreOutcome> {
   const { view, mayBeDone } = attempt;
+  const journal: Journal = (command) =>
+    propose(command).catch((error: unknown) => failAsLeader(error, "UNAVAILABLE"));
   const action = await currentAction(view, intent, (ufsPath) => olderAt(attempt, ufsPath));
   try {
     if (mayBeDone) await syncPaths(attempt, action);
@@ -52,10 +53,9 @@ export async function execute(
     if (action.kind !== "move" && !action.kind.startsWith("remove")) await attempt.confirm();
     const isHeldMove = action.kind === "move" && intent.held !== undefined;
     const copies = isHeldMove ? new CopiedFiles(view, action.inodeId) : null;
-    const fingerprint = (await carryOut({ onCopiedBelow: copies?.note, ...attempt }, action)) ?? "";
-    // The store has made the change, so a failure of the journal must lead to a retry.
-    for (const command of copies?.commands() ?? [])
-      await journal(command).catch((error: unknown) => failAsLeader(error, "UNAVAILABLE"));
+    const fingerprint =
+      (await carryOut({ onCopiedBelow: copies?.note, ...attempt }, action, journal)) ?? "";
+    for (const command of copies?.commands() ?? []) await journal(command);
     return { refusal: null, conflict: null, ufsFingerprint: fingerprint.slice(0, LINE_MAX) };
   } catch (refusal) {
     if (isRockpoolError(refusal) && refusal.reason === "RESEND")
@@ -79,14 +79,18 @@ export async function execute(
 }
 
 /** @returns the new fingerprint of a file, if any */
-async function carryOut(attempt: Attempt, action: StoreAction): Promise<string | undefined> {
+async function carryOut(
+  attempt: Attempt,
+  action: StoreAction,
+  journal: Journal,
+): Promise<string | undefined> {
   switch (action.kind) {
     case "move":
       return move(attempt, action);
     case "publish":
       return publishStaged(attempt, action);
     case "commitFile":
-      return commitFile(attempt, action);
+      return commitFile(attempt, action, journal);
     case "makeDirectory":
       return void (await makeDirectory(attempt, action));
     case "setAttributes":
