@@ -107,7 +107,7 @@ export function rebind(
   }
   editor.unlink(before, timeMs);
   editor.link(id, after, timeMs);
-  editor.put({ ...editor.directory(id), modifiedMs, extras });
+  editor.put(withExtras({ ...editor.directory(id), modifiedMs }, { mtime: extras?.mtime }));
 }
 
 /** Lets a new version replace a file under any of its names. @returns the others, to be renewed */

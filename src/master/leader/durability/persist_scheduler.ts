@@ -38,6 +38,8 @@ export type PersistTask = {
     /** Any worker can read it from the under store. */
     readonly isStored?: boolean;
   }[];
+  /** The bytes of a file without blocks. */
+  readonly content?: Uint8Array;
   readonly owner: string;
   readonly group: string;
   readonly mode: number;

@@ -22,7 +22,9 @@ export function withExtras<T extends Inode>(inode: T, changes: InodeExtras): T {
     ([, value]) => value !== undefined,
   );
   if (fields.length > 0) return { ...inode, extras: Object.fromEntries(fields) };
-  return inode.extras === undefined ? inode : { ...inode, extras: undefined };
+  if (inode.extras === undefined) return inode;
+  const { extras: _, ...plain } = inode;
+  return plain as T; // the field is optional
 }
 
 export function specialBitsOf({ extras }: Inode): number {

@@ -1,0 +1,154 @@
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import {
+  createMaster,
+  list,
+  persistNext,
+  REMOVE,
+  root,
+  writeAsync,
+} from "../../leader/ufs_fixture.ts";
+import type { Call } from "../../model/api.ts";
+import { PRIMARY_INDEX } from "../../model/posix/hard_links.ts";
+import { encodeLinkFile, LINK_FILE_BYTES } from "../../model/posix/link_file.ts";
+import { checkRow } from "../../model/row_check.ts";
+import { NAMESPACE_KEYS } from "../../model/row_keys.ts";
+import {
+  ALICE,
+  at,
+  CREATE_DIRECTORY,
+  callBy,
+  NO_CHANGE,
+  STATUS,
+  until,
+} from "../master_fixture.ts";
+
+const alice = callBy(ALICE);
+const LINK = { mode: 0, persists: true, isThrough: false, ttlMs: -1, ttlAction: "FREE" } as const;
+const linkFile = (target: string) => `${Buffer.from(encodeLinkFile(Buffer.from(target)))}`;
+
+/** A master whose store has the file /d/f. */
+function setUp() {
+  const master = createMaster();
+  const { fileSystem, posix } = master;
+  master.put("d/f", "data");
+  return {
+    ...master,
+    link: (from: string, to: string, call = root) => posix.link(call, at(from), at(to)),
+    symlink: (target: string, path: string) =>
+      posix.makeSpecial(root, at(path), {
+        special: { kind: "symlink", target: Buffer.from(target) },
+        ...LINK,
+      }),
+    open: (path: string, call: Call = root) =>
+      fileSystem.getStatus(call, at(path), { ...STATUS, accessBits: 4 }),
+    stored: (path: string) => readFileSync(join(master.root, path), "utf8"),
+  };
+}
+
+test("a link is one entry, and with an unlink a rename in the store", async () => {
+  const master = setUp();
+  const { fileSystem, journal, link, open } = master;
+  const { id, blocks } = await open("/d/f");
+  const entries = journal.log.length;
+  const linked = await link("/d/f", "/d/g");
+  assert.deepEqual([linked.id, linked.blocks, linked.posix?.linkCount], [id, blocks, 2]);
+  assert.equal(journal.log.length, entries + 1);
+  await fileSystem.remove(root, at("/d/f"), REMOVE);
+  const left = await open("/d/g");
+  assert.deepEqual([left.id, left.persistence, left.posix?.linkCount], [id, "PERSISTED", 1]);
+  assert.deepEqual([readdirSync(join(master.root, "d")), master.stored("d/g")], [["g"], "data"]);
+  assert.deepEqual([master.removedBlocks, master.persistQueue.pending(1, null)], [[], []]);
+});
+
+test("a link whose answer was lost succeeds once at the next leader", async () => {
+  const master = setUp();
+  const call = { ...root, operationId: { high: 1n, low: 2n } };
+  await master.open("/d/f");
+  master.journal.weather = "lostAfterApply";
+  await assert.rejects(master.link("/d/f", "/g", call), { status: "UNAVAILABLE" });
+  const { posix } = master.takeOver();
+  assert.equal((await posix.link(call, at("/d/f"), at("/g"))).posix?.linkCount, 2);
+  await assert.rejects(posix.link(root, at("/d/f"), at("/g")), { status: "ALREADY_EXISTS" });
+});
+
+test("links to directories, to files of others, and over external files are refused", async () => {
+  const { fileSystem, link, put } = setUp();
+  put("external");
+  await fileSystem.createDirectory(root, at("/open"), { ...CREATE_DIRECTORY, mode: 0o777 });
+  await assert.rejects(link("/d", "/e"), { reason: "NOT_PERMITTED" });
+  await assert.rejects(link("/d/f", "/open/f", alice), { reason: "NOT_PERMITTED" });
+  await assert.rejects(link("/d/f", "/external"), { status: "ALREADY_EXISTS" });
+});
+
+test("a TTL takes only the names in its tree", async () => {
+  const master = setUp();
+  const { fileSystem, state, world, link } = master;
+  await link("/d/f", "/d/inner");
+  await link("/d/f", "/outer");
+  const rows = () => [...state.store.range(NAMESPACE_KEYS)];
+  for (const { key, value } of rows()) checkRow(key, value);
+  await fileSystem.setAttribute(root, at("/d"), { ...NO_CHANGE, ttlMs: 1, ttlAction: "DELETE" });
+  world.pass(Date.now() - world.clock.wallMs());
+  await until(() => {
+    if (master.ufs.workingCount === 0) world.pass(1000);
+    return rows().every(({ key }) => key[0] !== PRIMARY_INDEX);
+  });
+  assert.deepEqual([await list(master, "/"), master.stored("outer")], [["/outer"], "data"]);
+});
+
+test("the other names outlive an external delete of the first", async () => {
+  const master = setUp();
+  const { link, open, persistQueue } = master;
+  const { id: nodeId } = await link("/d/f", "/g");
+  await link("/g", "/h");
+  await persistNext(master, "data");
+  rmSync(join(master.root, "d/f"));
+  assert.deepEqual(await list(master, "/d", { loadMetadata: "always" }), []);
+  const left = await open("/h");
+  assert.deepEqual(
+    [left.nodeId, left.posix?.linkCount, left.ufsPath],
+    [nodeId, 2, join(master.root, "g")],
+  );
+  assert.deepEqual(persistQueue.pending(1, null)[0]?.blocks, [
+    { blockId: left.blocks[0]?.blockId, lengthBytes: 4, isStored: true },
+  ]);
+});
+
+test("symbolic links are followed to readable files within the namespace, and no further", async () => {
+  const master = setUp();
+  const { posix, symlink, open } = master;
+  await symlink("d", "/directory");
+  await symlink("directory/../directory/f", "/link");
+  assert.deepEqual((await open("/link", alice)).blocks, (await open("/d/f")).blocks);
+  const kept = await open("/link", { links: "kept", ...root });
+  assert.deepEqual([kept.lengthBytes, kept.xattr["rockpool.link"]], [0, kept.posix?.linkTarget]);
+  await assert.rejects(open("/link", { links: "refused", ...root }), /symbolic link/);
+  await posix.setAttributes(root, at("/d"), { mode: 0o700 });
+  await assert.rejects(open("/link", alice), /symbolic link/);
+  for (const [name, target] of Object.entries({
+    loop: "loop",
+    absolute: "/d/f",
+    above: "../d/f",
+    dangling: "none",
+  })) {
+    await symlink(target, `/${name}`);
+    await assert.rejects(open(`/${name}`), /symbolic link/);
+  }
+  await assert.rejects(symlink("x".repeat(4096), "/long"), { status: "INVALID_ARGUMENT" });
+});
+
+test("links are recognized in the store, also many long ones, and other files are not", async () => {
+  const master = setUp();
+  const { put, open } = master;
+  put("plain", "x".repeat(LINK_FILE_BYTES));
+  put("link", "rockpool symbolic link 1\nnew".padEnd(4133, "\0"));
+  for (let count = 0; count < 300; count++) put(`many/${count}`, linkFile("x".repeat(4095)));
+  await writeAsync(master, "/new", [7]);
+  assert.equal((await open("/link")).lengthBytes, 7);
+  assert.equal((await open("/plain")).lengthBytes, LINK_FILE_BYTES);
+  assert.equal((await list(master, "/many")).length, 300);
+  await assert.rejects(open("/many/299"), /symbolic link/);
+});
