@@ -18,6 +18,8 @@ const FIELDS = {
   nodeId: [1, inodeId],
   /** Equal to the inode's id if a sync has found this version, in place of a known one. */
   externalId: [5, inodeId],
+  /** Until a rewrite is published: the identity of the file that its writer may write. */
+  rewrites: [6, inodeId],
   /** The type of a file that is not a regular one. */
   special: [12, special],
   /** The setuid, setgid and sticky bits. */

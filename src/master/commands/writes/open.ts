@@ -3,6 +3,7 @@
  * what a check and a change may do.
  * @module
  */
+
 import { RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { nameOf, type Path } from "../../../common/path.ts";
@@ -22,9 +23,9 @@ import {
   putLease,
   removeLease,
 } from "../../model/lease.ts";
-import { succeeding } from "../../model/node_index.ts";
+import { nodeIdOf, succeeding } from "../../model/node_index.ts";
 import { checkAccessTo, checkTraversal, mayAccess, WRITE } from "../../model/permissions.ts";
-import { isRegularFile } from "../../model/posix/attributes.ts";
+import { isRegularFile, withExtras } from "../../model/posix/attributes.ts";
 import {
   type ChangeContext,
   type CheckContext,
@@ -59,10 +60,10 @@ export function checkTarget(
   target: Pick<Open["file"], "path" | "isOverwrite" | "isRecursive" | "blockSizeBytes">,
   placement: Lease["placement"],
 ): Walk {
-  if (placement !== "rewrite") return checkCreateFile(context, target);
+  if (placement !== "rewrite" || !target.isOverwrite) return checkCreateFile(context, target);
   const walk = walkToExisting(context, target.path);
   const old = lastOf(walk);
-  if (old.kind === "directory" || !target.isOverwrite) return checkCreateFile(context, target);
+  if (old.kind === "directory") return checkCreateFile(context, target);
   if (!isRegularFile(old))
     throw invalid(`${target.path} is not a regular file`, "Name one, or overwrite it instead");
   context.mounts.checkWritable(target.path);
@@ -85,6 +86,8 @@ export function openFile(context: ChangeContext, walk: Walk, command: Open): Out
   if (shadowed !== null)
     for (const earlier of openFilesOn(editor.view, shadowed)) editor.removeInode(earlier.file);
   if (placement === "named") takeName(context, file, old);
+  else if (placement === "rewrite" && old !== null)
+    editor.put({ ...withExtras(file, { rewrites: nodeIdOf(old) }), parentId: NO_PARENT });
   else editor.put({ ...file, parentId: NO_PARENT });
   if (holder.isPathOnly) forgetRevoked(editor, walk.path, holder.peer);
   putLease(editor.transaction, {

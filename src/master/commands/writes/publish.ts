@@ -67,7 +67,7 @@ export function checkPublishFile(context: CheckContext, command: Publish): Publi
     const { blockSizeBytes } = file;
     const isOverwrite = place?.isOverwrite ?? false;
     checkTarget(
-      context,
+      withRightsOfOpen(context, file, to),
       { path: target, isOverwrite, isRecursive: false, blockSizeBytes },
       lease.placement,
     );
@@ -95,12 +95,20 @@ export function checkPublishFile(context: CheckContext, command: Publish): Publi
   return { lease, file, completion, to, replaced, published };
 }
 
+/** As with a descriptor, a later chmod or move does not take the right to rewrite a file. */
+function withRightsOfOpen(context: CheckContext, file: FileInode, to: Walk): CheckContext {
+  const old = targetOf(to);
+  if (old === null || nodeIdOf(old) !== file.extras?.rewrites) return context;
+  return { ...context, principal: { ...context.principal, isSuperuser: true } };
+}
+
 function publishedInode(
   { lease, file, to, replaced }: Pick<PublishPlan, "lease" | "file" | "to" | "replaced">,
   { xattr, mode, ttlMs }: Publish,
 ): FileInode {
   const there = targetOf(to);
-  const next = replaced === null ? file : inheriting(lease, replaced, file);
+  const own = lease.placement === "rewrite" ? withExtras(file, { rewrites: undefined }) : file;
+  const next = replaced === null ? own : inheriting(lease, replaced, own);
   return {
     ...next,
     parentId: (to.inodes[to.names.length - 1] as Inode).id, // the check saw it exist
