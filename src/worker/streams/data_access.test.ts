@@ -36,9 +36,9 @@ test("the master is asked by the block's file, and its consent is remembered for
   const read = () => checked.read(ann, BLOCK, null);
   await Promise.all([read(), read()]);
   await read();
-  assert.deepEqual(asked, [{ user: "ann", fileId: FILE }]);
+  assert.deepEqual(asked, [{ user: "ann", groups: [], fileId: FILE }]);
   await checked.write(ann, BLOCK);
-  assert.deepEqual(asked[1], { user: "ann", fileId: FILE, isWrite: true });
+  assert.deepEqual(asked[1], { user: "ann", groups: [], fileId: FILE, isWrite: true });
   await time.pass(10_000);
   await read();
   assert.equal(asked.length, 3);

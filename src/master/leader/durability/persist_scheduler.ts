@@ -596,8 +596,8 @@ export function mayBeAway(error: unknown): boolean {
   return isRockpoolError(error, "UNAVAILABLE") || isRockpoolError(error, "DEADLINE_EXCEEDED");
 }
 
-function lengthOf({ blocks }: PersistTask): number {
-  return blocks.reduce((sum, block) => sum + block.lengthBytes, 0);
+function lengthOf({ blocks, content }: PersistTask): number {
+  return content?.length ?? blocks.reduce((sum, block) => sum + block.lengthBytes, 0);
 }
 
 /** Prevents a truncated file from replacing the whole one in the under store. */
