@@ -229,6 +229,7 @@ export function newFileInode(
 ): FileInode {
   const { editor, principal, timeMs } = context;
   const parent = editor.directory(parentId);
+  const { mode, acl } = listOf(parent, command.mode);
   const file: FileInode = {
     kind: "file",
     id: fileIdOf(editor.takeContainerId()),
@@ -239,7 +240,8 @@ export function newFileInode(
     accessedMs: timeMs,
     owner: principal.user,
     group: groupBelow(parent, principal),
-    ...listOf(parent, command.mode),
+    mode,
+    acl,
     isPinned: parent.isPinned,
     media: parent.media,
     ttlMs: command.ttlMs,

@@ -14,13 +14,14 @@ import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import { DEDUPE_ENTRIES_MAX } from "../../common/limits.ts";
+import type { Path } from "../../common/path.ts";
 import type { CommittedEntry, StateMachine } from "../../journal/api/journal_system.ts";
 import type { KeyValueReader, KeyValueStore, KeyValueTransaction } from "../../kv/kv.ts";
 import type { StatePosition } from "../../raft/messages.ts";
 import { type Command, decodeEntry } from "../model/command.ts";
 import { type ApplyValue, type Inode, positionRow, STORE_SCHEMA_VERSION } from "../model/inode.ts";
 import { NamespaceEditor, type StoreChange } from "../model/inode_editor.ts";
-import { NamespaceView } from "../model/inode_tree.ts";
+import { NamespaceView, type Walk } from "../model/inode_tree.ts";
 import { asksForCopies } from "../model/replication_index.ts";
 import { POSITION_KEY } from "../model/row_keys.ts";
 import { extendIndexes, indexProgress, putIndexProgress } from "../model/store_indexes.ts";
@@ -100,6 +101,27 @@ class InodeCache extends BoundedMap<InodeId, Inode> {
   }
 }
 
+/** More than the calls that are under way between two commits. */
+const WALKS_MAX = 256;
+
+/** The view of readers. The steps of a call walk its path many times, and share one walk. */
+class CommittedView extends NamespaceView {
+  readonly #walks = new Map<Path, Walk>();
+
+  override walk(path: Path): Walk {
+    const known = this.#walks.get(path);
+    if (known !== undefined) return known;
+    if (this.#walks.size === WALKS_MAX) this.forgetWalks();
+    const walk = super.walk(path);
+    this.#walks.set(path, walk);
+    return walk;
+  }
+
+  forgetWalks(): void {
+    this.#walks.clear();
+  }
+}
+
 const NOWHERE: StatePosition = { index: 0, term: 0, membership: null };
 
 /**
@@ -150,7 +172,7 @@ export function createMasterState({
   };
   const cache = new InodeCache(inodeCacheEntriesMax);
   const tree = new TreeCache();
-  const view = new NamespaceView(store, cache, tree);
+  const view = new CommittedView(store, cache, tree);
   let tellIntents: (intentIds: readonly number[]) => void = () => {};
   const commandListeners: ((commands: readonly Command[]) => void)[] = [];
   const commitListeners: ((changes: Changes) => void)[] = [];
@@ -203,6 +225,7 @@ export function createMasterState({
     position = reached;
     usage = outcome.usage;
     for (const [id, inode] of outcome.inodes) cache.changed(id, inode);
+    view.forgetWalks();
     for (const tell of commitListeners) tell(outcome);
     if (outcome.removedBlocks.length > 0) onBlocksRemoved(outcome.removedBlocks);
     if (outcome.newIntents.length > 0) tellIntents(outcome.newIntents);
@@ -225,6 +248,7 @@ export function createMasterState({
     // entries removed are not announced to workers; these learn of it when they report the blocks.
     await store.installImage(path, imageBytes, positionOf, () => {
       cache.clear();
+      view.forgetWalks();
       tree.clear();
       position = positionOf(store);
       indexes = indexProgress(store, position.index);

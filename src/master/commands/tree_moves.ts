@@ -157,7 +157,7 @@ export class TreeMoves {
     const done = new Promise<void>((resolve) => {
       end = resolve;
     });
-    const deeds = claims.map((claim) => ({ ...claim, done }));
+    const deeds = claims.map(({ place, tree }) => ({ place, tree, done }));
     for (const deed of deeds) this.#deeds.add(deed);
     this.#movingCount += trees.length;
     try {

@@ -99,12 +99,25 @@ export class NamespaceView {
     this.#cache = cache;
   }
 
+  /** A row whose key is an id. It stays decoded until it changes. */
+  cachedRow<T>(table: number, id: bigint, codec: { decode(bytes: Uint8Array): T }): T | null {
+    const cached = this.#cache?.rowsOf<T>(table);
+    const known = cached?.get(id);
+    if (known !== undefined) return known;
+    const value = this.rows.get(idKey(table, id));
+    const row = value === undefined ? null : codec.decode(value);
+    cached?.set(id, row);
+    return row;
+  }
+
   state(): StateRow {
+    if (this.#cache?.state) return this.#cache.state;
     const value = this.rows.get(STATE_KEY);
     return value === undefined ? EMPTY_STATE : stateRow.decode(value);
   }
 
   ids(): IdsRow {
+    if (this.#cache?.ids) return this.#cache.ids;
     const value = this.rows.get(IDS_KEY);
     return value === undefined ? EMPTY_IDS : idsRow.decode(value);
   }

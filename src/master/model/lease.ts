@@ -52,9 +52,8 @@ export type OpenFile = { readonly lease: Lease; readonly file: FileInode; readon
 export const hasLeases = (view: NamespaceView): boolean => view.rules() >= 12;
 
 /** The lease may be revoked. */
-export function leaseOf({ rows }: NamespaceView, fileId: InodeId): Lease | null {
-  const value = rows.get(idKey(LEASES, fileId));
-  return value === undefined ? null : leaseRow.decode(value);
+export function leaseOf(view: NamespaceView, fileId: InodeId): Lease | null {
+  return view.cachedRow(LEASES, fileId, leaseRow);
 }
 
 /** @returns null unless the file has a valid lease */

@@ -7,9 +7,11 @@
  * @module
  */
 
+import { BoundedMap } from "../../common/bounded_map.ts";
 import type { InodeId } from "../../common/ids.ts";
 import type { KeyValueTransaction } from "../../kv/kv.ts";
-import type { RestoreRow } from "./cluster_rows.ts";
+import { type IdsRow, idsRow, type RestoreRow } from "./cluster_rows.ts";
+import { type StateRow, stateRow } from "./inode.ts";
 import { intentRow } from "./intent.ts";
 import type { MountTable } from "./mount_table.ts";
 import type { Reservations } from "./reservations.ts";
@@ -18,10 +20,14 @@ import { RULES_TABLE } from "./rules.ts";
 
 /** About 100 B each. When there are more, all are forgotten; a miss costs only a read of a row. */
 const NAMES_MAX = 200_000;
+/** Of each table that is read through {@link TreeCache.rowsOf}. */
+const ROWS_MAX = 4096;
 
 type Properties = readonly { readonly name: string; readonly value: string }[];
 
 export class TreeCache {
+  state: StateRow | null = null;
+  ids: IdsRow | null = null;
   mounts: MountTable | null = null;
   /** Undefined: not known. */
   restoring: RestoreRow | null | undefined;
@@ -31,6 +37,13 @@ export class TreeCache {
   /** Ids by directory and name; null for names that do not exist. */
   readonly #children = new Map<InodeId, Map<string, InodeId | null>>();
   #nameCount = 0;
+  readonly #rows = new Map<number | undefined, BoundedMap<bigint, unknown>>();
+
+  /** The decoded rows of a table whose keys are ids; null for a row that does not exist. */
+  rowsOf<T>(table: number): BoundedMap<bigint, T | null> {
+    if (!this.#rows.has(table)) this.#rows.set(table, new BoundedMap(ROWS_MAX));
+    return this.#rows.get(table) as BoundedMap<bigint, T | null>; // a table has one type of row
+  }
 
   /** Undefined: not known. */
   childId(parentId: InodeId, name: string): InodeId | null | undefined {
@@ -56,7 +69,16 @@ export class TreeCache {
 
   /** @param value null when the row is removed */
   changed(key: Uint8Array, value: Uint8Array | null): void {
+    const rows = this.#rows.get(key[0]);
+    if (value === null) rows?.set(idOfKey(key), null);
+    else rows?.delete(idOfKey(key));
     switch (key[0]) {
+      case TABLE.state:
+        this.state = value && stateRow.decode(value);
+        break;
+      case TABLE.ids:
+        this.ids = value && idsRow.decode(value);
+        break;
       case TABLE.dentry:
         this.#forgetName(key);
         break;
@@ -87,6 +109,9 @@ export class TreeCache {
   }
 
   clear(): void {
+    this.state = null;
+    this.ids = null;
+    this.#rows.clear();
     this.reservations = null;
     this.mounts = null;
     this.restoring = undefined;
