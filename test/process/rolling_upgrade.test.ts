@@ -7,6 +7,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { finished } from "node:stream/promises";
 import { after, before, describe, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import type { WriteType } from "../../src/client/file_status.ts";
@@ -21,6 +22,9 @@ const UNDER_LOAD = /^\/load(\/|$)/;
 const contentOf = (path: string) => path.repeat(100);
 const textAt = async (files: FileSystem, path: string) =>
   Buffer.from(await files.readFile(path)).toString();
+
+/** Meanwhile, unpersisted files of that worker cannot be read. */
+let workerRestart: Promise<unknown> | null = null;
 
 /** A client that changes its own directory until it is stopped or sees an error. */
 class Load {
@@ -45,7 +49,20 @@ class Load {
       await files.writeFile(`${path}.new`, contentOf(path), { writeType });
       await files.rename(`${path}.new`, path);
       this.names.add(`${this.rounds}`);
-      assert.equal(await textAt(files, path), contentOf(path));
+      // New clients stage files only on upgraded masters.
+      const replacesAtEnd = !(files instanceof FileSystem);
+      if (this.rounds % 2 === 0)
+        await files.writeFile(path, contentOf(path), {
+          writeType,
+          isOverwrite: true,
+          replacesAtEnd,
+        });
+      const text = await textAt(files, path).catch(async (error: unknown) => {
+        if (writeType !== "ASYNC_THROUGH" || workerRestart === null) throw error;
+        await workerRestart;
+        return textAt(files, path);
+      });
+      assert.equal(text, contentOf(path));
       const old = `${this.rounds - 3}`;
       if (this.rounds % 4 !== 0 && this.names.delete(old))
         await files.delete(`${this.directory}/${old}`);
@@ -107,9 +124,12 @@ describe(`a rolling upgrade from ${RELEASE}`, { skip: !hasRelease(RELEASE) }, ()
   }
 
   async function upgrade(kind: "master" | "worker", number: number): Promise<void> {
-    await run("local", "stop", kind, String(number), "--dir", cluster.dir);
-    await cluster.startProcess(kind, number);
+    const stopped = run("local", "stop", kind, String(number), "--dir", cluster.dir);
+    const restart = stopped.then(() => cluster.startProcess(kind, number));
+    if (kind === "worker") workerRestart = restart;
+    await restart;
     await expectService();
+    workerRestart = null;
   }
 
   async function elect(number: number): Promise<void> {
@@ -134,7 +154,19 @@ describe(`a rolling upgrade from ${RELEASE}`, { skip: !hasRelease(RELEASE) }, ()
     await elect(first);
     await elect(leader); // it has applied the new leader's entries
     await upgrade("master", second);
+    const stage = () => files.writeFile("/load/staged", "x", { isStaged: true });
+    await assert.rejects(stage(), /write leases/);
+    const unleased = await files.createFile("/load/unleased", { writeType: "CACHE_THROUGH" });
     await upgrade("master", leader);
+    await cluster.until("the masters grant leases", () =>
+      stage().then(
+        () => true,
+        () => false,
+      ),
+    );
+    await finished(unleased.end("begun before"));
+    assert.equal(await textAt(files, "/load/unleased"), "begun before");
+    await expectService();
     await upgrade("worker", 2);
   });
 
