@@ -9,6 +9,7 @@ import * as alluxio_journal from "./gen/alluxio_journal.ts";
 import * as block_master from "./gen/block_master.ts";
 import * as block_worker from "./gen/block_worker.ts";
 import * as common from "./gen/common.ts";
+import * as edited_block from "./gen/edited_block.ts";
 import * as file_system_master from "./gen/file_system_master.ts";
 import * as journal_master from "./gen/journal_master.ts";
 import * as meta_master from "./gen/meta_master.ts";
@@ -28,6 +29,7 @@ const MODULES: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   block_master,
   block_worker,
   common,
+  edited_block,
   file_system_master,
   journal_master,
   meta_master,

@@ -11,7 +11,7 @@
  * @module
  */
 
-import { messageOf } from "../../common/errors.ts";
+import { isRockpoolError, messageOf } from "../../common/errors.ts";
 import type { TtlAction } from "../../common/file_facts.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { InvariantError } from "../../common/invariant.ts";
@@ -308,8 +308,11 @@ export class TtlChecker {
   #handOver(inode: Inode): Promise<void> {
     const { state, proposer } = this.#parts;
     return handOverAll(state.view, [...handoversFor(state.view, inode)], async (command) => {
-      if (blockerOf(state.view, footprintOf(state.view, command)) === null)
-        await proposer.propose(SYSTEM, command);
+      if (blockerOf(state.view, footprintOf(state.view, command)) !== null) return;
+      // A read-only mount must not hold up the other TTLs.
+      await proposer.propose(SYSTEM, command).catch((error: unknown) => {
+        if (!isRockpoolError(error) || error.status === "UNAVAILABLE") throw error;
+      });
     });
   }
 
