@@ -193,7 +193,12 @@ export class MountedFiles {
   async #answerAsCaller(request: FuseRequest): Promise<Result> {
     const node = this.#view.nodes.get(request.node);
     const identity = await this.#identities.of(request);
-    const actor = { identity, pid: request.pid, isRetry: this.#retries.isRetry(request) };
+    const actor = {
+      identity,
+      pid: request.pid,
+      isRetry: this.#retries.isRetry(request),
+      mayBeRetry: this.#retries.mayBeRetry(request),
+    };
     try {
       const result = await this.#answerAbout(actor, node, request);
       this.#retries.answered(request, node.name, null);

@@ -4,7 +4,7 @@
  */
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
-import { hasReason } from "../common/errors.ts";
+import { hasReason, isRockpoolError } from "../common/errors.ts";
 import type { FileType } from "../common/posix.ts";
 import type { OpenFiles } from "./files/open_files.ts";
 import type { Entry } from "./kernel/answer.ts";
@@ -45,7 +45,10 @@ export class Tree {
     const view = this.#view;
     const known =
       (await this.#directories.lookAhead(actor, parent, name)) ??
-      (await view.lookup(actor, parent, name));
+      (await view.lookup(actor, parent, name).catch((error: unknown) => {
+        if (isRockpoolError(error, "NOT_FOUND")) parent.children.delete(name);
+        throw error;
+      }));
     return view.entryOf(view.nodeAt(parent, name, known), known);
   }
 
@@ -124,7 +127,7 @@ export class Tree {
       FAILED_PRECONDITION: kind === "unlink" ? "EBUSY" : "ENOTEMPTY",
       ABORTED: "ESTALE",
     });
-    parent.children.delete(name);
+    this.#view.nodes.unlink(parent, name);
     this.#changed(parent, node);
   }
 
@@ -152,7 +155,7 @@ export class Tree {
         throw error;
       });
     await answering(this.#files.removing(actor, replaced, move), { ABORTED: "ESTALE" });
-    toParent.children.delete(toName);
+    nodes.unlink(toParent, toName);
     if (node !== undefined) nodes.name(node, toParent, toName);
     this.#changed(parent, toParent, node, replaced);
   }

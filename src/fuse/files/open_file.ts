@@ -358,6 +358,7 @@ export class OpenFile implements OpenVersion {
           .keep(spool)
           .catch(() => undefined);
       await removal();
+      this.node.isUnlinked = true;
       this.isRemoved = (await view.refresh(identity, this.node)) === null;
     });
   }

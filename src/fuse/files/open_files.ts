@@ -222,7 +222,7 @@ export class OpenFiles {
     if (known.status.type !== "file") throw new FuseError("ESTALE");
     const node = view.nodeAt(parent, name, known);
     try {
-      const opened = await this.open({ ...actor, isRetry: true }, node, flags);
+      const opened = await this.open({ ...actor, isRetry: true, mayBeRetry: true }, node, flags);
       return { entry: await view.entryOf(node, known), ...opened };
     } catch (error) {
       view.nodes.forget(node.id, 1);

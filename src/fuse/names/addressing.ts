@@ -17,11 +17,12 @@ import type { Node, Nodes } from "./nodes.ts";
 /** How often a node may have moved again before a call reaches it. */
 const MOVES_MAX = 100;
 
-/** The sender of a request. For `isRetry`, see retries.ts. */
+/** The sender of a request. For the flags, see retries.ts. */
 export type Actor = {
   readonly identity: Identity;
   readonly pid: number;
   readonly isRetry: boolean;
+  readonly mayBeRetry: boolean;
 };
 
 export type PathCall<T> = (files: FileSystem, path: Path) => Promise<T>;
@@ -119,6 +120,7 @@ export class Addressing {
       const path = await orNull(this.#cluster.as(asking, (files) => files.sessions.pathOf(node)));
       if (path !== null) return parsePath(path);
     }
+    if (node.isUnlinked) return null;
     const path = node.foundAt ?? node.path;
     const now = await orNull(this.#cluster.as(identity, (files) => files.getStatus(path)));
     if (now?.type !== node.type) return null;

@@ -51,8 +51,8 @@ export class ExternalWrites {
     path: Path,
     node: Node | undefined,
   ): Promise<SeenPath | undefined> {
-    this.#checkPath(path);
     if (node?.type !== "file") return undefined;
+    this.#checkPath(path);
     // `tar` and `find -empty` know the bytes of an empty file without an open.
     const shown = this.#view.lastKnown(node)?.status;
     const isEmpty = shown?.isPersisted === true && shown.lengthBytes === 0;

@@ -53,6 +53,8 @@ export class Node {
   /** How often the kernel was told of it. */
   lookups = 0;
   openCount = 0;
+  /** This mount has removed its name. A descriptor may remain, as of a FIFO. */
+  isUnlinked = false;
   open: OpenVersion | null = null;
   /** The tick of the last change by this mount. */
   changedAt = 0;
@@ -131,7 +133,14 @@ export class Nodes {
     node.parent = parent;
     node.name = name;
     node.foundAt = null;
+    node.isUnlinked = false;
     parent.children.set(name, node);
+  }
+
+  unlink(parent: Node, name: string): void {
+    const node = parent.children.get(name);
+    if (node !== undefined) node.isUnlinked = true;
+    parent.children.delete(name);
   }
 
   /** For a node that the kernel reaches without a name, such as a working directory. */

@@ -17,14 +17,19 @@ const WALKING: ReadonlySet<Operation["kind"]> = new Set([
   "readSymbolicLink",
 ]);
 
-type Failed = { readonly kind: Operation["kind"]; readonly name: string };
+type Failed = { readonly kind: Operation["kind"]; readonly name: string; isWalked: boolean };
 
 export class Retries {
   readonly #byThread = new BoundedMap<number, Failed>(THREADS_MAX);
 
   isRetry({ pid, operation: { kind } }: FuseRequest): boolean {
     const failed = this.#byThread.get(pid);
-    return failed !== undefined && (failed.kind === kind || WALKING.has(kind));
+    return failed?.isWalked === false && (failed.kind === kind || WALKING.has(kind));
+  }
+
+  /** After a repeated path walk, the next request may belong to the same call or to a new one. */
+  mayBeRetry({ pid }: FuseRequest): boolean {
+    return this.#byThread.get(pid) !== undefined;
   }
 
   /**
@@ -35,12 +40,10 @@ export class Retries {
     const { kind } = operation;
     const name = operation.kind === "lookup" ? operation.name : nodeName;
     const failed = this.#byThread.get(pid);
-    if (failed === undefined) {
-      if (code === "ESTALE") this.#byThread.set(pid, { kind, name });
-      return;
-    }
-    const isStatDone = failed.kind !== "readSymbolicLink" && WALKING.has(failed.kind);
-    const isDone = failed.name === name && (failed.kind === kind || isStatDone);
-    if (code !== null || !WALKING.has(kind) || isDone) this.#byThread.delete(pid);
+    if (code === "ESTALE" && failed?.isWalked !== false)
+      this.#byThread.set(pid, { kind, name, isWalked: false });
+    else if (code !== null || !WALKING.has(kind)) this.#byThread.delete(pid);
+    else if (failed?.name === name)
+      failed.isWalked ||= failed.kind === kind || failed.kind === "getAttributes";
   }
 }

@@ -134,8 +134,8 @@ export class View {
    * @throws FuseError ESTALE unless that path still leads to it
    */
   async confirm(actor: Actor, node: Node, options: StatusOptions): Promise<FileStatus> {
-    const { identity, isRetry } = actor;
-    if (!isRetry && this.#isAliased(node)) throw new FuseError("ESTALE");
+    const { identity, mayBeRetry } = actor;
+    if (!mayBeRetry && this.#isAliased(node)) throw new FuseError("ESTALE");
     try {
       const fetch = (files: FileSystem) => this.#fetch(identity, files, node.path, options);
       return this.learn(node, await this.address.byName(actor, [node], fetch)).status;
@@ -170,7 +170,7 @@ export class View {
     const known = this.#known.get(node);
     if (known !== undefined && this.remainingMs(node, known) > 0) return known;
     const asked = this.asking(actor.identity);
-    if (node.openCount === 0) {
+    if (node.openCount === 0 && !node.isUnlinked) {
       const status = await this.address.byName(actor, [node], (files) =>
         files.getStatus(node.path),
       );
