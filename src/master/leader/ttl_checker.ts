@@ -20,6 +20,7 @@ import type { Timer, World } from "../../world/ports.ts";
 import { Turns } from "../../world/turns.ts";
 import { NO_ATTRIBUTES } from "../commands/change.ts";
 import { removalProblem } from "../commands/expire.ts";
+import { movesStoredFile } from "../commands/posix/handover.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { blockerOf, footprintOf, isReserved } from "../commands/store_ops/footprint.ts";
 import type { DirectoryInode, Inode } from "../model/inode.ts";
@@ -298,16 +299,19 @@ export class TtlChecker {
     for (const { path, inode } of removed) {
       const reason = removalProblem(context, path, action);
       if (reason !== null) onEvent({ kind: "ttlRefused", path, reason });
-      else await this.#handOver(inode);
+      else await this.#handOver(inode, action);
     }
     await this.#propose(removed, action, throughMs);
     reclaimer.wake();
   }
 
   /** Waits for no store: a path that still has primaries expires in a later round. */
-  #handOver(inode: Inode): Promise<void> {
+  #handOver(inode: Inode, action: TtlAction): Promise<void> {
     const { state, proposer } = this.#parts;
-    return handOverAll(state.view, [...handoversFor(state.view, inode)], async (command) => {
+    const handovers = [...handoversFor(state.view, inode)].filter(
+      (names) => action === "DELETE" || !movesStoredFile(names),
+    );
+    return handOverAll(state.view, handovers, async (command) => {
       if (blockerOf(state.view, footprintOf(state.view, command)) !== null) return;
       // A read-only mount must not hold up the other TTLs.
       await proposer.propose(SYSTEM, command).catch((error: unknown) => {

@@ -3,7 +3,10 @@
  * commands/posix/handover.ts.
  * @module
  */
-import type { CommandOf } from "../../model/command.ts";
+
+import { RockpoolError } from "../../../common/errors.ts";
+import { movesStoredFile } from "../../commands/posix/handover.ts";
+import type { Command, CommandOf } from "../../model/command.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
 import type { Handover } from "../../model/posix/hard_links.ts";
 
@@ -20,4 +23,20 @@ export async function handOverAll(
   };
   for (let at = 0; at < handovers.length; at += CONCURRENCY)
     await Promise.all(handovers.slice(at, at + CONCURRENCY).map(handOver));
+}
+
+/** @throws RockpoolError FAILED_PRECONDITION when an eviction would have to change the store */
+export function checkEviction(
+  view: NamespaceView,
+  command: Command,
+  handovers: readonly Handover[],
+): void {
+  const change = command.kind === "ifUnchanged" ? command.change : command;
+  const needed = handovers.find(movesStoredFile);
+  if (change.kind !== "remove" || !change.isAlluxioOnly || needed === undefined) return;
+  throw new RockpoolError(
+    "FAILED_PRECONDITION",
+    `Cannot remove ${change.path} from the cluster alone: its hard link ${view.pathOf(needed.heir.id)} is still on its way to the under store`,
+    "Try again when it is persisted",
+  );
 }

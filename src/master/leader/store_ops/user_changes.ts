@@ -23,7 +23,7 @@ import type { Handover } from "../../model/posix/hard_links.ts";
 import { isStoreFailure } from "../leader_error.ts";
 import { type Prepare, type Proposer, SYSTEM } from "../proposer.ts";
 import type { UfsLoader } from "../sync/ufs_loader.ts";
-import { handOverAll } from "./handovers.ts";
+import { checkEviction, handOverAll } from "./handovers.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
 
 /** Maximum number of changes that wait for one under store. */
@@ -78,6 +78,7 @@ export class UserChanges {
       if (isRockpoolError(error)) return; // reported after a read barrier
       throw error;
     }
+    checkEviction(state.view, command, handovers);
     const own = { principal: SYSTEM, operationId: null };
     await handOverAll(state.view, handovers, (handOver) => this.run(own, handOver, () => {}));
   }

@@ -152,3 +152,13 @@ test("links are recognized in the store, also many long ones, and other files ar
   assert.equal((await list(master, "/many")).length, 300);
   await assert.rejects(open("/many/299"), /symbolic link/);
 });
+
+test("an eviction waits for the copy of another name, and leaves both in the store", async () => {
+  const master = setUp();
+  const evict = () => master.fileSystem.remove(root, at("/d"), { ...REMOVE, isAlluxioOnly: true });
+  await master.link("/d/f", "/g");
+  await assert.rejects(evict(), /hard link \/g is still on its way/);
+  await persistNext(master, "data");
+  await evict();
+  assert.deepEqual(["d/f", "g"].map(master.stored), ["data", "data"]);
+});
