@@ -46,6 +46,7 @@ export class FileOutStream extends Writable {
   /** The current chunk. Its streams must end before the file is removed. */
   #current: Promise<unknown> = Promise.resolve();
   #isCompleting = false;
+  #change: Promise<void> | null = null;
   readonly #hasLease: boolean;
   /** The options with which `end` publishes the file. */
   #publication: Publication;
@@ -81,7 +82,7 @@ export class FileOutStream extends Writable {
   /**
    * Has the file take another path when it is completed, in one step. To be called before `end`.
    * @param options `persists`: whether a file of ASYNC_THROUGH is persisted there; default: true
-   * @returns false when that is not possible: rename the complete file then
+   * @deprecated Use `publish`.
    */
   completeAt(
     path: string,
@@ -123,7 +124,13 @@ export class FileOutStream extends Writable {
     return this.#writer.requireBlocks();
   }
 
-  /** Leaves the incomplete file to the caller if the stream fails after others have moved it. */
+  /** Makes the completion wait for a change of the file, and fail with it. */
+  completeAfter(change: Promise<void>): void {
+    change.catch(() => undefined); // the completion reports it
+    this.#change = change;
+  }
+
+  /** @deprecated Has no effect: a stream follows its file when others move it. */
   keepMoved(): void {}
 
   /**
@@ -173,7 +180,7 @@ export class FileOutStream extends Writable {
       await this.#writer.sendRest();
       if (this.destroyed) throw new RockpoolError("CANCELLED", `${this.status.path} was given up`);
       this.#isCompleting = true;
-      await this.#writer.seal();
+      await Promise.all([this.#writer.seal(), this.#change]);
       const status = await this.#writer.complete(publication);
       this.#fate = "complete";
       return status;
