@@ -22,6 +22,7 @@ import { ENCODED } from "../src/rpc/service.ts";
 import { LocalCluster } from "../test/process/local_cluster.ts";
 import {
   cpuMs,
+  figure,
   inParallel,
   numberFlag,
   percentile,
@@ -93,7 +94,8 @@ async function runPhases(cluster: LocalCluster, fleet: Fleet, client: Worker, st
     const master = await work();
     const pid = cluster.pid("master", master);
     await once(client, "message");
-    const times = samples.flatMap(({ changeMs, lookupMs }) => [changeMs, lookupMs]);
+    const spread = (times: readonly number[]) =>
+      [0.5, 0.99, 1].map((share) => figure(percentile(times, share))).join(" / ");
     rows.push({
       phase: name,
       master,
@@ -101,9 +103,8 @@ async function runPhases(cluster: LocalCluster, fleet: Fleet, client: Worker, st
       "CPU, s": (cpuMs(pid) - (cpuBefore.get(pid) ?? 0)) / 1000,
       "memory, MB": privateBytes(pid) / 1e6,
       heartbeats: fleet.heartbeats,
-      "client p50, ms": percentile(times, 0.5),
-      p99: percentile(times, 0.99),
-      longest: Math.max(...times),
+      "mkdir p50 / p99 / max, ms": spread(samples.map(({ changeMs }) => changeMs)),
+      "block lookup, ms": spread(samples.map(({ lookupMs }) => lookupMs)),
       "blocks without location": samples.filter(({ isLocated }) => !isLocated).length,
     });
     console.error(JSON.stringify(rows.at(-1)));
