@@ -23,6 +23,7 @@ import { PLANTED_BUGS } from "./planted_system_bugs.mjs";
 import { reportCoverage } from "./sim_coverage.mjs";
 import "./help.mjs";
 
+const SOURCES = resolve("src");
 const SUBSTITUTES = resolve("test/sim/system/substitutes");
 
 /** In shorter runs the optimizing compiler costs more than it saves. */
@@ -52,10 +53,22 @@ const substitutes = {
   setup({ onResolve }) {
     const filter = new RegExp(`/(${readdirSync(SUBSTITUTES).join("|")})$`);
     onResolve({ filter }, ({ path, importer }) =>
-      importer.startsWith(SUBSTITUTES) ? undefined : { path: `${SUBSTITUTES}/${basename(path)}` },
+      !importer.startsWith(SOURCES) ? undefined : { path: `${SUBSTITUTES}/${basename(path)}` },
     );
   },
 };
+
+/** Limits of the product, lowered so that a few small files reach the code for many and large ones. */
+const SCALED = [
+  ["src/ufs/staging.ts", "INLINE_BYTES_MAX", 1024],
+  ["src/ufs/s3/s3_upload.ts", "PART_BYTES", 2048],
+  ["src/ufs/s3/s3_copy.ts", "PART_BYTES", 2048],
+  ["src/ufs/s3/s3_copy_notes.ts", "PART_BYTES_MIN", 2048],
+].map(([file, name, value]) => ({
+  file,
+  find: new RegExp(`const ${name} = .*;`),
+  replace: `const ${name} = ${value};`,
+}));
 
 function refuse(message) {
   console.error(message);
@@ -76,7 +89,8 @@ function bugNamed(name) {
 
 async function bundle(bug) {
   const outfile = `${folder}/${bug?.name ?? "system"}.mjs`;
-  const plugins = bug === undefined ? [substitutes] : [substitutes, plant(bug)];
+  const [first, ...also] = [...SCALED, ...(bug === undefined ? [] : [bug, ...(bug.also ?? [])])];
+  const plugins = [substitutes, plant({ name: bug?.name ?? "SCALED", also, ...first })];
   const entryPoints = ["test/sim/system/main.ts"];
   await build({ ...nodeTarget, entryPoints, outfile, plugins, sourcemap: false });
   return outfile;
@@ -129,8 +143,8 @@ function showFailure({ seed, setup, rounds, failure, scenario }) {
   );
   if (scenario === undefined)
     console.log(`  For a minimal example add: --seed ${seed} --shrink --trace`);
-  for (const [at, { steps, faults }] of scenario?.rounds.entries() ?? [])
-    for (const item of [...steps, ...faults])
+  for (const [at, { given, tasks, faults }] of scenario?.rounds.entries() ?? [])
+    for (const item of [given, ...tasks, ...faults])
       console.log(`  round ${at + 1}: ${JSON.stringify(item)}`);
 }
 
@@ -141,7 +155,7 @@ function summarize(results) {
       `${Math.round(sum((one) => one.virtualMs) / 60_000)} virtual min, ${Math.round(sum((one) => one.cpuMs) / results.length)} CPU-ms a seed`,
   );
   const keys = [...new Set(results.flatMap(({ counts }) => Object.keys(counts)))].sort();
-  for (const group of ["calls", "faults", "exceptions"]) {
+  for (const group of ["calls", "ok", "faults", "exceptions"]) {
     const counted = keys
       .filter((key) => key.startsWith(group))
       .map((key) => `${key.slice(group.length)} ${sum((one) => one.counts[key])}`);

@@ -135,7 +135,7 @@ export type CommandResult = {
 };
 
 /** A JVM that answers a line of fields with the exit code and the output of a command. */
-class CommandJvm {
+export class CommandJvm {
   readonly #jvm: ChildProcess;
   readonly #lines: AsyncIterator<string>;
   readonly #reader: Interface;

@@ -32,6 +32,9 @@ public final class Interop {
       case "acls":
         new Acls(rest, lines(), protocolOutput()).run();
         break;
+      case "calls":
+        new Calls(rest, lines(), protocolOutput()).run();
+        break;
       default:
         throw new IllegalArgumentException("no program " + args[0]);
     }

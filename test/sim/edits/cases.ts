@@ -10,9 +10,9 @@ import { WRITE_TYPES } from "../../../src/client/file_status.ts";
 import type { FileStatus, FileSystem } from "../../../src/client/file_system.ts";
 import { isRockpoolError } from "../../../src/common/errors.ts";
 import type { SimRandom } from "../random.ts";
-import { Bucket } from "../system/bucket.ts";
 import type { SimulatedCluster } from "../system/cluster.ts";
 import { machine } from "../system/machine/machine.ts";
+import { Bucket } from "../system/stores/bucket.ts";
 
 export type Case = (cluster: SimulatedCluster, random: SimRandom) => Promise<void>;
 
@@ -240,9 +240,9 @@ export const appendsUnderFaults: Case = async (cluster, random) => {
   };
   for (const [round, kind] of random.shuffled(FAULTS).entries()) {
     const fault = { kind, on: "ms", nth: 1 + random.below(30), durationMs: 2500 } as const;
-    cluster.injectFaults({ salt: random.below(1000), steps: [], faults: [fault] });
+    cluster.injectFaults({ salt: random.below(1000), given: {}, tasks: [], faults: [fault] });
     await Promise.all(["a", "b", "c"].map((name) => appender(name + round)));
-    assert.deepEqual(await cluster.heal(), [kind]);
+    assert.deepEqual((await cluster.heal()).faults, [kind]);
   }
   for (const prefix of seen) assertBytes(prefix, expected.subarray(0, prefix.length), "a follower");
   await files.getStatus("/log", { awaitsPersist: true });

@@ -5,10 +5,12 @@
 import "../system/machine/install.ts";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { playLinks } from "../links.ts";
 import { SimRandom } from "../random.ts";
 import { SimulatedCluster } from "../system/cluster.ts";
+import { Dice } from "../system/dice.ts";
 import { Machine, machine } from "../system/machine/machine.ts";
-import { type Setup, scenarioOf } from "../system/scenario.ts";
+import type { Setup } from "../system/scenario.ts";
 import { appendsUnderFaults, type Case, FIXED_CASES, randomEdits } from "./cases.ts";
 
 const RUN_MAX_MS = 10 * 60_000;
@@ -20,7 +22,10 @@ async function simulate(play: Case, seed: number, setup: Partial<Setup>): Promis
   try {
     await machine().run(async () => {
       setTimeout(() => scheduler.fail(new Error("a call hangs")), RUN_MAX_MS);
-      const cluster = await SimulatedCluster.start({ ...scenarioOf(seed).setup, ...setup }, folder);
+      const cluster = await SimulatedCluster.start(
+        { ...new Dice(seed).setup, isNested: false, hasSmallCache: false, ...setup },
+        folder,
+      );
       await play(cluster, new SimRandom(seed));
     });
     console.log(`ok ${play.name}, seed ${seed}`);
@@ -34,11 +39,14 @@ async function simulate(play: Case, seed: number, setup: Partial<Setup>): Promis
 for (const event of ["unhandledRejection", "uncaughtException"])
   process.on(event, (error: Error) => machine().scheduler.fail(error));
 
+const randomLinks: Case = ({ auditor }, random) => playLinks(auditor, random.uint32());
+
 const [count = 2, first = 1] = process.argv.slice(2).map(Number);
 for (const play of first === 1 ? FIXED_CASES : [])
   await simulate(play, 1, { store: "bucket", masters: 1, workers: 2 });
 for (let seed = first; seed < first + count; seed++) {
   const store = seed % 2 === 0 ? "bucket" : "folder";
   await simulate(randomEdits, seed, { store, masters: 1, workers: 2 });
+  await simulate(randomLinks, seed, { store, masters: 1, workers: 2 });
   await simulate(appendsUnderFaults, seed, { store, masters: 3, workers: 2 });
 }

@@ -2,25 +2,42 @@
  * A simulated cluster with its store and its users, as a target of the driver.
  * @module
  */
+
+import { mkdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { connectMasters, connectWorkers } from "../../../src/client/connection/connections.ts";
 import { type ConnectOptions, FileSystem } from "../../../src/client/file_system.ts";
 import { SimRandom } from "../random.ts";
-import { Bucket } from "./bucket.ts";
-import type { Actor, Operation, Result } from "./contract/history.ts";
+import { BLOCK_BYTES } from "./contract/content.ts";
+import {
+  type Actor,
+  type Faults,
+  type Operation,
+  type Result,
+  ROOT,
+  type User,
+} from "./contract/history.ts";
 import { Daemon, S3_PORT, type Site } from "./daemons.ts";
-import type { Store, Target } from "./driver.ts";
-import { Folder } from "./folder.ts";
+import type { Target } from "./driver.ts";
 import { clientFrontEnd, type FrontEnd } from "./front_ends/client.ts";
+import { javaFrontEnd } from "./front_ends/java.ts";
 import { mountFrontEnd } from "./front_ends/mount.ts";
 import { S3_KEY, s3FrontEnd } from "./front_ends/s3.ts";
 import { serveFolder } from "./machine/files.ts";
 import { machine, type Process } from "./machine/machine.ts";
 import { resetConnections, systemError } from "./machine/sockets.ts";
 import { Nemesis } from "./nemesis.ts";
-import { BLOCK_BYTES, type Fault, type Round, type Setup } from "./scenario.ts";
+import type { Fault, Round, Setup } from "./scenario.ts";
+import { Bucket } from "./stores/bucket.ts";
+import { Folder } from "./stores/folder.ts";
+import { offerRules } from "./substitutes/rules.ts";
 import { serveBucket } from "./substitutes/s3_sdk.ts";
 
-type User = { readonly process: Process; frontEnd?: Promise<FrontEnd> };
+const CALL_TIMEOUT_MS = 30_000;
+const SMALL_CACHE_BYTES = 8 * BLOCK_BYTES;
+const ERRNOS = { lost: "ETIMEDOUT", denied: "EACCES", full: "ENOSPC" };
+
+type Program = { readonly process: Process; frontEnd?: Promise<FrontEnd> };
 
 const hosts = (kind: string, count: number) =>
   Array.from({ length: count }, (_, at) => `${kind}${at + 1}`);
@@ -30,20 +47,22 @@ function connect({ masters }: Site, options: Partial<ConnectOptions> = {}): Prom
     masters: masters.map((host) => `${host}:19998`),
     user: "sim",
     blockSizeBytes: BLOCK_BYTES,
-    callTimeoutMs: 30_000,
+    callTimeoutMs: CALL_TIMEOUT_MS,
     ...options,
   });
 }
 
 export class SimulatedCluster implements Target {
-  readonly store: Store;
+  readonly store: Bucket | Folder;
   readonly auditor: FileSystem;
   readonly #setup: Setup;
   readonly #site: Site;
   readonly #masters: readonly Daemon[];
   readonly #workers: readonly Daemon[];
-  readonly #users = new Map<Actor, User>();
-  readonly #nemesis = new Nemesis((fault) => this.#hit(fault));
+  readonly #users = new Map<Actor, Program>();
+  readonly #nemesis: Nemesis;
+  /** The client that this round's faults hit. */
+  #victim: Actor = "external";
 
   private constructor(setup: Setup, site: Site, auditor: FileSystem) {
     this.#setup = setup;
@@ -51,43 +70,55 @@ export class SimulatedCluster implements Target {
     this.auditor = auditor;
     this.#masters = site.masters.map((host) => new Daemon(host, site));
     this.#workers = hosts("worker", setup.workers).map((host) => new Daemon(host, site));
-    this.store = setup.store === "bucket" ? this.#bucket() : this.#folder();
+    this.store = setup.store === "bucket" ? new Bucket(setup) : new Folder(`${site.folder}/store`);
+    this.#nemesis = new Nemesis(this.store, (fault) => this.#hit(fault));
+    if (this.store instanceof Bucket) serveBucket(this.store, this.#nemesis);
+    else this.#serveFolder();
   }
 
-  #bucket(): Store {
-    const bucket = new Bucket(this.#setup);
-    serveBucket(bucket, this.#nemesis);
-    return bucket;
-  }
-
-  #folder(): Store {
-    serveFolder(this.#site.storeUri, (name, paths, apply) =>
+  #serveFolder(): void {
+    serveFolder(`${this.#site.folder}/store`, (name, paths, apply) =>
       this.#nemesis.send({
         label: [name, ...paths].join(" "),
         isChange: /^(link|mkdir|rename|rm|rmdir|unlink)$/.test(name),
+        takesSpace: /^(link|mkdir)$/.test(name),
         apply,
-        error: (kind) => systemError(kind === "lost" ? "ETIMEDOUT" : "EACCES"),
+        error: (kind) => systemError(ERRNOS[kind]),
       }),
     );
-    return new Folder(this.#site.storeUri);
   }
 
-  static async start(setup: Setup, folder: string): Promise<SimulatedCluster> {
-    const storeUri = setup.store === "bucket" ? "s3://bucket/" : `${folder}/store`;
-    const site = { folder, masters: hosts("master", setup.masters), storeUri };
-    const cluster = new SimulatedCluster(setup, site, await connect(site));
+  /** @param isUpgraded it begins under the last release's rules */
+  static async start(setup: Setup, folder: string, isUpgraded = false): Promise<SimulatedCluster> {
+    offerRules(isUpgraded ? "released" : "newest");
+    const storeUri = setup.store === "bucket" ? "s3://bucket" : `${folder}/store`;
+    const site = {
+      folder,
+      masters: hosts("master", setup.masters),
+      rootUri: setup.isNested ? `${folder}/root` : `${storeUri}/`,
+      cacheBytes: setup.hasSmallCache ? SMALL_CACHE_BYTES : 2 ** 30,
+    };
+    const cluster = new SimulatedCluster(setup, site, await connect(site, { via: "mount" }));
+    if (setup.isNested) mkdirSync(site.rootUri);
     for (const daemon of [...cluster.#masters, ...cluster.#workers]) await daemon.format();
     for (const master of cluster.#masters) master.start();
     while (cluster.#masters.every(({ electedMs }) => electedMs < 0)) await sleep(50);
     for (const worker of cluster.#workers) worker.start();
     do await sleep(150);
     while ((await cluster.auditor.workers()).length < setup.workers);
+    if (setup.isNested) await cluster.#mount(storeUri + ROOT);
     return cluster;
   }
 
-  async perform(actor: Actor, operation: Operation): Promise<Result> {
+  #mount(uri: string): Promise<void> {
+    if (this.store instanceof Bucket) this.store.execute("PutObject", { Key: `${ROOT.slice(1)}/` });
+    else mkdirSync(uri);
+    return this.auditor.mount(ROOT, uri);
+  }
+
+  async perform(actor: User, operation: Operation): Promise<Result> {
     const known = this.#users.get(actor);
-    const user: User = known?.process.isAlive ? known : { process: machine().spawn(actor) };
+    const user: Program = known?.process.isAlive ? known : { process: machine().spawn(actor) };
     this.#users.set(actor, user);
     try {
       return await machine().call(user.process, async () => {
@@ -100,20 +131,41 @@ export class SimulatedCluster implements Target {
     }
   }
 
-  async #open(actor: Actor): Promise<FrontEnd> {
+  async #open(actor: User): Promise<FrontEnd> {
     if (actor === "s3") return s3FrontEnd({ host: "worker1", port: S3_PORT, key: S3_KEY });
-    if (actor !== "mount") return clientFrontEnd(await connect(this.#site));
-    const options = { writeType: this.#setup.mountWriteType, comparesWithStore: false };
+    if (actor.startsWith("client"))
+      return clientFrontEnd(
+        await connect(this.#site, { defaults: { mayOverflow: actor === "client1" } }),
+      );
+    if (actor.startsWith("java")) {
+      const auth = { kind: "simple", user: "sim" } as const;
+      const addresses = this.#site.masters.map((host) => `${host}:19998`);
+      const masters = connectMasters({ addresses, auth, callTimeoutMs: CALL_TIMEOUT_MS });
+      return javaFrontEnd({
+        masters,
+        workers: connectWorkers({ auth, silenceMs: CALL_TIMEOUT_MS }),
+      });
+    }
+    const options = {
+      writeType: this.#setup.mountWriteType,
+      comparesWithStore: false,
+      via: "mount",
+    };
     return mountFrontEnd(await connect(this.#site, options), this.#site.folder);
   }
 
-  injectFaults({ salt, faults }: Round): void {
+  injectFaults({ salt, faults, tasks }: Round): void {
+    this.#victim = tasks[0]?.actor ?? "external";
     machine().timing = new SimRandom(salt);
     this.#nemesis.arm(faults);
   }
 
-  heal(): Promise<readonly string[]> {
-    return this.#nemesis.heal();
+  async heal(): Promise<Faults> {
+    const { faults: struck, lateChanges } = await this.#nemesis.heal();
+    const faults = struck.map((kind) =>
+      kind.endsWith("Client") ? `${kind} ${this.#victim}` : kind,
+    );
+    return { faults: this.#setup.hasSmallCache ? [...faults, "smallCache"] : faults, lateChanges };
   }
 
   note(line: string): void {
@@ -123,16 +175,19 @@ export class SimulatedCluster implements Target {
   #hit({ kind, durationMs }: Fault): void {
     const { scheduler, timing } = machine();
     const leader = this.#masters.reduce((a, b) => (b.electedMs > a.electedMs ? b : a));
-    const victim = kind === "killWorker" ? timing.pick(this.#workers) : leader;
-    const { process } = victim;
-    if (kind === "killClient") this.#users.get("client1")?.process.kill();
-    else if (kind === "resetLeader") resetConnections(process);
-    else if (kind === "pauseLeader") {
+    if (kind === "upgrade") {
+      offerRules("newest");
+      for (const master of this.#masters) master.restart(durationMs);
+    }
+    const daemon = kind.endsWith("Worker") ? timing.pick(this.#workers) : leader;
+    const { process } = (kind.endsWith("Client") ? this.#users.get(this.#victim) : daemon) ?? {};
+    if (process?.isAlive !== true) return;
+    if (kind === "killClient") process.kill();
+    else if (kind.startsWith("kill")) daemon.restart(durationMs);
+    else if (kind.startsWith("reset")) resetConnections(process);
+    else if (kind.startsWith("pause")) {
       scheduler.pause(process);
       setTimeout(() => scheduler.resume(process), durationMs);
-    } else if (kind.startsWith("kill") && process.isAlive) {
-      process.kill();
-      setTimeout(() => victim.start(), durationMs);
     }
   }
 }

@@ -18,9 +18,9 @@ import type { Logger } from "../../../src/telemetry/logger.ts";
 import type { Metrics } from "../../../src/telemetry/metrics.ts";
 import { createTelemetry } from "../../../src/telemetry/telemetry.ts";
 import { nodeWorld } from "../../../src/world/node_world.ts";
+import { BLOCK_BYTES } from "./contract/content.ts";
 import { S3_KEY } from "./front_ends/s3.ts";
 import { machine, type Process } from "./machine/machine.ts";
-import { BLOCK_BYTES } from "./scenario.ts";
 import { SEGMENT_BYTES } from "./substitutes/thread_port.ts";
 
 export const S3_PORT = 39999;
@@ -30,12 +30,13 @@ const NO_METRICS = new Proxy({} as Metrics, { get: () => () => 0 });
 export type Site = {
   readonly folder: string;
   readonly masters: readonly string[];
-  readonly storeUri: string;
+  readonly rootUri: string;
+  readonly cacheBytes: number;
 };
 
 const journalAddress = (host: string) => `${host}:19200`;
 
-function configure(host: string, { folder, masters, storeUri }: Site): Configuration {
+function configure(host: string, { folder, masters, rootUri, cacheBytes }: Site): Configuration {
   const properties = {
     "alluxio.home": `${folder}/${host}`,
     "alluxio.conf.dir": `${folder}/${host}`,
@@ -43,15 +44,16 @@ function configure(host: string, { folder, masters, storeUri }: Site): Configura
     "alluxio.master.embedded.journal.addresses": masters.map(journalAddress).join(),
     "alluxio.master.embedded.journal.heartbeat.interval": "300ms",
     "alluxio.master.embedded.journal.election.timeout.min": "1200ms",
-    "alluxio.master.mount.table.root.ufs": storeUri,
+    "alluxio.master.mount.table.root.ufs": rootUri,
     "alluxio.master.persistence.scheduler.interval": "200ms",
     "alluxio.security.login.username": "sim",
     "alluxio.security.group.mapping.class": "IdentityUserGroupsMapping",
     "alluxio.underfs.s3.endpoint": "http://127.0.0.1",
     "alluxio.user.block.size.bytes.default": String(BLOCK_BYTES),
     "alluxio.worker.tieredstore.level0.dirs.path": `${folder}/${host}`,
-    "alluxio.worker.tieredstore.level0.dirs.quota": "1GB",
+    "alluxio.worker.tieredstore.level0.dirs.quota": String(cacheBytes),
     "rockpool.s3.port": String(S3_PORT),
+    "rockpool.worker.reader.processes": "0",
     "s3a.accessKeyId": "-",
     "s3a.secretKey": "-",
   };
@@ -97,6 +99,11 @@ export class Daemon {
     const create = this.#site.masters.includes(name) ? createMasterDaemon : createWorkerDaemon;
     this.process = machine().spawn(name);
     machine().after(0, "start", () => create(this.#context()).start(), this.process);
+  }
+
+  restart(downMs: number): void {
+    this.process.kill();
+    setTimeout(() => this.start(), downMs);
   }
 
   #context(): DaemonContext {

@@ -8,7 +8,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { SimulatedCluster } from "./cluster.ts";
 import { ContractError, Driver } from "./driver.ts";
 import { Machine, machine } from "./machine/machine.ts";
-import { type Scenario, scenarioOf } from "./scenario.ts";
+import { scenarioOf } from "./plots.ts";
+import type { Scenario } from "./scenario.ts";
 import { shrink } from "./shrink.ts";
 
 type Order = {
@@ -26,11 +27,12 @@ async function simulate({ seed, setup, rounds }: Scenario, isTraced = false) {
   const { scheduler } = new Machine(seed);
   const folder = mkdtempSync(`${order.folder}/`);
   if (isTraced) scheduler.onLine = (line) => line.includes(" · ") || console.error(line);
+  const isUpgraded = rounds[0]?.faults[0]?.kind === "upgrade";
   let driver: Driver | undefined;
   const failure = await machine()
     .run(async () => {
       setTimeout(() => scheduler.fail(new ContractError("live", "a call hangs")), RUN_MAX_MS);
-      driver = new Driver(await SimulatedCluster.start(setup, folder), order.without);
+      driver = new Driver(await SimulatedCluster.start(setup, folder, isUpgraded), order.without);
       await driver.play(rounds);
     })
     .then(

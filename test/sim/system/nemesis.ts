@@ -4,47 +4,54 @@
  * @module
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { type Call, type Faults, FILES, storedAt } from "./contract/history.ts";
 import { machine } from "./machine/machine.ts";
 import type { Fault, FaultKind } from "./scenario.ts";
+import type { Store } from "./stores/store.ts";
 
 export type StoreRequest<T> = {
   readonly label: string;
   readonly isChange: boolean;
+  readonly takesSpace: boolean;
   readonly apply: () => T;
-  /** The store's error for a missing answer or a missing permission. */
-  readonly error: (kind: "lost" | "denied") => Error;
+  /** The store's error for a missing answer, a missing permission or a lack of space. */
+  readonly error: (kind: "lost" | "denied" | "full") => Error;
 };
 
 /** Time for restarts, elections and registrations after the last fault. */
 const RECOVERY_MS = 2500;
 
 export class Nemesis {
+  readonly #store: Store;
   readonly #hitProcess: (fault: Fault) => void;
   #armed: readonly Fault[] = [];
   #struck: FaultKind[] = [];
+  #lateChanges: Call<"external">[] = [];
   #counts = { request: 0, change: 0 };
   readonly #untilMs = new Map<FaultKind, number>();
 
-  constructor(hitProcess: (fault: Fault) => void) {
+  constructor(store: Store, hitProcess: (fault: Fault) => void) {
+    this.#store = store;
     this.#hitProcess = hitProcess;
   }
 
   arm(faults: readonly Fault[]): void {
     this.#armed = faults;
     this.#struck = [];
+    this.#lateChanges = [];
     this.#counts = { request: 0, change: 0 };
     for (const fault of faults)
       if (fault.on === "ms")
         setTimeout(() => this.#armed === faults && this.#strike(fault), fault.nth);
   }
 
-  async heal(): Promise<readonly FaultKind[]> {
+  async heal(): Promise<Faults> {
     this.#armed = [];
     const endsMs = [...this.#untilMs].map(
-      ([kind, untilMs]) => untilMs + (/Leader|Worker|outage/.test(kind) ? RECOVERY_MS : 10),
+      ([kind, untilMs]) => untilMs + (/Leader|Worker|outage|upgrade/.test(kind) ? RECOVERY_MS : 10),
     );
     await sleep(Math.max(0, ...endsMs) - performance.now());
-    return this.#struck;
+    return { faults: this.#struck, lateChanges: this.#lateChanges };
   }
 
   #strike(fault: Fault): void {
@@ -64,8 +71,30 @@ export class Nemesis {
     return due;
   }
 
+  #applyLate<T>(apply: () => T): T {
+    const storeBefore = this.#store.contents();
+    const result = apply();
+    const [storeAfter, startMs] = [this.#store.contents(), performance.now()];
+    for (const path of FILES) {
+      const content = storedAt(storeAfter, path);
+      if (content === storedAt(storeBefore, path)) continue;
+      this.#lateChanges.push({
+        actor: "external",
+        kind: "external",
+        path,
+        content,
+        outcome: "ok",
+        startMs,
+        endMs: startMs,
+        storeBefore,
+        storeAfter,
+      });
+    }
+    return result;
+  }
+
   /** Carries a request to the store, where it takes effect even if its sender has died. */
-  send<T>({ label, isChange, apply, error }: StoreRequest<T>): Promise<T> {
+  send<T>({ label, isChange, takesSpace, apply, error }: StoreRequest<T>): Promise<T> {
     const { current: sender, harness, timing, scheduler } = machine();
     const due = this.#due(isChange);
     const lasting = (kind: FaultKind) => due.find((fault) => fault.kind === kind)?.durationMs ?? 0;
@@ -79,10 +108,14 @@ export class Nemesis {
         reply(failure.message.split(":")[0] ?? "", () => reject(failure));
       if (isOn("outage") || lasting("lostRequest") > 0) return fail(error("lost"));
       if (isOn("rejection") && isChange) return fail(error("denied"));
+      if (isOn("fullStore") && takesSpace) return fail(error("full"));
       if (lasting("lateRequest") > 0) fail(error("lost"));
       const arrive = () => {
         try {
-          const result = apply();
+          const isOrphan =
+            lasting("slowRequest") > 0 &&
+            this.#struck.some((kind) => /(kill|pause)Leader/.test(kind));
+          const result = lasting("lateRequest") > 0 || isOrphan ? this.#applyLate(apply) : apply();
           if (lasting("lostReply") > 0) throw error("lost");
           reply("done", () => resolve(result));
         } catch (failure) {

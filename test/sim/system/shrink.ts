@@ -1,5 +1,5 @@
 /**
- * Shrinks a failing scenario by removing rounds, steps and faults while it still fails.
+ * Shrinks a failing scenario by removing rounds, tasks and faults while it still fails.
  * @module
  */
 import type { Scenario } from "./scenario.ts";
@@ -32,7 +32,7 @@ export async function shrink(
     const adoptRound = (change: Partial<typeof round>) =>
       adopt({ rounds: smallest.rounds.with(at, { ...round, ...change }) });
     const faults = await minimal(round.faults, (fewer) => adoptRound({ faults: fewer }));
-    await minimal(round.steps, (steps) => adoptRound({ faults, steps }));
+    await minimal(round.tasks, (tasks) => adoptRound({ faults, tasks }));
   }
   return smallest;
 }

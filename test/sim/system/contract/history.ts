@@ -2,129 +2,165 @@
  * The vocabulary of the contract: operations, and the record of a round as its users saw it.
  * @module
  */
-import type { WriteType } from "../../../../src/client/file_status.ts";
+import type { TtlAction, WriteType } from "../../../../src/client/file_status.ts";
+import { ABSENT, type Content } from "./content.ts";
 
 /** Few names, so that operations collide. The root is a bucket of the S3 API. */
 export const ROOT = "/box";
 export const DIRECTORIES = [`${ROOT}/d`, `${ROOT}/e`];
 export const FILES = [...DIRECTORIES, ROOT].flatMap((parent) => [`${parent}/x`, `${parent}/y`]);
+export const PATHS = [...DIRECTORIES, ...FILES];
 
-/** A unique version such as "v7:100" (number and length), or one of the constants below. */
-export type Content = string;
-export const ABSENT = "absent";
-export const INCOMPLETE = "incomplete";
-export const EMPTY = "empty";
-/** Bytes that nobody has written as one file. */
-export const TORN = "torn";
-export const UNREADABLE = "unreadable";
+type Data = { content: Content; writeType: WriteType };
+/** The caller first reads the file, and changes it only if it is still the same. */
+type Condition = { ifUnchanged?: boolean };
 
-export const isVersion = (content: Content) => /^v\d+:\d{1,5}$/.test(content);
+type Arguments = {
+  write: Data &
+    Condition & {
+      mode: "create" | "overwrite" | "staged";
+      /** How long the file stays open, half written. */
+      openMs: number;
+      /** The writer gives up after the first half. */
+      aborts?: boolean;
+      /** Through S3: as a multipart upload, and with user metadata. */
+      inParts?: boolean;
+      hasMetadata?: boolean;
+      /** ASYNC_THROUGH: the persistence wait time. */
+      waitMs?: number;
+    };
+  append: Data & { isLocked?: boolean };
+  patch: Data & { atCell: number; truncates: boolean };
+  rename: { to: string; overwrites: boolean; persists?: boolean };
+  link: { to: string };
+  symlink: { target: string; writeType: WriteType };
+  delete: Condition & { isRecursive?: boolean; isUnchecked?: boolean };
+  mkdir: { writeType: WriteType };
+  chmod: { bits: number; by: "attribute" | "acl" | "posix" };
+  /** Sets an extended attribute, or with "" removes it. */
+  label: { label: string };
+  expire: { action: TtlAction };
+  lock: { isShared: boolean };
+  read: { openMs?: number };
+  /** Puts a file into the store, or with ABSENT deletes one. */
+  external: { content: Content };
+} & Record<
+  /** `list` looks for a file in the listing of its directory. `persist` waits, as fsync does. */
+  "list" | "sync" | "free" | "persist" | "evict" | "remount" | "unlock",
+  unknown
+>;
 
-export function bytesOf(content: Content): Buffer {
-  return Buffer.alloc(Number(content.split(":")[1] ?? 0), `${content};`);
-}
+export type Kind = keyof Arguments;
+export type Operation<K extends Kind = Kind> = {
+  [One in K]: Readonly<{ kind: One; path: string } & Arguments[One]>;
+}[K];
 
-export function contentOf(bytes: Uint8Array): Content {
-  if (bytes.length === 0) return EMPTY;
-  const [tag = ""] = Buffer.from(bytes).toString().split(";", 1);
-  return isVersion(tag) && bytesOf(tag).equals(bytes) ? tag : TORN;
-}
-
-export type Write = {
-  readonly kind: "write";
-  readonly path: string;
-  readonly content: Content;
-  readonly writeType: WriteType;
-  readonly mode: "create" | "inPlace" | "staged";
-  /** How long the file stays open, half written. */
-  readonly openMs: number;
-  /** The writer gives up after the first half. */
-  readonly aborts: boolean;
-};
-
-export type Operation =
-  | Write
-  | ({ readonly path: string } & (
-      | { readonly kind: "rename"; readonly to: string; readonly overwrites: boolean }
-      | { readonly kind: "delete"; readonly isUnchecked: boolean }
-      | { readonly kind: "externalWrite"; readonly content: Content }
-      | { readonly kind: "externalDelete" | "expire" | "evict" }
-      | { readonly kind: "read" | "list" | "sync" | "free" | "persist" | "mkdir" | "chmod" }
-    ));
-
-export type Actor = "client1" | "client2" | "s3" | "mount" | "external";
+export type User = `${"client" | "java" | "mount"}${1 | 2}` | "s3";
+export type Actor = User | "external";
 
 export type Result = {
   /** "rejected" is a definite answer; "unknown" is a timeout, an outage or a killed caller. */
   readonly outcome: "ok" | "rejected" | "unknown";
   readonly error?: string;
-  /** A read has seen one of these. */
+  /** A read, or the one before a conditional change, has seen one of these. */
   readonly seen?: readonly Content[];
+  readonly isListed?: boolean;
 };
 
-export type Call = Operation &
+export type Stored = ReadonlyMap<string, Content>;
+
+export type Call<K extends Kind = Kind> = Operation<K> &
   Result & {
     readonly actor: Actor;
     readonly startMs: number;
     readonly endMs: number;
-    /** The store's content at `path` when the call began, and when it ended. */
-    readonly storedBefore: Content;
-    readonly storedAfter: Content;
+    /** The store when the call began, and when it ended. */
+    readonly storeBefore: Stored;
+    readonly storeAfter: Stored;
   };
 
 export type Entry = {
-  readonly id: bigint;
+  /** Changes whenever the file is replaced or edited. */
+  readonly version: string;
+  /** The same for all hard links of a file. */
+  readonly node: string;
   readonly content: Content;
   readonly persistence: string;
+  readonly bits: number;
+  readonly label: string;
+  readonly hasMetadata: boolean;
 };
 
-/** Files by path, while nothing is going on. */
+/** Files and directories by path, while nothing is going on. */
 export type Snapshot = {
   readonly namespace: ReadonlyMap<string, Entry>;
-  readonly store: ReadonlyMap<string, Content>;
+  readonly store: Stored;
 };
 
-export type History = {
+export type Faults = {
+  /** Kinds of the faults that have occurred. */
+  readonly faults: readonly string[];
+  /** Changes by requests that reached the store after their senders had given up. */
+  readonly lateChanges: readonly Call<"external">[];
+};
+
+export type History = Faults & {
   /** Whether the store enforces conditions on replacing and deleting. */
   readonly isConditional: boolean;
-  /** Whether a renamed file gets another version, as in a bucket that encrypts with keys. */
-  readonly changesEtags: boolean;
+  readonly renamesByCopy: boolean;
 
   readonly before: Snapshot;
   readonly calls: readonly Call[];
-  /** Kinds of the faults that have occurred. */
-  readonly faults: readonly string[];
+  /** Side effects that exceptions permit. */
+  readonly implied?: readonly Call[];
   /** After the faults have ended and background work is done. */
   readonly settled: Snapshot;
   /** After a metadata sync on top of that. */
   readonly synced: Snapshot;
 };
 
+export type Finding = {
+  readonly path: string;
+  readonly content: Content;
+  readonly message: string;
+};
+
 export const isWithin = (path: string, top: string) => path === top || path.startsWith(`${top}/`);
-export const isThrough = ({ writeType }: Write) => /^(CACHE_)?THROUGH$/.test(writeType);
-export const overlap = (a: Call, b: Call) => a.startMs <= b.endMs && b.startMs <= a.endMs;
+export const isThrough = (writeType: WriteType) => /^(CACHE_)?THROUGH$/.test(writeType);
+export const isExternal = (call: Call): call is Call<"external"> => call.kind === "external";
+export const storedAt = (store: Stored, path: string) => store.get(path) ?? ABSENT;
 export const contentAt = ({ namespace }: Snapshot, path: string) =>
   namespace.get(path)?.content ?? ABSENT;
 
-export function changes(call: Call, path: string): boolean {
-  if (call.kind === "rename") return isWithin(path, call.path) || isWithin(path, call.to);
-  return /write|delete|expire|evict/i.test(call.kind) && isWithin(path, call.path);
-}
+/** The time until which a call can have effects. */
+export const deadlineOf = ({ outcome, kind, endMs }: Call) =>
+  outcome === "unknown" || kind === "expire" || kind === "external" ? Infinity : endMs;
 
-/** A path and those that renames connect it with. */
-export function aliasesOf({ calls }: History, path: string): string[] {
+/** Whether another call may take effect during this one. */
+export const rivals = (call: Call) => (other: Call) =>
+  other !== call && other.startMs <= call.endMs && deadlineOf(other) >= call.startMs;
+
+/** A path and those that renames and links connect it with. */
+export function aliasesOf({ calls, before }: Pick<History, "calls" | "before">, path: string) {
   const paths = new Set([path]);
-  for (const known of paths)
+  for (const known of paths) {
+    for (const [other, { node }] of before.namespace)
+      if (node === before.namespace.get(known)?.node) paths.add(other);
     for (const call of calls) {
-      if (call.kind !== "rename") continue;
+      if (!("to" in call)) continue;
       if (isWithin(known, call.path)) paths.add(known.replace(call.path, call.to));
       if (isWithin(known, call.to)) paths.add(known.replace(call.to, call.path));
     }
+  }
   return [...paths];
 }
 
-/** Calls that may have changed the file at a path, under any of its names. */
-export function changesOf(history: History, path: string): Call[] {
+/** Calls on the file at a path, under any of its names. */
+export function callsOn(history: Pick<History, "calls" | "before">, path: string): Call[] {
   const aliases = aliasesOf(history, path);
-  return history.calls.filter((call) => aliases.some((alias) => changes(call, alias)));
+  return history.calls.filter((call) => aliases.some((alias) => isWithin(alias, call.path)));
+}
+
+export function changesOf(history: History, path: string): Call[] {
+  return callsOn(history, path).filter(({ kind }) => !/read|list|sync|free|lock/.test(kind));
 }

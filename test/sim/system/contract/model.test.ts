@@ -1,102 +1,148 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { exceptionFor } from "./exceptions.ts";
-import { ABSENT, type Call, type History, type Operation, type Snapshot, TORN } from "./history.ts";
-import { breachesOf } from "./model.ts";
+import { bytesOf, contentOf, patched, TORN } from "./content.ts";
+import { judge } from "./exceptions.ts";
+import type { Actor, Call, History, Operation, Result, Snapshot } from "./history.ts";
 
 const [X, Y] = ["/box/x", "/box/y"] as const;
-const [OLD, NEW] = ["v1:100", "v2:100"] as const;
+const [OLD, NEW] = ["1a1b", "2a2b"] as const;
 const WRITE = {
   kind: "write",
   path: X,
   content: NEW,
-  writeType: "THROUGH",
+  writeType: "ASYNC_THROUGH",
   mode: "staged",
   openMs: 0,
-  aborts: false,
 } as const;
 
 function persisted(files: Record<string, string>): Snapshot {
   const store = new Map(Object.entries(files));
   const entries = [...store].map(
-    ([path, content]) => [path, { id: 1n, content, persistence: "PERSISTED" }] as const,
+    ([path, content]) =>
+      [
+        path,
+        {
+          version: "1",
+          node: path,
+          content,
+          persistence: "PERSISTED",
+          bits: 0,
+          label: "",
+          hasMetadata: false,
+        },
+      ] as const,
   );
   return { store, namespace: new Map(entries) };
 }
 
-function call(startMs: number, operation: Operation, more: Partial<Omit<Call, "kind">> = {}): Call {
+const BEFORE = persisted({ [X]: OLD });
+
+/** Takes 10 ms, and leaves the store as it is. */
+function call(
+  startMs: number,
+  operation: Operation,
+  more: Partial<Result & { actor: Actor; endMs: number }> = {},
+): Call {
+  const { store } = BEFORE;
   return {
-    ...operation,
     actor: "client1",
     outcome: "ok",
     startMs,
     endMs: startMs + 10,
-    storedBefore: OLD,
-    storedAfter: NEW,
+    storeBefore: store,
+    storeAfter: store,
+    ...operation,
     ...more,
   };
 }
 
-function round(calls: Call[], after: Record<string, string>): History {
+function broken(calls: Call[], after: Record<string, string>, more: Partial<History> = {}): string {
   const synced = persisted(after);
-  return {
+  const { breaches } = judge({
     isConditional: true,
-    changesEtags: false,
-    before: persisted({ [X]: OLD }),
+    renamesByCopy: false,
+    before: BEFORE,
     calls,
     faults: ["killLeader"],
+    lateChanges: [],
     settled: synced,
     synced,
-  };
+    ...more,
+  });
+  return [...new Set(breaches.map(({ rule }) => rule))].join();
 }
 
-const broken = (history: History) => [...new Set(breachesOf(history).map(({ rule }) => rule))];
 const read = (startMs: number, content: string) =>
   call(startMs, { kind: "read", path: X }, { seen: [content] });
+const append = (content: string) =>
+  ({ kind: "append", path: X, content, writeType: "ASYNC_THROUGH" }) as const;
 
-test("a read may see the old version during an overwrite, but not after it, and never a mix", () => {
-  const withRead = (one: Call) => broken(round([call(0, WRITE), one], { [X]: NEW }));
-  assert.deepEqual(withRead(read(5, OLD)), []);
-  assert.deepEqual(withRead(read(20, OLD)), ["current"]);
-  assert.deepEqual(withRead(read(5, TORN)), ["current"]);
+test("a content names its bytes exactly", () => {
+  const content = patched(OLD, { atCell: 3, content: "17a", truncates: false });
+  assert.equal(contentOf(bytesOf(content)), "1a1b_17a");
+  assert.equal(contentOf(bytesOf(content).subarray(0, -1)), TORN);
 });
 
-test("a rename without an answer may leave its file at either name, but not at none", () => {
-  const calls = [
-    call(0, { kind: "rename", path: X, to: Y, overwrites: false }, { outcome: "unknown" }),
+test("a read may see the old version during an overwrite, but not once the new one was seen", () => {
+  const withReads = (...reads: Call[]) =>
+    broken([call(0, WRITE, { endMs: 50 }), ...reads], { [X]: NEW });
+  assert.equal(withReads(read(5, OLD), read(20, NEW)), "");
+  assert.equal(withReads(read(5, NEW), read(20, OLD)), "linearizable");
+  assert.equal(withReads(read(60, OLD)), "linearizable");
+  assert.equal(withReads(read(5, "2a1b")), "linearizable");
+});
+
+test("a rename without an answer may leave its file at either name, and a rejected one at the old", () => {
+  const rename = { kind: "rename", path: X, to: Y, overwrites: false } as const;
+  const [unknown, rejected] = [
+    call(0, rename, { outcome: "unknown" }),
+    call(0, rename, { outcome: "rejected" }),
   ];
-  assert.deepEqual(broken(round(calls, { [X]: OLD })), []);
-  assert.deepEqual(broken(round(calls, { [Y]: OLD })), []);
-  assert.deepEqual(broken(round(calls, {})), ["retained"]);
+  assert.equal(broken([unknown], { [X]: OLD }), "");
+  assert.equal(broken([unknown], { [Y]: OLD }), "");
+  assert.equal(broken([unknown], {}), "linearizable");
+  assert.equal(broken([rejected], { [X]: OLD }), "");
+  assert.equal(broken([rejected], { [Y]: OLD }), "linearizable");
+  assert.equal(broken([rejected], { [X]: OLD }, { faults: [] }), "linearizable");
+});
+
+test("appends arrive once, in order, and under all names", () => {
+  const calls = [
+    call(0, { kind: "link", path: X, to: Y }),
+    call(20, append("3a")),
+    call(40, append("4a")),
+  ];
+  const endingIn = (x: string, y = x) => broken(calls, { [X]: OLD + x, [Y]: OLD + y });
+  assert.equal(endingIn("3a4a"), "");
+  for (const end of ["4a3a", "3a", "3a3a4a"]) assert.equal(endingIn(end), "linearizable");
+  assert.equal(endingIn("3a4a", ""), "linearizable");
+});
+
+test("a lock passes on only when its holder has stalled, who then cannot write", () => {
+  const lock = { kind: "lock", path: X, isShared: false } as const;
+  const both = [call(0, lock, { actor: "mount1" }), call(20, lock, { actor: "mount2" })];
+  const late = call(40, { ...append("3a"), isLocked: true }, { actor: "mount1" });
+  const stalled = { faults: ["pauseClient mount1"] };
+  assert.equal(broken(both, { [X]: OLD }), "linearizable");
+  assert.equal(broken(both, { [X]: OLD }, stalled), "");
+  assert.equal(broken([...both, late], { [X]: `${OLD}3a` }, stalled), "linearizable");
 });
 
 test("the store must have an acknowledged write-through, and agree with the namespace", () => {
-  assert.deepEqual(broken(round([call(0, WRITE, { storedAfter: OLD })], { [X]: NEW })), [
-    "durable",
-  ]);
-  const idle = round([], { [X]: OLD });
-  assert.deepEqual(broken({ ...idle, synced: { ...idle.synced, store: new Map() } }), [
-    "converged",
-  ]);
-  assert.deepEqual(broken({ ...idle, settled: persisted({}) }), ["stable"]);
+  assert.equal(broken([call(0, { ...WRITE, writeType: "THROUGH" })], { [X]: NEW }), "durable");
+  assert.equal(broken([], { [X]: OLD }, { synced: { ...BEFORE, store: new Map() } }), "converged");
+  assert.equal(broken([], { [X]: OLD }, { settled: persisted({}) }), "stable");
 });
 
-test("a delete may take a newer external file only by a named exception, and not for long", () => {
-  const excuses = (writtenMs: number, without: string[] = []) => {
-    const history = round(
+test("an overwrite may take an earlier external file, but not a later one", () => {
+  const writtenAt = (ms: number) =>
+    broken(
       [
-        call(
-          0,
-          { kind: "delete", path: X, isUnchecked: false },
-          { endMs: 9000, storedAfter: ABSENT },
-        ),
-        call(writtenMs, { kind: "externalWrite", path: X, content: NEW }, { actor: "external" }),
+        call(20, WRITE),
+        call(ms, { kind: "external", path: X, content: "3a" }, { actor: "external" }),
       ],
-      {},
+      { [X]: NEW },
     );
-    return breachesOf(history).map((breach) => exceptionFor(breach, history, without));
-  };
-  assert.deepEqual(excuses(100), ["changeByName"]);
-  assert.deepEqual(excuses(100, ["changeByName"]), [undefined]);
-  assert.deepEqual(excuses(8000), [undefined]);
+  assert.equal(writtenAt(0), "");
+  assert.equal(writtenAt(50), "retained");
 });

@@ -1,252 +1,356 @@
 /**
- * The reference model: docs/semantics.md without its exceptions, which exceptions.ts lists. It
- * knows only what users can see, so it judges simulated and real clusters alike.
- *
- * Each path is a register. A call puts a content there at some moment between its start and its
- * end, or at any later one if its outcome is unknown. A rejected call changes nothing.
+ * The reference model: docs/semantics.md as a sequential file system. A call consists of one or a
+ * few atomic steps. A rejected call changes nothing, and one without an answer may stop at any step.
  * @module
  */
+import { dirname, resolve } from "node:path/posix";
+import type { WriteType } from "../../../../src/client/file_status.ts";
 import {
   ABSENT,
+  type Content,
+  DIRECTORY,
+  EMPTY,
+  halvesOf,
+  INCOMPLETE,
+  isData,
+  patched,
+  symlinkTo,
+  targetOf,
+} from "./content.ts";
+import {
   aliasesOf,
   type Call,
-  type Content,
-  changesOf,
-  contentAt,
-  FILES,
+  DIRECTORIES,
   type History,
-  INCOMPLETE,
+  isExternal,
   isThrough,
-  isVersion,
-  isWithin,
-  type Write,
+  ROOT,
+  rivals,
+  storedAt,
 } from "./history.ts";
+import {
+  contentIn,
+  type File,
+  hasParent,
+  pathsWhere,
+  put,
+  type State,
+  treeOf,
+  update,
+  without,
+  withParent,
+} from "./state.ts";
 
-export type Rule = keyof typeof RULES;
-type Finding = {
-  readonly path: string;
-  readonly content: Content;
-  readonly message: string;
-  /** The call that has seen it; none for the state at the end of the round. */
-  readonly call?: Call;
-};
-export type Breach = Finding & { readonly rule: Rule };
+/** Returns the possible next states; none if the step cannot succeed in this one. */
+export type Step = (state: State) => readonly State[];
 
-type Span = { readonly startMs: number; readonly endMs: number };
-/** A content that a path may have got within a span. A certain effect ends all earlier ones. */
-type Effect = Span & {
-  readonly content: Content;
-  readonly isCertain: boolean;
-  readonly expiresMs?: number;
-};
+const idOf = ({ actor, startMs }: Call) => `${actor}@${startMs}`;
+const isOnMount = ({ actor }: Call) => actor.startsWith("mount");
+const only =
+  (holds: (state: State) => boolean): Step =>
+  (state) =>
+    holds(state) ? [state] : [];
+const maybe =
+  (step: Step): Step =>
+  (state) => [...step(state), state];
+const atomically =
+  (...steps: Step[]): Step =>
+  (state) =>
+    steps.reduce<readonly State[]>((states, step) => states.flatMap(step), [state]);
 
-const NEVER = Number.POSITIVE_INFINITY;
-const END: Span = { startMs: Number.MAX_VALUE, endMs: Number.MAX_VALUE };
+const exists = (path: string) => only((state) => state[path] !== undefined);
+const isFree = (path: string) => only((state) => state[path] === undefined);
+const makesParent = (path: string) => maybe((state) => [withParent(state, path)]);
+const isAsSeen = ({ path, seen }: Call) =>
+  only((state) => seen?.includes(contentIn(state, path)) ?? true);
 
-const deadlineOf = (call: Call) =>
-  call.outcome === "unknown" || call.kind === "expire" ? NEVER : call.endMs;
+/** A step that needs a file at a path. */
+const on =
+  (path: string, step: (state: State, file: File) => readonly State[]): Step =>
+  (state) =>
+    state[path] === undefined ? [] : step(state, state[path]);
 
-/** Whether another call may take effect during this one. */
-const rivals = (call: Call) => (other: Call) =>
-  other !== call &&
-  other.startMs <= call.endMs &&
-  (other.actor === "external" || deadlineOf(other) >= call.startMs);
+function fallbacksAfter(former: File | undefined): Content[] {
+  if (former === undefined) return [ABSENT];
+  return [former.content, ...former.fallbacks].filter((content) => content !== INCOMPLETE);
+}
 
-/** Whether a staged write certainly finds a file, which readers then see until it is replaced. */
-function isStagedBeside(history: History, { mode, path }: Write): boolean {
-  return (
-    mode === "staged" &&
-    isVersion(contentAt(history.before, path)) &&
-    changesOf(history, path).length === 1
+function fallbacksOf(writeType: WriteType, former: File | undefined): Content[] {
+  if (isThrough(writeType)) return [];
+  return writeType === "MUST_CACHE" ? [ABSENT] : fallbacksAfter(former);
+}
+
+function written(call: Call<"write">, former: File | undefined): File {
+  const { content, writeType, hasMetadata = false } = call;
+  const handles = former?.handles ?? [];
+  return {
+    content,
+    node: idOf(call),
+    fallbacks: fallbacksOf(writeType, former),
+    hasMetadata,
+    handles,
+  };
+}
+
+/** A staged file has no name until it replaces its target. */
+function stagedWrite(call: Call<"write">): Step[] {
+  const { path, mode } = call;
+  if (call.outcome === "rejected" || call.aborts) return [makesParent(path)];
+  const publish: Step = (state) => [put(state, path, written(call, state[path]))];
+  return [
+    makesParent(path),
+    atomically(mode === "create" ? isFree(path) : isAsSeen(call), publish),
+  ];
+}
+
+/** The lease follows renames, and ends with a delete or another overwrite. */
+function leasedWrite(call: Call<"write">): Step[] {
+  const { path, mode } = call;
+  const lease = idOf(call);
+  const leased = (state: State) => pathsWhere(state, (file) => file.lease === lease);
+  const open: Step = (state) => {
+    const former = state[path];
+    if (former !== undefined && mode === "create") return [];
+    const created = { content: INCOMPLETE, node: lease, fallbacks: fallbacksAfter(former) };
+    const kept = former?.content === INCOMPLETE ? undefined : former;
+    return [put(state, path, { ...(kept ?? created), lease })];
+  };
+  const publish: Step = (state) =>
+    leased(state).map((at) => {
+      const created = state[at]?.content === INCOMPLETE ? state[at] : {};
+      return put(state, at, { ...created, ...written(call, state[at]) });
+    });
+  const abort: Step = (state) => {
+    const [at = ""] = leased(state);
+    return contentIn(state, at) === INCOMPLETE ? evict(at, lease)(state) : [state];
+  };
+  if (call.outcome === "ok") return [makesParent(path), open, publish];
+  const mayPublish = call.outcome === "unknown" && !call.aborts;
+  // Alluxio's client leaves its incomplete file behind.
+  const giveUp = call.actor.startsWith("java") ? maybe(abort) : abort;
+  return [
+    makesParent(path),
+    maybe(open),
+    (state) => [...giveUp(state), ...(mayPublish ? publish(state) : [])],
+  ];
+}
+
+/** Opens a file as open(2) does, and returns a step for each change of its content after that. */
+function edit(
+  call: Call<"write" | "append" | "patch">,
+  ...changes: ((content: Content) => Content)[]
+): Step[] {
+  const { path } = call;
+  const handle = idOf(call);
+  const create: Step = (state) => {
+    if (isOnMount(call) && !hasParent(state, path)) return [];
+    return [
+      put(state, path, state[path] ?? { content: INCOMPLETE, node: handle, fallbacks: [ABSENT] }),
+    ];
+  };
+  /** A new file is completed empty, or given up. */
+  const closeNew: Step = (state) =>
+    pathsWhere(state, ({ node, content }) => node === handle && content === INCOMPLETE).flatMap(
+      (at) => [
+        update(state, at, { content: EMPTY }),
+        ...(call.outcome === "ok" ? [] : evict(at, handle)(state)),
+      ],
+    );
+  const open = atomically(
+    only((state) => call.kind !== "write" || call.mode !== "create" || state[path] === undefined),
+    call.kind === "patch" ? exists(path) : create,
+    on(path, (state, { handles = [] }) => [update(state, path, { handles: [...handles, handle] })]),
+  );
+  const apply =
+    (change: (content: Content) => Content): Step =>
+    (state) => {
+      const [at = ""] = pathsWhere(state, ({ handles }) => handles?.includes(handle));
+      const file = state[at];
+      if (file === undefined) return isOnMount(call) ? [state] : []; // as on an unlinked file
+      const isFenced = "isLocked" in call && !file.locks?.some(({ actor }) => actor === call.actor);
+      const content = change(file.content === INCOMPLETE ? EMPTY : file.content);
+      if (isFenced || !isData(content)) return [];
+      return [update(state, at, { content, fallbacks: [ABSENT, ...fallbacksAfter(file)] })];
+    };
+  if (call.outcome === "rejected") return [maybe(open), maybe(closeNew)];
+  const steps = changes.map(apply);
+  return [open, maybe(closeNew), ...steps.slice(0, -1).map(maybe), ...steps.slice(-1)];
+}
+
+function rename({ path, to, overwrites }: Call<"rename">): Step {
+  return on(path, (state, source) => {
+    const target = state[to];
+    if (!hasParent(state, to) || treeOf(state, to).length > (overwrites ? 1 : 0)) return [];
+    let moved = without(state, path);
+    for (const from of treeOf(state, path))
+      moved = { ...moved, [from.replace(path, to)]: state[from] };
+    if (source.fallbacks.length === 0) return [moved];
+    return [
+      put(moved, to, { ...source, fallbacks: [...source.fallbacks, ...fallbacksAfter(target)] }),
+    ];
+  });
+}
+
+/** Forgets a tree, which is then loaded again as the store has it. */
+function evict(top: string, id: string): Step {
+  const reload = (path: string) =>
+    on(path, (state, file) => {
+      const isNeeded = treeOf(state, path).length > 1;
+      const contents = isNeeded ? [DIRECTORY] : fallbacksAfter(file);
+      return contents.map((content) =>
+        put(state, path, { content, node: id + path, fallbacks: [] }),
+      );
+    });
+  return (state) => {
+    const paths = treeOf(state, top).reverse();
+    return paths.some((path) => state[path]?.hasMetadata)
+      ? []
+      : atomically(...paths.map(reload))(state);
+  };
+}
+
+function setLock(path: string, actor: Call["actor"], isShared: boolean | null): Step {
+  return on(path, (state, { locks = [] }) => {
+    const others = locks.filter((lock) => lock.actor !== actor);
+    if (isShared === null) return [update(state, path, { locks: others })];
+    if (others.some((lock) => !(lock.isShared && isShared))) return [];
+    return [update(state, path, { locks: [...others, { actor, isShared }] })];
+  });
+}
+
+function create(call: Call<"mkdir" | "symlink">, content: Content): Step {
+  const file = { content, node: idOf(call), fallbacks: fallbacksOf(call.writeType, undefined) };
+  return atomically(isFree(call.path), (state) =>
+    hasParent(state, call.path) ? [put(state, call.path, file)] : [],
   );
 }
 
-function effectsOf(
-  history: History,
-  call: Call,
-  path: string,
-  followed: readonly Call[],
-): Effect[] {
-  const { startMs, outcome } = call;
-  const endMs = deadlineOf(call);
-  const puts = (content: Content): Effect => ({
-    content,
-    startMs,
-    endMs,
-    isCertain: outcome === "ok",
-  });
-  const mayPut = (content: Content): Effect => ({
-    content,
-    startMs,
-    endMs: NEVER,
-    isCertain: false,
-  });
-  if (call.kind === "write" && call.path === path) {
-    const open = isStagedBeside(history, call)
-      ? []
-      : [{ ...puts(INCOMPLETE), isCertain: false, expiresMs: endMs }];
-    return outcome === "rejected" || call.aborts ? open : [...open, puts(call.content)];
-  }
-  if (outcome === "rejected") return [];
-  if (call.kind === "rename" && isWithin(path, call.to)) {
-    const isFile = path === call.to;
-    return possibleAt(history, path.replace(call.to, call.path), { startMs, endMs }, [
-      ...followed,
-      call,
-    ])
-      .filter((moved) => !isFile || moved.content !== ABSENT || moved.endMs === NEVER)
-      .map((moved) => ({ ...moved, ...puts(moved.content), endMs: Math.max(endMs, moved.endMs) }));
-  }
-  if (!isWithin(path, call.path)) return [];
+/** The only step of a call that is atomic as a whole. */
+function stepOf(call: Call): Step {
+  const { path } = call;
+  const set = (change: Partial<File>) => on(path, (state) => [update(state, path, change)]);
   switch (call.kind) {
     case "rename":
+      return rename(call);
+    case "link":
+      return on(path, (state, file) =>
+        state[call.to] === undefined && hasParent(state, call.to)
+          ? [put(state, call.to, { ...file, lease: "", fallbacks: [ABSENT] })]
+          : [],
+      );
+    case "symlink":
+      return create(call, symlinkTo(call.target));
+    case "mkdir":
+      return create(call, DIRECTORY);
     case "delete":
-      return [puts(ABSENT)];
+      return atomically(isAsSeen(call), (state) => {
+        const count = treeOf(state, path).length;
+        const mayDelete = count === 0 ? call.actor === "s3" : count === 1 || call.isRecursive;
+        return mayDelete ? [without(state, path)] : [];
+      });
+    case "chmod":
+      return set({ bits: call.bits });
+    case "label":
+      return set({ label: call.label });
     case "expire":
-    case "externalDelete":
-      return [mayPut(ABSENT)];
-    case "externalWrite":
-      return [mayPut(call.content)];
+      return set({ ttl: call.action });
+    case "evict":
+    case "remount":
+      return evict(path, idOf(call));
+    case "lock":
+      return setLock(path, call.actor, call.isShared);
+    case "unlock":
+      return setLock(path, call.actor, null);
+    case "read":
+      return (state) =>
+        isAsSeen({
+          ...call,
+          path: resolve(dirname(path), targetOf(contentIn(state, path)) ?? path),
+        })(state);
+    case "list":
+      return call.isListed ? exists(path) : isFree(path);
     default:
-      return [];
+      return (state) => [state];
   }
 }
 
-/** Effects that a reader of a path may see within a span, before the renames `followed`. */
-function possibleAt(
-  history: History,
-  path: string,
-  { startMs, endMs }: Span,
-  followed: readonly Call[] = [],
-): Effect[] {
-  const effects: Effect[] = [
-    { content: contentAt(history.before, path), startMs: -1, endMs: -1, isCertain: true },
-    ...history.calls
-      .filter((call) => call.startMs <= endMs && !followed.includes(call))
-      .flatMap((call) => effectsOf(history, call, path, followed)),
-  ];
-  const done = effects.filter((effect) => effect.isCertain && effect.endMs < startMs);
-  return effects.filter(
-    (effect) =>
-      (effect.expiresMs ?? NEVER) >= startMs && !done.some((later) => later.startMs > effect.endMs),
+function stepsAsAnswered(call: Call): Step[] {
+  switch (call.kind) {
+    case "write":
+      if (isOnMount(call))
+        return edit(
+          call,
+          () => halvesOf(call.content)[0],
+          () => call.content,
+        );
+      return call.mode === "staged" || call.actor === "s3" ? stagedWrite(call) : leasedWrite(call);
+    case "append":
+      return edit(call, (content) => content + call.content);
+    case "patch":
+      return edit(call, (content) => patched(content, call));
+    default:
+      return call.outcome === "rejected" ? [] : [stepOf(call)];
+  }
+}
+
+/** Whether nothing but the state of the files can make a call fail. */
+export function isUndisturbed({ faults, calls }: History, call: Call): boolean {
+  return faults.length === 0 && !calls.some(rivals(call)) && !("aborts" in call && call.aborts);
+}
+
+export function stepsOf(history: History, call: Call): Step[] {
+  const steps = stepsAsAnswered(call);
+  const isOptional = /sync|free|persist|evict|remount/.test(call.kind);
+  if (call.outcome !== "rejected" || isOptional || !isUndisturbed(history, call)) return steps;
+  const succeed = atomically(...stepsAsAnswered({ ...call, outcome: "ok" }));
+  const isBusy = (state: State) =>
+    pathsWhere(state, ({ content }) => content === INCOMPLETE).length > 0;
+  return [only((state) => succeed(state).length === 0 || isBusy(state)), ...steps];
+}
+
+/** The masters notice an external change. It never takes the place of a version that came after it. */
+function noticed(history: History, call: Call<"external">): Step {
+  const replaced = history.calls.filter(isExternal).flatMap((change) =>
+    // A call that loses the race against it leaves the namespace with the version from before.
+    history.calls
+      .filter((other) => other === change || (other.outcome !== "ok" && rivals(change)(other)))
+      .map(({ storeBefore }) => storedAt(storeBefore, change.path)),
   );
+  const paths = aliasesOf(history, call.path);
+  return (state) =>
+    paths.flatMap((path) => {
+      const file = { content: call.content, node: idOf(call) + path, fallbacks: [] };
+      const parent = dirname(path);
+      const isEmptied = parent !== ROOT && treeOf(state, parent).length === 1;
+      const states = [isEmptied ? without(state, parent) : withParent(state, path)];
+      if (state[path] !== undefined && !replaced.includes(state[path].content)) return states;
+      const { lease = "", handles = [], ttl = "FREE" } = state[path] ?? {};
+      return [
+        ...states,
+        put(state, path, file),
+        put(state, path, { ...file, lease, handles, ttl }),
+      ];
+    });
 }
 
-/** Reads return one whole version, and not an outdated one. So does the final state. */
-function* current(history: History): Iterable<Finding> {
-  function* check(path: string, seen: readonly Content[], span: Span) {
-    const allowed = new Set(possibleAt(history, path, span).map(({ content }) => content));
-    const [content = ""] = seen;
-    if (!seen.some((one) => allowed.has(one)))
-      yield { path, content, message: `is seen instead of ${[...allowed].join(" or ")}` };
-  }
-  for (const call of history.calls)
-    if (call.seen !== undefined)
-      for (const finding of check(call.path, call.seen, call)) yield { ...finding, call };
-  for (const path of FILES) yield* check(path, [contentAt(history.synced, path)], END);
-}
-
-/** Whether a call asks for the end of a version that has had one of these paths since `sinceMs`. */
-function mayDestroy(call: Call, content: Content, paths: string[], sinceMs: number): boolean {
-  if (call.actor === "external") return call.storedBefore === content;
-  if (call.outcome === "rejected" || deadlineOf(call) < sinceMs) return false;
-  if (call.kind === "rename") return call.overwrites && paths.includes(call.to);
-  if (!paths.some((path) => isWithin(path, call.path))) return false;
-  if (call.kind === "write")
-    return call.mode !== "create" && !call.aborts && call.content !== content;
-  return call.kind === "delete" || call.kind === "expire";
-}
-
-/** A version that existed or was acknowledged disappears only through a call that asks for that. */
-function* retained(history: History): Iterable<Finding> {
-  const { before, calls, synced } = history;
-  const left = [...synced.store.values(), ...FILES.map((path) => contentAt(synced, path))];
-  const versions = [
-    ...FILES.map((path) => ({ path, content: contentAt(before, path), startMs: -1, actor: "" })),
-    ...calls.flatMap((call) => ("content" in call && call.outcome === "ok" ? [call] : [])),
-  ];
-  for (const { path, content, startMs, actor } of versions) {
-    if (!isVersion(content) || left.includes(content)) continue;
-    const paths = aliasesOf(history, path);
-    // A call cannot mean an external file that was written after it began, nor a TTL one that no
-    // third call can have loaded.
-    const isUnseen = calls.length === 2 && before.namespace.has(path);
-    const mayMean = (call: Call) =>
-      call.startMs >= startMs && !(call.kind === "expire" && isUnseen);
-    const suspects = actor === "external" ? calls.filter(mayMean) : calls;
-    if (!suspects.some((call) => mayDestroy(call, content, paths, startMs)))
-      yield { path, content, message: "is lost" };
-  }
-}
-
-/**
- * A write-through or a delete has reached the store when it is acknowledged. An asynchronous
- * overwrite leaves the stored version there until it is persisted.
- */
-function* durable(history: History): Iterable<Finding> {
-  for (const call of history.calls) {
-    const { path, storedAfter: content } = call;
-
-    if (call.outcome !== "ok" || changesOf(history, path).some(rivals(call))) continue;
-    const isMissing = call.kind === "write" && isThrough(call) && content !== call.content;
-    const isEmptied =
-      call.kind === "write" &&
-      call.writeType === "ASYNC_THROUGH" &&
-      call.storedBefore !== ABSENT &&
-      content === ABSENT;
-    if (isMissing || isEmptied || (call.kind === "delete" && content !== ABSENT))
-      yield { path, content, call, message: `is in the store after the ${call.kind}` };
-  }
-}
-
-/** After persisting and a sync, namespace and store are equal, but for cache-only files. */
-function* converged({ synced }: History): Iterable<Finding> {
-  for (const path of FILES) {
-    const entry = synced.namespace.get(path);
-    const content = synced.store.get(path) ?? ABSENT;
-    const isCacheOnly = entry?.persistence === "NOT_PERSISTED" || entry?.content === INCOMPLETE;
-    const listed = contentAt(synced, path);
-    if (
-      content !== (isCacheOnly ? ABSENT : listed) ||
-      (!isCacheOnly && entry?.persistence === "TO_BE_PERSISTED")
-    )
-      yield { path, content, message: `is stored for ${listed} ${entry?.persistence ?? ""}` };
-  }
-}
-
-/** A sync finds nothing new unless somebody else has changed the store. */
-function* stable(history: History): Iterable<Finding> {
-  const { settled, synced } = history;
-  for (const path of FILES) {
-    if (changesOf(history, path).some(({ actor }) => actor === "external")) continue;
-    const [was, content] = [contentAt(settled, path), contentAt(synced, path)];
-    if (was !== content || settled.namespace.get(path)?.id !== synced.namespace.get(path)?.id)
-      yield { path, content, message: `replaces ${was} in a sync` };
-  }
-}
-
-/** Without faults and rivals, calls get definite answers, and reads and overwrites succeed. */
-function* available(history: History): Iterable<Finding> {
-  if (history.faults.length > 0) return;
-  for (const call of history.calls) {
-    if (call.outcome === "ok" || history.calls.some(rivals(call))) continue;
-    if (call.kind === "write" && call.aborts) continue;
-    const isOverwrite = call.kind === "write" && call.mode !== "create";
-    if (call.outcome === "unknown" || call.kind === "read" || isOverwrite)
-      yield { path: call.path, content: call.kind, call, message: `fails: ${call.error}` };
-  }
-}
-
-/** Staged files do not stay in the namespace. */
-function* tidy({ synced }: History): Iterable<Finding> {
-  for (const [path, { content }] of synced.namespace)
-    if (!FILES.includes(path)) yield { path, content, message: "is left behind" };
-}
-
-const RULES = { current, retained, durable, converged, stable, available, tidy };
-
-export function breachesOf(history: History): Breach[] {
-  return (Object.keys(RULES) as Rule[]).flatMap((rule) =>
-    Array.from(RULES[rule](history), (finding) => ({ ...finding, rule })),
+const expiry: Step = (state) =>
+  pathsWhere(state, ({ ttl }) => ttl?.startsWith("DELETE")).flatMap((top) =>
+    treeOf(state, top).flatMap((path) =>
+      state[top]?.ttl === "DELETE" ? [without(state, path)] : evict(path, "ttl")(state),
+    ),
   );
+
+/** Changes that a call makes possible at any later time, and any number of times. */
+export function aftermathOf(history: History, call: Call): Step | null {
+  if (call.kind === "external") return noticed(history, call);
+  if (call.kind === "expire") return expiry;
+  // The session of a stopped client ends, but no other fault costs a lock.
+  const isStopped = history.faults.some((fault) => fault.endsWith(` ${call.actor}`));
+  if (call.kind === "lock" && isStopped) return setLock(call.path, call.actor, null);
+  if (call.kind !== "delete" || call.actor !== "s3") return null;
+  // The S3 API removes directories together with their last object.
+  return (state) =>
+    DIRECTORIES.filter(
+      (path) => path === dirname(call.path) && treeOf(state, path).length === 1,
+    ).map((path) => without(state, path));
 }

@@ -4,11 +4,17 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { invariant } from "../../../../src/common/invariant.ts";
-import { type Bucket, type Input, s3Failure } from "../bucket.ts";
 import type { Nemesis } from "../nemesis.ts";
+import { type Bucket, type Input, s3Failure } from "../stores/bucket.ts";
 
 type Handler = (args: { input: Input }) => Promise<{ output: object; response: object }>;
 type Middleware = (next: Handler, context: { commandName: string }) => Handler;
+
+const ERRORS = {
+  lost: () => s3Failure(0, "TimeoutError"),
+  denied: () => s3Failure(403, "AccessDenied"),
+  full: () => s3Failure(507, "XMinioStorageFull"),
+};
 
 let endpoint: { readonly bucket: Bucket; readonly nemesis: Nemesis } | null = null;
 
@@ -59,8 +65,8 @@ async function transmit(command: string, input: Input) {
     label: words.filter(Boolean).join(" "),
     isChange: !/^(Get|Head|List)/.test(command),
     apply: () => bucket.execute(command, sent),
-    error: (kind) =>
-      kind === "lost" ? s3Failure(0, "TimeoutError") : s3Failure(403, "AccessDenied"),
+    takesSpace: /^(Put|Copy|Upload)/.test(command),
+    error: (kind) => ERRORS[kind](),
   });
   return { output, response: { headers: {} } };
 }

@@ -4,17 +4,20 @@
  */
 import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
-import { ABSENT, bytesOf, type Content, contentOf } from "./contract/history.ts";
-import type { Store } from "./driver.ts";
-import type { Setup } from "./scenario.ts";
+import { ABSENT, bytesOf, type Content } from "../contract/content.ts";
+import { FILES, type Stored } from "../contract/history.ts";
+import type { Setup } from "../scenario.ts";
+import { type Store, storedContentOf } from "./store.ts";
 
 type Metadata = Readonly<Record<string, string>>;
-type Stored = {
+type Item = {
   readonly bytes: Buffer;
+  readonly content: Content;
   readonly ETag: string;
   readonly LastModified: Date;
   readonly Metadata: Metadata;
 };
+type Upload = { readonly Key: string; readonly Metadata: Metadata; readonly parts: Buffer[] };
 type Text =
   | "Key"
   | "IfMatch"
@@ -22,6 +25,8 @@ type Text =
   | "Range"
   | "CopySource"
   | "CopySourceIfMatch"
+  | "CopySourceRange"
+  | "UploadId"
   | "Prefix"
   | "Delimiter"
   | "StartAfter"
@@ -29,9 +34,13 @@ type Text =
 export type Input = { readonly [name in Text]?: string | undefined } & {
   readonly Body?: Uint8Array;
   readonly Metadata?: Metadata;
+  readonly PartNumber?: number;
+  readonly MultipartUpload?: { readonly Parts: readonly { PartNumber: number }[] };
   readonly MaxKeys?: number;
   readonly Delete?: { readonly Objects: readonly { Key: string; ETag?: string }[] };
 };
+
+const md5 = (data: string | Uint8Array) => createHash("md5").update(data).digest("hex");
 
 export function s3Failure(httpStatusCode: number, name: string): Error {
   return Object.assign(new Error(name), { name, $metadata: { httpStatusCode } });
@@ -39,20 +48,22 @@ export function s3Failure(httpStatusCode: number, name: string): Error {
 
 export class Bucket implements Store {
   readonly isConditional: boolean;
-  readonly changesEtags: boolean;
+  readonly renamesByCopy = true;
   readonly #setup: Setup;
-  readonly #objects = new Map<string, Stored>();
+  readonly #objects = new Map<string, Item>();
+  readonly #uploads = new Map<string, Upload>();
   #puts = 0;
 
   constructor(setup: Setup) {
     this.#setup = setup;
     this.isConditional = setup.isConditional;
-    this.changesEtags = !setup.hasDigestEtags;
   }
 
-  get(path: string): Content {
-    const object = this.#objects.get(path.slice(1));
-    return object === undefined ? ABSENT : contentOf(object.bytes);
+  contents(): Stored {
+    const contents = new Map<string, Content>();
+    for (const [key, { content }] of this.#objects)
+      if (FILES.includes(`/${key}`)) contents.set(`/${key}`, content);
+    return contents;
   }
 
   set(path: string, content: Content): void {
@@ -68,8 +79,7 @@ export class Bucket implements Store {
       case "PutObject":
         return this.#put(input);
       case "CopyObject": {
-        const from = decodeURIComponent(input.CopySource ?? "").replace(/^[^/]*\//, "");
-        const { bytes, Metadata } = this.#existing(from, input.CopySourceIfMatch);
+        const { bytes, Metadata } = this.#source(input);
         return { CopyObjectResult: this.#put({ Metadata, ...input, Body: bytes }) };
       }
       case "DeleteObject":
@@ -77,18 +87,58 @@ export class Bucket implements Store {
           throw s3Failure(412, "PreconditionFailed");
         return {};
       case "DeleteObjects": {
-        if (!this.#setup.removesInBulk) throw s3Failure(501, "NotImplemented");
+        if (!this.#setup.hasAllCalls) throw s3Failure(501, "NotImplemented");
         const kept = input.Delete?.Objects.filter(({ Key, ETag }) => !this.#delete(Key, ETag));
         return { Errors: kept?.map(({ Key }) => ({ Key, Code: "PreconditionFailed" })) };
       }
       case "ListObjectsV2":
         return this.#list(input);
+      case "CreateMultipartUpload": {
+        const UploadId = `upload-${++this.#puts}`;
+        this.#uploads.set(UploadId, {
+          Key: input.Key ?? "",
+          Metadata: input.Metadata ?? {},
+          parts: [],
+        });
+        return { UploadId };
+      }
       default:
-        throw s3Failure(501, "NotImplemented"); // files are too small for multipart uploads
+        if (input.UploadId === undefined) throw s3Failure(501, "NotImplemented");
+        return this.#continueUpload(command, input.UploadId, input);
     }
   }
 
-  #existing(key: string, etag: string | undefined): Stored {
+  #continueUpload(command: string, id: string, input: Input): object {
+    const upload = this.#uploads.get(id);
+    if (upload === undefined || upload.Key !== input.Key) throw s3Failure(404, "NoSuchUpload");
+    const { parts, Metadata } = upload;
+    const putPart = (bytes: Buffer) => {
+      parts[input.PartNumber ?? 0] = bytes;
+      return { ETag: `"${md5(bytes)}"` };
+    };
+    if (command === "UploadPart") return putPart(Buffer.from(input.Body ?? []));
+    if (command === "UploadPartCopy") {
+      if (!this.#setup.hasAllCalls) throw s3Failure(501, "NotImplemented");
+      const [first, last = 0] = input.CopySourceRange?.match(/\d+/g)?.map(Number) ?? [];
+      return { CopyPartResult: putPart(this.#source(input).bytes.subarray(first, last + 1)) };
+    }
+    const chosen = input.MultipartUpload?.Parts.flatMap(
+      ({ PartNumber }) => parts[PartNumber] ?? [],
+    );
+    const made =
+      chosen && this.#put({ Metadata, Body: Buffer.concat(chosen), ...input }, `-${chosen.length}`);
+    this.#uploads.delete(id); // completed or aborted
+    return made ?? {};
+  }
+
+  #source({ CopySource = "", CopySourceIfMatch }: Input): Item {
+    return this.#existing(
+      decodeURIComponent(CopySource).replace(/^[^/]*\//, ""),
+      CopySourceIfMatch,
+    );
+  }
+
+  #existing(key: string, etag: string | undefined): Item {
     const object = this.#objects.get(key);
     if (object === undefined) throw s3Failure(404, "NoSuchKey");
     if (etag !== undefined && etag !== object.ETag) throw s3Failure(412, "PreconditionFailed");
@@ -110,14 +160,23 @@ export class Bucket implements Store {
     };
   }
 
-  #put({ Key = "", Body = new Uint8Array(), Metadata = {}, IfMatch, IfNoneMatch }: Input): Stored {
+  #put(
+    { Key = "", Body = new Uint8Array(), Metadata = {}, IfMatch, IfNoneMatch }: Input,
+    suffix = "",
+  ): Item {
     if (IfNoneMatch !== undefined && this.#objects.has(Key))
       throw s3Failure(412, "PreconditionFailed");
     if (IfMatch !== undefined && this.isConditional) this.#existing(Key, IfMatch);
     const hashed = this.#setup.hasDigestEtags ? Body : String(++this.#puts);
-    const ETag = `"${createHash("md5").update(hashed).digest("hex")}"`;
+    const ETag = `"${md5(hashed)}${suffix}"`;
     const LastModified = new Date(Date.now() - (Date.now() % 1000));
-    const object = { bytes: Buffer.from(Body), ETag, LastModified, Metadata };
+    const object = {
+      bytes: Buffer.from(Body),
+      content: storedContentOf(Body),
+      ETag,
+      LastModified,
+      Metadata,
+    };
     this.#objects.set(Key, object);
     return object;
   }

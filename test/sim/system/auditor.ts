@@ -1,0 +1,165 @@
+/**
+ * Looks at namespace and store between rounds, through a client that no fault hits.
+ * @module
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { FileStatus, FileSystem } from "../../../src/client/file_system.ts";
+import { orNull } from "../../../src/common/or_null.ts";
+import {
+  ABSENT,
+  bytesOf,
+  type Content,
+  contentOf,
+  DIRECTORY,
+  INCOMPLETE,
+  isData,
+  symlinkTo,
+  UNREADABLE,
+  version,
+} from "./contract/content.ts";
+import { type Entry, FILES, isWithin, ROOT, type Snapshot, storedAt } from "./contract/history.ts";
+import { LABEL, list } from "./front_ends/client.ts";
+import { METADATA_KEY } from "./front_ends/s3.ts";
+import type { Round } from "./scenario.ts";
+import type { Store } from "./stores/store.ts";
+
+const SYNC_AFTER_MS = 2000;
+const SETTLE_MAX_MS = 120_000;
+/** Above the numbers of a scenario's own versions. */
+const FIRST_VERSION = 100;
+
+const textOf = (bytes?: Uint8Array | null) => Buffer.from(bytes ?? []).toString();
+
+const isExpiring = ({ ttlMs, ttlAction }: FileStatus) => ttlMs >= 0 && ttlAction !== "FREE";
+
+function isSound({ namespace, store }: Snapshot, path: string): boolean {
+  const entry = namespace.get(path);
+  if (entry === undefined) return !store.has(path);
+  const { content, persistence } = entry;
+  if (!isData(content) || persistence === "TO_BE_PERSISTED") return false;
+  return storedAt(store, path) === (persistence === "PERSISTED" ? content : ABSENT);
+}
+
+export class Auditor {
+  readonly #files: FileSystem;
+  readonly #store: Store;
+  readonly #note: (line: string) => void;
+  /** Contents that need not be read again. One without a version comes fresh from the store. */
+  readonly #known = new Map<string, { content: Content; version?: string }>();
+  #version = FIRST_VERSION;
+
+  constructor(files: FileSystem, store: Store, note: (line: string) => void) {
+    this.#files = files;
+    this.#store = store;
+    this.#note = note;
+  }
+
+  /** Makes the next snapshot read these files. */
+  distrust(paths: readonly string[]): void {
+    for (const path of paths) this.#known.delete(path);
+  }
+
+  /**
+   * Waits for queued changes, persisting and TTLs.
+   * @param isShared others have changed the store, so the work may need a sync to end
+   * @returns the work that does not end
+   */
+  async settle(isShared: boolean): Promise<string | undefined> {
+    for (let waitMs = 300; ; waitMs *= 2) {
+      const pending = await this.#pending(
+        isShared && waitMs > SYNC_AFTER_MS ? "ALWAYS" : "NEVER",
+      ).catch(String);
+      if (pending === undefined || waitMs > SETTLE_MAX_MS / 2) return pending;
+      await sleep(waitMs);
+    }
+  }
+
+  async #pending(load: "ALWAYS" | "NEVER"): Promise<string | undefined> {
+    const { changes, files: unpersisted } = await this.#files.admin.unfinishedInStores();
+    const queued = changes.filter(({ isRefused }) => !isRefused);
+    if (queued.length > 0) return JSON.stringify(queued);
+    const files = await list(this.#files, ROOT, load);
+    const isBlocked = (path: string) =>
+      unpersisted.some(
+        (file) => file.path === path && /exist|others|changed/i.test(file.reason ?? ""),
+      );
+    const isOpen = (path: string) =>
+      files.some((file) => isWithin(file.path, path) && !file.isCompleted);
+    const busy = files.find(
+      (file) =>
+        !isOpen(file.path) &&
+        (isExpiring(file) ||
+          (this.#persistenceOf(file) === "TO_BE_PERSISTED" && !isBlocked(file.path))),
+    );
+    return busy && JSON.stringify({ path: busy.path, ttlMs: busy.ttlMs, unpersisted });
+  }
+
+  /** All names of a file show the state of one, whose place in the store is `ufsPath`. */
+  #persistenceOf({ path, ufsPath, persistence }: FileStatus): string {
+    if (persistence !== "PERSISTED" || ufsPath.endsWith(path)) return persistence;
+    const store = this.#store.contents();
+    const isCopied = store.get(path) === store.get(ufsPath.slice(ufsPath.lastIndexOf(ROOT)));
+    return isCopied ? persistence : "TO_BE_PERSISTED";
+  }
+
+  async snapshot(load: "ONCE" | "ALWAYS"): Promise<Snapshot> {
+    const namespace = new Map<string, Entry>();
+    for (const file of await list(this.#files, ROOT, load))
+      namespace.set(file.path, await this.#entryOf(file));
+    return { namespace, store: this.#store.contents() };
+  }
+
+  async #entryOf(file: FileStatus): Promise<Entry> {
+    const version = `${file.id}.${file.revision}`;
+    const known = this.#known.get(file.path);
+    const isKnown = known !== undefined && (known.version ?? version) === version;
+    const content = isKnown ? known.content : await this.#read(file);
+    if (isData(content)) this.#known.set(file.path, { content, version });
+    return {
+      version,
+      node: String(file.nodeId),
+      content,
+      persistence: this.#persistenceOf(file),
+      bits: file.mode,
+      label: textOf(file.xattr.get(LABEL)),
+      hasMetadata: textOf(file.xattr.get("rockpool.s3")).includes(METADATA_KEY),
+    };
+  }
+
+  async #read(file: FileStatus): Promise<Content> {
+    if (file.isDirectory) return DIRECTORY;
+    if (file.type === "symlink") return symlinkTo(textOf(file.linkTarget));
+    if (!file.isCompleted) return INCOMPLETE;
+    const opened = this.#files.openKnown(file, "NO_CACHE");
+    return opened.readAt(0, file.lengthBytes).then(contentOf, (error: unknown) => {
+      this.#note(`${file.path} is unreadable: ${error}`);
+      return UNREADABLE;
+    });
+  }
+
+  /** Removes the remains of failed writers and of conflicts, and provides what a round starts from. */
+  async prepare(snapshot: Snapshot, given: Round["given"]): Promise<Snapshot> {
+    const unwanted = [
+      ...FILES.filter((path) => !isSound(snapshot, path)),
+      ...[...snapshot.namespace.keys()].filter((path) => (given[path] ?? "present") !== "present"),
+    ];
+    const missing = FILES.filter(
+      (path) =>
+        (given[path] ?? "absent") !== "absent" &&
+        (!snapshot.namespace.has(path) || unwanted.some((top) => isWithin(path, top))),
+    );
+    if (unwanted.length + missing.length === 0) return snapshot;
+    for (const path of unwanted) {
+      await orNull(this.#files.delete(path, { isRecursive: true, isUnchecked: true }));
+      if (FILES.includes(path)) this.#store.set(path, ABSENT);
+    }
+    for (const path of missing) {
+      const content = version(this.#version, this.#version++ % 3 === 0 ? 8 : 2);
+      if (given[path] === "present") this.#store.set(path, content);
+      else await this.#files.writeFile(path, bytesOf(content), { writeType: "MUST_CACHE" });
+      this.#known.set(path, { content });
+      await sleep(2); // a folder tells versions apart by their times
+    }
+    return this.snapshot("ALWAYS");
+  }
+}

@@ -1,0 +1,210 @@
+/**
+ * Linux's side of FUSE. It caches names, lengths and pages for as long as the mount allows, so a
+ * missing invalidation shows as a stale read.
+ * @module
+ */
+import { constants } from "node:fs";
+import { basename, dirname } from "node:path/posix";
+import { getSystemErrorName } from "node:util";
+import type { KernelCache } from "../../../../src/fuse/kernel/device.ts";
+import { OPEN_FLAG } from "../../../../src/fuse/kernel/protocol.ts";
+import type { Operation as Request } from "../../../../src/fuse/kernel/request.ts";
+import type { MountedFiles } from "../../../../src/fuse/mounted_files.ts";
+
+const { O_APPEND, O_CREAT, O_EXCL } = constants;
+const ROOT_NODE = 1;
+const HEADER_BYTES = 16;
+const ENTRY_BYTES = 128;
+const READ_BYTES = 16_384;
+/** No real process has such an id. The mount looks callers up in /proc. */
+const FIRST_PID = 2 ** 23;
+
+export class Errno extends Error {}
+
+export type Descriptor = { readonly node: number; readonly handle: number; readonly flags: number };
+type Cached = { readonly value: number; readonly untilMs: number };
+
+export function nullIfMissing(error: Error): null {
+  if (error.message !== "ENOENT") throw error;
+  return null;
+}
+
+function cached(reply: Buffer, valueAt: number, secondsAt: number, nanosecondsAt: number): Cached {
+  const validMs = 1000 * reply.readUInt32LE(secondsAt) + reply.readUInt32LE(nanosecondsAt) / 1e6;
+  return { value: reply.readUInt32LE(valueAt), untilMs: performance.now() + validMs };
+}
+
+const valid = (entry?: Cached) =>
+  entry && performance.now() < entry.untilMs ? entry.value : undefined;
+
+export class Caches implements KernelCache {
+  /** Nodes by "parent/name". */
+  readonly names = new Map<string, Cached>();
+  readonly lengths = new Map<number, Cached>();
+  readonly pages = new Map<number, Buffer>();
+
+  dropAttributes(node: number): void {
+    this.lengths.delete(node);
+  }
+
+  async dropPages(node: number): Promise<void> {
+    this.lengths.delete(node);
+    this.pages.delete(node);
+  }
+}
+
+export class Kernel {
+  readonly #files: MountedFiles;
+  readonly #caches: Caches;
+  #unique = 0;
+  #pid = FIRST_PID;
+
+  constructor(files: MountedFiles, caches: Caches) {
+    this.#files = files;
+    this.#caches = caches;
+  }
+
+  async send(node: number, operation: Request): Promise<Buffer> {
+    const request = { uid: 0, gid: 0, pid: this.#pid, unique: ++this.#unique, node, operation };
+    const answer = await this.#files.answer(request);
+    const bytes = Buffer.concat(answer === null ? [] : [answer.header, ...(answer.pieces ?? [])]);
+    const errno = bytes.readInt32LE(4);
+    if (errno !== 0) throw new Errno(getSystemErrorName(errno));
+    return bytes.subarray(HEADER_BYTES);
+  }
+
+  /** A system call by path is repeated once after ESTALE, with fresh lookups. */
+  #byPath<T>(call: () => Promise<T>): Promise<T> {
+    this.#pid += 1;
+    return call().catch((error: Error) => {
+      if (error.message !== "ESTALE") throw error;
+      this.#caches.names.clear();
+      return call();
+    });
+  }
+
+  /** Sends a request whose reply begins with a struct fuse_entry_out. */
+  async #enter(parent: number, request: Request & { name: string }): Promise<Buffer> {
+    this.#caches.names.delete(`${parent}/${request.name}`);
+    const reply = await this.send(parent, request);
+    this.#caches.names.set(`${parent}/${request.name}`, cached(reply, 0, 16, 32));
+    this.#caches.lengths.set(reply.readUInt32LE(0), cached(reply, 48, 24, 36));
+    return reply;
+  }
+
+  /** @param isFresh as for names that a call is about to create */
+  async #child(parent: number, name: string, isFresh = false): Promise<number> {
+    const known = isFresh ? undefined : valid(this.#caches.names.get(`${parent}/${name}`));
+    return known ?? (await this.#enter(parent, { kind: "lookup", name })).readUInt32LE(0);
+  }
+
+  async #lookup(path: string): Promise<number> {
+    return path === "/"
+      ? ROOT_NODE
+      : this.#child(await this.#lookup(dirname(path)), basename(path));
+  }
+
+  open(path: string, flags: number): Promise<Descriptor> {
+    const [name, isExclusive] = [basename(path), (flags & O_EXCL) !== 0];
+    return this.#byPath(async () => {
+      const parent = await this.#lookup(dirname(path));
+      const node = await this.#child(parent, name, isExclusive).catch(nullIfMissing);
+      if (node !== null && isExclusive) throw new Errno("EEXIST");
+      if (node !== null)
+        return this.#opened(
+          node,
+          flags,
+          await this.send(node, { kind: "open", flags: flags & ~O_CREAT }),
+        );
+      if ((flags & O_CREAT) === 0) throw new Errno("ENOENT");
+      const made = await this.#enter(parent, { kind: "create", name, mode: 0o644, flags });
+      return this.#opened(made.readUInt32LE(0), flags, made.subarray(ENTRY_BYTES));
+    });
+  }
+
+  #opened(node: number, flags: number, reply: Buffer): Descriptor {
+    if ((reply.readUInt32LE(8) & OPEN_FLAG.KEEP_CACHE) === 0) this.#caches.pages.delete(node);
+    if ((flags & constants.O_TRUNC) !== 0) void this.#caches.dropPages(node);
+    return { node, handle: reply.readUInt32LE(0), flags };
+  }
+
+  async #lengthOf(node: number): Promise<number> {
+    const known = valid(this.#caches.lengths.get(node));
+    if (known !== undefined) return known;
+    const length = cached(await this.send(node, { kind: "getAttributes" }), 24, 0, 8);
+    this.#caches.lengths.set(node, length);
+    return length.value;
+  }
+
+  async read({ node, handle }: Descriptor): Promise<Buffer> {
+    const lengthBytes = await this.#lengthOf(node);
+    const pages = this.#caches.pages.get(node);
+    if (pages?.length === lengthBytes) return pages;
+    const bytes = await this.send(node, {
+      kind: "read",
+      handle,
+      offsetBytes: 0,
+      lengthBytes: READ_BYTES,
+    });
+    this.#caches.pages.set(node, bytes);
+    return bytes.subarray(0, lengthBytes);
+  }
+
+  async write({ node, handle, flags }: Descriptor, data: Buffer, atBytes: number): Promise<void> {
+    if (data.length === 0) return;
+    const isAppended = (flags & O_APPEND) !== 0;
+    const offsetBytes = isAppended ? (this.#caches.lengths.get(node)?.value ?? 0) : atBytes;
+    await this.#caches.dropPages(node);
+    await this.send(node, {
+      kind: "write",
+      handle,
+      offsetBytes,
+      data,
+      isAppended,
+      isMapped: false,
+    });
+  }
+
+  async close({ node, handle }: Descriptor): Promise<void> {
+    try {
+      await this.send(node, { kind: "flush", handle, lockOwner: 0n });
+    } finally {
+      await this.send(node, { kind: "release", handle });
+    }
+  }
+
+  unlink(path: string): Promise<unknown> {
+    return this.#byPath(async () => {
+      const { parent, name } = await this.#vacate(path);
+      return this.send(parent, { kind: "unlink", name });
+    });
+  }
+
+  rename(path: string, to: string): Promise<unknown> {
+    return this.#byPath(async () => {
+      const { parent, name } = await this.#vacate(path);
+      await this.#vacate(to).catch(nullIfMissing);
+      const toNode = await this.#lookup(dirname(to));
+      return this.send(parent, { kind: "rename", name, toNode, toName: basename(to), flags: 0 });
+    });
+  }
+
+  link(path: string, to: string): Promise<unknown> {
+    return this.#byPath(async () => {
+      const existingNode = await this.#lookup(path);
+      return this.#enter(await this.#lookup(dirname(to)), {
+        kind: "link",
+        name: basename(to),
+        existingNode,
+      });
+    });
+  }
+
+  /** Looks up a name that is about to go. */
+  async #vacate(path: string) {
+    const [parent, name] = [await this.#lookup(dirname(path)), basename(path)];
+    await this.#child(parent, name);
+    this.#caches.names.delete(`${parent}/${name}`);
+    return { parent, name };
+  }
+}

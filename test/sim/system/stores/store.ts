@@ -1,0 +1,18 @@
+/**
+ * Direct access to the under store, by the paths of the namespace.
+ * @module
+ */
+import { decodeLinkFile } from "../../../../src/master/model/posix/link_file.ts";
+import { type Content, contentOf, symlinkTo } from "../contract/content.ts";
+import type { History, Stored } from "../contract/history.ts";
+
+export interface Store extends Pick<History, "isConditional" | "renamesByCopy"> {
+  contents(): Stored;
+  /** ABSENT deletes the file. */
+  set(path: string, content: Content): void;
+}
+
+export function storedContentOf(bytes: Uint8Array): Content {
+  const target = decodeLinkFile(bytes);
+  return target === null ? contentOf(bytes) : symlinkTo(Buffer.from(target).toString());
+}
