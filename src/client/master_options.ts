@@ -59,7 +59,7 @@ export type Publication = {
   readonly mode?: number | undefined;
   readonly ttlMs?: number | undefined;
   readonly persistWaitMs?: number;
-  /** 32 hexadecimal digits. Of several files that are published with one id, the first counts. */
+  /** 32 hexadecimal digits. Of several staged files published with one id, the first counts. */
   readonly operationId?: string | undefined;
   readonly returnsStatus?: boolean;
 };

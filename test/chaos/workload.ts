@@ -8,14 +8,16 @@
  * a change avoids that partition until the next epoch.
  * @module
  */
+
 import { setTimeout as delay } from "node:timers/promises";
 import { connectMasters } from "../../src/client/connection/connections.ts";
 import type { WriteType } from "../../src/client/file_status.ts";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { MasterClient } from "../../src/client/master_client.ts";
 import type { FileOutStream } from "../../src/client/write/file_out_stream.ts";
-import { messageOf, RockpoolError } from "../../src/common/errors.ts";
+import { isRockpoolError, messageOf, RockpoolError } from "../../src/common/errors.ts";
 import { type Path, parsePath } from "../../src/common/path.ts";
+import { notTheWrittenFile } from "../../src/common/written_file_error.ts";
 import { contentOf, nameOfContent } from "./content.ts";
 import {
   type HistoryWriter,
@@ -107,7 +109,8 @@ export class Connection {
 
   constructor(masters: readonly string[], user: string, callTimeoutMs: number) {
     const auth = { kind: "simple", user } as const;
-    this.master = new MasterClient(connectMasters({ addresses: masters, auth, callTimeoutMs }));
+    const port = connectMasters({ addresses: masters, auth, callTimeoutMs });
+    this.master = new MasterClient(port, undefined, false);
     this.#files = FileSystem.connect({
       masters,
       user,
@@ -355,9 +358,13 @@ export class Workload {
     const id = seen === null || seen.isCompleted ? null : seen.id;
     const file = id === null ? { path: at } : { path: at, id };
     const wanted = id === null ? { partition, path } : { partition, path, id: String(id) };
-    const options = { ufsLengthBytes: null, isAsyncPersist: false };
+    // The id alone would follow a rename.
+    const publication = { ifUnchanged: id === null ? [] : [{ path: at, id }] };
+    const options = { ufsLengthBytes: null, isAsyncPersist: false, publication };
     return this.#recorder.run("complete", wanted, async () => {
-      await master.completeFile(file, options, null);
+      await master.completeFile(file, options, null).catch((error: unknown) => {
+        throw isRockpoolError(error, "ABORTED") ? notTheWrittenFile(at) : error;
+      });
       return {};
     });
   }

@@ -6,10 +6,12 @@
  * nothing.
  * @module
  */
+
 import { isRockpoolError } from "../../src/common/errors.ts";
-import type { LogIndex } from "../../src/common/ids.ts";
-import { parsePath } from "../../src/common/path.ts";
-import type { CreateFileOptions, Principal } from "../../src/master/model/api.ts";
+import type { InodeId, LogIndex } from "../../src/common/ids.ts";
+import { type Path, parsePath } from "../../src/common/path.ts";
+import type { Call, CreateFileOptions, Principal } from "../../src/master/model/api.ts";
+import { targetOf } from "../../src/master/model/inode_tree.ts";
 import type { Recorded } from "./linearizability.ts";
 import type { NodeState, Operation, Outcome } from "./model.ts";
 import type { MasterProcess, SimNode } from "./node.ts";
@@ -243,10 +245,11 @@ export class SimClient {
   }
 
   async #carryOut(
-    { namespace: { fileSystem } }: MasterProcess,
+    master: MasterProcess,
     operation: Operation,
     operationId: { readonly high: bigint; readonly low: bigint },
   ): Promise<Value> {
+    const { fileSystem } = master.namespace;
     const call = { principal: ROOT, operationId };
     const path = parsePath(operation.path);
     const nothing: Value = { id: null, seen: [] };
@@ -276,11 +279,7 @@ export class SimClient {
         await fileSystem.rename(call, path, parsePath(operation.to), { isOverwrite: false });
         return nothing;
       case "complete":
-        await fileSystem.completeFile(call, path, {
-          ufsLengthBytes: null,
-          isAsyncPersist: false,
-          contentHash: "",
-        });
+        await completeAt(master, call, path);
         return nothing;
       case "status": {
         const options = { loadMetadata: "never", accessBits: 0 } as const;
@@ -336,5 +335,22 @@ export class SimClient {
         `I11: ${this.name} asked again for ${operation.kind} ${operation.path}, which had given id ${first.id}, and got ${now}`,
       ),
     );
+  }
+}
+
+/** Completes whichever file has the path. A call by path alone would follow its writer's lease. */
+async function completeAt({ namespace, state }: MasterProcess, call: Call, path: Path) {
+  const idThere = () =>
+    (state.view.isInitialized() ? targetOf(state.view.walk(path))?.id : null) ?? (-1n as InodeId);
+  for (;;) {
+    const id = idThere();
+    const seen = [{ path, id, xattr: {} }];
+    const options = { ufsLengthBytes: null, isAsyncPersist: false, contentHash: "", seen };
+    try {
+      return await namespace.fileSystem.completeFile({ ...call, writtenFileId: id }, path, options);
+    } catch (error) {
+      const hasMissed = isRockpoolError(error, "NOT_FOUND") && idThere() !== -1n;
+      if (!hasMissed && !isRockpoolError(error, "ABORTED")) throw error;
+    }
   }
 }

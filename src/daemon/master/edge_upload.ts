@@ -22,7 +22,8 @@ export async function upload(
   out.dropOn(signal);
   try {
     await pipeline(Readable.from(body.chunks, { objectMode: false }), out, { signal, end: false });
-    const status = await out.publish({ operationId: operation ?? undefined, returnsStatus: true });
+    const operationId = isOverwrite ? (operation ?? undefined) : undefined;
+    const status = await out.publish({ operationId, returnsStatus: true });
     // Others may have removed or replaced the file at once.
     return edgeStatus(status ?? { ...out.status, isCompleted: true, lengthBytes: out.lengthBytes });
   } catch (error) {

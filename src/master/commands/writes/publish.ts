@@ -55,9 +55,9 @@ export type PublishPlan = FileCompletion & {
 
 export function checkPublishFile(context: CheckContext, command: Publish): PublishPlan {
   const { view, mounts } = context;
+  for (const seen of command.seen) checkUnchanged(context, { seen });
   const { lease, file, path } = checkLease(context, command);
   const { place, lastBlock, ufsLengthBytes, writtenBytes } = command;
-  for (const seen of command.seen) checkUnchanged(context, { seen });
   const target = place?.path ?? path;
   const to = view.walk(target);
   const isInPlace =

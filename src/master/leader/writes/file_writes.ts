@@ -218,9 +218,9 @@ export class FileWrites {
         lease,
         publishCommand(lease, now, options, receipt),
       );
+      if (leaseOf(state.view, lease.fileId) === null) leases.published(lease.fileId);
       // A front end has repeated a whole upload whose first attempt had succeeded.
-      if (leaseOf(state.view, lease.fileId) !== null) await this.#revoke(call, lease, false);
-      leases.published(lease.fileId);
+      else if (lease.placement !== "named") await this.#revoke(call, lease, false);
       return value.kind === "inode" ? value.id : null;
     } catch (error) {
       // Alluxio's client never aborts, and no user could delete what it has staged.
