@@ -116,6 +116,11 @@ export class SimulatedCluster implements Target {
     return this.auditor.mount(ROOT, uri);
   }
 
+  /** A further client in the calling process. */
+  connect(): Promise<FileSystem> {
+    return connect(this.#site);
+  }
+
   async perform(actor: User, operation: Operation): Promise<Result> {
     const known = this.#users.get(actor);
     const user: Program = known?.process.isAlive ? known : { process: machine().spawn(actor) };
