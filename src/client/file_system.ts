@@ -497,7 +497,13 @@ export class FileSystem {
     const { isOverwrite = false, ifUnchanged, replacesEmptyDirectory } = checked(options);
     const persists =
       options.persists ?? (await this.#defaultsAt(to, signalOf(options))).persistsOnRename;
-    const wanted = { isOverwrite, persists, ifUnchanged, replacesEmptyDirectory };
+    const wanted = {
+      isOverwrite,
+      persists,
+      ifUnchanged,
+      replacesEmptyDirectory,
+      waitsForStore: options.waitsForStore,
+    };
     await this.#context.master.rename(parsePath(from), parsePath(to), wanted, signalOf(options));
   }
 
@@ -505,7 +511,14 @@ export class FileSystem {
   async delete(path: string, options: RemoveOptions = {}): Promise<void> {
     const { isRecursive = false, isAlluxioOnly = false, isUnchecked = false } = checked(options);
     const { unmounts = false, ifUnchanged } = options;
-    const wanted = { isRecursive, isAlluxioOnly, isUnchecked, unmounts, ifUnchanged };
+    const wanted = {
+      isRecursive,
+      isAlluxioOnly,
+      isUnchecked,
+      unmounts,
+      ifUnchanged,
+      waitsForStore: options.waitsForStore,
+    };
     await this.#context.master.remove(parsePath(path), wanted, signalOf(options));
   }
 

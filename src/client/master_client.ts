@@ -340,7 +340,7 @@ export class MasterClient {
     signal: Signal,
   ): Promise<FileStatus | null> {
     const { persistWaitMs: persistenceWaitTime, publication = {} } = options;
-    const { ifUnchanged = [], operationId } = publication;
+    const { ifUnchanged = [], operationId, guard } = publication;
     for (const seen of ifUnchanged) await this.#compare(seen, signal);
     const { fileInfo } = await this.#port.unary(
       FILES.CompleteFile,
@@ -361,7 +361,12 @@ export class MasterClient {
           mode: publication.mode,
           ttl: publication.ttlMs,
           returnsStatus: publication.returnsStatus,
-          commonOptions: { writtenFileId, ...this.#commonOptions(), ...operationOf(operationId) },
+          commonOptions: {
+            writtenFileId,
+            ...this.#commonOptions(),
+            ...operationOf(operationId),
+            ...(guard && { guard }),
+          },
         },
       },
       signal,
@@ -397,7 +402,11 @@ export class MasterClient {
           alluxioOnly: options.isAlluxioOnly,
           unchecked: options.isUnchecked,
           deleteMountPoint: options.unmounts,
-          commonOptions: { ...this.#commonOptions(), ...seenOf(options.ifUnchanged) },
+          commonOptions: {
+            ...this.#commonOptions(),
+            ...seenOf(options.ifUnchanged),
+            waitsForStore: options.waitsForStore,
+          },
         },
       },
       signal,
@@ -414,7 +423,7 @@ export class MasterClient {
   async rename(
     from: string,
     to: string,
-    { isOverwrite, persists, ifUnchanged, replacesEmptyDirectory }: RenameOptions,
+    { isOverwrite, persists, ifUnchanged, replacesEmptyDirectory, waitsForStore }: RenameOptions,
     signal: Signal,
   ): Promise<void> {
     await this.#compare(ifUnchanged, signal);
@@ -425,7 +434,12 @@ export class MasterClient {
         dstPath: to,
         options: {
           // With an age, the masters tell when the under store is away, instead of waiting for it.
-          commonOptions: { ...this.#commonOptions(), ...seenOf(ifUnchanged), ageMs: 0 },
+          commonOptions: {
+            ...this.#commonOptions(),
+            ...seenOf(ifUnchanged),
+            ageMs: 0,
+            waitsForStore,
+          },
           persist: persists,
           replacesEmptyDirectory,
           s3SyntaxOptions: isOverwrite ? { overwrite: true } : undefined,

@@ -3,7 +3,9 @@
  * options.ts.
  * @module
  */
+
 import type { FileStatus, TtlAction, WriteType, Xattr } from "./file_status.ts";
+import type { Guard } from "./session/guard.ts";
 
 export type CreateDirectoryOptions = {
   readonly isRecursive: boolean;
@@ -48,6 +50,8 @@ export type WrittenBlock = { readonly id: bigint; readonly lengthBytes: number }
 
 /** How a written file gets its name. */
 export type Publication = {
+  /** Conditions of the publication alone, in place of those of the client. */
+  readonly guard?: Guard;
   /** Another target in the same mount, whose directory must exist. */
   readonly path?: string;
   /** False: the target must be absent. Default: as the file was created. */
@@ -109,18 +113,25 @@ export type AttributeTarget = IfUnchanged & {
   readonly fileId?: bigint;
 };
 
-export type RenameOptions = IfUnchanged & {
-  readonly isOverwrite: boolean;
-  readonly persists: boolean;
-  readonly replacesEmptyDirectory?: boolean | undefined;
+export type RenameOptions = WaitsForStore &
+  IfUnchanged & {
+    readonly isOverwrite: boolean;
+    readonly persists: boolean;
+    readonly replacesEmptyDirectory?: boolean | undefined;
+  };
+
+export type WaitsForStore = {
+  /** Waits for an unavailable under store, instead of timing out with an unknown outcome. */
+  readonly waitsForStore?: boolean | undefined;
 };
 
-export type RemoveOptions = IfUnchanged & {
-  readonly isRecursive: boolean;
-  readonly isAlluxioOnly: boolean;
-  readonly isUnchecked: boolean;
-  readonly unmounts?: boolean;
-};
+export type RemoveOptions = WaitsForStore &
+  IfUnchanged & {
+    readonly isRecursive: boolean;
+    readonly isAlluxioOnly: boolean;
+    readonly isUnchecked: boolean;
+    readonly unmounts?: boolean;
+  };
 
 /** Failed directories in one tier of a worker. */
 export type LostStorage = {

@@ -5,7 +5,7 @@
 import type { MasterInquiry, RetryListener } from "../rpc/master_channel.ts";
 import type { PropertyReader } from "./connection/authority.ts";
 import type { LoadMetadata, ReadType, TtlAction, WriteType, Xattr } from "./file_status.ts";
-import type { IfUnchanged } from "./master_options.ts";
+import type { IfUnchanged, WaitsForStore } from "./master_options.ts";
 import type { LocalBlockPort } from "./ports.ts";
 
 /** The signal cancels a call, which then fails with CANCELLED. */
@@ -193,6 +193,7 @@ export type ListPagesOptions = Omit<ListOptions, "isRecursive" | "isStrict"> &
   };
 
 export type RenameOptions = CallOptions &
+  WaitsForStore &
   IfUnchanged & {
     /** Replaces an existing file. */
     readonly isOverwrite?: boolean;
@@ -203,6 +204,7 @@ export type RenameOptions = CallOptions &
   };
 
 export type RemoveOptions = CallOptions &
+  WaitsForStore &
   IfUnchanged & {
     readonly isRecursive?: boolean;
     /** Removes the path from the cluster only, not from the under store. */

@@ -121,7 +121,7 @@ export class Tree {
     const ifUnchanged = await this.#external.checkName(actor, path(), node);
     const remove = () =>
       this.#view.address.byName(actor, [parent, ...expected(actor, node)], (files) =>
-        files.delete(path(), { ifUnchanged }),
+        files.delete(path(), { ifUnchanged, waitsForStore: true }),
       );
     await answering(this.#files.removing(actor, node, remove), {
       FAILED_PRECONDITION: kind === "unlink" ? "EBUSY" : "ENOTEMPTY",
@@ -145,7 +145,12 @@ export class Tree {
     await checkStorable(this.#view, actor, toParent, toName);
     const ifUnchanged = await this.#external.checkName(actor, to(), replaced);
     if (node !== undefined) await this.#files.beforeRename(actor, node);
-    const options = { isOverwrite: flags === 0, replacesEmptyDirectory: flags === 0, ifUnchanged };
+    const options = {
+      isOverwrite: flags === 0,
+      replacesEmptyDirectory: flags === 0,
+      ifUnchanged,
+      waitsForStore: true,
+    };
     const rename = (files: FileSystem) => files.rename(childPath(parent.path, name), to(), options);
     const guarded = [parent, toParent, ...expected(actor, node, replaced)];
     const move = () =>

@@ -18,14 +18,12 @@ export class Upload {
   readonly isNamed: boolean;
   lengthBytes = 0;
   readonly #out: FileOutStream;
-  readonly #setGuard: (guard: Guard) => void;
   #piece: Buffer | null = null;
   #spare: Buffer | null = null;
   #filledBytes = 0;
   #sending: Promise<void> = Promise.resolve();
 
-  private constructor(out: FileOutStream, isNamed: boolean, setGuard: (guard: Guard) => void) {
-    this.#setGuard = setGuard;
+  private constructor(out: FileOutStream, isNamed: boolean) {
     this.#out = out;
     this.isNamed = isNamed;
     out.on("error", () => undefined); // the next write or the publication reports it
@@ -38,9 +36,7 @@ export class Upload {
       .guarded(() => guard)
       .createFile(path, { isRecursive: false, ...options });
     guard = {};
-    return new Upload(out, options.isRewrite !== true, (next) => {
-      guard = next;
-    });
+    return new Upload(out, options.isRewrite !== true);
   }
 
   /** At the creation. */
@@ -101,10 +97,7 @@ export class Upload {
   async publish(guard: Guard, publication: Publication = {}): Promise<FileStatus> {
     await this.#sendPiece();
     await this.#sending;
-    this.#setGuard(guard);
-    const published = await this.#out
-      .publish({ returnsStatus: true, ...publication })
-      .finally(() => this.#setGuard({}));
+    const published = await this.#out.publish({ returnsStatus: true, guard, ...publication });
     const { status, lengthBytes } = this;
     // Without an answer, others have replaced it already.
     return published ?? { ...status, isCompleted: true, lengthBytes };

@@ -37,6 +37,9 @@ const GIVEN_UP_TO_END: ReadonlyMap<string, number> = new Map([
   ["flush", constants.errno.EIO],
   ["openDirectory", constants.errno.EINTR],
   ["readDirectory", constants.errno.EINTR],
+  ["rename", constants.errno.EINTR],
+  ["unlink", constants.errno.EINTR],
+  ["removeDirectory", constants.errno.EINTR],
 ]);
 /**
  * A signal ends a request only after this time. Some programs get signals all the time, and do not

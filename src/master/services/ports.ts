@@ -166,6 +166,7 @@ export async function callOf(
   if (context.caller.via === "mount") call.links = "kept";
   if (common.guard !== undefined)
     call.principal = { guard: guardFromWire(common.guard), ...call.principal };
+  if (common.waitsForStore === true) call.held = context;
   if (ageMs !== undefined) call.ageMs = ageMs;
   if (syncIntervalMs !== undefined) call.syncIntervalMs = syncIntervalMs;
   if (presence !== undefined) call.client = presence;
