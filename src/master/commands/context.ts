@@ -30,6 +30,8 @@ export type CheckContext = {
   readonly view: NamespaceView;
   readonly mounts: MountTable;
   readonly principal: Principal;
+  /** The command was held, and its store has changed. Its conditions were checked before. */
+  readonly isCommit?: boolean;
 };
 
 export type ChangeContext = {

@@ -12,7 +12,9 @@ import { revisionOf } from "../model/edits/revisions.ts";
 import type { Inode } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 import { openFilesOn } from "../model/lease.ts";
+import { checkTraversal } from "../model/permissions.ts";
 import { shownAt } from "../model/posix/symbolic_links.ts";
+import { reserves } from "../model/rules.ts";
 import type { CheckContext } from "./context.ts";
 
 function isSame(left: Uint8Array | undefined, right: Uint8Array): boolean {
@@ -27,12 +29,14 @@ function attributeOf(inode: Inode, name: string): Uint8Array | undefined {
 
 /** @throws RockpoolError ABORTED when something else is at the path by now */
 export function checkUnchanged(
-  { view, principal }: CheckContext,
+  { view, principal, isCommit }: CheckContext,
   {
     seen: { path, id, xattr },
     change,
   }: Pick<CommandOf<"ifUnchanged">, "seen"> & { readonly change?: Command },
 ): void {
+  if (isCommit === true) return;
+  if (reserves(view)) checkTraversal(principal, view.walk(path));
   const found = shownAt(view, principal, path).find((inode) => inode.id === id);
   const isAsSeen =
     found !== undefined &&

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { ENTRY_BYTES_MAX } from "../../common/limits.ts";
 import type { Path } from "../../common/path.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
@@ -27,7 +27,7 @@ import { failAsLeader } from "./leader_error.ts";
 import { QuotaChecks } from "./quotas/quota_checks.ts";
 import { LeadershipProof } from "./store_ops/leadership_proof.ts";
 import { RefusedOperations } from "./store_ops/refused_operations.ts";
-import { type AwaitIntent, ReservationQueue } from "./store_ops/reservation_queue.ts";
+import { type Executor, ReservationQueue } from "./store_ops/reservation_queue.ts";
 
 /** The principal of commands that the masters themselves propose. */
 export const SYSTEM: Principal = { user: "", groups: [], isSuperuser: true };
@@ -64,9 +64,6 @@ function createdBy(command: Command): Path | null {
  */
 export type Prepare = () => Promise<Command | undefined> | Promise<void> | void;
 
-/** See `UfsIntents`. */
-type Executor = { readonly whenResolved: AwaitIntent; ended(id: number): Promise<void> };
-
 const NO_EXECUTOR: Executor = {
   whenResolved: () =>
     Promise.reject(new RockpoolError("UNAVAILABLE", "An earlier change waits for the under store")),
@@ -98,7 +95,7 @@ export class Proposer {
     this.#queue = new ReservationQueue(state.view, (id, held) => executor().whenResolved(id, held));
     const settle = (trees: readonly Path[]) => this.#queue.whenFree(treesAt(...trees));
     this.#moves = new TreeMoves(state.view, () => journal.readBarrier(), settle);
-    this.#quotas = new QuotaChecks(state, journal, (id) => executor().ended(id));
+    this.#quotas = new QuotaChecks(state, journal, executor);
     this.proof = new LeadershipProof(clock, () => journal.readBarrier());
   }
 
@@ -126,8 +123,10 @@ export class Proposer {
       return first;
     }
     this.requireRemembered(call);
-    if (!this.#queue.isIdle)
-      await this.#queue.whenFree(footprintOf(this.#state.view, wanted), call.held);
+    const footprint = this.#queue.isIdle ? null : footprintOf(this.#state.view, wanted);
+    // A command that is bound to fail must not hold up those behind it.
+    if (footprint !== null && this.#queue.isBlocked(footprint) && this.#isValid(principal, wanted))
+      await this.#queue.whenFree(footprint, call.held);
     let command = (await prepare()) ?? wanted;
     // A held tree may leave the cluster alone. Made anew, it would hide what its store has.
     for (let held = this.#heldAt(command); held !== null; held = this.#heldAt(command)) {
@@ -146,6 +145,16 @@ export class Proposer {
     requireWanted(call.givenUp);
     this.#refused.requireNone(call, wanted);
     return this.propose(principal, command, operationId, call.times, call.givenUp);
+  }
+
+  #isValid(principal: Principal, command: Command): boolean {
+    try {
+      this.check(principal, command);
+      return true;
+    } catch (error) {
+      if (isRockpoolError(error)) return false;
+      throw error;
+    }
   }
 
   #heldAt(command: Command): Promise<void> | null {

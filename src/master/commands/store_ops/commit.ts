@@ -83,7 +83,10 @@ function commit(
   const permitted = { ...principal, isSuperuser: true };
   let apply: ReturnType<Check>;
   try {
-    apply = check({ view: editor.view, mounts: editor.mounts(), principal: permitted }, command);
+    apply = check(
+      { view: editor.view, mounts: editor.mounts(), principal: permitted, isCommit: true },
+      command,
+    );
   } catch (error) {
     if (!isRockpoolError(error)) throw error;
     return `The under store was changed, but not the namespace: ${error.message}`;

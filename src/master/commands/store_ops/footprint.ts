@@ -7,6 +7,7 @@
  */
 
 import type { InodeId } from "../../../common/ids.ts";
+import { isFileId } from "../../../common/ids.ts";
 import { unreachable } from "../../../common/invariant.ts";
 import type { Path } from "../../../common/path.ts";
 import type { Command } from "../../model/command.ts";
@@ -49,7 +50,9 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
       return footprintOf(view, command.change);
     case "ifUnchanged": {
       const { paths, hasTrees } = footprintOf(view, command.change);
-      return { paths: [...new Set([...paths, command.seen.path])], hasTrees };
+      // Naming a directory in a condition must not block its tree.
+      const seen = isFileId(command.seen.id) ? [command.seen.path] : [];
+      return { paths: [...new Set([...paths, ...seen])], hasTrees };
     }
     case "completeFile":
     case "createDirectory":

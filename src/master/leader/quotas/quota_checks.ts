@@ -14,10 +14,15 @@ import type { MasterState } from "../../commands/state_machine.ts";
 import type { Principal } from "../../model/api.ts";
 import type { Command } from "../../model/command.ts";
 import type { DedupeRow } from "../../model/inode.ts";
+import type { Executor } from "../store_ops/reservation_queue.ts";
 import { type Claim, claimsOf } from "./quota_claims.ts";
 
 /** Share of a quota that a proposed change holds until it is done. */
-type Held = { readonly bytes: number; readonly files: number; readonly done: Promise<unknown> };
+type Held = {
+  readonly bytes: number;
+  readonly files: number;
+  readonly intentIds: Promise<readonly number[]>;
+};
 
 /** Text for users when a claim exceeds its quota; null when there is room for it. */
 function problemWith(claim: Claim, held: Iterable<Held>): string | null {
@@ -44,16 +49,16 @@ function problemWith(claim: Claim, held: Iterable<Held>): string | null {
 export class QuotaChecks {
   readonly #state: MasterState;
   readonly #journal: Pick<JournalSystem<ApplyResult>, "readBarrier">;
-  readonly #intentEnded: (id: number) => Promise<void>;
+  readonly #executor: () => Executor;
   /** By the keys of claims. */
   readonly #held = new Map<string, Set<Held>>();
 
   constructor(
     state: MasterState,
     journal: Pick<JournalSystem<ApplyResult>, "readBarrier">,
-    intentEnded: (id: number) => Promise<void>,
+    executor: () => Executor,
   ) {
-    this.#intentEnded = intentEnded;
+    this.#executor = executor;
     this.#state = state;
     this.#journal = journal;
   }
@@ -91,7 +96,8 @@ export class QuotaChecks {
       const others = claims.flatMap(({ key }) => [...(this.#held.get(key) ?? [])]);
       if (others.length === 0 || claims.some((claim) => problemWith(claim, []) !== null))
         throw quotaExceeded(problem);
-      await Promise.allSettled(others.map(({ done }) => done));
+      for (const { intentIds } of others)
+        for (const id of await intentIds) await this.#executor().whenResolved(id);
     }
   }
 
@@ -106,15 +112,15 @@ export class QuotaChecks {
   #hold(claims: readonly Claim[], journal: () => Promise<DedupeRow>): Promise<DedupeRow> {
     const result = journal();
     // A held command counts in the sums only once it is committed.
-    const done = result.then(
-      ({ value, intentIds }) =>
-        Promise.all(value.kind === "held" ? intentIds.map(this.#intentEnded) : []),
-      () => {},
+    const intentIds = result.then(
+      (row) => (row.value.kind === "held" ? row.intentIds : []),
+      () => [],
     );
+    const done = intentIds.then((ids) => Promise.all(ids.map((id) => this.#executor().ended(id))));
     for (const { key, bytes, files } of claims) {
       if (bytes <= 0 && files <= 0) continue;
       const all = this.#held.get(key) ?? new Set();
-      const held = { bytes: Math.max(0, bytes), files: Math.max(0, files), done };
+      const held = { bytes: Math.max(0, bytes), files: Math.max(0, files), intentIds };
       this.#held.set(key, all.add(held));
       const release = () => {
         all.delete(held);

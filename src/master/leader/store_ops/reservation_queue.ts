@@ -14,6 +14,9 @@ import type { NamespaceView } from "../../model/inode_tree.ts";
 /** Waits until an intent has an outcome. @throws RockpoolError after a timeout */
 export type AwaitIntent = (id: number, held?: Call["held"]) => Promise<void>;
 
+/** See `UfsIntents`. */
+export type Executor = { readonly whenResolved: AwaitIntent; ended(id: number): Promise<void> };
+
 type Waiter = { readonly footprint: Footprint; readonly left: Promise<void> };
 
 const overlap = (left: Footprint, right: Footprint) =>
@@ -39,7 +42,7 @@ export class ReservationQueue {
 
   /** Runs `work` once its paths are free, in this turn if they are, and again if it lost a race. */
   run<R>(footprint: () => Footprint, held: Call["held"], work: () => Promise<R>): Promise<R> {
-    if (!this.isIdle && this.#isBlocked(footprint())) return this.#enqueue(footprint, held, work);
+    if (!this.isIdle && this.isBlocked(footprint())) return this.#enqueue(footprint, held, work);
     return work().catch((error: unknown) => {
       if (!isReservedError(error)) throw error;
       return this.#enqueue(footprint, held, work);
@@ -54,7 +57,7 @@ export class ReservationQueue {
     );
   }
 
-  #isBlocked(footprint: Footprint): boolean {
+  isBlocked(footprint: Footprint): boolean {
     return blockerOf(this.#view, footprint) !== null || this.#ahead(footprint, null) !== null;
   }
 
@@ -93,9 +96,9 @@ export class ReservationQueue {
       const ahead = this.#ahead(own.footprint, own);
       // Waiting for the intent instead of the command ahead gives each call its own timeout.
       const id = blockerOf(this.#view, ahead?.footprint ?? footprint());
-      if (id !== null) await this.#awaitIntent(id, held);
-      else if (ahead !== null) await ahead.left;
-      else return;
+      if (id === null && ahead === null) return;
+      const intent = id === null ? [] : [this.#awaitIntent(id, held)];
+      await Promise.race(ahead === null ? intent : [...intent, ahead.left]);
     }
   }
 }

@@ -152,3 +152,33 @@ for (const [name, [change, after]] of Object.entries(CHANGES).filter(([one]) => 
     await change(next);
     assert.deepEqual(await tree(next), after);
   });
+
+test("a rename whose reply is lost stays reserved while the store denies lookups", async () => {
+  const master = await setUp();
+  const { ufs, storeChanges, world } = master;
+  const rename = ufs.rename.bind(ufs);
+  ufs.before = () => {};
+  ufs.rename = async (...words) => {
+    ufs.rename = rename;
+    await rename(...words);
+    ufs.before = () => Promise.reject(DENIED);
+    throw new RockpoolError("UNAVAILABLE", "The reply is lost");
+  };
+  const renamed = master.fileSystem.rename(root, at("/d"), at("/e"), OVER);
+  await until(() => storeChanges.list().length > 0);
+  world.pass(100);
+  await until(() => storeChanges.list()[0]?.reason === DENIED.message);
+  ufs.before = () => {};
+  world.pass(1000);
+  await renamed;
+  assert.deepEqual(await list(master, "/"), ["/e"]);
+});
+
+test("an invalid command fails without waiting for reservations below it", async () => {
+  const master = await setUp();
+  const first = master.fileSystem.remove(root, at("/d/f"), REMOVE);
+  await master.held();
+  await rejects(master.fileSystem.rename(root, at("/d"), at("/d/e"), OVER), "INVALID_ARGUMENT");
+  master.answer();
+  await first;
+});

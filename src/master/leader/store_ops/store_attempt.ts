@@ -38,6 +38,8 @@ export type Attempt = {
   readonly mayBeDone: boolean;
   /** Whether a user has named the path. Default: false. */
   readonly isByUser?: boolean;
+  /** A held command depends on a request that may have been sent. Default: false. */
+  readonly isInDoubt?: boolean;
   /** When the intent was journaled. */
   readonly madeMs: number;
   readonly onCopiedBelow?: UfsMoving["onCopiedBelow"];

@@ -3,7 +3,7 @@
  * earlier leader may have carried it out.
  * @module
  */
-import { isRockpoolError, type RockpoolError } from "../../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { unreachable } from "../../../common/invariant.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
@@ -47,6 +47,11 @@ export async function execute(
   const journal: Journal = (command) =>
     propose(command).catch((error: unknown) => failAsLeader(error, "UNAVAILABLE"));
   const action = await currentAction(view, intent, (ufsPath) => olderAt(attempt, ufsPath));
+  let hasLooked = false;
+  const confirm = () => {
+    hasLooked = true; // drivers confirm once they have seen that the change is still to be made
+    return attempt.confirm();
+  };
   try {
     if (mayBeDone) await syncPaths(attempt, action);
     // Drivers confirm right before each delete and rename, which can be withdrawn until then.
@@ -54,13 +59,16 @@ export async function execute(
     const isHeldMove = action.kind === "move" && intent.held !== undefined;
     const copies = isHeldMove ? new CopiedFiles(view, action.inodeId) : null;
     const fingerprint =
-      (await carryOut({ onCopiedBelow: copies?.note, ...attempt }, action, journal)) ?? "";
+      (await carryOut({ onCopiedBelow: copies?.note, ...attempt, confirm }, action, journal)) ?? "";
     for (const command of copies?.commands() ?? []) await journal(command);
     return { refusal: null, conflict: null, ufsFingerprint: fingerprint.slice(0, LINE_MAX) };
   } catch (refusal) {
     if (isRockpoolError(refusal) && refusal.reason === "RESEND")
       return { refusal, conflict: "stale", ufsFingerprint: "" };
     if (!isRefusal(refusal, action)) throw refusal;
+    // A denied lookup says nothing about what an earlier attempt has done.
+    if (attempt.isInDoubt === true && !hasLooked && refusal.status === "PERMISSION_DENIED")
+      throw new RockpoolError("UNAVAILABLE", refusal.message, refusal.remedy, { cause: refusal });
     const isConflict = refusal.status === "ALREADY_EXISTS" || refusal.reason === "EXTERNAL_CHANGE";
     const conflict = !isConflict ? null : mayBeDone ? "uncertain" : "stale";
     if (action.kind === "commitFile" && !isConflict && (await mayBeNamed(attempt, action)))

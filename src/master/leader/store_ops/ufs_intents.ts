@@ -403,7 +403,16 @@ export class UfsIntents {
     };
     pending.mayBeDone = true;
     const store = ufs(pending.ufsPaths[0] ?? "");
-    const attempt = { store, view: state.view, confirm, mayBeDone, madeMs: row.madeMs, isByUser: row.held?.isExpiry === false, inlineOf };
+    const attempt = {
+      store,
+      view: state.view,
+      confirm,
+      mayBeDone,
+      madeMs: row.madeMs,
+      isInDoubt: row.held !== undefined && !pending.isWithdrawable,
+      isByUser: row.held?.isExpiry === false,
+      inlineOf,
+    };
     return execute(attempt, { ...row, id }, (command) => proposer.propose(SYSTEM, command));
   }
 
