@@ -160,3 +160,21 @@ function problems({ path, lines }: Source): string[] {
 test("every file of src/ keeps the layout and the purity rules", () => {
   assert.deepEqual(sources().flatMap(problems), []);
 });
+
+test("client, mount and the masters' logic have no import cycles", () => {
+  const checked = /^src\/(client|fuse|master\/(model|commands|leader|namespace))\//;
+  const imports = new Map<string, string[]>();
+  for (const { path, lines } of sources().filter((source) => checked.test(source.path))) {
+    const targets = lines.flatMap((line) => /from "(\.[^"]+)"/.exec(line)?.[1] ?? []);
+    imports.set(
+      path,
+      targets.map((target) => posix.join(posix.dirname(path), target)),
+    );
+  }
+  const visit = (path: string, chain: readonly string[]) => {
+    assert.ok(!chain.includes(path), [...chain, path].join(" → "));
+    for (const next of imports.get(path) ?? []) visit(next, [...chain, path]);
+    imports.delete(path);
+  };
+  for (const path of imports.keys()) visit(path, []);
+});

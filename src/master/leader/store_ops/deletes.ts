@@ -15,9 +15,9 @@ import type { CommandOf } from "../../model/command.ts";
 import type { ActionOf } from "../../model/intent.ts";
 import { isTemporary } from "../../model/mount_table.ts";
 import { inodeAt } from "../../model/store_paths.ts";
+import { knownIn } from "./known_files.ts";
 import { isOneOf } from "./known_version.ts";
 import type { Attempt } from "./store_attempt.ts";
-import { knownIn } from "./unseen_files.ts";
 
 type Delete = ActionOf<"remove" | "removeKnown" | "removeVersions">;
 

@@ -3,20 +3,20 @@
  * them: others may have created them.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import type { Path } from "../../../common/path.ts";
 import { forEachOf } from "../../../ufs/attempts.ts";
-import type { KnownDirectory } from "../../../ufs/known_tree.ts";
 import { pathWithinStore, type UfsRegistry } from "../../../ufs/ufs_uri.ts";
-import type { UfsStatus, UfsVersion, UnderFileSystem } from "../../../ufs/under_file_system.ts";
+import type { UfsStatus, UnderFileSystem } from "../../../ufs/under_file_system.ts";
 import type { World } from "../../../world/ports.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import type { Call } from "../../model/api.ts";
 import { type FileInode, versionsInStore } from "../../model/inode.ts";
-import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
+import { targetOf } from "../../model/inode_tree.ts";
 import type { StorePatience } from "../sync/store_patience.ts";
-import { isVersionOf } from "./known_version.ts";
+import { knownIn } from "./known_files.ts";
 import { isVersionAt } from "./stored_version.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
 
@@ -28,41 +28,6 @@ const ATTEMPTS_MAX = 10;
 const PAUSE_MS = 100;
 /** Concurrent questions to a store. */
 const AT_ONCE = 16;
-
-type KnownOptions = {
-  /** Directories that are mount points of other stores. */
-  readonly mounted?: ReadonlySet<InodeId>;
-  /** Others may have new files of the known names: only the known versions count. */
-  readonly isExact?: boolean;
-  /** Gets the files that are to replace a stored version, which others may have rewritten. */
-  readonly onUnsure?: (file: FileInode) => void;
-};
-
-/**
- * The entries in an under store that the namespace knows below a directory, which may be part of a
- * removed tree.
- */
-export function knownIn(
-  view: NamespaceView,
-  directoryId: InodeId,
-  options: KnownOptions,
-): KnownDirectory {
-  const isMeant = (name: string, version: UfsVersion) => {
-    const inode = view.child(directoryId, name);
-    return inode !== null && versionsInStore(inode).some((known) => isVersionOf(known, version));
-  };
-  return {
-    child(name) {
-      const inode = view.child(directoryId, name);
-      if (inode === null || options.mounted?.has(inode.id)) return null;
-      if (inode.kind === "directory") return knownIn(view, inode.id, options);
-      const isUnsure = inode.replaces.length > 0;
-      if (isUnsure) options.onUnsure?.(inode);
-      return isUnsure || inode.isInUfs ? "file" : null;
-    },
-    isMeant: options.isExact ? isMeant : undefined,
-  };
-}
 
 function neverListed(directory: Path, path: Path): RockpoolError {
   return new RockpoolError(
