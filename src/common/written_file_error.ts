@@ -34,9 +34,12 @@ export function ambiguousWriter(path: string): RockpoolError {
   );
 }
 
-export function needsLeases(path: string): RockpoolError {
+export function needsLeases(
+  path: string,
+  status: "FAILED_PRECONDITION" | "UNAVAILABLE" = "FAILED_PRECONDITION",
+): RockpoolError {
   return new RockpoolError(
-    "FAILED_PRECONDITION",
+    status,
     `Cannot replace ${path} atomically: not all masters run a version with write leases`,
     "Upgrade the masters first",
   );

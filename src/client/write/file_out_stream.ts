@@ -98,6 +98,9 @@ export class FileOutStream extends Writable {
   /**
    * Completes the file and gives it its name in one atomic step, and ends the stream. After a
    * rejection the bytes stay staged: call it again, or `destroy` the stream.
+   *
+   * A write-through of over 64 KiB to a bucket is bound to its first path. Another `path` works
+   * only while that one is free, and the bytes are lost if the store refuses the move.
    * @returns the file's status if `returnsStatus` is set and it still exists
    * @throws RockpoolError ALREADY_EXISTS; ABORTED for `ifUnchanged`; NOT_FOUND when the directory
    * is missing or the lease was revoked

@@ -25,6 +25,7 @@ import type {
 } from "../../edge/ports.ts";
 import type { EdgePlaces, EdgeStatus } from "../../edge/words.ts";
 import type { BlockLocation, Call, FileInfo, OperationId } from "../../master/model/api.ts";
+import { hasLeases } from "../../master/model/lease.ts";
 import { mayFind, mayTraverse } from "../../master/model/permissions.ts";
 import {
   type CallWatchOptions,
@@ -193,7 +194,13 @@ export class EdgeFiles implements EdgeFilesPort {
     const writer = this.#writer(user);
     writer.uses++;
     try {
-      return await upload(await writer.client.get(), path, body, options);
+      return await upload(
+        await writer.client.get(),
+        path,
+        body,
+        options,
+        hasLeases(this.#deps.parts.state.view),
+      );
     } finally {
       writer.uses--;
     }

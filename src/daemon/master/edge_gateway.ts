@@ -21,6 +21,7 @@ import type { DaemonContext } from "../daemon.ts";
 import { edgeSecret } from "../edge_secret.ts";
 import { holderIn, tokenRules } from "../web_login.ts";
 import { EdgeFiles } from "./edge_files.ts";
+import { UPLOAD_PREFIX } from "./edge_upload.ts";
 import type { MasterObservers } from "./observers.ts";
 import type { MasterParts } from "./parts.ts";
 import type { MasterStatusPage } from "./status.ts";
@@ -50,8 +51,6 @@ export function edgeRefusal(
   return `Pages of ${origin} may not connect: add it to ${EdgeKeys.edgeAllowedOrigins.key}`;
 }
 
-/** Clients of the previous release stage their uploads under such names. */
-const UPLOAD_PREFIX = ".rockpool-upload-";
 const ROOT = "/" as Path; // a valid one
 
 /** The changes that watchers are notified of after a command. */

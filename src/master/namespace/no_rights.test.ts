@@ -97,7 +97,7 @@ test("free() drops no copies of files that the caller may not read", async () =>
   const write = async (name: string, mode: number) => {
     const path = at(`/home/shelf/${name}`);
     await fileSystem.createFile(alice, path, { ...CREATE_FILE, mode });
-    await fileSystem.completeFile(alice, path, {
+    await fileSystem.completeFile(root, path, {
       ...COMPLETE,
       ufsLengthBytes: 10,
       contentHash: "v1",

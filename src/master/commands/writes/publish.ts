@@ -5,7 +5,7 @@
  */
 import { crossMount } from "../../../common/cross_mount_error.ts";
 import { fileIdOfBlock } from "../../../common/ids.ts";
-import { nameOf, type Path } from "../../../common/path.ts";
+import { isWithin, nameOf, type Path } from "../../../common/path.ts";
 import { blocksForgotten, notStaged } from "../../../common/written_file_error.ts";
 import { withMode } from "../../model/acl.ts";
 import type { CommandOf } from "../../model/command.ts";
@@ -15,6 +15,7 @@ import { type NamespaceView, targetOf, type Walk } from "../../model/inode_tree.
 import type { StoreAction } from "../../model/intent.ts";
 import { type Lease, openFileOf, removeLease, stagingPathsOf } from "../../model/lease.ts";
 import { nodeIdOf, succeeding } from "../../model/node_index.ts";
+import { checkOwner } from "../../model/permissions.ts";
 import { specialBitsOf, withExtras, withSpecialBits } from "../../model/posix/attributes.ts";
 import { otherPathsOf } from "../../model/posix/hard_links.ts";
 import { pathOfUfs } from "../../model/store_paths.ts";
@@ -62,8 +63,11 @@ export function checkPublishFile(context: CheckContext, command: Publish): Publi
   const to = view.walk(target);
   const isInPlace =
     target === path && (lease.placement === "named" || lease.placement === "shadow");
+  // Claiming stored bytes without having staged them would give a user those of another.
+  const mayClaim = isInPlace && context.principal.isSuperuser;
+  if (ufsLengthBytes !== null && command.staged === null && !mayClaim)
+    throw notStaged(target, ufsLengthBytes);
   if (!isInPlace) {
-    if (ufsLengthBytes !== null && command.staged === null) throw notStaged(target, ufsLengthBytes);
     const { blockSizeBytes } = file;
     const isOverwrite = place?.isOverwrite ?? false;
     checkTarget(
@@ -87,6 +91,8 @@ export function checkPublishFile(context: CheckContext, command: Publish): Publi
       ? blocksForgotten(path)
       : notStaged(mounts.resolve(target).ufsPath, ufsLengthBytes);
   const replaced = targetOf(to)?.id === file.id ? null : targetOf(to);
+  if (lease.placement === "rewrite" && replaced !== null && command.mode !== null)
+    checkOwner(context.principal, replaced, target);
   const published = publishedInode({ lease, file, to, replaced }, command);
   if (published.xattr !== file.xattr) checkXattrSize(target, published.xattr);
   const changesStore =
@@ -230,12 +236,21 @@ export function pathsOfPublish(
 ): Path[] {
   const open = openFileOf(view, fileId);
   if (open === null) return [];
-  const paths = [place?.path ?? open.path, open.path, ...seen.map(({ path }) => path)];
+  const paths = [place?.path ?? open.path, open.path];
+  // A reserved directory blocks its tree. The writer's own, such as an S3 upload, may be blocked.
+  const mayReserve = (path: Path) => {
+    const inode = targetOf(view.walk(path));
+    return (
+      inode?.kind !== "directory" || (inode.owner === open.lease.user && !isWithin(path, open.path))
+    );
+  };
+  paths.push(...seen.map(({ path }) => path).filter(mayReserve));
   if (open.lease.placement === "rewrite")
     paths.push(...otherPathsOf(view, place?.path ?? open.path));
   if (staged?.kind === "upload") {
     const [origin = ""] = /^\w+:\/\/[^/]*/.exec(open.lease.staging?.ufsPath ?? "") ?? [];
-    paths.push(pathOfUfs(view.mounts(), origin + staged.path) ?? open.path);
+    const first = pathOfUfs(view.mounts(), origin + staged.path);
+    if (first !== null && mayReserve(first)) paths.push(first);
   }
   return [...new Set(paths)];
 }

@@ -105,7 +105,7 @@ async function publishedAlready(attempt: Attempt, action: Publish, ufsFingerprin
   const { ufsPath, lengthBytes, target } = action;
   const there = await statusAt(attempt, ufsPath);
   if (!(await isAnyOf(attempt, [{ ufsFingerprint, lengthBytes }], ufsPath, there))) return null;
-  // Without a fingerprint, the old version may look the same.
-  const isOld = ufsFingerprint === "" && (await isAnyOf(attempt, target, ufsPath, there));
+  // The fingerprint comes from the writer, who must not claim the old version.
+  const isOld = await isAnyOf(attempt, target, ufsPath, there);
   return isOld ? null : (there?.fingerprint ?? null);
 }

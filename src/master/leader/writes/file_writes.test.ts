@@ -189,6 +189,7 @@ test("a rewrite needs permission for the file, keeps its attributes, and never r
   const write = await stage("new", rewrite, callBy(ALICE));
   const stranger = { ...callBy(BOB), writtenFileId: write.id };
   await rejects(fileSystem.remove(stranger, PATH, REMOVE), "PERMISSION_DENIED");
+  await rejects(write.publish({ ...OVER, mode: 0o777 }), "PERMISSION_DENIED");
   await write.publish(OVER);
   assert.deepEqual([(await status()).owner, (await status()).mode], [owner, 0o666]);
   const late = await stage("late", rewrite);
@@ -207,5 +208,18 @@ test("a write-through file takes three entries, and the leader two store calls",
   assert.deepEqual(
     master.ufs.calls.map((call) => call.split(" ")[0]),
     ["status", "rename"],
+  );
+});
+
+test("a private file is staged privately, and others cannot claim its stored bytes", async () => {
+  const { fileSystem } = setUp();
+  await fileSystem.setAttribute(root, at("/d"), { ...NO_CHANGE, mode: 0o777 });
+  await fileSystem.setAttribute(root, PATH, { ...NO_CHANGE, mode: 0o600 });
+  const { mode } = await fileSystem.createFile(root, PATH, { ...THROUGH, placement: "rewrite" });
+  assert.equal(mode, 0o600);
+  await fileSystem.createFile(callBy(BOB), PATH, { ...CREATE_FILE, isOverwrite: true });
+  await rejects(
+    fileSystem.completeFile(callBy(BOB), PATH, { ...COMPLETE, ufsLengthBytes: 3 }),
+    "FAILED_PRECONDITION",
   );
 });

@@ -72,7 +72,7 @@ export class FileWrites {
     const { state, intents, change, prepareToMake } = this.#parts;
     const { view } = state;
     const open = this.#openCommand(call, path, options);
-    if (!hasLeases(view) && isStaged(open)) throw needsLeases(path);
+    if (!hasLeases(view) && isStaged(open)) throw needsLeases(path, "UNAVAILABLE");
     const command = hasLeases(view) ? open : unleasedCreation(view, open);
     let isRetry = true;
     const { value } = await change(call, command, () => {
@@ -166,6 +166,7 @@ export class FileWrites {
       path,
       name: nameOf(path),
       ufsPath: open?.lease.staging?.ufsPath ?? info.ufsPath,
+      mode: open?.lease.placement === "rewrite" ? stagedMode(targetOf(view.walk(now))) : info.mode,
       isNamed: open === null ? undefined : open.lease.placement === "named",
       firstBlockId: hasBlock && firstBlock === "given" ? firstBlockOf(id) : undefined,
       roomBytes: state.hasQuotas() ? roomFor(view, file, now) : undefined,
@@ -181,7 +182,10 @@ export class FileWrites {
   async addBlock(call: Call, path: Path): Promise<BlockId> {
     const { state, change } = this.#parts;
     const { view } = state;
-    const held = this.renew(call, call.writtenFileId ?? fileOfCaller(view, call, path, null));
+    const held = this.renew(
+      call,
+      call.writtenFileId ?? fileOfCaller(view, this.#parts.leases, call, path, null),
+    );
     if (held?.renewal?.hasSpareBlock === true) {
       // If this reply is lost, the file does without that number (model/file_blocks.ts).
       held.renewal.hasSpareBlock = false;
@@ -238,7 +242,9 @@ export class FileWrites {
     const { principal, operationId } = call;
     const command = unleasedCompletion(view, call, path, options);
     if (firstResult(store, { principal, operationId, command }) !== null) return null;
-    return fileOfCaller(view, call, path, { createOperation: options.createOperation ?? null });
+    return fileOfCaller(view, this.#parts.leases, call, path, {
+      createOperation: options.createOperation ?? null,
+    });
   }
 
   async #publish(call: Call, lease: Lease, command: Publish): Promise<DedupeRow> {
@@ -307,6 +313,11 @@ export class FileWrites {
     await change(call, { kind: "revokeLease", fileId, path, keepsRow });
     void leases.discardStaged(lease);
   }
+}
+
+/** A worker stages a rewrite as its writer's file, which must not reveal more than the old one. */
+function stagedMode(old: Inode | null): number {
+  return old !== null && (old.mode & 0o044) === 0o044 ? old.mode : 0o600;
 }
 
 function isStaged({ placement }: Open): boolean {

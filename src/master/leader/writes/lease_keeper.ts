@@ -40,6 +40,7 @@ const REVOKED_AT_ONCE = 64;
 export type Renewal = {
   atMs: number;
   client: Call["client"];
+  peer?: string | undefined;
   /** The block that came with the file has not been handed out yet. */
   hasSpareBlock: boolean;
   /** From the holder's last attempt to publish. */
@@ -76,7 +77,7 @@ export class LeaseKeeper {
   }
 
   /** @returns null unless the caller may be the holder */
-  renew({ client, principal }: Call, { fileId, user }: Lease): Renewal | null {
+  renew({ client, peer, principal }: Call, { fileId, user }: Lease): Renewal | null {
     if (principal.user !== user && !principal.isSuperuser) return null;
     const renewal = this.#renewals.get(fileId) ?? {
       atMs: 0,
@@ -86,6 +87,7 @@ export class LeaseKeeper {
     };
     renewal.atMs = this.#nowMs();
     renewal.client = client;
+    renewal.peer = peer;
     this.#renewals.set(fileId, renewal);
     return renewal;
   }
@@ -94,6 +96,12 @@ export class LeaseKeeper {
   inlineOf(fileId: InodeId): Extract<Staged, { kind: "inline" }> | null {
     const staged = this.#renewals.get(fileId)?.staged;
     return staged?.kind === "inline" ? staged : null;
+  }
+
+  /** The address from which a holder is connected to this leader; null when it is not. */
+  peerOf(fileId: InodeId): string | null {
+    const { client, peer = null } = this.#renewals.get(fileId) ?? {};
+    return client?.leftMs === null ? peer : null;
   }
 
   published(fileId: InodeId): void {

@@ -73,3 +73,12 @@ for (const isOldFirst of [true, false])
     assert.equal((await fileSystem.getStatus(root, at("/old"), STATUS)).lengthBytes, 3);
     assert.equal((await fileSystem.getStatus(root, PATH, STATUS)).lengthBytes, 5);
   });
+
+test("the only lease at a path is not lent to another host, nor for another create", async () => {
+  const { fileSystem } = createMaster();
+  await fileSystem.createFile({ ...from("a:1", 1n), client: { leftMs: null } }, PATH, CREATE_FILE);
+  await rejects(fileSystem.newBlockId(from("b:1"), PATH), "NOT_FOUND");
+  const other = { ...COMPLETE, createOperation: { high: 0n, low: 2n } };
+  await rejects(fileSystem.completeFile(from("a:2"), PATH, other), "NOT_FOUND");
+  await fileSystem.completeFile(from("a:2"), PATH, COMPLETE);
+});

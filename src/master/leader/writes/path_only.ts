@@ -13,6 +13,7 @@ import type { Call, OperationId } from "../../model/api.ts";
 import { blockIdsOf } from "../../model/file_blocks.ts";
 import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
 import { type Lease, leaseOf, leasesAt, openFileOf } from "../../model/lease.ts";
+import type { LeaseKeeper } from "./lease_keeper.ts";
 
 export function operationText(id: OperationId | null): string {
   return id === null ? "" : `${id.high.toString(36)}.${id.low.toString(36)}`;
@@ -27,6 +28,7 @@ const hostOf = (peer: string) => peer.slice(0, peer.lastIndexOf(":"));
  */
 export function fileOfCaller(
   view: NamespaceView,
+  keeper: Pick<LeaseKeeper, "peerOf">,
   { peer = "", principal }: Call,
   path: Path,
   closing: { readonly createOperation: OperationId | null } | null,
@@ -45,7 +47,12 @@ export function fileOfCaller(
   // The process has given its earlier files up, or has rotated a log and now closes the old one.
   const closed =
     closing === null ? undefined : leases.slice(0, -1).find((one) => hasBlocks(view, one));
-  return (closed ?? leases.at(-1))?.fileId ?? null;
+  const { fileId, holder } = closed ?? (leases.at(-1) as Lease); // the clues leave at least one
+  // The caller's own lease may have expired, or its file was opened before there were leases.
+  if (operation !== "" && holder.operation !== "")
+    return operation === holder.operation ? fileId : null;
+  // Another leader may have seen the same host under another address.
+  return hostOf(keeper.peerOf(fileId) ?? peer) === hostOf(peer) ? fileId : null;
 }
 
 /** Alluxio's client commits blocks only when it closes their file. */
