@@ -67,7 +67,9 @@ export function fetchJars(pom: string, label: string): string {
 
 function compileDrivers(jars: string): string {
   const sources = readdirSync(SOURCES)
-    .filter((name) => /^(Interop|ShellServer|Clients|Writer|Load|Acls|Mounts)\.java$/.test(name))
+    .filter((name) =>
+      /^(Interop|ShellServer|Calls|Clients|Writer|Load|Acls|Mounts)\.java$/.test(name),
+    )
     .map((name) => join(SOURCES, name));
   const classes = join(CACHE, `classes-${digestOf(sources)}`);
   if (existsSync(classes)) return classes;
