@@ -49,6 +49,8 @@ const HEARTBEAT_INTERVAL = "alluxio.worker.block.heartbeat.interval";
 const LOOKUPS_MAX = 5;
 /** Duration of a lease. Registrations are cheap here, so every worker gets one at once. */
 const LEASE_MS = 60_000;
+/** Enough for several turns of the event loop. A batch takes about 5 ms. */
+const BATCH_PAUSE_MS = 2;
 
 /** Null when the path does not exist. */
 async function infoAt(
@@ -172,8 +174,8 @@ export function fileSystemJobService(ports: MasterServicePorts): ServiceTable {
 export function blockWorkerService(ports: MasterServicePorts): ServiceTable {
   const { methods, name } = BlockMasterWorkerService;
   const { blocks } = ports;
-  // All workers register at once with a master that starts. Their batches wait undecoded, and one
-  // is added in each turn of the event loop, so that other calls go on.
+  // All workers register at once with a master that starts. Their batches wait undecoded, and are
+  // added one at a time with a pause, so that other calls go on.
   const batches = new Semaphore(1);
   return {
     name,
@@ -202,22 +204,21 @@ export function blockWorkerService(ports: MasterServicePorts): ServiceTable {
         return {};
       }),
       bidi({ ...methods.RegisterWorkerStream, request: ENCODED }, async (requests, out) => {
-        let registration: WorkerRegistration | null = null;
-        let first: RegisterWorkerPRequest | null = null;
+        let begun: Begun | null = null;
         for await (const bytes of requests) {
-          await batches.run(() => pause(0));
-          const request = methods.RegisterWorkerStream.request.decode(bytes);
-          registration ??= begin(blocks, request);
-          // Keeps only the fields that the report needs, since the message may contain many blocks.
-          first ??= { ...request, currentBlocks: [], currentBlocksOnTiers: new Map() };
-          addBlocks(registration, request);
+          const before: Begun | null = begun;
+          begun = await batches.run(async () => {
+            await pause(BATCH_PAUSE_MS);
+            return addBatch(blocks, before, methods.RegisterWorkerStream.request.decode(bytes));
+          });
           if (!out.send({})) await out.drained();
         }
         // If the stream was interrupted, the loop above has thrown: a partial registration is never
         // used.
-        registration?.finish();
-        if (first !== null) noteStanding(ports, first);
-        if (first !== null) noteConfiguration(ports, first);
+        if (begun === null) return;
+        begun.registration.finish();
+        noteStanding(ports, begun.head);
+        noteConfiguration(ports, begun.head);
       }),
       unary(methods.BlockHeartbeat, (request) => {
         const command = commandOf(heartbeat(blocks, request));
@@ -337,6 +338,22 @@ function noteConfiguration(ports: MasterServicePorts, request: RegisterWorkerPRe
   const { reports } = ports.configuration;
   reports.registerWorker(workerId, configs);
   reports.noteLostStorage(workerId, request.lostStorage, true);
+}
+
+/** A registration in batches, and its first message without the blocks. */
+type Begun = { readonly registration: WorkerRegistration; readonly head: RegisterWorkerPRequest };
+
+function addBatch(
+  blocks: BlockMaster,
+  before: Begun | null,
+  request: RegisterWorkerPRequest,
+): Begun {
+  const begun = before ?? {
+    registration: begin(blocks, request),
+    head: { ...request, currentBlocks: [], currentBlocksOnTiers: new Map() },
+  };
+  addBlocks(begun.registration, request);
+  return begun;
 }
 
 function addBlocks(registration: WorkerRegistration, request: RegisterWorkerPRequest): void {
