@@ -182,7 +182,14 @@ class JournaledFileSystemMaster implements FileSystemMaster {
       ...{ blockSizeBytes: options.loadedBlockSizeBytes, syncIntervalMs: options.syncIntervalMs },
     });
     this.#loader = loader;
-    this.#changes = new UserChanges({ state, proposer, intents, loader, clock: world.clock });
+    this.#changes = new UserChanges({
+      state,
+      proposer,
+      intents,
+      loader,
+      clock: world.clock,
+      persist: (call, fileId) => this.#barrier.forFile(call, fileId),
+    });
     const begin = () => this.#begin();
     const sessions = new Sessions({ journal, state, proposer, world, begin, onEvent });
     this.sessions = sessions;

@@ -25,6 +25,12 @@ export async function handOverAll(
     await Promise.all(handovers.slice(at, at + CONCURRENCY).map(handOver));
 }
 
+/** An overwrite keeps the old version in the store, so only a delete may move it to another name. */
+export function needingCopies(command: Command, handovers: readonly Handover[]): Handover[] {
+  const { kind } = command.kind === "ifUnchanged" ? command.change : command;
+  return kind === "remove" || kind === "removeUnchecked" ? [] : handovers.filter(movesStoredFile);
+}
+
 /** @throws RockpoolError FAILED_PRECONDITION when an eviction would have to change the store */
 export function checkEviction(
   view: NamespaceView,

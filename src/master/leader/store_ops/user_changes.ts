@@ -7,6 +7,7 @@
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import type { InodeId } from "../../../common/ids.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
 import { childOf, type Path } from "../../../common/path.ts";
 import type { Clock } from "../../../world/ports.ts";
@@ -23,7 +24,7 @@ import type { Handover } from "../../model/posix/hard_links.ts";
 import { isStoreFailure } from "../leader_error.ts";
 import { type Prepare, type Proposer, SYSTEM } from "../proposer.ts";
 import type { UfsLoader } from "../sync/ufs_loader.ts";
-import { checkEviction, handOverAll } from "./handovers.ts";
+import { checkEviction, handOverAll, needingCopies } from "./handovers.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
 
 /** Maximum number of changes that wait for one under store. */
@@ -34,6 +35,8 @@ type Parts = {
   readonly proposer: Proposer;
   readonly intents: UfsIntents;
   readonly loader: Pick<UfsLoader, "ensureLoaded">;
+  /** Waits until the under store has all names of a file. */
+  readonly persist: (call: Call, fileId: InodeId) => Promise<void>;
   readonly clock: Clock;
 };
 
@@ -71,7 +74,7 @@ export class UserChanges {
   }
 
   async #handOver(call: Call, command: Command, handovers: readonly Handover[]): Promise<void> {
-    const { state, proposer } = this.#parts;
+    const { state, proposer, persist } = this.#parts;
     try {
       proposer.check(call.principal, command);
     } catch (error) {
@@ -79,6 +82,7 @@ export class UserChanges {
       throw error;
     }
     checkEviction(state.view, command, handovers);
+    for (const { primary } of needingCopies(command, handovers)) await persist(call, primary.id);
     const own = { principal: SYSTEM, operationId: null };
     await handOverAll(state.view, handovers, (handOver) => this.run(own, handOver, () => {}));
   }

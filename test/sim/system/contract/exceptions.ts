@@ -83,15 +83,20 @@ const EXCEPTIONS: Readonly<Record<string, Exception>> = {
     amends: (history) => ({ ...history, calls: [...history.calls, ...history.lateChanges] }),
   },
 
-  /** A bucket's directory that has no marker object vanishes with its last stored file. */
+  /** A bucket's directory that has no marker object vanishes with its last file. */
   implicitDirectory: {
-    effects: ({ calls, renamesByCopy }) =>
-      (renamesByCopy ? DIRECTORIES : []).flatMap((path): Call[] => {
-        const call = calls.find(({ storeBefore, storeAfter }) =>
-          filesWithin(path).some((file) => storeBefore.has(file) || storeAfter.has(file)),
-        );
-        return call === undefined ? [] : [perhaps(call, { kind: "delete", path })];
-      }),
+    effects: ({ calls, before, renamesByCopy }) =>
+      (renamesByCopy ? calls : []).flatMap((call) =>
+        DIRECTORIES.filter(
+          (path) => isWithin(call.path, path) || ("to" in call && isWithin(call.to, path)),
+        )
+          .filter((path) =>
+            filesWithin(path).some(
+              (file) => before.namespace.has(file) || call.storeAfter.has(file),
+            ),
+          )
+          .map((path) => perhaps(call, { kind: "delete", path })),
+      ),
   },
 
   /** A recursive delete that fails may have deleted some stored files. */

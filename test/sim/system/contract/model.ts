@@ -300,7 +300,8 @@ export function isUndisturbed({ faults, calls }: History, call: Call): boolean {
 
 export function stepsOf(history: History, call: Call): Step[] {
   const steps = stepsAsAnswered(call);
-  const isOptional = /sync|free|persist|evict|remount/.test(call.kind);
+  const isOptional =
+    /sync|free|persist|evict|remount/.test(call.kind) || ("ifUnchanged" in call && !call.seen);
   if (call.outcome !== "rejected" || isOptional || !isUndisturbed(history, call)) return steps;
   const succeed = atomically(...stepsAsAnswered({ ...call, outcome: "ok" }));
   const isBusy = (state: State) =>
