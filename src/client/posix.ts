@@ -17,7 +17,7 @@ import { signalOf } from "./context.ts";
 import { fileStatusOf } from "./decode.ts";
 import type { FileStatus, WriteType } from "./file_status.ts";
 import type { MasterClient } from "./master_client.ts";
-import type { CallOptions } from "./options.ts";
+import { type CallOptions, STAYS } from "./options.ts";
 import type { Signal } from "./ports.ts";
 
 const { Link, MakeNode, SetAttributes } = Service.methods;
@@ -85,7 +85,8 @@ export class Posix {
       device: node.device,
       writeType: WritePType[options.writeType ?? defaults.writeType],
     };
-    return statusOf(this.#master.operation(MakeNode, request, signal, defaults));
+    const ttl = node.type === "directory" ? STAYS : defaults;
+    return statusOf(this.#master.operation(MakeNode, request, signal, ttl));
   }
 
   /** Combines chmod(2), lchown(2) and utimensat(2), with their rules. */

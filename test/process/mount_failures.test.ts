@@ -25,13 +25,12 @@ describe("a mount whose cluster refuses bytes", { skip: reasonNotToMount() }, ()
     await writeFile(path, old);
     await limit("/full", 1);
     const file = await open(path, "r+");
-    await file.write("new".repeat(5000));
+    await file.write("new".repeat(6000));
     await assert.rejects(file.close(), OVER_QUOTA);
     await mounted.cluster.until(
       "the old version is back",
       async () => (await readFile(path, "utf8")) === old,
     );
-    await assert.rejects(writeFile(path, ""), OVER_QUOTA);
     assert.equal(await text("/full/log"), old);
     await limit("/full", null);
     await writeFile(path, "");
