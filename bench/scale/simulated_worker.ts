@@ -21,6 +21,8 @@ const { GetPinnedFileIds } = FileSystemMasterWorkerService.methods;
 const REGISTER = { ...RegisterWorkerStream, request: ENCODED };
 const HEARTBEAT = { ...BlockHeartbeat, request: ENCODED };
 const BATCH_BLOCKS = 10_000;
+/** Evicted and cached again between two heartbeats. */
+const CHANGED_BLOCKS = 10;
 const TIER = { tierAlias: "SSD", mediumType: "SSD" };
 const BYTES = new Map([["SSD", 4 * 1024 ** 4]]);
 
@@ -41,6 +43,8 @@ export class SimulatedWorker {
   readonly #fleet: Fleet;
   readonly #address;
   readonly #batches: Uint8Array[] = [];
+  /** Ports of masters. One may finish a registration whose reply comes too late. */
+  readonly #registering = new Set<number>();
   readonly #heartbeat: Uint8Array;
 
   constructor(fleet: Fleet, number: number, blockIds: readonly bigint[]) {
@@ -63,7 +67,9 @@ export class SimulatedWorker {
     }
     const metrics = workerMetrics(`worker${number}`, new WorkerCounters());
     const options = { capacityBytesOnTiers: BYTES, metrics };
-    this.#heartbeat = BlockHeartbeat.request.encode({ workerId, usedBytesOnTiers: BYTES, options });
+    const removedBlockIds = blockIds.slice(0, CHANGED_BLOCKS);
+    const addedBlocks = [{ key: TIER, value: { blockId: removedBlockIds } }];
+    this.#heartbeat = BlockHeartbeat.request.encode({ workerId, removedBlockIds, addedBlocks, usedBytesOnTiers: BYTES, options });
   }
 
   /** Reports to one master until the fleet stops. */
@@ -82,10 +88,14 @@ export class SimulatedWorker {
   }
 
   async #exchange(channel: RpcChannel, port: number): Promise<void> {
-    const { command } = await channel.unary(HEARTBEAT, this.#heartbeat);
+    const { command } = await channel.unary(HEARTBEAT, this.#heartbeat, { deadlineMs: 5000 });
     if (command?.commandType === CommandType.Free)
       throw new Error("A block was taken for an orphan");
-    if (command?.commandType === CommandType.Register) await this.#register(channel);
+    if (command?.commandType === CommandType.Register) {
+      this.#registering.add(port);
+      await this.#register(channel);
+    }
+    if (this.#registering.delete(port)) this.#fleet.registrations++;
     if (port !== this.#fleet.leaderPort) return;
     await channel.unary(GetPinnedFileIds, {});
     this.#fleet.heartbeats++;
@@ -93,13 +103,12 @@ export class SimulatedWorker {
 
   async #register(channel: RpcChannel): Promise<void> {
     await channel.unary(GetWorkerId, { workerNetAddress: this.#address });
-    const call = await channel.bidi(REGISTER);
+    const call = await channel.bidi(REGISTER, { deadlineMs: 120_000 });
     for (const [at, batch] of this.#batches.entries()) {
       call.send(batch);
       if (at > 0) await call.responses.next();
     }
     call.end();
     for await (const _ of call.responses);
-    this.#fleet.registrations++;
   }
 }

@@ -20,6 +20,7 @@ import { idKey, TABLE } from "../model/row_keys.ts";
 
 /** About two milliseconds of work. */
 const SLICE_ROWS = 250;
+const SLICE_BLOCKS = 1000;
 const PAUSE_MS = 20;
 const INTERVAL_MS = 30_000;
 /** Maximum number of listed files that are cached completely; the count includes all. */
@@ -146,6 +147,7 @@ export class Census {
     const end = new Uint8Array([TABLE.inode + 1]);
     for (;;) {
       let last: Uint8Array | null = null;
+      const blocksBefore = tally.blockCount;
       for (const { key, value } of rows.range({ start, end, limit: SLICE_ROWS })) {
         last = key;
         const inode = inodeRow.decode(value);
@@ -153,6 +155,7 @@ export class Census {
         if (isHeld(inode)) tally.pinnedCount += 1;
         if (inode.ttlMs >= 0) tally.ttlCount += 1;
         if (inode.kind === "file") this.#countFile(inode, tally);
+        if (tally.blockCount - blocksBefore >= SLICE_BLOCKS) break;
       }
       if (last === null || this.#isStopped) break;
       start = new Uint8Array([...last, 0]);

@@ -10,7 +10,6 @@ import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
 import { serialOf } from "../../common/revisions.ts";
-import { Semaphore } from "../../common/semaphore.ts";
 import { parseDurationMs } from "../../common/units.ts";
 import {
   type BlockHeartbeatPRequest,
@@ -25,11 +24,11 @@ import {
   type GetUfsInfoPRequest,
 } from "../../proto/gen/file_system_master.ts";
 import { ClusterIdentity, FoundBlocks, WorkerFarewell } from "../../proto/gen/rockpool_internal.ts";
-import { pause } from "../../rpc/pause.ts";
 import { bidi, ENCODED, type ServiceTable, unary } from "../../rpc/service.ts";
 import { SharedAnswer } from "../../rpc/shared_answer.ts";
 import type { BlockMaster, FileInfo, HeartbeatReply, WorkerRegistration } from "../model/api.ts";
 import { SetAsideError } from "../model/set_aside_error.ts";
+import { RegistrationQueue } from "../workers/registration_queue.ts";
 import { leaderUnary, type MasterServicePorts, requireServing, SYSTEM_CALL } from "./ports.ts";
 import {
   addressFromWire,
@@ -49,8 +48,6 @@ const HEARTBEAT_INTERVAL = "alluxio.worker.block.heartbeat.interval";
 const LOOKUPS_MAX = 5;
 /** Duration of a lease. Registrations are cheap here, so every worker gets one at once. */
 const LEASE_MS = 60_000;
-/** Enough for several turns of the event loop. A batch takes about 5 ms. */
-const BATCH_PAUSE_MS = 2;
 
 /** Null when the path does not exist. */
 async function infoAt(
@@ -174,9 +171,7 @@ export function fileSystemJobService(ports: MasterServicePorts): ServiceTable {
 export function blockWorkerService(ports: MasterServicePorts): ServiceTable {
   const { methods, name } = BlockMasterWorkerService;
   const { blocks } = ports;
-  // All workers register at once with a master that starts. Their batches wait undecoded, and are
-  // added one at a time with a pause, so that other calls go on.
-  const batches = new Semaphore(1);
+  const registrations = new RegistrationQueue();
   return {
     name,
     isAuthenticated: true,
@@ -204,13 +199,14 @@ export function blockWorkerService(ports: MasterServicePorts): ServiceTable {
         return {};
       }),
       bidi({ ...methods.RegisterWorkerStream, request: ENCODED }, async (requests, out) => {
+        const inTurn = registrations.join();
         let begun: Begun | null = null;
         for await (const bytes of requests) {
           const before: Begun | null = begun;
-          begun = await batches.run(async () => {
-            await pause(BATCH_PAUSE_MS);
-            return addBatch(blocks, before, methods.RegisterWorkerStream.request.decode(bytes));
-          });
+          // Batches wait undecoded, which takes a fraction of the memory.
+          begun = await inTurn(() =>
+            addBatch(blocks, before, methods.RegisterWorkerStream.request.decode(bytes)),
+          );
           if (!out.send({})) await out.drained();
         }
         // If the stream was interrupted, the loop above has thrown: a partial registration is never
