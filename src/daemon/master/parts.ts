@@ -52,7 +52,6 @@ import { MasterRestore } from "./restore.ts";
 const ORPHAN_GRACE_MS = 30_000;
 const PERSIST_CONCURRENCY = 64;
 const PERSIST_PER_WORKER = 8;
-const PERSIST_SMALL_BYTES = 256 * 1024;
 const COPY_PER_WORKER = 4;
 const COPY_CONCURRENCY = 64;
 export type MasterParts = {
@@ -97,7 +96,6 @@ function createPersists(
     options: {
       concurrencyMax: PERSIST_CONCURRENCY,
       perWorkerMax: PERSIST_PER_WORKER,
-      smallFileBytes: PERSIST_SMALL_BYTES,
       get pollMs() {
         return live.get(MasterKeys.persistenceSchedulerInterval);
       },

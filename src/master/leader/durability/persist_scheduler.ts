@@ -118,11 +118,6 @@ export type PersistSchedulerOptions = {
    */
   readonly concurrencyMax: number;
   readonly perWorkerMax: number;
-  /**
-   * A shorter file takes a quarter of a slot. It needs little memory, and more of them at a time
-   * share their syncs and journal entries. Default: 0.
-   */
-  readonly smallFileBytes?: number;
   /** How often the queue is read when nothing else triggers it. */
   readonly pollMs: number;
 };
@@ -152,7 +147,6 @@ type Running = {
   readonly workerId: WorkerId;
   readonly mountId: bigint;
   readonly startedMs: number;
-  readonly slots: number;
   readonly abort: AbortController;
   /** Whether the worker has not answered yet. */
   isWriting: boolean;
@@ -306,7 +300,7 @@ export class PersistScheduler {
         continue;
       }
       const state = this.#stateOf(task.mountId);
-      if (free[state] > 0 && this.#start(task, live)) free[state] -= this.#slotsOf(task);
+      if (free[state] > 0 && this.#start(task, live)) free[state] -= 1;
     }
     return failed;
   }
@@ -356,13 +350,9 @@ export class PersistScheduler {
       if (!this.#isDue(fileId) || free[state] <= 0) continue;
       left -= READ_COST;
       const task = read();
-      if (task !== null && this.#start(task, live)) free[state] -= this.#slotsOf(task);
+      if (task !== null && this.#start(task, live)) free[state] -= 1;
     }
     return true;
-  }
-
-  #slotsOf(task: PersistTask): number {
-    return lengthOf(task) < (this.#options.smallFileBytes ?? 0) ? 0.25 : 1;
   }
 
   #stateOf(mountId: bigint | null): keyof FreeSlots {
@@ -373,7 +363,7 @@ export class PersistScheduler {
     const { concurrencyMax, perWorkerMax } = this.#options;
     const max = Math.min(concurrencyMax, perWorkerMax * live.size);
     const free = { there: max, away: max };
-    for (const { mountId, slots } of this.#running.values()) free[this.#stateOf(mountId)] -= slots;
+    for (const { mountId } of this.#running.values()) free[this.#stateOf(mountId)] -= 1;
     return free;
   }
 
@@ -454,7 +444,6 @@ export class PersistScheduler {
       workerId,
       mountId: task.mountId,
       startedMs: this.#world.clock.monotonicMs(),
-      slots: this.#slotsOf(task),
       abort: new AbortController(),
       isWriting: true,
     };
@@ -503,9 +492,9 @@ export class PersistScheduler {
   /** Files that each worker writes to stores in this state. */
   #takenSlots(state: keyof FreeSlots): ReadonlyMap<WorkerId, number> {
     const taken = new Map<WorkerId, number>();
-    for (const { workerId, mountId, isWriting, slots } of this.#running.values())
+    for (const { workerId, mountId, isWriting } of this.#running.values())
       if (isWriting && this.#stateOf(mountId) === state)
-        taken.set(workerId, (taken.get(workerId) ?? 0) + slots);
+        taken.set(workerId, (taken.get(workerId) ?? 0) + 1);
     return taken;
   }
 
@@ -596,13 +585,9 @@ export function mayBeAway(error: unknown): boolean {
   return isRockpoolError(error, "UNAVAILABLE") || isRockpoolError(error, "DEADLINE_EXCEEDED");
 }
 
-function lengthOf({ blocks, content }: PersistTask): number {
-  return content?.length ?? blocks.reduce((sum, block) => sum + block.lengthBytes, 0);
-}
-
 /** Prevents a truncated file from replacing the whole one in the under store. */
 function checkLength(task: PersistTask, lengthBytes: number): void {
-  const expected = lengthOf(task);
+  const expected = task.blocks.reduce((sum, block) => sum + block.lengthBytes, 0);
   if (lengthBytes === expected) return;
   throw new RockpoolError(
     "DATA_LOSS",
