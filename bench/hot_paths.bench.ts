@@ -4,7 +4,7 @@
  * docs/performance.md. Needs JDK 17, Maven and FUSE.
  *
  * `node scripts/bench.mjs hot_paths [--node=PATH] [--warm-up=120] [--rounds=3] [--size=1]
- * [--beside=alluxio,release,js] [--only=metadata,io,client,s3,mount]`. The warm-up is Alluxio's, in
+ * [--beside=alluxio,release,js,readers] [--only=metadata,io,client,s3,mount]`. The warm-up is Alluxio's, in
  * seconds; each other system gets an eighth of it. `size` scales the work of a round.
  * @module
  */
@@ -50,7 +50,7 @@ const SMALL_FILES = [
 type Rounds = { readonly speed: number[]; readonly cpu: number[] };
 /** By row and system. */
 const results: Record<string, Record<string, Rounds>> = {};
-/** CPU of a create in each pass of the warm-up, which shows whether that was long enough. */
+/** CPU in each pass of the warm-up, which shows whether that was long enough. */
 const warmUps: Record<string, number[]> = {};
 
 const log = (text: string) => console.error(`${Math.round(process.uptime())} s: ${text}`);
@@ -62,6 +62,8 @@ function builds(): Build[] {
     all.push({ ...ours, name: RELEASE, folder: resolve(buildRelease(RELEASE), "../..") });
   if (beside.includes("js"))
     all.push({ ...ours, name: "`js` core", definitions: ["rockpool.core=js"] });
+  if (beside.includes("readers"))
+    all.push({ ...ours, name: "2 readers", definitions: ["rockpool.worker.reader.processes=2"] });
   const node = textFlag("node", "");
   if (node !== "") {
     const version = execFileSync(node, ["-p", "process.versions.node"], { encoding: "utf8" });
@@ -78,7 +80,7 @@ async function byTurns<S extends System>(
 ): Promise<void> {
   log(Object.values(labels).join("; "));
   for (let round = 0; round < ROUNDS; round++)
-    for (const system of systems) {
+    for (const system of round % 2 === 0 ? systems : systems.toReversed()) {
       const figures = await load(system);
       for (const [key, label] of Object.entries(labels)) {
         results[label] ??= {};
@@ -95,21 +97,27 @@ async function compareWithJava(rockpools: readonly System[], defer: Defer): Prom
   const systems = [...alluxio, ...rockpools];
   const java = startJavaLoad();
   defer(java.stop);
-  if (parts.includes("metadata")) {
-    const load = (system: System) => java.run(system, "metadata", 16, sized(100));
+  const warmUp = async (
+    key: string,
+    timeMs: number,
+    load: (system: System) => Promise<Figures>,
+  ) => {
     for (const system of systems) {
       const costs: number[] = [];
-      const endMs = performance.now() + WARM_UP_MS / (alluxio.includes(system) ? 1 : 8);
-      while (performance.now() < endMs) costs.push((await load(system))["create.serverCpu"] ?? 0);
-      warmUps[system.name] = costs;
-      log(`µs for a create while ${system.name} warmed up: ${costs.join(" ")}`);
+      const endMs = performance.now() + timeMs / (alluxio.includes(system) ? 1 : 8);
+      while (performance.now() < endMs) costs.push((await load(system))[`${key}.serverCpu`] ?? 0);
+      warmUps[`${system.name}, ${key}`] = costs;
+      log(`CPU of a ${key} while ${system.name} warmed up: ${costs.join(" ")}`);
     }
+  };
+  if (parts.includes("metadata")) {
+    const load = (system: System) => java.run(system, "metadata", 16, sized(100));
+    await warmUp("create", WARM_UP_MS, load);
     await byTurns(systems, METADATA, load);
   }
   if (parts.includes("io")) {
     const load = (system: System) => java.run(system, "io", sized(96), 4, 1);
-    if (WARM_UP_MS > 0)
-      for (const system of [...alluxio, ...alluxio, ...systems]) await load(system);
+    await warmUp("read", WARM_UP_MS / 4, load);
     await byTurns(systems, IO, load);
   }
 }
@@ -155,6 +163,6 @@ try {
   });
 } finally {
   printResults("operations or MB a second", "speed");
-  printResults("CPU of the servers, µs for an operation or MB", "cpu");
+  printResults("CPU of masters and worker, µs for an operation or MB", "cpu");
   saveResults("hot_paths", { warmUps, results });
 }

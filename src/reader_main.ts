@@ -19,6 +19,7 @@ process.once("message", (setup: ReaderSetup) => {
   const serve = openReaderServer(setup);
   process.on("message", (_, socket) => {
     if (socket instanceof Socket) serve(socket);
+    if (process.connected) process.send?.("taken");
   });
   process.send?.("ready");
 });

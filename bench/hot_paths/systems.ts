@@ -64,6 +64,8 @@ export async function startRockpool({ name, folder, node, definitions }: Build, 
   defer(() => files.close());
   await files.createDirectory(`/${BUCKET}`);
   const pids = cluster.processes.nodes.map(({ kind, number }) => cluster.pid(kind, number));
+  for (const [, pid] of cluster.log("worker", 1).matchAll(/readerStarted pid=(\d+)/g))
+    pids.push(Number(pid));
   const home = mkdtempSync(join(cluster.dir, "gateways-"));
   const env = { ...process.env, ALLUXIO_HOME: home, ALLUXIO_CONF_DIR: join(cluster.dir, "conf") };
   const command = (...words: string[]) => promisify(execFile)(node, [cli, ...words], { env });

@@ -69,7 +69,13 @@ export class SimulatedWorker {
     const options = { capacityBytesOnTiers: BYTES, metrics };
     const removedBlockIds = blockIds.slice(0, CHANGED_BLOCKS);
     const addedBlocks = [{ key: TIER, value: { blockId: removedBlockIds } }];
-    this.#heartbeat = BlockHeartbeat.request.encode({ workerId, removedBlockIds, addedBlocks, usedBytesOnTiers: BYTES, options });
+    this.#heartbeat = BlockHeartbeat.request.encode({
+      workerId,
+      removedBlockIds,
+      addedBlocks,
+      usedBytesOnTiers: BYTES,
+      options,
+    });
   }
 
   /** Reports to one master until the fleet stops. */

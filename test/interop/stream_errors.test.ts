@@ -14,7 +14,11 @@ const skip = java.kind === "missing";
 
 test("the reason of a failed read names a path with a percent sign", { skip }, async (t) => {
   assert.ok(java.kind === "ready");
-  const cluster = await LocalCluster.start({ masters: 1, workers: 1 });
+  const cluster = await LocalCluster.start({
+    masters: 1,
+    workers: 1,
+    definitions: ["rockpool.worker.reader.processes=2"],
+  });
   const hadoop = new HadoopShell(java.classpath);
   t.after(async () => {
     await hadoop.close();

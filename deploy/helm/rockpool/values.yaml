@@ -64,6 +64,8 @@ workers:
   # disk: a volume that survives the pod. memory: RAM of the node; files that are not persisted yet
   # are lost with the pod. A memory request that does not cover the cache is raised by its size.
   medium: disk
+  # Processes that serve cached reads and TLS. Add a core and 200Mi to the requests for each.
+  readerProcesses: 0
   storageClassName: null
   resources:
     requests: {cpu: 500m, memory: 512Mi}

@@ -85,6 +85,7 @@ export class Lease implements StreamHandler {
     else this.#answer(decode(GRANT, message));
   });
   #answer: (grant: Grant | null) => void = () => {};
+  #upstream: Upstream | null = null;
   #stream: Http2Stream | null = null;
   /** Null once no further read may join. */
   #ttl: NodeJS.Timeout | null = setTimeout(() => this.expire(), SHARED_MS);
@@ -101,6 +102,7 @@ export class Lease implements StreamHandler {
     const fields = ofClient
       .filter(({ name }) => name !== "grpc-timeout" && name !== "content-length")
       .map(({ name, value }) => ({ name, value: name === ":path" ? LEASE.path : value }));
+    this.#upstream = upstream;
     this.#stream = upstream.open(fields, this);
     if (this.#stream === null) this.end();
     else sendMessage(this.#stream, message);
@@ -147,6 +149,7 @@ export class Lease implements StreamHandler {
   sent(): void {}
 
   cut(): void {
+    this.#upstream?.propagateLoss();
     this.end();
   }
 }

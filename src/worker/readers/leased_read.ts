@@ -96,8 +96,11 @@ export class LeasedRead implements StreamHandler, MessageSink {
     const lease = this.#parts.leases.join(blockId, this.#fields, request);
     try {
       const reader = await lease.reader;
-      if (reader !== null) await this.#send(reader, range);
-      return reader !== null;
+      if (reader === null) return false;
+      await this.#send(reader, range);
+      // A scan does not come back, so the block may be evicted at once.
+      if (startBytes + this.#sentBytes === reader.lengthBytes) lease.expire();
+      return true;
     } finally {
       const tookUs = Math.round(1000 * (performance.now() - begunMs));
       lease.leave({ startBytes, lengthBytes: this.#sentBytes, tookUs });

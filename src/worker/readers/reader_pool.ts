@@ -20,6 +20,9 @@ import {
 } from "./reader_protocol.ts";
 
 const RESTART_MS = 1000;
+/** A reader that takes longer to acknowledge a connection gets no more, and is then killed. */
+const LATE_MS = 500;
+const HUNG_MS = 10_000;
 const PREAMBLE_TIMEOUT_MS = 10_000;
 const READERS_MIN = 4;
 const READERS_MAX = 8;
@@ -41,13 +44,27 @@ export function defaultReaderCount(cores: number, memoryBytes: number): number {
   return count < READERS_MIN ? 0 : count;
 }
 
+/** A connection that its reader has yet to acknowledge. */
+type Handover = {
+  readonly socket: Socket;
+  readonly sentMs: number;
+  readonly timeout: NodeJS.Timeout;
+};
+
+function finish(handovers: readonly Handover[]): void {
+  for (const { socket, timeout } of handovers) {
+    clearTimeout(timeout);
+    socket.destroy();
+  }
+}
+
 export class ReaderPool implements Relays {
   readonly #options: ReaderOptions;
   readonly #setup: ReaderSetup;
   readonly #onEvent: (event: ReaderEvent) => void;
   readonly #server = createServer((socket) => this.#admit(socket));
   readonly #running = new Set<ChildProcess>();
-  readonly #ready = new Set<ChildProcess>();
+  readonly #ready = new Map<ChildProcess, Handover[]>();
   #takenCount = 0;
   #serve: (socket: Socket, remote: Remote) => void = (socket) => socket.destroy();
 
@@ -73,17 +90,23 @@ export class ReaderPool implements Relays {
   /** The readers send what they still hold, and end. */
   close(): void {
     this.#server.close();
-    this.#ready.clear();
     for (const child of this.#running) if (child.connected) child.disconnect();
   }
 
   take(accepted: Socket): boolean {
-    const ready = [...this.#ready];
+    const sentMs = performance.now();
+    const ready = [...this.#ready].filter(
+      ([, [first]]) => sentMs - (first?.sentMs ?? sentMs) < LATE_MS,
+    );
     // Each round begins one further, since clients open busy and idle connections in a pattern.
     const turn = this.#takenCount++;
-    const child = ready[(turn + Math.floor(turn / ready.length)) % ready.length];
-    if (child === undefined) return false;
-    child.send("connection", accepted, () => accepted.destroy());
+    const chosen = ready[(turn + Math.floor(turn / ready.length)) % ready.length];
+    if (chosen === undefined) return false;
+    const [child, handovers] = chosen;
+    const timeout = setTimeout(() => child.kill("SIGKILL"), HUNG_MS);
+    handovers.push({ socket: accepted, sentMs, timeout });
+    // After an error, the reader's exit closes the socket.
+    child.send("connection", accepted, { keepOpen: true }, () => {});
     return true;
   }
 
@@ -107,7 +130,9 @@ export class ReaderPool implements Relays {
       child.once("exit", (code, signal) => end(signal ?? `exit code ${code}`));
       child.once("spawn", () => child.send(this.#setup));
       child.once("message", () => {
-        this.#ready.add(child);
+        const handovers: Handover[] = [];
+        this.#ready.set(child, handovers);
+        child.on("message", () => finish(handovers.splice(0, 1)));
         this.#onEvent({ kind: "readerStarted", pid: child.pid ?? 0 });
         resolve();
       });
@@ -115,6 +140,7 @@ export class ReaderPool implements Relays {
   }
 
   #replace(child: ChildProcess, reason: string): void {
+    finish(this.#ready.get(child) ?? []);
     this.#ready.delete(child);
     if (!this.#running.delete(child) || !this.#server.listening) return;
     this.#onEvent({ kind: "readerEnded", reason });

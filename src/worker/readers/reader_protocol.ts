@@ -37,7 +37,7 @@ import type { Kernels } from "../../kernels/kernels.ts";
 import { ENCODED, type MethodShape } from "../../rpc/service.ts";
 import type { ServerTls } from "../../tls/door.ts";
 
-/** The first message to a reader. Each later one carries a connection. */
+/** The first message to a reader. Each later one carries a connection. All are acknowledged. */
 export type ReaderSetup = {
   readonly socketPath: string;
   /** Proves a reader to the worker, in hex. */

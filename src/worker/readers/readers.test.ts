@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -8,6 +9,7 @@ import { pathToFileURL } from "node:url";
 import { build } from "esbuild";
 import { blockIdOf } from "../../common/ids.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
+import { PREFACE } from "../../h2/frame.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import { WorkerControl } from "../../proto/gen/rockpool_internal.ts";
 import { type Credentials, openChannel, type RpcChannel } from "../../rpc/channel.ts";
@@ -161,6 +163,34 @@ describe("a worker with reader processes", () => {
         );
         await until(() => countersOf(fixture).readsActive === 0 && pidsOf(fixture).length === 2);
         assert.ok(content.equals(await readBlock(fixture.channel, whole)));
+      },
+      { readers },
+    ));
+
+  test("serves around a reader that hangs, and closes what that had not taken", () =>
+    withReaders(
+      async (fixture) => {
+        await store(fixture);
+        const signal = (name: string) => pidsOf(fixture).map((pid) => process.kill(pid, name));
+        const sockets: Socket[] = [];
+        signal("SIGSTOP");
+        try {
+          // The worker greets once it serves a connection by itself.
+          await until(() => {
+            if (sockets.at(-1)?.connecting !== true)
+              sockets.push(
+                connect(fixture.port, "127.0.0.1")
+                  .on("error", () => {})
+                  .end(PREFACE)
+                  .resume(),
+              );
+            return sockets.some(({ bytesRead }) => bytesRead > 0);
+          });
+          assert.ok(content.equals(await connected(fixture, USER, (one) => readBlock(one, whole))));
+        } finally {
+          signal("SIGKILL");
+        }
+        await until(() => sockets.every(({ closed }) => closed));
       },
       { readers },
     ));

@@ -27,6 +27,9 @@ export type OpenBlock = {
   readonly cached?: CachedPages | undefined;
 };
 
+/** Longest read on the main thread. It takes about as long as passing it to another one. */
+const NOW_BYTES_MAX = 4 * PAGE_BYTES;
+
 export interface ReaderHost {
   /** Takes the block out of service, because it is damaged or its device fails. */
   damaged(reason: string): Promise<void>;
@@ -147,8 +150,11 @@ export class BlockReader {
     const page = start / PAGE_BYTES;
     const count = Math.ceil(lengthBytes / PAGE_BYTES);
     try {
-      // On another thread it would cost two wake-ups, and leave the bytes in another core's cache.
-      if (file.readNow !== undefined && cached?.holds(page, count)) {
+      if (
+        file.readNow !== undefined &&
+        lengthBytes <= NOW_BYTES_MAX &&
+        cached?.holds(page, count)
+      ) {
         const got = cached.cache.read(() => file.readNow?.(into, start) ?? 0);
         cached.use(page, count, 0);
         return got;

@@ -72,7 +72,7 @@ function countingDisk(freeBytes: number) {
   return { disk, counts };
 }
 
-test("reads of a new block run at once, and the first after a restart does not", async () => {
+test("short reads of a new block run at once, long ones and those after a restart do not", async () => {
   await inFolder(async (folder) => {
     const bytes = pattern(SLOT_BYTES, 7);
     const { disk, counts } = countingDisk(1024 * MIB);
@@ -81,13 +81,13 @@ test("reads of a new block run at once, and the first after a restart does not",
     assert.deepEqual(await read(store, id(1), 70_000, 140_000), bytes.subarray(70_000, 140_000));
     assert.deepEqual(counts, { now: 1, later: 0 });
     assert.deepEqual(await read(store, id(1)), bytes);
-    assert.deepEqual(counts, { now: 2, later: 0 });
+    assert.deepEqual(counts, { now: 1, later: 1 });
     await store.close();
 
     const reopened = await open(folder, disk);
     for (const expected of [
-      { now: 2, later: 1 },
-      { now: 3, later: 1 },
+      { now: 1, later: 2 },
+      { now: 2, later: 2 },
     ]) {
       assert.deepEqual(await read(reopened, id(1), 10, 20), bytes.subarray(10, 20));
       assert.deepEqual(counts, expected);

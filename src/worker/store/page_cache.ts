@@ -1,5 +1,5 @@
 /**
- * Guesses which pages of blocks lie in the system's page cache. Reads of such pages run on
+ * Guesses which pages of blocks lie in the system's page cache. Short reads of such pages run on
  * the main thread, since passing them to another thread takes longer than the reading itself.
  *
  * Node cannot ask the system, and the main thread must not wait for a device. So this counts the
@@ -10,7 +10,7 @@
  */
 import type { Clock } from "../../world/ports.ts";
 
-/** A read of a cached slot takes some 200 µs; a busy machine may interrupt it for longer. */
+/** A read of a few cached pages takes some 50 µs; a busy machine may interrupt it for longer. */
 const WAIT_MS = 10;
 /** After so many bytes the free memory is looked up again. */
 const LOOK_UP_BYTES = 32 * 1024 * 1024;

@@ -16,6 +16,7 @@ data:
     alluxio.master.embedded.journal.addresses={{ include "rockpool.masters" . }}
     alluxio.master.mount.table.root.ufs={{ .Values.underStore }}
     alluxio.worker.tieredstore.level0.dirs.path=/var/lib/rockpool/cache
+    rockpool.worker.reader.processes={{ .Values.workers.readerProcesses | default 0 }}
     alluxio.worker.ramdisk.size={{ .Values.workers.cacheGiB }}GB
     alluxio.user.worker.list.refresh.interval=10s
     rockpool.web.allowed.hosts={{ $name := include "rockpool.name" . }}{{ $name }},{{ $name }}.{{ .Release.Namespace }},{{ $name }}.{{ .Release.Namespace }}.svc
