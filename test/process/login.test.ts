@@ -296,6 +296,7 @@ describe("logins", () => {
     await command("fs", "mkdir", "/closed");
     await command("fs", "chmod", "700", "/closed");
     await command("fs", "copyFromLocal", "README.md", "/closed/file");
+    await command("fs", "chmod", "600", "/closed/file");
     const status = await command("fs", "stat", "--format", "json", "/closed/file");
     const blockId = BigInt(JSON.parse(status).blocks[0].id);
     const login = async (user: string) => {

@@ -13,8 +13,11 @@ import * as journalMaster from "../../src/proto/gen/journal_master.ts";
 import * as masterRole from "../../src/proto/gen/master_role.ts";
 import * as metaMaster from "../../src/proto/gen/meta_master.ts";
 import * as metricMaster from "../../src/proto/gen/metric_master.ts";
+import * as posix from "../../src/proto/gen/posix.ts";
+import { FileType } from "../../src/proto/gen/posix_facts.ts";
 import * as internal from "../../src/proto/gen/rockpool_internal.ts";
 import * as sasl from "../../src/proto/gen/sasl_server.ts";
+import * as sessions from "../../src/proto/gen/sessions.ts";
 import * as version from "../../src/proto/gen/version.ts";
 import { type Credentials, openChannel, type RpcChannel } from "../../src/rpc/channel.ts";
 import type { MethodShape } from "../../src/rpc/service.ts";
@@ -25,6 +28,8 @@ type Service = { readonly name: string; readonly methods: Readonly<Record<string
 
 const MODULES = [
   edits,
+  posix,
+  sessions,
   ...[blockMaster, blockWorker, fileSystemMaster, journalMaster, metaMaster, metricMaster],
   ...[internal, masterRole, sasl, version],
 ];
@@ -55,17 +60,35 @@ function* allMethods(): Iterable<{ readonly name: string; readonly shape: Shape 
         yield { name: `${service.split(".").at(-1)}/${name}`, shape };
 }
 
+/** The session of OpenSession stays open for the lock calls. */
+function sessionRequestFor(name: string, nodeId: bigint): unknown {
+  return {
+    sessionId: name.endsWith("/CloseSession") ? 2n : 1n,
+    label: "roles",
+    timeoutMs: 60_000,
+    term: 0,
+    sequence: 0,
+    wantsLease: false,
+    waits: false,
+    nodeId,
+    lock: { owner: 1n, isFlock: false, isExclusive: true, startBytes: 0, endBytes: 1, pid: 1 },
+  };
+}
+
 /** A request that names the file, in whichever fields the method has. */
 function requestFor(name: string, { path, blockId }: File): unknown {
   const fileId = blockId | 0xff_ffffn;
   if (name.startsWith("FileEdits/"))
     return { fileId, revision: 1, isFromEnd: true, lengthMinBytes: 0 };
+  if (name.startsWith("ClientSessions/")) return sessionRequestFor(name, fileId);
   const others: Readonly<Record<string, unknown>> = {
     AddQuorumServer: { address: "localhost:1" },
     AddToken: { user: "eve", hash: new Uint8Array(32), canWrite: false },
     GetOnlyCopies: { workerHost: "localhost", workerWebPort: 0 },
     Derive: { block: { id: blockId | 0x40_0000n, lengthBytes: 1, isFull: false } },
     GetQuotas: {},
+    MakeNode: { path: `${path}2`, type: FileType.FIFO, mode: 0o600 },
+    SetAttributes: { path, mode: 0o600 },
     SetQuota: { user: "eve" },
     FindToken: { hash: new Uint8Array(32) },
     RemoveTokens: { ids: ["none"] },
@@ -115,7 +138,7 @@ const DENIED = new Set(["UNAUTHENTICATED", "PERMISSION_DENIED"]);
 
 /**
  * @param who credentials of a user without any permission, and of an administrator
- * @param file a complete file that only its owner may reach
+ * @param file a complete file that only its owner may reach or read
  */
 export async function checkRoles(
   section: string,
