@@ -16,6 +16,7 @@ import { LIST_BATCH, PATH_BYTES_MAX, PATH_DEPTH_MAX } from "../../common/limits.
 import { byteLengthOf, isWithin, namesOf, type Path } from "../../common/path.ts";
 import type { Command } from "../model/command.ts";
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
+import { otherPathsOf } from "../model/posix/hard_links.ts";
 
 /**
  * Number of names to check between pauses, some 20 ms of work. A pause is a round trip between
@@ -24,12 +25,13 @@ import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 const NAMES_AT_ONCE = 16 * LIST_BATCH;
 
 type Claim = {
-  readonly place: Path;
+  /** Evaluated when needed, since an edit follows the renames of its file. */
+  readonly places: () => readonly Path[];
   /** The tree that is moved or held; null for none, or when its paths cannot become too long. */
   readonly tree: Path | null;
 };
 
-/** A change that creates or completes a path, or moves a tree to it. */
+/** A change that creates, completes or edits a path, or moves a tree to it. */
 type Deed = Claim & {
   /** Never rejects. */
   readonly done: Promise<void>;
@@ -84,6 +86,8 @@ export class TreeMoves {
         return this.#enter(command.path, null, journal);
       case "link":
         return this.#enter(command.dstPath, null, journal);
+      case "commitEdit":
+        return this.#claim([{ places: () => this.#pathsOf(command.fileId), tree: null }], journal);
       case "mount":
         // Who replaces a mount holds its tree.
         return command.isRemount ? journal() : this.#enter(command.path, null, journal);
@@ -119,11 +123,11 @@ export class TreeMoves {
   }
 
   /**
-   * Runs `work` while nothing is created or completed at some paths and below them. Changes that
+   * Runs `work` while nothing is created, completed or edited at or below some paths. Changes that
    * began earlier are done by then. `work` must not hold others: two could wait for each other.
    */
   hold<R>(paths: readonly Path[], work: () => Promise<R>): Promise<R> {
-    const claims = paths.map((path) => ({ place: path, tree: path }));
+    const claims = paths.map((path) => ({ places: () => [path], tree: path }));
     return this.#claim(claims, work);
   }
 
@@ -140,24 +144,28 @@ export class TreeMoves {
     return null;
   }
 
+  #pathsOf(fileId: InodeId): Path[] {
+    const path = this.#view.pathOf(fileId);
+    return path === null ? [] : [path, ...otherPathsOf(this.#view, path)];
+  }
+
   #enter<R>(place: Path | null, tree: Path | null, work: () => Promise<R>): Promise<R> {
-    return place === null ? work() : this.#claim([{ place, tree }], work);
+    return place === null ? work() : this.#claim([{ places: () => [place], tree }], work);
   }
 
   /** Makes all claims in one turn, so that each waits only for earlier ones. */
   async #claim<R>(claims: readonly Claim[], work: () => Promise<R>): Promise<R> {
-    const places = claims.map(({ place }) => place);
-    for (let held = this.whenFree(places); held !== null; held = this.whenFree(places)) await held;
+    const blocker = () => this.whenFree(claims.flatMap(({ places }) => places()));
+    for (let held = blocker(); held !== null; held = blocker()) await held;
     const trees = claims.flatMap(({ tree }) => (tree === null ? [] : [tree]));
+    const isInTrees = (place: Path) => trees.some((tree) => isWithin(tree, place));
     const before =
-      trees.length === 0
-        ? []
-        : [...this.#deeds].filter(({ place }) => trees.some((tree) => isWithin(tree, place)));
+      trees.length === 0 ? [] : [...this.#deeds].filter(({ places }) => places().some(isInTrees));
     let end = () => {};
     const done = new Promise<void>((resolve) => {
       end = resolve;
     });
-    const deeds = claims.map(({ place, tree }) => ({ place, tree, done }));
+    const deeds = claims.map(({ places, tree }) => ({ places, tree, done }));
     for (const deed of deeds) this.#deeds.add(deed);
     this.#movingCount += trees.length;
     try {

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after } from "node:test";
 import { isRockpoolError, type StatusName } from "../../common/errors.ts";
+import type { InodeId } from "../../common/ids.ts";
 import type { KnownDirectory } from "../../ufs/known_tree.ts";
 import { Accounts } from "../../ufs/local/accounts.ts";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
@@ -190,6 +191,24 @@ export async function writeAsync(
       length,
     );
   await fixture.fileSystem.completeFile(root, at(path), { ...COMPLETE, isAsyncPersist: true });
+}
+
+/** Begins to append one byte. @returns the command that commits it */
+export async function beginAppend({ edits }: Pick<MasterFixture, "edits">, id: InodeId) {
+  const { fileId, revision } = await edits.begin(root, {
+    kind: "beginEdit",
+    fileId: id,
+    ifRevision: null,
+    truncateBytes: null,
+    ranges: [{ offsetBytes: 0, lengthBytes: 1 }],
+    isFromEnd: true,
+    lengthMinBytes: 0,
+  });
+  return { kind: "commitEdit", fileId, revision, persistWaitMs: 0 } as const;
+}
+
+export async function append(fixture: Pick<MasterFixture, "edits">, id: InodeId): Promise<void> {
+  await fixture.edits.commit(root, await beginAppend(fixture, id));
 }
 
 /** Waits for the end of a call that asks an absent store again and again. */

@@ -2,9 +2,17 @@ import assert from "node:assert/strict";
 import { readFileSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { COMPLETE, createMaster, list, newFolder, rejects, root } from "../leader/ufs_fixture.ts";
+import {
+  beginAppend,
+  COMPLETE,
+  createMaster,
+  list,
+  newFolder,
+  rejects,
+  root,
+} from "../leader/ufs_fixture.ts";
 import { SILENT_MS } from "../leader/writes/lease_keeper.ts";
-import { at, CREATE_DIRECTORY, CREATE_FILE, NO_CHANGE, until } from "./master_fixture.ts";
+import { at, CREATE_DIRECTORY, CREATE_FILE, NO_CHANGE, STATUS, until } from "./master_fixture.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -47,6 +55,30 @@ for (const path of ["/d", "/d/f"])
     release();
     await Promise.all([removal, refused]);
   });
+
+for (const path of ["/d", "/d/f"])
+  for (const winner of ["append", "eviction"])
+    test(`of an append and a racing eviction of ${path}, only the earlier ${winner} succeeds`, async () => {
+      const fixture = createMaster();
+      const { fileSystem, edits } = fixture;
+      fixture.put("d/f");
+      const { id } = await fileSystem.getStatus(root, at("/d/f"), STATUS);
+      const edit = await beginAppend(fixture, id);
+      const commit = () => edits.commit(root, edit);
+      const evict = () =>
+        fileSystem.remove(root, at(path), { isRecursive: true, isAlluxioOnly: true });
+      let first: Promise<unknown> = Promise.resolve();
+      const release = await delayedIn(fixture, () => {
+        first = winner === "append" ? commit() : evict();
+      });
+      const refused =
+        winner === "append"
+          ? rejects(evict(), "FAILED_PRECONDITION", /on its way/)
+          : rejects(commit(), "NOT_FOUND");
+      await settled();
+      release();
+      await Promise.all([first, refused]);
+    });
 
 test("a file with a persist delay is not completed while DELETE_ALLUXIO removes it", async () => {
   const fixture = createMaster();
