@@ -7,6 +7,7 @@ import { RockpoolError } from "../../common/errors.ts";
 import type { TtlAction } from "../../common/file_facts.ts";
 import type { MountedUfs } from "../../ufs/ufs_uri.ts";
 import {
+  append,
   COMPLETE,
   createMaster,
   ended,
@@ -157,6 +158,27 @@ test("files that were being written when a backup was made do not hide whole one
   const options = { loadMetadata: "never", accessBits: 0 } as const;
   const { isCompleted } = await cluster.fileSystem.getStatus(root, at("/d/through"), options);
   assert.ok(isCompleted);
+});
+
+test("logs that were ahead of the store in a backup follow the store if it has changed", async () => {
+  const before = createMaster();
+  const status = ({ fileSystem }: Pick<typeof before, "fileSystem">, name: string) =>
+    fileSystem.getStatus(root, at(`/d/${name}`), STATUS);
+  const names = ["continued", "listed", "rotated", "unchanged"];
+  for (const name of names) before.put(`d/${name}`);
+  for (const name of names) await append(before, (await status(before, name)).id);
+  const { id } = await status(before, "continued");
+  const restore = await backUp(before);
+  for (const name of ["continued", "listed"]) before.put(`d/${name}`, "later");
+  rmSync(join(before.root, "d/rotated"));
+
+  const cluster = await restore(0);
+  await rejects(append(cluster, id), "NOT_FOUND");
+  await append(cluster, (await status(cluster, "continued")).id);
+  before.put("d/continued", "no sync drops an edit of the new cluster");
+  assert.deepEqual(await list(cluster, "/d"), ["/d/continued", "/d/listed", "/d/unchanged"]);
+  for (const [name, lengthBytes] of Object.entries({ continued: 6, listed: 5, unchanged: 2 }))
+    assert.equal((await status(cluster, name)).lengthBytes, lengthBytes, name);
 });
 
 test("a directory that is only in the cache needs no store after a restore", async () => {

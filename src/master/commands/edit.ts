@@ -6,7 +6,7 @@
  * @module
  */
 import { RockpoolError } from "../../common/errors.ts";
-import { containerIdOf, type InodeId } from "../../common/ids.ts";
+import type { InodeId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import { FILE_BLOCKS_MAX } from "../../common/limits.ts";
 import type { Path } from "../../common/path.ts";
@@ -18,6 +18,7 @@ import {
   asLastPatch,
   atLayout,
   editsOf,
+  isRestored,
   revisionOf,
   withEdits,
   withoutEdits,
@@ -36,7 +37,7 @@ import {
   walkToExisting,
 } from "./context.ts";
 import { afterWrite } from "./posix/attributes.ts";
-import { renewNames } from "./posix/hard_links.ts";
+import { holdingCopies, nameAfterEdit } from "./posix/name_copies.ts";
 import { beforeChange, putRevised } from "./revisions.ts";
 
 /** Bounds the inode's row. */
@@ -73,9 +74,11 @@ export function checkEditable(context: CheckContext, fileId: InodeId) {
  */
 export function needsNewId(view: NamespaceView, file: FileInode, shape: EditShape): boolean {
   const { revision, runs } = planEdit(file, shape).layout;
-  const isRestored = containerIdOf(file.id) < BigInt(view.ids().frozenBelow);
   return (
-    isRestored || file.lostSequences.length > 0 || revision > SERIAL_MAX || runs.length > RUNS_MAX
+    isRestored(view, file) ||
+    file.lostSequences.length > 0 ||
+    revision > SERIAL_MAX ||
+    runs.length > RUNS_MAX
   );
 }
 
@@ -138,13 +141,17 @@ export function commitEdit(
   { persistWaitMs }: CommandOf<"commitEdit">,
 ): Outcome {
   invariant(pending.layout.revision > revisionOf(file), "revisions grow");
-  const next = atLayout(beforeChange(context, file, persistWaitMs), pending.layout);
+  const { editor } = context;
+  const names = siblingsOf(editor.view, file);
+  const held = holdingCopies(file, names);
+  const next = atLayout(beforeChange(context, held, persistWaitMs), pending.layout);
   const lastPatch = pending.isAppend ? editsOf(file).lastPatch : asLastPatch(next);
-  putRevised(context.editor, {
+  const edited = {
     ...afterWrite(context.principal, withEdits(next, { pending: null, lastPatch })),
     modifiedMs: context.timeMs,
     xattr: xattrForNewContent(file.xattr),
-  });
-  renewNames(context, file.id, siblingsOf(context.editor.view, file));
+  };
+  putRevised(editor, edited);
+  for (const name of names) editor.put(nameAfterEdit(context, name, edited, persistWaitMs));
   return NOTHING;
 }

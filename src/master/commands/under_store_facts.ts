@@ -9,7 +9,7 @@
 import { fileIdOf, type InodeId, ROOT_INODE_ID, ROOT_MOUNT_ID } from "../../common/ids.ts";
 import { childOf } from "../../common/path.ts";
 import type { CommandOf, IntentOutcome, UfsFact } from "../model/command.ts";
-import { queuedVersionOf, storedRevisionOf } from "../model/edits/revisions.ts";
+import { isRestoredAhead, queuedVersionOf, storedRevisionOf } from "../model/edits/revisions.ts";
 import {
   type DirectoryInode,
   type FileInode,
@@ -20,7 +20,7 @@ import {
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import type { IntentAction } from "../model/intent.ts";
 import { isTemporary } from "../model/mount_table.ts";
-import { nodeIdOf } from "../model/node_index.ts";
+import { succeeding } from "../model/node_index.ts";
 import { asLink } from "../model/posix/attributes.ts";
 import { asksForCopies } from "../model/replication_index.ts";
 import { reserves } from "../model/rules.ts";
@@ -36,6 +36,7 @@ import {
   withTimes,
 } from "./context.ts";
 import { bringToUfs, newTemporary, putInUfs } from "./create.ts";
+import { restartOvertakenCopies } from "./posix/name_copies.ts";
 import { blockerOf, isReserved } from "./store_ops/footprint.ts";
 
 /** Refused attempts add no more versions to a file than this: they may go on for ever. */
@@ -152,7 +153,7 @@ function takeOut(
   const inode = editor.view.inode(id);
   const isAsKnown =
     inode?.parentId === directoryId &&
-    inode.persistence === "PERSISTED" &&
+    (inode.persistence === "PERSISTED" || isRestoredAhead(editor.view, inode)) &&
     inode.ufsFingerprint === fingerprint;
   if (!isAsKnown || (inode.kind === "directory" && inode.childCount > 0)) return null;
   const path = reserves(editor.view) ? editor.view.pathOf(id) : null;
@@ -192,7 +193,7 @@ function loadChild(
   const { mode, acl } = isListKept ? former : found;
   const child = { ...found, isPinned, media, replicationMin, replicationMax, mode, acl };
   const isVersion = former?.kind === "file" && child.kind === "file" && editor.view.rules() >= 12;
-  if (isVersion) child.extras = { ...child.extras, nodeId: nodeIdOf(former), externalId: child.id };
+  if (isVersion) child.extras = { ...succeeding(former, child).extras, externalId: child.id };
   editor.link(parentId, child, null);
   if (child.isPinned) editor.notePin(child);
   if (asksForCopies(child)) editor.noteCopies(child);
@@ -337,6 +338,7 @@ export function filePersisted(
   // By its version the leader recognizes the file if it has to repeat the rename.
   const version = editor.view.rules() >= 1 ? { ufsFingerprint } : {};
   editor.put({ ...file, ...version, isInUfs: true });
+  restartOvertakenCopies(context, editor.file(fileId));
   return { value: { kind: "inode", id: fileId }, intentIds };
 }
 

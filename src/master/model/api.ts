@@ -309,6 +309,8 @@ export type ListPageOptions = ListOptions & {
   readonly hasPlaces?: boolean;
   /** Whether the caller does without `fileCount`, so that a page need not wait for later ones. */
   readonly withoutCount?: boolean;
+  /** Whether the caller may resume after an id. Links then show their own, not their file's. */
+  readonly hasEntryIds?: boolean;
 };
 
 export type ListPage = {

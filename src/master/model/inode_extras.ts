@@ -8,9 +8,9 @@
  * @module
  */
 import { DecodeError } from "../../common/bytes.ts";
-import { type Codec, list, uint, type ValueOf } from "../../common/codec.ts";
+import { type Codec, list, struct, uint, type ValueOf } from "../../common/codec.ts";
 import { inodeId } from "./command.ts";
-import { editState } from "./edits/edit_state.ts";
+import { editState, layout } from "./edits/edit_state.ts";
 import { instant, special } from "./posix/codecs.ts";
 
 const FIELDS = {
@@ -35,6 +35,8 @@ const FIELDS = {
   linkOf: [18, inodeId],
   /** Belongs to the blocks of this inode, so another version never inherits it. */
   edits: [8, editState],
+  /** Earlier revisions of a primary, with the other names that are being persisted from each. */
+  copied: [9, list(struct({ layout, nameIds: list(inodeId) }))],
 } as const;
 
 type Name = keyof typeof FIELDS;

@@ -369,11 +369,12 @@ export class NamespaceReader {
     const now = this.#state.view.inode(inode.id);
     const page = found.slice(0, batchSize);
     const isKnown = now?.kind === "directory" && (loading === undefined || now.isListed);
+    const infos =
+      options.hasPlaces === false
+        ? await this.#infosOf(call, page, NOWHERE)
+        : await this.#places.addTo(await this.#infosOf(call, page));
     return {
-      fileInfos:
-        options.hasPlaces === false
-          ? await this.#infosOf(call, page, NOWHERE)
-          : await this.#places.addTo(await this.#infosOf(call, page)),
+      fileInfos: options.hasEntryIds === true ? withEntryIds(infos, page) : infos,
       isTruncated: found.length > batchSize,
       fileCount: isKnown && !isRecursive ? now.childCount : -1,
       directoryId: inode.id,
@@ -467,4 +468,12 @@ export class NamespaceReader {
     await this.#begin();
     return this.#state.view.mounts().reverse(ufsUri).path;
   }
+}
+
+/** Links share the id of their file, which therefore is no position in a listing. */
+function withEntryIds(infos: readonly FileInfo[], entries: readonly Listed[]): FileInfo[] {
+  return infos.map((info, at) => {
+    const { id } = (entries[at] as Listed).inode; // one info per entry
+    return id === info.id ? info : { ...info, id };
+  });
 }

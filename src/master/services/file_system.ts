@@ -197,6 +197,7 @@ function listings(ports: MasterServicePorts) {
             prefix: prefixOf(options?.prefix ?? ""),
             ...(!hasBlocks && { hasPlaces: false }),
             withoutCount: options?.startAfter !== undefined,
+            hasEntryIds: options?.startAfter === undefined,
           },
         );
         return encodePage(page, hasBlocks);

@@ -119,7 +119,7 @@ export function releaseNames({ editor }: ChangeContext, name: Inode): FileInode[
 }
 
 /**
- * Gives the new content of a primary to the file's other names. They get new inodes, so that a copy
+ * Gives the content of a primary to other names of the file. They get new inodes, so that a copy
  * of the old content that is under way is discarded.
  */
 export function renewNames(
@@ -136,6 +136,8 @@ export function renewNames(
     editor.removeInode(withoutLinks(before));
     return after.id;
   });
-  setOtherNames(editor, primary, ids);
+  const renewed = new Set(names.map(({ id }) => id));
+  const kept = primary.extras?.otherNames?.filter((id) => !renewed.has(id)) ?? [];
+  setOtherNames(editor, primary, [...kept, ...ids]);
   for (const id of ids) queueCopy(context, id);
 }

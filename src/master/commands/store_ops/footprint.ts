@@ -35,6 +35,11 @@ function withOtherNames(view: NamespaceView, { paths, hasTrees }: Footprint): Fo
   return { paths: paths.flatMap((path) => [path, ...otherPathsOf(view, path)]), hasTrees };
 }
 
+/** The names whose uploads a persist of their primary may restart. */
+function copiedNamesOf(view: NamespaceView, fileId: InodeId): InodeId[] {
+  return view.inode(fileId)?.extras?.copied?.flatMap(({ nameIds }) => nameIds) ?? [];
+}
+
 function heldPathsOf(view: NamespaceView, sessionId: bigint): Path[] {
   return view.intents(0, Infinity).flatMap(({ row }) => {
     const entry = row.held?.entry;
@@ -104,7 +109,7 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
       return command.isDue ? inodes(view, [command.fileId]) : NONE;
     case "filePersisted":
       return view.persistRow(command.fileId)?.state === "waiting"
-        ? inodes(view, [command.fileId])
+        ? inodes(view, [command.fileId, ...copiedNamesOf(view, command.fileId)])
         : NONE;
 
     // These skip or refuse reserved paths themselves.

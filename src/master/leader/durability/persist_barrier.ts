@@ -47,8 +47,13 @@ export class PersistBarrier {
   async forFile(call: Call, fileId: InodeId): Promise<void> {
     const { view } = this.#parts.state;
     await this.#forName(call, fileId);
-    const file = view.inode(view.currentId(fileId));
-    for (const { id } of file === null ? [] : siblingsOf(view, file)) await this.#forName(call, id);
+    for (;;) {
+      const file = view.inode(view.currentId(fileId));
+      const names = file === null ? [] : siblingsOf(view, file);
+      for (const { id } of names) await this.#forName(call, id);
+      // A name whose upload starts over has a new inode.
+      if (names.every(({ id }) => view.inode(id) !== null)) return;
+    }
   }
 
   async #forName(call: Call, fileId: InodeId): Promise<void> {

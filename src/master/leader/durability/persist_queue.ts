@@ -10,7 +10,7 @@ import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { type InodeId, ROOT_INODE_ID } from "../../../common/ids.ts";
 import { isBlockStored } from "../../../common/revisions.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
-import { queuedVersionOf, storedRevisionOf } from "../../model/edits/revisions.ts";
+import { sourceOf, storedRevisionOf } from "../../model/edits/revisions.ts";
 import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
 import { primaryOf } from "../../model/posix/hard_links.ts";
 import { encodeLinkFile } from "../../model/posix/link_file.ts";
@@ -81,7 +81,7 @@ export class JournaledPersistQueue implements PersistQueue {
     // The file is part of a removed tree whose inodes are yet to be deleted.
     if (file?.kind !== "file" || path === null) return null;
     const primary = primaryOf(view, file);
-    const queued = primary === file ? queuedVersionOf(file) : primary;
+    const queued = sourceOf(primary, file);
     const blocks = blockIdsOf(queued).map((blockId, index) => ({
       blockId,
       lengthBytes: lengthAt(queued, index),

@@ -27,6 +27,7 @@ import {
   atLayout,
   type FoundBlock,
   heldBlock,
+  isRestoredAhead,
   revisionOf,
   storedRevisionOf,
   successorOf,
@@ -103,13 +104,17 @@ export class FileEdits {
     const path = file && state.view.pathOf(file.id);
     if (file === null || path === null) return;
     // An edit of a version that an external writer has replaced could never be persisted.
-    if (file.persistence === "PERSISTED")
+    if (file.persistence === "PERSISTED" || isRestoredAhead(state.view, file))
       await reader
         .getStatus({ ...call, syncIntervalMs: 0 }, path, { loadMetadata: "once", accessBits: 0 })
         .catch((error: unknown) => {
           if (!isRockpoolError(error, "NOT_FOUND")) throw error; // it may only have been renamed
         });
-    else if (file.isCompleted && needsNewId(state.view, file, command))
+    if (
+      file.persistence !== "PERSISTED" &&
+      file.isCompleted &&
+      needsNewId(state.view, file, command)
+    )
       await barrier.forFile(call, file.id);
   }
 
@@ -143,7 +148,8 @@ export class FileEdits {
   }
 
   /** Ignores the call's conditions, whose failure may be the reason to abort. */
-  async abort({ principal }: Call, { fileId, revision }: EditRef): Promise<void> {
+  async abort(call: Call, { fileId, revision }: EditRef): Promise<void> {
+    const { guard: _, ...principal } = call.principal;
     this.#checkWriter({ principal }, fileId);
     const command = { kind: "abortEdit", fileId, revision } as const;
     if (this.#pendingRevision(fileId) === revision)

@@ -3,8 +3,10 @@
  * @module
  */
 import type { UfsFact } from "../../model/command.ts";
+import { isRestoredAhead } from "../../model/edits/revisions.ts";
 import type { Inode } from "../../model/inode.ts";
-import { isVersionOf } from "../store_ops/known_version.ts";
+import type { NamespaceView } from "../../model/inode_tree.ts";
+import { isOneOf } from "../store_ops/known_version.ts";
 
 /** The answer of a store for one name. */
 export type Finding = {
@@ -22,13 +24,14 @@ export type Difference = { readonly remove?: Inode; readonly add?: UfsFact };
 
 export const NONE: Difference = {};
 
-/** Whether the store is the authority on an inode: it is persisted, with no pending change. */
-export function isSettled(inode: Inode): boolean {
-  return inode.isInUfs && inode.persistence === "PERSISTED";
+/** Whether the store is the authority on an inode: no change is pending, except from a backup. */
+export function isSettled(view: NamespaceView, inode: Inode): boolean {
+  return inode.isInUfs ? inode.persistence === "PERSISTED" : isRestoredAhead(view, inode);
 }
 
 /** @param hasOwners false for a store that keeps neither owners nor modes */
 export function differenceOf(
+  view: NamespaceView,
   inode: Inode | null,
   { fact, onlyAdds = false, formerFingerprints = [] }: Finding,
   hasOwners: boolean,
@@ -37,10 +40,11 @@ export function differenceOf(
   // Directories merge. The first release loaded those of buckets without a time.
   if (inode.kind === "directory" && fact?.isDirectory === true)
     return inode.isInUfs && inode.createdMs !== 0 ? NONE : { add: fact };
-  if (onlyAdds || !isSettled(inode)) return NONE;
+  if (onlyAdds || !isSettled(view, inode)) return NONE;
   if (fact === null) return { remove: inode };
   if (inode.kind === "directory" || fact.isDirectory) return { remove: inode, add: fact };
-  if (isVersionOf(inode, { formerFingerprints, stem: "", ...fact })) return NONE;
+  const isKnown = isOneOf(inode.isInUfs ? [inode] : inode.replaces);
+  if (isKnown({ formerFingerprints, stem: "", ...fact })) return NONE;
   const { owner, group, mode } = hasOwners ? fact : inode;
   return { remove: inode, add: { ...fact, owner, group, mode } };
 }

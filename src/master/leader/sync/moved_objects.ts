@@ -11,7 +11,7 @@
 import { BoundedMap } from "../../../common/bounded_map.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import type { UfsVersion } from "../../../ufs/under_file_system.ts";
-import type { Inode } from "../../model/inode.ts";
+import { type Inode, versionsInStore } from "../../model/inode.ts";
 import type { Finding } from "./difference.ts";
 import type { StoreDirectory } from "./store_directory.ts";
 
@@ -32,7 +32,9 @@ export class MovedObjects {
     const complete = async (finding: Finding): Promise<Finding> => {
       const { name, fact } = finding;
       const file = fact?.isDirectory === false ? replacedBy(finding) : undefined;
-      if (file?.kind !== "file" || file.lengthBytes !== fact?.lengthBytes) return finding;
+      if (file === undefined || fact === null) return finding;
+      if (versionsInStore(file).every((one) => one.lengthBytes !== fact.lengthBytes))
+        return finding;
       if (this.#versions.get(file.id)?.fingerprint !== fact.fingerprint)
         this.#versions.set(file.id, await directory.store.versionOf(directory.pathOf(name)));
       const version = this.#versions.get(file.id);

@@ -100,7 +100,7 @@ export class Reconciler {
     for (let after: string | null = null; ; await this.#pause()) {
       const batch = view.children(id, after, LIST_BATCH);
       for (const child of batch)
-        if (isSettled(view.existing(child.id)) && !this.#isMountPoint(directory, child.name))
+        if (isSettled(view, view.existing(child.id)) && !this.#isMountPoint(directory, child.name))
           names.add(child.name);
       after = batch[LIST_BATCH - 1]?.name ?? null;
       if (after === null) return names;
@@ -115,7 +115,7 @@ export class Reconciler {
     if (inode === null && isReserved(view, childOf(directory.path, name)))
       observation.changed.add(name);
     if (!observation.holdsFor(name) || this.#isMountPoint(directory, name)) return NONE;
-    return differenceOf(inode, finding, !directory.isOfObjects);
+    return differenceOf(view, inode, finding, !directory.isOfObjects);
   }
 
   /** Takes a second look before an inode is removed. @returns the findings that remain */

@@ -64,7 +64,8 @@ export class StoreQueries {
   /** Whether a lookup is of no use. A missing root removes no mount point: it may come back. */
   isFresh(inode: Inode | null, sinceMs: number): boolean {
     if (inode === null) return false;
-    if (sinceMs === CACHED || (inode.kind === "file" && !isSettled(inode))) return true;
+    if (sinceMs === CACHED || (inode.kind === "file" && !isSettled(this.#parts.state.view, inode)))
+      return true;
     const times = [this.#lookedUpMs.get(inode.id), this.#listedMs.get(inode.parentId)];
     if (times.some((atMs = CACHED) => atMs >= sinceMs)) return true;
     const { view } = this.#parts.state;
@@ -92,7 +93,8 @@ export class StoreQueries {
     const known = view.child(id, name);
     const status = await directory.store.status(directory.pathOf(name));
     const missing = status === null ? view.child(id, name) : null;
-    if (missing !== null && isSettled(missing)) await directory.requireRoot(directory.pathOf(name));
+    if (missing !== null && isSettled(this.#parts.state.view, missing))
+      await directory.requireRoot(directory.pathOf(name));
     else if (missing?.kind === "directory" && wasOnlyCached(missing) && directory.canBeMissing)
       await directory.requireStore();
     // A store that ignores case may return another name.

@@ -16,6 +16,7 @@ import { wasListedBefore, wasOnlyCached } from "../../model/listed_before.ts";
 import type { Listed, Prepared } from "../../model/listing.ts";
 import { isStoreFailure } from "../leader_error.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
+import { isSettled } from "./difference.ts";
 import { LostStores } from "./lost_stores.ts";
 import { StoreDirectory } from "./store_directory.ts";
 import { CACHED, EVER, StoreQueries } from "./store_queries.ts";
@@ -185,7 +186,8 @@ export class UfsLoader {
   /** Syncs the last existing inode of a path; if that is gone, the one above it too. */
   #sync(path: Path, freshness: Freshness, sinceMs: number): Work {
     const inode = lastOf(this.#walk(path));
-    if (!inode.isInUfs) return this.#merge(path, sinceMs);
+    if (!inode.isInUfs && !isSettled(this.#parts.state.view, inode))
+      return this.#merge(path, sinceMs);
     if (this.#queries.isFresh(inode, sinceMs)) return;
     return this.#orCached(path, freshness, async () => {
       await this.#queries.lookUp(inode, sinceMs);

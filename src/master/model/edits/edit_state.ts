@@ -11,7 +11,7 @@ export type Run = ValueOf<typeof run>;
 
 /** Runs are sorted by index. Blocks outside them are the file's original ones. */
 const revised = { revision: uint, runs: list(run) };
-const layout = struct({ ...revised, lengthBytes: uint });
+export const layout = struct({ ...revised, lengthBytes: uint });
 export type Layout = ValueOf<typeof layout>;
 
 export const editState = struct({

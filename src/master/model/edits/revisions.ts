@@ -7,6 +7,7 @@ import { type BlockId, blockIdOf, containerIdOf, sequenceOf } from "../../../com
 import { sequenceOfSerial, serialOf } from "../../../common/revisions.ts";
 import { blockIdsOf, blockIndexIn, lengthAt } from "../file_blocks.ts";
 import type { FileInode, Inode } from "../inode.ts";
+import type { NamespaceView } from "../inode_tree.ts";
 import type { EditState, Layout } from "./edit_state.ts";
 
 export type FoundBlock = {
@@ -26,7 +27,25 @@ export function storedRevisionOf(inode: Inode): number | null {
 
 /** Whether some blocks of an unpersisted file may exist only in the version that it replaces. */
 export function dependsOnStore(inode: Inode): boolean {
+  return isAheadOfStore(inode) && inode.extras?.linkOf === undefined;
+}
+
+function isAheadOfStore(inode: Inode): boolean {
   return inode.persistence !== "PERSISTED" && storedRevisionOf(inode) !== null;
+}
+
+export function isRestored(view: NamespaceView, { id }: FileInode): boolean {
+  return containerIdOf(id) < BigInt(view.ids().frozenBelow);
+}
+
+/**
+ * Whether a file's unpersisted edits come from a backup. If its stored version has changed, the old
+ * cluster went on with it. No later edit is at stake, since that gives the file a new id.
+ */
+export function isRestoredAhead(view: NamespaceView, inode: Inode): boolean {
+  return (
+    inode.kind === "file" && !inode.isInUfs && isAheadOfStore(inode) && isRestored(view, inode)
+  );
 }
 
 /**
@@ -83,12 +102,26 @@ export function queuedVersionOf(file: FileInode): FileInode {
   return queued ? atLayout(file, queued) : file;
 }
 
-function heldVersionsOf(file: FileInode): FileInode[] {
-  const { queued, pending } = file.extras?.edits ?? {};
-  return [file, ...[queued, pending?.layout].flatMap((one) => (one ? atLayout(file, one) : []))];
+/** The content that a queued name of a file is persisted with. */
+export function sourceOf(primary: FileInode, name: FileInode): FileInode {
+  if (name.id === primary.id) return queuedVersionOf(primary);
+  const copy = primary.extras?.copied?.find(({ nameIds }) => nameIds.includes(name.id));
+  return copy !== undefined && isEditedSinceQueued(name) ? atLayout(primary, copy.layout) : primary;
 }
 
-/** The blocks of the current, the queued and the pending revision. */
+export function isEditedSinceQueued({ extras }: FileInode): boolean {
+  return (extras?.edits?.queued ?? null) !== null;
+}
+
+function heldVersionsOf(file: FileInode): FileInode[] {
+  if (file.extras?.linkOf !== undefined) return [];
+  const { queued, pending } = file.extras?.edits ?? {};
+  const copied = file.extras?.copied?.map(({ layout }) => layout) ?? [];
+  const layouts = [queued, pending?.layout, ...copied];
+  return [file, ...layouts.flatMap((one) => (one ? atLayout(file, one) : []))];
+}
+
+/** The blocks of the current, the queued and the pending revision, and of those being copied. */
 export function heldBlockIdsOf(file: FileInode): BlockId[] {
   if (file.extras?.edits === undefined) return blockIdsOf(file);
   return [...new Set(heldVersionsOf(file).flatMap(blockIdsOf))];

@@ -63,3 +63,11 @@ test("the fixture of POSIX fields and commands decodes, and encodes to the same 
   assert.equal(lines.join(""), readFileSync("test/fixtures/posix-v1.hex", "utf8"));
   assert.deepEqual([decode(inodeExtras, extras), payloads.map(decodeEntry)], [EXTRAS, entries]);
 });
+
+test("the revisions that a primary holds for other names keep their encoding", () => {
+  const layout = { revision: 2, runs: [{ index: 0, serial: 2, count: 1 }], lengthBytes: 5 };
+  const extras = { copied: [{ layout, nameIds: [id] }] };
+  const bytes = encode(inodeExtras, extras);
+  assert.equal(Buffer.from(bytes).toString("hex"), "0901020100020105010700");
+  assert.deepEqual(decode(inodeExtras, bytes), extras);
+});

@@ -15,6 +15,7 @@
 import type { InodeId } from "../../../common/ids.ts";
 import type { Path } from "../../../common/path.ts";
 import type { KeyValueTransaction } from "../../../kv/kv.ts";
+import { isEditedSinceQueued, withoutEdits } from "../edits/revisions.ts";
 import { type FileInode, type Inode, NO_PARENT } from "../inode.ts";
 import { type NamespaceView, targetOf } from "../inode_tree.ts";
 import { indexNode, inodeOfNode, nodeIdOf } from "../node_index.ts";
@@ -129,18 +130,18 @@ export function forgetName(editor: Editor, name: FileInode): void {
 
 /** The store has lost a primary. The other names survive if one of them has its copy there. */
 function promote(editor: Editor, lost: FileInode): void {
-  const names = siblingsOf(editor.view, lost);
+  const all = siblingsOf(editor.view, lost);
+  // The upload of an earlier revision cannot go on without the primary's blocks.
+  const names = all.filter((name) => !isEditedSinceQueued(name));
   const hasBlocks = lost.blockCount > 0;
   const heir = names.find(({ persistence }) => persistence === "PERSISTED" || !hasBlocks);
-  if (heir === undefined) {
-    for (const name of names) {
-      editor.unlink(name, null);
-      editor.removeInode(withoutLinks(name));
-    }
-    return;
+  for (const name of heir === undefined ? all : all.filter(isEditedSinceQueued)) {
+    editor.unlink(name, null);
+    editor.removeInode(withoutLinks(name));
   }
+  if (heir === undefined) return;
   const identity = { linkOf: undefined, nodeId: nodeIdOf(lost) };
-  const primary = withExtras({ ...heir, blockCount: lost.blockCount }, identity);
+  const primary = withExtras({ ...withoutEdits(heir), blockCount: lost.blockCount }, identity);
   indexNode(editor.transaction, primary);
   editor.notePin(primary);
   editor.noteCopies(primary);

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import {
+  append,
   createMaster,
   list,
   persistNext,
@@ -10,7 +11,7 @@ import {
   root,
   writeAsync,
 } from "../../leader/ufs_fixture.ts";
-import type { Call } from "../../model/api.ts";
+import type { Call, ListOffset, ListPage } from "../../model/api.ts";
 import { PRIMARY_INDEX } from "../../model/posix/hard_links.ts";
 import { encodeLinkFile, LINK_FILE_BYTES } from "../../model/posix/link_file.ts";
 import { checkRow } from "../../model/row_check.ts";
@@ -20,6 +21,7 @@ import {
   at,
   CREATE_DIRECTORY,
   callBy,
+  LIST,
   NO_CHANGE,
   STATUS,
   until,
@@ -161,4 +163,84 @@ test("an eviction waits for the copy of another name, and leaves both in the sto
   await persistNext(master, "data");
   await evict();
   assert.deepEqual(["d/f", "g"].map(master.stored), ["data", "data"]);
+});
+
+for (const changed of ["d/f", "g"])
+  test(`an external rewrite of ${changed} separates it from the other names`, async () => {
+    const master = setUp();
+    const { id: nodeId } = await master.link("/d/f", "/g");
+    await master.link("/d/f", "/h");
+    await persistNext(master, "data");
+    await persistNext(master, "data");
+    master.put(changed, "external");
+    await list(master, "/", { loadMetadata: "always", isRecursive: true });
+    const [theirs, ours] = [await master.open(`/${changed}`), await master.open("/h")];
+    assert.deepEqual([theirs.lengthBytes, ours.lengthBytes, ours.posix?.linkCount], [8, 4, 2]);
+    assert.notEqual(theirs.nodeId ?? theirs.id, nodeId);
+    await master.fileSystem.remove(root, at("/d/f"), REMOVE);
+  });
+
+test("a listing resumes after the id of a link", async () => {
+  const { fileSystem, link, symlink } = setUp();
+  for (const name of ["a", "g"]) await link("/d/f", `/d/${name}`);
+  for (const name of ["b", "h"]) await symlink("f", `/d/${name}`);
+  const options = { ...LIST, batchSize: 1, prefix: "", hasEntryIds: true };
+  let offset: ListOffset = { kind: "start" };
+  for (const name of "abfgh") {
+    const page: ListPage = await fileSystem.listStatusPartial(root, at("/d"), {
+      ...options,
+      offset,
+    });
+    const [info] = page.fileInfos;
+    assert.ok(info !== undefined);
+    assert.deepEqual([info.name, info.lengthBytes, page.isTruncated], [name, 4, name !== "h"]);
+    offset = { kind: "afterId", id: info.id };
+  }
+});
+
+test("the upload of another name outlasts appends, and its blocks are freed afterwards", async () => {
+  const master = setUp();
+  const { persistQueue, world, removedBlocks } = master;
+  const { id, blocks } = await master.link("/d/f", "/g");
+  const uploads = persistQueue.pending(9, null);
+  await append(master, id);
+  await append(master, id);
+  assert.deepEqual(persistQueue.pending(9, null), uploads);
+  const isFreed = () => blocks.some(({ blockId }) => removedBlocks.includes(blockId));
+  assert.ok(!isFreed());
+  await persistNext(master, "data");
+  assert.equal(master.stored("g"), "data");
+  await until(() => {
+    world.pass(1000);
+    return persistQueue.pending(9, null).length === 2;
+  });
+  await persistNext(master, "data++");
+  await persistNext(master, "data++");
+  assert.deepEqual(
+    [master.stored("d/f"), master.stored("g"), isFreed()],
+    ["data++", "data++", true],
+  );
+});
+
+test("fsync awaits a name whose upload starts over because the primary has overtaken it", async () => {
+  const master = setUp();
+  const { persistQueue, edits } = master;
+  const { id } = await master.link("/d/f", "/g");
+  const overtake = async () => {
+    await append(master, id);
+    await until(() => {
+      master.world.pass(1000);
+      return persistQueue.pending(9, null).length === 2;
+    });
+  };
+  let rounds = 0;
+  persistQueue.attach?.({
+    async expedite() {
+      if (rounds++ === 0) await overtake();
+      await persistNext(master, "data+");
+      return null;
+    },
+  });
+  await edits.persist(root, id);
+  assert.deepEqual([master.stored("d/f"), master.stored("g"), rounds], ["data+", "data+", 2]);
 });
