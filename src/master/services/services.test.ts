@@ -178,6 +178,8 @@ test("GetStatus carries every field, and addresses equal to those in the list of
     revision: undefined,
     storedRevision: undefined,
     posix: undefined,
+    nodeId: undefined,
+    isExternal: undefined,
   });
   assert.deepEqual(
     fileBlockInfos.map(({ offset, blockInfo }) => [offset, blockInfo?.blockId, blockInfo?.length]),
