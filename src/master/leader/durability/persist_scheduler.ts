@@ -587,7 +587,8 @@ export function mayBeAway(error: unknown): boolean {
 
 /** Prevents a truncated file from replacing the whole one in the under store. */
 function checkLength(task: PersistTask, lengthBytes: number): void {
-  const expected = task.blocks.reduce((sum, block) => sum + block.lengthBytes, 0);
+  const expected =
+    task.content?.length ?? task.blocks.reduce((sum, block) => sum + block.lengthBytes, 0);
   if (lengthBytes === expected) return;
   throw new RockpoolError(
     "DATA_LOSS",
