@@ -25,7 +25,7 @@ export async function handOverAll(
     await Promise.all(handovers.slice(at, at + CONCURRENCY).map(handOver));
 }
 
-/** An overwrite keeps the old version in the store, so only a delete may move it to another name. */
+/** An overwrite keeps the old version in the store, so only a delete may rename it. */
 export function needingCopies(command: Command, handovers: readonly Handover[]): Handover[] {
   const { kind } = command.kind === "ifUnchanged" ? command.change : command;
   return kind === "remove" || kind === "removeUnchecked" ? [] : handovers.filter(movesStoredFile);
