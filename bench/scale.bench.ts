@@ -164,8 +164,15 @@ async function main(): Promise<void> {
       runPhases(cluster, fleet, client, start).then(resolve, reject);
     }).finally(() => client.terminate());
     printTable(Object.keys(rows[0] ?? {}), rows.map(Object.values));
-    saveResults(`scale_${WORKERS}`, { rows });
+    saveResults(`scale_${WORKERS}x${BLOCKS_EACH}`, { rows });
     assert.equal(fleet.registrations, 4 * WORKERS, "no worker had to register twice");
+  } catch (error) {
+    for (const master of MASTERS) {
+      const lines = cluster.log("master", master).split("\n");
+      const notable = lines.filter((line) => !line.includes("workerRegistered"));
+      console.error(notable.slice(-12).join("\n"));
+    }
+    throw error;
   } finally {
     fleet.isStopped = true;
     await cluster.stop();

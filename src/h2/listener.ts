@@ -26,6 +26,8 @@ export type ListenerOptions = Pick<SocketOptions, "connection" | "patience" | "o
 };
 
 export const ALPN = ["h2"];
+/** All workers connect at once to a master that starts. Node's default is 511. */
+const BACKLOG = 4096;
 
 export class Http2Listener {
   readonly #options: ListenerOptions;
@@ -79,7 +81,7 @@ export class Http2Listener {
         else this.#door.admit(accepted);
       });
       server.once("error", reject);
-      server.listen({ host, port }, () => {
+      server.listen({ host, port, backlog: BACKLOG }, () => {
         server.off("error", reject);
         this.#servers.add(server);
         const address = server.address();

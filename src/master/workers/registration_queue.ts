@@ -5,10 +5,11 @@
  * in turns, all would end at the same moment, and could miss their deadlines together.
  * @module
  */
+import { performance } from "node:perf_hooks";
 import { pause } from "../../rpc/pause.ts";
 
-/** Enough for several turns of the event loop. A batch takes some milliseconds. */
-const PAUSE_MS = 2;
+/** Node accepts one connection in a turn of the event loop, so others need many turns. */
+const PAUSE = { minMs: 2, shareOfBatch: 0.5 };
 
 export class RegistrationQueue {
   /** By ticket. */
@@ -27,12 +28,14 @@ export class RegistrationQueue {
   }
 
   async #serve(): Promise<void> {
-    while (this.#waiting.size > 0) {
-      await pause(PAUSE_MS);
+    for (let tookMs = 0; this.#waiting.size > 0; ) {
+      await pause(Math.max(PAUSE.minMs, PAUSE.shareOfBatch * tookMs));
       const oldest = Math.min(...this.#waiting.keys());
       const run = this.#waiting.get(oldest);
       this.#waiting.delete(oldest);
+      const begunMs = performance.now();
       await run?.();
+      tookMs = performance.now() - begunMs;
     }
     this.#serving = null;
   }
