@@ -19,13 +19,14 @@ async function start(t: TestContext) {
     getStatus: async () => ({ isDirectory: true, xattr: new Map() }),
     createFile: async (path: string, options: CreateFileOptions) => {
       const file = { ...options, user, path, content: "" };
-      created.push(file);
-      return new Writable({
+      const out = new Writable({
         write(bytes, _, done) {
           file.content += bytes;
           done();
         },
       });
+      const publish = async (how: object) => void created.push({ ...file, ...how });
+      return Object.assign(out, { status: { ttlMs: -1 }, dropOn() {}, publish });
     },
     close: async () => {},
   });

@@ -92,6 +92,7 @@ test("persistFile() sends the whole task, and returns the worker's result", asyn
       user: "rockpool",
       request: {
         ...file,
+        content: undefined,
         blocks: blocks.map(({ blockId, lengthBytes: length }) => ({ blockId, length })),
       },
     },

@@ -1,6 +1,6 @@
 /** Files that get their names in the under store after a worker has written them. */
 import assert from "node:assert/strict";
-import { existsSync, linkSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { chmodSync, existsSync, linkSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError, type StatusName } from "../../../common/errors.ts";
@@ -126,7 +126,8 @@ test("files that were never persisted can be removed while their store is away",
 });
 
 test("a file that has its name when the disk is full stays there", async () => {
-  const { path, ufs, world, persisted, stateOf } = await writtenFile();
+  const { path, ufs, world, persisted, stateOf, tempUfsPath } = await writtenFile();
+  chmodSync(tempUfsPath, 0o600); // so that the leader has to set the mode
   let failures = 0;
   ufs.before = (call) => {
     const isRepeated = failures > 0 && call.startsWith("rename");
