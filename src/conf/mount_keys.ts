@@ -26,6 +26,10 @@ export const MountKeys = {
     scope: "CLIENT",
     doc: "How long the kernel uses names and attributes without asking. An open always sees what other clients have closed",
   }),
+  commitInterval: keySpec("rockpool.mount.commit.interval", DURATION, "5s", {
+    scope: "CLIENT",
+    doc: "Other hosts see an open file that grows slowly after this time; with O_APPEND, after a second",
+  }),
   sessionTimeout: keySpec("rockpool.mount.session.timeout", DURATION, "30s", {
     scope: "CLIENT",
     doc: "A mount that the leader has not heard from for this time loses its file locks; from 3s to 1h",

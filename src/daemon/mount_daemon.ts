@@ -9,6 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ownDefaults } from "../client/cluster_defaults.ts";
 import { UserClients } from "../client/user_clients.ts";
 import { EXIT, RockpoolError } from "../common/errors.ts";
+import { TIMER_MS_MAX } from "../common/limits.ts";
 import { type Path, parsePath } from "../common/path.ts";
 import { masterRpcAddresses } from "../conf/cluster.ts";
 import { CommonKeys } from "../conf/common_keys.ts";
@@ -130,6 +131,7 @@ class MountDaemon implements Daemon {
         dropAttributes: (node) => device.dropAttributes(node),
         dropPages: (node) => device.dropPages(node),
       },
+      commitIntervalMs: Math.min(configuration.get(MountKeys.commitInterval), TIMER_MS_MAX),
       validMs: configuration.get(MountKeys.metadataTime),
       session: {
         label: `${hostname()}:${folder}`,

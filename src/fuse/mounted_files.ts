@@ -57,6 +57,8 @@ export type MountParts = {
   readonly kernel: KernelCache;
   /** How long names and attributes are cached. */
   readonly validMs: number;
+  /** Other hosts see a slowly growing file after this time; default: 5 s. */
+  readonly commitIntervalMs?: number;
   readonly session: { readonly label: string; readonly timeoutMs: number };
   readonly onEvent: (event: MountEvent) => void;
 };
@@ -86,7 +88,7 @@ export class MountedFiles {
   #isClosed = false;
 
   private constructor(parts: MountParts) {
-    const { accounts, spool, kernel, onEvent } = parts;
+    const { accounts, spool, kernel, onEvent, commitIntervalMs = 5000 } = parts;
     const cluster: Cluster = new Cluster(parts.clients, parts.ownUser, {
       openFiles: () => this.#files.statuses(),
       onExpired: () => onEvent({ kind: "sessionExpired", lostLockCount: cluster.lockHolders.size }),
@@ -95,8 +97,10 @@ export class MountedFiles {
     const view = new View(cluster, new Nodes(parts.root), accounts, parts.validMs);
     const external = new ExternalWrites(view);
     this.#view = view;
-    this.#files = new OpenFiles({ view, spool, kernel }, external, (path, error) =>
-      onEvent({ kind: "writeLost", path, error }),
+    this.#files = new OpenFiles(
+      { view, spool, kernel, commitIntervalMs },
+      external,
+      (path, error) => onEvent({ kind: "writeLost", path, error }),
     );
     this.#directories = new Directories(view);
     this.#tree = new Tree(view, this.#files, this.#directories, external);

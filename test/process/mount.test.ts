@@ -53,7 +53,14 @@ describe("a mount", { skip: reasonNotToMount() }, () => {
   const at = (...names: readonly string[]) => join(folder, ...names);
   const spool = () => `-Drockpool.mount.spool.path=${join(cluster.dir, "spool")}`;
   const mount = async (...words: readonly string[]) => {
-    const result = await cluster.cli("mount", spool(), ...words, "/data", folder);
+    const result = await cluster.cli(
+      "mount",
+      spool(),
+      "-Drockpool.mount.commit.interval=1h",
+      ...words,
+      "/data",
+      folder,
+    );
     assert.equal(result.exit, 0, result.stdout + result.stderr);
   };
 

@@ -51,7 +51,7 @@ for _ in range(int(sys.argv[2])):
     print(n, flush=True)
     time.sleep(0.1)  # SQLite polls for locks, so the other writer needs a gap`;
 
-const OPTIONS = ["-o", "attr_timeout=3600"];
+const OPTIONS = ["-o", "attr_timeout=3600", "-Drockpool.mount.commit.interval=1s"];
 
 function python(t: TestContext, script: string, ...words: readonly string[]) {
   const child = spawn("python3", ["-c", script, ...words], { stdio: ["pipe", "pipe", "inherit"] });
@@ -140,6 +140,25 @@ describe("two hosts", { skip: reasonNotToMount() }, () => {
     const all = await text("/results");
     assert.deepEqual(all.trim().split("\n").sort(), [...linesOf(0), ...linesOf(1)].sort());
     assert.deepEqual([await read(here("/results")), await read(there("/results"))], [all, all]);
+  });
+
+  test("a file that a silent program has emptied keeps what the other appends", async () => {
+    await writeFile(here("/silent"), "old");
+    const silent = await open(here("/silent"), "w");
+    await mounted.cluster.until("it is empty", async () => (await read(there("/silent"))) === "");
+    await appendFile(there("/silent"), "theirs");
+    assert.equal(await read(here("/silent")), "theirs");
+    await silent.close();
+    assert.equal(await text("/silent"), "theirs");
+  });
+
+  test("a lock excludes the other after its open file was evicted", PYTHON, async (t) => {
+    await mounted.files.writeFile("/evicted", "x", { writeType: "CACHE_THROUGH" });
+    const [a, b] = [program(t, 0), program(t, 1)];
+    await a("(f := open('evicted'))");
+    await mounted.files.delete("/evicted", { isAlluxioOnly: true });
+    assert.equal(await a("flock(f, LOCK_EX)"), "None");
+    assert.equal(await b("flock(f := open('evicted'), LOCK_EX | LOCK_NB)"), "EAGAIN");
   });
 
   test("the other reads a log that stays open", async () => {

@@ -75,7 +75,7 @@ const WAYS: Readonly<Record<string, Way>> = {
 };
 
 describe("open files of a mount that others move", { skip: reasonNotToMount() }, () => {
-  const mounted = useMount();
+  const mounted = useMount(["-Drockpool.mount.commit.interval=1h"]);
   const { at, open, text } = mounted;
   let cluster: LocalCluster;
   let files: FileSystem;

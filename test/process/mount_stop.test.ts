@@ -45,7 +45,7 @@ const LEFT = {
 };
 
 describe("a mount that is stopped", { skip: reasonNotToMount() }, () => {
-  const mounted = useMount([], 3);
+  const mounted = useMount(["-Drockpool.mount.commit.interval=1h"], 3);
   const { at, open, text } = mounted;
   const withoutNumber = (name: string) => name.replace(/-\d+$/, "");
 

@@ -31,7 +31,7 @@ import { type Base, NO_BASE, WriteBuffer } from "./write_buffer.ts";
 /** How often others may have replaced the file again before a commit reaches it. */
 const ATTEMPTS_MAX = 50;
 /** A commit waits this long for the host that has just created the file. */
-const CREATOR_WAITS_MS = [10, 20, 50, 100, 200, 400, 800];
+const CREATOR_WAITS_MS = [10, 20, 50, 100, ...Array<number>(75).fill(200)];
 
 export type Committed = {
   readonly status: FileStatus;
@@ -41,6 +41,12 @@ export type Committed = {
 
 function isOvertaken(error: unknown): boolean {
   return isRockpoolError(error, "NOT_FOUND") || isRockpoolError(error, "ABORTED");
+}
+
+/** All blocks of an edit must fit into the cache, while a whole version can overflow. */
+function needsRewrite(error: unknown): boolean {
+  const isFull = isRockpoolError(error, "RESOURCE_EXHAUSTED") && error.reason === null;
+  return isFull || hasReason(error, "NOT_EDITABLE");
 }
 
 export class Draft {
@@ -139,6 +145,7 @@ export class Draft {
     const { stream } = this;
     if (stream !== null) {
       const status = await this.#publish(stream);
+      this.#upload = null;
       if (this.buffer.isEmpty) return { status, isMerged: false };
       return this.#edit(status, options);
     }
@@ -163,16 +170,13 @@ export class Draft {
   async #commitTo(target: FileStatus, options: EditOptions): Promise<Committed> {
     if (this.isWhole) return this.#commitWhole(NO_BASE);
     if (target.isCompleted) return this.#edit(target, options);
-    let now = target;
     for (const waitMs of CREATOR_WAITS_MS) {
       await sleep(waitMs);
-      now = await this.#current(target);
+      const now = await this.#current(target);
       if (now.isCompleted)
         return { status: (await this.#edit(now, options)).status, isMerged: true };
     }
-    // Its creator then commits on top of this version, unless it has sent its bytes away.
-    if (now.blocks.length > 1) throw new FuseError("EBUSY");
-    return this.#commitWhole(NO_BASE, now);
+    throw new FuseError("EBUSY"); // to replace it would destroy what its creator has sent
   }
 
   async #commitWhole(base: Base, replaced?: FileStatus): Promise<Committed> {
@@ -196,7 +200,7 @@ export class Draft {
         };
       } catch (error) {
         const isInPlace = appended === undefined || appended.offsetBytes === target.lengthBytes;
-        if (!hasReason(error, "NOT_EDITABLE") || !isInPlace) throw error;
+        if (!needsRewrite(error) || !isInPlace) throw error;
         const reader = new VersionReader(files.openKnown(target));
         return this.#commitWhole(reader, target).finally(() => reader.close());
       }

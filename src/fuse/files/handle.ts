@@ -10,6 +10,8 @@ export type Handle = Opener & {
   /** The thread that has opened it. */
   readonly pid: number;
   readonly writes: boolean;
+  /** It appends past the page cache, which would split a write(2) between two commits. */
+  readonly isDirect: boolean;
   /** Since its last close or sync. "opened": the open itself has created or emptied the file. */
   change: "none" | "opened" | "mapped" | "written";
   /**

@@ -50,6 +50,7 @@ export class Locks {
    */
   async set(handle: Handle, lock: LockRange, signal: AbortSignal | null): Promise<void> {
     const { file, client, identity } = handle;
+    const { nodeId } = file.node;
     const change = (range: LockRange) =>
       this.#inTurn(file, (holders) => this.#change(holders, handle, range));
     while (!(await change(lock))) {
@@ -58,7 +59,12 @@ export class Locks {
       if (signal === null) throw new FuseError("EAGAIN");
       await client.files.sessions.whenFree(await this.#cluster.session(), file.node, lock, signal);
     }
-    if (lock.type !== "unlock") await file.catchUp(identity);
+    if (lock.type === "unlock") return;
+    await file.catchUp(identity);
+    if (file.node.nodeId === nodeId) return;
+    // The file was evicted and reloaded, and others lock it under its new identity.
+    await change(unlockAll(lock));
+    await this.set(handle, lock, signal);
   }
 
   /** A process closes a descriptor, which ends its fcntl locks on the file. */

@@ -25,14 +25,15 @@ import { VersionReader } from "./version_reader.ts";
 
 /** A file that grows at its end is committed or streamed before more than this is spooled. */
 const SPOOLED_BYTES_MAX = 64 * 1024 * 1024;
-/** Other hosts see a slowly growing file after this time. */
+/** Other hosts see appended bytes after this time. */
 const APPENDED_MS = 1000;
-const GROWING_MS = 5000;
 
 export type OpenFileParts = {
   readonly view: View;
   readonly spool: Spool;
   readonly kernel: KernelCache;
+  /** Other hosts see a slowly growing file after this time. */
+  readonly commitIntervalMs: number;
   /** A commit has failed, and its changes are dropped. */
   readonly onLost: (file: OpenFile, error: FuseError, wasWhole: boolean) => void;
 };
@@ -70,6 +71,8 @@ export class OpenFile implements OpenVersion {
   #statusAt: number;
   #reader: VersionReader | null = null;
   #draft: Draft | null = null;
+  /** A program here has created or emptied it. */
+  #wasEmptied = false;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(parts: OpenFileParts, node: Node, status: FileStatus) {
@@ -173,7 +176,8 @@ export class OpenFile implements OpenVersion {
   created({ identity }: Opener, upload: Upload, isAppended: boolean): void {
     this.#draft = new Draft(this.#parts, this.node, identity, upload);
     this.#draft.isAppendOnly = isAppended;
-    if (isAppended) this.#commitLater(this.#draft);
+    this.#wasEmptied = true;
+    this.#commitLater(this.#draft);
   }
 
   #draftOf({ identity }: Opener): Draft {
@@ -226,14 +230,22 @@ export class OpenFile implements OpenVersion {
       return this.#write(opener, offsetBytes, bytes, isAppended);
     }
     // A program that also reads may come back to its bytes, which is cheaper in the spool.
-    const limitBytes = draft.isWhole && !opener.reads ? MEMORY_BYTES_MAX : SPOOLED_BYTES_MAX;
+    const limitBytes =
+      this.#mayStream(draft) && !opener.reads ? MEMORY_BYTES_MAX : SPOOLED_BYTES_MAX;
     if (draft.isSequential && draft.buffer.usedBytes >= limitBytes && !this.isRemoved)
       await this.#drain(draft);
   }
 
+  /** Also for a program whose first write comes after the commit of the empty file. */
+  #mayStream(draft: Draft): boolean {
+    return (
+      draft.isWhole || (this.#wasEmptied && this.status.lengthBytes === 0 && !draft.isAppendOnly)
+    );
+  }
+
   /** Empties the buffer into the cluster. */
   #drain(draft: Draft): Promise<void> {
-    const streams = draft.isWhole && draft.isSequential && draft.stream === null;
+    const streams = this.#mayStream(draft) && draft.isSequential && draft.stream === null;
     return streams ? this.#orLose(draft, draft.beginStream()) : this.#commit({ isEarly: true });
   }
 
@@ -243,20 +255,23 @@ export class OpenFile implements OpenVersion {
   }
 
   truncate(opener: Opener, lengthBytes: number): Promise<void> {
-    return this.inTurn(() => {
+    return this.inTurn(async () => {
       this.#checkHole(lengthBytes);
-      return this.#draftOf(opener).truncate(lengthBytes);
+      const draft = this.#draftOf(opener);
+      await draft.truncate(lengthBytes);
+      this.#wasEmptied ||= lengthBytes === 0;
+      this.#commitLater(draft);
     });
   }
 
   /** Shows a log to other hosts. A file that grows fast, or is large, waits for its close. */
   #commitLater(draft: Draft): void {
-    if (this.#timer !== undefined || !draft.isSequential) return;
+    if (this.#timer !== undefined || !(draft.isSequential || draft.isNew)) return;
     const beforeBytes = this.lengthBytes;
     const commit = async () => {
       if (this.#draft !== draft) return;
       this.#timer = undefined;
-      if (!draft.isSequential) return;
+      if (!draft.isSequential && !draft.isNew) return;
       if (draft.isWhole && !draft.isAppendOnly) {
         if (this.lengthBytes > SPOOLED_BYTES_MAX) return;
         if (this.lengthBytes - beforeBytes > MEMORY_BYTES_MAX) return this.#commitLater(draft);
@@ -264,7 +279,10 @@ export class OpenFile implements OpenVersion {
       await this.#commit({ isEarly: true });
     };
     const run = () => void this.inTurn(commit).catch(() => undefined); // `onLost` has reported it
-    this.#timer = setTimeout(run, draft.isAppendOnly ? APPENDED_MS : GROWING_MS).unref();
+    this.#timer = setTimeout(
+      run,
+      draft.isAppendOnly ? APPENDED_MS : this.#parts.commitIntervalMs,
+    ).unref();
   }
 
   commit(): Promise<void> {

@@ -100,6 +100,7 @@ export class OpenFiles {
   async #currentFile(actor: Actor, node: Node, mode: Mode): Promise<OpenFile> {
     const open = this.#byNode.get(node)?.file;
     if (open?.hasOnlyAppends === true && mode.reads) await open.commit().catch(() => undefined);
+    let isOvertaken = false;
     const find = async () => {
       const askedAt = this.#view.nodes.tick();
       const status = await this.#permitted(actor, node, mode);
@@ -107,9 +108,12 @@ export class OpenFiles {
       const file = this.#fileOf(node, status);
       // The next lookup gives the new version a node of its own.
       if (!file.observe(status, askedAt) && !actor.isRetry) throw new FuseError("ESTALE");
+      isOvertaken = status.isCompleted && !file.status.isCompleted && file.lengthBytes === 0;
       return file;
     };
     const file = await (open?.inTurn(find) ?? find());
+    // Others have written the file that a program here has only created.
+    if (isOvertaken) await file.commit();
     if (!mode.writes && node.pagesVersion !== versionOf(file.status))
       await this.#prefetch(actor, file);
     return file;
@@ -170,7 +174,17 @@ export class OpenFiles {
     const writes = mode.writes || created !== null;
     const change = truncates || created !== null ? "opened" : "none";
     const client = await file.clientOf(identity);
-    const handle: Handle = { file, identity, client, pid, reads, writes, change, failure: null };
+    const handle: Handle = {
+      file,
+      identity,
+      client,
+      pid,
+      reads,
+      writes,
+      change,
+      failure: null,
+      isDirect: mode.appends && !reads,
+    };
     if (created !== null) file.created(handle, created, mode.appends);
     if (truncates) await file.truncate(handle, 0);
     this.#byNode.get(node)?.handles.add(handle);
@@ -180,7 +194,10 @@ export class OpenFiles {
       this.#parts.kernel.dropAttributes(node.id);
     const keepsPages = node.pagesVersion === version;
     node.pagesVersion = version;
-    const flags = (keepsPages ? OPEN_FLAG.KEEP_CACHE : 0) | (writes ? 0 : OPEN_FLAG.NO_FLUSH);
+    const flags =
+      (keepsPages ? OPEN_FLAG.KEEP_CACHE : 0) |
+      (writes ? 0 : OPEN_FLAG.NO_FLUSH) |
+      (handle.isDirect ? OPEN_FLAG.DIRECT_IO : 0);
     return { handle: this.#lastHandle, flags };
   }
 
@@ -249,6 +266,7 @@ export class OpenFiles {
     await file
       .write(writer, offsetBytes, data, isAppended && !isMapped)
       .finally(() => reportFailure(writer));
+    if (writer.isDirect) await this.#dropPages(file.node);
     // The masters clear these bits at the commit.
     if (
       (file.status.specialBits & (SETUID | SETGID)) !== 0 &&
@@ -258,6 +276,13 @@ export class OpenFiles {
       await this.#commit(writer);
       this.#parts.kernel.dropAttributes(file.node.id);
     }
+  }
+
+  /** Before Linux 6.6, a direct write leaves the cached pages as they were. */
+  async #dropPages(node: Node): Promise<void> {
+    node.pagesVersion = "";
+    if (this.#handlesOf(node).some(({ reads }) => reads))
+      await this.#parts.kernel.dropPages(node.id);
   }
 
   async truncate(

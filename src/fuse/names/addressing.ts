@@ -45,6 +45,14 @@ export function isSameContent(known: FileStatus, now: FileStatus): boolean {
   return now.nodeId === known.nodeId && now.modifiedMs === known.modifiedMs;
 }
 
+/** Without a known fingerprint: a loaded file has only the one time that its store tells. */
+function isReloadOf(known: FileStatus, now: FileStatus): boolean {
+  if (known.persistence !== "TO_BE_PERSISTED") return isSameContent(known, now);
+  return (
+    now.isPersisted && now.lengthBytes === known.lengthBytes && now.createdMs === now.modifiedMs
+  );
+}
+
 export class Addressing {
   readonly #cluster: Cluster;
   readonly #nodes: Nodes;
@@ -125,9 +133,7 @@ export class Addressing {
     const now = await orNull(this.#cluster.as(identity, (files) => files.getStatus(path)));
     if (now?.type !== node.type) return null;
     const isReloaded =
-      node.open === null
-        ? now.isDirectory && now.isPersisted
-        : isSameContent(node.open.status, now);
+      node.open === null ? now.isDirectory && now.isPersisted : isReloadOf(node.open.status, now);
     if (!isReloaded) return null;
     this.#nodes.reidentify(node, now);
     return path;

@@ -8,6 +8,7 @@
  * still have such blocks.
  * @module
  */
+
 import { DecodeError, sameBytes } from "../../common/bytes.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { ROOT_INODE_ID } from "../../common/ids.ts";
@@ -22,6 +23,7 @@ import { FOLDER_QUOTAS, USER_QUOTAS } from "../model/quota.ts";
 import { asksForCopies } from "../model/replication_index.ts";
 import { checkRow } from "../model/row_check.ts";
 import { TABLE } from "../model/row_keys.ts";
+import { LOCKS, SESSIONS } from "../model/session.ts";
 import { type ChangeContext, type CheckContext, invalid, type Outcome } from "./context.ts";
 import { intentsDone } from "./store_ops/commit.ts";
 import { unfinishedChanges } from "./unfinished_changes.ts";
@@ -198,6 +200,8 @@ export function restoreEnd(
   { nextContainerId }: CommandOf<"restoreEnd">,
 ): Outcome {
   editor.setRestoring(null);
+  // Clients have taken and released locks since the backup, so their sessions must end.
+  for (const table of [SESSIONS, LOCKS]) editor.clearTable(table);
   editor.freezeIds(nextContainerId);
   return { value: { kind: "none" }, intentIds: [] };
 }
