@@ -16,7 +16,7 @@ import type { Directories } from "./names/directories.ts";
 import type { ExternalWrites } from "./names/external_writes.ts";
 import type { Node } from "./names/nodes.ts";
 import { checkStorable } from "./names/storable_names.ts";
-import type { Known, View } from "./names/view.ts";
+import { type Known, type View, WRITE } from "./names/view.ts";
 
 const TYPES = Object.keys(FILE_TYPE) as FileType[];
 
@@ -116,7 +116,7 @@ export class Tree {
     parent: Node,
     { kind, name }: OperationOf<"unlink" | "removeDirectory">,
   ): Promise<void> {
-    const node = parent.children.get(name);
+    const node = this.#view.nodes.child(parent, name);
     const path = () => childPath(parent.path, name);
     const ifUnchanged = await this.#external.checkName(actor, path(), node);
     const remove = () =>
@@ -139,10 +139,12 @@ export class Tree {
     if ((flags & ~RENAME_FLAG.NO_REPLACE) !== 0) throw new FuseError("EINVAL");
     const { nodes, address } = this.#view;
     const toParent = nodes.get(toNode);
-    const node = parent.children.get(name);
-    const replaced = toParent.children.get(toName);
+    const node = nodes.child(parent, name);
+    const replaced = nodes.child(toParent, toName);
     const to = () => childPath(toParent.path, toName);
     await checkStorable(this.#view, actor, toParent, toName);
+    // POSIX asks for this since ".." changes. Other clients do not need it.
+    if (node?.type === "directory" && toParent !== parent) await this.access(actor, node, WRITE);
     const ifUnchanged = await this.#external.checkName(actor, to(), replaced);
     if (node !== undefined) await this.#files.beforeRename(actor, node);
     const options = {
@@ -161,6 +163,7 @@ export class Tree {
       });
     await answering(this.#files.removing(actor, replaced, move), { ABORTED: "ESTALE" });
     nodes.unlink(toParent, toName);
+    parent.children.delete(name);
     if (node !== undefined) nodes.name(node, toParent, toName);
     this.#changed(parent, toParent, node, replaced);
   }

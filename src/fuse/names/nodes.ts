@@ -45,6 +45,8 @@ export class Node {
   parent: Node | null = null;
   name = "";
   anchor = ROOT_PATH;
+  /** All names under which directories have it as a child. */
+  names: readonly { readonly parent: Node; readonly name: string }[] = [];
   readonly children = new Map<string, Node>();
   /** Where it was found after others had moved it. */
   foundAt: Path | null = null;
@@ -129,12 +131,24 @@ export class Nodes {
   }
 
   name(node: Node, parent: Node, name: string): void {
-    this.#unname(node);
+    if (node.type === "directory") this.#unname(node);
+    if (parent.children.get(name) !== node)
+      node.names = [
+        ...node.names.filter((one) => one.parent.children.get(one.name) === node),
+        { parent, name },
+      ];
     node.parent = parent;
     node.name = name;
     node.foundAt = null;
     node.isUnlinked = false;
     parent.children.set(name, node);
+  }
+
+  /** The node of a name. One with several goes by this one from now on. */
+  child(parent: Node, name: string): Node | undefined {
+    const node = parent.children.get(name);
+    if (node !== undefined) this.name(node, parent, name);
+    return node;
   }
 
   unlink(parent: Node, name: string): void {
@@ -151,7 +165,8 @@ export class Nodes {
   }
 
   #unname(node: Node): void {
-    if (node.parent?.children.get(node.name) === node) node.parent.children.delete(node.name);
+    for (const { parent, name } of node.names)
+      if (parent.children.get(name) === node) parent.children.delete(name);
   }
 
   forget(id: number, count: number): void {
