@@ -57,6 +57,7 @@ function withFullTier(
       for (const n of [1, 2, 3, 4]) await write(channel, n);
       await work(fixture, async () => {
         const held: number[] = [];
+        const askedCount = master.questions.length;
         for (let n = 1; n < 20; n++)
           try {
             assert.deepEqual(await read(channel, n), bytesOf(n));
@@ -64,6 +65,7 @@ function withFullTier(
           } catch (error) {
             assert.ok(isRockpoolError(error, "NOT_FOUND"), String(error));
           }
+        master.questions.length = askedCount; // reads of missing blocks ask, too
         return held;
       });
     },
