@@ -23,6 +23,8 @@ import { type Node, type Nodes, versionOf } from "./nodes.ts";
 export const READ = 4;
 export const WRITE = 2;
 const STATUSES_MAX = 100_000;
+/** A watch outlasts its name, which a listing may renew without one. */
+const WATCH_EXTRA_MS = 20_000;
 /** The kernel counts the time of a name from when the program that asked runs again. */
 const NAME_LATE_MS = 1000;
 
@@ -78,7 +80,16 @@ export class View {
   }
 
   learn(node: Node, known: Known): Known {
-    if (known.askedAt > (this.#known.get(node)?.askedAt ?? 0)) this.#known.set(node, known);
+    const last = this.#known.get(node);
+    if (known.askedAt <= (last?.askedAt ?? 0)) return known;
+    // As long as an earlier watch is not recalled, a later status is current, too.
+    const inherits =
+      known.watch === undefined &&
+      last?.status.path === known.status.path &&
+      last.status.id === known.status.id &&
+      last.askedAt > node.changedAt &&
+      last.identity.key === known.identity.key;
+    this.#known.set(node, inherits ? Object.assign({}, known, { watch: last?.watch }) : known);
     return known;
   }
 
@@ -100,7 +111,9 @@ export class View {
     const { accessBits } = options;
     // A writer would only wait for the recall of its own watch.
     const isWatched = this.#validMs > 0 && ((accessBits ?? 0) & WRITE) === 0;
-    const watch = isWatched ? (await this.cluster.session()).watch(this.#validMs) : undefined;
+    const watch = isWatched
+      ? (await this.cluster.session()).watch(this.#validMs + WATCH_EXTRA_MS)
+      : undefined;
     const asked = this.asking(identity);
     const status = await files.getStatus(path, { watch, ...options });
     return { status, watch, accessBits, ...asked };
