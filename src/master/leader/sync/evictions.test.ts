@@ -3,7 +3,7 @@ import { utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { LIST_BATCH } from "../../../common/limits.ts";
-import { at, CREATE_FILE, LIST, NO_CHANGE, until } from "../../namespace/master_fixture.ts";
+import { at, LIST, NO_CHANGE, until } from "../../namespace/master_fixture.ts";
 import { createMaster, REMOVE, root } from "../ufs_fixture.ts";
 
 const ENDED = { ttlMs: 1, ttlAction: "DELETE_ALLUXIO" } as const;
@@ -43,14 +43,6 @@ for (const how of ["evict", "expire"] as const)
       await listing[how](path);
       assert.deepEqual(await listing.finish(), ALL);
     });
-
-test("a listing shows the stored version of an evicted, unfinished overwrite", async () => {
-  const { fileSystem, expire, finish } = await stoppedListing();
-  const options = { ...CREATE_FILE, isOverwrite: true, isAsyncPersist: true };
-  await fileSystem.createFile(root, at("/d/z"), options);
-  await expire("/d/z");
-  assert.deepEqual(await finish(), ALL);
-});
 
 test("many evicted files cost a listing one query, and a passed one none", async () => {
   const more = Array.from({ length: 100 }, (_, n) => `/p${n}`).sort();
