@@ -148,7 +148,7 @@ export function testSlowChanges(
       await put(to, "new");
     };
     storeOf().proxy.holdNext({ call: /^PUT .*\/to/, meanwhile, isLost: true });
-    await assert.rejects(carryOut({ kind: "rename", ...places }), /deposed/);
+    await assert.rejects(carryOut({ kind: "rename", ...places }), { status: "UNAVAILABLE" });
     assert.equal(await textAt(to), "new");
   });
 
