@@ -415,7 +415,8 @@ export class BlockReader {
     try {
       const nowAt = (await orNull(master.pathOf(id, this.#signal))) ?? path;
       const now = await orNull(master.getStatus(nowAt, { loadMetadata: "NEVER" }, this.#signal));
-      const isChanged = now?.id === id ? isDropped && now.revision !== revision : !this.#ufs;
+      const isChanged =
+        now?.id === id ? isDropped && now.revision !== revision : now !== null || !this.#ufs;
       if (!isChanged) return failure;
       return new RockpoolError(
         now === null ? "NOT_FOUND" : "OUT_OF_RANGE",
