@@ -61,7 +61,16 @@ export async function dropOldName(
   }
   if (!(await isMoved(aside))) return giveNameBack(from, check);
   check();
-  await unlink(aside);
+  await dropHiddenName(aside);
+}
+
+/** The last step of a rename. The file has moved even if the store refuses it. */
+export async function dropHiddenName(path: string): Promise<void> {
+  try {
+    await unlink(path);
+  } catch (error) {
+    if (!/^(EACCES|EPERM|EROFS)$/.test(codeOf(error))) throw error;
+  }
 }
 
 /** Gives a file that was moved aside its name again. Does nothing when there is none. */

@@ -25,7 +25,7 @@ import { type Confirm, nameTaken, TEMPORARY_PREFIX } from "../under_file_system.
 import { type HeldNames, holdFolder, O_PATH, synced } from "./held_folder.ts";
 import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
 import { isMeantFile } from "./local_inodes.ts";
-import { dropOldName, exactStats, isSameFile } from "./local_old_name.ts";
+import { dropHiddenName, dropOldName, exactStats, isSameFile } from "./local_old_name.ts";
 import type { StepCheck, Steps } from "./lost_calls.ts";
 
 /** Errors of file systems that have no hard links, or allow only the owner to make them. */
@@ -164,7 +164,7 @@ export async function moveToFree(from: string, to: string, move: Steps): Promise
   if (moved === null) {
     await confirm?.();
     check();
-    return unlink(from);
+    return dropHiddenName(from);
   }
   try {
     await dropOldName(from, to, moved, move);
