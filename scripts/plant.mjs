@@ -3,12 +3,14 @@
  * replaces one piece of one source, and `also` can name more. Each piece must occur exactly once.
  * Otherwise the bug is out of date, and the build fails.
  */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "./prepare.mjs";
 
 export function plant({ name, file, find, replace, also = [] }) {
   const pieces = [{ file, find, replace }, ...also];
+  for (const piece of pieces)
+    if (!existsSync(join(root, piece.file))) throw new Error(`${name}: there is no ${piece.file}`);
   return {
     name: "planted-bug",
     setup({ onLoad }) {

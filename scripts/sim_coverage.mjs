@@ -29,14 +29,14 @@ const OTHER_ROLES = {
     "streams/(?!persist_file|write_ufs_file|overflow_)",
   ],
   "administers the cluster": [
-    "commands/(load_job|login_token|path_configuration|quota|restore|unfinished_changes)",
-    "leader/(login_tokens|quotas/|mounts/|store_ops/store_changes)",
+    "commands/(load_job|login_token|path_configuration|quota|restore|unfinished_changes|store_ops/refusals)",
+    "leader/(login_tokens|quotas/|mounts/|store_ops/store_changes|sync/lost_stores)",
   ],
   "connects to a store, or keeps a journal there": [
     "s3/s3_(agents|dialect|loading|region)",
     "_log_store",
   ],
-  "serves only older rules": ["commands/replay/", "writes/unleased"],
+  "serves only older rules": ["commands/(replay/|finish)", "writes/unleased"],
 };
 
 const MISSED_LINES = "dist/sim/missed.txt";

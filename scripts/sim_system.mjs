@@ -6,6 +6,7 @@
  *   node scripts/sim_system.mjs --planted all|NAME,NAME           reverts fixes, one at a time
  *
  *   --without NAME,NAME    withdraws exceptions of the model (test/sim/system/contract/exceptions.ts)
+ *   --plot NAME            plays only rounds of one kind (test/sim/system/plots.ts)
  *   --plant NAME           runs the seeds with one fix reverted
  *   --coverage             reports the line coverage of the code that changes namespace or store
  */
@@ -28,6 +29,7 @@ const SUBSTITUTES = resolve("test/sim/system/substitutes");
 
 /** In shorter runs the optimizing compiler costs more than it saves. */
 const OPTIMIZED_SEEDS_MIN = 40;
+const PROGRESS_SEEDS = 100;
 const SHOWN_PER_KIND = 2;
 
 const text = { type: "string" };
@@ -39,6 +41,7 @@ const { values: options } = parseArgs({
     jobs: { ...text, default: "2" },
     seed: text,
     without: text,
+    plot: text,
     plant: text,
     planted: text,
     trace: flag,
@@ -60,7 +63,7 @@ const substitutes = {
 
 /** Limits of the product, lowered so that a few small files reach the code for many and large ones. */
 const SCALED = [
-  ["src/ufs/staging.ts", "INLINE_BYTES_MAX", 1024],
+  ["src/common/staging.ts", "INLINE_BYTES_MAX", 1024],
   ["src/ufs/s3/s3_upload.ts", "PART_BYTES", 2048],
   ["src/ufs/s3/s3_copy.ts", "PART_BYTES", 2048],
   ["src/ufs/s3/s3_copy_notes.ts", "PART_BYTES_MIN", 2048],
@@ -97,9 +100,10 @@ async function bundle(bug) {
 }
 
 /** Runs seeds in one process. Leaving the loop early ends it. */
-async function* simulate(script, seeds) {
+async function* simulate(script, seeds, plot = options.plot) {
   const order = {
     seeds,
+    plot,
     folder: scratch,
     without: options.without?.split(",") ?? [],
     isTraced: options.trace,
@@ -134,7 +138,7 @@ async function* simulate(script, seeds) {
   if (count === seeds.length) return;
   const failure = { kind: "crash", message: "the simulator has died" };
   yield { seed: seeds[count], rounds: 0, counts: {}, failure };
-  if (count > 0 && count + 1 < seeds.length) yield* simulate(script, seeds.slice(count + 1));
+  if (count > 0 && count + 1 < seeds.length) yield* simulate(script, seeds.slice(count + 1), plot);
 }
 
 function showFailure({ seed, setup, rounds, failure, scenario }) {
@@ -146,6 +150,11 @@ function showFailure({ seed, setup, rounds, failure, scenario }) {
   for (const [at, { given, tasks, faults }] of scenario?.rounds.entries() ?? [])
     for (const item of [given, ...tasks, ...faults])
       console.log(`  round ${at + 1}: ${JSON.stringify(item)}`);
+}
+
+function showProgress(results) {
+  const cpuMs = results.slice(-PROGRESS_SEEDS).reduce((sum, one) => sum + (one.cpuMs ?? 0), 0);
+  console.log(`${results.length} seeds so far, ${Math.round(cpuMs / PROGRESS_SEEDS)} CPU-ms each`);
 }
 
 function summarize(results) {
@@ -177,7 +186,7 @@ async function runSeeds(seeds) {
         result.failure = { kind: "determinism", message: "two runs of this seed differ" };
       else if (results.has(result.seed)) continue;
       results.set(result.seed, result);
-      if (results.size % 1000 === 0) console.log(`${results.size} of ${seeds.length} seeds`);
+      if (results.size % PROGRESS_SEEDS === 0) showProgress([...results.values()]);
       if (result.failure === null) continue;
       const alike = [...(failures.get(result.failure.kind) ?? []), result.seed];
       failures.set(result.failure.kind, alike);
@@ -192,27 +201,20 @@ async function runSeeds(seeds) {
 }
 
 /** The first seed that fails with the bug and passes without it. */
-async function findBug(bug, passes, seeds) {
-  for await (const result of simulate(await bundle(bug), [bug.seed, ...seeds]))
-    if (result.failure !== null && (await passes(result.seed))) return result;
+async function findBug(bug, cleanScript, seeds) {
+  for await (const result of simulate(await bundle(bug), [bug.seed, ...seeds], bug.plot)) {
+    if (result.failure === null) continue;
+    for await (const clean of simulate(cleanScript, [result.seed], bug.plot))
+      if (clean.failure === null) return result;
+  }
   return null;
 }
 
 async function runPlanted(bugs, seeds) {
   const cleanScript = await bundle();
-  const verdicts = new Map();
-  const passes = async (seed) => {
-    const open = new Set(
-      [seed, ...bugs.map((bug) => bug.seed)].filter((one) => !verdicts.has(one)),
-    );
-    if (open.size > 0)
-      for await (const result of simulate(cleanScript, [...open]))
-        verdicts.set(result.seed, result.failure === null);
-    return verdicts.get(seed);
-  };
   let foundCount = 0;
   for (const bug of bugs) {
-    const found = await findBug(bug, passes, seeds);
+    const found = await findBug(bug, cleanScript, seeds);
     if (found !== null) foundCount += 1;
     const how =
       found === null ? "NOT FOUND" : `seed ${found.seed}  ${found.failure.message.split("\n")[0]}`;

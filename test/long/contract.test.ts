@@ -65,8 +65,9 @@ async function restartLeader(cluster: LocalCluster, { faults }: Round): Promise<
 }
 
 test("real processes keep the contract", async (t) => {
-  const { setup, rounds } = scenarioOf(Number(process.env["ROCKPOOL_SEED"] ?? 1), ROUNDS, {
-    isNested: false,
+  const { setup, rounds } = scenarioOf(Number(process.env["ROCKPOOL_SEED"] ?? 1), {
+    roundCount: ROUNDS,
+    setup: { isNested: false },
   });
   const java = javaToolchain();
   if (java.kind === "missing") return t.skip(java.why);

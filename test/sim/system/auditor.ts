@@ -3,7 +3,7 @@
  * @module
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { FileStatus, FileSystem } from "../../../src/client/file_system.ts";
+import type { FileStatus, FileSystem, LoadMetadata } from "../../../src/client/file_system.ts";
 import { orNull } from "../../../src/common/or_null.ts";
 import {
   ABSENT,
@@ -61,7 +61,7 @@ export class Auditor {
 
   /**
    * Waits for queued changes, persisting and TTLs.
-   * @param isShared others have changed the store, so the work may need a sync to end
+   * @param isShared the store may have files that the masters do not know, so the work may need a sync to end
    * @returns the work that does not end
    */
   async settle(isShared: boolean): Promise<string | undefined> {
@@ -74,22 +74,29 @@ export class Auditor {
     }
   }
 
+  /** Leaves out open multipart uploads, which stay until their client aborts them. */
+  async #list(load: LoadMetadata): Promise<FileStatus[]> {
+    const files = await list(this.#files, ROOT, load);
+    return files.filter(({ path }) => !path.startsWith(`${ROOT}/.rockpool-s3-upload-`));
+  }
+
   async #pending(load: "ALWAYS" | "NEVER"): Promise<string | undefined> {
     const { changes, files: unpersisted } = await this.#files.admin.unfinishedInStores();
     const queued = changes.filter(({ isRefused }) => !isRefused);
     if (queued.length > 0) return JSON.stringify(queued);
-    const files = await list(this.#files, ROOT, load);
-    const isBlocked = (path: string) =>
-      unpersisted.some(
-        (file) => file.path === path && /exist|others|changed/i.test(file.reason ?? ""),
-      );
+    const files = await this.#list(load);
+    // Only an external change can keep a file from being persisted for good.
+    const failing = files.filter(({ path }) =>
+      unpersisted.some((file) => file.path === path && file.reason),
+    );
+    const isBlocked = ({ nodeId }: FileStatus) =>
+      load === "ALWAYS" && failing.some((file) => file.nodeId === nodeId);
     const isOpen = (path: string) =>
       files.some((file) => isWithin(file.path, path) && !file.isCompleted);
     const busy = files.find(
       (file) =>
         !isOpen(file.path) &&
-        (isExpiring(file) ||
-          (this.#persistenceOf(file) === "TO_BE_PERSISTED" && !isBlocked(file.path))),
+        (isExpiring(file) || (this.#persistenceOf(file) === "TO_BE_PERSISTED" && !isBlocked(file))),
     );
     return busy && JSON.stringify({ path: busy.path, ttlMs: busy.ttlMs, unpersisted });
   }
@@ -104,8 +111,7 @@ export class Auditor {
 
   async snapshot(load: "ONCE" | "ALWAYS"): Promise<Snapshot> {
     const namespace = new Map<string, Entry>();
-    for (const file of await list(this.#files, ROOT, load))
-      namespace.set(file.path, await this.#entryOf(file));
+    for (const file of await this.#list(load)) namespace.set(file.path, await this.#entryOf(file));
     return { namespace, store: this.#store.contents() };
   }
 
@@ -114,12 +120,14 @@ export class Auditor {
     const known = this.#known.get(file.path);
     const isKnown = known !== undefined && (known.version ?? version) === version;
     const content = isKnown ? known.content : await this.#read(file);
+    const isCopy =
+      !file.ufsPath.endsWith(file.path) && this.#store.contents().get(file.path) === content;
     if (isData(content)) this.#known.set(file.path, { content, version });
     return {
       version,
       node: String(file.nodeId),
       content,
-      persistence: this.#persistenceOf(file),
+      persistence: isCopy ? "PERSISTED" : this.#persistenceOf(file),
       bits: file.mode,
       label: textOf(file.xattr.get(LABEL)),
       hasMetadata: textOf(file.xattr.get("rockpool.s3")).includes(METADATA_KEY),

@@ -42,6 +42,10 @@ type Program = { readonly process: Process; frontEnd?: Promise<FrontEnd> };
 const hosts = (kind: string, count: number) =>
   Array.from({ length: count }, (_, at) => `${kind}${at + 1}`);
 
+function refuseLink(): never {
+  throw systemError("ENOTSUP");
+}
+
 function connect({ masters }: Site, options: Partial<ConnectOptions> = {}): Promise<FileSystem> {
   return FileSystem.connect({
     masters: masters.map((host) => `${host}:19998`),
@@ -82,7 +86,7 @@ export class SimulatedCluster implements Target {
         label: [name, ...paths].join(" "),
         isChange: /^(link|mkdir|rename|rm|rmdir|unlink)$/.test(name),
         takesSpace: /^(link|mkdir)$/.test(name),
-        apply,
+        apply: name === "link" && !this.#setup.hasAllCalls ? refuseLink : apply,
         error: (kind) => systemError(ERRNOS[kind]),
       }),
     );

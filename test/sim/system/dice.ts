@@ -69,6 +69,9 @@ const FAULTS: Weights<FaultKind> = {
   pauseClient: 1,
 };
 
+/** A few faults outlast the timeouts of calls, or those of leases. */
+const LONG_MS: Weights<FaultKind> = { outage: 70_000, slowRequest: 70_000, killClient: 700_000 };
+
 export class Dice extends SimRandom {
   readonly setup: Setup;
   #versions = 0;
@@ -102,7 +105,8 @@ export class Dice extends SimRandom {
     const kind = this.weighted(kinds);
     const on = this.weighted({ change: 4, request: 2, ms: /kill|pause|reset/.test(kind) ? 4 : 0 });
     const nth = 1 + this.below({ change: this.pick([2, 6]), request: 15, ms: 80 }[on]);
-    return [{ kind, on, nth, durationMs: this.pick([1, 100, 100, 100, 2000, 2000, 6000]) }];
+    const durationMs = this.pick([1, 100, 100, 100, 2000, 2000, 6000]);
+    return [{ kind, on, nth, durationMs: (this.chance(0.06) && LONG_MS[kind]) || durationMs }];
   }
 
   /** An operation on the first path or its directory. The second is the target, if it needs one. */

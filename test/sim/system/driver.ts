@@ -89,7 +89,10 @@ export class Driver {
     const { faults, lateChanges } = await target.heal();
     // No status shows that a file's persistence wait time is running.
     if (calls.some((call) => call.kind === "write" && call.waitMs)) await sleep(WAITING_MS);
-    const endless = await auditor.settle([...calls, ...lateChanges].some(isExternal));
+    const endless = await auditor.settle(
+      lateChanges.length > 0 ||
+        calls.some((call) => isExternal(call) || (call.kind === "rename" && call.outcome !== "ok")),
+    );
     target.note("audit");
     auditor.distrust(FILES.filter((path) => callsOn({ calls, before }, path).length > 0));
     const settled = await auditor.snapshot("ONCE");

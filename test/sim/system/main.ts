@@ -8,19 +8,20 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { SimulatedCluster } from "./cluster.ts";
 import { ContractError, Driver } from "./driver.ts";
 import { Machine, machine } from "./machine/machine.ts";
-import { scenarioOf } from "./plots.ts";
+import { type PlotName, scenarioOf } from "./plots.ts";
 import type { Scenario } from "./scenario.ts";
 import { shrink } from "./shrink.ts";
 
 type Order = {
   readonly seeds: readonly number[];
+  readonly plot?: PlotName;
   readonly folder: string;
   readonly without: readonly string[];
   readonly isTraced: boolean;
   readonly shrinks: boolean;
 };
 
-const RUN_MAX_MS = 20 * 60_000;
+const RUN_MAX_MS = 60 * 60_000;
 const order = JSON.parse(process.argv[2] ?? "{}") as Order;
 
 async function simulate({ seed, setup, rounds }: Scenario, isTraced = false) {
@@ -72,7 +73,7 @@ for (const event of ["unhandledRejection", "uncaughtException"])
 
 for (const seed of order.seeds) {
   const began = process.cpuUsage();
-  const scenario = scenarioOf(seed);
+  const scenario = scenarioOf(seed, order);
   const result = await (order.shrinks
     ? simulateAndShrink(scenario)
     : simulate(scenario, order.isTraced));

@@ -20,6 +20,8 @@ export type StoreRequest<T> = {
 
 /** Time for restarts, elections and registrations after the last fault. */
 const RECOVERY_MS = 2500;
+/** Senders may give a request up after this time. */
+const TIMEOUT_MS = 30_000;
 
 export class Nemesis {
   readonly #store: Store;
@@ -114,7 +116,8 @@ export class Nemesis {
         try {
           const isOrphan =
             lasting("slowRequest") > 0 &&
-            this.#struck.some((kind) => /(kill|pause)Leader/.test(kind));
+            (lasting("slowRequest") > TIMEOUT_MS ||
+              this.#struck.some((kind) => /(kill|pause)Leader/.test(kind)));
           const result = lasting("lateRequest") > 0 || isOrphan ? this.#applyLate(apply) : apply();
           if (lasting("lostReply") > 0) throw error("lost");
           reply("done", () => resolve(result));

@@ -100,6 +100,17 @@ const interruptedChange: Plot = (dice, paths) => {
   return { given: givenFor(dice, change), tasks, faults: [{ kind, on, nth, durationMs }] };
 };
 
+/** A change is retried long after its call, and meets a newer external file. */
+const lateRetry: Plot = (dice, paths) => {
+  const change = dice.operation("client1", paths, { delete: 3, rename: 2, write: 1 });
+  const kind = dice.weighted({ outage: 3, killLeader: 1 });
+  return {
+    given: givenFor(dice, change),
+    tasks: [next("client1", change), racing(1400, interference(dice, change))],
+    faults: [{ kind, on: "change", nth: dice.pick([1, 1, 2]), durationMs: 1500 }],
+  };
+};
+
 /** A change follows an external one that the masters have not seen. */
 const staleChange: Plot = (dice, paths) => {
   const change = dice.operation("client1", paths);
@@ -241,6 +252,18 @@ const eviction: Plot = (dice, paths) => {
   };
 };
 
+/** The modes of a tree are changed, and must outlast its rename. */
+const treeAttributes: Plot = (dice) => {
+  const [path = "", to = ""] = dice.shuffled(DIRECTORIES);
+  const [bits, by] = [0o700 + dice.below(0o100), dice.pick(["attribute", "acl"] as const)];
+  const rename = { kind: "rename", path, to, overwrites: false } as const;
+  return {
+    given: givenFor(dice, rename),
+    tasks: [next("client1", { kind: "chmod", path, bits, by, isRecursive: true }, rename)],
+    faults: dice.faults(0.7),
+  };
+};
+
 /** The rules change while a file is open and a change may be on its way to the store. */
 const upgrade: Plot = (dice, paths) => {
   const path = dice.pick(FILES.filter((other) => !paths.includes(other)));
@@ -260,6 +283,7 @@ const upgrade: Plot = (dice, paths) => {
 const PLOTS = {
   mixture,
   interruptedChange,
+  lateRetry,
   staleChange,
   disturbedWriter,
   compareAndSwap,
@@ -269,10 +293,12 @@ const PLOTS = {
   hardLink,
   symbolicLink,
   eviction,
+  treeAttributes,
 };
 const WEIGHTS = {
   mixture: 12,
-  interruptedChange: 16,
+  interruptedChange: 13,
+  lateRetry: 3,
   staleChange: 3,
   disturbedWriter: 8,
   compareAndSwap: 2,
@@ -282,19 +308,28 @@ const WEIGHTS = {
   hardLink: 2,
   symbolicLink: 1,
   eviction: 2,
+  treeAttributes: 1,
+};
+
+export type PlotName = keyof typeof PLOTS;
+type Fixed = {
+  readonly plot?: PlotName;
+  readonly roundCount?: number;
+  readonly setup?: Partial<Setup>;
 };
 
 export function scenarioOf(
   seed: number,
-  roundCount = ROUNDS,
-  fixed: Partial<Setup> = {},
+  { plot, roundCount = ROUNDS, setup }: Fixed = {},
 ): Scenario {
-  const dice = new Dice(seed, fixed);
-  const plots = times(roundCount, () => PLOTS[dice.weighted(WEIGHTS)]);
+  if (plot !== undefined && !(plot in PLOTS))
+    throw new Error(`No plot "${plot}". Choose from: ${Object.keys(PLOTS).join(", ")}`);
+  const dice = new Dice(seed, setup);
+  const plots = times(roundCount, () => PLOTS[plot ?? dice.weighted(WEIGHTS)]);
   if (dice.chance(0.05)) plots[0] = upgrade;
-  const rounds = plots.map((plot) => {
+  const rounds = plots.map((draw) => {
     const [first = "", second = ""] = dice.shuffled(FILES);
-    return { salt: dice.uint32(), ...plot(dice, [first, second]) };
+    return { salt: dice.uint32(), ...draw(dice, [first, second]) };
   });
   return { seed, setup: dice.setup, rounds };
 }

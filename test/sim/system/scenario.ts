@@ -15,7 +15,7 @@ export type Setup = {
   readonly isConditional: boolean;
   /** False as with encrypted objects, whose copies get other ETags. */
   readonly hasDigestEtags: boolean;
-  /** False as with Google's store, which lacks bulk deletes and copies of parts. */
+  /** False: a bucket lacks bulk deletes and copies of parts, and a folder lacks hard links. */
   readonly hasAllCalls: boolean;
   readonly pageKeys: number;
   readonly mountWriteType: WriteType;

@@ -8,10 +8,12 @@ import {
   aliasesOf,
   type Call,
   changesOf,
+  contentAt,
   DIRECTORIES,
   FILES,
   type History,
   isExternal,
+  isThrough,
   isWithin,
   type Operation,
 } from "./history.ts";
@@ -114,11 +116,17 @@ const EXCEPTIONS: Readonly<Record<string, Exception>> = {
         ),
   },
 
-  /** A rename in a bucket that fails may have replaced its target, or moved a part of its tree. */
+  /**
+   * A rename that fails may leave a file under both names. In a bucket it may have replaced its
+   * target, or moved a part of its tree.
+   */
   partialRename: {
     amends: (history) => {
       const changes = refusedByStore(history).flatMap((call) =>
-        call.kind === "rename" && history.renamesByCopy ? remainsOf(call, history) : [],
+        call.kind === "rename" &&
+        (history.renamesByCopy || (FILES.includes(call.to) && !call.storeBefore.has(call.to)))
+          ? remainsOf(call, history)
+          : [],
       );
       return {
         ...history,
@@ -126,6 +134,19 @@ const EXCEPTIONS: Readonly<Record<string, Exception>> = {
         lateChanges: [...history.lateChanges, ...changes],
       };
     },
+  },
+
+  /** A write-through edit or symbolic link is visible first, and stays if its upload fails. */
+  failedUpload: {
+    effects: (history) =>
+      refusedByStore(history)
+        .filter(
+          (call) =>
+            /append|patch|symlink/.test(call.kind) &&
+            "writeType" in call &&
+            isThrough(call.writeType),
+        )
+        .map((call) => ({ ...call, outcome: "unknown" })),
   },
 
   /** Until a hard link has its own copy, an external change of the stored name loses it. */
@@ -148,8 +169,9 @@ const EXCEPTIONS: Readonly<Record<string, Exception>> = {
 
   /** Until an edit is persisted, an external change of the stored file loses the uncached blocks. */
   editOfReplacedFile: {
-    excuses: ({ content, path }, history) =>
-      content === UNREADABLE &&
+    excuses: ({ rule, path }, history) =>
+      rule !== "retained" &&
+      contentAt(history.synced, path) === UNREADABLE &&
       history.synced.namespace.get(path)?.persistence === "TO_BE_PERSISTED" &&
       [/append|patch/, /external/].every((kinds) =>
         changesOf(history, path).some(({ kind }) => kinds.test(kind)),

@@ -36,7 +36,7 @@ type Arguments = {
   symlink: { target: string; writeType: WriteType };
   delete: Condition & { isRecursive?: boolean; isUnchecked?: boolean };
   mkdir: { writeType: WriteType };
-  chmod: { bits: number; by: "attribute" | "acl" | "posix" };
+  chmod: { bits: number; by: "attribute" | "acl" | "posix"; isRecursive?: boolean };
   /** Sets an extended attribute, or with "" removes it. */
   label: { label: string };
   expire: { action: TtlAction };

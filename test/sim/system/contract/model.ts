@@ -243,11 +243,13 @@ function stepOf(call: Call): Step {
     case "mkdir":
       return create(call, DIRECTORY);
     case "delete":
-      return atomically(isAsSeen(call), (state) => {
+      return (state) => {
         const count = treeOf(state, path).length;
-        const mayDelete = count === 0 ? call.actor === "s3" : count === 1 || call.isRecursive;
-        return mayDelete ? [without(state, path)] : [];
-      });
+        if (count === 0) return call.actor === "s3" ? [state] : [];
+        return count === 1 || call.isRecursive
+          ? isAsSeen(call)(state).map(() => without(state, path))
+          : [];
+      };
     case "chmod":
       return set({ bits: call.bits });
     case "label":
@@ -262,16 +264,24 @@ function stepOf(call: Call): Step {
     case "unlock":
       return setLock(path, call.actor, null);
     case "read":
-      return (state) =>
-        isAsSeen({
-          ...call,
-          path: resolve(dirname(path), targetOf(contentIn(state, path)) ?? path),
-        })(state);
+      return (state) => {
+        const target = targetOf(contentIn(state, path));
+        if (target === null) return isAsSeen(call)(state);
+        const followed = resolve(dirname(path), target);
+        return atomically(exists(followed), isAsSeen({ ...call, path: followed }))(state);
+      };
     case "list":
       return call.isListed ? exists(path) : isFree(path);
     default:
       return (state) => [state];
   }
+}
+
+/** One step for the directory, and one for its files. */
+function chmodTree(call: Call<"chmod">): Step[] {
+  const below: Step = (state) =>
+    atomically(...treeOf(state, call.path).map((path) => stepOf({ ...call, path })))(state);
+  return [stepOf(call), below];
 }
 
 function stepsAsAnswered(call: Call): Step[] {
@@ -289,7 +299,8 @@ function stepsAsAnswered(call: Call): Step[] {
     case "patch":
       return edit(call, (content) => patched(content, call));
     default:
-      return call.outcome === "rejected" ? [] : [stepOf(call)];
+      if (call.outcome === "rejected") return [];
+      return call.kind === "chmod" && call.isRecursive ? chmodTree(call) : [stepOf(call)];
   }
 }
 

@@ -26,10 +26,22 @@ import { isUndisturbed } from "./model.ts";
 export type Rule = keyof typeof RULES;
 export type Breach = Finding & { readonly rule: Rule };
 
+/** Buckets tell times in seconds. */
+const TIME_SLACK_MS = 1100;
+
+/** A delete or rename that waits for its retry keeps the precondition of its first attempt. */
+function isSpared({ calls, faults }: History, call: Call, write: Call): boolean {
+  const isRetried = calls.length === 2 && /^(killLeader|outage)$/.test(faults.join());
+  return (
+    isRetried && /delete|rename/.test(call.kind) && write.startMs > call.startMs + TIME_SLACK_MS
+  );
+}
+
 /** An explicit delete or overwrite may take any version that the store had during the call. */
 function mayDestroy(history: History, call: Call, write: Call<"external">): boolean {
   if (isExternal(call)) return storedAt(call.storeBefore, call.path) === write.content;
   if (call.outcome === "rejected" || deadlineOf(call) < write.startMs) return false;
+  if (isSpared(history, call, write)) return false;
   const paths = aliasesOf(history, write.path);
   if (call.kind === "rename") return call.overwrites && paths.includes(call.to);
   if (!paths.some((path) => isWithin(path, call.path))) return false;

@@ -88,8 +88,12 @@ export async function list(
   return found;
 }
 
-function chmod(files: FileSystem, { path, bits, by }: Operation<"chmod">): Promise<unknown> {
-  if (by === "attribute") return files.setAttribute(path, { mode: bits, group: "staff" });
+function chmod(
+  files: FileSystem,
+  { path, bits, by, isRecursive = false }: Operation<"chmod">,
+): Promise<unknown> {
+  if (by === "attribute")
+    return files.setAttribute(path, { mode: bits, group: "staff" }, { isRecursive });
   if (by === "posix")
     return files.posix.setAttributes(path, { mode: bits, group: "staff", mtime: "now" });
   const entries = (["OTHER", "OWNING_GROUP", "OWNING_USER"] as const).map((type, at) => ({
@@ -98,12 +102,13 @@ function chmod(files: FileSystem, { path, bits, by }: Operation<"chmod">): Promi
     bits: (bits >> (3 * at)) & 7,
     isDefault: false,
   }));
-  return files.setAcl(path, { action: "REPLACE", entries });
+  return files.setAcl(path, { action: "REPLACE", entries, isRecursive });
 }
 
 async function remount(files: FileSystem, path: string): Promise<void> {
   const { ufsUri = "" } = (await files.getMountTable()).find((mount) => mount.path === path) ?? {};
   await files.updateMount(path);
+  await files.mount(path, ufsUri, { isRemount: true });
   await files.unmount(path);
   await files.mount(path, ufsUri);
 }

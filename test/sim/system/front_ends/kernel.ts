@@ -4,8 +4,8 @@
  * @module
  */
 import { constants } from "node:fs";
+import { constants as system } from "node:os";
 import { basename, dirname } from "node:path/posix";
-import { getSystemErrorName } from "node:util";
 import type { KernelCache } from "../../../../src/fuse/kernel/device.ts";
 import { OPEN_FLAG } from "../../../../src/fuse/kernel/protocol.ts";
 import type { Operation as Request } from "../../../../src/fuse/kernel/request.ts";
@@ -69,7 +69,8 @@ export class Kernel {
     const answer = await this.#files.answer(request);
     const bytes = Buffer.concat(answer === null ? [] : [answer.header, ...(answer.pieces ?? [])]);
     const errno = bytes.readInt32LE(4);
-    if (errno !== 0) throw new Errno(getSystemErrorName(errno));
+    if (errno !== 0)
+      throw new Errno(Object.entries(system.errno).find(([, number]) => number === -errno)?.[0]);
     return bytes.subarray(HEADER_BYTES);
   }
 

@@ -66,6 +66,7 @@ const withCallback =
 
 async function open(...how: unknown[]) {
   const fd = (await promised("open")(...how)) as number;
+  let closing: Promise<unknown> | undefined;
   const bound = (name: string) => promised(name).bind(null, fd);
   return {
     fd,
@@ -83,7 +84,10 @@ async function open(...how: unknown[]) {
     truncate: bound("ftruncate"),
     sync: bound("fsync"),
     datasync: bound("fdatasync"),
-    close: bound("close"),
+    close() {
+      closing ??= bound("close")();
+      return closing;
+    },
   };
 }
 
