@@ -267,7 +267,15 @@ export class S3Bucket {
     // Etags here are no digests of the bytes, as with encryption by keys: this copy lacks its note.
     const again = await this.#look(from, etag);
     this.#areEtagsDigests = false;
-    return copy(notesBy(again), { etag: made });
+    return copy(notesBy(again), { etag: made }).catch((error: unknown) => {
+      // The bytes have their new name, even if the store refuses the note.
+      if (
+        isRockpoolError(error, "PERMISSION_DENIED") ||
+        isRockpoolError(error, "RESOURCE_EXHAUSTED")
+      )
+        return made;
+      throw error;
+    });
   }
 
   /** Sends a copy with the condition on its new name, or without where the store refuses that. */

@@ -5,9 +5,9 @@
  * older copy, and the original is removed only in the version that was copied.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { isFinal } from "../store_error.ts";
-import type { Confirm, UfsConfirming } from "../under_file_system.ts";
+import { type Confirm, TEMPORARY_PREFIX, type UfsConfirming } from "../under_file_system.ts";
 import type { ObjectBucket, Replaces, S3Object } from "./s3_client.ts";
 import { readRange, type S3Copier } from "./s3_copy.ts";
 import { S3Error } from "./s3_errors.ts";
@@ -74,7 +74,7 @@ export class S3Mover {
         moved = (await this.#bucket.head(from)) ?? moved;
         continue;
       }
-      if (await this.#bucket.removeVersion(from, moved.etag, confirm)) return { moved, made };
+      if (await this.#removeOriginal(from, moved, confirm)) return { moved, made };
       const there = replaces === "anything" ? null : await this.#bucket.head(to);
       if (there !== null) {
         const isOwn = made === "" ? seemsCopyOf(there, moved) : there.etag === made;
@@ -86,6 +86,17 @@ export class S3Mover {
       moved = now;
     }
     throw this.busy(from);
+  }
+
+  /** A temporary object is hidden, so its file has moved even if the store refuses to remove it. */
+  async #removeOriginal(key: string, { etag }: S3Object, confirm?: Confirm): Promise<boolean> {
+    try {
+      return await this.#bucket.removeVersion(key, etag, confirm);
+    } catch (error) {
+      const isHidden = key.startsWith(TEMPORARY_PREFIX, key.lastIndexOf("/") + 1);
+      if (isHidden && isRockpoolError(error, "PERMISSION_DENIED")) return true;
+      throw error;
+    }
   }
 
   /**
