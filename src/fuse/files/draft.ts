@@ -152,11 +152,15 @@ export class Draft {
     const isUnchanged = base.lengthBytes === 0 && this.lengthOver(base) === 0;
     if (!this.isNew && (isUnchanged || this.buffer.isEmpty))
       return { status: base, isMerged: false };
+    // A new file that others have overwritten meanwhile is no patch of their version.
+    const isRewrite = this.isNew && !this.isAppendOnly;
     // An edit of an outdated version could never be persisted.
     let target = base.isPersisted && !this.isWhole ? await this.#current(base) : base;
     for (let attempt = 1; ; attempt++) {
       try {
-        const { status, isMerged } = await this.#commitTo(target, options);
+        const { status, isMerged } = await (isRewrite
+          ? this.#commitWhole(NO_BASE)
+          : this.#commitTo(target, options));
         return { status, isMerged: isMerged || versionOf(target) !== versionOf(base) };
       } catch (error) {
         if (!isOvertaken(error) || attempt === ATTEMPTS_MAX) throw error;
