@@ -173,6 +173,7 @@ export const PLANTED_BUGS = [
     file: "src/master/commands/under_store_facts.ts",
     find: "editor.view.rules() >= 1 ? { ufsFingerprint } : {}",
     replace: "{}",
+    also: [{ file: "src/ufs/s3/s3_move.ts", find: "if (isHidden &&", replace: "if (false &&" }],
   },
   {
     name: "copyWithoutNoteUnrecognized",

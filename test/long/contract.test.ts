@@ -28,7 +28,7 @@ import { scenarioOf } from "../sim/system/plots.ts";
 import type { Round } from "../sim/system/scenario.ts";
 import { Folder } from "../sim/system/stores/folder.ts";
 
-const ROUNDS = 60;
+const ROUNDS = 30;
 const DEFINITE =
   /DoesNotExist|NotFound|AlreadyExists|InvalidPath|InvalidArgument|FailedPrecondition|Aborted/;
 

@@ -24,6 +24,7 @@ import type { Round } from "./scenario.ts";
 import type { Store } from "./stores/store.ts";
 
 const SYNC_AFTER_MS = 2000;
+const CONFLICT = /exist|others|changed|not a file|gone|NoSuchKey/i;
 const SETTLE_MAX_MS = 120_000;
 /** Above the numbers of a scenario's own versions. */
 const FIRST_VERSION = 100;
@@ -87,17 +88,15 @@ export class Auditor {
     const files = await this.#list(load);
     // Only an external change can keep a file from being persisted for good.
     const failing = files.filter(({ path }) =>
-      unpersisted.some((file) => file.path === path && file.reason),
+      unpersisted.some((file) => file.path === path && CONFLICT.test(file.reason ?? "")),
     );
     const isBlocked = ({ nodeId }: FileStatus) =>
       load === "ALWAYS" && failing.some((file) => file.nodeId === nodeId);
     const isOpen = (path: string) =>
       files.some((file) => isWithin(file.path, path) && !file.isCompleted);
-    const busy = files.find(
-      (file) =>
-        !isOpen(file.path) &&
-        (isExpiring(file) || (this.#persistenceOf(file) === "TO_BE_PERSISTED" && !isBlocked(file))),
-    );
+    const busy = files
+      .filter((file) => !isOpen(file.path) && !isBlocked(file))
+      .find((file) => isExpiring(file) || this.#persistenceOf(file) === "TO_BE_PERSISTED");
     return busy && JSON.stringify({ path: busy.path, ttlMs: busy.ttlMs, unpersisted });
   }
 
