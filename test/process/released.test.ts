@@ -34,6 +34,14 @@ function setClocksAfter(listing: readonly string[]): void {
   process.env["NODE_OPTIONS"] = `--import=data:text/javascript,${encodeURIComponent(script)}`;
 }
 
+/** Clients see a symbolic link, here to a file beside it, as that file. */
+function followed(line: string, _at: number, lines: readonly string[]): string {
+  const [, path = "", name] = /^([^|]+).*rockpool\.link=(\w+)/.exec(line) ?? [];
+  if (name === undefined) return line;
+  const target = join(path, "..", name);
+  return lines.find((one) => one.startsWith(`${target}|`))?.replace(target, path) ?? line;
+}
+
 for (const build of isolate() ? readdirSync(RELEASED) : [])
   describe(`a cluster of build ${build}`, () => {
     let cluster: LocalCluster;
@@ -45,6 +53,7 @@ for (const build of isolate() ? readdirSync(RELEASED) : [])
       .map((line) => line.replaceAll(", ]", "]"))
       // One listing has its digests without leading zeros.
       .map((line) => line.replace(/(?<=\|)[0-9a-f]+$/, (md5) => md5.padStart(32, "0")))
+      .map(followed)
       .sort();
 
     before(async () => {

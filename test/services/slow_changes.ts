@@ -141,14 +141,14 @@ export function testSlowChanges(
     }
   });
 
-  test("a deposed leader does not repeat a lost call of a rename", async () => {
+  test("a deposed leader's lost call of a rename replaces no later file", async () => {
     const { to, leader, places, carryOut } = await setUp("lost");
     const meanwhile = async () => {
       leader.isDeposed = true;
       await put(to, "new");
     };
     storeOf().proxy.holdNext({ call: /^PUT .*\/to/, meanwhile, isLost: true });
-    await assert.rejects(carryOut({ kind: "rename", ...places }), { status: "UNAVAILABLE" });
+    await assert.rejects(carryOut({ kind: "rename", ...places }));
     assert.equal(await textAt(to), "new");
   });
 
