@@ -34,7 +34,9 @@ test("Hadoop's rename waits for the store, and our shell's is withdrawn at its t
   const store = join(cluster.dir, "underFSStorage");
   renameSync(store, `${store}-away`);
   const moved = hadoop.fs("-mv", "/d/a", "/d/hadoop");
-  await cluster.until("it is journaled", async () => /hadoop/.test((await cluster.cli("fsadmin", "report", "changes")).stdout));
+  await cluster.until("it is journaled", async () =>
+    /hadoop/.test((await cluster.cli("fsadmin", "report", "changes")).stdout),
+  );
   const ours = await cluster.cli("fs", IMPATIENT, "mv", "/d/b", "/d/ours");
   assert.match(ours.stderr, /has not done this/);
 
