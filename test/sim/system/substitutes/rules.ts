@@ -9,7 +9,6 @@ export * from "../../../../src/master/model/rules.ts";
 
 const RELEASED = 11;
 
-// biome-ignore lint/style/useNamingConvention: it stands in for a constant
 export let RULES = NEWEST;
 
 export function offerRules(which: "released" | "newest"): void {
