@@ -56,6 +56,7 @@ type Folder = {
 };
 
 const AT_ONCE = 32;
+const ATTEMPTS_MAX = 5;
 /** Entries handled before other work of the process gets a turn: a few milliseconds. */
 const ENTRIES_AT_ONCE = 1000;
 
@@ -176,11 +177,20 @@ class Sweep {
   }
 
   async #removeFolder(folder: Folder): Promise<void> {
-    await this.#top.confirm?.();
-    for (const path of folder.temporaries) await this.#store.removeFile(path);
-    if (await this.#store.removeEmpty(folder.path)) return;
-    const [first] = (await this.#store.entries(folder.path)) ?? [];
-    if (first !== undefined) this.#keep(folder, `${folder.path}/${first.name}`);
+    const pathOf = ({ name }: TreeEntry) => `${folder.path}/${name}`;
+    let { temporaries } = folder;
+    // Writers whose files are being deleted may still stage bytes here.
+    for (let attempt = 1; ; attempt++) {
+      await this.#top.confirm?.();
+      for (const path of temporaries) await this.#store.removeFile(path);
+      if (await this.#store.removeEmpty(folder.path)) return;
+      const left = (await this.#store.entries(folder.path)) ?? [];
+      const isLast = attempt === ATTEMPTS_MAX;
+      const kept = left.find(({ kind, name }) => isLast || kind !== "file" || !isDisposable(name));
+      if (kept !== undefined) return this.#keep(folder, pathOf(kept));
+      if (isLast) return;
+      temporaries = left.map(pathOf);
+    }
   }
 }
 
