@@ -320,11 +320,11 @@ export class OpenFile implements OpenVersion {
       return await step;
     } catch (cause) {
       const error = fuseErrorOf(cause, { NOT_FOUND: "ESTALE", ABORTED: "ESTALE" });
+      this.#parts.onLost(this, error, isWhole);
       await this.#dropDraft();
       this.#parts.view.changed(this.node);
       this.#statusAt = this.node.changedAt;
       this.#dropPages();
-      this.#parts.onLost(this, error, isWhole);
       throw error;
     }
   }

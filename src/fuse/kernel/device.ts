@@ -126,7 +126,12 @@ export class FuseDevice implements KernelCache {
   }
 
   dropAttributes(node: number): void {
-    this.send(0, invalidation(node, false));
+    try {
+      this.send(0, invalidation(node, false));
+    } catch (error) {
+      // A kernel that is ending the mount rejects notifications.
+      if (codeOf(error) !== "EINVAL") throw error;
+    }
   }
 
   /** Fails only for a node or a mount that the kernel no longer has. */
