@@ -14,6 +14,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { isolate } from "./isolation.ts";
+import { RULES } from "../../src/master/model/rules.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { listOf } from "./whole_listing.ts";
 
@@ -64,6 +65,9 @@ for (const build of isolate() ? readdirSync(RELEASED) : [])
       rmSync(join(PLACE, "data/master-2/metastore"), { recursive: true });
       setClocksAfter(expected);
       await cluster.startAll();
+      await cluster.until("the upgrade is finished", async () =>
+        cluster.log("master", await cluster.leader()).includes(`rulesAdopted rules=${RULES}`),
+      );
       files = await FileSystem.connect({ masters: cluster.masters });
     });
     after(async () => {

@@ -3,6 +3,8 @@
  * @module
  */
 import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { CreateBucketCommand, PutObjectCommand } from "@aws-sdk/client-s3";
@@ -24,8 +26,10 @@ test("a proxy that is stopped leaves no half-written object", async (t) => {
   const upload = { Bucket: "photos", Key: "a", Body: body, ContentLength: 8 * MB };
   const refused = assert.rejects(client.send(new PutObjectCommand(upload)));
   const listing = async () => (await cluster.cli("fs", "ls", "/photos")).stdout;
-  while ((await listing()) === "");
+  const stored = () => readdirSync(join(cluster.dir, "underFSStorage/photos"));
+  await cluster.until("bytes are staged", () => stored().length > 0);
   await proxy.stop();
   await refused;
   assert.equal(await listing(), "");
+  await cluster.until("the staged bytes are gone", () => stored().length === 0);
 });

@@ -112,8 +112,11 @@ describe(`an update from ${RELEASE}`, { skip: !hasRelease(RELEASE) }, () => {
     // The command fails if the master ends before it has been seen running.
     spawnSync(process.execPath, [buildRelease(RELEASE), "local", "start", ...master]);
     await cluster.until("it has ended", () => !cluster.isRunning("master", number));
-    assert.match(cluster.log("master", number), /could not be applied/);
-    assert.match(cluster.log("master", leader), /ERROR rules olderBuild/);
+    // It may read a row of a newer version before it hears from the leader.
+    if (!/DecodeError: Inode row of version/.test(cluster.log("master", number))) {
+      assert.match(cluster.log("master", number), /could not be applied/);
+      assert.match(cluster.log("master", leader), /ERROR rules olderBuild/);
+    }
     await cluster.format(number);
     await cluster.startProcess("master", number);
     await change("/after-the-downgrade");

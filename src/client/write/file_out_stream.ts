@@ -38,8 +38,7 @@ export type FileFate = "writing" | "complete" | "removed" | "unknown";
  */
 export class FileOutStream extends Writable {
   readonly writeType: WriteType;
-  /** The status at creation: incomplete, length 0. */
-  readonly status: FileStatus;
+  #status: FileStatus;
   readonly #context: ClientContext;
   readonly #writer: FileWriter;
   #fate: FileFate = "writing";
@@ -64,7 +63,7 @@ export class FileOutStream extends Writable {
     this.writeType = options.writeType;
     this.#context = context;
     this.#writer = new FileWriter(context, created, options);
-    this.status = created.status;
+    this.#status = created.status;
     this.#hasLease = created.lease !== null;
     this.#publication = publication;
     const renew = () => void context.master.renewLease(this.status).catch(() => undefined);
@@ -72,6 +71,11 @@ export class FileOutStream extends Writable {
     this.once("close", () => clearInterval(renewing));
     // Must be last: a signal that has already fired destroys the stream here.
     if (options.signal !== null) addAbortSignal(options.signal, this);
+  }
+
+  /** The status at creation: incomplete, length 0. Completion updates a renamed path. */
+  get status(): FileStatus {
+    return this.#status;
   }
 
   /** Number of bytes accepted so far. */
@@ -186,6 +190,7 @@ export class FileOutStream extends Writable {
       await Promise.all([this.#writer.seal(), this.#change]);
       const status = await this.#writer.complete(publication);
       this.#fate = "complete";
+      if (status) this.#status = { ...this.#status, path: status.path, name: status.name };
       return status;
     });
     this.#current = completion;

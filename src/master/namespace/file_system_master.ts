@@ -385,11 +385,14 @@ class JournaledFileSystemMaster implements FileSystemMaster {
   ): Promise<FileInfo | undefined> {
     await this.#begin();
     const published = await this.#writes.complete(call, path, options);
-    if (published === null || options.returnsStatus !== true) return undefined;
+    if (published === null) return undefined;
     const { view } = this.#state;
     const id = view.currentId(published);
     const now = view.pathOf(id);
-    return now === null ? undefined : this.#reader.infoOf(view.existing(id), now);
+    // A writer that goes by id learns here that others have renamed its file.
+    const isRenamed = call.writtenFileId !== undefined && now !== (options.place?.path ?? path);
+    if (now === null || !(isRenamed || options.returnsStatus === true)) return undefined;
+    return this.#reader.infoOf(view.existing(id), now);
   }
 
   async leasedFile(id: InodeId): Promise<LeasedFile | null> {

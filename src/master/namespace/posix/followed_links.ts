@@ -41,7 +41,8 @@ export async function followLink(
 ): Promise<FileInfo> {
   const { type = "file", linkTarget = null } = info.posix ?? {};
   if (call.links === "kept" || type === "file" || type === "directory") return info;
-  const follows = isLink(info) && call.links !== "refused" && parts.view.rules() >= 12;
+  if (parts.view.rules() < 12) return info; // as the older masters show it
+  const follows = isLink(info) && call.links !== "refused";
   const file = follows ? await fileBehind(parts, call, info) : null;
   if (file !== null) {
     const facts = file.posix ?? plainFacts(false, file.modifiedMs, file.accessedMs);
