@@ -13,8 +13,8 @@ import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
-import { isolate } from "./isolation.ts";
 import { RULES } from "../../src/master/model/rules.ts";
+import { isolate } from "./isolation.ts";
 import { LocalCluster } from "./local_cluster.ts";
 import { listOf } from "./whole_listing.ts";
 

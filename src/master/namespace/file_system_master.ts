@@ -387,7 +387,7 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const published = await this.#writes.complete(call, path, options);
     if (published === null) return undefined;
     const { view } = this.#state;
-    const id = view.currentId(published);
+    const id = view.inode(published)?.id ?? view.currentId(published);
     const now = view.pathOf(id);
     // A writer that goes by id learns here that others have renamed its file.
     const isRenamed = call.writtenFileId !== undefined && now !== (options.place?.path ?? path);
