@@ -243,7 +243,7 @@ export function initAnswer(unique: number, readaheadBytes: number): Buffer {
 export type DirectoryName = {
   readonly name: string;
   readonly inode: number;
-  /** Of `FILE_TYPE`. */
+  /** A value of `FILE_TYPE`. */
   readonly type: number;
   /** From where the kernel continues after this one. */
   readonly next: number;

@@ -125,7 +125,7 @@ export class Proposer {
     this.requireRemembered(call);
     const footprint = this.#queue.isIdle ? null : footprintOf(this.#state.view, wanted);
     // A command that is bound to fail must not hold up those behind it.
-    if (footprint !== null && this.#queue.isBlocked(footprint) && this.#isValid(principal, wanted))
+    if (footprint !== null && this.#queue.isBlocked(footprint) && this.isValid(principal, wanted))
       await this.#queue.whenFree(footprint, call.held);
     let command = (await prepare()) ?? wanted;
     // A held tree may leave the cluster alone. Made anew, it would hide what its store has.
@@ -147,7 +147,8 @@ export class Proposer {
     return this.propose(principal, command, operationId, call.times, call.givenUp);
   }
 
-  #isValid(principal: Principal, command: Command): boolean {
+  /** Whether a command passes `check` now. */
+  isValid(principal: Principal, command: Command): boolean {
     try {
       this.check(principal, command);
       return true;

@@ -20,7 +20,7 @@ import { RULES_TABLE } from "./rules.ts";
 
 /** About 100 B each. When there are more, all are forgotten; a miss costs only a read of a row. */
 const NAMES_MAX = 200_000;
-/** Of each table that is read through {@link TreeCache.rowsOf}. */
+/** Applies to each table that is read through {@link TreeCache.rowsOf}. */
 const ROWS_MAX = 4096;
 
 type Properties = readonly { readonly name: string; readonly value: string }[];

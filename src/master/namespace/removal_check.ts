@@ -3,7 +3,6 @@
  * knows, directories that the user may not change, and files whose only copies the cluster has.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
 import type { Path } from "../../common/path.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { checkEvictable } from "../leader/durability/object_metadata.ts";
@@ -24,7 +23,7 @@ export type RemovalParts = {
   readonly state: MasterState;
   readonly loader: Pick<UfsLoader, "ensureLoaded" | "ensureListed" | "whenLoadedWithin">;
   readonly unseen: Pick<UnseenFiles, "checkClosed" | "checkNone">;
-  readonly proposer: Pick<Proposer, "hold" | "check">;
+  readonly proposer: Pick<Proposer, "hold" | "isValid">;
   readonly barrier: Pick<PersistBarrier, "beforeDelete">;
   readonly mayRemoveTree: (
     call: Call,
@@ -72,13 +71,7 @@ export async function removeChecked(
 function isOrdered({ state, proposer }: RemovalParts, { call, path, options }: Removal): boolean {
   const { isRecursive, isAlluxioOnly, isUnchecked = false } = options;
   if (isAlluxioOnly || isUnchecked || otherPathsOf(state.view, path).length > 0) return false;
-  try {
-    proposer.check(call.principal, { kind: "remove", path, isRecursive, isAlluxioOnly });
-    return true;
-  } catch (error) {
-    if (isRockpoolError(error)) return false;
-    throw error;
-  }
+  return proposer.isValid(call.principal, { kind: "remove", path, isRecursive, isAlluxioOnly });
 }
 
 /** @returns whether files that are on their way to the under store must be searched for */

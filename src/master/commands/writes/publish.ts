@@ -197,7 +197,7 @@ export function publishFile(context: ChangeContext, plan: PublishPlan, command: 
   return { value: { kind: "inode", id: file.id }, intentIds: [] };
 }
 
-/** What the under store must do first, and the directories that it needs; see store_ops/plan.ts. */
+/** The store action that comes first, and the directories that it needs; see store_ops/plan.ts. */
 export function storeChangeOfPublish(
   context: CheckContext,
   command: Publish,

@@ -68,7 +68,7 @@ async function findNewer({ store, madeMs }: Attempt, path: string): Promise<stri
   return (await store.findArrived?.(path, madeMs)) ?? null;
 }
 
-/** What a tree has lost before the store refused the rest of its delete, children first. */
+/** The inodes that a tree lost before the store refused the rest of its delete, children first. */
 export async function* lossesBelow(
   attempt: Attempt,
   directoryId: InodeId,

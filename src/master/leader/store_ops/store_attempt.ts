@@ -84,7 +84,7 @@ async function isReplaceable(
 }
 
 /** Options that replace one of these versions and no other, by a check right before the change. */
-export async function inPlaceOf(
+async function inPlaceOf(
   attempt: Attempt,
   versions: Versions,
   ufsPath: string,

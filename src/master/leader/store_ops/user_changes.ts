@@ -75,12 +75,7 @@ export class UserChanges {
 
   async #handOver(call: Call, command: Command, handovers: readonly Handover[]): Promise<void> {
     const { state, proposer, persist } = this.#parts;
-    try {
-      proposer.check(call.principal, command);
-    } catch (error) {
-      if (isRockpoolError(error)) return; // reported after a read barrier
-      throw error;
-    }
+    if (!proposer.isValid(call.principal, command)) return; // reported after a read barrier
     checkEviction(state.view, command, handovers);
     for (const { primary } of needingCopies(command, handovers)) await persist(call, primary.id);
     const own = { principal: SYSTEM, operationId: null };

@@ -49,7 +49,7 @@ test("the file of a killed client can be replaced after some time, a slowly writ
   world.pass(1);
   const stranger = fileSystem.createFile(callBy(ALICE), at("/f"), CREATE_FILE);
   await assert.rejects(stranger, (error) => isRockpoolError(error, "PERMISSION_DENIED"));
-  // Of two concurrent calls, one succeeds.
+  // One of two concurrent calls succeeds.
   const outcomes = await Promise.allSettled([create(), create()]);
   assert.deepEqual(outcomes.map(({ status }) => status).sort(), ["fulfilled", "rejected"]);
   assert.notEqual((await fileSystem.getStatus(other, at("/f"), STATUS)).id, id);
