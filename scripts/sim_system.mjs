@@ -5,6 +5,7 @@
  *   node scripts/sim_system.mjs --seed 42 [--trace] [--shrink]    several: --seed 7,42
  *   node scripts/sim_system.mjs --planted all|NAME,NAME           reverts fixes, one at a time
  *
+ *   --record NAME          keeps bundle and results in dist/sim/records, and resumes from them
  *   --without NAME,NAME    withdraws exceptions of the model (test/sim/system/contract/exceptions.ts)
  *   --plot NAME            plays only rounds of one kind (test/sim/system/plots.ts)
  *   --plant NAME           runs the seeds with one fix reverted
@@ -22,6 +23,7 @@ import { nodeTarget } from "../build.mjs";
 import { plant } from "./plant.mjs";
 import { PLANTED_BUGS } from "./planted_system_bugs.mjs";
 import { reportCoverage } from "./sim_coverage.mjs";
+import { openRecord } from "./sim_record.mjs";
 import "./help.mjs";
 
 const SOURCES = resolve("src");
@@ -29,6 +31,18 @@ const SUBSTITUTES = resolve("test/sim/system/substitutes");
 
 /** In shorter runs the optimizing compiler costs more than it saves. */
 const OPTIMIZED_SEEDS_MIN = 40;
+const LONG_RUN_SEEDS_MIN = 500;
+const SMALL_HEAP = ["--min-semi-space-size=32", "--max-semi-space-size=32"];
+/** Most seeds end between two collections, so their objects are never copied. */
+const LARGE_HEAP = [
+  "--min-semi-space-size=128",
+  "--max-semi-space-size=128",
+  "--initial-old-space-size=1024",
+];
+/** Keeps freed buffers mapped, since every seed allocates them again. */
+const GLIBC_TUNABLES = ["hugetlb=1", `mmap_threshold=${2 ** 25}`, `trim_threshold=${2 ** 30}`]
+  .map((setting) => `glibc.malloc.${setting}`)
+  .join(":");
 const PROGRESS_SEEDS = 100;
 const SHOWN_PER_KIND = 2;
 
@@ -40,6 +54,7 @@ const { values: options } = parseArgs({
     from: { ...text, default: "1" },
     jobs: { ...text, default: "2" },
     seed: text,
+    record: text,
     without: text,
     plot: text,
     plant: text,
@@ -111,8 +126,7 @@ async function* simulate(script, seeds, plot = options.plot) {
   };
   const flags = [
     `--stack-trace-limit=${options.seed === undefined ? 0 : 12}`,
-    "--min-semi-space-size=32",
-    "--max-semi-space-size=32",
+    ...(seeds.length < LONG_RUN_SEEDS_MIN ? SMALL_HEAP : LARGE_HEAP),
     "--single-threaded-gc",
     "--no-flush-bytecode",
     seeds.length < OPTIMIZED_SEEDS_MIN ? "--no-opt" : "--opt",
@@ -120,10 +134,12 @@ async function* simulate(script, seeds, plot = options.plot) {
   ];
   const env = options.coverage ? { NODE_V8_COVERAGE: `${folder}/coverage` } : {};
   const child = spawn(process.execPath, [...flags, script, JSON.stringify(order)], {
-    env,
+    env: { GLIBC_TUNABLES, ...env },
     stdio: ["ignore", "pipe", "inherit"],
   });
   const closed = once(child, "close");
+  const stop = () => child.kill();
+  process.prependListener("exit", stop);
   let count = 0;
   try {
     for await (const line of createInterface({ input: child.stdout })) {
@@ -132,10 +148,13 @@ async function* simulate(script, seeds, plot = options.plot) {
     }
     await closed;
   } finally {
-    child.kill();
+    process.off("exit", stop);
+    stop();
     await closed;
   }
   if (count === seeds.length) return;
+  // An interrupted run must not record a crash.
+  if (/SIGINT|SIGTERM|SIGHUP/.test(child.signalCode)) process.exit(1);
   const failure = { kind: "crash", message: "the simulator has died" };
   yield { seed: seeds[count], rounds: 0, counts: {}, failure };
   if (count > 0 && count + 1 < seeds.length) yield* simulate(script, seeds.slice(count + 1), plot);
@@ -173,24 +192,32 @@ function summarize(results) {
 }
 
 async function runSeeds(seeds) {
-  const script = await bundle(options.plant && bugNamed(options.plant));
-  const jobs = Math.min(numberOf(options.jobs), seeds.length);
+  const isReplay = options.seed !== undefined;
+  const record = options.record ? await openRecord(options.record, bundle) : null;
+  const script = record?.script ?? (await bundle(options.plant && bugNamed(options.plant)));
   const results = new Map();
   const failures = new Map();
+  const take = (result) => {
+    results.set(result.seed, result);
+    if (result.failure === null) return;
+    const alike = [...(failures.get(result.failure.kind) ?? []), result.seed];
+    failures.set(result.failure.kind, alike);
+    if (alike.length <= SHOWN_PER_KIND || isReplay) showFailure(result);
+  };
+  if (!isReplay) record?.results.filter(({ seed }) => seeds.includes(seed)).forEach(take);
+  const remaining = seeds.filter((seed) => !results.has(seed));
+  const jobs = Math.min(numberOf(options.jobs), remaining.length);
   const work = async (_, job) => {
-    const own = seeds.filter((_seed, at) => at % jobs === job);
+    const own = remaining.filter((_seed, at) => at % jobs === job);
     // The first seed runs again at the end, where it must take the same course.
-    if (job === 0 && options.seed === undefined) own.push(own[0]);
+    if (job === 0 && !isReplay) own.push(own[0]);
     for await (const result of simulate(script, own)) {
       if ((results.get(result.seed) ?? result).hash !== result.hash)
         result.failure = { kind: "determinism", message: "two runs of this seed differ" };
       else if (results.has(result.seed)) continue;
-      results.set(result.seed, result);
+      if (!isReplay) record?.add(result);
+      take(result);
       if (results.size % PROGRESS_SEEDS === 0) showProgress([...results.values()]);
-      if (result.failure === null) continue;
-      const alike = [...(failures.get(result.failure.kind) ?? []), result.seed];
-      failures.set(result.failure.kind, alike);
-      if (alike.length <= SHOWN_PER_KIND || options.seed !== undefined) showFailure(result);
     }
   };
   await Promise.all(Array.from({ length: jobs }, work));
@@ -223,6 +250,9 @@ async function runPlanted(bugs, seeds) {
   console.log(`${foundCount} of ${bugs.length} planted bugs were found`);
   return foundCount === bugs.length;
 }
+
+const variant = ["without", "plot", "plant", "planted", "coverage"].find((name) => options[name]);
+if (options.record && variant) refuse(`--record is for plain runs. Leave out --${variant}`);
 
 mkdirSync("dist/sim", { recursive: true });
 const folder = resolve(mkdtempSync("dist/sim/system-"));
