@@ -84,6 +84,7 @@ export class SimulatedCluster implements Target {
     serveFolder(`${this.#site.folder}/store`, (name, paths, apply) =>
       this.#nemesis.send({
         label: [name, ...paths].join(" "),
+        paths: paths.slice(-1),
         isChange: /^(link|mkdir|rename|rm|rmdir|unlink)$/.test(name),
         takesSpace: /^(link|mkdir)$/.test(name),
         apply: name === "link" && !this.#setup.hasAllCalls ? refuseLink : apply,
@@ -170,11 +171,11 @@ export class SimulatedCluster implements Target {
   }
 
   async heal(): Promise<Faults> {
-    const { faults: struck, lateChanges } = await this.#nemesis.heal();
+    const { faults: struck, ...observed } = await this.#nemesis.heal();
     const faults = struck.map((kind) =>
       kind.endsWith("Client") ? `${kind} ${this.#victim}` : kind,
     );
-    return { faults: this.#setup.hasSmallCache ? [...faults, "smallCache"] : faults, lateChanges };
+    return { faults: this.#setup.hasSmallCache ? [...faults, "smallCache"] : faults, ...observed };
   }
 
   note(line: string): void {

@@ -86,11 +86,11 @@ export class Driver {
     target.injectFaults(round);
     const calls = await this.#runAll(round.tasks);
     if (round.faults.length > 0) await sleep(BACKGROUND_MS);
-    const { faults, lateChanges } = await target.heal();
+    const struck = await target.heal();
     // No status shows that a file's persistence wait time is running.
     if (calls.some((call) => call.kind === "write" && call.waitMs)) await sleep(WAITING_MS);
     const endless = await auditor.settle(
-      lateChanges.length > 0 ||
+      struck.lateChanges.length > 0 ||
         calls.some((call) => isExternal(call) || (call.kind === "rename" && call.outcome !== "ok")),
     );
     target.note("audit");
@@ -103,8 +103,7 @@ export class Driver {
       renamesByCopy,
       before,
       calls,
-      faults,
-      lateChanges,
+      ...struck,
       settled,
       synced,
     };

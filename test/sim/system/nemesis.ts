@@ -4,6 +4,7 @@
  * @module
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { CheckWindows } from "./check_windows.ts";
 import { type Call, type Faults, FILES, storedAt } from "./contract/history.ts";
 import { machine } from "./machine/machine.ts";
 import type { Fault, FaultKind } from "./scenario.ts";
@@ -11,6 +12,8 @@ import type { Store } from "./stores/store.ts";
 
 export type StoreRequest<T> = {
   readonly label: string;
+  /** The files that it inspects, replaces or deletes, or the prefix that it lists. */
+  readonly paths: readonly string[];
   readonly isChange: boolean;
   readonly takesSpace: boolean;
   readonly apply: () => T;
@@ -29,6 +32,7 @@ export class Nemesis {
   #armed: readonly Fault[] = [];
   #struck: FaultKind[] = [];
   #lateChanges: Call<"external">[] = [];
+  #windows = new CheckWindows();
   #counts = { request: 0, change: 0 };
   readonly #untilMs = new Map<FaultKind, number>();
 
@@ -41,6 +45,7 @@ export class Nemesis {
     this.#armed = faults;
     this.#struck = [];
     this.#lateChanges = [];
+    this.#windows = new CheckWindows();
     this.#counts = { request: 0, change: 0 };
     for (const fault of faults)
       if (fault.on === "ms")
@@ -53,13 +58,18 @@ export class Nemesis {
       ([kind, untilMs]) => untilMs + (/Leader|Worker|outage|upgrade/.test(kind) ? RECOVERY_MS : 10),
     );
     await sleep(Math.max(0, ...endsMs) - performance.now());
-    return { faults: this.#struck, lateChanges: this.#lateChanges };
+    return {
+      faults: this.#struck,
+      lateChanges: this.#lateChanges,
+      checkWindows: this.#windows.found,
+    };
   }
 
   #strike(fault: Fault): void {
     const { kind, durationMs } = fault;
     machine().scheduler.note(`FAULT ${kind} for ${durationMs} ms`);
     this.#struck.push(kind);
+    if (/slow|late|pauseLeader/.test(kind)) this.#windows.stalled(durationMs);
     const untilMs = performance.now() + (kind.startsWith("lost") ? 0 : durationMs);
     this.#untilMs.set(kind, Math.max(untilMs, this.#untilMs.get(kind) ?? 0));
     machine().after(0, kind, () => this.#hitProcess(fault), machine().harness);
@@ -96,7 +106,7 @@ export class Nemesis {
   }
 
   /** Carries a request to the store, where it takes effect even if its sender has died. */
-  send<T>({ label, isChange, takesSpace, apply, error }: StoreRequest<T>): Promise<T> {
+  send<T>({ label, paths, isChange, takesSpace, apply, error }: StoreRequest<T>): Promise<T> {
     const { current: sender, harness, timing, scheduler } = machine();
     const due = this.#due(isChange);
     const lasting = (kind: FaultKind) => due.find((fault) => fault.kind === kind)?.durationMs ?? 0;
@@ -113,12 +123,14 @@ export class Nemesis {
       if (isOn("fullStore") && takesSpace) return fail(error("full"));
       if (lasting("lateRequest") > 0) fail(error("lost"));
       const arrive = () => {
+        this.#windows.checked(sender, paths);
         try {
           const isOrphan =
             lasting("slowRequest") > 0 &&
             (lasting("slowRequest") > TIMEOUT_MS ||
               this.#struck.some((kind) => /(kill|pause)Leader/.test(kind)));
           const result = lasting("lateRequest") > 0 || isOrphan ? this.#applyLate(apply) : apply();
+          if (isChange) for (const path of paths) this.#windows.changed(sender, path);
           if (lasting("lostReply") > 0) throw error("lost");
           reply("done", () => resolve(result));
         } catch (failure) {

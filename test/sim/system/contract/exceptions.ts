@@ -29,6 +29,15 @@ type Exception = {
 const writerOf = ({ content }: Breach, { calls }: History) =>
   calls.filter(isExternal).find((call) => call.content === content);
 
+function followsCheck(breach: Breach, history: History): boolean {
+  const { checkWindows, faults } = history;
+  if (checkWindows === undefined) return !faults.includes("killLeader"); // the next one checks again
+  const writtenMs = writerOf(breach, history)?.startMs ?? -1;
+  return checkWindows.some(
+    ({ path, fromMs, toMs }) => path === breach.path && fromMs <= writtenMs && writtenMs <= toMs,
+  );
+}
+
 /** Calls that the store may have refused, for a missing permission or an external file. */
 function refusedByStore({ calls, faults }: History): Call[] {
   const hasReason =
@@ -178,10 +187,10 @@ const EXCEPTIONS: Readonly<Record<string, Exception>> = {
       ),
   },
 
-  /** Without conditional requests, check and change are two steps. A new leader checks again. */
+  /** Without conditional requests, an external write between a check and its change is lost. */
   unconditionalStore: {
-    excuses: ({ rule }, { isConditional, faults }) =>
-      rule === "retained" && !isConditional && faults.join() !== "killLeader",
+    excuses: (breach, history) =>
+      breach.rule === "retained" && !history.isConditional && followsCheck(breach, history),
   },
 
   /** Deletes in a full store do not wait for newer files. */

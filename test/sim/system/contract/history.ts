@@ -97,11 +97,16 @@ export type Snapshot = {
   readonly store: Stored;
 };
 
+/** The time between a process's check of a stored file and its change of that file. */
+export type CheckWindow = { readonly path: string; readonly fromMs: number; readonly toMs: number };
+
 export type Faults = {
   /** Kinds of the faults that have occurred. */
   readonly faults: readonly string[];
   /** Changes by requests that reached the store after their senders had given up. */
   readonly lateChanges: readonly Call<"external">[];
+  /** Left out if the store's requests cannot be observed. */
+  readonly checkWindows?: readonly CheckWindow[];
 };
 
 export type History = Faults & {

@@ -146,3 +146,16 @@ test("an overwrite may take an earlier external file, but not a later one", () =
   assert.equal(writtenAt(0), "");
   assert.equal(writtenAt(50), "retained");
 });
+
+test("a store without conditions loses an external file only between a check and its change", () => {
+  const external = call(50, { kind: "external", path: X, content: "3a" }, { actor: "external" });
+  const checkedAt = (fromMs: number, isConditional = false) =>
+    broken(
+      [call(20, WRITE), external],
+      { [X]: NEW },
+      { isConditional, checkWindows: [{ path: X, fromMs, toMs: 60 }] },
+    );
+  assert.equal(checkedAt(45), "");
+  assert.equal(checkedAt(55), "retained");
+  assert.equal(checkedAt(45, true), "retained");
+});

@@ -20,10 +20,13 @@ import {
 import {
   aliasesOf,
   type Call,
+  callsOn,
   DIRECTORIES,
+  FILES,
   type History,
   isExternal,
   isThrough,
+  isWithin,
   ROOT,
   rivals,
   storedAt,
@@ -309,10 +312,20 @@ export function isUndisturbed({ faults, calls }: History, call: Call): boolean {
   return faults.length === 0 && !calls.some(rivals(call)) && !("aborts" in call && call.aborts);
 }
 
+/** A checked delete refuses a directory whose files are not listed, as after an eviction. */
+function meetsUnlisted(history: History, call: Call): boolean {
+  if (call.kind !== "delete" || call.isUnchecked || !DIRECTORIES.includes(call.path)) return false;
+  return FILES.filter((path) => isWithin(path, call.path) && call.storeBefore.has(path))
+    .flatMap((path) => callsOn(history, path))
+    .some(({ kind, startMs }) => /evict|remount/.test(kind) && startMs < call.startMs);
+}
+
 export function stepsOf(history: History, call: Call): Step[] {
   const steps = stepsAsAnswered(call);
   const isOptional =
-    /sync|free|persist|evict|remount/.test(call.kind) || ("ifUnchanged" in call && !call.seen);
+    /sync|free|persist|evict|remount/.test(call.kind) ||
+    ("ifUnchanged" in call && !call.seen) ||
+    meetsUnlisted(history, call);
   if (call.outcome !== "rejected" || isOptional || !isUndisturbed(history, call)) return steps;
   const succeed = atomically(...stepsAsAnswered({ ...call, outcome: "ok" }));
   const isBusy = (state: State) =>

@@ -31,8 +31,8 @@ export function serveFolder(folder: string, transport: Transport): void {
 
 function remotePaths(values: readonly unknown[]): string[] {
   return values.flatMap((value) => {
-    if (remote === null || typeof value !== "string") return [];
-    const path = value.replace(/^\/proc\/self\/fd\/\d+/, (link) => fs.readlinkSync(link));
+    if (remote === null || !(typeof value === "string" || Buffer.isBuffer(value))) return [];
+    const path = String(value).replace(/^\/proc\/self\/fd\/\d+/, (link) => fs.readlinkSync(link));
     return path.startsWith(remote.folder) ? [path.slice(remote.folder.length)] : [];
   });
 }
@@ -48,7 +48,7 @@ const promised =
   (name: string) =>
   (...values: unknown[]) => {
     const apply = () => withVirtualTimes((Reflect.get(fs, `${name}Sync`) as Call)(...values));
-    const paths = remotePaths(values);
+    const paths = typeof values[0] === "number" ? [] : remotePaths(values);
     if (remote === null || paths.length === 0) return deferred(apply);
     const { current } = machine();
     // The descriptors of a killed process are closed, and their numbers are used again.

@@ -63,6 +63,7 @@ async function transmit(command: string, input: Input) {
   ];
   const output = await nemesis.send({
     label: words.filter(Boolean).join(" "),
+    paths: (Delete?.Objects ?? [{ Key: Key ?? Prefix }]).map((one) => `/${one.Key}`),
     isChange: !/^(Get|Head|List)/.test(command),
     apply: () => bucket.execute(command, sent),
     takesSpace: /^(Put|Copy|Upload)/.test(command),
