@@ -122,6 +122,19 @@ test("a rename that was cut off after it reserved the name is repeated", async (
   assert.deepEqual(contents(), { to: "moved" });
 });
 
+test("a claim that was cut off before it got its time is recognized", async () => {
+  writeFileSync(to, "", { mode: 0o200 });
+  await store.rename(from, to);
+  assert.deepEqual(contents(), { to: "moved" });
+});
+
+test("a retry that fails removes the claim of an earlier attempt", async () => {
+  await claim(from, to);
+  rmSync(from);
+  await assert.rejects(store.rename(from, to, { isFirst: false }), { status: "NOT_FOUND" });
+  assert.deepEqual(contents(), {});
+});
+
 const [USER, OTHER_USER] = [4000, 4001];
 const AS_ROOT = { skip: process.getuid?.() !== 0 && "it needs root" };
 
@@ -141,6 +154,12 @@ test("a rename out of a folder that may not be changed leaves no new name", AS_R
   for (const path of [from, open]) chownSync(path, USER, USER);
   await assert.rejects(renameAsUser(from, join(open, "to")), { status: "PERMISSION_DENIED" });
   assert.deepEqual([readdirSync(open), readFileSync(from, "utf8")], [[], "moved"]);
+});
+
+test("a rename is not rejected while its claim cannot be removed", AS_ROOT, async () => {
+  chmodSync(root, 0o755);
+  await claim(from, to);
+  await assert.rejects(renameAsUser(from, to), { status: "UNAVAILABLE" });
 });
 
 test("a file of another owner in a sticky folder keeps its one name", AS_ROOT, async () => {

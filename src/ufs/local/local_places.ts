@@ -23,7 +23,7 @@ import { codeOf, RockpoolError } from "../../common/errors.ts";
 import type { TreeEntry, TreeStore } from "../known_tree.ts";
 import { type Confirm, nameTaken, TEMPORARY_PREFIX } from "../under_file_system.ts";
 import { type HeldNames, holdFolder, O_PATH, synced } from "./held_folder.ts";
-import { leadsNowhere, nullIfNowhere } from "./local_errors.ts";
+import { leadsNowhere, nullIfNowhere, translated } from "./local_errors.ts";
 import { isMeantFile } from "./local_inodes.ts";
 import { dropHiddenName, dropOldName, exactStats, isSameFile } from "./local_old_name.ts";
 import type { StepCheck, Steps } from "./lost_calls.ts";
@@ -33,6 +33,9 @@ const NO_LINKS = /^(EPERM|EOPNOTSUPP|ENOTSUP|ENOSYS|EMLINK)$/;
 /** Errors of a folder that keeps its names. */
 const NAME_STAYS = /^(EPERM|EACCES)$/;
 const STICKY = 0o1000;
+/** Marks a claim from its creation until it has its time. */
+const CLAIM_MODE = 0o200;
+const CLAIM_TIME_MAX_MS = Date.UTC(1998, 0);
 
 export function isInside(root: string, path: string): boolean {
   return root === "/" || path === root || path.startsWith(`${root}/`);
@@ -246,17 +249,31 @@ export async function moveToClaimed(
   try {
     await rename(from, to);
   } catch (error) {
-    const isOurs = await isClaim(from, to).catch(nullIfNowhere);
-    check();
-    if (isOurs) await unlink(to).catch(nullIfNowhere);
+    await releaseClaim(from, to, check);
     throw error;
+  }
+}
+
+/**
+ * Removes the claim of a failed move, if there is one.
+ * @throws RockpoolError UNAVAILABLE while it stays: it would pass for a file, so the move is retried
+ */
+export async function releaseClaim(from: string, to: string, check: StepCheck): Promise<void> {
+  if (!(await isClaim(from, to).catch(nullIfNowhere))) return;
+  check();
+  try {
+    await unlink(to).catch(nullIfNowhere);
+  } catch (error) {
+    const { message, remedy } = translated(error, "remove the placeholder", to);
+    throw new RockpoolError("UNAVAILABLE", message, remedy, { cause: error });
   }
 }
 
 /** Whether a file is still as `claim` makes it: others may write to it by its name. */
 async function isClaim(from: string, to: string): Promise<boolean> {
-  const { size, mtimeMs } = await lstat(to);
-  return size === 0 && mtimeMs === claimTimeMs(from);
+  const { size, mtimeMs, mode } = await lstat(to);
+  const isUndated = mode === (constants.S_IFREG | CLAIM_MODE) && mtimeMs > CLAIM_TIME_MAX_MS;
+  return size === 0 && (isUndated || mtimeMs === claimTimeMs(from));
 }
 
 /**
@@ -267,7 +284,7 @@ async function isClaim(from: string, to: string): Promise<boolean> {
 export async function claim(from: string, to: string): Promise<void> {
   const timeMs = claimTimeMs(from);
   try {
-    const handle = await open(to, "wx");
+    const handle = await open(to, "wx", CLAIM_MODE);
     try {
       await handle.utimes(timeMs / 1000, timeMs / 1000);
     } finally {

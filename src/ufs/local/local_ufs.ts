@@ -76,6 +76,7 @@ import {
   moveFolder,
   moveOver,
   moveToFree,
+  releaseClaim,
   shownTarget,
   syncFolder,
 } from "./local_places.ts";
@@ -498,6 +499,9 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         check();
         if (!isBeside) await syncFolder(dirname(target));
         await (folder?.sync() ?? syncFolder(dirname(source)));
+      } catch (error) {
+        if (isFirst === false) await releaseClaim(source, await this.#locate(to), check);
+        throw error;
       } finally {
         await folder?.close();
       }
