@@ -138,7 +138,7 @@ export class OpenFiles {
   }
 
   /** Reading shows when the store has another version. Before the first byte, that is no error. */
-  async #prefetch({ identity }: Actor, file: OpenFile): Promise<void> {
+  async #prefetch({ identity, isRetry }: Actor, file: OpenFile): Promise<void> {
     const { node, status } = file;
     if (node.openCount > 1 || !status.isPersisted) return;
     const client = await file.clientOf(identity);
@@ -148,7 +148,9 @@ export class OpenFiles {
         await client.files.openKnown(status, "NO_CACHE").readAt(0, 1);
     } catch {
       const now = await this.#view.refresh(identity, node);
-      if (now === null) throw new FuseError("ESTALE");
+      // A version that was written after a rename has never had the name that is being opened.
+      if (now === null || (now.status.path !== status.path && !isRetry))
+        throw new FuseError("ESTALE");
       if (node.openCount === 1) file.adopt(now.status, now.askedAt);
     }
   }
