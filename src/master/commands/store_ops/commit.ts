@@ -156,7 +156,10 @@ export function intentsDone(
     else if (isMove(action) && refusal === null) fileMoved(editor, action.inodeId, outcome);
     if (refusal === null && (action.kind === "makeDirectory" || action.kind === "commitFile"))
       directoriesStored(context, action.ufsPath);
-    else if (action.kind === "makeDirectory") notMade(context, action.ufsPath);
+    else if (action.kind === "makeDirectory") directoryNotStored(context, action.ufsPath);
+    // The empty target of a rename stays in the namespace if the store rejects the move.
+    else if (action.kind === "remove" && refusal === null && reserves(view))
+      directoryNotStored(context, action.ufsPath);
     const row = settleApplied(context, found, outcome, moves);
     // A file that could not be persisted is back in the persist table, so its intent is not kept.
     if (refusal === null || action.kind === "commitFile") editor.removeIntent(id);
@@ -165,7 +168,7 @@ export function intentsDone(
   return NOTHING;
 }
 
-function notMade(context: ChangeContext, ufsPath: string): void {
+function directoryNotStored(context: ChangeContext, ufsPath: string): void {
   const { editor } = context;
   const directory = inodeAt(editor.view, ufsPath);
   // A directory with children may have some of them in the store.
