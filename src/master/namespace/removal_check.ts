@@ -15,7 +15,6 @@ import type { Call, LoadMetadata, RemoveOptions } from "../model/api.ts";
 import type { DirectoryInode } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import { EXECUTE, mayAccess, WRITE } from "../model/permissions.ts";
-import { otherPathsOf } from "../model/posix/hard_links.ts";
 
 type Removal = { readonly call: Call; readonly path: Path; readonly options: RemoveOptions };
 
@@ -68,9 +67,9 @@ export async function removeChecked(
 }
 
 /** Whether a removal waits for earlier writes. One that is going to be refused does not. */
-function isOrdered({ state, proposer }: RemovalParts, { call, path, options }: Removal): boolean {
+function isOrdered({ proposer }: RemovalParts, { call, path, options }: Removal): boolean {
   const { isRecursive, isAlluxioOnly, isUnchecked = false } = options;
-  if (isAlluxioOnly || isUnchecked || otherPathsOf(state.view, path).length > 0) return false;
+  if (isAlluxioOnly || isUnchecked) return false;
   return proposer.isValid(call.principal, { kind: "remove", path, isRecursive, isAlluxioOnly });
 }
 

@@ -92,6 +92,15 @@ test("a delete waits for no other dataset, no older file, and nothing that it re
   assert.deepEqual(worker.asked, []);
 });
 
+test("the delete of a hard link waits for newer files, but not for its other names", async () => {
+  const { write, remove, worker, posix, isStored } = setUp();
+  await posix.link(root, OLD, at("/db/t/snapshot"));
+  await write(NEW);
+  await remove(OLD);
+  assert.equal(worker.asked[0], NEW);
+  assert.deepEqual([OLD, NEW, "/db/t/snapshot"].map(isStored), [false, true, true]);
+});
+
 test("a rejected successor fails the delete, unless it is unchecked", async () => {
   const { write, remove, worker, isStored, retries } = setUp();
   await write(NEW);

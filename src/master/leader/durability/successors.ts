@@ -12,6 +12,7 @@ import { isWithin, nameOf, type Path, parentOf } from "../../../common/path.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import { type Inode, isStored } from "../../model/inode.ts";
 import { hasPersistWaits } from "../../model/persist_wait_index.ts";
+import { otherPathsOf } from "../../model/posix/hard_links.ts";
 import { delayedFiles, queuedFiles } from "./pending_persists.ts";
 import { subtree } from "./subtree.ts";
 
@@ -37,10 +38,12 @@ export async function successorsOf(state: State, path: Path, pause: Pause): Prom
   const mounts = view.mounts();
   const { mount } = mounts.resolve(path);
   const dataset = datasetOf(path);
+  // A handover renames the stored file to another of its names, which saves the copy.
+  const ownNames = otherPathsOf(view, path);
   const isSuccessor = ({ id, modifiedMs }: Inode) => {
     const at = modifiedMs < sinceMs ? null : view.pathOf(id);
     if (at === null || !isWithin(dataset, at) || isWithin(path, at)) return false;
-    return mounts.resolve(at).mount.mountId === mount.mountId;
+    return !ownNames.includes(at) && mounts.resolve(at).mount.mountId === mount.mountId;
   };
   const found = new Set<InodeId>();
   for await (const files of candidates(state, dataset, pause))

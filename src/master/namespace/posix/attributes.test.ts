@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { RockpoolError } from "../../../common/errors.ts";
 import { instantOf, type PosixAttributes } from "../../../common/posix.ts";
 import {
   createMaster,
@@ -184,6 +185,19 @@ test("a directory replaces an empty one only on request, and never a full one", 
   await rename("/empty", true);
   const paths = await list(master, "/", { isRecursive: true, loadMetadata: "always" });
   assert.deepEqual(paths, ["/empty", "/empty/f", "/full", "/full/g"]);
+});
+
+test("an empty directory stays when the store rejects the rename over it", async () => {
+  const master = setUp();
+  master.put("a/f");
+  mkdirSync(join(master.root, "empty"));
+  await master.stat("/empty");
+  master.ufs.before = (call) => {
+    if (call.startsWith("rename")) throw new RockpoolError("PERMISSION_DENIED", "Denied");
+  };
+  const options = { isOverwrite: true, replacesDirectory: true };
+  await assert.rejects(master.fileSystem.rename(root, at("/a"), at("/empty"), options), /Denied/);
+  assert.deepEqual(await list(master, "/", { loadMetadata: "always" }), ["/a", "/empty"]);
 });
 
 test("claimed groups come first, and make no superuser", async () => {
