@@ -127,9 +127,15 @@ const EXCEPTIONS: Readonly<Record<string, Exception>> = {
 
   /**
    * A rename that fails may leave a file under both names. In a bucket it may have replaced its
-   * target, or moved a part of its tree.
+   * target, or moved a part of its tree, be it only the directory itself.
    */
   partialRename: {
+    effects: (history) =>
+      refusedByStore(history).flatMap((call) =>
+        call.kind === "rename" && history.renamesByCopy && DIRECTORIES.includes(call.to)
+          ? perhaps(call, { kind: "mkdir", path: call.to, writeType: "THROUGH" })
+          : [],
+      ),
     amends: (history) => {
       const changes = refusedByStore(history).flatMap((call) =>
         call.kind === "rename" &&
