@@ -6,6 +6,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { FileSystem, WriteType } from "../../src/client/file_system.ts";
+import { untilUncached } from "./edits/until.ts";
 import { SimRandom } from "./random.ts";
 
 type File = { text: string; mode: number; readonly target?: string };
@@ -112,7 +113,7 @@ class LinkWorkload {
       if (this.#regular(path) === undefined) return;
       await this.#persist(path);
       await this.#files.free(path);
-      await sleep(1500);
+      await untilUncached(this.#files, path);
     },
   };
 
@@ -163,7 +164,7 @@ class LinkWorkload {
     assert.deepEqual(listed, [...this.#names.keys()].sort());
   }
 
-  async run(): Promise<void> {
+  async run(mount: FileSystem): Promise<void> {
     const random = this.#random;
     const kinds = [...Object.keys(this.#steps), ...Array<string>(6).fill("link")];
     for (const directory of DIRECTORIES) await this.#files.createDirectory(directory);
@@ -179,16 +180,17 @@ class LinkWorkload {
     this.log.push("evict");
     await this.#files.persist(TOP);
     for (const path of this.#names.keys()) await this.#persist(path);
-    await sleep(5000); // the status of a symbolic link waits for its target only
+    for (const path of this.#names.keys()) await mount.getStatus(path, { awaitsPersist: true });
     await this.#files.delete(TOP, { isRecursive: true, isAlluxioOnly: true });
     await this.#verify(false);
   }
 }
 
-export async function playLinks(files: FileSystem, seed: number): Promise<void> {
+/** @param mount a client that does not follow symbolic links, and so can wait for them */
+export async function playLinks(files: FileSystem, mount: FileSystem, seed: number): Promise<void> {
   const workload = new LinkWorkload(files, seed);
   try {
-    await workload.run();
+    await workload.run(mount);
   } catch (cause) {
     throw new Error(`${cause}\nafter\n${workload.log.slice(-24).join("\n")}`, { cause });
   }

@@ -13,12 +13,11 @@ import type { SimRandom } from "../random.ts";
 import type { SimulatedCluster } from "../system/cluster.ts";
 import { machine } from "../system/machine/machine.ts";
 import { Bucket } from "../system/stores/bucket.ts";
+import { until, untilUncached } from "./until.ts";
 
 export type Case = (cluster: SimulatedCluster, random: SimRandom) => Promise<void>;
 
 const BLOCK_BYTES = 100_000;
-/** Workers have freed and reported their blocks by then. */
-const HEARTBEATS_MS = 2500;
 
 const read = async (files: FileSystem, path: string) => Buffer.from(await files.readFile(path));
 const readAs = (files: FileSystem, old: FileStatus) =>
@@ -72,7 +71,9 @@ const editsCostTheirBlocks: Case = async (cluster) => {
   const patch = () => files.patchFile("/f", { writes: [{ offsetBytes: 250_000, content: "x" }] });
   await costs(patch, BLOCK_BYTES, BLOCK_BYTES);
   await costs(patch, BLOCK_BYTES, 0);
-  const persisting = await costOf(cluster, () => sleep(5000));
+  const persisting = await costOf(cluster, () =>
+    until(async () => (await files.getStatus("/f")).persistence === "PERSISTED"),
+  );
   assert.deepEqual(persisting, { writtenBytes: 0, fetchedBytes: 4 * BLOCK_BYTES, uploads: 1 });
   await costs(append, 5, 0);
   await costs(() => files.patchFile("/f", { lengthBytes: 3 * BLOCK_BYTES }), 0, 0);
@@ -103,7 +104,7 @@ const conditionsAndLimitsHold: Case = async ({ auditor: files }) => {
   await assert.rejects(files.patchFile(before, { lengthBytes: 0 }, options), { status: "ABORTED" });
   await assert.rejects(files.delete("/d/f", { ifUnchanged: before }), { status: "ABORTED" });
   await files.quotas.set({ path: "/d" }, { bytesMax: 5 });
-  await sleep(HEARTBEATS_MS);
+  await until(async () => (await files.quotas.at("/d")).isCounted);
   await assert.rejects(files.appendFile("/d/f", "ef"), { reason: "QUOTA_EXCEEDED" });
   const broken = { lengthBytes: 1, read: () => Promise.reject(new Error("unreadable")) };
   await assert.rejects(files.appendFile("/d/f", broken), /unreadable/);
@@ -171,7 +172,7 @@ class EditedFile {
   async free(): Promise<void> {
     await this.#files.getStatus(this.path, { awaitsPersist: true });
     await this.#files.free(this.path);
-    await sleep(HEARTBEATS_MS);
+    await untilUncached(this.#files, this.path);
   }
 
   /** The next edits meet a persist under way. */
@@ -216,10 +217,7 @@ export const randomEdits: Case = async (cluster, random) => {
     await file[step]();
   }
   await file.free();
-  assert.deepEqual(
-    (await files.workers()).map(({ usedBytes }) => usedBytes),
-    [0, 0],
-  );
+  await until(async () => (await files.workers()).every(({ usedBytes }) => usedBytes === 0));
   await file.read();
   assertBytes(await stored(files, file.path), file.bytes, "the store");
 };

@@ -40,7 +40,7 @@ for (const event of ["unhandledRejection", "uncaughtException"])
   process.on(event, (error: Error) => machine().scheduler.fail(error));
 
 const randomLinks: Case = async (cluster, random) =>
-  playLinks(await cluster.connect(), random.uint32());
+  playLinks(await cluster.connect(), cluster.auditor, random.uint32());
 
 const [count = 2, first = 1] = process.argv.slice(2).map(Number);
 for (const play of first === 1 ? FIXED_CASES : [])
