@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isRockpoolError } from "../common/errors.ts";
+import { ignoring } from "../common/errors.ts";
 import { parseDurationMs, parseSizeBytes } from "../common/units.ts";
 import type { Configuration } from "../conf/configuration.ts";
 import { cancelled, throwIfAborted } from "./context.ts";
@@ -128,12 +128,7 @@ export class ClusterDefaults {
   }
 
   async #read(): Promise<MasterDefaults> {
-    try {
-      return await this.#master.defaults(null);
-    } catch (error) {
-      if (isRockpoolError(error, "UNIMPLEMENTED")) return NONE;
-      throw error;
-    }
+    return (await this.#master.defaults(null).catch(ignoring("UNIMPLEMENTED"))) ?? NONE;
   }
 }
 

@@ -101,6 +101,15 @@ export function isRockpoolError(error: unknown, status?: StatusName): error is R
   return error instanceof RockpoolError && (status === undefined || error.status === status);
 }
 
+/** For `catch`: turns a RockpoolError into null; if statuses are given, only one with those. */
+export function ignoring(...statuses: StatusName[]): (error: unknown) => null {
+  return (error) => {
+    if (isRockpoolError(error) && (statuses.length === 0 || statuses.includes(error.status)))
+      return null;
+    throw error;
+  };
+}
+
 export function hasReason(error: unknown, reason: ErrorReason): boolean {
   return isRockpoolError(error) && error.reason === reason;
 }

@@ -4,7 +4,7 @@
  * @module
  */
 import type { FileSystem } from "../client/file_system.ts";
-import { isRockpoolError } from "../common/errors.ts";
+import { ignoring, isRockpoolError } from "../common/errors.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Identity } from "./host/identities.ts";
 import type { Statistics } from "./kernel/answer.ts";
@@ -72,10 +72,5 @@ export class Space {
 
 /** Empty for users who may not see it. */
 async function mountTable(files: FileSystem) {
-  try {
-    return await files.getMountTable();
-  } catch (error) {
-    if (isRockpoolError(error, "PERMISSION_DENIED")) return [];
-    throw error;
-  }
+  return (await files.getMountTable().catch(ignoring("PERMISSION_DENIED"))) ?? [];
 }

@@ -3,7 +3,8 @@
  * service.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
+
+import { ignoring } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import { BlockMasterClientService } from "../../proto/gen/block_master.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
@@ -125,12 +126,9 @@ export class ClusterAdmin {
   async onlyCopiesAt(worker: NamedWorker): Promise<GetOnlyCopiesResponse | null> {
     const { methods } = UnderStoreAdmin;
     const request = { workerHost: worker.host, workerWebPort: worker.webPort };
-    try {
-      return await this.#masters.unary(methods.GetOnlyCopies, request, null);
-    } catch (error) {
-      if (isRockpoolError(error, "UNIMPLEMENTED")) return null;
-      throw error;
-    }
+    return this.#masters
+      .unary(methods.GetOnlyCopies, request, null)
+      .catch(ignoring("UNIMPLEMENTED"));
   }
 
   /** Changes that under stores have not carried out, oldest first. */

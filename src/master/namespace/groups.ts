@@ -9,6 +9,7 @@
  */
 import { execFile } from "node:child_process";
 import { userInfo } from "node:os";
+import { BoundedMap } from "../../common/bounded_map.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import type { Clock } from "../../world/ports.ts";
 import type { Principal } from "../model/api.ts";
@@ -67,7 +68,7 @@ type Known = {
 export class OsGroupMapping implements GroupMapping {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #ask: (user: string) => Promise<readonly string[] | null>;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new BoundedMap<string, Known>(CACHE_ENTRIES_MAX);
   readonly #asking = new Map<string, Promise<readonly string[]>>();
 
   constructor(clock: Pick<Clock, "monotonicMs">, ask = askSystem) {
@@ -112,8 +113,6 @@ export class OsGroupMapping implements GroupMapping {
       );
     this.#known.delete(user);
     this.#known.set(user, { groups, askedMs });
-    const [oldest] = this.#known.keys();
-    if (this.#known.size > CACHE_ENTRIES_MAX && oldest !== undefined) this.#known.delete(oldest);
     return groups;
   }
 }

@@ -2,7 +2,7 @@
  * Sources of a block's bytes for a read: the block on this worker, or the file in the under store.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { ignoring, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import type { SlotPool } from "../../kernels/slot_pool.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
@@ -13,8 +13,7 @@ import type { Fetcher } from "../fetch/fetcher.ts";
 import type { BlockReader } from "../store/block_reader.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import type { BlockOwners } from "./block_owners.ts";
-import type { CacheJobs } from "./cache_jobs.ts";
-import { isInUfs } from "./cache_jobs.ts";
+import { type CacheJobs, isInUfs } from "./cache_jobs.ts";
 import { readCached } from "./cached_batch.ts";
 import type { FramePool } from "./chunk_codec.ts";
 import { ColdSource } from "./cold_source.ts";
@@ -109,10 +108,8 @@ export async function openSource(range: BlockRange, deps: ReadDeps): Promise<Blo
 async function locate({ blockId, ufs }: BlockRange, deps: ReadDeps): Promise<Located> {
   const ask = (signal?: AbortSignal) => deps.storeFiles.locate(blockId, signal);
   if (ufs !== null) return ask();
-  return withTimeLimit(deps.timers, LOCATE_TIMEOUT_MS, ask).catch((error: unknown) => {
-    if (!(error instanceof RockpoolError)) throw error;
-    return { currentId: blockId, place: null };
-  });
+  const located = await withTimeLimit(deps.timers, LOCATE_TIMEOUT_MS, ask).catch(ignoring());
+  return located ?? { currentId: blockId, place: null };
 }
 
 /** Whether the read can go on from the under store after an error of the local block. */

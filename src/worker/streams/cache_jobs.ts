@@ -51,32 +51,24 @@ function stopping(blockId: BlockId): RockpoolError {
   return new RockpoolError("CANCELLED", `Block ${blockId} is not cached: the worker stops`);
 }
 
+type Deps = {
+  readonly store: BlockStore;
+  readonly committer: Committer;
+  readonly fetcher: Fetcher;
+  readonly peers: PeerPort;
+  /** Whether a read of a part of a block has the rest fetched, too. */
+  readonly fillsBlocks: boolean;
+  readonly onEvent: (event: DataEvent) => void;
+};
+
 export class CacheJobs {
-  readonly #store: BlockStore;
-  readonly #committer: Committer;
-  readonly #fetcher: Fetcher;
-  readonly #peers: PeerPort;
-  readonly #fillsBlocks: boolean;
-  readonly #onEvent: (event: DataEvent) => void;
+  readonly #deps: Deps;
   readonly #jobs = new Map<BlockId, Job>();
   readonly #lines = new Map<bigint | null, Line>();
   #isStopped = false;
 
-  constructor(deps: {
-    readonly store: BlockStore;
-    readonly committer: Committer;
-    readonly fetcher: Fetcher;
-    readonly peers: PeerPort;
-    /** Whether a read of a part of a block has the rest fetched, too. */
-    readonly fillsBlocks: boolean;
-    readonly onEvent: (event: DataEvent) => void;
-  }) {
-    this.#store = deps.store;
-    this.#committer = deps.committer;
-    this.#fetcher = deps.fetcher;
-    this.#peers = deps.peers;
-    this.#fillsBlocks = deps.fillsBlocks;
-    this.#onEvent = deps.onEvent;
+  constructor(deps: Deps) {
+    this.#deps = deps;
   }
 
   /**
@@ -86,7 +78,7 @@ export class CacheJobs {
    */
   cache(wish: CacheWish): Promise<void> {
     const { blockId, lengthBytes } = wish;
-    if (this.#store.has(blockId)) return Promise.resolve();
+    if (this.#deps.store.has(blockId)) return Promise.resolve();
     // No file has an empty block. If one were stored, readers would take it for the whole block.
     if (lengthBytes <= 0)
       return Promise.reject(
@@ -133,11 +125,11 @@ export class CacheJobs {
    * store only with `fillsBlocks`. A failure is reported as an event.
    */
   cacheSoon(wish: CacheWish): void {
-    if (wish.source === null && !this.#fillsBlocks) return;
-    this.cache({ ...wish, ufs: this.#fillsBlocks ? wish.ufs : null, isPassive: true }).catch(
+    if (wish.source === null && !this.#deps.fillsBlocks) return;
+    this.cache({ ...wish, ufs: this.#deps.fillsBlocks ? wish.ufs : null, isPassive: true }).catch(
       (error: unknown) => {
         const reason = messageOf(error);
-        this.#onEvent({ kind: "blockNotCached", blockId: wish.blockId, reason });
+        this.#deps.onEvent({ kind: "blockNotCached", blockId: wish.blockId, reason });
       },
     );
   }
@@ -161,7 +153,7 @@ export class CacheJobs {
   async #run(wish: CacheWish): Promise<void> {
     try {
       if (this.#isStopped) throw stopping(wish.blockId);
-      if (!this.#store.has(wish.blockId)) await this.#fetch(wish);
+      if (!this.#deps.store.has(wish.blockId)) await this.#fetch(wish);
     } catch (error) {
       // A reader or a writer is already adding the block.
       if (!isRockpoolError(error, "ALREADY_EXISTS")) throw error;
@@ -187,7 +179,7 @@ export class CacheJobs {
     }
     if (!isInUfs(ufs)) return;
     const whole = { ...ufs, blockSize: wish.lengthBytes, noCache: false };
-    await this.#fetcher.load(coldBlockOf(blockId, whole, wish.lengthBytes));
+    await this.#deps.fetcher.load(coldBlockOf(blockId, whole, wish.lengthBytes));
   }
 
   async #copyFrom(
@@ -197,11 +189,11 @@ export class CacheJobs {
     const options = { reserveBytes: lengthBytes, isPinned: false, isOnProbation: isPassive };
     // The source may have only some pages. That must show before blocks are evicted for the copy.
     const lastByte = { blockId, lengthBytes, offsetBytes: lengthBytes - 1 };
-    if (isPassive) await this.#peers.readBlock(source, lastByte, async () => {});
-    const writer = await this.#store.createWriter(blockId, options);
+    if (isPassive) await this.#deps.peers.readBlock(source, lastByte, async () => {});
+    const writer = await this.#deps.store.createWriter(blockId, options);
     try {
       const block = { blockId, lengthBytes, offsetBytes: 0 };
-      await this.#peers.readBlock(source, block, (bytes) => writer.append(bytes));
+      await this.#deps.peers.readBlock(source, block, (bytes) => writer.append(bytes));
       if (writer.lengthBytes !== lengthBytes)
         throw new RockpoolError(
           "DATA_LOSS",
@@ -212,6 +204,6 @@ export class CacheJobs {
     } finally {
       await writer.abort();
     }
-    await this.#committer.commitCached(blockId, lengthBytes);
+    await this.#deps.committer.commitCached(blockId, lengthBytes);
   }
 }

@@ -6,7 +6,7 @@
  * workers and gateways show a certificate of the cluster, and have checked their users themselves.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock, sequenceOf } from "../../common/ids.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import {
@@ -103,17 +103,13 @@ export class CheckedAccess implements DataAccess {
   ): Promise<CheckUserResponse> {
     if (isMember) return NOWHERE;
     const request = { user: caller?.user ?? "", groups: caller?.groups ?? [], ...about };
-    return this.#calls.unary(UserRights.methods.Check, request).catch(consentOfOlder);
+    const answer = this.#calls.unary(UserRights.methods.Check, request);
+    // Masters of older versions are not asked, during an update of the cluster.
+    return (await answer.catch(ignoring("UNIMPLEMENTED"))) ?? NOWHERE;
   }
 }
 
 const NOWHERE: CheckUserResponse = { ufsPath: undefined, blockBytes: undefined };
-
-/** Masters of older versions are not asked, during an update of the cluster. */
-function consentOfOlder(error: unknown): CheckUserResponse {
-  if (!isRockpoolError(error, "UNIMPLEMENTED")) throw error;
-  return NOWHERE;
-}
 
 /** With this status Alluxio's clients, too, look the file up again; else they retry for minutes. */
 function fileIsGone(error: unknown): never {

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { BoundedMap } from "../../common/bounded_map.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { ROOT_MOUNT_ID } from "../../common/ids.ts";
 import { canonicalLocation, isLocationWithin } from "../../common/store_location.ts";
@@ -58,7 +59,7 @@ export class Mounts {
   readonly #leader: LeaderPort;
   readonly #registry: MountedUfs;
   readonly #world: MountsWorld;
-  readonly #mounts = new Map<bigint, Mount>();
+  readonly #mounts = new BoundedMap<bigint, Mount>(MOUNTS_MAX);
   readonly #asking = new Map<bigint, Promise<Mount>>();
 
   constructor(leader: LeaderPort, registry: MountedUfs, world: MountsWorld) {
@@ -151,10 +152,6 @@ export class Mounts {
     const mount: Mount = { facts, ufs, askedMs: this.#world.clock.monotonicMs() };
     this.#mounts.delete(mountId);
     this.#mounts.set(mountId, mount);
-    for (const oldest of this.#mounts.keys()) {
-      if (this.#mounts.size <= MOUNTS_MAX) break;
-      this.#mounts.delete(oldest);
-    }
     return mount;
   }
 }

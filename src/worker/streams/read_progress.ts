@@ -5,6 +5,7 @@
  */
 import { READ_WINDOW_BYTES } from "../../common/limits.ts";
 import type { ReadRequest } from "../../proto/gen/block_worker.ts";
+import { Latch } from "../../world/waiting.ts";
 
 export class ReadProgress {
   /**
@@ -15,12 +16,10 @@ export class ReadProgress {
   #slowStartBytes: number | null = null;
   #failure: unknown = null;
   #isEnough = false;
-  #wake: (() => void) | null = null;
-  #end: () => void = () => {};
+  readonly #news = new Latch();
+  readonly #ended = new Latch();
   /** Resolves when the client wants no more bytes, or its stream has ended otherwise. */
-  readonly over: Promise<void> = new Promise((resolve) => {
-    this.#end = resolve;
-  });
+  readonly over = this.#ended.wait();
 
   /** Reads the client's messages until its stream ends. Never rejects. */
   async follow(requests: AsyncIterator<ReadRequest>): Promise<void> {
@@ -31,20 +30,14 @@ export class ReadProgress {
         const { offsetReceived } = next.value;
         if (offsetReceived === undefined) continue;
         this.#receivedBytes = Math.max(this.#receivedBytes ?? 0, offsetReceived);
-        this.#wakeUp();
+        this.#news.open();
       }
       this.#isEnough = true;
     } catch (error) {
       this.#failure = error;
     }
-    this.#end();
-    this.#wakeUp();
-  }
-
-  #wakeUp(): void {
-    const wake = this.#wake;
-    this.#wake = null;
-    wake?.();
+    this.#ended.open();
+    this.#news.open();
   }
 
   /**
@@ -61,10 +54,10 @@ export class ReadProgress {
    * caller may wait at a time.
    */
   async allows(positionBytes: number): Promise<void> {
-    while (!this.isEnough && !this.#isInWindow(positionBytes))
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
+    while (!this.isEnough && !this.#isInWindow(positionBytes)) {
+      this.#news.close();
+      await this.#news.wait();
+    }
   }
 
   /**

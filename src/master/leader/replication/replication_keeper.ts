@@ -145,15 +145,20 @@ type Step = Order | "looked" | "busy";
 type Running = { readonly order: Order; readonly fileId: InodeId; readonly abort: AbortController };
 type Steps = Generator<Step, void, undefined>;
 
+type Parts = {
+  readonly targets: ReplicationTargets;
+  readonly blocks: Pick<BlockMaster, "locationsOf" | "workers">;
+  readonly control: CopyControl;
+  readonly world: Pick<World, "clock" | "timers">;
+  /** Shared with everything else that makes workers fetch blocks. */
+  readonly slots: WorkerSlots;
+  readonly options: CopyKeeperOptions;
+  readonly onEvent: (event: CopyEvent) => void;
+};
+
 export class ReplicationKeeper {
-  readonly #targets: ReplicationTargets;
-  readonly #blocks: Pick<BlockMaster, "locationsOf" | "workers">;
-  readonly #control: CopyControl;
-  readonly #world: Pick<World, "clock" | "timers">;
-  readonly #options: CopyKeeperOptions;
-  readonly #onEvent: (event: CopyEvent) => void;
+  readonly #parts: Parts;
   readonly #leadership = new LeadershipSignal();
-  readonly #slots: WorkerSlots;
   /** Live workers that take new blocks, as of the start of this run. */
   #workers: ReadonlyMap<WorkerId, WorkerInfo> = new Map();
   readonly #running = new Set<Running>();
@@ -170,27 +175,12 @@ export class ReplicationKeeper {
   #isPrepared = false;
   #timer: Timer | null = null;
 
-  constructor(parts: {
-    readonly targets: ReplicationTargets;
-    readonly blocks: Pick<BlockMaster, "locationsOf" | "workers">;
-    readonly control: CopyControl;
-    readonly world: Pick<World, "clock" | "timers">;
-    /** Shared with everything else that makes workers fetch blocks. */
-    readonly slots: WorkerSlots;
-    readonly options: CopyKeeperOptions;
-    readonly onEvent: (event: CopyEvent) => void;
-  }) {
-    this.#targets = parts.targets;
-    this.#blocks = parts.blocks;
-    this.#control = parts.control;
-    this.#world = parts.world;
-    this.#slots = parts.slots;
-    this.#options = parts.options;
-    this.#onEvent = parts.onEvent;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   get #nowMs(): number {
-    return this.#world.clock.monotonicMs();
+    return this.#parts.world.clock.monotonicMs();
   }
 
   get runningCount(): number {
@@ -249,17 +239,17 @@ export class ReplicationKeeper {
 
   #arm(delayMs: number): void {
     this.#timer?.cancel();
-    this.#timer = this.#world.timers.after(delayMs, () => this.#pump());
+    this.#timer = this.#parts.world.timers.after(delayMs, () => this.#pump());
   }
 
   #pump(): void {
     if (!this.#leadership.isHeld) return;
-    const live = this.#blocks.workers().filter(({ isLive }) => isLive);
+    const live = this.#parts.blocks.workers().filter(({ isLive }) => isLive);
     this.#workers = new Map(
       live.flatMap((one) => (one.isDecommissioned ? [] : [[one.id, one] as const])),
     );
     this.#abortLost(new Set(live.map(({ id }) => id)));
-    this.#isPrepared ||= this.#targets.prepare();
+    this.#isPrepared ||= this.#parts.targets.prepare();
     this.#work ??= this.#dueWork();
     let step: Step | null = "looked";
     for (let looks = 0; looks < LOOKS_PER_GO && step !== null && step !== "busy"; looks++) {
@@ -283,7 +273,7 @@ export class ReplicationKeeper {
     const surveyed = this.#survey.next();
     if (surveyed.done === false) return surveyed.value;
     this.#survey = null;
-    this.#surveyAtMs = this.#nowMs + this.#options.checkIntervalMs;
+    this.#surveyAtMs = this.#nowMs + this.#parts.options.checkIntervalMs;
     return "looked";
   }
 
@@ -302,10 +292,10 @@ export class ReplicationKeeper {
 
   /** Finds files with too few or too many copies, and schedules their checks. */
   *#surveyAll(patienceMs: number): Steps {
-    const dueIn = Math.min(patienceMs, this.#options.checkIntervalMs);
+    const dueIn = Math.min(patienceMs, this.#parts.options.checkIntervalMs);
     let after: InodeId | null = null;
     for (;;) {
-      const fileIds: readonly InodeId[] = this.#targets.fileIds(after, PAGE);
+      const fileIds: readonly InodeId[] = this.#parts.targets.fileIds(after, PAGE);
       for (const fileId of fileIds) {
         while (this.#files.size >= FILES_MAX) yield "busy";
         yield* this.#surveyOne(fileId, dueIn);
@@ -323,7 +313,7 @@ export class ReplicationKeeper {
         known.dueMs = Math.min(known.dueMs, this.#nowMs + dueInMs);
       return;
     }
-    const target = this.#targets.targetsOf(fileId);
+    const target = this.#parts.targets.targetsOf(fileId);
     for (const block of target?.blocks ?? []) {
       if (target !== null && this.#orderFor(target, block) !== null) {
         this.#files.set(fileId, { looks: 0, dueMs: this.#nowMs + dueInMs });
@@ -357,7 +347,7 @@ export class ReplicationKeeper {
 
   /** @returns whether the file needed an order or still does */
   *#serve(fileId: InodeId): Generator<Step, boolean, undefined> {
-    const target = this.#targets.targetsOf(fileId);
+    const target = this.#parts.targets.targetsOf(fileId);
     let isServed = false;
     for (const block of target?.blocks ?? []) {
       yield "looked";
@@ -376,7 +366,7 @@ export class ReplicationKeeper {
   /** The next order for a block; null when none is needed or possible. */
   #orderFor(target: ReplicationTarget, block: Block): Order | "busy" | null {
     const { blockId } = block;
-    const places = this.#blocks.locationsOf(blockId);
+    const places = this.#parts.blocks.locationsOf(blockId);
     const orders = [...this.#running].flatMap(({ order }) =>
       order.blockId === blockId ? [order] : [],
     );
@@ -415,7 +405,7 @@ export class ReplicationKeeper {
     const misplaced = staying.find(({ mediumType }) => !media.includes(mediumType));
     const worker = misplaced && this.#workers.get(misplaced.workerId);
     if (worker === undefined) return null;
-    if (this.#running.size >= this.#options.concurrencyMax) return "busy";
+    if (this.#running.size >= this.#parts.options.concurrencyMax) return "busy";
     const own = worker.tiers.map(({ alias }) => alias);
     const medium = media.find((one) => own.includes(one)) ?? media[0] ?? "";
     return { kind: "move", worker, blockId, lengthBytes, medium };
@@ -432,7 +422,7 @@ export class ReplicationKeeper {
     { lengthBytes }: Block,
     hosts: ReadonlySet<string>,
   ): WorkerInfo | null {
-    if (this.#running.size >= this.#options.concurrencyMax) return null;
+    if (this.#running.size >= this.#parts.options.concurrencyMax) return null;
     const mountId = ufs?.mountId ?? null;
     const nowMs = this.#nowMs;
     const costsOf = (worker: WorkerInfo) => [
@@ -440,14 +430,14 @@ export class ReplicationKeeper {
       hosts.has(worker.address.host) ? 1 : 0,
       // A worker without free space must evict other blocks first.
       freeOf(worker) < lengthBytes ? 1 : 0,
-      this.#slots.takenAt(worker.id, mountId),
+      this.#parts.slots.takenAt(worker.id, mountId),
       -freeOf(worker),
     ];
     const [best] = able
       .filter(
         ({ id }) =>
-          this.#copiesTo(id) < this.#options.perWorkerMax &&
-          this.#slots.hasFree(id, mountId, LEFT_BY_REPLICATION),
+          this.#copiesTo(id) < this.#parts.options.perWorkerMax &&
+          this.#parts.slots.hasFree(id, mountId, LEFT_BY_REPLICATION),
       )
       .map((worker) => ({ worker, costs: costsOf(worker) }))
       .sort((a, b) => compareCosts(a.costs, b.costs));
@@ -480,7 +470,7 @@ export class ReplicationKeeper {
     const [first, last] = [inOrder[0], inOrder.at(-1)];
     const worker = last === undefined ? undefined : this.#workers.get(last.workerId);
     if (first === undefined || worker === undefined) return null;
-    if (this.#running.size >= this.#options.concurrencyMax) return "busy";
+    if (this.#running.size >= this.#parts.options.concurrencyMax) return "busy";
     const keeper = ufs === null ? first.workerAddress : null;
     return { kind: "drop", worker, blockId, lengthBytes, keeper };
   }
@@ -505,12 +495,12 @@ export class ReplicationKeeper {
     try {
       await this.#carryOut(order, abort.signal);
       if (leading.aborted) return;
-      this.#onEvent({ kind: EVENTS[order.kind], blockId, host });
+      this.#parts.onEvent({ kind: EVENTS[order.kind], blockId, host });
     } catch (error) {
       if (error instanceof InvariantError) throw error;
       if (leading.aborted) return;
       this.#doubts.set(worker.id, this.#nowMs + DOUBT_MS);
-      this.#onEvent({ kind: "copyFailed", blockId, host, reason: messageOf(error) });
+      this.#parts.onEvent({ kind: "copyFailed", blockId, host, reason: messageOf(error) });
     }
     this.#running.delete(run);
     this.#pump();
@@ -520,17 +510,17 @@ export class ReplicationKeeper {
     const { address } = order.worker;
     if (order.kind === "copy") await this.#copy(order, signal);
     else if (order.kind === "drop")
-      await this.#control.dropCopy(address, order, order.keeper, signal);
-    else await this.#control.moveBlock(address, order, order.medium, signal);
+      await this.#parts.control.dropCopy(address, order, order.keeper, signal);
+    else await this.#parts.control.moveBlock(address, order, order.medium, signal);
   }
 
   async #copy({ worker, task }: CopyOrder, signal: AbortSignal): Promise<void> {
     const mountId = task.ufs?.mountId ?? null;
-    this.#slots.take(worker.id, mountId);
+    this.#parts.slots.take(worker.id, mountId);
     try {
-      await this.#control.cacheBlock(worker.address, task, signal);
+      await this.#parts.control.cacheBlock(worker.address, task, signal);
     } finally {
-      this.#slots.release(worker.id, mountId);
+      this.#parts.slots.release(worker.id, mountId);
     }
   }
 }
