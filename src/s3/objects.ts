@@ -11,7 +11,7 @@ import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem, SeenPath } from "../client/file_system.ts";
 import { AS_KNOWN, type ListPagesOptions, STAYS, type StatusOptions } from "../client/options.ts";
 import type { OpenedFile } from "../client/read/opened_file.ts";
-import { isRockpoolError } from "../common/errors.ts";
+import { ignoring, isRockpoolError } from "../common/errors.ts";
 import {
   ATTRIBUTE,
   decodeAttributes,
@@ -40,8 +40,8 @@ import {
 } from "./publish.ts";
 
 /**
- * A complete file with a hidden name gets its final one within moments. After this time its writer
- * has failed between the two.
+ * Gateways of earlier releases rename a complete file with a hidden name within moments. After this
+ * time its writer has failed.
  */
 const LEFT_AFTER_MS = 3_600_000;
 /** Tries to remove what the store shows only after a first removal. */
@@ -93,6 +93,8 @@ export function objectOf(
 const isMissing = (error: unknown) =>
   isRockpoolError(error, "NOT_FOUND") || isRockpoolError(error, "INVALID_ARGUMENT");
 
+const nullIfMissing = ignoring("NOT_FOUND", "INVALID_ARGUMENT");
+
 const attributeOf = ({ xattr }: FileStatus) => xattr.get(ATTRIBUTE) ?? new Uint8Array(0);
 
 /** What decides whether an object may be changed: which one it is, and its attributes and lock. */
@@ -142,16 +144,9 @@ export class Objects {
 
   /** @throws S3Error NoSuchBucket */
   async bucket(bucket: string): Promise<FileStatus> {
-    const missing = (cause?: unknown) =>
-      new S3Error("NoSuchBucket", null, { BucketName: bucket }, cause);
-    try {
-      const status = await this.files.getStatus(bucketPath(bucket));
-      if (status.isDirectory) return status;
-    } catch (error) {
-      if (!isMissing(error)) throw error;
-      throw missing(error);
-    }
-    throw missing();
+    const status = await this.files.getStatus(bucketPath(bucket)).catch(nullIfMissing);
+    if (status?.isDirectory === true) return status;
+    throw new S3Error("NoSuchBucket", null, { BucketName: bucket });
   }
 
   async hasBucket(bucket: string): Promise<boolean> {
@@ -276,17 +271,8 @@ export class Objects {
   }
 
   /** The file or directory where a key's object is or would be, which the user may not read. */
-  async placeOf(
-    bucket: string,
-    key: string,
-    freshness: Freshness = {},
-  ): Promise<FileStatus | null> {
-    try {
-      return await this.files.getStatus(keyPath(bucket, key), freshness);
-    } catch (error) {
-      if (isMissing(error)) return null;
-      throw error;
-    }
+  async placeOf(bucket: string, key: string): Promise<FileStatus | null> {
+    return this.files.getStatus(keyPath(bucket, key)).catch(nullIfMissing);
   }
 
   /** Null: nothing is there. @throws S3Error AccessDenied when a lock protects it */
@@ -482,14 +468,7 @@ export class Objects {
           ? this.#children(root, path, { startAfter })
           : this.#childrenFromWithin(root, path, startAfter),
       knownChildren: (path) => this.#children(root, path, KNOWN),
-      child: async (path, name) => {
-        try {
-          return await this.files.getStatus(`${path}/${name}`);
-        } catch (error) {
-          if (isMissing(error)) return null;
-          throw error;
-        }
-      },
+      child: (path, name) => this.files.getStatus(`${path}/${name}`).catch(nullIfMissing),
       isObject: (directory) => !decodeAttributes(directory.xattr).isImplied,
     };
   }
@@ -532,13 +511,8 @@ export class Objects {
     const isRefused = isRockpoolError(error, "PERMISSION_DENIED");
     if (!isMissing(error) && (!isRefused || path === root)) return false;
     if (isRockpoolError(error, "NOT_FOUND")) return true;
-    try {
-      const known = await this.files.getStatus(path, AS_KNOWN);
-      return !known.isDirectory;
-    } catch (reason) {
-      if (isMissing(reason)) return !isRefused;
-      throw reason;
-    }
+    const known = await this.files.getStatus(path, AS_KNOWN).catch(nullIfMissing);
+    return known === null ? !isRefused : !known.isDirectory;
   }
 
   #removeLeft({ path, isDirectory, isCompleted, modifiedMs }: FileStatus): void {

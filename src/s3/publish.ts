@@ -11,7 +11,7 @@ import type { FileSystem, SeenPath } from "../client/file_system.ts";
 import { AS_KNOWN, STAYS } from "../client/options.ts";
 import { closed } from "../client/write/closed.ts";
 import type { FileOutStream } from "../client/write/file_out_stream.ts";
-import { hasReason, isRockpoolError } from "../common/errors.ts";
+import { hasReason, ignoring, isRockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import { ATTRIBUTE, decodeAttributes, encodeAttributes, type Xattr } from "./attributes.ts";
 import { preconditionFailed } from "./conditions.ts";
@@ -57,43 +57,19 @@ export type Publication = {
 
 /** Creates the directories between `root` and a new file, as implied ones. */
 export async function makeParents(files: FileSystem, root: string, path: string): Promise<void> {
+  const options = { ...STAYS, isRecursive: false, allowExists: true, xattr: IMPLIED };
   const names = path.slice(root.length + 1).split("/");
   for (let depth = 1; depth < names.length; depth++) {
     const directory = [root, ...names.slice(0, depth)].join("/");
-    try {
-      await files.createDirectory(directory, {
-        ...STAYS,
-        isRecursive: false,
-        allowExists: true,
-        xattr: IMPLIED,
-      });
-    } catch (error) {
-      throw refusalOf(error);
-    }
+    await files.createDirectory(directory, options).catch(refuseParent);
   }
 }
 
 /** What it means for S3 that a path cannot be created. */
-function refusalOf(error: unknown): unknown {
+function refuseParent(error: unknown): never {
   const isBelowFile = hasReason(error, "PARENT_IS_FILE");
   const isFile = isRockpoolError(error, "ALREADY_EXISTS");
-  return isBelowFile || isFile ? new S3Error("ObjectParentIsFile", null, {}, error) : error;
-}
-
-/** The first bytes of a source, and what follows them; null: it has ended. */
-export type Begun = {
-  readonly pieces: readonly Uint8Array[];
-  readonly rest: AsyncIterator<Uint8Array> | null;
-};
-
-/** All bytes of a source. A reader that stops early ends it, also among the first bytes. */
-export async function* wholeOf({ pieces, rest }: Begun): AsyncGenerator<Uint8Array> {
-  try {
-    yield* pieces;
-    if (rest !== null) yield* { [Symbol.asyncIterator]: () => rest };
-  } finally {
-    await rest?.return?.();
-  }
+  throw isBelowFile || isFile ? new S3Error("ObjectParentIsFile", null, {}, error) : error;
 }
 
 /** Resolves when the memory of the bytes may be used again. */
@@ -123,7 +99,7 @@ async function inDirectory<T>(
     } catch (error) {
       if (hasReason(error, "IS_DIRECTORY"))
         throw new S3Error("ExistingObjectIsDirectory", null, {}, error);
-      if (hasReason(error, "PARENT_IS_FILE")) throw refusalOf(error);
+      if (hasReason(error, "PARENT_IS_FILE")) refuseParent(error);
       if (!isRockpoolError(error, "NOT_FOUND") || tries === CREATE_TRIES) throw error;
     }
   }
@@ -137,12 +113,7 @@ function isHalfWritten({ isDirectory, isCompleted, xattr }: FileStatus): boolean
 /** Removes such a file, unless it is complete. A gateway that still writes it begins anew. */
 async function removeIncomplete(files: FileSystem, file: FileStatus): Promise<void> {
   if (!isHalfWritten(file)) return;
-  try {
-    await files.removeIncomplete(file);
-  } catch (error) {
-    const isComplete = isRockpoolError(error, "ALREADY_EXISTS");
-    if (!isComplete && !isRockpoolError(error, "NOT_FOUND")) throw error;
-  }
+  await files.removeIncomplete(file).catch(ignoring("ALREADY_EXISTS", "NOT_FOUND"));
 }
 
 /** Gives the file its name, as soon as `look` has seen a state that stays. */

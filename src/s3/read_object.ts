@@ -27,7 +27,7 @@ import { invalidArgument, S3Error } from "./errors.ts";
 import { headersOfLock } from "./locks.ts";
 import { isDirectoryKey } from "./names.ts";
 import type { StoredObject } from "./objects.ts";
-import { CHANGED_TRIES, wholeOf } from "./publish.ts";
+import { CHANGED_TRIES } from "./publish.ts";
 import { parameter } from "./request.ts";
 import { PARTS_MAX } from "./uploads.ts";
 
@@ -151,7 +151,17 @@ function answerTo(call: S3Call, object: StoredObject): S3Reply & { readonly rang
 /** Begins to read, so that a failure becomes an error and not a broken answer. */
 async function begun(bytes: AsyncGenerator<Uint8Array>): Promise<AsyncIterable<Uint8Array>> {
   const first = await bytes.next();
-  return wholeOf({ pieces: first.done === true ? [] : [first.value], rest: bytes });
+  return resumed(first, bytes);
+}
+
+/** A reader that stops early ends the source, also at its first piece. */
+async function* resumed(first: IteratorResult<Uint8Array>, rest: AsyncGenerator<Uint8Array>) {
+  try {
+    if (first.done !== true) yield first.value;
+    yield* rest;
+  } finally {
+    await rest.return(undefined);
+  }
 }
 
 /** Pauses before an object is looked up again that was replaced while it was read. */

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { FileSystem } from "../client/file_system.ts";
-import type { StatusOptions } from "../client/options.ts";
 import { RockpoolError } from "../common/errors.ts";
 import { encodeAttributes } from "./attributes.ts";
 import type { S3Call } from "./call.ts";
@@ -13,12 +12,10 @@ const ID = `${"0".repeat(12)}-${"0".repeat(24)}`;
 const DOCUMENT =
   "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>a</ETag></Part></CompleteMultipartUpload>";
 
-type Answer = "done" | "refused" | "late";
-
-/** An earlier request has given the object its name, and the under store has yet to answer. */
-function pendingRename(answers: Answer[], { hasUpload = true, lengthBytes = 1 } = {}) {
-  const file = { path: "/b/k", isCompleted: true, lengthBytes, modifiedMs: 1 };
-  let object = { ...file, id: 2n, xattr: encodeAttributes({ etag: "new", uploadId: ID }) };
+/** An earlier request has given the object its name, and its reply was lost. */
+function completedUpload(hasUpload: boolean) {
+  const file = { path: "/b/k", isCompleted: true, lengthBytes: 1, modifiedMs: 1 };
+  const object = { ...file, id: 2n, xattr: encodeAttributes({ etag: "new", uploadId: ID }) };
   const upload = {
     name: `.rockpool-s3-upload-${ID}`,
     xattr: new Map([
@@ -26,14 +23,10 @@ function pendingRename(answers: Answer[], { hasUpload = true, lengthBytes = 1 } 
       ["rockpool.s3.over", Buffer.from("1")],
     ]),
   };
-  const getStatus = async (path: string, { loadMetadata }: StatusOptions = {}) => {
+  const getStatus = async (path: string) => {
     if (path === "/b") return { isDirectory: true, xattr: new Map() };
     if (path !== file.path && !hasUpload) throw new RockpoolError("NOT_FOUND", "It is gone");
     if (path !== file.path) return upload;
-    const answer = loadMetadata === "ALWAYS" ? answers.shift() : undefined;
-    if (answer === "late") throw new RockpoolError("UNAVAILABLE", "The store does not answer");
-    if (answer === "refused")
-      object = { ...file, id: 3n, xattr: encodeAttributes({ etag: "old" }) };
     return object;
   };
   const fake: Partial<Record<keyof FileSystem, unknown>> = {
@@ -58,26 +51,8 @@ function pendingRename(answers: Answer[], { hasUpload = true, lengthBytes = 1 } 
 
 test("a repeated completion succeeds when the store has given the object its name", async () => {
   for (const hasUpload of [true, false]) {
-    const pending = pendingRename(["done"], { hasUpload });
-    assert.equal((await pending.complete()).status, 200);
-    assert.equal(pending.hasUpload(), false);
+    const earlier = completedUpload(hasUpload);
+    assert.equal((await earlier.complete()).status, 200);
+    assert.equal(earlier.hasUpload(), false);
   }
-});
-
-test("a repeated completion fails when the store refuses the name", async () => {
-  for (const hasUpload of [true, false])
-    await assert.rejects(pendingRename(["refused"], { hasUpload }).complete(), {
-      code: "NoSuchUpload",
-    });
-});
-
-test("a repeated completion keeps the parts while the store does not answer", async () => {
-  const pending = pendingRename(["late"]);
-  await assert.rejects(pending.complete(), { status: "UNAVAILABLE" });
-  assert.ok(pending.hasUpload());
-});
-
-test("a repeated completion waits longer for a store that copies a large object", async () => {
-  const pending = pendingRename(["late", "done"], { lengthBytes: 1e11 });
-  assert.equal((await pending.complete()).status, 200);
 });

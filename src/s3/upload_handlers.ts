@@ -17,7 +17,7 @@ import {
   type S3Call,
   xmlReply,
 } from "./call.ts";
-import { ALGORITHMS, type Checksum, DEFAULT_ALGORITHM, type Digest } from "./checksums/digests.ts";
+import { DEFAULT_ALGORITHM } from "./checksums/digests.ts";
 import { parseCompletion, uploadChecksum } from "./complete_request.ts";
 import { copyRangeOf, preconditionFailed } from "./conditions.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
@@ -29,7 +29,7 @@ import { asksPrivate } from "./protection.ts";
 import { partNumberOf } from "./read_object.ts";
 import { parameter } from "./request.ts";
 import { isUploadId, type Upload } from "./uploads.ts";
-import { newAttributes, openSource } from "./write_object.ts";
+import { copyOf, newAttributes, openSource } from "./write_object.ts";
 
 /** 10,000 parts with checksums. */
 const DOCUMENT_BYTES_MAX = 8 * 1024 * 1024;
@@ -79,7 +79,8 @@ export const putPart: Handler = async (call) => {
       `Checksum Type mismatch occurred, expected checksum Type: ${wanted.algorithm}, actual checksum Type: ${given ?? "null"}`,
     );
   const source = body.chunks(wanted?.algorithm ?? DEFAULT_ALGORITHM);
-  await uploads.putPart(upload, number, source, () => body.facts, signal);
+  const digests = () => ({ etag: body.facts.md5, checksum: body.facts.checksum });
+  await uploads.putPart(upload, number, source, digests, signal);
   const { md5, checksum } = body.facts;
   const { "x-amz-checksum-type": _, ...headers } = checksumHeaders(checksum);
   return { status: 200, headers: { etag: quoted(md5), ...headers } };
@@ -98,29 +99,12 @@ export const copyPart: Handler = async (call) => {
   const algorithm =
     upload.checksum?.algorithm ??
     (isWhole && stored?.type === "FULL_OBJECT" ? stored.algorithm : DEFAULT_ALGORITHM);
-  const md5: Digest = ALGORITHMS.MD5.open();
-  const sum: Digest = ALGORITHMS[algorithm].open();
-  let facts: { readonly md5: string; readonly checksum: Checksum } | null = null;
-  const factsOf = () => {
-    facts ??= {
-      md5: md5.digest().toString("hex"),
-      checksum: { algorithm, value: sum.digest().toString("base64"), type: "FULL_OBJECT" },
-    };
-    return facts;
-  };
-  const bytes = async function* (): AsyncGenerator<Uint8Array> {
-    if (source.file === null) return;
-    for await (const piece of source.file.chunks({ ...range, reusesMemory: true, signal })) {
-      md5.update(piece);
-      sum.update(piece);
-      yield piece;
-    }
-  };
+  const { bytes, digests } = copyOf(source, { ...range, signal }, algorithm);
   return patiently("CopyPartResult", async () => {
-    await uploads.putPart(upload, number, bytes(), factsOf, signal);
-    const { ChecksumType: _, ...checksum } = checksumElements(factsOf().checksum);
+    await uploads.putPart(upload, number, bytes(), digests, signal);
+    const { ChecksumType: _, ...checksum } = checksumElements(digests().checksum);
     return {
-      ETag: quoted(factsOf().md5),
+      ETag: quoted(digests().etag),
       LastModified: isoTime(Date.now()),
       ...(upload.checksum === null ? {} : checksum),
     };
@@ -142,7 +126,7 @@ export const completeUpload: Handler = async (call) => {
   await checkOwner(call, bucket);
   // A client repeats the request when the answer is lost; the object says which upload it is from.
   const earlier = async (error: unknown) => {
-    const object = await uploads.resultOf(bucket, key, id, signal);
+    const object = await uploads.resultOf(bucket, key, id);
     if (object === null) throw error;
     return object;
   };

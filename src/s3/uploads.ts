@@ -12,7 +12,7 @@
  * A gateway may die after it has given the object its name and before it removes the upload.
  * Therefore it first notes in `rockpool.s3.over` the id of the file that the object takes the place
  * of (0: of none). If a client repeats the end of the upload, and another object is there by then,
- * that one is newer and stays. A refusal takes the note back: the old object then has another id.
+ * that one is newer and stays. A refusal takes the note back.
  *
  * A completion names its object only while its random bytes are in `rockpool.s3.turn`, so one that
  * was held up cannot name it a second time. The first one to have joined the parts writes them. One
@@ -26,6 +26,7 @@ import type { FileStatus } from "../client/file_status.ts";
 import type { SeenPath } from "../client/master_options.ts";
 import { STAYS } from "../client/options.ts";
 import { isRockpoolError } from "../common/errors.ts";
+import { orNull } from "../common/or_null.ts";
 import {
   decodeAttributes,
   encodeAttributes,
@@ -48,7 +49,7 @@ import {
 import { checkWrite, type WriteCondition } from "./conditions.ts";
 import { S3Error } from "./errors.ts";
 import { bucketPath, HIDDEN, keyPath } from "./names.ts";
-import { COMPARED, type Objects, objectOf, type StoredObject, type Written } from "./objects.ts";
+import { type Objects, objectOf, type StoredObject, type Written } from "./objects.ts";
 import { directoryMode } from "./protection.ts";
 import { publish } from "./publish.ts";
 
@@ -60,9 +61,7 @@ const PREFIX = `${HIDDEN}upload-`;
 const ID = /^[0-9a-f]{12}-[0-9a-f]{24}$/;
 const LIFE_MS = 7 * 24 * 3_600_000;
 const PART_BYTES_MIN = 5 * 1024 * 1024;
-/** A bucket renames by copying, and is given time for that at this speed. */
-const COPIED_BYTES_PER_MS = 10_000;
-const COPY_PAUSE_MS = 250;
+const END_PAUSE_MS = 250;
 /** Looks at an upload that another completion is ending: 5 s of such pauses. */
 const END_LOOKS_MAX = 20;
 /** After these errors, an object is sure not to have its name. */
@@ -199,14 +198,11 @@ export class Uploads {
 
   /** @throws S3Error NoSuchBucket, NoSuchUpload */
   async get(bucket: string, key: string, id: string): Promise<Upload> {
-    try {
-      if (ID.test(id)) {
-        const path = `${bucketPath(bucket)}/${PREFIX}${id}`;
-        const upload = uploadOf(await this.#objects.files.getStatus(path));
-        if (upload?.key === key) return upload;
-      }
-    } catch (error) {
-      if (!isRockpoolError(error, "NOT_FOUND")) throw error;
+    if (ID.test(id)) {
+      const path = `${bucketPath(bucket)}/${PREFIX}${id}`;
+      const status = await orNull(this.#objects.files.getStatus(path));
+      const upload = status && uploadOf(status);
+      if (upload?.key === key) return upload;
     }
     await this.#objects.bucket(bucket);
     throw noSuchUpload(id);
@@ -229,7 +225,7 @@ export class Uploads {
     upload: Upload,
     number: number,
     source: AsyncIterable<Uint8Array>,
-    facts: () => { readonly md5: string; readonly checksum: Checksum },
+    digests: () => Written,
     signal: AbortSignal,
   ): Promise<void> {
     try {
@@ -237,7 +233,7 @@ export class Uploads {
         path: `${upload.path}/${partName(number)}`,
         root: upload.path,
         source,
-        xattr: () => encodeAttributes({ etag: facts().md5, checksum: facts().checksum }),
+        xattr: () => encodeAttributes(digests()),
         life: STAYS, // it ends with its upload
         isNew: false,
         isPrivate: upload.isPrivate,
@@ -257,11 +253,7 @@ export class Uploads {
   }
 
   async abort(upload: Upload): Promise<void> {
-    try {
-      await this.#objects.files.delete(upload.path, { isRecursive: true });
-    } catch (error) {
-      if (!isRockpoolError(error, "NOT_FOUND")) throw error;
-    }
+    await orNull(this.#objects.files.delete(upload.path, { isRecursive: true }));
   }
 
   /** The parts that the client wants, in its order. @throws S3Error */
@@ -288,39 +280,9 @@ export class Uploads {
     return chosen;
   }
 
-  /**
-   * What is in the place of an upload's object. The masters show a new name before the under store
-   * has it, and take it back if the store refuses. So the upload's own object is compared, which
-   * waits for that answer.
-   */
-  async #placeOf(
-    bucket: string,
-    key: string,
-    id: string,
-    signal: AbortSignal,
-  ): Promise<FileStatus | null> {
-    const place = await this.#objects.placeOf(bucket, key);
-    if (place === null || !isFrom(place, id)) return place;
-    const untilMs = this.#nowMs() + Math.floor(place.lengthBytes / COPIED_BYTES_PER_MS);
-    for (;;)
-      try {
-        return await this.#objects.placeOf(bucket, key, COMPARED);
-      } catch (error) {
-        const isLate =
-          isRockpoolError(error, "UNAVAILABLE") || isRockpoolError(error, "DEADLINE_EXCEEDED");
-        if (!isLate || this.#nowMs() >= untilMs) throw error;
-        await pause(COPY_PAUSE_MS, signal);
-      }
-  }
-
   /** The object that an upload has become; null: none, or it was replaced. */
-  async resultOf(
-    bucket: string,
-    key: string,
-    id: string,
-    signal: AbortSignal,
-  ): Promise<Written | null> {
-    const place = isUploadId(id) ? await this.#placeOf(bucket, key, id, signal) : null;
+  async resultOf(bucket: string, key: string, id: string): Promise<Written | null> {
+    const place = isUploadId(id) ? await this.#objects.placeOf(bucket, key) : null;
     return place !== null && isFrom(place, id) ? writtenOf(key, place) : null;
   }
 
@@ -340,7 +302,7 @@ export class Uploads {
       await this.#objects.files.setAttribute(found.path, { xattr: new Map([[TURN, turn]]) });
       upload = await this.get(bucket, found.key, found.id);
     }
-    const there = await this.#placeOf(bucket, upload.key, upload.id, completion.signal);
+    const there = await this.#objects.placeOf(bucket, upload.key);
     // A gateway may have died while it wrote the object.
     const place = there?.isCompleted === true ? there : null;
     const noted = upload.status.xattr.get(OVER);
@@ -382,7 +344,7 @@ export class Uploads {
   /** Gives the completion that has the turn time to end. A repeated request would take it away. */
   async waitForEnd({ path }: Upload, signal: AbortSignal): Promise<void> {
     for (let looks = 0; looks < END_LOOKS_MAX && (await this.#objects.files.exists(path)); looks++)
-      await pause(COPY_PAUSE_MS, signal);
+      await pause(END_PAUSE_MS, signal);
   }
 
   /** The upload as it must stay. @throws S3Error NoSuchUpload, ServiceUnavailable */

@@ -3,6 +3,8 @@
  * @module
  */
 import { setMaxListeners } from "node:events";
+import type { ReadRange } from "../client/read/opened_file.ts";
+import { Semaphore } from "../common/semaphore.ts";
 import { describedBy, NO_ATTRIBUTES, type ObjectAttributes } from "./attributes.ts";
 import {
   checkOwner,
@@ -16,7 +18,12 @@ import {
   type S3Call,
   xmlReply,
 } from "./call.ts";
-import { ALGORITHMS, DEFAULT_ALGORITHM, type Digest } from "./checksums/digests.ts";
+import {
+  ALGORITHMS,
+  type ChecksumAlgorithm,
+  DEFAULT_ALGORITHM,
+  type Digest,
+} from "./checksums/digests.ts";
 import { requiredAlgorithm } from "./complete_request.ts";
 import {
   checkRemoval,
@@ -185,15 +192,27 @@ async function copiedAttributes(call: S3Call, { attributes }: StoredObject) {
   };
 }
 
-/** Passes bytes on and computes their digests. */
-async function* digested(
-  bytes: AsyncIterable<Uint8Array>,
-  digests: readonly Digest[],
-): AsyncGenerator<Uint8Array> {
-  for await (const piece of bytes) {
-    for (const digest of digests) digest.update(piece);
-    yield piece;
-  }
+/** The bytes of a copy, and their digests once all have been read. */
+export function copyOf({ file }: StoredObject, range: ReadRange, algorithm: ChecksumAlgorithm) {
+  const md5: Digest = ALGORITHMS.MD5.open();
+  const sum: Digest = ALGORITHMS[algorithm].open();
+  let written: Written | null = null;
+  return {
+    async *bytes(): AsyncGenerator<Uint8Array> {
+      for await (const piece of file?.chunks({ ...range, reusesMemory: true }) ?? []) {
+        md5.update(piece);
+        sum.update(piece);
+        yield piece;
+      }
+    },
+    digests(): Written {
+      written ??= {
+        etag: md5.digest().toString("hex"),
+        checksum: { algorithm, value: sum.digest().toString("base64"), type: "FULL_OBJECT" },
+      };
+      return written;
+    },
+  };
 }
 
 /** Checks a copy and opens its source. @returns what writes the copy */
@@ -221,16 +240,8 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<Written>> {
   const described = await copiedAttributes(call, source);
   const stored = source.attributes.checksum;
   const algorithm = wanted ?? stored?.algorithm ?? DEFAULT_ALGORITHM;
-  const md5: Digest = ALGORITHMS.MD5.open();
-  const sum: Digest = ALGORITHMS[algorithm].open();
-  let made: Written | null = null;
-  const digests = () => {
-    made ??= {
-      etag: md5.digest().toString("hex"),
-      checksum: { algorithm, value: sum.digest().toString("base64"), type: "FULL_OBJECT" },
-    };
-    return { ...described, ...made };
-  };
+  const copy = copyOf(source, { lengthBytes: source.lengthBytes, signal }, algorithm);
+  const attributes = () => ({ ...described, ...copy.digests() });
   if (isDirectoryKey(key) && source.lengthBytes > 0)
     throw new S3Error("DirectoryObjectContainsData");
   const original = isSame(source) ? source.status : undefined;
@@ -239,23 +250,10 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<Written>> {
   const wasPrivate = original !== undefined && isPrivateMode(original.mode);
   const isPrivate = asksPrivate(request) || (wasPrivate && !asksPublic);
   return async () => {
-    if (isDirectoryKey(key)) {
-      await objects.putDirectory(bucket, key, digests(), condition, original);
-      return digests();
-    }
-    await objects.put(bucket, key, {
-      source: digested(
-        source.file?.chunks({ lengthBytes: source.lengthBytes, reusesMemory: true, signal }) ??
-          nothing(),
-        [md5, sum],
-      ),
-      attributes: digests,
-      condition,
-      original,
-      isPrivate,
-      signal,
-    });
-    return digests();
+    const object = { source: copy.bytes(), attributes, condition, original, isPrivate, signal };
+    if (!isDirectoryKey(key)) await objects.put(bucket, key, object);
+    else await objects.putDirectory(bucket, key, attributes(), condition, original);
+    return copy.digests();
   };
 }
 
@@ -279,8 +277,6 @@ export const copyObject: Handler = async (call) => {
       }
   });
 };
-
-async function* nothing(): AsyncGenerator<Uint8Array> {}
 
 /** There is one version of each object, called "null". */
 export function checkVersion(versionId: string | null): void {
@@ -345,11 +341,8 @@ export const deleteObjects: Handler = async (call) => {
     }
   };
   setMaxListeners(0, call.signal); // each removal adds some
-  const waiting = [...deletions];
-  const next = async () => {
-    for (let one = waiting.shift(); one !== undefined; one = waiting.shift()) await remove(one);
-  };
-  await Promise.all(Array.from({ length: DELETIONS_AT_ONCE }, next));
+  const turns = new Semaphore(DELETIONS_AT_ONCE);
+  await Promise.all(deletions.map((one) => turns.run(() => remove(one))));
   const inOrder = [...new Set(deletions.map(({ key }) => key))];
   return xmlReply("DeleteResult", {
     Deleted: isQuiet ? [] : inOrder.flatMap((Key) => (results.get(Key) === null ? [{ Key }] : [])),

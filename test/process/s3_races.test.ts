@@ -134,7 +134,7 @@ describe("requests of the S3 API that others overtake", () => {
       const upload = () => uploads.get(bucket, key, id);
       const checksum = { algorithm: "CRC32", type: "FULL_OBJECT", value: "" } as const;
       const source = Readable.from([Buffer.from("new")]);
-      await uploads.putPart(await upload(), 1, source, () => ({ md5: "ab", checksum }), signal);
+      await uploads.putPart(await upload(), 1, source, () => ({ etag: "ab", checksum }), signal);
       const completion: Completion = {
         ...{ parts: [{ number: 1, etag: "ab" }], condition: NONE, check: () => {}, signal },
         ...{ wantedChecksum: null, wantedLengthBytes: null },
@@ -158,7 +158,7 @@ describe("requests of the S3 API that others overtake", () => {
     const upload = await uploads.get(bucket, key, await uploads.create(bucket, key, {}, null));
     const checksum = { algorithm: "CRC32", type: "FULL_OBJECT", value: "" } as const;
     const source = Readable.from([Buffer.from("new")]);
-    await uploads.putPart(upload, 1, source, () => ({ md5: "ab", checksum }), signal);
+    await uploads.putPart(upload, 1, source, () => ({ etag: "ab", checksum }), signal);
     const completion: Completion = {
       ...{ parts: [{ number: 1, etag: "ab" }], condition, check: () => {}, signal },
       ...{ wantedChecksum: null, wantedLengthBytes: null },
