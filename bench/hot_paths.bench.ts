@@ -3,7 +3,7 @@
  * TypeScript, and with itself on another Node. All run at once and take turns. Prints the tables of
  * docs/performance.md. Needs JDK 17, Maven and FUSE.
  *
- * `node scripts/bench.mjs hot_paths [--node=PATH] [--warm-up=120] [--rounds=3] [--size=1]
+ * `node scripts/bench.mjs hot_paths [--node=PATH] [--warm-up=360] [--rounds=3] [--size=1]
  * [--beside=alluxio,release,js,readers] [--only=metadata,io,client,s3,mount]`. The warm-up is Alluxio's, in
  * seconds; each other system gets an eighth of it. `size` scales the work of a round.
  * @module
@@ -27,7 +27,7 @@ import {
 const RELEASE = "46ce0a8";
 const OURS = "this build";
 const ROUNDS = numberFlag("rounds", 3);
-const WARM_UP_MS = 1000 * numberFlag("warm-up", 120);
+const WARM_UP_MS = 1000 * numberFlag("warm-up", 360);
 const beside = textFlag("beside", "alluxio,release,js").split(",");
 const parts = textFlag("only", "metadata,io,client,s3,mount").split(",");
 const sized = (amount: number) => Math.ceil(amount * numberFlag("size", 1));
@@ -41,10 +41,12 @@ const METADATA = {
 };
 const IO = { read: "read, 4 streams", write: "write, 4 streams", pread4k: "read of 4 KiB" };
 const SMALL_FILES = [
-  { way: "client", concurrency: 16, count: 600, label: "4 KiB files, client, 16 at once" },
-  { way: "client", concurrency: 1, count: 100, label: "4 KiB files, client, alone" },
-  { way: "s3", concurrency: 16, count: 400, label: "4 KiB files, S3, 16 at once" },
-  { way: "mount", concurrency: 16, count: 300, label: "4 KiB files, mount, 16 at once" },
+  { way: "client", concurrency: 16, folders: 1, count: 1200, label: "client, 16 at once" },
+  { way: "client", concurrency: 1, folders: 1, count: 200, label: "client, alone" },
+  { way: "s3", concurrency: 16, folders: 1, count: 800, label: "S3, 16 at once" },
+  { way: "s3", concurrency: 1, folders: 1, count: 150, label: "S3, alone" },
+  { way: "mount", concurrency: 16, folders: 16, count: 500, label: "mount, 16 directories" },
+  { way: "mount", concurrency: 16, folders: 1, count: 300, label: "mount, one directory" },
 ] as const;
 
 type Rounds = { readonly speed: number[]; readonly cpu: number[] };
@@ -87,7 +89,8 @@ async function byTurns<S extends System>(
         const rounds = results[label][system.name] ?? { speed: [], cpu: [] };
         results[label][system.name] = rounds;
         rounds.speed.push(Math.round(figures[key] ?? Number.NaN));
-        rounds.cpu.push(Math.round(figures[`${key}.serverCpu`] ?? Number.NaN));
+        const cpu = figures[`${key}.serverCpu`];
+        if (cpu !== undefined) rounds.cpu.push(Math.round(cpu));
       }
     }
 }
@@ -123,17 +126,21 @@ async function compareWithJava(rockpools: readonly System[], defer: Defer): Prom
 }
 
 async function compareSmallFiles(rockpools: readonly Rockpool[]): Promise<void> {
-  for (const [at, { way, concurrency, count, label }] of SMALL_FILES.entries()) {
+  for (const [at, { way, concurrency, folders, count, label }] of SMALL_FILES.entries()) {
     if (!parts.includes(way)) continue;
     const writers = [];
     for (const system of rockpools) {
       if (at > 0 && system.name !== OURS && system.name !== RELEASE) continue;
       const write = await system.open[way]();
-      await writeSmallFiles(system, write, sized(2 * count), concurrency);
+      await writeSmallFiles(system, write, sized(2 * count), concurrency, folders);
       writers.push({ write, ...system });
     }
-    await byTurns(writers, { files: label }, (one) =>
-      writeSmallFiles(one, one.write, sized(count), concurrency),
+    const labels = {
+      files: `4 KiB files, ${label}`,
+      ...(at === 0 && { persisted: "the same, until persisted" }),
+    };
+    await byTurns(writers, labels, (one) =>
+      writeSmallFiles(one, one.write, sized(count), concurrency, folders),
     );
   }
 }
@@ -142,7 +149,8 @@ function printResults(title: string, kind: keyof Rounds): void {
   const others = [...new Set(Object.values(results).flatMap(Object.keys))].filter(
     (name) => name !== OURS,
   );
-  const rows = Object.entries(results).map(([label, bySystem]) => {
+  const measured = Object.entries(results).filter(([, bySystem]) => bySystem[OURS]?.[kind].length);
+  const rows = measured.map(([label, bySystem]) => {
     const median = (name: string) => percentile(bySystem[name]?.[kind] ?? [], 0.5);
     const cell = (name: string) =>
       name in bySystem

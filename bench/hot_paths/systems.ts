@@ -106,7 +106,16 @@ export async function startRockpool({ name, folder, node, definitions }: Build, 
   }
 
   const addresses = cluster.masters.join(",");
-  return { name, addresses, cluster, files, cpuMs: () => cpuOf(pids), open: { client, s3, mount } };
+  const open = { client, s3: shared(s3), mount: shared(mount) };
+  return { name, addresses, cluster, files, cpuMs: () => cpuOf(pids), open };
+}
+
+function shared(start: () => Promise<WriteFile>): () => Promise<WriteFile> {
+  let started: Promise<WriteFile> | undefined;
+  return () => {
+    started ??= start();
+    return started;
+  };
 }
 
 /** Runs `work`, and then its clean-ups, also after a failure or a signal. */
