@@ -71,7 +71,11 @@ test("real processes keep the contract", async (t) => {
   });
   const java = javaToolchain();
   if (java.kind === "missing") return t.skip(java.why);
-  const cluster = await LocalCluster.start({ masters: 1, workers: 1 });
+  const cluster = await LocalCluster.start({
+    masters: 1,
+    workers: 1,
+    definitions: ["rockpool.worker.reader.processes=2"],
+  });
   t.after(() => cluster.stop());
   const proxy = await S3Proxy.start(cluster);
   t.after(() => proxy.stop());
