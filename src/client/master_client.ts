@@ -117,16 +117,18 @@ function commonOptions(
   ttlMs = -1,
   ttlAction: TtlAction = "FREE",
 ): FileSystemMasterCommonPOptionsInit {
+  return { ttl: ttlMs, ttlAction: ttlActionToWire(ttlAction), operationId: newOperationId() };
+}
+
+/**
+ * The low 32 bits of the time, and 90 random bits. Masters sort results by id, so those of one batch share
+ * a few pages of the metastore instead of rewriting one each.
+ */
+function newOperationId() {
   // Unlike randomBytes, it draws from a cache.
   const id = Buffer.from(randomUUID().replaceAll("-", ""), "hex");
-  return {
-    ttl: ttlMs,
-    ttlAction: ttlActionToWire(ttlAction),
-    operationId: {
-      mostSignificantBits: id.readBigInt64LE(0),
-      leastSignificantBits: id.readBigInt64LE(8),
-    },
-  };
+  id.writeUInt32BE(Date.now() >>> 0);
+  return { mostSignificantBits: id.readBigInt64BE(0), leastSignificantBits: id.readBigInt64BE(8) };
 }
 
 /** The condition of a change, with the masters' names. */
@@ -183,7 +185,7 @@ export class MasterClient {
   }
 
   #commonOptions(ttlMs?: number, ttlAction?: TtlAction): FileSystemMasterCommonPOptionsInit {
-    return { ...commonOptions(ttlMs, ttlAction), syncIntervalMs: this.#syncIntervalMs };
+    return { syncIntervalMs: this.#syncIntervalMs, ...commonOptions(ttlMs, ttlAction) };
   }
 
   /** Calls a method whose only options are the common ones, with a new operation id. */

@@ -75,11 +75,11 @@ const NO_EXTRA: WriteRequestExtra = {
 };
 
 function decode(bytes: Uint8Array): WriteMessage {
-  const message = WriteRequest.decode(bytes);
+  const { command, chunk } = WriteRequest.decode(bytes);
   // There are many chunks, and they have no other fields.
-  return message.chunk === undefined
-    ? { ...message, ...WriteRequestExtra.decode(bytes) }
-    : { ...message, ...NO_EXTRA };
+  const { isCommitExplicit, commitLength, isRepeat, isWithFile } =
+    chunk === undefined ? WriteRequestExtra.decode(bytes) : NO_EXTRA;
+  return { command, chunk, isCommitExplicit, commitLength, isRepeat, isWithFile };
 }
 
 export const writeBlockShape: MethodShape<

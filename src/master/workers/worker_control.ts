@@ -156,12 +156,6 @@ export class WorkerControlClient implements WorkerControl, CopyControl {
     await channel.unary(methods.SetStanding, standing, { deadlineMs: STANDING_WITHIN_MS });
   }
 
-  /**
-   * Whether a worker sees a file of an under store.
-   * @throws RockpoolError UNAVAILABLE or DEADLINE_EXCEEDED when it does not answer; UNIMPLEMENTED
-   * from older workers
-   */
-
   close(): void {
     for (const { channel } of this.#entries.values()) channel.close();
     this.#entries.clear();

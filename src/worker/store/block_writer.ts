@@ -171,7 +171,7 @@ export class BlockWriter {
    * during any other call.
    */
   abort(): Promise<void> {
-    this.#aborting ??= this.#abort();
+    this.#aborting ??= this.#state === "committed" ? Promise.resolve() : this.#abort();
     return this.#aborting;
   }
 

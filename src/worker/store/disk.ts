@@ -274,6 +274,17 @@ function opened(path: string, flags: string, mode: number): Promise<number> {
   });
 }
 
+/** Cheaper than `fsp.writeFile`, which makes a FileHandle. */
+async function writeAll(path: string, bytes: Uint8Array, isSynced: boolean): Promise<void> {
+  const file = new NodeDiskFile(path, await opened(path, "w", 0o666));
+  try {
+    await file.write(bytes, 0);
+    if (isSynced) await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
 /** In batches, since a million entries at once would block the event loop for seconds. */
 async function plainFilesIn(path: string): Promise<string[]> {
   const names: string[] = [];
@@ -313,7 +324,7 @@ export function nodeDisk(): Disk {
       }),
     readAll: (path) => named("read", path, () => fsp.readFile(path)),
     writeAll: (path, bytes, isSynced) =>
-      named("write", path, () => fsp.writeFile(path, bytes, { flush: isSynced })),
+      named("write", path, () => writeAll(path, bytes, isSynced)),
     rename: (from, to) => named("rename", from, () => fsp.rename(from, to)),
     link: (from, to) => named("link", from, () => fsp.link(from, to)),
     remove: async (path) => (await orNull("remove", path, async () => fsp.unlink(path))) !== null,
