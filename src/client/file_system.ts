@@ -22,6 +22,7 @@ import { READS_MAX, SMALL_FILES_MAX, WHOLE_WRITES_MAX } from "../common/limits.t
 import { parsePath } from "../common/path.ts";
 import { Semaphore, Semaphores } from "../common/semaphore.ts";
 import type { Credentials } from "../rpc/channel.ts";
+import { Batcher, WRITE_LINGER_MS } from "../world/batcher.ts";
 import { nodeWorld } from "../world/node_world.ts";
 import { ClusterAdmin } from "./admin/cluster_admin.ts";
 import { LoadJobs } from "./admin/load_jobs.ts";
@@ -201,6 +202,7 @@ export class FileSystem {
     const master = new MasterClient(masterPort, defaults?.syncIntervalMs, comparesWithStore);
     const background = new Set<Promise<unknown>>();
     const here = new Set([options.hostName ?? hostname(), "localhost", "127.0.0.1"]);
+    const { random, timers } = nodeWorld();
     const context: ClientContext = {
       master,
       quotas: new Quotas(masterPort),
@@ -209,13 +211,17 @@ export class FileSystem {
       workers: new WorkerDirectory(master),
       liveness: new WorkerLiveness((address) => workerPort.ping(address)),
       here,
-      random: nodeWorld().random,
+      random,
       patience: { ...DEFAULT_PATIENCE, ...options.patience },
       onRetry: options.onRetry,
       user: options.user ?? userInfo().username,
       replayMemory: new ReplayMemory(),
       readTurns: new Semaphores(READS_MAX),
       smallFileTurns: new Semaphores(SMALL_FILES_MAX),
+      batchers: {
+        create: new Batcher(timers, WRITE_LINGER_MS),
+        data: new Batcher(timers, WRITE_LINGER_MS),
+      },
       inBackground(work) {
         // A failed caching request is no failure of the read that caused it.
         const settled = work.then(

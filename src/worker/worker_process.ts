@@ -34,6 +34,7 @@ import { WorkerCounters } from "./api/worker_api.ts";
 import { Fetcher } from "./fetch/fetcher.ts";
 import type { FetchLimits } from "./fetch/range_scheduler.ts";
 import { lockFolders } from "./folder_locks.ts";
+import { Batcher, WRITE_LINGER_MS } from "../world/batcher.ts";
 import { Committer } from "./masters/committer.ts";
 import { FoundBlockCheck } from "./masters/found_block_check.ts";
 import { HomeCluster } from "./masters/home_cluster.ts";
@@ -318,6 +319,7 @@ async function open(
   const reads = new ReadMeter(counters, world);
   const shared = {
     ...{ access, store, slots, mounts, storeFiles, peers, committer, counters, onEvent },
+    commitBatcher: new Batcher(timers, WRITE_LINGER_MS),
     leaderCalls,
     clock,
     reads,
@@ -334,7 +336,7 @@ async function open(
     commit: (blockId, lengthBytes) => committer.commitCached(blockId, lengthBytes),
   });
   const jobs = new CacheJobs({ ...shared, fetcher, fillsBlocks: options.fetch.fillsBlocks });
-  const persister = new Persister({ ...shared, leader, fetcher, files });
+  const persister = new Persister({ ...shared, leader, fetcher, files, timers });
   const isOwn = (other: { readonly host: string; readonly port: number }) =>
     other.port === address.dataPort &&
     (other.host === address.host || other.host === address.containerHost);

@@ -206,7 +206,10 @@ export class FileWriter {
 
   /** Ends the streams to workers, after `sendRest`. No bytes may follow. */
   seal(): Promise<void> {
-    this.#sealed ??= this.#seal();
+    this.#sealed ??=
+      this.#lengthBytes < CHUNK_BYTES
+        ? this.#context.batchers.data.run(() => this.#seal())
+        : this.#seal();
     return this.#sealed;
   }
 

@@ -467,19 +467,22 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     await this.#atOnce("rename", [from, to], async (check) => {
       const source = await this.#locate(from);
       const folder = await this.#holdToChange(source);
+      let targetFolder: HeldFolder | null = null;
       try {
         // Another name in the same folder, which was just looked at.
         const wanted = this.#check(to);
         const isBeside = dirname(wanted) === dirname(source);
-        const target = isBeside ? wanted : await this.#locateToChange(to);
+        const target = isBeside ? wanted : await this.#locate(to);
         if (isBeside) await this.#disks?.require(this.#root, target);
+        else targetFolder = await this.#holdToChange(target);
         const stats = await lstat(source); // fails before parents of the target are made
         if (kind === "file" && stats.isDirectory()) throw directoryStays(from);
         const there = await this.#stats(target);
         if (there?.isDirectory())
           throw nameTaken(to, "exists in the under store and is a directory");
         await confirm?.();
-        if (!isBeside) await this.#makeFolders(dirname(target), check, { confirm: confirmStep });
+        if (!isBeside && targetFolder === null)
+          await this.#makeFolders(dirname(target), check, { confirm: confirmStep });
         const move = { replaces, check, confirm: confirmStep, onCopied, isFirst };
         const isElsewhere = there?.isFile() === true && there.dev !== stats.dev;
         if (isElsewhere && stats.isFile() && !replaces)
@@ -497,13 +500,13 @@ export class LocalUnderFileSystem implements UnderFileSystem {
           return moveAcross(this, source, target, move);
         }
         check();
-        if (!isBeside) await syncFolder(dirname(target));
+        if (!isBeside) await (targetFolder?.sync() ?? syncFolder(dirname(target)));
         await (folder?.sync() ?? syncFolder(dirname(source)));
       } catch (error) {
         if (isFirst === false) await releaseClaim(source, await this.#locate(to), check);
         throw error;
       } finally {
-        await folder?.close();
+        await Promise.all([folder?.close(), targetFolder?.close()]);
       }
     });
   }

@@ -10,6 +10,8 @@ import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
 import type { PersistFileRequest, PersistFileResponse } from "../../proto/gen/rockpool_internal.ts";
 import { StoreError } from "../../ufs/store_error.ts";
+import { Batcher } from "../../world/batcher.ts";
+import type { Timers } from "../../world/ports.ts";
 import type { FileStates } from "../store/eviction/file_states.ts";
 import { BlockCopier, type CopierDeps } from "./block_copier.ts";
 import type { Mounts } from "./mounts.ts";
@@ -18,10 +20,16 @@ import type { Mounts } from "./mounts.ts";
  * Files of a mount persisted at a time. Each holds a buffer of up to 1 MiB. The master's scheduler
  * asks for fewer.
  */
-const RUNNING_MAX = 32;
+const RUNNING_MAX = 64;
+/** Files that are answered together share the journal entries and syncs that name them. */
+const LINGER_MS = 25;
 const MODE_DEFAULT = 0o644;
 
-export type PersistDeps = CopierDeps & { readonly mounts: Mounts; readonly files: FileStates };
+export type PersistDeps = CopierDeps & {
+  readonly mounts: Mounts;
+  readonly files: FileStates;
+  readonly timers: Timers;
+};
 
 /**
  * The master looks for another place for a file whose place the store refuses. An error that says
@@ -38,9 +46,11 @@ export class Persister {
   readonly #running = new Map<string, Promise<PersistFileResponse>>();
   /** Number of running requests by mount, since a store may hang. */
   readonly #counts = new Map<bigint, number>();
+  readonly #batcher: Batcher;
 
   constructor(deps: PersistDeps) {
     this.#deps = deps;
+    this.#batcher = new Batcher(deps.timers, LINGER_MS);
   }
 
   /**
@@ -64,7 +74,8 @@ export class Persister {
     const { counters } = this.#deps;
     counters.persistsActive++;
     this.#counts.set(mountId, count + 1);
-    const run = this.#persist(request)
+    const run = this.#batcher
+      .run(() => this.#persist(request))
       .catch(withoutBlame)
       .finally(() => {
         counters.persistsActive--;

@@ -24,6 +24,7 @@ import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/blo
 import { RequestType } from "../../proto/gen/block_worker.ts";
 import type { BidiHandler, CallContext } from "../../rpc/service.ts";
 import type { WriteMessage } from "../../rpc/write_messages.ts";
+import type { Batcher } from "../../world/batcher.ts";
 import type { Clock } from "../../world/ports.ts";
 import type { DataEvent, LeaderCalls, WorkerCounters } from "../api/worker_api.ts";
 import type { Committer } from "../masters/committer.ts";
@@ -44,6 +45,8 @@ export type WriteDeps = {
   readonly leaderCalls: Pick<LeaderCalls, "unary">;
   readonly clock: Clock;
   readonly committer: Pick<Committer, "commitWritten" | "isInDoubt">;
+  /** Lets the blocks of concurrent writers be reported together. */
+  readonly commitBatcher: Batcher;
   /** The id by which the masters know this worker. */
   readonly workerId: () => Promise<bigint>;
   readonly counters: WorkerCounters;
@@ -303,7 +306,7 @@ async function openBlockSink(
     },
     flush: () => writer.flush(),
     commit: async (isWithFile) => {
-      const lengthBytes = await writer.commit();
+      const lengthBytes = await deps.commitBatcher.run(() => writer.commit());
       await deps.committer.commitWritten(writer.blockId, lengthBytes, isWithFile);
       return null;
     },
