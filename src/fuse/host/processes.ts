@@ -35,3 +35,13 @@ export function writesFile(pid: number, inode: number): boolean {
     return false;
   }
 }
+
+/** The start time of a process that runs `mv`, which tells it from a later one; else null. */
+export function startOfMove(pid: number): string | null {
+  try {
+    if (readFileSync(`/proc/${pid}/comm`, "latin1") !== "mv\n") return null;
+    return readFileSync(`/proc/${pid}/stat`, "latin1").split(" ")[21] ?? null;
+  } catch {
+    return null;
+  }
+}

@@ -2,6 +2,7 @@
  * Open directories. They are listed in pages while a program reads them, and follow renames.
  * @module
  */
+
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import { BoundedMap } from "../../common/bounded_map.ts";
@@ -11,6 +12,7 @@ import { FuseError, hasCode } from "../kernel/errno.ts";
 import { FILE_TYPE } from "../kernel/protocol.ts";
 import type { OperationOf } from "../kernel/request.ts";
 import type { Actor } from "./addressing.ts";
+import { MovedTrees, type NameFilter } from "./moved_trees.ts";
 import { inodeOf, type Node } from "./nodes.ts";
 import { type Asked, type Known, READ, type View } from "./view.ts";
 
@@ -23,7 +25,13 @@ const LISTED_NODES_MAX = 200_000;
 const LOOKUPS_IN_A_ROW = 8;
 const THREADS_MAX = 64;
 
-type Listing = { readonly node: Node; children: Known[]; isComplete: boolean };
+type Listing = {
+  readonly node: Node;
+  children: Known[];
+  /** The name after which the next page begins; null at the end. */
+  after: string | null;
+  shows?: NameFilter;
+};
 type Scan = {
   readonly parent: Node;
   last: string;
@@ -52,6 +60,7 @@ export class Directories {
    */
   readonly #failed = new WeakMap<Node, number>();
   readonly #toSync = new WeakSet<Node>();
+  readonly #moved = new MovedTrees();
   #lastHandle = 0;
 
   constructor(view: View) {
@@ -76,7 +85,7 @@ export class Directories {
     if (this.#toSync.has(node))
       await this.#sync(actor, node).finally(() => this.#toSync.delete(node));
     node.openCount += 1;
-    this.#open.set(++this.#lastHandle, { node, children: [], isComplete: false });
+    this.#open.set(++this.#lastHandle, { node, children: [], after: "" });
     return this.#lastHandle;
   }
 
@@ -95,12 +104,12 @@ export class Directories {
     return page.map((status) => ({ status, ...asked }));
   }
 
-  async #extend(actor: Actor, listing: Listing): Promise<void> {
-    const after = listing.children.at(-1)?.status.name ?? "";
+  async #extend(actor: Actor, listing: Listing, after: string): Promise<void> {
+    listing.shows ??= this.#moved.filterFor(actor.pid, listing.node.path);
     try {
       const page = await this.#page(actor, listing.node, after);
-      listing.children.push(...page);
-      listing.isComplete = page.length < PAGE_NAMES;
+      for (const child of page) if (listing.shows(child.status.name)) listing.children.push(child);
+      listing.after = page.length < PAGE_NAMES ? null : (page.at(-1)?.status.name ?? null);
     } catch (error) {
       // readdir(3) takes ENOENT for the end, which is right only before the first name.
       if (hasCode(error, "ESTALE") && after === "") throw new FuseError("ENOENT");
@@ -116,10 +125,10 @@ export class Directories {
   ): Promise<Uint8Array> {
     const listing = this.#open.get(handle);
     if (listing === undefined) throw new FuseError("EBADF");
-    if (offset === 0) Object.assign(listing, { children: [], isComplete: false });
+    if (offset === 0) Object.assign(listing, { children: [], after: "" });
     const first = Math.max(0, offset - FIRST_CHILD);
-    while (first >= listing.children.length && !listing.isComplete)
-      await this.#extend(actor, listing);
+    while (first >= listing.children.length && listing.after !== null)
+      await this.#extend(actor, listing, listing.after);
     const { node, children } = listing;
     const answer = new DirectoryAnswer(unique, lengthBytes, isPlus);
     const type = FILE_TYPE.directory;
