@@ -118,6 +118,13 @@ test("a moved append blob is another version once it has grown", async () => {
   assert.equal(await isAt("/e/f", known), false);
 });
 
+test("a rename tells the new version of a page blob", async () => {
+  await others.getPageBlobClient("d/f").create(512);
+  const told: string[] = [];
+  await ufs.rename("/d", "/e", { onCopiedBelow: (_, { fingerprint }) => told.push(fingerprint) });
+  assert.deepEqual(told, [(await ufs.status("/e/f"))?.fingerprint]);
+});
+
 test("a moved page blob that is written in place is another version", async () => {
   await others.getPageBlobClient("d/f").create(512);
   const known = await versionAt("/d/f");

@@ -292,12 +292,11 @@ export class AzureBucket implements ObjectBucket {
       throw isFolder ? exists(`/${to}`, "is a directory") : error;
     });
     const { copyId }: Partial<BlobBeginCopyFromUrlPollState> = copy.getOperationState();
-    if (!copy.isDone()) await this.#awaitCopy(what, to, copyId);
-    return ""; // the copy id tells a copy from a later write
+    return copy.isDone() ? bare(copy.getResult()?.etag) : this.#awaitCopy(what, to, copyId);
   }
 
   /** The SDK's poller would accept another writer's copy, and never end for an aborted one. */
-  async #awaitCopy(what: string, to: string, copyId: string | undefined): Promise<void> {
+  async #awaitCopy(what: string, to: string, copyId: string | undefined): Promise<string> {
     for (;;) {
       await delay(COPY_LOOK_MS);
       const now = await this.#look(to);
@@ -310,7 +309,7 @@ export class AzureBucket implements ObjectBucket {
         );
       const { copyStatus, copyStatusDescription } = now.properties;
       if (copyStatus === "pending") continue;
-      if (copyStatus !== "failed" && copyStatus !== "aborted") return;
+      if (copyStatus !== "failed" && copyStatus !== "aborted") return now.object.etag;
       // It has left an empty blob. The first error is the one to report.
       await this.removeSeen(to, now.object.etag).catch(() => {});
       throw this.#client.error(what, new Error(copyStatusDescription ?? copyStatus));
