@@ -21,6 +21,7 @@ import {
   allLeases,
   type Lease,
   leaseOf,
+  leasesAt,
   openFileOf,
   openFilesOn,
   stagingPathsOf,
@@ -138,6 +139,14 @@ export class LeaseKeeper {
     return absenceMs >= LEFT_MS || this.#silenceMs(fileId) >= SILENT_MS;
   }
 
+  /** Whether the holder would be taken for another writer of its path if its row were deleted. */
+  #isContested({ fileId, holder, path }: Lease): boolean {
+    const { view } = this.#parts.state;
+    const isRival = (other: Lease) =>
+      other.fileId !== fileId && openFileOf(view, other.fileId) !== null;
+    return holder.isPathOnly && leasesAt(view, path).some(isRival);
+  }
+
   /** Must be called regularly while this master leads. */
   async expire(): Promise<void> {
     if (this.#nowMs() - this.#sweptMs < SWEEP_MS) return;
@@ -152,9 +161,11 @@ export class LeaseKeeper {
       const isExpired = this.#isExpired(lease, open !== null);
       const isRevokedShadow = open === null && view.inode(fileId)?.parentId === NO_PARENT;
       if (!(isExpired || isRevokedShadow) || (open !== null && isReserved(view, open.path))) return;
+      const keepsRow = !isExpired || this.#isContested(lease);
+      if (keepsRow && open === null && !isRevokedShadow) return;
       const path = open?.path ?? lease.path;
       try {
-        await proposer.propose(SYSTEM, { kind: "revokeLease", fileId, path, keepsRow: !isExpired });
+        await proposer.propose(SYSTEM, { kind: "revokeLease", fileId, path, keepsRow });
       } catch (error) {
         if (leaseOf(view, fileId) === null) return; // its holder was faster
         throw error;

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { fileIdOfBlock } from "../../../common/ids.ts";
 import { at, CREATE_FILE, STATUS } from "../../namespace/master_fixture.ts";
 import { COMPLETE, createMaster, REMOVE, rejects, root } from "../ufs_fixture.ts";
+import { SILENT_MS } from "./lease_keeper.ts";
 
 const PATH = at("/d/f");
 const OVERWRITE = { ...CREATE_FILE, isOverwrite: true };
@@ -82,3 +83,24 @@ test("the only lease at a path is not lent to another host, nor for another crea
   await rejects(fileSystem.completeFile(from("a:2"), PATH, other), "NOT_FOUND");
   await fileSystem.completeFile(from("a:2"), PATH, COMPLETE);
 });
+
+for (const host of ["a", "b"])
+  for (const event of ["a failover two days later", "both have reconnected", "a third was refused"])
+    test(`a displaced writer stays out of the file of host ${host} after ${event}`, async () => {
+      const first = createMaster();
+      const connection = { leftMs: first.world.clock.monotonicMs() };
+      await first.fileSystem.createFile({ ...from("a:1"), client: connection }, PATH, CREATE_FILE);
+      const client = event.startsWith("both") ? connection : { leftMs: null };
+      await first.fileSystem.createFile({ ...from(`${host}:2`), client }, PATH, OVERWRITE);
+      let { fileSystem } = first;
+      if (event.includes("third"))
+        await rejects(fileSystem.createFile(from("a:3"), PATH, CREATE_FILE), "ALREADY_EXISTS");
+      if (event.includes("failover")) {
+        first.world.pass(2 * SILENT_MS);
+        await new Promise(setImmediate);
+        ({ fileSystem } = first.takeOver());
+      }
+      await rejects(fileSystem.newBlockId(from("a:4"), PATH), "NOT_FOUND");
+      await rejects(fileSystem.completeFile(from("a:4"), PATH, COMPLETE), "NOT_FOUND");
+      assert.equal((await fileSystem.getStatus(root, PATH, STATUS)).isCompleted, false);
+    });
