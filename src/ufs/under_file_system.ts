@@ -123,6 +123,8 @@ export type UfsMoving = UfsReplacing &
     readonly kind?: "file" | "directory";
     /** True: no earlier attempt has left anything at the new name. Default: false. */
     readonly isFirst?: boolean | undefined;
+    /** True: after any failure, the partial copy of a directory is deleted. Default: false. */
+    readonly isLast?: boolean | undefined;
     /**
      * True: `confirm` compares what is replaced, so a copy must replace no later version.
      * Default: false.
@@ -171,6 +173,8 @@ export type UfsVersion = {
   readonly lengthBytes: number;
   /** Left out when the fingerprint does not depend on it. */
   readonly lastModifiedMs?: number;
+  /** How far the store's clock is ahead of this host's, if its answer tells. */
+  readonly aheadMs?: number;
 };
 
 export type PinnedVersion = Pick<UfsVersion, "fingerprint" | "lengthBytes">;

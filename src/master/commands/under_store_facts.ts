@@ -26,6 +26,7 @@ import { asksForCopies } from "../model/replication_index.ts";
 import { reserves } from "../model/rules.ts";
 import { pathOfUfs } from "../model/store_paths.ts";
 import { NO_VERSIONS, type StoreVersion } from "../model/store_version.ts";
+import { keepsStoredTimes, noteStored } from "../model/stored_times.ts";
 import {
   type ChangeContext,
   type CheckContext,
@@ -33,6 +34,7 @@ import {
   invalid,
   NOTHING,
   type Outcome,
+  ufsPathOf,
   withTimes,
 } from "./context.ts";
 import { bringToUfs, newTemporary, putInUfs } from "./create.ts";
@@ -135,8 +137,10 @@ function bringIn(
   if (!holds) return { value: { kind: "loaded", isApplied: false }, intentIds: [] };
   const former = takeOut(directory.id);
   if (command.facts.length > 0) ensureInUfs(context, chain, false);
+  const keepsTime = keepsStoredTimes(editor.view, ufsPathOf(editor, directory.id));
+  const how = { blockSizeBytes: command.blockSizeBytes, keepsTime };
   for (const fact of command.facts)
-    loadChild(context, directory.id, fact, command.blockSizeBytes, former.get(fact.name));
+    loadChild(context, directory.id, fact, how, former.get(fact.name));
   if (command.isListed) editor.put({ ...editor.directory(directory.id), isListed: true });
   return { value: { kind: "loaded", isApplied: true }, intentIds: [] };
 }
@@ -167,7 +171,7 @@ function loadChild(
   { editor }: ChangeContext,
   parentId: InodeId,
   fact: UfsFact,
-  blockSizeBytes: number,
+  { blockSizeBytes, keepsTime }: { readonly blockSizeBytes: number; readonly keepsTime: boolean },
   former: Inode | undefined,
 ): void {
   const known = editor.view.child(parentId, fact.name);
@@ -194,6 +198,8 @@ function loadChild(
   const child = { ...found, isPinned, media, replicationMin, replicationMax, mode, acl };
   const isVersion = former?.kind === "file" && child.kind === "file" && editor.view.rules() >= 12;
   if (isVersion) child.extras = { ...succeeding(former, child).extras, externalId: child.id };
+  if (keepsTime && !fact.isDirectory)
+    child.extras = { ...child.extras, storedMs: fact.lastModifiedMs };
   editor.link(parentId, child, null);
   if (child.isPinned) editor.notePin(child);
   if (asksForCopies(child)) editor.noteCopies(child);
@@ -357,7 +363,7 @@ export function fileMoved(
 
 export function fileSettled(
   context: ChangeContext,
-  { fileId, tempUfsPath }: Extract<IntentAction, { kind: "commitFile" }>,
+  { fileId, tempUfsPath, ufsPath }: Extract<IntentAction, { kind: "commitFile" }>,
   { refusal, ufsFingerprint }: IntentOutcome,
 ): void {
   const { editor, timeMs } = context;
@@ -375,6 +381,7 @@ export function fileSettled(
   if (refusal === null) {
     editor.removePersist(fileId);
     putInUfs(context, { ...file, persistence: "PERSISTED", ufsFingerprint, replaces: NO_VERSIONS });
+    noteStored(editor, ufsPath, timeMs);
     return;
   }
   // Only workers have the data, and may drop it once the file no longer waits. So it waits, and is

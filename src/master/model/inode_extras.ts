@@ -20,6 +20,8 @@ const FIELDS = {
   externalId: [5, inodeId],
   /** Until a rewrite is published: the identity of the file that its writer may write. */
   rewrites: [6, inodeId],
+  /** See stored_times.ts. */
+  storedMs: [7, uint],
   /** The type of a file that is not a regular one. */
   special: [12, special],
   /** The setuid, setgid and sticky bits. */

@@ -30,6 +30,7 @@ import { mountedStores } from "../leader/mounts/mounted_stores.ts";
 import { type Prepare, Proposer } from "../leader/proposer.ts";
 import { Reclaimer } from "../leader/reclaimer.ts";
 import { Sessions } from "../leader/sessions/sessions.ts";
+import { moveDisplaced } from "../leader/store_ops/displaced_directories.ts";
 import { StoreChanges } from "../leader/store_ops/store_changes.ts";
 import { UfsIntents } from "../leader/store_ops/ufs_intents.ts";
 import { UnseenFiles } from "../leader/store_ops/unseen_files.ts";
@@ -170,6 +171,12 @@ class JournaledFileSystemMaster implements FileSystemMaster {
     const leases = new LeaseKeeper({ journal, state, proposer, ufs, world, onEvent });
     const intents = new UfsIntents({
       inlineOf: (fileId) => leases.inlineOf(fileId),
+      onBlocked: (fileId, refusal) =>
+        moveDisplaced(
+          { state, ufs, loader: this.#loader, fileSystem: this, onEvent },
+          fileId,
+          refusal,
+        ),
       ...{ state, proposer, ufs, patience, world, onEvent, onJournaled },
     });
     this.#intents = intents;

@@ -115,6 +115,8 @@ export const COMMANDS: CommandTable = {
   }),
   dropChanges: settling(false, {
     summary: "Drops changes that under stores refused or have not made yet.",
-    left: "the change no longer exists",
+    left:
+      "the change no longer exists, or its under store has yet to show how far it got; " +
+      "see `fsadmin report changes`, and unmount a store that is gone for good",
   }),
 };

@@ -338,7 +338,7 @@ export const MANUALS: Readonly<Record<string, Manual>> = {
   },
   "fsadmin dropChanges": {
     description: [
-      "The under store is not changed. Changes that were waiting for an unreachable store release their paths, which stay as they were in the namespace.",
+      "A waiting change is attempted once more, and then releases its paths, which stay as they were. A rename that may have reached the store is completed or undone as soon as that responds. If the store is gone for good, unmount it afterwards.",
     ],
     examples: [["fsadmin dropChanges 17", "drops the change with this number in the report"]],
     seeAlso: ["fsadmin report", "fsadmin retryChanges"],

@@ -71,6 +71,8 @@ export type S3Object = S3ListedObject & {
   readonly formerEtags: readonly string[];
   /** Also those that a later write may have outdated. Only for a rename to find its own copies. */
   readonly notedEtags: readonly string[];
+  /** See UfsVersion. */
+  readonly aheadMs?: number;
   /** The hold that forbids its removal, if the store tells it: "a lease", for example. */
   readonly heldBy?: string | undefined;
   /** Whether reads give other bytes than those that are stored, such as unpacked ones. */
@@ -133,13 +135,15 @@ export class S3Bucket {
 
   /** Data of an object. Null when the object or the bucket is missing: S3 does not say which. */
   async head(key: string): Promise<S3Object | null> {
-    const head = this.#call(`look at ${this.#at(key)}`, async ({ sdk, client }) => {
-      const found = await client.send(new sdk.HeadObjectCommand(this.#key(key)));
+    const head = this.#call(`look at ${this.#at(key)}`, async (loaded) => {
+      const askedMs = Date.now();
+      const { found, nowMs } = await lookAt(loaded, this.#key(key));
       const mayBeFolder = found.VersionId === "null" && found.ContentLength === 0;
       if (mayBeFolder && !key.endsWith("/") && (await isFolderOnly(this, key))) return null;
       return {
         lengthBytes: found.ContentLength ?? 0,
         lastModifiedMs: found.LastModified?.getTime() ?? 0,
+        aheadMs: Math.max(0, nowMs - askedMs),
         etag: bare(found.ETag),
         maker: found.Metadata?.[MAKER] ?? null,
         isRecoded: found.ContentLength === undefined,

@@ -22,7 +22,7 @@ import type { ObjectBucket, S3Object } from "./s3_client.ts";
 import { exists, folderOf, IN_THE_WAY, nameOf, prefixOf, requireFitting } from "./s3_keys.ts";
 import { versionOf } from "./s3_known.ts";
 import { isAfter, type ListedKey, OrderedKeys } from "./s3_listing.ts";
-import { MOVES_MAX, type S3Mover } from "./s3_move.ts";
+import { lacksMarkOf, MOVES_MAX, type S3Mover } from "./s3_move.ts";
 import type { S3Remover } from "./s3_remover.ts";
 import { OriginalChanged } from "./s3_repeats.ts";
 import {
@@ -132,7 +132,7 @@ export class S3DirectoryRename {
    * writes into the new directory: all files have their old names then; UNAVAILABLE when some have
    * not
    */
-  async run(isNew: boolean): Promise<void> {
+  async run(isNew: boolean, isLast: boolean): Promise<void> {
     if (isNew && this.#isMarked) await this.#disownCopies();
     this.#sparesNew = this.#isMarked;
     let isCopied = false;
@@ -141,7 +141,9 @@ export class S3DirectoryRename {
       isCopied = true;
       await this.#removeCopied();
     } catch (error) {
-      if (isRefusal(error)) await this.#undo(error, isCopied);
+      // The copies must stay if a delete of originals may still be on its way.
+      const givesUp = isLast && !isCopied && !this.#isMarked && isRockpoolError(error);
+      if (isRefusal(error) || givesUp) await this.#undo(error, isCopied);
       throw error;
     }
     await this.forget();
@@ -375,7 +377,10 @@ export class S3DirectoryRename {
   /** Whether an object is a copy of some version of `key` that this rename has made. */
   async #isOlderCopy(copy: S3Object, key: string): Promise<boolean> {
     const { etag, formerEtags, lengthBytes } = copy;
-    if (etag === "") return this.#isAsOriginal(copy, key);
+    const original = await this.#bucket.head(key);
+    const isAsOriginal = () => original !== null && this.#hasSameBytes(copy, original, key);
+    if (lacksMarkOf(copy, original)) return false;
+    if (etag === "") return isAsOriginal();
     const versions = [etag, ...formerEtags].map((one) => ({ key, etag: one, lengthBytes }));
     if (versions.some((one) => this.#copied.has(one))) return true;
     this.#noted ??= this.#readNotes();
@@ -386,16 +391,9 @@ export class S3DirectoryRename {
     // A file that was put into the folder behind a gateway has no etag, but its copy has one.
     const untagged = { key, etag: "", lengthBytes };
     const mayBeCopy = mayLackNote || this.#copied.has(untagged) || noted.has(untagged);
-    if (mayBeCopy) return this.#isAsOriginal(copy, key);
+    if (mayBeCopy) return isAsOriginal();
     // A first copy may lack its metadata, but its original is noted before it is made.
-    const original = this.#isBegun ? await this.#bucket.head(key) : null;
-    if (original === null || !noted.has({ ...original, key })) return false;
-    return this.#hasSameBytes(copy, original, key);
-  }
-
-  async #isAsOriginal(copy: S3Object, key: string): Promise<boolean> {
-    const original = await this.#bucket.head(key);
-    return original !== null && this.#hasSameBytes(copy, original, key);
+    return this.#isBegun && original !== null && noted.has({ ...original, key }) && isAsOriginal();
   }
 
   /** @param key of the original */

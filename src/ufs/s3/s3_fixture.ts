@@ -328,7 +328,7 @@ export class FakeS3 {
       const notes = isKept ? (copied.notes ?? {}) : notesIn(request.headers);
       this.objects.set(key, {
         bytes,
-        maker: this.keepsMetadata ? maker : undefined,
+        maker: this.keepsMetadata ? (isKept ? copied.maker : maker) : undefined,
         notes: this.keepsMetadata ? notes : {},
         modifiedMs: this.nowMs,
       });

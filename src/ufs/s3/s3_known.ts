@@ -18,9 +18,13 @@ export function versionOf({
   formerEtags,
   lengthBytes,
   lastModifiedMs,
-}: Pick<S3Object, "etag" | "formerEtags" | "lengthBytes" | "lastModifiedMs">): UfsVersion {
+  aheadMs = 0,
+}: Pick<
+  S3Object,
+  "etag" | "formerEtags" | "lengthBytes" | "lastModifiedMs" | "aheadMs"
+>): UfsVersion {
   const version = { fingerprint: etag, formerFingerprints: formerEtags, stem: etag };
-  return { ...version, lengthBytes, lastModifiedMs };
+  return { ...version, lengthBytes, lastModifiedMs, aheadMs };
 }
 
 /** "directory": the empty object that stands for a directory. Null: not known. */

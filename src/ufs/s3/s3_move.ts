@@ -39,6 +39,16 @@ function seemsCopyOf(copy: S3Object, { lengthBytes, etag, maker }: S3Object): bo
   return copy.etag === etag || copy.notedEtags.includes(etag) || isMadeAlike;
 }
 
+type Compared = ListedKey & Partial<Pick<S3Object, "maker">>;
+
+/** Rockpool marks what it writes, and a copy keeps that mark. Listings do not show it. */
+export function lacksMarkOf(
+  copy: Pick<Compared, "maker">,
+  original: Pick<Compared, "maker"> | null,
+): boolean {
+  return copy.maker === null && original?.maker != null;
+}
+
 function nullIfChanged(error: unknown): null {
   if (error instanceof OriginalChanged) return null;
   throw error;
@@ -104,8 +114,8 @@ export class S3Mover {
    * edit objects, and the first copy in a store may lack its note. So the bytes decide where the
    * etags differ.
    */
-  async isCopyOf(copy: ListedKey, original: ListedKey): Promise<boolean> {
-    if (copy.lengthBytes !== original.lengthBytes) return false;
+  async isCopyOf(copy: Compared, original: Compared): Promise<boolean> {
+    if (copy.lengthBytes !== original.lengthBytes || lacksMarkOf(copy, original)) return false;
     if (hasSameEtag(copy, original)) return true;
     try {
       for (let first = 0; first < copy.lengthBytes; first += COMPARED_BYTES) {
@@ -189,7 +199,7 @@ export class S3Mover {
    * Accepts an object at the new name if it is the copy, made by a call whose answer was lost.
    * @returns its etag
    */
-  async #requireCopy(from: string, source: S3Object | null, there: ListedKey): Promise<string> {
+  async #requireCopy(from: string, source: S3Object | null, there: Compared): Promise<string> {
     // Another leader may be moving the same: it has made the copy, and removed the original.
     if (source === null) throw new RockpoolError("NOT_FOUND", `/${from} is gone`, "");
     if (await this.isCopyOf(there, { ...source, key: from })) return there.etag;

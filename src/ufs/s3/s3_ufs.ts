@@ -518,16 +518,11 @@ export class S3UnderFileSystem implements UnderFileSystem {
     from: string,
     to: string,
     rename: S3DirectoryRename,
-    { isFirst = false, kind, confirm }: UfsMoving,
+    { isFirst = false, isLast = false, confirm }: UfsMoving,
   ): Promise<void> {
     const isBegun = await rename.isBegun();
     if (!(await this.#isDirectory(from))) {
       if (isBegun) return rename.forget();
-      // Only a file of others has the name, so there is nothing to move.
-      if (kind === "directory" && (await this.#bucket.head(from)) !== null) {
-        await this.#requireNoFile(`/${to}`, to);
-        return this.#requirePlace(`/${to}`, to);
-      }
       throw new RockpoolError(
         "NOT_FOUND",
         `/${from} does not exist in the under store ${this.#bucket.uri}`,
@@ -538,7 +533,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     if (!isBegun) await this.#requirePlace(`/${to}`, to);
     if (!isBegun && (await this.#bucket.renameDirectory?.(from, to, confirm))) return;
     // A rename that removes its originals has made the new directory.
-    await rename.run(isFirst || (isBegun && !(await this.#isDirectory(to))));
+    await rename.run(isFirst || (isBegun && !(await this.#isDirectory(to))), isLast);
   }
 
   /**

@@ -102,10 +102,12 @@ function restated(names: Handover, moved: FileInode, left: FileInode): [FileInod
   const { primary, heir } = names;
   if (movesStoredFile(names)) return [moved, left];
   if (!areBothPersisted(names)) return [{ ...moved, replaces: versionsInStore(heir) }, left];
-  return [
-    { ...moved, ufsFingerprint: heir.ufsFingerprint },
-    { ...left, ufsFingerprint: primary.ufsFingerprint, persistence: "PERSISTED", isInUfs: true },
-  ];
+  const storedAs = (file: FileInode, { ufsFingerprint, extras }: FileInode) =>
+    withExtras<FileInode>(
+      { ...file, ufsFingerprint, persistence: "PERSISTED", isInUfs: true },
+      { storedMs: extras?.storedMs },
+    );
+  return [storedAs(moved, heir), storedAs(left, primary)];
 }
 
 export function handOver(context: ChangeContext, names: Handover | null): Outcome {

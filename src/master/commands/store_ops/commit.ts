@@ -3,6 +3,7 @@
  * store has now. Pure.
  * @module
  */
+
 import { isRockpoolError } from "../../../common/errors.ts";
 import type { Command, CommandOf, IntentOutcome } from "../../model/command.ts";
 import type { NamespaceEditor } from "../../model/inode_editor.ts";
@@ -11,6 +12,7 @@ import { type HeldEntry, type IntentRow, isMove } from "../../model/intent.ts";
 import { keepRefusal } from "../../model/past_refusals.ts";
 import { reserves } from "../../model/rules.ts";
 import { inodeAt, pathOfUfs } from "../../model/store_paths.ts";
+import { noteStored } from "../../model/stored_times.ts";
 import {
   type ChangeContext,
   type CheckContext,
@@ -55,7 +57,9 @@ function resolveHeld(context: ChangeContext, row: HoldingRow, outcome: Resolutio
   const refusal = isDone ? commit(context, outcome, row.held, check) : outcome.refusal;
   if (refusal !== null || conflict !== null) distrustAround(editor, row.held);
   if (refusal === null) {
-    if (isMove(row.action)) fileMoved(editor, editor.view.currentId(row.action.inodeId), outcome);
+    const { action } = row;
+    if (isMove(action)) fileMoved(editor, editor.view.currentId(action.inodeId), outcome);
+    noteStored(editor, isMove(action) ? action.toUfsPath : action.ufsPath, context.timeMs);
   } else if (conflict === "stale" || conflict === "withdrawn") {
     // Nothing has happened, so the same operation may be attempted again.
     replaceResult(editor, row.held.entry, null);

@@ -16,7 +16,7 @@ import { nameOf, type Path } from "../../../common/path.ts";
 import type { DirectoryInode } from "../../model/inode.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
 import { trimUfsUri, ufsParentOf } from "../../model/mount_table.ts";
-import { GIVEN_UP } from "../store_ops/ufs_intents.ts";
+import { GIVEN_UP } from "../store_ops/store_attempt.ts";
 
 /** Directories that are remembered; the first ones are forgotten for later ones. */
 const DIRECTORIES_MAX = 10_000;

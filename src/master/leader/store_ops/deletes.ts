@@ -10,11 +10,12 @@ import { LIST_BATCH } from "../../../common/limits.ts";
 import type { KnownDirectory } from "../../../ufs/known_tree.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
-import { othersStay } from "../../../ufs/under_file_system.ts";
+import { othersStay, type UfsVersion } from "../../../ufs/under_file_system.ts";
 import type { CommandOf } from "../../model/command.ts";
 import type { ActionOf } from "../../model/intent.ts";
 import { isTemporary } from "../../model/mount_table.ts";
 import { inodeAt } from "../../model/store_paths.ts";
+import { isRewritten } from "../../model/stored_times.ts";
 import { knownIn } from "./known_files.ts";
 import { isOneOf } from "./known_version.ts";
 import type { Attempt } from "./store_attempt.ts";
@@ -25,13 +26,17 @@ type Delete = ActionOf<"remove" | "removeKnown" | "removeVersions">;
 const noFile = () => false;
 
 export async function deleteFrom(attempt: Attempt, action: Delete): Promise<void> {
-  const { store, view, confirm } = attempt;
+  const { store, view, confirm, isExpiry = false } = attempt;
   const path = pathWithinStore(action.ufsPath);
   if (action.kind === "removeVersions") {
-    const takesOpen = attempt.isByUser === true && inodeAt(view, action.ufsPath)?.isInUfs === true;
-    await store.remove(path, false, { confirm, isMeant: isOneOf(action.versions), takesOpen });
+    const file = () => inodeAt(view, action.ufsPath);
+    const takesOpen = attempt.isByUser === true && file()?.isInUfs === true;
+    const isKnown = isOneOf(action.versions);
+    const isMeant = (found: UfsVersion) =>
+      isKnown(found) && !(isExpiry && isRewritten(view, file(), found));
+    await store.remove(path, false, { confirm, isMeant, takesOpen });
   } else if (action.kind === "removeKnown") {
-    const known = knownIn(view, action.directoryId, { isExact: true });
+    const known = knownIn(view, action.directoryId, { isExact: true, isExpiry });
     const left = await store.removeKnown(path, { ...known, confirm });
     if (left !== null) throw othersStay(left, `the rest of ${path} is removed`);
   } else if (action.isRecursive) {

@@ -7,12 +7,14 @@ import { dateOf } from "../../../common/dated_version.ts";
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { type InodeId, isFileId } from "../../../common/ids.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
+import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import { nameTaken } from "../../../ufs/under_file_system.ts";
 import type { ActionOf } from "../../model/intent.ts";
 import { isOneOf } from "./known_version.ts";
 import {
   type Attempt,
+  GIVEN_UP,
   hasAnyOf,
   isAnyOf,
   isBucket,
@@ -31,9 +33,43 @@ const SEARCHED_MAX = 100;
 /** @returns the new fingerprint of a known version; "" if it has none */
 export async function move(attempt: Attempt, action: Move): Promise<string> {
   if (action.fromUfsPath === action.toUfsPath) return "";
-  if (isFileId(action.inodeId)) return moveFile(attempt, action);
-  await moveDirectory(attempt, action);
-  return "";
+  try {
+    if (isFileId(action.inodeId)) return await moveFile(attempt, action);
+    await moveDirectory(attempt, action);
+    return "";
+  } catch (error) {
+    if (attempt.isDropped !== true || attempt.isInDoubt !== true || isFinal(error)) throw error;
+    const name = await completeName(attempt, action).catch(() => null); // reported as `error`
+    if (name === "new") return "";
+    throw name === "old" ? GIVEN_UP : error;
+  }
+}
+
+/** The name under which the store has all files of an interrupted rename; null for neither. */
+async function completeName(attempt: Attempt, action: Move): Promise<"old" | "new" | null> {
+  const { inodeId, fromUfsPath: from, toUfsPath: to, source, target } = action;
+  if (!isFileId(inodeId)) {
+    if (isBucket(attempt) && (await hasAllOf(attempt, to, from))) return "new";
+    return (await hasAllOf(attempt, from, to)) ? "old" : null;
+  }
+  if ((await hasAnyOf(attempt, source, to)) && !(await hasAnyOf(attempt, target, to))) return "new";
+  return (await statusAt(attempt, from)) === null ? null : "old";
+}
+
+/** Whether a directory exists, and has each entry of another tree by name and length. */
+async function hasAllOf(attempt: Attempt, ufsPath: string, other: string): Promise<boolean> {
+  const entries = await attempt.store.list(pathWithinStore(ufsPath));
+  if (entries === null) return false;
+  const lengths = new Map(entries.map(({ name, lengthBytes }) => [name, lengthBytes]));
+  for (const { name, isDirectory, lengthBytes } of (await attempt.store.list(
+    pathWithinStore(other),
+  )) ?? []) {
+    const isThere = isDirectory
+      ? await hasAllOf(attempt, `${ufsPath}/${name}`, `${other}/${name}`)
+      : lengths.get(name) === lengthBytes;
+    if (!isThere) return false;
+  }
+  return true;
 }
 
 async function moveFile(attempt: Attempt, action: Move): Promise<string> {
@@ -101,7 +137,11 @@ async function moveDirectory(attempt: Attempt, action: Move): Promise<void> {
       "Remove the versions of removed files there, or move the files one by one",
     );
   if ((await statusAt(attempt, toUfsPath)) !== null) {
-    if (attempt.mayBeDone || (sample === null ? !isFile : await isSampleMoved())) return;
+    if (
+      attempt.mayBeDone ||
+      (await (sample === null ? isMissing(attempt, fromUfsPath) : isSampleMoved()))
+    )
+      return;
     throw nameTaken(toUfsPath);
   }
   if (sample !== null) throw sourceGone(action);

@@ -33,10 +33,14 @@ test("the rename of a directory leaves an object of its name", async () => {
   assert.deepEqual(s3.texts, { d: "theirs", "e/f": "ours", g: "ours" });
 });
 
-test("so it does when the directory is gone", async () => {
+test("it fails when the directory is gone", async () => {
   const fileSystem = await withObjectOverDirectory();
   s3.objects.delete("d/f");
-  await fileSystem.rename(root, at("/d"), at("/e"), TO_FREE);
+  await rejects(
+    fileSystem.rename(root, at("/d"), at("/e"), TO_FREE),
+    "FAILED_PRECONDITION",
+    /is gone/,
+  );
   assert.deepEqual(s3.texts, { d: "theirs", g: "ours" });
 });
 

@@ -3,7 +3,7 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../common/errors.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import { TEMPORARY_PREFIX } from "../../../ufs/under_file_system.ts";
@@ -19,7 +19,7 @@ import {
   isAnyOf,
   isBucket,
   type Journal,
-  renameOver,
+  nameHidden,
   requireStore,
   retryIfMissing,
   statusAt,
@@ -50,14 +50,7 @@ async function giveName(
   const target = replacedBy(attempt, action);
   const known = { ufsFingerprint, lengthBytes };
   const rename = { fromUfsPath: tempUfsPath, toUfsPath: ufsPath, target };
-  const moved = await renameOver(attempt, rename, "file").catch(async (error: unknown) => {
-    // An external file with the same bytes may have the same ETag.
-    if (!attempt.mayBeDone && isRockpoolError(error, "ALREADY_EXISTS")) throw error;
-    // A bucket may take the copy and refuse to delete the temporary file, which is hidden.
-    const mayBeNamed = isFinal(error) && known.ufsFingerprint !== "";
-    if (mayBeNamed && (await hasAnyOf(attempt, [known], ufsPath))) return null;
-    throw error;
-  });
+  const moved = await nameHidden(attempt, rename, known);
   const ours = { lengthBytes, ufsFingerprint: moved?.copy?.fingerprint ?? known.ufsFingerprint };
   // Buckets keep no owners or modes.
   if (moved?.copy !== undefined && isBucket(attempt)) return ours.ufsFingerprint;

@@ -5,7 +5,6 @@
 import { RockpoolError } from "../../../common/errors.ts";
 import { parseStagingPath, type StagedObject } from "../../../common/staging.ts";
 import { notStaged } from "../../../common/written_file_error.ts";
-import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus } from "../../../ufs/under_file_system.ts";
 import type { ActionOf } from "../../model/intent.ts";
@@ -14,8 +13,7 @@ import {
   type Attempt,
   applyAttributes,
   isAnyOf,
-  isBucket,
-  renameOver,
+  nameHidden,
   requireStore,
   statusAt,
 } from "./store_attempt.ts";
@@ -85,20 +83,10 @@ async function rename(attempt: Attempt, action: Publish, fromUfsPath: string, fo
     group: found.group === action.group ? null : action.group,
     mode: found.mode === action.mode ? null : action.mode,
   });
-  try {
-    const moved = await renameOver(attempt, { fromUfsPath, toUfsPath, target }, "file");
-    return moved && (moved.copy?.fingerprint ?? found.fingerprint);
-  } catch (error) {
-    // A bucket may take the copy and refuse to delete the staged object, which is hidden.
-    const mayBeNamed =
-      isFinal(error) &&
-      (attempt.mayBeDone || (isBucket(attempt) && error.status !== "ALREADY_EXISTS"));
-    const published = mayBeNamed
-      ? await publishedAlready(attempt, action, found.fingerprint)
-      : null;
-    if (published === null) throw error;
-    return published;
-  }
+  const own = { ufsFingerprint: found.fingerprint, lengthBytes: found.lengthBytes };
+  const moved = await nameHidden(attempt, { fromUfsPath, toUfsPath, target }, own);
+  if (moved === null) return publishedAlready(attempt, action, found.fingerprint);
+  return moved.copy?.fingerprint ?? found.fingerprint;
 }
 
 async function publishedAlready(attempt: Attempt, action: Publish, ufsFingerprint: string) {

@@ -23,6 +23,12 @@ import { OF_OBJECTS } from "../sync/ufs_facts.ts";
 import { isOneOf } from "./known_version.ts";
 import { isVersionAt } from "./stored_version.ts";
 
+export const GIVEN_UP = new RockpoolError(
+  "FAILED_PRECONDITION",
+  "An administrator dropped this change before the under store made it",
+  "Repeat the operation when the under store works",
+);
+
 export type Versions = readonly StoreVersion[];
 
 /** Records a step of an attempt. Its failure leads to a retry. */
@@ -38,6 +44,10 @@ export type Attempt = {
   readonly mayBeDone: boolean;
   /** Whether a user has named the path. Default: false. */
   readonly isByUser?: boolean;
+  /** Whether a TTL has asked for the change. Default: false. */
+  readonly isExpiry?: boolean;
+  /** Whether an administrator wants no further attempt. Default: false. */
+  readonly isDropped?: boolean;
   /** A held command depends on a request that may have been sent. Default: false. */
   readonly isInDoubt?: boolean;
   /** When the intent was journaled. */
@@ -132,6 +142,7 @@ export async function renameOver(
     confirmStep: confirm,
     kind,
     isFirst: !mayBeDone,
+    isLast: attempt.isDropped,
     onCopied,
     onCopiedBelow,
   };
@@ -139,9 +150,29 @@ export async function renameOver(
     await store.rename(pathWithinStore(fromUfsPath), pathWithinStore(toUfsPath), options);
     return moved;
   } catch (error) {
+    const lacksDirectory = kind === "directory" && isRockpoolError(error, "NOT_FOUND");
+    if (lacksDirectory && (await statusAt(attempt, fromUfsPath))?.isDirectory === false)
+      return null;
     const mayLackSource = MAY_LACK_SOURCE.some((status) => isRockpoolError(error, status));
     if (mayLackSource && (await isMissing(attempt, fromUfsPath))) return null;
     return retryIfMissing(error);
+  }
+}
+
+/**
+ * Gives a hidden file, which a worker or the leader has written in the version `own`, its name.
+ * @returns as `renameOver`; also null when it had the name before the store refused a step
+ */
+export async function nameHidden(attempt: Attempt, rename: Rename, own: StoreVersion) {
+  try {
+    return await renameOver(attempt, rename, "file");
+  } catch (error) {
+    if (!isFinal(error) || own.ufsFingerprint === "") throw error;
+    // Equal bytes have equal ETags, so only a bucket's driver can tell whose object is in the way.
+    const mayBeNamed =
+      error.status !== "ALREADY_EXISTS" || (attempt.mayBeDone && !isBucket(attempt));
+    if (mayBeNamed && (await hasAnyOf(attempt, [own], rename.toUfsPath))) return null;
+    throw error;
   }
 }
 

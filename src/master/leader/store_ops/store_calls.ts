@@ -61,7 +61,8 @@ export async function execute(
     const fingerprint =
       (await carryOut({ onCopiedBelow: copies?.note, ...attempt, confirm }, action, journal)) ?? "";
     for (const command of copies?.commands() ?? []) await journal(command);
-    return { refusal: null, conflict: null, ufsFingerprint: fingerprint.slice(0, LINE_MAX) };
+    const conflict = attempt.isDropped === true ? "uncertain" : null; // originals may be left
+    return { refusal: null, conflict, ufsFingerprint: fingerprint.slice(0, LINE_MAX) };
   } catch (refusal) {
     if (isRockpoolError(refusal) && refusal.reason === "RESEND")
       return { refusal, conflict: "stale", ufsFingerprint: "" };

@@ -110,13 +110,14 @@ export class StoreChanges {
     return isHarmless && isStillWanted(view, view.mounts(), row);
   }
 
-  /** @returns false when the change is not pending, or succeeded after all */
+  /** @returns false when the change is not pending, succeeded after all, or is still in doubt */
   async #giveUp(id: number): Promise<boolean> {
     if (!this.#intents.giveUp(id)) return false;
     try {
       await this.#intents.wait([id]);
       return false;
     } catch (error) {
+      if (this.#intents.failing().some((one) => one.id === id)) return false;
       if (isRockpoolError(error, "UNAVAILABLE")) throw error;
       return true;
     }

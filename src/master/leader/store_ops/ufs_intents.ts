@@ -13,6 +13,7 @@
 
 import { backoffMs } from "../../../common/backoff.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
+import type { InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import type { UfsRegistry } from "../../../ufs/ufs_uri.ts";
@@ -30,7 +31,7 @@ import type { NamespaceEvent } from "../master_event.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { type Proposer, SYSTEM } from "../proposer.ts";
 import type { StorePatience } from "../sync/store_patience.ts";
-import type { Attempt } from "./store_attempt.ts";
+import { type Attempt, GIVEN_UP } from "./store_attempt.ts";
 import { execute, type StoreOutcome } from "./store_calls.ts";
 
 /** Concurrent calls to one mounted store; more would only queue in the thread pool or the store. */
@@ -47,12 +48,6 @@ const SILENCES_MAX = 4;
 /** Maximum number of outcomes in one journal entry. */
 const OUTCOMES_MAX = 1000;
 
-export const GIVEN_UP = new RockpoolError(
-  "FAILED_PRECONDITION",
-  "An administrator dropped this change before the under store made it",
-  "Repeat the operation when the under store works",
-);
-
 type Parts = {
   readonly state: MasterState;
   readonly proposer: Proposer;
@@ -63,6 +58,8 @@ type Parts = {
   readonly onEvent: (event: NamespaceEvent) => void;
   /** Called when outcomes were journaled, after which removed trees may be deleted. */
   readonly onJournaled: () => void;
+  /** Called when the store has refused to persist a file. */
+  readonly onBlocked: (fileId: InodeId, refusal: RockpoolError) => Promise<void>;
 };
 
 /** An intent whose outcome is not committed yet. */
@@ -305,13 +302,24 @@ export class UfsIntents {
     return true;
   }
 
-  /** Counts a failing intent as refused unless its next attempt succeeds. @returns false if done */
+  /**
+   * Counts a failing intent as refused unless its next attempt succeeds. A rename that may have
+   * reached the store ends only once that shows where the files are (moves.ts).
+   * @returns false if it is done
+   */
   giveUp(id: number): boolean {
     const pending = this.#pending.get(id);
     if (pending === undefined) return false;
     pending.isGivenUp = true;
     this.hurry(id);
     return true;
+  }
+
+  /** Ends the dropped renames of a store that is being unmounted, whatever became of them. */
+  abandon(mountId: number): void {
+    for (const pending of this.#stores.get(mountId) ?? [])
+      if (pending.isGivenUp && pending.outcome === null)
+        this.#end(pending, { refusal: GIVEN_UP, conflict: null, ufsFingerprint: "" });
   }
 
   /** Called in the turn in which their entry was applied. */
@@ -411,6 +419,8 @@ export class UfsIntents {
       madeMs: row.madeMs,
       isInDoubt: row.held !== undefined && !pending.isWithdrawable,
       isByUser: row.held?.isExpiry === false,
+      isExpiry: row.held?.isExpiry === true,
+      isDropped: pending.isGivenUp,
       inlineOf,
     };
     return execute(attempt, { ...row, id }, (command) => proposer.propose(SYSTEM, command));
@@ -419,7 +429,8 @@ export class UfsIntents {
   #failed(pending: Pending, failure: unknown): void {
     const { state, world, onEvent } = this.#parts;
     const { id, action } = pending;
-    const refusal = isFinal(failure) ? failure : pending.isGivenUp ? GIVEN_UP : null;
+    const mayDrop = pending.isGivenUp && (action.kind !== "move" || pending.isWithdrawable);
+    const refusal = isFinal(failure) ? failure : mayDrop ? GIVEN_UP : null;
     if (refusal !== null) {
       const file = action.kind === "commitFile" ? state.view.inode(action.fileId) : null;
       this.#end(pending, { refusal, conflict: null, ufsFingerprint: file?.ufsFingerprint ?? "" });
@@ -449,7 +460,7 @@ export class UfsIntents {
   /** Journals outcomes, one entry at a time; later ones go into the next entry. Never rejects. */
   async #journalOutcomes(): Promise<void> {
     if (this.#isJournaling || this.#ended.size === 0) return;
-    const { proposer, state, world, onEvent, onJournaled } = this.#parts;
+    const { proposer, state, world, onEvent, onJournaled, onBlocked } = this.#parts;
     const { signal } = this.#leadership;
     const batch = [...this.#ended].slice(0, OUTCOMES_MAX);
     const outcomes = batch.map(([{ id }, { refusal, conflict, ufsFingerprint }]) => ({
@@ -473,6 +484,11 @@ export class UfsIntents {
     if (signal.aborted) return;
     this.#isJournaling = false;
     for (const [pending] of batch) this.#forget(pending);
+    for (const [{ action }, { refusal }] of batch)
+      if (action.kind === "commitFile" && refusal !== null)
+        onBlocked(action.fileId, refusal).catch((error: unknown) =>
+          onEvent({ kind: "backgroundFailed", what: describe(action), message: messageOf(error) }),
+        );
     onJournaled();
     this.#pump();
     void this.#journalOutcomes();

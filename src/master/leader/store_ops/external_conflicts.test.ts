@@ -1,0 +1,226 @@
+/** TTLs, persists and dropped renames that meet another state in the store than the known one. */
+import assert from "node:assert/strict";
+import { readFileSync, renameSync, rmSync } from "node:fs";
+import { after, before, beforeEach, test } from "node:test";
+import { RockpoolError } from "../../../common/errors.ts";
+import { FakeS3 } from "../../../ufs/s3/s3_fixture.ts";
+import { S3UnderFileSystem } from "../../../ufs/s3/s3_ufs.ts";
+import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
+import {
+  at,
+  CREATE_FILE,
+  createMasterFixture,
+  type MasterFixture,
+  NO_CHANGE,
+  STATUS,
+  until,
+} from "../../namespace/master_fixture.ts";
+import {
+  COMPLETE,
+  createMaster,
+  ended,
+  list,
+  newFolder,
+  persistNext,
+  rejects,
+  root,
+  type WatchedUfs,
+  writeAsync,
+} from "../ufs_fixture.ts";
+
+const s3 = new FakeS3();
+before(() => s3.start());
+after(() => s3.stop());
+beforeEach(() => s3.reset());
+
+const TO_FREE = { isOverwrite: false };
+const tree = (master: MasterFixture) => list(master, "/", { isRecursive: true });
+const storedFiles = () => Object.keys(s3.texts).filter((key) => !/^\.|\/$/.test(key));
+const untilEvent = ({ events }: MasterFixture, wanted: string) =>
+  until(() => events.some(({ kind }) => kind === wanted));
+
+async function onBucket(...keys: string[]) {
+  const ufs = new S3UnderFileSystem("/", { ...s3.options, attemptsMax: 1 });
+  const master = createMasterFixture({ ufs, rootUfsUri: "s3://bucket" });
+  s3.nowMs = master.world.clock.wallMs();
+  for (const key of keys) s3.put(key, "same");
+  await tree(master);
+  const persist = async () => {
+    const [{ fileId, tempUfsPath } = assert.fail()] = master.persistQueue.pending(1, null);
+    const writer = await ufs.create(pathWithinStore(tempUfsPath), {
+      owner: "",
+      group: "",
+      mode: 0,
+    });
+    await writer.write(Buffer.from("same"));
+    const ufsFingerprint = (await writer.commit()).fingerprint;
+    await master.persistQueue.persisted(fileId, { lengthBytes: 4, ufsFingerprint, tempUfsPath });
+  };
+  const passMinute = () => {
+    s3.nowMs += 60_000;
+    master.world.pass(60_000);
+  };
+  const expire = async (path: string) => {
+    await master.fileSystem.setAttribute(root, at(path), {
+      ...NO_CHANGE,
+      ttlMs: 1,
+      ttlAction: "DELETE",
+    });
+    master.world.pass(1000);
+    await untilEvent(master, "ttlExpired");
+  };
+  return { ...master, persist, passMinute, expire };
+}
+
+for (const origin of ["loaded", "persisted", "renamed", "in a renamed directory"])
+  for (const path of ["/d/f", "/d"])
+    for (const isRewritten of [true, false])
+      test(`the TTL of ${path} ${isRewritten ? "spares an equal rewrite of" : "deletes"} an object that was ${origin}`, async () => {
+        const master = await onBucket("d/g", ...(origin === "persisted" ? [] : ["d/f"]));
+        if (origin === "persisted") await writeAsync(master, "/d/f", [4]);
+        master.passMinute();
+        if (origin === "persisted") await master.persist();
+        else if (origin !== "loaded") {
+          const moved = at(origin === "renamed" ? "/d/f" : "/d");
+          await master.fileSystem.rename(root, moved, at("/e"), TO_FREE);
+          await master.fileSystem.rename(root, at("/e"), moved, TO_FREE);
+        }
+        master.passMinute();
+        if (isRewritten) s3.put("d/f", "same");
+        await master.expire(path);
+        assert.equal(s3.objects.has("d/f"), isRewritten);
+        assert.equal(s3.objects.has("d/g"), path !== "/d");
+        assert.equal((await tree(master)).includes("/d/f"), isRewritten);
+      });
+
+test("a TTL deletes a persisted object although the store's clock is ahead", async (t) => {
+  const master = await onBucket();
+  t.mock.method(Date, "now", master.world.clock.wallMs);
+  s3.nowMs += 120_000;
+  s3.tellsTime = true;
+  await writeAsync(master, "/d/f", [4]);
+  await master.persist();
+  await master.expire("/d");
+  assert.deepEqual(s3.texts, {});
+});
+
+test("a persist does not adopt an equal object that appears during its copy", async () => {
+  const master = await onBucket();
+  await writeAsync(master, "/f", [4]);
+  s3.onAsk = (asked) => (asked === "PUT f" ? s3.put("f", "same") : undefined);
+  await rejects(master.persist(), "ALREADY_EXISTS");
+  await master.fileSystem.remove(root, at("/f"), { isRecursive: false, isAlluxioOnly: false });
+  assert.deepEqual(storedFiles(), ["f"]);
+});
+
+test("a directory gives way to the external file in its place, and its new file is persisted", async () => {
+  const master = createMaster();
+  master.put("d/e/old");
+  await tree(master);
+  const aside = `/d.conflict-${(await master.fileSystem.getStatus(root, at("/d"), STATUS)).id}`;
+  rmSync(`${master.root}/d`, { recursive: true });
+  master.put("d", "theirs");
+  await writeAsync(master, "/d/e/new", [4]);
+  await assert.rejects(persistNext(master, "ours"));
+  await untilEvent(master, "directoryDisplaced");
+  await persistNext(master, "ours");
+  await until(() => master.state.view.walk(at("/d")).missing.length === 0);
+  assert.deepEqual((await tree(master)).sort(), ["/d", aside, `${aside}/e`, `${aside}/e/new`]);
+  assert.equal(readFileSync(`${master.root}/d`, "utf8"), "theirs");
+  assert.equal(readFileSync(`${master.root}${aside}/e/new`, "utf8"), "ours");
+});
+
+test("so does one in a bucket", async () => {
+  const master = await onBucket("d/old");
+  s3.objects.clear();
+  s3.put("d", "theirs");
+  await writeAsync(master, "/d/new", [4]);
+  await assert.rejects(master.persist());
+  await untilEvent(master, "directoryDisplaced");
+  await master.persist();
+  assert.match(storedFiles().join(" "), /^d d\.conflict-\d+\/new$/);
+});
+
+/** @returns the number of changes that remain */
+async function dropFailing({ storeChanges }: MasterFixture): Promise<number> {
+  await until(() => storeChanges.list().length > 0);
+  return (
+    await storeChanges.settle(
+      storeChanges.list().map(({ id }) => id),
+      false,
+    )
+  ).length;
+}
+
+test("dropping a half-moved directory completes its rename", async () => {
+  const master = await onBucket("d/a", "d/b");
+  s3.kept.add("d/a");
+  const renamed = master.fileSystem.rename(root, at("/d"), at("/e"), TO_FREE);
+  await Promise.all([dropFailing(master), renamed]);
+  assert.deepEqual((await tree(master)).sort(), ["/d", "/d/a", "/e", "/e/a", "/e/b"]);
+});
+
+test("dropping a half-copied directory leaves nothing at the new name", async () => {
+  const master = await onBucket("d/a", "d/b");
+  s3.onAsk = (asked) => {
+    s3.fates = [asked === "PUT e/b" ? "busy" : "done"];
+  };
+  const renamed = master.fileSystem.rename(root, at("/d"), at("/e"), TO_FREE);
+  await Promise.all([dropFailing(master), assert.rejects(renamed, /dropped/)]);
+  assert.deepEqual(storedFiles(), ["d/a", "d/b"]);
+});
+
+/** The store makes the next rename, and goes away before it replies. */
+function loseAfterRename(ufs: WatchedUfs): void {
+  const fail = () => Promise.reject(new RockpoolError("UNAVAILABLE", "The store is away"));
+  ufs.rename = async (from, to, options) => {
+    await options?.confirm?.();
+    renameSync(from, to);
+    ufs.before = fail;
+    await fail();
+  };
+}
+
+test("a dropped rename that its store has made is not hidden by the file that it replaced", async () => {
+  const master = createMaster();
+  const { fileSystem, storeChanges, world, ufs } = master;
+  master.put("from", "stored");
+  await fileSystem.createFile(root, at("/to"), CREATE_FILE);
+  await fileSystem.completeFile(root, at("/to"), COMPLETE);
+  loseAfterRename(ufs);
+  const failed = assert.rejects(
+    fileSystem.rename(root, at("/from"), at("/to"), { isOverwrite: true }),
+  );
+  await until(() => storeChanges.list().length > 0);
+  assert.equal(await ended(world, dropFailing(master)), 1);
+  await ended(world, failed);
+  ufs.before = () => {};
+  await ended(
+    world,
+    until(() => storeChanges.pendingCount === 0),
+  );
+  assert.deepEqual(await tree(master), ["/to"]);
+  assert.equal((await fileSystem.getStatus(root, at("/to"), STATUS)).lengthBytes, 6);
+});
+
+test("a store that never returns can be unmounted once its rename is dropped", async () => {
+  const master = createMaster();
+  const { fileSystem, storeChanges, world } = master;
+  const ufsUri = newFolder();
+  master.put("from");
+  renameSync(`${master.root}/from`, `${ufsUri}/from`);
+  await fileSystem.mount(root, at("/m"), {
+    ufsUri,
+    isReadOnly: false,
+    isShared: false,
+    isRemount: false,
+    properties: new Map(),
+  });
+  loseAfterRename(master.stores.get(ufsUri) ?? assert.fail());
+  const failed = assert.rejects(fileSystem.rename(root, at("/m/from"), at("/m/to"), TO_FREE));
+  await until(() => storeChanges.list().length > 0);
+  await rejects(ended(world, fileSystem.unmount(root, at("/m"))), "UNAVAILABLE");
+  await ended(world, Promise.all([dropFailing(master), failed]));
+  await ended(world, fileSystem.unmount(root, at("/m")));
+  assert.equal(storeChanges.pendingCount, 0);
+});
