@@ -49,9 +49,9 @@ export const PLANTED_BUGS = [
   {
     name: "nothingEnds",
     shows: ["I8"],
-    file: "src/master/leader/leader_duties.ts",
-    find: "    this.#parts.ttl.start();\n",
-    replace: "",
+    file: "src/master/namespace/file_system_master.ts",
+    find: "reclaimer, ttl]",
+    replace: "reclaimer]",
   },
   {
     name: "reusedReadId",
@@ -105,9 +105,9 @@ export const PLANTED_BUGS = [
     also: [
       {
         file: "src/master/commands/state_machine.ts",
-        find: "    position = reached;\n    usage = outcome.usage;",
+        find: "    position = reached;\n    usage = counted;",
         replace:
-          "    store.transact((transaction) => transaction.put(POSITION_KEY, positionRow.encode({ schemaVersion: STORE_SCHEMA_VERSION, ...reached })));\n    position = reached;\n    usage = outcome.usage;",
+          "    store.transact((transaction) => transaction.put(POSITION_KEY, positionRow.encode({ schemaVersion: STORE_SCHEMA_VERSION, ...reached })));\n    position = reached;\n    usage = counted;",
       },
     ],
   },
@@ -149,8 +149,8 @@ export const PLANTED_BUGS = [
   {
     name: "readWithoutBarrier",
     file: "src/master/namespace/namespace_reader.ts",
-    find: "    await this.#beginCall();\n    await this.#journal.readBarrier();\n  }",
-    replace: "    await this.#beginCall();\n  }",
+    find: "    await this.#parts.begin();\n    await this.#parts.journal.readBarrier();\n  }",
+    replace: "    await this.#parts.begin();\n  }",
   },
   {
     name: "trimBehindASnapshot",

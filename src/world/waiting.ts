@@ -19,6 +19,18 @@ export async function withTimeLimit<T>(
   }
 }
 
+/** Settles like `work`, or with null after some time. `work` itself goes on. */
+export function orTimeout<T>(timers: Timers, timeMs: number, work: Promise<T>): Promise<T | null> {
+  return new Promise((resolve, reject) => {
+    const timer = timers.after(timeMs, () => resolve(null));
+    work.finally(() => timer.cancel()).then(resolve, reject);
+  });
+}
+
+export function sleep(timers: Timers, timeMs: number): Promise<void> {
+  return new Promise((resolve) => timers.after(timeMs, resolve));
+}
+
 /** An event to wait for. It may already have happened. */
 export class Latch {
   #isOpen = false;

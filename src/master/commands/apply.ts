@@ -8,8 +8,7 @@
  */
 
 import { type ErrorReason, isRockpoolError, type StatusName } from "../../common/errors.ts";
-import { unreachable } from "../../common/invariant.ts";
-import type { Command, JournalEntry } from "../model/command.ts";
+import type { Command, CommandOf, JournalEntry } from "../model/command.ts";
 import { endFirstIntents } from "../model/first_intents.ts";
 import type { ApplyValue } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
@@ -123,234 +122,131 @@ export type ApplyResult =
       readonly reason: ErrorReason | null;
     };
 
+type Apply = (change: ChangeContext) => Outcome;
+type Check<C, Plan> = (context: CheckContext, command: C) => Plan;
+type Change<C> = (context: ChangeContext, command: C) => Outcome;
+type Handler<C> = Check<C, Apply>;
+
+/** A command whose change needs the result of its check. */
+function planned<C, Plan>(
+  makePlan: Check<C, Plan>,
+  apply: (context: ChangeContext, plan: Plan, command: C) => Outcome,
+): Handler<C> {
+  return (context, command) => {
+    const plan = makePlan(context, command);
+    return (change) => apply(change, plan, command);
+  };
+}
+
+function checked<C>(validate: Check<C, void>, apply: Change<C>): Handler<C> {
+  return planned(validate, (change, _, command) => apply(change, command));
+}
+
+function unchecked<C>(apply: Change<C>): Handler<C> {
+  return (_, command) => (change) => apply(change, command);
+}
+
+const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
+  abortEdit: planned(checkPendingEdit, abortEdit),
+  addBlock: planned(
+    (context, command) => checkMayGrow(context, checkLease(context, command).file, command),
+    newBlock,
+  ),
+  addToken: checked(checkAddToken, addToken),
+  adoptRules: unchecked(({ editor }, { rules }) => {
+    if (rules > 0) endFirstIntents(editor);
+    adoptRules(editor.transaction, rules);
+    return NOTHING;
+  }),
+  beginEdit: planned(checkBeginEdit, beginEdit),
+  byWriter: (context, { fileId, change }) => {
+    checkIsWriting(context, fileId, change.path);
+    return check(context, change);
+  },
+  commitBlock: planned(checkCommitBlock, commitBlock),
+  commitEdit: planned(checkPendingEdit, commitEdit),
+  completeFile: planned(checkCompleteFile, completeFile),
+  createDirectory: planned(checkCreateDirectory, createDirectory),
+  createFile: planned(checkCreateFile, createFile),
+  createWithParents: (context, { creation, parentMode }) => {
+    if (creation.kind === "createDirectory") {
+      const walk = checkCreateDirectory(context, creation);
+      return (change) => createDirectory(change, walk, creation, parentMode);
+    }
+    const walk = checkCreateFile(context, creation);
+    return (change) => createFile(change, walk, creation, parentMode);
+  },
+  endRestore: checked(checkRestoreEnd, endRestore),
+  endSession: unchecked(endSession),
+  expire: unchecked(expire),
+  filePersisted: planned(checkFilePersisted, filePersisted),
+  fileStaged: unchecked(fileStaged),
+  filesCopied: unchecked(filesCopied),
+  finishFile: planned(checkFinishFile, finishFile),
+  free: unchecked(free),
+  handOver: planned(checkHandOver, handOver),
+  ifUnchanged: (context, command) => {
+    checkUnchanged(context, command);
+    return check(context, command.change);
+  },
+  initializeNamespace: unchecked(initializeNamespace),
+  intentsDone: unchecked(intentsDone),
+  intentsResolved: unchecked((change, command) => intentsResolved(change, command, check)),
+  link: planned(checkLink, link),
+  loadedFromUfs: unchecked(loadedFromUfs),
+  makeSpecial: planned(checkMakeSpecial, makeSpecial),
+  mount: planned(checkMount, mount),
+  newBlock: planned(checkNewBlock, newBlock),
+  openFile: planned(checkOpenFile, openFile),
+  openSession: unchecked(openSession),
+  partlyDeleted: unchecked(partlyDeleted),
+  persistLater: unchecked(persistLater),
+  publishFile: planned(checkPublishFile, publishFile),
+  putLoadJob: unchecked(putLoadJob),
+  reclaim: unchecked(reclaim),
+  remove: planned(checkRemove, remove),
+  removeAbandoned: unchecked(removeAbandoned),
+  removePathConfiguration: unchecked(removePathConfiguration),
+  removeTokens: checked(checkRemoveTokens, removeTokens),
+  removeUnchecked: planned(checkRemoveUnchecked, removeUnchecked),
+  rename: planned(checkRename, (change, plan) => rename(change, plan)),
+  renameToPersist: planned(checkRename, (change, plan) => rename(change, plan, true)),
+  replaceFile: planned(checkCreateFile, createFile),
+  restoreBegin: checked(checkRestoreBegin, restoreBegin),
+  restoreEnd: checked(checkRestoreEnd, restoreEnd),
+  restoreRows: planned(checkRestoreRows, restoreRows),
+  revokeLease: planned(checkRevokeLease, revokeLease),
+  schedulePersist: planned(checkSchedulePersist, schedulePersist),
+  setAcl: planned(checkSetAcl, setAcl),
+  setAttribute: planned(checkSetAttribute, setAttribute),
+  setFolderQuota: planned(checkSetFolderQuota, setFolderQuota),
+  setLock: planned(checkSetLock, (change, locks, { nodeId }) => setLock(change, nodeId, locks)),
+  setMedia: planned(checkSetMedia, setMedia),
+  setPathConfiguration: checked(checkPathConfiguration, setPathConfiguration),
+  setPosixAttributes: planned(checkSetPosixAttributes, setPosixAttributes),
+  setUserQuota: checked(checkSetUserQuota, setUserQuota),
+  setXattr: planned(checkSetXattr, setXattr),
+  settleRefusals: unchecked(settleRefusals),
+  skipIds: unchecked(({ editor }, { nextContainerId }) => {
+    const ids = editor.ids();
+    editor.setIds({ ...ids, nextContainerId: Math.max(ids.nextContainerId, nextContainerId) });
+    return NOTHING;
+  }),
+  syncedWithUfs: unchecked(syncedWithUfs),
+  unmount: planned(checkUnmount, unmount),
+  updateMount: planned(
+    (context, command) => checkUpdateMount(context, command, context.view.rules() >= 6),
+    updateMount,
+  ),
+};
+
 /**
  * Checks a command against the rows, without changing them.
  * @returns a function that applies the command
  * @throws RockpoolError the answer that the client gets
  */
-export function check(context: CheckContext, command: Command): (change: ChangeContext) => Outcome {
-  switch (command.kind) {
-    case "initializeNamespace":
-      return (change) => initializeNamespace(change, command);
-    case "createDirectory": {
-      const walk = checkCreateDirectory(context, command);
-      return (change) => createDirectory(change, walk, command);
-    }
-    case "createFile":
-    case "replaceFile": {
-      const walk = checkCreateFile(context, command);
-      return (change) => createFile(change, walk, command);
-    }
-    case "createWithParents": {
-      const { creation, parentMode } = command;
-      if (creation.kind === "createDirectory") {
-        const walk = checkCreateDirectory(context, creation);
-        return (change) => createDirectory(change, walk, creation, parentMode);
-      }
-      const walk = checkCreateFile(context, creation);
-      return (change) => createFile(change, walk, creation, parentMode);
-    }
-    case "setXattr": {
-      const ids = checkSetXattr(context, command);
-      return (change) => setXattr(change, ids, command);
-    }
-    case "beginEdit": {
-      const plan = checkBeginEdit(context, command);
-      return (change) => beginEdit(change, plan, command);
-    }
-    case "commitEdit": {
-      const plan = checkPendingEdit(context, command);
-      return (change) => commitEdit(change, plan, command);
-    }
-    case "abortEdit": {
-      const plan = checkPendingEdit(context, command);
-      return (change) => abortEdit(change, plan);
-    }
-    case "persistLater":
-      return (change) => persistLater(change, command);
-    case "newBlock": {
-      const file = checkNewBlock(context, command);
-      return (change) => newBlock(change, file);
-    }
-    case "openFile": {
-      const walk = checkOpenFile(context, command);
-      return (change) => openFile(change, walk, command);
-    }
-    case "addBlock": {
-      const file = checkMayGrow(context, checkLease(context, command).file, command);
-      return (change) => newBlock(change, file);
-    }
-    case "publishFile": {
-      const plan = checkPublishFile(context, command);
-      return (change) => publishFile(change, plan, command);
-    }
-    case "revokeLease": {
-      const lease = checkRevokeLease(context, command);
-      return (change) => revokeLease(change, lease, command);
-    }
-    case "byWriter":
-      checkIsWriting(context, command.fileId, command.change.path);
-      return check(context, command.change);
-    case "ifUnchanged":
-      checkUnchanged(context, command);
-      return check(context, command.change);
-    case "finishFile": {
-      const plan = checkFinishFile(context, command);
-      return (change) => finishFile(change, plan, command);
-    }
-    case "completeFile": {
-      const completion = checkCompleteFile(context, command);
-      return (change) => completeFile(change, completion, command);
-    }
-    case "remove": {
-      const target = checkRemove(context, command);
-      return (change) => remove(change, target, command);
-    }
-    case "removeUnchecked": {
-      const target = checkRemoveUnchecked(context, command);
-      return (change) => removeUnchecked(change, target);
-    }
-    case "rename": {
-      const plan = checkRename(context, command);
-      return (change) => rename(change, plan);
-    }
-    case "renameToPersist": {
-      const plan = checkRename(context, command);
-      return (change) => rename(change, plan, true);
-    }
-    case "setAttribute": {
-      const inodes = checkSetAttribute(context, command);
-      return (change) => setAttribute(change, inodes, command);
-    }
-    case "link": {
-      const plan = checkLink(context, command);
-      return (change) => link(change, plan);
-    }
-    case "handOver": {
-      const names = checkHandOver(context, command);
-      return (change) => handOver(change, names);
-    }
-    case "makeSpecial": {
-      const walk = checkMakeSpecial(context, command);
-      return (change) => makeSpecial(change, walk, command);
-    }
-    case "setPosixAttributes": {
-      const inode = checkSetPosixAttributes(context, command);
-      return (change) => setPosixAttributes(change, inode, command);
-    }
-    case "setMedia": {
-      const inodes = checkSetMedia(context, command);
-      return (change) => setMedia(change, inodes, command);
-    }
-    case "commitBlock": {
-      const known = checkCommitBlock(context, command);
-      return (change) => commitBlock(change, known, command);
-    }
-    case "schedulePersist": {
-      const inode = checkSchedulePersist(context, command);
-      return (change) => schedulePersist(change, inode);
-    }
-    case "filePersisted": {
-      const file = checkFilePersisted(context, command);
-      return (change) => filePersisted(change, file, command);
-    }
-    case "loadedFromUfs":
-      return (change) => loadedFromUfs(change, command);
-    case "syncedWithUfs":
-      return (change) => syncedWithUfs(change, command);
-    case "putLoadJob":
-      return (change) => putLoadJob(change, command);
-    case "adoptRules":
-      return ({ editor }) => {
-        if (command.rules > 0) endFirstIntents(editor);
-        adoptRules(editor.transaction, command.rules);
-        return NOTHING;
-      };
-    case "skipIds":
-      return ({ editor }) => {
-        const ids = editor.ids();
-        const nextContainerId = Math.max(ids.nextContainerId, command.nextContainerId);
-        editor.setIds({ ...ids, nextContainerId });
-        return NOTHING;
-      };
-    case "openSession":
-      return (change) => openSession(change, command);
-    case "endSession":
-      return (change) => endSession(change, command);
-    case "setLock": {
-      const locks = checkSetLock(context, command);
-      return (change) => setLock(change, command.nodeId, locks);
-    }
-    case "addToken":
-      checkAddToken(context, command);
-      return (change) => addToken(change, command);
-    case "removeTokens":
-      checkRemoveTokens(context, command);
-      return (change) => removeTokens(change, command);
-    case "setFolderQuota": {
-      const folder = checkSetFolderQuota(context, command);
-      return (change) => setFolderQuota(change, folder, command);
-    }
-    case "setUserQuota":
-      checkSetUserQuota(context, command);
-      return (change) => setUserQuota(change, command);
-    case "intentsDone":
-      return (change) => intentsDone(change, command);
-    case "intentsResolved":
-      return (change) => intentsResolved(change, command, check);
-    case "filesCopied":
-      return (change) => filesCopied(change, command);
-    case "fileStaged":
-      return (change) => fileStaged(change, command);
-    case "partlyDeleted":
-      return (change) => partlyDeleted(change, command);
-    case "settleRefusals":
-      return (change) => settleRefusals(change, command);
-    case "removeAbandoned":
-      return (change) => removeAbandoned(change, command);
-    case "reclaim":
-      return (change) => reclaim(change, command);
-    case "restoreBegin":
-      checkRestoreBegin(context, command);
-      return (change) => restoreBegin(change, command);
-    case "restoreRows": {
-      const restored = checkRestoreRows(context, command);
-      return (change) => restoreRows(change, restored);
-    }
-    case "restoreEnd":
-      checkRestoreEnd(context);
-      return (change) => restoreEnd(change, command);
-    case "endRestore":
-      checkRestoreEnd(context);
-      return (change) => endRestore(change, command);
-    case "setPathConfiguration":
-      checkPathConfiguration(context, command);
-      return (change) => setPathConfiguration(change, command);
-    case "removePathConfiguration":
-      return (change) => removePathConfiguration(change, command);
-    case "expire":
-      return (change) => expire(change, command);
-    case "free":
-      return (change) => free(change, command);
-    case "setAcl": {
-      const changes = checkSetAcl(context, command);
-      return (change) => setAcl(change, changes);
-    }
-    case "mount": {
-      const plan = checkMount(context, command);
-      return (change) => mount(change, plan, command);
-    }
-    case "unmount": {
-      const plan = checkUnmount(context, command);
-      return (change) => unmount(change, plan);
-    }
-    case "updateMount": {
-      const row = checkUpdateMount(context, command, context.view.rules() >= 6);
-      return (change) => updateMount(change, row, command);
-    }
-    default:
-      return unreachable(command);
-  }
+export function check(context: CheckContext, command: Command): Apply {
+  return (HANDLERS[command.kind] as Handler<Command>)(context, command); // that of its kind
 }
 
 export function applyEntry(
@@ -365,7 +261,7 @@ export function applyEntry(
   // The clock of a new leader may be behind the time of the last entry.
   const stepMs = editor.view.rules() >= 11 ? 0 : 1;
   const timeMs = Math.max(entry.timeMs, editor.state.lastTimeMs + stepMs);
-  let carryOut: (change: ChangeContext) => Outcome;
+  let carryOut: Apply;
   try {
     const restoring = editor.restoring();
     if (restoring !== null && !isRestore(command)) throw restoreRefusal(restoring);

@@ -10,7 +10,7 @@
 
 import type { KeyValueReader } from "../../kv/kv.ts";
 import type { OperationId } from "../model/api.ts";
-import type { Command, JournalEntry } from "../model/command.ts";
+import { type Command, innerOf, type JournalEntry } from "../model/command.ts";
 import { type DedupeRow, dedupeRow } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { resultOrderRow } from "../model/result_order.ts";
@@ -51,13 +51,6 @@ const DEDUPE_TAGS: Partial<Record<Command["kind"], number>> = {
   makeSpecial: 90,
   setPosixAttributes: 91,
 };
-
-/** The change itself, without its conditions. */
-export function innerOf(command: Command): Command {
-  if (command.kind === "createWithParents") return command.creation;
-  const isInner = command.kind === "byWriter" || command.kind === "ifUnchanged";
-  return isInner ? command.change : command;
-}
 
 export function resultKey(
   operationId: OperationId | null,

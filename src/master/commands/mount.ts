@@ -137,15 +137,10 @@ export function pendingIn(view: NamespaceView, mounts: MountTable, row: MountRow
     after = last.fileId;
   }
   const root = trimUfsUri(row.ufsUri);
-  for (let after = 0; ; ) {
-    const rows = view.intents(after, PAGE);
-    for (const { row: intent } of rows)
-      if (intent.refusal === null && ufsPathsOf(intent.action).some((at) => isUfsWithin(root, at)))
-        return `${intent.action.kind} ${ufsPathsOf(intent.action).join(" ")}`;
-    const last = rows[rows.length - 1];
-    if (last === undefined) return null;
-    after = last.id;
-  }
+  for (const { row: intent } of view.allIntents())
+    if (intent.refusal === null && ufsPathsOf(intent.action).some((at) => isUfsWithin(root, at)))
+      return `${intent.action.kind} ${ufsPathsOf(intent.action).join(" ")}`;
+  return null;
 }
 
 /** Removes the mount and the namespace below it, like a removed directory. */

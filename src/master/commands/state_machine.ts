@@ -19,8 +19,8 @@ import type { CommittedEntry, StateMachine } from "../../journal/api/journal_sys
 import type { KeyValueReader, KeyValueStore, KeyValueTransaction } from "../../kv/kv.ts";
 import type { StatePosition } from "../../raft/messages.ts";
 import { type Command, decodeEntry } from "../model/command.ts";
-import { type ApplyValue, type Inode, positionRow, STORE_SCHEMA_VERSION } from "../model/inode.ts";
-import { NamespaceEditor, type StoreChange } from "../model/inode_editor.ts";
+import { type Inode, positionRow, STORE_SCHEMA_VERSION } from "../model/inode.ts";
+import { type Changes, NamespaceEditor, type StoreChange } from "../model/inode_editor.ts";
 import { NamespaceView, type Walk } from "../model/inode_tree.ts";
 import { asksForCopies } from "../model/replication_index.ts";
 import { POSITION_KEY } from "../model/row_keys.ts";
@@ -49,12 +49,6 @@ export const MASTER_STATE_DEFAULTS: MasterStateOptions = {
   countedAtOnce: 200, // a millisecond
 };
 
-export type Changes = {
-  /** Null for deleted ones. */
-  readonly inodes: ReadonlyMap<InodeId, Inode | null>;
-  readonly removedBlocks: readonly BlockId[];
-};
-
 export type MasterState = {
   readonly stateMachine: StateMachine<ApplyResult>;
   readonly store: KeyValueStore;
@@ -72,21 +66,13 @@ export type MasterState = {
   isUsageCounted(): boolean;
   /** Continues to count what is used. @returns whether all is counted */
   extendUsage(rowsMax: number): boolean;
-  /** Called after each commit with the intents that it made; one listener. */
-  onIntents(listener: (intentIds: readonly number[]) => void): void;
-  /** Called after each commit with the commands that succeeded; any number of listeners. */
+  /** Called after each commit, as are the next three. @returns removes the listener */
+  onChanges(listener: (changes: Changes) => void): () => void;
+  /** The commands that succeeded. */
   onCommands(listener: (commands: readonly Command[]) => void): void;
-  /** Called after each commit; any number of listeners. */
-  onChanges(listener: (changes: Changes) => void): void;
-  /**
-   * Called after each commit with the changed files that are complete and have a number of copies;
-   * one listener.
-   */
+  /** The changed files that are complete and have a number of copies. */
   onCopiesWanted(listener: (fileIds: readonly InodeId[]) => void): void;
-  /** Called after each commit; any number of listeners. @returns removes the listener */
   onStoreChange(listener: (change: StoreChange) => void): () => void;
-  /** Called after each commit with the result of each held entry; one listener. */
-  onCommitted(listener: (intentId: number, value: ApplyValue) => void): void;
 };
 
 /** Evicts the oldest entry first; simple, since a miss costs only a decode. */
@@ -173,12 +159,11 @@ export function createMasterState({
   const cache = new InodeCache(inodeCacheEntriesMax);
   const tree = new TreeCache();
   const view = new CommittedView(store, cache, tree);
-  let tellIntents: (intentIds: readonly number[]) => void = () => {};
-  const commandListeners: ((commands: readonly Command[]) => void)[] = [];
-  const commitListeners: ((changes: Changes) => void)[] = [];
-  let tellCopiesWanted: ((fileIds: readonly InodeId[]) => void) | null = null;
-  const changeListeners = new Set<(change: StoreChange) => void>();
-  let tellCommitted: (intentId: number, value: ApplyValue) => void = () => {};
+  const listeners = new Set<(changes: Changes) => void>();
+  const onChanges: MasterState["onChanges"] = (listener) => {
+    listeners.add(listener);
+    return () => listeners.delete(listener);
+  };
   let position = positionOf(store);
   let indexes = indexProgress(store, position.index);
   let usage = usageProgress(store, position.index);
@@ -200,7 +185,7 @@ export function createMasterState({
     invariant(through.index >= position.index, "the applied index never goes back");
     const reached = { ...through, membership: through.membership ?? position.membership };
     const results: ApplyResult[] = [];
-    const outcome = transact((transaction) => {
+    const { changes, counted } = transact((transaction) => {
       const editor = new NamespaceEditor(transaction, usage, { tree, inodes: cache });
       // Several commands may share an entry.
       let last = position.index + 1;
@@ -215,25 +200,19 @@ export function createMasterState({
       const row = { schemaVersion: STORE_SCHEMA_VERSION, ...reached };
       transaction.put(POSITION_KEY, positionRow.encode(row));
       putIndexProgress(transaction, reached.index, indexes);
-      const changes = editor.flush();
-      const counted = isCounting(changes.usage, editor.view)
-        ? extendUsage(transaction, changes.usage, countedAtOnce)
-        : changes.usage;
+      const flushed = editor.flush();
+      const counted = isCounting(flushed, editor.view)
+        ? extendUsage(transaction, flushed, countedAtOnce)
+        : flushed;
       putUsageProgress(transaction, reached.index, usage, counted);
-      return { ...changes, usage: counted };
+      return { changes: editor.changes, counted };
     });
     position = reached;
-    usage = outcome.usage;
-    for (const [id, inode] of outcome.inodes) cache.changed(id, inode);
+    usage = counted;
+    for (const [id, inode] of changes.inodes) cache.changed(id, inode);
     view.forgetWalks();
-    for (const tell of commitListeners) tell(outcome);
-    if (outcome.removedBlocks.length > 0) onBlocksRemoved(outcome.removedBlocks);
-    if (outcome.newIntents.length > 0) tellIntents(outcome.newIntents);
-    for (const tell of changeListeners) for (const change of outcome.storeChanges) tell(change);
-    for (const [id, value] of outcome.committed) tellCommitted(id, value);
-    if (outcome.applied.length > 0) for (const tell of commandListeners) tell(outcome.applied);
-    const wanting = tellCopiesWanted === null ? [] : filesWanting(outcome.inodes);
-    if (wanting.length > 0) tellCopiesWanted?.(wanting);
+    for (const tell of listeners) tell(changes);
+    if (changes.removedBlocks.length > 0) onBlocksRemoved(changes.removedBlocks);
     return results;
   };
 
@@ -282,24 +261,13 @@ export function createMasterState({
       });
       return isCounted();
     },
-    onIntents(listener) {
-      tellIntents = listener;
-    },
-    onChanges(listener) {
-      commitListeners.push(listener);
-    },
-    onCommands(listener) {
-      commandListeners.push(listener);
-    },
-    onCopiesWanted(listener) {
-      tellCopiesWanted = listener;
-    },
-    onCommitted(listener) {
-      tellCommitted = listener;
-    },
-    onStoreChange(listener) {
-      changeListeners.add(listener);
-      return () => changeListeners.delete(listener);
-    },
+    onChanges,
+    onCommands: (tell) => onChanges(({ applied }) => applied.length > 0 && tell(applied)),
+    onCopiesWanted: (tell) =>
+      onChanges(({ inodes }) => {
+        const fileIds = filesWanting(inodes);
+        if (fileIds.length > 0) tell(fileIds);
+      }),
+    onStoreChange: (tell) => onChanges(({ storeChanges }) => storeChanges.forEach(tell)),
   };
 }

@@ -14,7 +14,8 @@ import { RockpoolError } from "../../common/errors.ts";
 import { type InodeId, isFileId } from "../../common/ids.ts";
 import { LIST_BATCH, PATH_BYTES_MAX, PATH_DEPTH_MAX } from "../../common/limits.ts";
 import { byteLengthOf, isWithin, namesOf, type Path } from "../../common/path.ts";
-import type { Command } from "../model/command.ts";
+import { Latch } from "../../world/waiting.ts";
+import { type Command, innerOf } from "../model/command.ts";
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
 import { otherPathsOf } from "../model/posix/hard_links.ts";
 
@@ -65,7 +66,7 @@ export class TreeMoves {
   constructor(
     view: NamespaceView,
     pause: () => Promise<void>,
-    settle: (trees: readonly Path[]) => Promise<void> = async () => {},
+    settle: (trees: readonly Path[]) => Promise<void>,
   ) {
     this.#settle = settle;
     this.#view = view;
@@ -76,7 +77,8 @@ export class TreeMoves {
    * Journals a command after checking that no path exceeds the limits.
    * @throws RockpoolError INVALID_ARGUMENT for a move after which a path would exceed them
    */
-  run<R>(command: Command, journal: () => Promise<R>): Promise<R> {
+  run<R>(wrapped: Command, journal: () => Promise<R>): Promise<R> {
+    const command = innerOf(wrapped);
     switch (command.kind) {
       case "createFile":
       case "replaceFile":
@@ -91,20 +93,13 @@ export class TreeMoves {
       case "mount":
         // Who replaces a mount holds its tree.
         return command.isRemount ? journal() : this.#enter(command.path, null, journal);
-      case "createWithParents":
-        return this.run(command.creation, journal);
-      case "byWriter":
-      case "ifUnchanged":
-        return this.run(command.change, journal);
       case "openFile":
         return this.#enter(command.file.path, null, journal);
       case "publishFile":
         return this.#enter((command.place ?? command).path, null, journal);
-      case "finishFile": {
-        const { completion, place } = command;
+      case "finishFile":
         // Only one place, as for a rename: two could wait for each other.
-        return this.#enter((place ?? completion).path, null, journal);
-      }
+        return this.#enter((command.place ?? command.completion).path, null, journal);
       case "rename":
       case "renameToPersist": {
         const { path, dstPath } = command;
@@ -149,8 +144,8 @@ export class TreeMoves {
     return path === null ? [] : [path, ...otherPathsOf(this.#view, path)];
   }
 
-  #enter<R>(place: Path | null, tree: Path | null, work: () => Promise<R>): Promise<R> {
-    return place === null ? work() : this.#claim([{ places: () => [place], tree }], work);
+  #enter<R>(place: Path, tree: Path | null, work: () => Promise<R>): Promise<R> {
+    return this.#claim([{ places: () => [place], tree }], work);
   }
 
   /** Makes all claims in one turn, so that each waits only for earlier ones. */
@@ -161,10 +156,8 @@ export class TreeMoves {
     const isInTrees = (place: Path) => trees.some((tree) => isWithin(tree, place));
     const before =
       trees.length === 0 ? [] : [...this.#deeds].filter(({ places }) => places().some(isInTrees));
-    let end = () => {};
-    const done = new Promise<void>((resolve) => {
-      end = resolve;
-    });
+    const ended = new Latch();
+    const done = ended.wait();
     const deeds = claims.map(({ places, tree }) => ({ places, tree, done }));
     for (const deed of deeds) this.#deeds.add(deed);
     this.#movingCount += trees.length;
@@ -175,7 +168,7 @@ export class TreeMoves {
     } finally {
       for (const deed of deeds) this.#deeds.delete(deed);
       this.#movingCount -= trees.length;
-      end();
+      ended.open();
     }
   }
 

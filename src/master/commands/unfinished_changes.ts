@@ -13,9 +13,6 @@ import type { NamespaceView } from "../model/inode_tree.ts";
 import type { IntentAction } from "../model/intent.ts";
 import { isTemporary } from "../model/mount_table.ts";
 
-/** Rows read at once. */
-const PAGE = 1000;
-
 function mayDestroy(action: IntentAction): boolean {
   switch (action.kind) {
     case "remove":
@@ -34,14 +31,7 @@ function mayDestroy(action: IntentAction): boolean {
 }
 
 export function unfinishedChanges(view: NamespaceView, refusal: string): readonly IntentOutcome[] {
-  const found: IntentOutcome[] = [];
-  for (let after = 0; ; ) {
-    const rows = view.intents(after, PAGE);
-    for (const { id, row } of rows)
-      if (row.refusal === null && (row.held !== undefined || mayDestroy(row.action)))
-        found.push({ id, refusal, ufsFingerprint: "" });
-    const last = rows.at(-1);
-    if (last === undefined) return found;
-    after = last.id;
-  }
+  return [...view.allIntents()]
+    .filter(({ row }) => row.refusal === null && (row.held !== undefined || mayDestroy(row.action)))
+    .map(({ id }) => ({ id, refusal, ufsFingerprint: "" }));
 }

@@ -12,12 +12,8 @@
  */
 import { messageOf } from "../../common/errors.ts";
 import { type BlockId, CONTAINER_ID_MAX, containerIdOf } from "../../common/ids.ts";
-import type { JournalSystem } from "../../journal/api/journal_system.ts";
-import type { Clock, Random } from "../../world/ports.ts";
-import type { ApplyResult } from "../commands/apply.ts";
-import type { MasterState } from "../commands/state_machine.ts";
-import type { NamespaceEvent } from "./master_event.ts";
-import { type Proposer, SYSTEM } from "./proposer.ts";
+import type { LeaderParts } from "./leader_parts.ts";
+import { SYSTEM } from "./proposer.ts";
 
 /** Skipped beyond the newest block, since workers that are away may have newer ones. */
 const GAP = 2 ** 24;
@@ -40,28 +36,14 @@ function skippedAfter(silentMs: number): number {
 }
 
 export class ForgottenIds {
-  readonly #state: Pick<MasterState, "view">;
-  readonly #proposer: Pick<Proposer, "propose">;
-  readonly #clock: Clock;
-  readonly #random: Random;
+  readonly #parts: LeaderParts;
   readonly #startedMs: number;
-  readonly #onEvent: (event: NamespaceEvent) => void;
   #isSkipping = false;
   #hasLed = false;
 
-  constructor(parts: {
-    readonly journal: Pick<JournalSystem<ApplyResult>, "onLeadership">;
-    readonly state: Pick<MasterState, "view">;
-    readonly proposer: Pick<Proposer, "propose">;
-    readonly world: { readonly clock: Clock; readonly random: Random };
-    readonly onEvent: (event: NamespaceEvent) => void;
-  }) {
-    this.#state = parts.state;
-    this.#proposer = parts.proposer;
-    this.#clock = parts.world.clock;
-    this.#random = parts.world.random;
-    this.#startedMs = this.#clock.wallMs();
-    this.#onEvent = parts.onEvent;
+  constructor(parts: LeaderParts) {
+    this.#parts = parts;
+    this.#startedMs = this.#parts.world.clock.wallMs();
     parts.journal.onLeadership(({ kind }) => {
       if (kind === "gained" && !this.#hasLed) this.#begin();
     });
@@ -70,7 +52,7 @@ export class ForgottenIds {
   /** Proposes the gap in the turn in which leadership begins, so before any new file. */
   #begin(): void {
     this.#hasLed = true;
-    const { view } = this.#state;
+    const { view } = this.#parts.state;
     if (view.restoring() !== null || !view.isInitialized() || view.rules() < 1) return;
     const next = view.ids().nextContainerId;
     const count = this.#countAfter(view.state().lastTimeMs, next);
@@ -79,9 +61,10 @@ export class ForgottenIds {
 
   /** How many ids the start skips. */
   #countAfter(lastTimeMs: number, next: number): number {
-    const silentMs = this.#clock.wallMs() - lastTimeMs;
+    const silentMs = this.#parts.world.clock.wallMs() - lastTimeMs;
     // The journal's time never goes back.
-    if (silentMs < -SKEW_MS) return next < RANDOM_BELOW ? GAP + (this.#random.uint32() % GAP) : 0;
+    if (silentMs < -SKEW_MS)
+      return next < RANDOM_BELOW ? GAP + (this.#parts.world.random.uint32() % GAP) : 0;
     // A journal in which others have written since this start is the current one.
     return lastTimeMs >= this.#startedMs ? 0 : skippedAfter(silentMs);
   }
@@ -89,18 +72,18 @@ export class ForgottenIds {
   /** @returns whether it is journaled */
   async #skipTo(nextContainerId: number): Promise<boolean> {
     try {
-      await this.#proposer.propose(SYSTEM, { kind: "skipIds", nextContainerId });
+      await this.#parts.proposer.propose(SYSTEM, { kind: "skipIds", nextContainerId });
       return true;
     } catch (error) {
       const what = "skip ids of forgotten files";
-      this.#onEvent({ kind: "backgroundFailed", what, message: messageOf(error) });
+      this.#parts.onEvent({ kind: "backgroundFailed", what, message: messageOf(error) });
       return false;
     }
   }
 
   /** Called on the serving leader with the newest block that workers have reported. */
   note(newest: BlockId): void {
-    const { view } = this.#state;
+    const { view } = this.#parts.state;
     const newestId = Number(containerIdOf(newest));
     const nextContainerId = newestId + GAP;
     if (this.#isSkipping || newestId < view.ids().nextContainerId) return;
@@ -108,7 +91,7 @@ export class ForgottenIds {
     this.#isSkipping = true;
     void this.#skipTo(nextContainerId).then((isDone) => {
       this.#isSkipping = false;
-      if (isDone) this.#onEvent({ kind: "idsSkipped", newestId, nextContainerId });
+      if (isDone) this.#parts.onEvent({ kind: "idsSkipped", newestId, nextContainerId });
     });
   }
 }

@@ -10,21 +10,12 @@
 
 import { messageOf, RockpoolError } from "../../common/errors.ts";
 import { ROOT_PATH } from "../../common/path.ts";
-import type { JournalSystem } from "../../journal/api/journal_system.ts";
-import type { MountedUfs } from "../../ufs/ufs_uri.ts";
-import type { Random } from "../../world/ports.ts";
-import type { ApplyResult } from "../commands/apply.ts";
 import { restoreRefusal, restoreText } from "../commands/restore.ts";
-import type { MasterState } from "../commands/state_machine.ts";
 import type { MountRow } from "../model/inode.ts";
 import { RULES } from "../model/rules.ts";
-import type { NamespaceEvent } from "./master_event.ts";
+import type { LeaderParts } from "./leader_parts.ts";
 import { storeIfUsable } from "./mounts/mounted_stores.ts";
-import { type Proposer, SYSTEM } from "./proposer.ts";
-import type { Reclaimer } from "./reclaimer.ts";
-import type { Sessions } from "./sessions/sessions.ts";
-import type { UfsIntents } from "./store_ops/ufs_intents.ts";
-import type { TtlChecker } from "./ttl_checker.ts";
+import { SYSTEM } from "./proposer.ts";
 
 /** Settings for the namespace of a new cluster. */
 export type InitialNamespaceOptions = {
@@ -43,18 +34,10 @@ export type InitialNamespaceOptions = {
   readonly awaitsRestore: boolean;
 };
 
-export type LeaderDutiesParts = {
-  readonly journal: JournalSystem<ApplyResult>;
-  readonly state: MasterState;
-  readonly world: { readonly random: Random };
-  readonly proposer: Proposer;
-  readonly intents: Pick<UfsIntents, "start" | "stop">;
-  readonly reclaimer: Pick<Reclaimer, "start" | "stop">;
-  readonly sessions: Pick<Sessions, "start" | "stop">;
-  readonly ttl: Pick<TtlChecker, "start" | "stop">;
+export type LeaderDutiesParts = LeaderParts & {
+  /** Runs while this master leads, and has a namespace. */
+  readonly background: readonly { start(): void; stop(): void }[];
   readonly options: InitialNamespaceOptions;
-  readonly openUfs: MountedUfs;
-  readonly onEvent: (event: NamespaceEvent) => void;
 };
 
 export class LeaderDuties {
@@ -126,17 +109,11 @@ export class LeaderDuties {
     this.#checkRootUfs();
     // It is in the log before any time to live ends. After a failure, the next call repeats it.
     if (this.#isRootOutdated()) this.#updateRoot().catch(() => {});
-    this.#parts.sessions.start();
-    this.#parts.intents.start();
-    this.#parts.reclaimer.start();
-    this.#parts.ttl.start();
+    for (const work of this.#parts.background) work.start();
   }
 
   #endWork(): void {
-    this.#parts.sessions.stop();
-    this.#parts.intents.stop();
-    this.#parts.reclaimer.stop();
-    this.#parts.ttl.stop();
+    for (const work of this.#parts.background) work.stop();
   }
 
   #root(): MountRow {

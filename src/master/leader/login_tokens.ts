@@ -16,45 +16,39 @@ import { type Proposer, SYSTEM } from "./proposer.ts";
 export type NewToken = Omit<LoginToken, "createdMs"> & { readonly hash: Uint8Array };
 export type ListedToken = LoginToken & { readonly id: string };
 
-export class LoginTokens {
-  readonly #rows: KeyValueReader;
-  readonly #proposer: Pick<Proposer, "change" | "propose">;
-  readonly #clock: Pick<Clock, "wallMs">;
+type Parts = {
+  readonly rows: KeyValueReader;
+  readonly proposer: Pick<Proposer, "change" | "propose">;
+  readonly clock: Pick<Clock, "wallMs">;
+};
 
-  constructor({
-    rows,
-    proposer,
-    clock,
-  }: {
-    readonly rows: KeyValueReader;
-    readonly proposer: Pick<Proposer, "change" | "propose">;
-    readonly clock: Pick<Clock, "wallMs">;
-  }) {
-    this.#rows = rows;
-    this.#proposer = proposer;
-    this.#clock = clock;
+export class LoginTokens {
+  readonly #parts: Parts;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   /** The token with this SHA-256; null when there is none, or its time is over. */
   find(hash: Uint8Array): LoginToken | null {
-    const token = loginTokenOf(this.#rows, hash);
+    const token = loginTokenOf(this.#parts.rows, hash);
     return token === null || this.#isOver(token) ? null : token;
   }
 
   /** @throws RockpoolError PERMISSION_DENIED for another user's token, RESOURCE_EXHAUSTED */
   async add(call: Call, token: NewToken): Promise<void> {
-    const over = loginTokens(this.#rows).filter((known) => this.#isOver(known));
+    const over = loginTokens(this.#parts.rows).filter((known) => this.#isOver(known));
     if (over.length > 0)
-      await this.#proposer.propose(SYSTEM, {
+      await this.#parts.proposer.propose(SYSTEM, {
         kind: "removeTokens",
         hashes: over.map(({ hash }) => hash),
       });
-    await this.#proposer.change(call, { kind: "addToken", ...token }, () => {});
+    await this.#parts.proposer.change(call, { kind: "addToken", ...token }, () => {});
   }
 
   /** The tokens that the caller may see: their own, or all. */
   list({ user, isSuperuser }: Principal): readonly ListedToken[] {
-    return loginTokens(this.#rows)
+    return loginTokens(this.#parts.rows)
       .filter((token) => (isSuperuser || token.user === user) && !this.#isOver(token))
       .map((token) => ({ ...token, id: loginTokenId(token.hash) }));
   }
@@ -72,16 +66,16 @@ export class LoginTokens {
         `User ${principal.user} may not remove the tokens of ${user}`,
         "Only the user who runs the masters and members of the supergroup may",
       );
-    const hashes = loginTokens(this.#rows)
+    const hashes = loginTokens(this.#parts.rows)
       .filter((token) => ids.includes(loginTokenId(token.hash)) || token.user === user)
       .filter((token) => principal.isSuperuser || token.user === principal.user)
       .map(({ hash }) => hash);
     if (hashes.length > 0)
-      await this.#proposer.change(call, { kind: "removeTokens", hashes }, () => {});
+      await this.#parts.proposer.change(call, { kind: "removeTokens", hashes }, () => {});
     return hashes.length;
   }
 
   #isOver({ endsMs }: LoginToken): boolean {
-    return endsMs !== null && endsMs <= this.#clock.wallMs();
+    return endsMs !== null && endsMs <= this.#parts.clock.wallMs();
   }
 }

@@ -6,33 +6,20 @@
 
 import { messageOf } from "../../common/errors.ts";
 import { DELETE_BATCH } from "../../common/limits.ts";
-import type { Timers } from "../../world/ports.ts";
-import type { MasterState } from "../commands/state_machine.ts";
+import type { LeaderParts } from "./leader_parts.ts";
 import { LeadershipSignal } from "./leadership_signal.ts";
-import type { NamespaceEvent } from "./master_event.ts";
-import { type Proposer, SYSTEM } from "./proposer.ts";
+import { SYSTEM } from "./proposer.ts";
 
 /** Delay after a failure. */
 const RETRY_MS = 1000;
 
 export class Reclaimer {
-  readonly #state: MasterState;
-  readonly #proposer: Proposer;
-  readonly #timers: Timers;
-  readonly #onEvent: (event: NamespaceEvent) => void;
+  readonly #parts: LeaderParts;
   readonly #leadership = new LeadershipSignal();
   #isRunning = false;
 
-  constructor(parts: {
-    readonly state: MasterState;
-    readonly proposer: Proposer;
-    readonly timers: Timers;
-    readonly onEvent: (event: NamespaceEvent) => void;
-  }) {
-    this.#state = parts.state;
-    this.#proposer = parts.proposer;
-    this.#timers = parts.timers;
-    this.#onEvent = parts.onEvent;
+  constructor(parts: LeaderParts) {
+    this.#parts = parts;
   }
 
   start(): void {
@@ -47,7 +34,7 @@ export class Reclaimer {
   /** Called when something may have been removed. */
   wake(): void {
     if (this.#isRunning || !this.#leadership.isHeld) return;
-    if (this.#state.view.reclaimable(1).length === 0) return;
+    if (this.#parts.state.view.reclaimable(1).length === 0) return;
     this.#isRunning = true;
     this.#run().then(
       () => {
@@ -57,8 +44,8 @@ export class Reclaimer {
       (error: unknown) => {
         this.#isRunning = false;
         const what = "free removed directories";
-        this.#onEvent({ kind: "backgroundFailed", what, message: messageOf(error) });
-        this.#timers.after(RETRY_MS, () => this.wake());
+        this.#parts.onEvent({ kind: "backgroundFailed", what, message: messageOf(error) });
+        this.#parts.world.timers.after(RETRY_MS, () => this.wake());
       },
     );
   }
@@ -66,10 +53,8 @@ export class Reclaimer {
   async #run(): Promise<void> {
     const { signal } = this.#leadership;
     while (!signal.aborted) {
-      const { value } = await this.#proposer.propose(SYSTEM, {
-        kind: "reclaim",
-        inodesMax: DELETE_BATCH,
-      });
+      const command = { kind: "reclaim", inodesMax: DELETE_BATCH } as const;
+      const { value } = await this.#parts.proposer.propose(SYSTEM, command);
       if (value.kind !== "reclaimed" || !value.hasMore) return;
     }
   }

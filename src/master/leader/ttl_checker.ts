@@ -1,7 +1,7 @@
 /**
  * Applies TTL actions while this master leads: once a second it removes or frees paths whose TTL
  * has ended. It also queues files whose persist delay has ended (persist_waits.ts), and removes
- * files whose clients disconnected (writers.ts).
+ * files whose clients disconnected (lease_keeper.ts).
  *
  * This class only proposes entries. When they are applied, each TTL is checked again
  * (commands/expire.ts), so a change of leaders neither loses nor repeats an action. Each entry has
@@ -24,7 +24,7 @@ import { movesStoredFile } from "../commands/posix/handover.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import { blockerOf, footprintOf, isReserved } from "../commands/store_ops/footprint.ts";
 import type { DirectoryInode, Inode } from "../model/inode.ts";
-import { type Listed, walkTree } from "../model/listing.ts";
+import { descendants, type Listed } from "../model/listing.ts";
 import { hasPersistWaits } from "../model/persist_wait_index.ts";
 import { handoversFor } from "../model/posix/hard_links.ts";
 import { type TtlEnd, ttlEndOf, ttlEnds } from "../model/ttl_index.ts";
@@ -369,10 +369,8 @@ export class TtlChecker {
       return endMs !== null && endMs <= throughMs;
     };
     const { pause } = new Turns(world);
-    const parts = { view, prepare: () => {}, mayEnter: () => true, pause };
-    const frames = [{ directoryId: directory.id, path, afterName: null }];
-    const options = { isRecursive: true, batchSize: FREE_BATCH };
-    for await (const batch of walkTree(parts, frames, options)) {
+    const top = { path, inode: directory };
+    for await (const batch of descendants({ view, pause }, top, FREE_BATCH)) {
       if (!isOver()) return;
       const ids = batch.filter(isHeld).map(({ inode }) => inode.id);
       if (ids.length > 0) await proposer.propose(SYSTEM, { kind: "free", ids });

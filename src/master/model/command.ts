@@ -509,6 +509,13 @@ const command = union({
 export type Command = ValueOf<typeof command>;
 export type CommandOf<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 
+/** The change itself, without its conditions. */
+export function innerOf(command: Command): Command {
+  if (command.kind === "createWithParents") return command.creation;
+  const isInner = command.kind === "byWriter" || command.kind === "ifUnchanged";
+  return isInner ? command.change : command;
+}
+
 const entry = struct({
   /**
    * The leader's wall clock, raised where necessary so that it is later than in the entry before.

@@ -6,7 +6,7 @@
  * raise `RULES`, and enter that number here. Existing entries never change.
  * @module
  */
-import type { Command } from "./command.ts";
+import { type Command, innerOf } from "./command.ts";
 
 const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
   adoptRules: 0, // raises the version, so rules_adoption.ts asks the masters instead
@@ -77,7 +77,7 @@ const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
 };
 
 export function minimumRules(command: Command): number {
-  if ("replacesDirectory" in (command.kind === "ifUnchanged" ? command.change : command)) return 12;
+  if ("replacesDirectory" in innerOf(command)) return 12;
   const ofFields = "ttlAction" in command && command.ttlAction === "DELETE_ALLUXIO" ? 1 : 0;
   return Math.max(MINIMUM_RULES[command.kind], ofFields);
 }

@@ -81,6 +81,19 @@ export type StoreChange =
   /** "evicted": it has left the namespace, but its store may keep it. */
   | { readonly kind: "changed" | "evicted"; readonly inode: Inode };
 
+/** The effects of one transaction, for the parts of the master that follow them. */
+export class Changes {
+  /** Null for deleted ones. */
+  readonly inodes = new Map<InodeId, Inode | null>();
+  readonly removedBlocks: BlockId[] = [];
+  readonly newIntents: number[] = [];
+  readonly storeChanges: StoreChange[] = [];
+  /** The commands that have changed the namespace. */
+  readonly applied: Command[] = [];
+  /** The results of held entries, by the id of their intent. */
+  readonly committed: [number, ApplyValue][] = [];
+}
+
 function hasNewVersion(before: Inode, after: Inode): boolean {
   if (after.persistence !== "PERSISTED") return before.persistence === "PERSISTED";
   if (before.persistence !== "PERSISTED") return true;
@@ -90,9 +103,9 @@ function hasNewVersion(before: Inode, after: Inode): boolean {
 export class NamespaceEditor {
   readonly view: NamespaceView;
   readonly transaction: KeyValueTransaction;
-  readonly #tree: TreeCache | null;
+  readonly changes = new Changes();
+  readonly #tree: TreeCache;
   readonly #inodes = new Map<InodeId, Inode | null>();
-  readonly #changed = new Set<InodeId>();
   /** TTL ends of the inodes, as they were when their rows were read. */
   readonly #ttlEnds = new Map<InodeId, number>();
   #state: StateRow;
@@ -101,11 +114,6 @@ export class NamespaceEditor {
   /** Undefined: not read yet. */
   #restoring: RestoreRow | null | undefined;
   #mounts: MountTable | null = null;
-  readonly #removedBlocks: BlockId[] = [];
-  readonly #newIntents: number[] = [];
-  readonly #storeChanges: StoreChange[] = [];
-  readonly #applied: Command[] = [];
-  readonly #committed: [number, ApplyValue][] = [];
   #usageProgress: UsageProgress;
   /** Null when no inode was counted yet. */
   #usage: UsageEditor | null = null;
@@ -113,13 +121,9 @@ export class NamespaceEditor {
   #mayHaveQuotas: boolean;
   #areQuotasChanged = false;
 
-  constructor(
-    transaction: KeyValueTransaction,
-    usage: UsageProgress,
-    { tree, inodes }: Partial<Decoded> = {},
-  ) {
+  constructor(transaction: KeyValueTransaction, usage: UsageProgress, { tree, inodes }: Decoded) {
     this.transaction = transaction;
-    this.#tree = tree ?? null;
+    this.#tree = tree;
     this.#usageProgress = usage;
     this.#mayHaveQuotas = usage.step !== "none";
     if (usage.step === "fill" || usage.step === "done")
@@ -136,7 +140,7 @@ export class NamespaceEditor {
     const get = (id: InodeId) => {
       const known = this.#inodes.get(id);
       if (known !== undefined) return known;
-      const before = inodes?.get(id) ?? undefined;
+      const before = inodes.get(id) ?? undefined;
       if (before !== undefined) loaded(before);
       return before;
     };
@@ -204,17 +208,17 @@ export class NamespaceEditor {
 
   /** Notes a change for listeners. Changes no row. */
   noteStoreChange(kind: "changed" | "evicted", inode: Inode): void {
-    this.#storeChanges.push({ kind, inode });
+    this.changes.storeChanges.push({ kind, inode });
   }
 
   /** Notes for listeners that a command has changed the namespace. */
   noteApplied(command: Command): void {
-    this.#applied.push(command);
+    this.changes.applied.push(command);
   }
 
   /** Notes for the waiting caller the result of the entry that an intent has held. */
   noteCommitted(intentId: number, value: ApplyValue): void {
-    this.#committed.push([intentId, value]);
+    this.changes.committed.push([intentId, value]);
   }
 
   /** Sets the quota with a key of quota.ts. */
@@ -229,7 +233,7 @@ export class NamespaceEditor {
     if (before !== null && hasNewVersion(before, inode)) this.noteStoreChange("changed", inode);
     this.#usage?.change(before, inode);
     this.#inodes.set(inode.id, inode);
-    this.#changed.add(inode.id);
+    this.changes.inodes.set(inode.id, inode);
   }
 
   /** Puts an inode whose row is known. It must be new, and nobody is told of it. */
@@ -245,7 +249,7 @@ export class NamespaceEditor {
   /** Adds an inode to a directory. */
   link(parentId: InodeId, inode: Inode, timeMs: number | null): void {
     this.transaction.put(dentryKey(parentId, inode.name), dentryValue(inode.id));
-    this.#tree?.setChild(parentId, inode.name, inode.id);
+    this.#tree.setChild(parentId, inode.name, inode.id);
     indexNode(this.transaction, inode);
     this.put(inode);
     this.#countChild(parentId, 1, timeMs);
@@ -305,7 +309,7 @@ export class NamespaceEditor {
   removeInode(inode: Inode): void {
     this.#usage?.change(this.#inodes.get(inode.id) ?? null, null);
     this.#inodes.set(inode.id, null);
-    this.#changed.add(inode.id);
+    this.changes.inodes.set(inode.id, null);
     if (inode.kind === "directory") {
       if (this.#mayHaveQuotas) this.putQuota(idKey(FOLDER_QUOTAS, inode.id), NO_QUOTA);
       return;
@@ -316,7 +320,7 @@ export class NamespaceEditor {
     if (asksForCopies(inode)) forgetCopies(this.transaction, inode.id);
     if (inode.formerId !== null) this.transaction.remove(idKey(TABLE.moved, inode.formerId));
     for (const blockId of heldBlockIdsOf(inode)) {
-      this.#removedBlocks.push(blockId);
+      this.changes.removedBlocks.push(blockId);
       if (!inode.isCompleted) this.removeBlockRow(blockId);
     }
     if (inode.persistence === "TO_BE_PERSISTED") this.removePersist(inode.id);
@@ -359,12 +363,12 @@ export class NamespaceEditor {
   /** Removes a block from the namespace; workers may delete their copies. */
   dropBlock(id: BlockId): void {
     this.removeBlockRow(id);
-    this.#removedBlocks.push(id);
+    this.changes.removedBlocks.push(id);
   }
 
   /** Workers may delete their copies of these blocks; the file keeps them. */
   freeBlocks(ids: readonly BlockId[]): void {
-    for (const id of ids) this.#removedBlocks.push(id);
+    for (const id of ids) this.changes.removedBlocks.push(id);
   }
 
   putPersist(fileId: InodeId, row: PersistRow): void {
@@ -381,13 +385,13 @@ export class NamespaceEditor {
     this.setState({ nextIntentId: id + 1 });
     const row = { action, madeMs: timeMs, refusal: null };
     this.putIntent(id, held === undefined ? row : { ...row, held });
-    this.#newIntents.push(id);
+    this.changes.newIntents.push(id);
     return id;
   }
 
   putIntent(id: number, row: IntentRow): void {
     const ufsPaths = [...ufsPathsOf(row.action), ...(row.held?.ufsPaths ?? [])];
-    this.#storeChanges.push({ kind: "reserved", ufsPaths });
+    this.changes.storeChanges.push({ kind: "reserved", ufsPaths });
     this.transaction.put(idKey(TABLE.intent, BigInt(id)), intentRow.encode(row));
   }
 
@@ -418,23 +422,9 @@ export class NamespaceEditor {
     this.transaction.remove(idKey(TABLE.reclaim, id));
   }
 
-  /**
-   * Writes all changed inodes and counters.
-   * @returns the changes that other parts of the master need
-   */
-  flush(): {
-    readonly inodes: ReadonlyMap<InodeId, Inode | null>;
-    readonly removedBlocks: readonly BlockId[];
-    readonly newIntents: readonly number[];
-    readonly storeChanges: readonly StoreChange[];
-    readonly applied: readonly Command[];
-    readonly committed: readonly (readonly [intentId: number, ApplyValue])[];
-    readonly usage: UsageProgress;
-  } {
-    const inodes = new Map<InodeId, Inode | null>();
-    for (const id of this.#changed) {
-      const inode = this.#inodes.get(id) ?? null;
-      inodes.set(id, inode);
+  /** Writes all changed inodes and counters. */
+  flush(): UsageProgress {
+    for (const [id, inode] of this.changes.inodes) {
       const key = idKey(TABLE.inode, id);
       const endMs = inode === null ? null : ttlEndOf(inode);
       moveTtlEnd(this.transaction, id, this.#ttlEnds.get(id) ?? null, endMs);
@@ -444,17 +434,8 @@ export class NamespaceEditor {
     this.transaction.put(STATE_KEY, stateRow.encode(this.#state));
     if (this.#areIdsChanged) this.transaction.put(IDS_KEY, idsRow.encode(this.ids()));
     this.#usage?.flush();
-    const usage = this.#areQuotasChanged
+    return this.#areQuotasChanged
       ? usageProgressFor(this.transaction, this.#usageProgress)
       : this.#usageProgress;
-    return {
-      inodes,
-      removedBlocks: this.#removedBlocks,
-      newIntents: this.#newIntents,
-      storeChanges: this.#storeChanges,
-      applied: this.#applied,
-      committed: this.#committed,
-      usage,
-    };
   }
 }

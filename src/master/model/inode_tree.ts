@@ -5,7 +5,7 @@
 
 import { type BlockId, type InodeId, ROOT_INODE_ID } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
-import { CONFIGURED_PATH_BYTES_MAX } from "../../common/limits.ts";
+import { CONFIGURED_PATH_BYTES_MAX, LIST_BATCH } from "../../common/limits.ts";
 import { byteLengthOf, childOf, namesOf, type Path, ROOT_PATH } from "../../common/path.ts";
 import type { KeyValueReader } from "../../kv/kv.ts";
 import { type IdsRow, idsRow, type RestoreRow, restoreRow } from "./cluster_rows.ts";
@@ -317,6 +317,15 @@ export class NamespaceView {
       id: Number(idOfKey(key)),
       row: intentRow.decode(value),
     }));
+  }
+
+  /** All intents in log order, read in pages. */
+  *allIntents(): Generator<{ readonly id: number; readonly row: IntentRow }> {
+    for (let afterId: number | undefined = 0; afterId !== undefined; ) {
+      const page = this.intents(afterId, LIST_BATCH);
+      yield* page;
+      afterId = page[LIST_BATCH - 1]?.id;
+    }
   }
 
   reservations(): Reservations {

@@ -6,9 +6,10 @@
  * @module
  */
 import type { InodeId } from "../../common/ids.ts";
+import { LIST_BATCH } from "../../common/limits.ts";
 import { childOf, type Path } from "../../common/path.ts";
 import type { DirectoryInode, Inode } from "./inode.ts";
-import type { ChildEntry, NamespaceView } from "./inode_tree.ts";
+import { type ChildEntry, type NamespaceView, targetOf } from "./inode_tree.ts";
 
 /**
  * Entries of a directory that are read at once; few, since a subdirectory's tree is listed in
@@ -157,6 +158,32 @@ export async function* walkTree(
     blockCount = 0;
   }
   if (batch.length > 0) yield batch;
+}
+
+/** By default, a walk loads nothing from the under store, and enters every directory. */
+export type WalkParts = Pick<ListingParts, "view" | "pause"> & Partial<ListingParts>;
+
+/** @yields everything below an inode, in batches */
+export async function* descendants(
+  parts: WalkParts,
+  { path, inode }: Listed,
+  batchSize = LIST_BATCH,
+): AsyncGenerator<readonly Listed[]> {
+  if (inode.kind === "file") return;
+  const frames = [{ directoryId: inode.id, path, afterName: null }];
+  const options = { isRecursive: true, batchSize };
+  yield* walkTree({ prepare: () => {}, mayEnter: () => true, ...parts }, frames, options);
+}
+
+/** @yields the inode at a path, if any, and then its descendants */
+export async function* subtree(
+  parts: WalkParts,
+  path: Path,
+  inode = targetOf(parts.view.walk(path)),
+): AsyncGenerator<readonly Listed[]> {
+  if (inode === null) return;
+  yield [{ path, inode }];
+  yield* descendants(parts, { path, inode });
 }
 
 /**

@@ -5,39 +5,22 @@
  */
 import { isRockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
-import { LIST_BATCH } from "../../common/limits.ts";
 import { type Path, ROOT_PATH } from "../../common/path.ts";
 import { notTheWrittenFile } from "../../common/written_file_error.ts";
-import type { JournalSystem } from "../../journal/api/journal_system.ts";
-import type { ApplyResult } from "../commands/apply.ts";
 import { NO_ATTRIBUTES } from "../commands/change.ts";
 import { checkMayChangeEntries, walkToExisting } from "../commands/context.ts";
 import { aclCommands } from "../commands/set_acl.ts";
-import type { MasterState } from "../commands/state_machine.ts";
 import { recursiveWalk } from "../leader/sync/tree_walks.ts";
-import { freshnessFor, type UfsLoader } from "../leader/sync/ufs_loader.ts";
+import { freshnessFor } from "../leader/sync/ufs_loader.ts";
 import type { Call, SetAclOptions, SetAttributeOptions } from "../model/api.ts";
 import type { Command } from "../model/command.ts";
 import type { DirectoryInode, Inode } from "../model/inode.ts";
 import { lastOf, targetOf } from "../model/inode_tree.ts";
-import { type ListingParts, walkTree } from "../model/listing.ts";
+import { descendants, type ListingParts } from "../model/listing.ts";
 import { primaryOf } from "../model/posix/hard_links.ts";
 import { checkNumbers } from "../model/replication_index.ts";
-import type { NamespaceReader } from "./namespace_reader.ts";
-
-export type AttributeChangerParts = {
-  readonly journal: Pick<JournalSystem<ApplyResult>, "readBarrier">;
-  readonly state: Pick<MasterState, "view">;
-  readonly loader: Pick<UfsLoader, "ensureLoaded" | "isLink">;
-  readonly reader: Pick<NamespaceReader, "contextOf" | "listingParts">;
-  /** Throws unless this master serves. */
-  readonly begin: () => Promise<void>;
-  readonly change: (call: Call, command: Command) => Promise<unknown>;
-  /** Throws what `change` would throw now, and changes nothing. */
-  readonly check: (call: Call, command: Command) => void;
-  /** @throws RockpoolError PERMISSION_DENIED unless the caller may remove the whole tree */
-  readonly checkMayRemoveTree: (call: Call, directory: DirectoryInode) => Promise<void>;
-};
+import type { NamespaceParts } from "./namespace_reader.ts";
+import { checkMayRemoveTree } from "./removal_check.ts";
 
 type Run = (call: Call, command: Command) => unknown;
 type Tree = Pick<ListingParts, "endsAt"> & { readonly path: Path; readonly target: DirectoryInode };
@@ -49,9 +32,9 @@ function mayRemove({ ttlMs, ttlAction }: Ttl): boolean {
 }
 
 export class AttributeChanger {
-  readonly #parts: AttributeChangerParts;
+  readonly #parts: NamespaceParts;
 
-  constructor(parts: AttributeChangerParts) {
+  constructor(parts: NamespaceParts) {
     this.#parts = parts;
   }
 
@@ -61,7 +44,7 @@ export class AttributeChanger {
     // Unpinning also removes the minimum number of copies.
     const replicationMin = given.replicationMin ?? (given.isPinned === false ? 0 : null);
     const attributes = { ...given, replicationMin };
-    const { change, check, loader } = this.#parts;
+    const { change, proposer, loader } = this.#parts;
     const target = await this.#existing(call, path);
     if (
       call.writtenFileId !== undefined &&
@@ -97,7 +80,8 @@ export class AttributeChanger {
       await this.#runBelow(call, { path, target, endsAt }, commandsBelow, run);
     };
     // The TTL of a directory takes everything below it, also what the call is refused for.
-    if (isRecursive && target.kind === "directory" && mayRemove(attributes)) await forAll(check);
+    if (isRecursive && target.kind === "directory" && mayRemove(attributes))
+      await forAll(({ principal }, command) => proposer.check(principal, command));
     await forAll(change);
   }
 
@@ -116,10 +100,9 @@ export class AttributeChanger {
     const isLeft = ttlMs === null && ttlAction === null;
     const removes = (ttlMs ?? target.ttlMs) >= 0 && (ttlAction ?? target.ttlAction) !== "FREE";
     if (isLeft || !removes || path === ROOT_PATH) return;
-    const { reader, checkMayRemoveTree } = this.#parts;
-    const context = reader.contextOf(call);
+    const context = this.#parts.reader.contextOf(call);
     checkMayChangeEntries(context, walkToExisting(context, path));
-    if (target.kind === "directory") await checkMayRemoveTree(call, target);
+    if (target.kind === "directory") await checkMayRemoveTree(this.#parts, call, target, "once");
   }
 
   async setAcl(call: Call, path: Path, options: SetAclOptions): Promise<void> {
@@ -150,9 +133,7 @@ export class AttributeChanger {
   ): Promise<void> {
     const listing = this.#parts.reader.listingParts(call, "once", recursiveWalk(path));
     const parts = { ...listing, mayEnter: () => true, endsAt };
-    const frames = [{ directoryId: target.id, path, afterName: null }];
-    const walk = walkTree(parts, frames, { isRecursive: true, batchSize: LIST_BATCH });
-    for await (const batch of walk) {
+    for await (const batch of descendants(parts, { path, inode: target })) {
       for (const command of commandsFor(batch.map(({ inode }) => inode)))
         try {
           await run(call, command);

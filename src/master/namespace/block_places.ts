@@ -8,14 +8,14 @@
  * @module
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
-import { isRockpoolError } from "../../common/errors.ts";
-import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
+import { ignoring } from "../../common/errors.ts";
+import { pathWithinStore } from "../../ufs/ufs_uri.ts";
 import type { UfsPlace, UnderFileSystem } from "../../ufs/under_file_system.ts";
-import type { World } from "../../world/ports.ts";
+import { orTimeout } from "../../world/waiting.ts";
+import type { LeaderParts } from "../leader/leader_parts.ts";
 import { storeIfUsable } from "../leader/mounts/mounted_stores.ts";
 import type { FileInfo } from "../model/api.ts";
 import type { MountRow } from "../model/inode.ts";
-import type { MountTable } from "../model/mount_table.ts";
 
 const KNOWN_MAX = 10_000;
 const AGE_MAX_MS = 60_000;
@@ -39,9 +39,7 @@ function addHosts({ blockSizeBytes, blocks }: FileInfo, places: Places): void {
 }
 
 export class BlockPlaces {
-  readonly #ufs: UfsRegistry;
-  readonly #mounts: () => MountTable;
-  readonly #world: Pick<World, "clock" | "timers">;
+  readonly #parts: LeaderParts;
   /** Hosts of files in local folders. */
   readonly #here: Places;
   /** Hosts by path in the store and fingerprint of the file. */
@@ -49,17 +47,10 @@ export class BlockPlaces {
     KNOWN_MAX,
   );
 
-  constructor(parts: {
-    readonly ufs: UfsRegistry;
-    readonly mounts: () => MountTable;
-    readonly world: Pick<World, "clock" | "timers">;
-    /** Host name of this machine, as its worker reports it; null when it has no worker. */
-    readonly localHost: string | null;
-  }) {
-    this.#ufs = parts.ufs;
-    this.#mounts = parts.mounts;
-    this.#world = parts.world;
-    const hosts = parts.localHost === null ? [] : [parts.localHost];
+  /** @param localHost this machine, as its worker reports it; null when it has no worker */
+  constructor(parts: LeaderParts, localHost: string | null) {
+    this.#parts = parts;
+    const hosts = localHost === null ? [] : [localHost];
     this.#here = [{ offsetBytes: 0, lengthBytes: Number.POSITIVE_INFINITY, hosts }];
   }
 
@@ -71,14 +62,14 @@ export class BlockPlaces {
   }
 
   async #addTo(wanting: readonly FileInfo[]): Promise<void> {
-    const mounts = this.#mounts();
+    const mounts = this.#parts.state.view.mounts();
     /** By mount; opening one takes longer than all else here. */
     const stores = new Map<MountRow, UnderFileSystem | null>();
     const asks: { readonly info: FileInfo; readonly store: UnderFileSystem }[] = [];
     for (const info of wanting) {
       const { mount } = mounts.resolve(info.path);
       const known = stores.get(mount);
-      const store = known === undefined ? storeIfUsable(this.#ufs, mount.ufsUri) : known;
+      const store = known === undefined ? storeIfUsable(this.#parts.ufs, mount.ufsUri) : known;
       stores.set(mount, store);
       if (store === null) continue;
       if (store.placesOf !== undefined) asks.push({ info, store });
@@ -96,26 +87,17 @@ export class BlockPlaces {
       }
     };
     const hands = Array.from({ length: Math.min(AT_ONCE, asks.length) }, hand);
-    await new Promise<void>((resolve, reject) => {
-      const timer = this.#world.timers.after(WAIT_MAX_MS, resolve);
-      Promise.all(hands).then(() => {
-        timer.cancel();
-        resolve();
-      }, reject);
-    });
+    await orTimeout(this.#parts.world.timers, WAIT_MAX_MS, Promise.all(hands));
     isOver = true;
   }
 
   async #placesOf({ ufsPath, ufsFingerprint }: FileInfo, store: UnderFileSystem): Promise<Places> {
     const key = `${ufsPath}\n${ufsFingerprint}`;
-    const nowMs = this.#world.clock.monotonicMs();
+    const nowMs = this.#parts.world.clock.monotonicMs();
     const known = this.#known.get(key);
     if (known !== undefined && nowMs - known.askedMs < AGE_MAX_MS) return known.places;
     const asked = store.placesOf?.(pathWithinStore(ufsPath)) ?? Promise.resolve([]);
-    const places = await asked.catch((error: unknown): Places => {
-      if (!isRockpoolError(error)) throw error;
-      return []; // reading the file will show the error
-    });
+    const places = (await asked.catch(ignoring())) ?? []; // reading the file will show the error
     this.#known.delete(key);
     this.#known.set(key, { places, askedMs: nowMs });
     return places;

@@ -7,11 +7,13 @@
  * CensusResult.atMs} tells how old the result is.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
+
+import { ignoring } from "../../common/errors.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
 import { isBlockStored } from "../../common/revisions.ts";
 import type { KeyValueReader } from "../../kv/kv.ts";
 import type { Clock, Timer, Timers } from "../../world/ports.ts";
+import { orTimeout } from "../../world/waiting.ts";
 import { storedRevisionOf } from "../model/edits/revisions.ts";
 import { blockIdsOf } from "../model/file_blocks.ts";
 import { type FileInode, inodeRow } from "../model/inode.ts";
@@ -77,7 +79,7 @@ export class Census {
   #result: CensusResult = NO_CENSUS;
   #version: string | null = null;
   #timer: Timer | null = null;
-  #running: Promise<void> | null = null;
+  #running: Promise<unknown> | null = null;
   /** A caller waits for the running census, which then makes no pauses. */
   #isAwaited = false;
   #isStopped = false;
@@ -104,12 +106,7 @@ export class Census {
   async fresh(waitMs: number): Promise<CensusResult> {
     if (this.#version === this.#options.version()) return this.#result;
     this.#isAwaited = true;
-    let late: Timer | undefined;
-    const tooLate = new Promise<void>((resolve) => {
-      late = this.#options.timers.after(waitMs, resolve);
-    });
-    await Promise.race([this.#run(), tooLate]);
-    late?.cancel();
+    await orTimeout(this.#options.timers, waitMs, this.#run());
     return this.#result;
   }
 
@@ -126,12 +123,10 @@ export class Census {
     });
   }
 
-  #run(): Promise<void> {
+  #run(): Promise<unknown> {
     this.#running ??= this.#count()
-      .catch((error: unknown) => {
-        // The rows are being replaced, or the store was closed; the next census tries again.
-        if (!isRockpoolError(error)) throw error;
-      })
+      // The rows are being replaced, or the store was closed; the next census tries again.
+      .catch(ignoring())
       .finally(() => {
         this.#running = null;
         this.#isAwaited = false;

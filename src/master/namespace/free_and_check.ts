@@ -3,12 +3,12 @@
  * comparing with the under store.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { InodeId } from "../../common/ids.ts";
-import { LIST_BATCH } from "../../common/limits.ts";
-import { type Path, ROOT_PATH } from "../../common/path.ts";
-import { pathWithinStore, type UfsRegistry } from "../../ufs/ufs_uri.ts";
-import type { BlockLocations, Principal } from "../model/api.ts";
+import { RockpoolError } from "../../common/errors.ts";
+import type { Path } from "../../common/path.ts";
+import { pathWithinStore } from "../../ufs/ufs_uri.ts";
+import { unpinning } from "../commands/change.ts";
+import { freshnessFor } from "../leader/sync/ufs_loader.ts";
+import type { Call } from "../model/api.ts";
 import { blockIdsOf } from "../model/file_blocks.ts";
 import {
   type DirectoryInode,
@@ -16,56 +16,23 @@ import {
   type Inode,
   versionsInStore,
 } from "../model/inode.ts";
-import { type Listed, type ListingParts, walkTree } from "../model/listing.ts";
-import type { MountTable } from "../model/mount_table.ts";
-import { checkAccessTo, checkSticky, EXECUTE, WRITE } from "../model/permissions.ts";
+import { targetOf } from "../model/inode_tree.ts";
+import { type Listed, subtree } from "../model/listing.ts";
+import { checkAccessTo, EXECUTE, READ } from "../model/permissions.ts";
 import { primaryOf } from "../model/posix/hard_links.ts";
 import { isHeld } from "../model/replication_index.ts";
+import type { NamespaceParts } from "./namespace_reader.ts";
 
-/** A path with its inode, and how to walk the tree below it. */
-export type Tree = {
-  readonly path: Path;
-  readonly inode: Inode;
-  /**
-   * `mayEnter` throws when the caller may not list a directory, since a partial result would be
-   * wrong.
-   */
-  readonly walk: ListingParts;
-};
-
-async function* everything({ path, inode, walk }: Tree): AsyncGenerator<readonly Listed[]> {
-  yield [{ path, inode }];
-  if (inode.kind === "file") return;
-  const frames = [{ directoryId: inode.id, path, afterName: null }];
-  yield* walkTree(walk, frames, { isRecursive: true, batchSize: LIST_BATCH });
-}
-
-/**
- * Checks that the principal may change every non-empty directory of a tree, which a removal
- * requires.
- * @throws RockpoolError PERMISSION_DENIED
- */
-export async function checkMayRemoveTree(
-  principal: Principal,
-  directory: DirectoryInode,
-  { view, prepare, pause }: Omit<ListingParts, "mayEnter">,
-): Promise<void> {
-  const check = async (id: InodeId) => {
-    await prepare(id);
-    const inode = view.inode(id);
-    const path = view.pathOf(id);
-    if (inode?.kind !== "directory" || path === null || inode.childCount === 0) return;
-    checkAccessTo(principal, { path }, inode, WRITE | EXECUTE);
+/** Its walk throws where the caller may not list, since a partial result would be wrong. */
+async function treeAt({ reader }: NamespaceParts, call: Call, path: Path) {
+  const inode = await reader.beginListing(call, path, "once");
+  const mayEnter = (directory: DirectoryInode) => {
+    checkAccessTo(call.principal, { path }, directory, READ | EXECUTE);
+    return true;
   };
-  const parts = { view, prepare: check, mayEnter: () => true, pause };
-  const frames = [
-    { directoryId: directory.id, path: view.pathOf(directory.id) ?? ROOT_PATH, afterName: null },
-  ];
-  for await (const batch of walkTree(parts, frames, { isRecursive: true, batchSize: LIST_BATCH }))
-    for (const entry of batch) {
-      const parent = view.inode(entry.inode.parentId);
-      if (parent !== null) checkSticky(principal, entry, parent, entry.inode);
-    }
+  if (inode.kind === "directory") mayEnter(inode);
+  const parts = { ...reader.listingParts(call, "never"), mayEnter };
+  return { inode, walk: () => subtree(parts, path, inode) };
 }
 
 /** The messages are Alluxio's. */
@@ -88,44 +55,35 @@ function checkFreeable({ path, inode }: Listed, isForced: boolean): void {
 /**
  * Tells workers to drop the blocks of every file at and below a path. First checks all files: if
  * one cannot be freed, none is.
- * @param parts `unpin` makes pinned files evictable; called only when `isForced`
- * @returns files that were freed
  * @throws RockpoolError FAILED_PRECONDITION for a file that is not persisted, or pinned and not
  * `isForced`
  */
 export async function freeTree(
-  tree: Tree,
+  parts: NamespaceParts,
+  call: Call,
+  path: Path,
   options: { readonly isRecursive: boolean; readonly isForced: boolean },
-  parts: {
-    readonly blocks: BlockLocations;
-    readonly unpin: (ids: readonly InodeId[]) => Promise<unknown>;
-    /** Throws when the caller may not free the path. */
-    readonly checkMayFree: (listed: Listed) => void;
-  },
-): Promise<number> {
-  const { path, inode } = tree;
+): Promise<void> {
+  const { inode, walk } = await treeAt(parts, call, path);
   if (inode.kind === "directory" && inode.childCount > 0 && !options.isRecursive)
     throw new RockpoolError(
       "FAILED_PRECONDITION",
       `Cannot free directory ${path} which is not empty. Please set the "recursive" flag of free operation to true`,
     );
-  for await (const batch of everything(tree))
+  for await (const batch of walk())
     for (const one of batch) {
-      parts.checkMayFree(one);
+      checkAccessTo(call.principal, one, one.inode, READ);
       checkFreeable(one, options.isForced);
     }
-  let count = 0;
-  for await (const batch of everything(tree)) {
+  for await (const batch of walk()) {
     // Files that became unpersisted since the check are skipped.
     const files = batch
-      .map(({ inode: one }) => primaryOf(tree.walk.view, one))
+      .map(({ inode: one }) => primaryOf(parts.state.view, one))
       .filter((one) => isFreeable(one, options.isForced));
-    const pinned = files.filter(isHeld);
-    if (pinned.length > 0) await parts.unpin(pinned.map(({ id }) => id));
+    const pinned = files.filter(isHeld).map(({ id }) => id);
+    if (pinned.length > 0) await parts.change({ ...call, operationId: null }, unpinning(pinned));
     for (const file of files) parts.blocks.blocksRemoved(blockIdsOf(file));
-    count += files.length;
   }
-  return count;
 }
 
 function isFreeable(inode: Inode, isForced: boolean): inode is FileInode {
@@ -133,70 +91,60 @@ function isFreeable(inode: Inode, isForced: boolean): inode is FileInode {
   return isForced || !isHeld(inode);
 }
 
-/**
- * Persists all complete files at and below a path that are only in the cache.
- * @param schedule queues one file to be persisted
- */
-export async function persistTree(
-  tree: Tree,
-  schedule: (id: InodeId) => Promise<void>,
+/** @param waitMs delay before a file is persisted */
+export async function persistAt(
+  { journal, state: { view }, proposer, loader, waits, begin, change }: NamespaceParts,
+  call: Call,
+  path: Path,
+  waitMs = 0,
 ): Promise<void> {
-  const scheduled = async ({ inode }: Listed) => {
-    if (inode.kind !== "file" || !inode.isCompleted || inode.persistence !== "NOT_PERSISTED")
-      return;
-    try {
-      await schedule(inode.id);
-    } catch (error) {
-      // Moved or removed meanwhile.
-      if (!isRockpoolError(error, "NOT_FOUND")) throw error;
-    }
-  };
-  for await (const batch of everything(tree)) await Promise.all(batch.map(scheduled));
+  const command = { kind: "schedulePersist", path } as const;
+  await begin();
+  await loader.ensureLoaded(path, freshnessFor(call));
+  const target = waitMs > 0 && view.rules() >= 1 ? targetOf(view.walk(path)) : null;
+  if (target?.kind !== "file") return void (await change(call, command));
+  await journal.readBarrier();
+  proposer.check(call.principal, command);
+  await waits.begin(target.id, waitMs);
 }
-
-export type ConsistencyParts = {
-  readonly mounts: () => MountTable;
-  readonly ufs: UfsRegistry;
-  /** Resolves when no change is pending for these paths in the under store. */
-  readonly whenClear: (ufsPaths: readonly string[]) => Promise<void>;
-  /** The current path and inode of an id; null when it was removed. */
-  readonly current: (id: InodeId) => Listed | null;
-};
 
 /** Number of paths in the under store that are queried concurrently. */
 const LOOKS_AT_ONCE = 16;
+/** Maximum number of paths in one result of checkConsistency. */
+const INCONSISTENT_MAX = 10_000;
 
 /**
  * The paths at and below a path that differ from the under store. It should have persisted files
  * with the same length, persisted directories, and nothing at unpersisted paths.
- * @param limit maximum number of paths to return
  */
 export async function inconsistentPaths(
-  tree: Tree,
-  parts: ConsistencyParts,
-  limit: number,
+  parts: NamespaceParts,
+  call: Call,
+  top: Path,
 ): Promise<readonly Path[]> {
+  const { walk } = await treeAt(parts, call, top);
   const found: Path[] = [];
-  for await (const batch of everything(tree))
-    for (let at = 0; at < batch.length && found.length < limit; at += LOOKS_AT_ONCE) {
+  for await (const batch of walk())
+    for (let at = 0; at < batch.length && found.length < INCONSISTENT_MAX; at += LOOKS_AT_ONCE) {
       const some = batch.slice(at, at + LOOKS_AT_ONCE);
       const differ = await Promise.all(some.map((one) => isDifferent(one, parts)));
       for (const [place, { path }] of some.entries()) if (differ[place]) found.push(path);
     }
-  return found.slice(0, limit);
+  return found.slice(0, INCONSISTENT_MAX);
 }
 
-async function isDifferent(listed: Listed, parts: ConsistencyParts): Promise<boolean> {
+async function isDifferent(listed: Listed, parts: NamespaceParts): Promise<boolean> {
   if (await isAsStored(listed, parts)) return false;
   // A difference may come from a pending change: wait for that, and compare the current inode
   // again.
-  await parts.whenClear([parts.mounts().resolve(listed.path).ufsPath]);
-  const now = parts.current(listed.inode.id);
-  return now !== null && !(await isAsStored(now, parts));
+  const { view } = parts.state;
+  await parts.intents.whenClear([view.mounts().resolve(listed.path).ufsPath]);
+  const [inode, path] = [view.inode(listed.inode.id), view.pathOf(listed.inode.id)];
+  return inode !== null && path !== null && !(await isAsStored({ inode, path }, parts));
 }
 
-async function isAsStored({ path, inode }: Listed, parts: ConsistencyParts): Promise<boolean> {
-  const { mount, ufsPath } = parts.mounts().resolve(path);
+async function isAsStored({ path, inode }: Listed, parts: NamespaceParts): Promise<boolean> {
+  const { mount, ufsPath } = parts.state.view.mounts().resolve(path);
   const stored = await parts.ufs(mount.ufsUri).status(pathWithinStore(ufsPath));
   if (inode.kind === "directory") return inode.isInUfs === (stored?.isDirectory ?? false);
   if (inode.persistence !== "PERSISTED")

@@ -2,24 +2,16 @@
  * What the namespace knows of blocks: which file has one, and how long it is.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
+import { ignoring, isRockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock } from "../../common/ids.ts";
-import type { JournalSystem } from "../../journal/api/journal_system.ts";
-import type { ApplyResult } from "../commands/apply.ts";
 import { checkCommitBlock } from "../commands/create.ts";
-import type { MasterState } from "../commands/state_machine.ts";
-import { type Proposer, SYSTEM } from "../leader/proposer.ts";
+import type { LeaderParts } from "../leader/leader_parts.ts";
+import { SYSTEM } from "../leader/proposer.ts";
 import type { BlockNamespace } from "../model/api.ts";
 import { heldBlock, holdsBlock, successorOf } from "../model/edits/revisions.ts";
 import { type FileInode, isSetAside } from "../model/inode.ts";
 
-export type JournaledBlocksParts = {
-  readonly journal: Pick<JournalSystem<ApplyResult>, "readBarrier">;
-  readonly state: MasterState;
-  readonly proposer: Pick<Proposer, "propose">;
-  /** Throws unless this master serves. */
-  readonly begin: () => Promise<void>;
-  readonly isReady: () => boolean;
+export type JournaledBlocksParts = LeaderParts & {
   readonly noteNewest: (blockId: BlockId) => void;
   readonly mayBeOpen: (blockId: BlockId) => boolean;
 };
@@ -79,9 +71,7 @@ export class JournaledBlocks implements BlockNamespace {
   }
 
   whenCurrent(then: () => void): void {
-    void this.#parts.journal.readBarrier().then(then, (error: unknown) => {
-      if (!isRockpoolError(error)) throw error;
-    });
+    void this.#parts.journal.readBarrier().then(then, ignoring());
   }
 
   restoredBelow(): bigint {

@@ -13,22 +13,18 @@ import type { InodeId } from "../../common/ids.ts";
 import { LIST_BATCH } from "../../common/limits.ts";
 import { replacedWhileListed } from "../../common/listing_error.ts";
 import type { Path } from "../../common/path.ts";
-import type { JournalSystem } from "../../journal/api/journal_system.ts";
-import type { UfsRegistry } from "../../ufs/ufs_uri.ts";
-import type { UnderFileSystem } from "../../ufs/under_file_system.ts";
-import type { Timers, World } from "../../world/ports.ts";
-import type { ApplyResult } from "../commands/apply.ts";
+import { orTimeout } from "../../world/waiting.ts";
 import { type CheckContext, notFound, walkToExisting } from "../commands/context.ts";
 import { checkNodes } from "../commands/session.ts";
-import type { MasterState } from "../commands/state_machine.ts";
-import type { NamespaceEvent } from "../leader/master_event.ts";
+import type { CallParts } from "../leader/call_parts.ts";
+import type { PersistWaits } from "../leader/durability/persist_waits.ts";
+import type { LeaderParts } from "../leader/leader_parts.ts";
 import { storeIfUsable } from "../leader/mounts/mounted_stores.ts";
 import type { Sessions } from "../leader/sessions/sessions.ts";
 import { Evictions } from "../leader/sync/evictions.ts";
 import { recursiveWalk, type TreeWalk } from "../leader/sync/tree_walks.ts";
 import { type Freshness, freshnessFor, type UfsLoader } from "../leader/sync/ufs_loader.ts";
 import type {
-  BlockLocations,
   Call,
   FileInfo,
   ListOffset,
@@ -66,7 +62,7 @@ import { ListingGaps } from "./listing_gaps.ts";
 import { ListingRefusals } from "./listing_refusals.ts";
 import { type FollowingParts, followLink, followLinks } from "./posix/followed_links.ts";
 
-/** Timeout for the free space of a store; a working store answers sooner. */
+/** Timeout for the free space of a store; the mount table is then shown without it. */
 const SPACE_WAIT_MS = 3000;
 /** Directories that may be replaced during one listing. */
 const REPLACED_MAX = 100;
@@ -75,62 +71,40 @@ const GAPS_LOG_INTERVAL_MS = 600_000;
 const LOGGED_GAPS_MAX = 1000;
 const NOWHERE: BlockFinder = { locationsOf: () => [] };
 
-type NamespaceReaderParts = {
-  readonly journal: JournalSystem<ApplyResult>;
-  readonly state: MasterState;
-  readonly ufs: UfsRegistry;
-  readonly blocks: BlockLocations;
+type NamespaceReaderParts = LeaderParts & {
   readonly loader: UfsLoader;
   readonly sessions: Pick<Sessions, "watch">;
-  readonly world: Pick<World, "clock" | "timers">;
   /** Host name of this machine, as its worker reports it; it has the data of local folders. */
   readonly localHost: string | null;
-  /** Called first in every operation; throws unless this master serves. */
-  readonly begin: () => Promise<void>;
-  readonly onEvent: (event: NamespaceEvent) => void;
+};
+
+export type NamespaceParts = CallParts & {
+  readonly reader: NamespaceReader;
+  readonly waits: PersistWaits;
 };
 
 export class NamespaceReader {
-  readonly #journal: JournalSystem<ApplyResult>;
-  readonly #state: MasterState;
-  readonly #ufs: UfsRegistry;
-  readonly #blocks: BlockLocations;
-  readonly #loader: UfsLoader;
-  readonly #sessions: Pick<Sessions, "watch">;
-  readonly #timers: Timers;
+  readonly #parts: NamespaceReaderParts;
   readonly #places: BlockPlaces;
-  readonly #beginCall: () => Promise<void>;
-  readonly #clock: World["clock"];
-  readonly #onEvent: NamespaceReaderParts["onEvent"];
   readonly #gapsLoggedMs = new BoundedMap<string, number>(LOGGED_GAPS_MAX);
 
   constructor(parts: NamespaceReaderParts) {
-    const { journal, state, ufs, blocks, loader, world, begin, localHost } = parts;
-    this.#journal = journal;
-    this.#state = state;
-    this.#ufs = ufs;
-    this.#blocks = blocks;
-    this.#loader = loader;
-    this.#sessions = parts.sessions;
-    this.#timers = world.timers;
-    this.#places = new BlockPlaces({ ufs, mounts: () => state.view.mounts(), world, localHost });
-    this.#beginCall = begin;
-    this.#clock = world.clock;
-    this.#onEvent = parts.onEvent;
+    this.#parts = parts;
+    this.#places = new BlockPlaces(parts, parts.localHost);
   }
 
   async #begin(): Promise<void> {
-    await this.#beginCall();
-    await this.#journal.readBarrier();
+    await this.#parts.begin();
+    await this.#parts.journal.readBarrier();
   }
 
   infoOf(inode: Inode, path: Path): FileInfo {
-    const { view } = this.#state;
-    return fileInfoOf(inode, path, { view, mounts: view.mounts(), blocks: this.#blocks });
+    const { view } = this.#parts.state;
+    return fileInfoOf(inode, path, { view, mounts: view.mounts(), blocks: this.#parts.blocks });
   }
 
-  #infosOf(call: Call, listed: readonly Listed[], blocks: BlockFinder = this.#blocks) {
-    const { view } = this.#state;
+  #infosOf(call: Call, listed: readonly Listed[], blocks: BlockFinder = this.#parts.blocks) {
+    const { view } = this.#parts.state;
     const parts = { view, mounts: view.mounts(), blocks };
     const infos = listed.map(({ inode, path }) => fileInfoOf(inode, path, parts));
     return followLinks(this.#linkParts(call), call, infos);
@@ -138,29 +112,30 @@ export class NamespaceReader {
 
   #linkParts(call: Call): FollowingParts {
     return {
-      view: this.#state.view,
-      load: (path) => this.#loader.ensureLoaded(path, freshnessFor(call)),
+      view: this.#parts.state.view,
+      load: (path) => this.#parts.loader.ensureLoaded(path, freshnessFor(call)),
       infoOf: (inode, path) => this.infoOf(inode, path),
     };
   }
 
   /** @throws RockpoolError with the reason NODE_MOVED */
   contextOf(call: Call): CheckContext {
-    const { view } = this.#state;
+    const { view } = this.#parts.state;
     if (call.principal.guard !== undefined) checkNodes(view, call.principal.guard);
     return { view, mounts: view.mounts(), principal: call.principal };
   }
 
   async getStatus(call: Call, path: Path, options: StatusOptions): Promise<FileInfo> {
     await this.#begin();
-    await this.#loader.ensureLoaded(path, freshnessFor(call, options.loadMetadata));
+    await this.#parts.loader.ensureLoaded(path, freshnessFor(call, options.loadMetadata));
     const isOpened = (options.accessBits & READ) !== 0 && options.loadMetadata !== "never";
-    if (isOpened) await this.#loader.ensureNotGrown(path);
+    if (isOpened) await this.#parts.loader.ensureNotGrown(path);
     const walk = walkToExisting(this.contextOf(call), path);
     const inode = lastOf(walk);
     if (options.accessBits !== 0) checkAccessTo(call.principal, walk, inode, options.accessBits);
     const { watch } = options;
-    if (watch !== undefined) this.#sessions.watch(watch.sessionId, walk.inodes, watch.durationMs);
+    if (watch !== undefined)
+      this.#parts.sessions.watch(watch.sessionId, walk.inodes, watch.durationMs);
     const own = this.infoOf(inode, path);
     const reads = (options.accessBits & READ) !== 0;
     const info =
@@ -171,18 +146,18 @@ export class NamespaceReader {
   async exists(
     call: Call,
     path: Path,
-    options: { readonly loadMetadata: LoadMetadata },
+    options: Pick<StatusOptions, "loadMetadata">,
   ): Promise<boolean> {
     await this.#begin();
-    await this.#loader.ensureLoaded(path, freshnessFor(call, options.loadMetadata));
-    const walk = this.#state.view.walk(path);
+    await this.#parts.loader.ensureLoaded(path, freshnessFor(call, options.loadMetadata));
+    const walk = this.#parts.state.view.walk(path);
     checkTraversal(call.principal, walk);
     return targetOf(walk) !== null;
   }
 
   async checkAccess(call: Call, path: Path, bits: number): Promise<void> {
     await this.#begin();
-    await this.#loader.ensureLoaded(path, freshnessFor(call));
+    await this.#parts.loader.ensureLoaded(path, freshnessFor(call));
     const walk = walkToExisting(this.contextOf(call), path);
     checkAccessTo(call.principal, walk, lastOf(walk), bits);
   }
@@ -203,11 +178,11 @@ export class NamespaceReader {
     const evictions = this.#evictionsIn(call, path, loadMetadata);
     const walk = isRecursive ? recursiveWalk(path) : undefined;
     const { prepare, ...listing } = this.#followingParts(call, loadMetadata, walk);
-    const refusals = new ListingRefusals(this.#state.view);
+    const refusals = new ListingRefusals(this.#parts.state.view);
     const prepareOrNote = (id: InodeId) =>
       id === inode.id ? prepare(id) : refusals.prepare(id, () => prepare(id));
     const parts = { ...listing, prepare: prepareOrNote, reload: evictions.reload, onRemoved };
-    const gaps = new ListingGaps(this.#state.view);
+    const gaps = new ListingGaps(this.#parts.state.view);
     try {
       for await (const batch of walkTree(gaps.watch(parts), frames, options))
         yield this.#places.addTo(await this.#infosOf(call, batch));
@@ -223,40 +198,43 @@ export class NamespaceReader {
 
   #logGaps({ principal: { user } }: Call, { message }: RockpoolError): void {
     const key = `${user}\0${message}`;
-    const nowMs = this.#clock.monotonicMs();
+    const nowMs = this.#parts.world.clock.monotonicMs();
     if (nowMs - (this.#gapsLoggedMs.get(key) ?? -Infinity) < GAPS_LOG_INTERVAL_MS) return;
     this.#gapsLoggedMs.set(key, nowMs);
-    this.#onEvent({ kind: "listingIncomplete", user, message });
+    this.#parts.onEvent({ kind: "listingIncomplete", user, message });
   }
 
   async beginListing(call: Call, path: Path, loadMetadata: LoadMetadata): Promise<Inode> {
     await this.#begin();
     const freshness = freshnessFor(call, loadMetadata);
-    await this.#loader.ensureLoaded(path, freshness);
+    await this.#parts.loader.ensureLoaded(path, freshness);
     try {
       const walk = walkToExisting(this.contextOf(call), path);
       const inode = lastOf(walk);
       checkAccessTo(call.principal, walk, inode, READ);
       return inode;
     } catch (error) {
-      if (isRockpoolError(error, "NOT_FOUND")) await this.#loader.confirmMissing(path, freshness);
+      if (isRockpoolError(error, "NOT_FOUND"))
+        await this.#parts.loader.confirmMissing(path, freshness);
       throw error;
     }
   }
 
   listingParts(call: Call, loadMetadata: LoadMetadata, walk?: TreeWalk): ListingParts {
     return {
-      view: this.#state.view,
+      view: this.#parts.state.view,
       prepare: (id: InodeId) =>
-        this.#loader.ensureListed(id, freshnessFor(call, loadMetadata, walk)),
+        this.#parts.loader.ensureListed(id, freshnessFor(call, loadMetadata, walk)),
       mayEnter: (directory: DirectoryInode) => mayAccess(call.principal, directory, READ | EXECUTE),
-      pause: () => this.#journal.readBarrier(),
+      pause: this.#parts.pause,
     };
   }
 
   #evictionsIn(call: Call, top: Path, loadMetadata: LoadMetadata): Evictions {
     const freshness = freshnessFor(call, loadMetadata);
-    return new Evictions(this.#state, top, (path) => this.#loader.ensureLoaded(path, freshness));
+    return new Evictions(this.#parts.state, top, (path) =>
+      this.#parts.loader.ensureLoaded(path, freshness),
+    );
   }
 
   /** As `listingParts`; the walk goes through a directory while it is being loaded. */
@@ -266,7 +244,7 @@ export class NamespaceReader {
     walk: TreeWalk | undefined,
   ): ListingParts {
     const freshness = freshnessFor(call, loadMetadata, walk);
-    const prepare = (id: InodeId) => this.#loader.follow(id, freshness);
+    const prepare = (id: InodeId) => this.#parts.loader.follow(id, freshness);
     return { ...this.listingParts(call, loadMetadata), prepare };
   }
 
@@ -285,7 +263,7 @@ export class NamespaceReader {
       const isTop = path === top;
       const inode = isTop
         ? await this.beginListing(call, top, loadMetadata)
-        : targetOf(this.#state.view.walk(path));
+        : targetOf(this.#parts.state.view.walk(path));
       const isDirectory = inode?.kind === "directory";
       if (!isDirectory && !isTop) return null;
       left -= 1;
@@ -323,8 +301,8 @@ export class NamespaceReader {
     // A position in a tree is looked up in the directory, which must be complete for that.
     let first =
       options.withoutCount === true && !isRecursive
-        ? this.#loader.follow(inode.id, freshness)
-        : this.#loader.ensureListed(inode.id, freshness);
+        ? this.#parts.loader.follow(inode.id, freshness)
+        : this.#parts.loader.ensureListed(inode.id, freshness);
     const loading = await first;
     const after = this.#startOf(path, options.offset);
     const { prepare, ...listing } = this.#followingParts(call, loadMetadata, walk);
@@ -340,7 +318,7 @@ export class NamespaceReader {
     const { prepare: prepareNew } = isCounted
       ? { prepare }
       : this.#followingParts(caller, options.loadMetadata, walk);
-    const gaps = new ListingGaps(this.#state.view);
+    const gaps = new ListingGaps(this.#parts.state.view);
     const parts = gaps.watch({
       ...listing,
       reload,
@@ -366,7 +344,7 @@ export class NamespaceReader {
     }
     const incomplete = gaps.errorOf(path);
     if (incomplete !== null) this.#logGaps(call, incomplete);
-    const now = this.#state.view.inode(inode.id);
+    const now = this.#parts.state.view.inode(inode.id);
     const page = found.slice(0, batchSize);
     const isKnown = now?.kind === "directory" && (loading === undefined || now.isListed);
     const infos =
@@ -387,9 +365,9 @@ export class NamespaceReader {
       const frames = find();
       const { directoryId, afterName } = frames.at(-1) as Frame; // the top is always there
       if (frames.length <= loadedCount || afterName === null) return frames;
-      if (this.#state.view.childId(directoryId, afterName) !== null) return frames;
+      if (this.#parts.state.view.childId(directoryId, afterName) !== null) return frames;
       loadedCount = frames.length;
-      await this.#loader.ensureListed(directoryId, freshness);
+      await this.#parts.loader.ensureListed(directoryId, freshness);
     }
   }
 
@@ -397,7 +375,7 @@ export class NamespaceReader {
   #startOf(directory: Path, offset: ListOffset): string | null {
     if (offset.kind === "afterName") return offset.name;
     if (offset.kind !== "afterId") return null;
-    const path = this.#state.view.pathOf(offset.id);
+    const path = this.#parts.state.view.pathOf(offset.id);
     const prefix = directory === "/" ? "/" : `${directory}/`;
     if (path === null || !path.startsWith(prefix))
       throw notFound(`inode ${offset.id} in ${directory}`);
@@ -406,7 +384,7 @@ export class NamespaceReader {
 
   async getFilePath({ principal }: Call, id: InodeId): Promise<Path> {
     await this.#begin();
-    const { view } = this.#state;
+    const { view } = this.#parts.state;
     const path = view.pathOf(id);
     if (path !== null && mayFind(principal, view.walk(path))) return path;
     const inode = view.inode(id);
@@ -417,12 +395,16 @@ export class NamespaceReader {
 
   async mountPoints(_call: Call): Promise<readonly MountPoint[]> {
     await this.#begin();
-    const { rows } = this.#state.view.mounts();
+    const { rows } = this.#parts.state.view.mounts();
     return Promise.all(
       rows.map(async (row) => {
         const { path, mountId, ufsUri, isReadOnly, isShared } = row;
-        const store = storeIfUsable(this.#ufs, ufsUri);
-        const space = store && (await this.#spaceOf(store));
+        const store = storeIfUsable(this.#parts.ufs, ufsUri);
+        const space =
+          store &&
+          (await orTimeout(this.#parts.world.timers, SPACE_WAIT_MS, store.space()).catch(
+            () => null,
+          ));
         return {
           path: path as Path, // a row's path was checked when it was mounted
           mountId: BigInt(mountId),
@@ -439,34 +421,19 @@ export class NamespaceReader {
     );
   }
 
-  /**
-   * Null when the store does not know its space or answers too late, so that the mount table is
-   * shown without it.
-   */
-  #spaceOf(store: UnderFileSystem): ReturnType<UnderFileSystem["space"]> {
-    return new Promise((resolve) => {
-      const timer = this.#timers.after(SPACE_WAIT_MS, () => resolve(null));
-      const heard = (space: Awaited<ReturnType<UnderFileSystem["space"]>>) => {
-        timer.cancel();
-        resolve(space);
-      };
-      store.space().then(heard, () => heard(null));
-    });
-  }
-
   async mountedStore(mountId: bigint): Promise<MountedStore> {
     await this.#begin();
-    const row = this.#state.view.mounts().rows.find((one) => BigInt(one.mountId) === mountId);
+    const row = this.#parts.state.view.mounts().rows.find((one) => BigInt(one.mountId) === mountId);
     if (row === undefined)
       throw new RockpoolError("NOT_FOUND", `Mount ${mountId} does not exist`, "It was unmounted");
     const { ufsUri, isReadOnly, isShared } = row;
-    const disk = (await storeIfUsable(this.#ufs, ufsUri)?.knownDisk?.()) ?? null;
+    const disk = (await storeIfUsable(this.#parts.ufs, ufsUri)?.knownDisk?.()) ?? null;
     return { ufsUri, isReadOnly, isShared, properties: propertiesOf(row) ?? new Map(), disk };
   }
 
   async reverseResolve(_call: Call, ufsUri: string): Promise<Path> {
     await this.#begin();
-    return this.#state.view.mounts().reverse(ufsUri).path;
+    return this.#parts.state.view.mounts().reverse(ufsUri).path;
   }
 }
 

@@ -2,37 +2,23 @@
  * Renames paths on the leader, and persists files that are only in the cache if asked to.
  * @module
  */
-import type { InodeId } from "../../common/ids.ts";
+
+import { orNull } from "../../common/or_null.ts";
 import type { Path } from "../../common/path.ts";
 import { ifUnchanged } from "../commands/if_unchanged.ts";
-import type { MasterState } from "../commands/state_machine.ts";
 import { pendingPersistWithin } from "../leader/durability/pending_persists.ts";
-import type { PersistWaits } from "../leader/durability/persist_waits.ts";
-import { type Prepare, type Proposer, SYSTEM } from "../leader/proposer.ts";
-import { lookAtReplaced } from "../leader/store_ops/replaced_files.ts";
-import type { UnseenFiles } from "../leader/store_ops/unseen_files.ts";
-import { freshnessFor, type UfsLoader } from "../leader/sync/ufs_loader.ts";
+import { SYSTEM } from "../leader/proposer.ts";
+import { freshnessFor } from "../leader/sync/ufs_loader.ts";
 import type { Call, RenameOptions } from "../model/api.ts";
-import type { Command } from "../model/command.ts";
 import { type Inode, versionsInStore } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
-import { persistTree } from "./free_and_check.ts";
-
-export type RenameParts = {
-  readonly state: MasterState;
-  readonly loader: UfsLoader;
-  readonly unseen: UnseenFiles;
-  readonly proposer: Proposer;
-  readonly waits: Pick<PersistWaits, "begin">;
-  readonly change: (call: Call, command: Command, prepare: Prepare) => Promise<unknown>;
-  /** Lets other work run. */
-  readonly pause: () => Promise<void>;
-};
+import { type Listed, subtree } from "../model/listing.ts";
+import type { NamespaceParts } from "./namespace_reader.ts";
 
 export class Renames {
-  readonly #parts: RenameParts;
+  readonly #parts: NamespaceParts;
 
-  constructor(parts: RenameParts) {
+  constructor(parts: NamespaceParts) {
     this.#parts = parts;
   }
 
@@ -61,7 +47,7 @@ export class Renames {
       const wanted = ifUnchanged(view, call, command);
       if (!isOverwrite) return wanted;
       const source = targetOf(view.walk(path));
-      if (source?.isInUfs === false) await lookAtReplaced(this.#parts, dstPath);
+      if (source?.isInUfs === false) await loader.syncReplaced(dstPath);
       if (persists || !(await this.#isDelayed(source, dstPath))) return wanted;
       return ifUnchanged(view, call, commandFor("renameToPersist"));
     };
@@ -90,10 +76,14 @@ export class Renames {
     if (inode === null || (inode.kind === "file" && inode.persistence !== "NOT_PERSISTED")) return;
     if (inode.kind === "file" && !inode.isCompleted && view.rules() >= 1)
       return waits.begin(inode.id, 0);
-    const walk = { view, prepare: () => {}, mayEnter: () => true, pause };
-    await persistTree({ path, inode, walk }, async (id: InodeId) => {
-      const now = view.pathOf(id);
-      if (now !== null) await proposer.propose(SYSTEM, { kind: "schedulePersist", path: now });
-    });
+    const schedule = async ({ inode: file }: Listed) => {
+      const isCached = file.kind === "file" && file.persistence === "NOT_PERSISTED";
+      const now = isCached && file.isCompleted ? view.pathOf(file.id) : null;
+      // It may be moved or removed meanwhile.
+      if (now !== null)
+        await orNull(proposer.propose(SYSTEM, { kind: "schedulePersist", path: now }));
+    };
+    for await (const batch of subtree({ view, pause }, path))
+      await Promise.all(batch.map(schedule));
   }
 }

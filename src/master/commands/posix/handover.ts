@@ -8,7 +8,7 @@
  */
 import { RockpoolError } from "../../../common/errors.ts";
 import type { Path } from "../../../common/path.ts";
-import type { Command, CommandOf } from "../../model/command.ts";
+import { type Command, type CommandOf, innerOf } from "../../model/command.ts";
 import { type FileInode, isStored, versionsInStore } from "../../model/inode.ts";
 import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
 import { openFileOf } from "../../model/lease.ts";
@@ -31,11 +31,6 @@ import { newName, placeOf, queueCopy, rebind } from "./hard_links.ts";
 /** The path whose file or tree a command removes or replaces. */
 function displacedBy(view: NamespaceView, command: Command): Path | null {
   switch (command.kind) {
-    case "createWithParents":
-      return displacedBy(view, command.creation);
-    case "byWriter":
-    case "ifUnchanged":
-      return displacedBy(view, command.change);
     case "remove":
     case "removeUnchecked":
       return command.path;
@@ -60,7 +55,7 @@ function displacedBy(view: NamespaceView, command: Command): Path | null {
 }
 
 export function handoversBefore(view: NamespaceView, command: Command): Handover[] {
-  const path = displacedBy(view, command);
+  const path = displacedBy(view, innerOf(command));
   const displaced = path === null ? null : targetOf(view.walk(path));
   return displaced === null ? [] : [...handoversFor(view, displaced)];
 }

@@ -12,10 +12,10 @@ import type { Path } from "../../../common/path.ts";
 import { STICKY } from "../../../common/posix.ts";
 import { type Inode, isStored } from "../../model/inode.ts";
 import { lastOf, type NamespaceView } from "../../model/inode_tree.ts";
+import { subtree } from "../../model/listing.ts";
 import { nodeIdOf } from "../../model/node_index.ts";
 import { linkTargetOf, specialBitsOf } from "../../model/posix/attributes.ts";
 import { locksOf } from "../../model/session.ts";
-import { subtree } from "./subtree.ts";
 
 const ATTRIBUTE = "rockpool.s3";
 const DECODER = new TextDecoder();
@@ -52,7 +52,7 @@ export async function unevictableWithin(
   path: Path,
   pause: () => Promise<void>,
 ): Promise<Path | null> {
-  for await (const batch of subtree(view, path, pause)) {
+  for await (const batch of subtree({ view, pause }, path)) {
     const found = batch.find(({ inode }) => isStored(inode) && atStake(view, inode) !== null);
     if (found !== undefined) return found.path;
   }

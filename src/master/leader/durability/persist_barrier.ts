@@ -9,11 +9,11 @@
 import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import type { Path } from "../../../common/path.ts";
-import type { MasterState } from "../../commands/state_machine.ts";
 import type { Call } from "../../model/api.ts";
 import { revisionOf, storedRevisionOf } from "../../model/edits/revisions.ts";
 import { siblingsOf } from "../../model/posix/hard_links.ts";
-import { type Proposer, SYSTEM } from "../proposer.ts";
+import type { LeaderParts } from "../leader_parts.ts";
+import { SYSTEM } from "../proposer.ts";
 import { pendingPersistWithin } from "./pending_persists.ts";
 import type { JournaledPersistQueue } from "./persist_queue.ts";
 import { type FailedAttempt, mayBeAway } from "./persist_scheduler.ts";
@@ -24,13 +24,7 @@ const WINDOW = 16;
 /** A failure can make the next attempt use another temporary directory, so it is not final. */
 const ATTEMPTS_MAX = 3;
 
-type Parts = {
-  readonly state: Pick<MasterState, "view" | "store">;
-  readonly proposer: Pick<Proposer, "propose">;
-  readonly queue: Pick<JournaledPersistQueue, "scheduler">;
-  /** Lets other work run. */
-  readonly pause: () => Promise<void>;
-};
+type Parts = LeaderParts & { readonly queue: Pick<JournaledPersistQueue, "scheduler"> };
 
 export class PersistBarrier {
   readonly #parts: Parts;

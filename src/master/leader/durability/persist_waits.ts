@@ -9,12 +9,11 @@
  */
 
 import type { InodeId } from "../../../common/ids.ts";
-import type { Clock } from "../../../world/ports.ts";
-import type { MasterState } from "../../commands/state_machine.ts";
 import { isReserved } from "../../commands/store_ops/footprint.ts";
 import { isSetAside } from "../../model/inode.ts";
 import { type PersistWait, waitsThrough } from "../../model/persist_wait_index.ts";
-import { type Proposer, SYSTEM } from "../proposer.ts";
+import type { LeaderParts } from "../leader_parts.ts";
+import { SYSTEM } from "../proposer.ts";
 
 /** Limit for times, 142,000 years after 1970. */
 const MOMENT_MAX = 2 ** 52 - 1;
@@ -27,28 +26,23 @@ const REST_MAX_MS = 60_000;
 /** Delays that end meanwhile are found by each look, also when they are journaled late. */
 const RECENT_MS = 60_000;
 
+type Parts = Pick<LeaderParts, "state" | "proposer" | "world">;
+
 export class PersistWaits {
-  readonly #state: Pick<MasterState, "view" | "store">;
-  readonly #proposer: Pick<Proposer, "propose">;
-  readonly #clock: Clock;
+  readonly #parts: Parts;
   /** When all files are looked at again. */
   #wholeAtMs = Number.NEGATIVE_INFINITY;
   #lookedThroughMs = 0;
 
-  constructor(parts: {
-    readonly state: Pick<MasterState, "view" | "store">;
-    readonly proposer: Pick<Proposer, "propose">;
-    readonly world: { readonly clock: Clock };
-  }) {
-    this.#state = parts.state;
-    this.#proposer = parts.proposer;
-    this.#clock = parts.world.clock;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   /** Persists a file after a delay, once it is complete. Returns when this is journaled. */
   async begin(fileId: InodeId, waitMs: number): Promise<void> {
-    const fromMs = Math.min(this.#clock.wallMs() + waitMs, MOMENT_MAX);
-    await this.#proposer.propose(SYSTEM, { kind: "persistLater", fileId, fromMs, isDue: false });
+    const { proposer, world } = this.#parts;
+    const fromMs = Math.min(world.clock.wallMs() + waitMs, MOMENT_MAX);
+    await proposer.propose(SYSTEM, { kind: "persistLater", fileId, fromMs, isDue: false });
   }
 
   /**
@@ -56,24 +50,22 @@ export class PersistWaits {
    * @param pause lets other work run: there may be many files that cannot enter the queue yet
    */
   async end(throughMs: number, pause: () => Promise<void>): Promise<void> {
-    const { store } = this.#state;
-    const begunMs = this.#clock.monotonicMs();
+    const { state, proposer, world } = this.#parts;
+    const begunMs = world.clock.monotonicMs();
     const isWhole = begunMs >= this.#wholeAtMs;
     const recentMs = Math.max(0, this.#lookedThroughMs - RECENT_MS);
     let after: PersistWait | null = isWhole ? null : { fromMs: recentMs, fileId: 0n as InodeId };
     do {
-      const waits: PersistWait[] = waitsThrough(store, throughMs, after);
+      const waits: PersistWait[] = waitsThrough(state.store, throughMs, after);
       after = waits.at(-1) ?? null;
       const due = waits.filter(({ fileId }) => !this.#mustWait(fileId));
       await Promise.all(
-        due.map((wait) =>
-          this.#proposer.propose(SYSTEM, { kind: "persistLater", ...wait, isDue: true }),
-        ),
+        due.map((wait) => proposer.propose(SYSTEM, { kind: "persistLater", ...wait, isDue: true })),
       );
       await pause();
     } while (after !== null);
     this.#lookedThroughMs = throughMs;
-    const nowMs = this.#clock.monotonicMs();
+    const nowMs = world.clock.monotonicMs();
     if (isWhole) this.#wholeAtMs = nowMs + Math.min(REST_MAX_MS, REST_FACTOR * (nowMs - begunMs));
   }
 
@@ -82,7 +74,7 @@ export class PersistWaits {
    * replaces it, or its mount is read-only for now.
    */
   #mustWait(fileId: InodeId): boolean {
-    const { view } = this.#state;
+    const { view } = this.#parts.state;
     const file = view.inode(view.currentId(fileId));
     if (file?.kind !== "file") return false;
     if (!file.isCompleted || isSetAside(file)) return true;

@@ -11,10 +11,10 @@ import type { InodeId } from "../../../common/ids.ts";
 import { isWithin, nameOf, type Path, parentOf } from "../../../common/path.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import { type Inode, isStored } from "../../model/inode.ts";
+import { subtree } from "../../model/listing.ts";
 import { hasPersistWaits } from "../../model/persist_wait_index.ts";
 import { otherPathsOf } from "../../model/posix/hard_links.ts";
 import { delayedFiles, queuedFiles } from "./pending_persists.ts";
-import { subtree } from "./subtree.ts";
 
 type State = Pick<MasterState, "view" | "store">;
 type Pause = () => Promise<void>;
@@ -54,7 +54,7 @@ export async function successorsOf(state: State, path: Path, pause: Pause): Prom
 /** When the oldest stored file at or below a path was created; Infinity when there is none. */
 async function oldestStoredMs({ view }: State, path: Path, pause: Pause): Promise<number> {
   let oldestMs = Infinity;
-  for await (const batch of subtree(view, path, pause))
+  for await (const batch of subtree({ view, pause }, path))
     for (const { inode } of batch) {
       if (inode.kind !== "file" || !isStored(inode)) continue;
       if (inode.replaces.length > 0) return 0; // the age of the stored version is unknown
@@ -73,7 +73,7 @@ async function* candidates(
   pause: Pause,
 ): AsyncGenerator<readonly Inode[]> {
   yield* delayedFiles(state, pause);
-  const tree = subtree(state.view, dataset, pause);
+  const tree = subtree({ view: state.view, pause }, dataset);
   for await (const files of queuedFiles(state, pause)) {
     yield files;
     const next = await tree.next();

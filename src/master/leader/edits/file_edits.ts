@@ -2,12 +2,10 @@
  * Serves appends and patches on the leader. commands/edit.ts has their rules.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import { ignoring, isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { type BlockId, fileIdOfBlock, type InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
-import type { Path } from "../../../common/path.ts";
 import { isBlockStored, serialOf } from "../../../common/revisions.ts";
-import type { Timers } from "../../../world/ports.ts";
 import {
   checkEditable,
   checkPendingEdit,
@@ -15,14 +13,8 @@ import {
   type EditRef,
   needsNewId,
 } from "../../commands/edit.ts";
-import type {
-  BlockInfo,
-  BlockLocations,
-  Call,
-  FileInfo,
-  FileSystemMaster,
-} from "../../model/api.ts";
-import type { Command, CommandOf } from "../../model/command.ts";
+import type { BlockInfo, Call, FileInfo, FileSystemMaster } from "../../model/api.ts";
+import type { CommandOf } from "../../model/command.ts";
 import {
   atLayout,
   type FoundBlock,
@@ -33,24 +25,13 @@ import {
   successorOf,
 } from "../../model/edits/revisions.ts";
 import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
-import { type DedupeRow, type FileInode, type Inode, versionsInStore } from "../../model/inode.ts";
-import type { NamespaceView } from "../../model/inode_tree.ts";
+import { type FileInode, versionsInStore } from "../../model/inode.ts";
 import type { StoreVersion } from "../../model/store_version.ts";
-import type { PersistBarrier } from "../durability/persist_barrier.ts";
+import type { CallParts } from "../call_parts.ts";
 import { SYSTEM } from "../proposer.ts";
 import { EditQueue } from "./edit_queue.ts";
 
-type Parts = {
-  readonly state: { readonly view: NamespaceView };
-  readonly blocks: Pick<BlockLocations, "locationsOf">;
-  readonly barrier: Pick<PersistBarrier, "forFile">;
-  readonly reader: Pick<FileSystemMaster, "getStatus"> & {
-    infoOf(inode: Inode, path: Path): FileInfo;
-  };
-  readonly timers: Timers;
-  readonly readBarrier: () => Promise<void>;
-  readonly change: (call: Call, command: Command) => Promise<DedupeRow>;
-};
+type Parts = CallParts & { readonly reader: Pick<FileSystemMaster, "getStatus"> };
 
 export type PlannedBlock = {
   readonly id: BlockId;
@@ -71,10 +52,8 @@ export class FileEdits {
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.#queue = new EditQueue(parts.timers, (edit) => {
-      void this.abort({ principal: SYSTEM, operationId: null }, edit).catch((error: unknown) => {
-        if (!isRockpoolError(error)) throw error;
-      });
+    this.#queue = new EditQueue(parts.world.timers, (edit) => {
+      void this.abort({ principal: SYSTEM, operationId: null }, edit).catch(ignoring());
     });
   }
 
@@ -107,9 +86,7 @@ export class FileEdits {
     if (file.persistence === "PERSISTED" || isRestoredAhead(state.view, file))
       await reader
         .getStatus({ ...call, syncIntervalMs: 0 }, path, { loadMetadata: "once", accessBits: 0 })
-        .catch((error: unknown) => {
-          if (!isRockpoolError(error, "NOT_FOUND")) throw error; // it may only have been renamed
-        });
+        .catch(ignoring("NOT_FOUND")); // it may only have been renamed
     if (
       file.persistence !== "PERSISTED" &&
       file.isCompleted &&
@@ -166,7 +143,7 @@ export class FileEdits {
 
   /** Waits until the under store has the current revision, or the file is removed. */
   async persist(call: Call, fileId: InodeId): Promise<FileInfo | null> {
-    await this.#parts.readBarrier();
+    await this.#parts.journal.readBarrier();
     this.#checkWriter(call, fileId);
     await this.#parts.barrier.forFile(call, fileId);
     return this.#infoOf(call, fileId);
@@ -216,7 +193,7 @@ export class FileEdits {
   #infoOf(call: Call, fileId: InodeId): FileInfo | null {
     try {
       const { file, path } = checkEditable(this.#contextOf(call), fileId);
-      return this.#parts.reader.infoOf(file, path);
+      return this.#parts.infoOf(file, path);
     } catch (error) {
       if (!isRockpoolError(error)) throw error;
       return null;

@@ -3,12 +3,13 @@
  * A copy from one such mount to the other would be its own original, and go with it.
  * @module
  */
-import { isRockpoolError } from "../../../common/errors.ts";
+
+import { ignoring } from "../../../common/errors.ts";
 import { locationsOverlap } from "../../../common/store_location.ts";
 import type { UnderFileSystem } from "../../../ufs/under_file_system.ts";
 import type { Timers } from "../../../world/ports.ts";
+import { orTimeout } from "../../../world/waiting.ts";
 import { invalid } from "../../commands/context.ts";
-import { inTime } from "../in_time.ts";
 
 /** A store that is silent for so long is left out, so that it does not hold up other mounts. */
 const ANSWER_MS = 2000;
@@ -24,10 +25,7 @@ export type NamedStore = {
 function realRootOf({ store }: NamedStore, timers: Timers): Promise<string | null> {
   const asked = store?.realRoot?.();
   if (asked === undefined) return Promise.resolve(null);
-  return inTime(asked, ANSWER_MS, timers).catch((error: unknown) => {
-    if (isRockpoolError(error)) return null;
-    throw error;
-  });
+  return orTimeout(timers, ANSWER_MS, asked).catch(ignoring());
 }
 
 /** @throws RockpoolError INVALID_ARGUMENT when the folder is, holds, or lies in a mounted one */

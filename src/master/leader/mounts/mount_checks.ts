@@ -9,28 +9,24 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
-import { LIST_BATCH } from "../../../common/limits.ts";
 import { type Path, parentOf } from "../../../common/path.ts";
 import { canonicalLocation } from "../../../common/store_location.ts";
-import { type MountedUfs, pathWithinStore, type UfsRegistry } from "../../../ufs/ufs_uri.ts";
+import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus } from "../../../ufs/under_file_system.ts";
-import type { World } from "../../../world/ports.ts";
+import { orTimeout, sleep } from "../../../world/waiting.ts";
 import { invalid } from "../../commands/context.ts";
 import { checkUpdateMount, pendingIn } from "../../commands/mount.ts";
-import type { MasterState } from "../../commands/state_machine.ts";
 import type { Call, MountOptions, RemoveOptions } from "../../model/api.ts";
-import type { Command, CommandOf } from "../../model/command.ts";
+import type { CommandOf } from "../../model/command.ts";
 import type { MountRow } from "../../model/inode.ts";
 import { targetOf } from "../../model/inode_tree.ts";
-import { walkTree } from "../../model/listing.ts";
+import { subtree } from "../../model/listing.ts";
 import { modeUnder } from "../../model/mount_table.ts";
 import { checkSuperuser } from "../../model/permissions.ts";
+import type { CallParts } from "../call_parts.ts";
 import { checkEvictable } from "../durability/object_metadata.ts";
 import { checkPersisted } from "../durability/pending_persists.ts";
-import { inTime } from "../in_time.ts";
-import type { NamespaceEvent } from "../master_event.ts";
-import { INTENT_WAIT_MS, type UfsIntents } from "../store_ops/ufs_intents.ts";
-import type { UfsLoader } from "../sync/ufs_loader.ts";
+import { INTENT_WAIT_MS } from "../store_ops/ufs_intents.ts";
 import { checkNoAlias } from "./mount_aliases.ts";
 import { storeIfUsable } from "./mounted_stores.ts";
 
@@ -38,23 +34,6 @@ import { storeIfUsable } from "./mounted_stores.ts";
 const LOOK_INTERVAL_MS = 50;
 /** Timeout for the first answer of a store; shorter than that of clients. */
 const STORE_WAIT_MS = 20_000;
-
-type MounterParts = {
-  readonly state: MasterState;
-  readonly ufs: UfsRegistry;
-  readonly openUfs: MountedUfs;
-  readonly intents: UfsIntents;
-  readonly loader: UfsLoader;
-  readonly world: Pick<World, "clock" | "timers">;
-  /** Called first in every operation; throws unless this master serves. */
-  readonly begin: () => Promise<void>;
-  /** Lets other work run during a long operation. */
-  readonly pause: () => Promise<void>;
-  readonly change: (call: Call, command: Command) => Promise<unknown>;
-  /** Runs `work` while no file is created or completed below a path. */
-  readonly hold: <R>(path: Path, work: () => Promise<R>) => Promise<R>;
-  readonly onEvent: (event: NamespaceEvent) => void;
-};
 
 /**
  * @returns the location in the form that the mount table uses, without extra slashes
@@ -86,9 +65,9 @@ function propertiesIn({ properties }: MountOptions): MountRow["properties"] {
 }
 
 export class Mounter {
-  readonly #parts: MounterParts;
+  readonly #parts: CallParts;
 
-  constructor(parts: MounterParts) {
+  constructor(parts: CallParts) {
     this.#parts = parts;
   }
 
@@ -113,6 +92,7 @@ export class Mounter {
     if (isRemount) await this.#changeKept(call, command);
     else await this.#parts.change(call, command);
     this.#parts.onEvent({ kind: "mounted", path, ufsUri: location });
+    if (isRemount) this.#parts.reclaimer.wake();
   }
 
   /**
@@ -139,6 +119,7 @@ export class Mounter {
       await this.#parts.change(call, command);
     }
     this.#parts.onEvent({ kind: "unmounted", path });
+    this.#parts.reclaimer.wake();
   }
 
   async updateMount(call: Call, path: Path, options: MountOptions): Promise<void> {
@@ -194,8 +175,11 @@ export class Mounter {
     return checkNoAlias(wanted, mounted, world.timers);
   }
 
-  #inTime<T>(answer: Promise<T>): Promise<T> {
-    return inTime(answer, STORE_WAIT_MS, this.#parts.world.timers);
+  /** A wrong address often leads to a host that never answers. */
+  async #inTime<T>(answer: Promise<T>): Promise<T> {
+    if (await orTimeout(this.#parts.world.timers, STORE_WAIT_MS, Promise.allSettled([answer])))
+      return answer;
+    throw new RockpoolError("UNAVAILABLE", `No answer within ${STORE_WAIT_MS} ms`);
   }
 
   /**
@@ -228,7 +212,7 @@ export class Mounter {
       const mounts = state.view.mounts();
       const row = mounts.at(path);
       if (row === null || path === "/" || pendingIn(state.view, mounts, row) === null) return;
-      await new Promise<void>((resolve) => world.timers.after(LOOK_INTERVAL_MS, resolve));
+      await sleep(world.timers, LOOK_INTERVAL_MS);
     }
   }
 
@@ -243,7 +227,7 @@ export class Mounter {
   ): Promise<void> {
     const { path } = command;
     await this.#whenSettled(path);
-    await this.#parts.hold(path, async () => {
+    await this.#parts.proposer.hold([path], async () => {
       await check();
       await this.#parts.change(call, command);
     });
@@ -253,11 +237,8 @@ export class Mounter {
   async #checkKeeps(path: Path): Promise<void> {
     const { state, pause } = this.#parts;
     const { view } = state;
-    const directory = targetOf(view.walk(path));
-    if (directory === null || path === "/" || !view.mounts().isMountPoint(path)) return;
-    const parts = { view, pause, prepare: () => {}, mayEnter: () => true };
-    const frames = [{ directoryId: directory.id, path, afterName: null }];
-    for await (const batch of walkTree(parts, frames, { isRecursive: true, batchSize: LIST_BATCH }))
+    if (path === "/" || !view.mounts().isMountPoint(path)) return;
+    for await (const batch of subtree({ view, pause }, path))
       for (const { path: file, inode } of batch)
         if (inode.kind === "file" && inode.isCompleted && inode.persistence === "NOT_PERSISTED")
           throw new RockpoolError(

@@ -9,11 +9,10 @@ import { checkCompleteFile } from "../../commands/create.ts";
 import { checkFinishFile } from "../../commands/finish.ts";
 import { checkPublishFile } from "../../commands/writes/publish.ts";
 import type { Principal } from "../../model/api.ts";
-import type { Command, CommandOf } from "../../model/command.ts";
+import { type Command, type CommandOf, innerOf } from "../../model/command.ts";
 import { planEdit } from "../../model/edits/next_layout.ts";
 import { editsOf } from "../../model/edits/revisions.ts";
-import type { Inode } from "../../model/inode.ts";
-import { NO_PARENT } from "../../model/inode.ts";
+import { type Inode, NO_PARENT } from "../../model/inode.ts";
 import { type NamespaceView, targetOf, type Walk } from "../../model/inode_tree.ts";
 import { openFileOf } from "../../model/lease.ts";
 import { folderQuota, type Quota, userQuota } from "../../model/quota.ts";
@@ -66,11 +65,9 @@ class Claims {
   user(user: string, need: Need): this {
     const { rows } = this.#view;
     const quota = userQuota(rows, user);
-    if (quota !== null)
-      this.found.push({
-        ...need,
-        ...{ key: `user ${user}`, quota, used: usageOfUser(rows, user), whose: `User ${user}` },
-      });
+    if (quota === null) return this;
+    const used = usageOfUser(rows, user);
+    this.found.push({ ...need, key: `user ${user}`, quota, used, whose: `User ${user}` });
     return this;
   }
 }
@@ -80,18 +77,11 @@ function above({ inodes, missing }: Walk): readonly Inode[] {
   return missing.length > 0 ? inodes : inodes.slice(0, -1);
 }
 
-function onCreation(
-  view: NamespaceView,
-  { user }: Principal,
-  {
-    path,
-    kind,
-  }: Pick<CommandOf<"createFile" | "replaceFile" | "createDirectory">, "path" | "kind">,
-): Claims {
+function onCreation(view: NamespaceView, { user }: Principal, path: Path, isFile = true): Claims {
   const claims = new Claims(view);
   const walk = view.walk(path);
   const there = targetOf(walk);
-  if (kind === "createDirectory") {
+  if (!isFile) {
     const need = { ...NOTHING, files: walk.missing.length };
     return there === null ? claims.folders(above(walk), need).user(user, need) : claims;
   }
@@ -129,17 +119,10 @@ function onMove(
     files: grown.files + 1 + (below?.files ?? 0) + (below?.directories ?? 0),
     hasMore: false,
   };
-  const targets = above(to);
-  return claims
-    .folders(
-      targets.filter(({ id }) => isShared.has(id)),
-      grown,
-    )
-    .folders(
-      targets.filter(({ id }) => !isShared.has(id)),
-      moved,
-    )
-    .user(source.owner, { ...NOTHING, bytes: growthBytes });
+  const common = above(to).filter(({ id }) => isShared.has(id));
+  const entered = above(to).filter(({ id }) => !isShared.has(id));
+  claims.folders(common, grown).folders(entered, moved);
+  return claims.user(source.owner, { ...NOTHING, bytes: growthBytes });
 }
 
 /**
@@ -215,18 +198,14 @@ function onPublication(
 export function claimsOf(
   view: NamespaceView,
   principal: Principal,
-  command: Command,
+  wrapped: Command,
 ): readonly Claim[] {
+  const command = innerOf(wrapped);
   switch (command.kind) {
-    case "createWithParents":
-      return claimsOf(view, principal, command.creation);
-    case "byWriter":
-    case "ifUnchanged":
-      return claimsOf(view, principal, command.change);
     case "createFile":
     case "replaceFile":
     case "createDirectory":
-      return onCreation(view, principal, command).found;
+      return onCreation(view, principal, command.path, command.kind !== "createDirectory").found;
     case "makeSpecial":
       return onNewName(view, command.path, principal.user, 0).found;
     case "link": {
@@ -234,7 +213,7 @@ export function claimsOf(
       return file === null ? [] : onNewName(view, command.dstPath, file.owner, bytesOf(file)).found;
     }
     case "openFile":
-      return onCreation(view, principal, { kind: "createFile", path: command.file.path }).found;
+      return onCreation(view, principal, command.file.path).found;
     case "addBlock": {
       const open = openFileOf(view, command.fileId);
       if (open === null) return [];
@@ -244,12 +223,11 @@ export function claimsOf(
     case "publishFile":
       return onPublication(view, principal, command).found;
     case "newBlock": {
-      const walk = view.walk(command.path);
-      const file = targetOf(walk);
+      const file = targetOf(view.walk(command.path));
       if (file?.kind !== "file") return []; // it is being created, which was checked
       const bytes = file.blockCount === 0 ? 0 : file.blockSizeBytes;
       const need = { bytes, files: 0, hasMore: true };
-      return new Claims(view).folders(above(walk), need).user(file.owner, need).found;
+      return onGrowth(view, file, command.path, need).found;
     }
     case "beginEdit":
     case "commitEdit":

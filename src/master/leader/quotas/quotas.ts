@@ -3,16 +3,13 @@
  * @module
  */
 import type { Path } from "../../../common/path.ts";
-import type { JournalSystem } from "../../../journal/api/journal_system.ts";
-import type { ApplyResult } from "../../commands/apply.ts";
-import type { MasterState } from "../../commands/state_machine.ts";
 import type { Call, Principal } from "../../model/api.ts";
 import type { CommandOf } from "../../model/command.ts";
 import type { Inode } from "../../model/inode.ts";
 import { checkTraversal, mayTraverse } from "../../model/permissions.ts";
 import { folderQuota, folderQuotas, type Quota, userQuota, userQuotas } from "../../model/quota.ts";
 import { type Usage, usageBelow, usageOfUser } from "../../model/usage_index.ts";
-import type { Proposer } from "../proposer.ts";
+import type { LeaderParts } from "../leader_parts.ts";
 
 /** Inodes that are counted without a pause: some milliseconds. */
 const COUNTED_AT_ONCE = 1000;
@@ -36,20 +33,14 @@ export type QuotaList = {
   readonly isCounted: boolean;
 };
 
+type Parts = Pick<LeaderParts, "journal" | "state" | "proposer">;
+
 export class Quotas {
-  readonly #state: MasterState;
-  readonly #proposer: Pick<Proposer, "change">;
-  readonly #journal: Pick<JournalSystem<ApplyResult>, "readBarrier" | "onLeadership">;
+  readonly #parts: Parts;
   #counting: Promise<void> | null = null;
 
-  constructor(parts: {
-    readonly state: MasterState;
-    readonly proposer: Pick<Proposer, "change">;
-    readonly journal: Pick<JournalSystem<ApplyResult>, "readBarrier" | "onLeadership">;
-  }) {
-    this.#state = parts.state;
-    this.#proposer = parts.proposer;
-    this.#journal = parts.journal;
+  constructor(parts: Parts) {
+    this.#parts = parts;
     parts.journal.onLeadership(({ kind }) => {
       if (kind === "gained") void this.#count();
     });
@@ -65,16 +56,16 @@ export class Quotas {
       owner.kind === "folder"
         ? ({ kind: "setFolderQuota", path: owner.path, ...limits } as const)
         : ({ kind: "setUserQuota", user: owner.user, ...limits } as const);
-    await this.#proposer.change(call, command, () => {});
+    await this.#parts.proposer.change(call, command, () => {});
     const counting = this.#count();
     for (let at = 0; at < WAITED_FOR && this.#counting !== null; at += COUNTED_AT_ONCE)
-      await Promise.race([counting, this.#journal.readBarrier()]);
+      await Promise.race([counting, this.#parts.journal.readBarrier()]);
   }
 
   /** The quotas that bind changes at a path, from the root on, and that of the caller. */
   async at({ principal }: Call, path: Path): Promise<QuotaList> {
-    await this.#journal.readBarrier();
-    const { view } = this.#state;
+    await this.#parts.journal.readBarrier();
+    const { view } = this.#parts.state;
     const walk = view.walk(path);
     checkTraversal(principal, walk);
     return this.#list([
@@ -85,8 +76,8 @@ export class Quotas {
 
   /** All quotas; for others than administrators, those that they may see. */
   async all({ principal }: Call): Promise<QuotaList> {
-    await this.#journal.readBarrier();
-    const { view } = this.#state;
+    await this.#parts.journal.readBarrier();
+    const { view } = this.#parts.state;
     const found: QuotaState[] = [];
     for (let after: Parameters<typeof folderQuotas>[1] = null; found.length < LISTED_MAX; ) {
       const rows = folderQuotas(view.rows, after, BATCH);
@@ -104,13 +95,13 @@ export class Quotas {
   }
 
   #maySee(principal: Principal, { id }: Inode): boolean {
-    const { view } = this.#state;
+    const { view } = this.#parts.state;
     const path = view.pathOf(id);
     return path !== null && mayTraverse(principal, view.walk(path));
   }
 
   #ofFolder({ id, kind }: Inode): QuotaState[] {
-    const { view } = this.#state;
+    const { view } = this.#parts.state;
     const quota = kind === "directory" ? folderQuota(view.rows, id) : null;
     const path = quota === null ? null : view.pathOf(id);
     if (quota === null || path === null) return [];
@@ -118,7 +109,7 @@ export class Quotas {
   }
 
   #ofUser(user: string): QuotaState[] {
-    const { rows } = this.#state.view;
+    const { rows } = this.#parts.state.view;
     const quota = userQuota(rows, user);
     return quota === null
       ? []
@@ -126,7 +117,7 @@ export class Quotas {
   }
 
   #list(quotas: readonly QuotaState[]): QuotaList {
-    const isCounted = this.#state.isUsageCounted();
+    const isCounted = this.#parts.state.isUsageCounted();
     if (!isCounted) void this.#count();
     return { quotas, isCounted };
   }
@@ -142,12 +133,12 @@ export class Quotas {
   }
 
   async #countAll(): Promise<void> {
-    const { view } = this.#state;
-    do await this.#journal.readBarrier();
+    const { view } = this.#parts.state;
+    do await this.#parts.journal.readBarrier();
     while (
       // A restore would have to end first. Then entries and look-ups continue the counting.
       view.restoring() === null &&
-      !this.#state.extendUsage(COUNTED_AT_ONCE)
+      !this.#parts.state.extendUsage(COUNTED_AT_ONCE)
     );
   }
 }

@@ -9,11 +9,8 @@ import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { conflictOf, type FileLock } from "../../../common/file_lock.ts";
 import type { BlockId, InodeId } from "../../../common/ids.ts";
 import type { Path } from "../../../common/path.ts";
-import type { JournalSystem } from "../../../journal/api/journal_system.ts";
-import type { Timer, World } from "../../../world/ports.ts";
-import type { ApplyResult } from "../../commands/apply.ts";
+import type { Timer } from "../../../world/ports.ts";
 import { checkMayLock, checkNodes, sessionEnded } from "../../commands/session.ts";
-import type { MasterState } from "../../commands/state_machine.ts";
 import type { Call } from "../../model/api.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
 import type { Inode } from "../../model/inode.ts";
@@ -21,8 +18,8 @@ import { inodeOfNode } from "../../model/node_index.ts";
 import { mayFind } from "../../model/permissions.ts";
 import { type Guard, locksOf, sessionIds, sessionOf } from "../../model/session.ts";
 import { LEADS_NO_MORE } from "../leader_error.ts";
-import type { NamespaceEvent } from "../master_event.ts";
-import { type Proposer, SYSTEM } from "../proposer.ts";
+import type { LeaderParts } from "../leader_parts.ts";
+import { SYSTEM } from "../proposer.ts";
 import { CACHE_LEASE_MS, CacheLeases, type ClientCache } from "./cache_leases.ts";
 import { OpenBlocks } from "./open_blocks.ts";
 import { Waiters } from "./waiters.ts";
@@ -31,16 +28,6 @@ const SWEEP_MS = 1000;
 /** How long a call waits for a recall, or for a lock to become free. */
 const POLL_MS = 1000;
 const SESSIONS_MAX = 100_000;
-
-type SessionsParts = {
-  readonly journal: Pick<JournalSystem<ApplyResult>, "readBarrier" | "status">;
-  readonly state: MasterState;
-  readonly proposer: Pick<Proposer, "change" | "propose">;
-  readonly world: Pick<World, "clock" | "timers">;
-  /** Throws unless this master serves. */
-  readonly begin: () => Promise<void>;
-  readonly onEvent: (event: NamespaceEvent) => void;
-};
 
 export type Heartbeat = {
   readonly sessionId: bigint;
@@ -63,7 +50,7 @@ export type HeartbeatAnswer = Pick<Heartbeat, "term" | "sequence"> & {
 type LiveSession = { readonly cache: ClientCache; silentMs: number };
 
 export class Sessions {
-  readonly #parts: SessionsParts;
+  readonly #parts: LeaderParts;
   readonly #live = new Map<bigint, LiveSession>();
   readonly #leases: CacheLeases;
   readonly #blocks = new OpenBlocks();
@@ -72,17 +59,17 @@ export class Sessions {
   #term: number | null = null;
   #sweeper: Timer | null = null;
 
-  constructor(parts: SessionsParts) {
+  constructor(parts: LeaderParts) {
     this.#parts = parts;
     this.#leases = new CacheLeases(parts.world);
     this.#lockWaiters = new Waiters(parts.world.timers);
-    parts.state.onCommands((commands) => {
-      if (this.#term !== null) for (const command of commands) this.#applied(command);
-    });
     parts.state.onChanges(({ inodes, removedBlocks }) => {
       if (this.#live.size === 0) return;
       this.#leases.changed(inodes);
       this.#blocks.removed(removedBlocks);
+    });
+    parts.state.onCommands((commands) => {
+      if (this.#term !== null) for (const command of commands) this.#applied(command);
     });
   }
 

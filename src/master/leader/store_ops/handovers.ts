@@ -6,7 +6,7 @@
 
 import { RockpoolError } from "../../../common/errors.ts";
 import { movesStoredFile } from "../../commands/posix/handover.ts";
-import type { Command, CommandOf } from "../../model/command.ts";
+import { type Command, type CommandOf, innerOf } from "../../model/command.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
 import type { Handover } from "../../model/posix/hard_links.ts";
 
@@ -27,7 +27,7 @@ export async function handOverAll(
 
 /** An overwrite keeps the old version in the store, so only a delete may rename it. */
 export function needingCopies(command: Command, handovers: readonly Handover[]): Handover[] {
-  const { kind } = command.kind === "ifUnchanged" ? command.change : command;
+  const { kind } = innerOf(command);
   return kind === "remove" || kind === "removeUnchecked" ? [] : handovers.filter(movesStoredFile);
 }
 
@@ -37,7 +37,7 @@ export function checkEviction(
   command: Command,
   handovers: readonly Handover[],
 ): void {
-  const change = command.kind === "ifUnchanged" ? command.change : command;
+  const change = innerOf(command);
   const needed = handovers.find(movesStoredFile);
   if (change.kind !== "remove" || !change.isAlluxioOnly || needed === undefined) return;
   throw new RockpoolError(

@@ -11,9 +11,8 @@
  */
 import { BoundedMap } from "../../../common/bounded_map.ts";
 import { isRockpoolError, RockpoolError, type StatusName } from "../../../common/errors.ts";
-import { innerOf } from "../../commands/first_results.ts";
 import type { Call } from "../../model/api.ts";
-import type { Command } from "../../model/command.ts";
+import { type Command, innerOf } from "../../model/command.ts";
 
 const REFUSALS_MAX = 10_000;
 /** Clients do not repeat a call after these errors. */

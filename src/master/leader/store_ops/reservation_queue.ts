@@ -5,8 +5,10 @@
  * keeps a busy tree from starving its own rename.
  * @module
  */
-import { isRockpoolError } from "../../../common/errors.ts";
+
+import { hasReason } from "../../../common/errors.ts";
 import { isWithin } from "../../../common/path.ts";
+import { Latch } from "../../../world/waiting.ts";
 import { blockerOf, type Footprint } from "../../commands/store_ops/footprint.ts";
 import type { Call } from "../../model/api.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
@@ -21,8 +23,6 @@ type Waiter = { readonly footprint: Footprint; readonly left: Promise<void> };
 
 const overlap = (left: Footprint, right: Footprint) =>
   left.paths.some((a) => right.paths.some((b) => isWithin(a, b) || isWithin(b, a)));
-
-const isReservedError = (error: unknown) => isRockpoolError(error) && error.reason === "RESERVED";
 
 export class ReservationQueue {
   readonly #view: NamespaceView;
@@ -44,7 +44,7 @@ export class ReservationQueue {
   run<R>(footprint: () => Footprint, held: Call["held"], work: () => Promise<R>): Promise<R> {
     if (!this.isIdle && this.isBlocked(footprint())) return this.#enqueue(footprint, held, work);
     return work().catch((error: unknown) => {
-      if (!isReservedError(error)) throw error;
+      if (!hasReason(error, "RESERVED")) throw error;
       return this.#enqueue(footprint, held, work);
     });
   }
@@ -70,11 +70,8 @@ export class ReservationQueue {
   }
 
   async #enqueue<R>(footprint: () => Footprint, held: Call["held"], work: () => Promise<R>) {
-    let leave = () => {};
-    const left = new Promise<void>((resolve) => {
-      leave = resolve;
-    });
-    const own = { footprint: footprint(), left };
+    const left = new Latch();
+    const own = { footprint: footprint(), left: left.wait() };
     this.#waiters.add(own);
     try {
       for (;;) {
@@ -82,12 +79,12 @@ export class ReservationQueue {
         try {
           return await work();
         } catch (error) {
-          if (!isReservedError(error)) throw error;
+          if (!hasReason(error, "RESERVED")) throw error;
         }
       }
     } finally {
       this.#waiters.delete(own);
-      leave();
+      left.open();
     }
   }
 

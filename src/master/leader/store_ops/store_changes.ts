@@ -3,13 +3,12 @@
  * @module
  */
 import { isRockpoolError } from "../../../common/errors.ts";
-import type { MasterState } from "../../commands/state_machine.ts";
 import { isStillWanted } from "../../commands/store_ops/refusals.ts";
 import { type IntentRow, isMove } from "../../model/intent.ts";
 import { isTemporary } from "../../model/mount_table.ts";
-import { type Proposer, SYSTEM } from "../proposer.ts";
-import type { UfsIntents } from "./ufs_intents.ts";
-import { describe } from "./ufs_intents.ts";
+import type { LeaderParts } from "../leader_parts.ts";
+import { SYSTEM } from "../proposer.ts";
+import { describe, type UfsIntents } from "./ufs_intents.ts";
 
 export type StoreChange = {
   readonly id: number;
@@ -24,29 +23,23 @@ export type StoreChange = {
 /** Limit for refused and for waiting changes each. */
 const LISTED_MAX = 1000;
 
-export class StoreChanges {
-  readonly #state: MasterState;
-  readonly #proposer: Proposer;
-  readonly #intents: UfsIntents;
+type Parts = LeaderParts & { readonly intents: UfsIntents };
 
-  constructor(parts: {
-    readonly state: MasterState;
-    readonly proposer: Proposer;
-    readonly intents: UfsIntents;
-  }) {
-    this.#state = parts.state;
-    this.#proposer = parts.proposer;
-    this.#intents = parts.intents;
+export class StoreChanges {
+  readonly #parts: Parts;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   /** Number of changes that are neither done nor refused. */
   get pendingCount(): number {
-    return this.#intents.pendingCount;
+    return this.#parts.intents.pendingCount;
   }
 
   /** The changes that have failed, oldest first. */
   list(): readonly StoreChange[] {
-    const failing = this.#intents.failing().slice(0, LISTED_MAX);
+    const failing = this.#parts.intents.failing().slice(0, LISTED_MAX);
     const waiting = failing.map(({ id, action, failure }) => ({
       id,
       what: describe(action),
@@ -58,19 +51,14 @@ export class StoreChanges {
   }
 
   #refused(): readonly StoreChange[] {
-    const { view } = this.#state;
+    const { view } = this.#parts.state;
     const found: StoreChange[] = [];
-    for (let after = 0; found.length < LISTED_MAX; ) {
-      const rows = view.intents(after, LISTED_MAX);
-      for (const { id, row } of rows) {
-        if (row.refusal === null || found.length === LISTED_MAX) continue;
-        const isTakenBack = !this.#mayRetry(row);
-        const what = describe(row.action);
-        found.push({ id, what, reason: row.refusal, isRefused: true, isTakenBack });
-      }
-      const last = rows[rows.length - 1];
-      if (last === undefined) break;
-      after = last.id;
+    for (const { id, row } of view.allIntents()) {
+      if (row.refusal === null) continue;
+      const isTakenBack = !this.#mayRetry(row);
+      const what = describe(row.action);
+      found.push({ id, what, reason: row.refusal, isRefused: true, isTakenBack });
+      if (found.length === LISTED_MAX) break;
     }
     return found;
   }
@@ -81,13 +69,14 @@ export class StoreChanges {
    * @throws RockpoolError the current error of the store
    */
   async settle(ids: readonly number[], isRetried: boolean): Promise<readonly number[]> {
-    const { view } = this.#state;
+    const { view } = this.#parts.state;
     const left: number[] = [];
     const refused: number[] = [];
     for (const id of new Set(ids)) {
       const row = view.intent(id);
       if (row?.refusal != null) (isRetried && !this.#mayRetry(row) ? left : refused).push(id);
-      else if (isRetried ? !this.#intents.hurry(id) : !(await this.#giveUp(id))) left.push(id);
+      else if (isRetried ? !this.#parts.intents.hurry(id) : !(await this.#giveUp(id)))
+        left.push(id);
       else if (!isRetried) refused.push(id);
     }
     if (refused.length > 0) await this.#settleRefused(refused, isRetried);
@@ -95,15 +84,14 @@ export class StoreChanges {
   }
 
   async #settleRefused(refused: readonly number[], isRetried: boolean): Promise<void> {
-    const { intentIds } = await this.#proposer.propose(SYSTEM, {
-      ...{ kind: "settleRefusals", ids: refused, isRetried },
-    });
-    await this.#intents.wait(intentIds);
+    const command = { kind: "settleRefusals", ids: refused, isRetried } as const;
+    const { intentIds } = await this.#parts.proposer.propose(SYSTEM, command);
+    await this.#parts.intents.wait(intentIds);
   }
 
   /** Only changes that destroy nothing are retried after their caller has got the refusal. */
   #mayRetry(row: IntentRow): boolean {
-    const { view } = this.#state;
+    const { view } = this.#parts.state;
     const { action } = row;
     if (isMove(action) || view.mounts().holding(action.ufsPath)?.isReadOnly === true) return false;
     const isHarmless = "mode" in action || isTemporary(action.ufsPath);
@@ -112,12 +100,12 @@ export class StoreChanges {
 
   /** @returns false when the change is not pending, succeeded after all, or is still in doubt */
   async #giveUp(id: number): Promise<boolean> {
-    if (!this.#intents.giveUp(id)) return false;
+    if (!this.#parts.intents.giveUp(id)) return false;
     try {
-      await this.#intents.wait([id]);
+      await this.#parts.intents.wait([id]);
       return false;
     } catch (error) {
-      if (this.#intents.failing().some((one) => one.id === id)) return false;
+      if (this.#parts.intents.failing().some((one) => one.id === id)) return false;
       if (isRockpoolError(error, "UNAVAILABLE")) throw error;
       return true;
     }

@@ -16,9 +16,7 @@ import { isRockpoolError, messageOf, RockpoolError } from "../../../common/error
 import type { InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
-import type { UfsRegistry } from "../../../ufs/ufs_uri.ts";
-import type { Timer, World } from "../../../world/ports.ts";
-import type { MasterState } from "../../commands/state_machine.ts";
+import type { Timer } from "../../../world/ports.ts";
 import type { Call } from "../../model/api.ts";
 import type { ApplyValue } from "../../model/inode.ts";
 import { type IntentAction, type IntentRow, ufsPathsOf } from "../../model/intent.ts";
@@ -26,11 +24,10 @@ import { isUfsWithin } from "../../model/mount_table.ts";
 import { pastRefusal } from "../../model/past_refusals.ts";
 import { reserves } from "../../model/rules.ts";
 import { LEADS_NO_MORE } from "../leader_error.ts";
+import type { LeaderParts } from "../leader_parts.ts";
 import { LeadershipSignal } from "../leadership_signal.ts";
-import type { NamespaceEvent } from "../master_event.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
-import { type Proposer, SYSTEM } from "../proposer.ts";
-import type { StorePatience } from "../sync/store_patience.ts";
+import { SYSTEM } from "../proposer.ts";
 import { type Attempt, GIVEN_UP } from "./store_attempt.ts";
 import { execute, type StoreOutcome } from "./store_calls.ts";
 
@@ -48,14 +45,8 @@ const SILENCES_MAX = 4;
 /** Maximum number of outcomes in one journal entry. */
 const OUTCOMES_MAX = 1000;
 
-type Parts = {
-  readonly state: MasterState;
-  readonly proposer: Proposer;
-  readonly ufs: UfsRegistry;
-  readonly patience: Pick<StorePatience, "answers">;
-  readonly world: World;
+type Parts = LeaderParts & {
   readonly inlineOf: NonNullable<Attempt["inlineOf"]>;
-  readonly onEvent: (event: NamespaceEvent) => void;
   /** Called when outcomes were journaled, after which removed trees may be deleted. */
   readonly onJournaled: () => void;
   /** Called when the store has refused to persist a file. */
@@ -118,12 +109,12 @@ export class UfsIntents {
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    parts.state.onIntents((ids) => {
-      if (this.#leadership.isHeld) this.#take(ids);
-    });
-    parts.state.onCommitted((id, value) => {
-      const pending = this.#pending.get(id);
-      if (pending !== undefined) pending.value = value;
+    parts.state.onChanges(({ newIntents, committed }) => {
+      if (newIntents.length > 0 && this.#leadership.isHeld) this.#take(newIntents);
+      for (const [id, value] of committed) {
+        const pending = this.#pending.get(id);
+        if (pending !== undefined) pending.value = value;
+      }
     });
   }
 

@@ -4,21 +4,19 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import { ignoring, RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import type { Path } from "../../../common/path.ts";
 import { forEachOf } from "../../../ufs/attempts.ts";
-import { pathWithinStore, type UfsRegistry } from "../../../ufs/ufs_uri.ts";
+import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus, UnderFileSystem } from "../../../ufs/under_file_system.ts";
-import type { World } from "../../../world/ports.ts";
-import type { MasterState } from "../../commands/state_machine.ts";
+import { sleep } from "../../../world/waiting.ts";
 import type { Call } from "../../model/api.ts";
 import { type FileInode, versionsInStore } from "../../model/inode.ts";
 import { targetOf } from "../../model/inode_tree.ts";
-import type { StorePatience } from "../sync/store_patience.ts";
+import type { SyncParts } from "../sync/sync_parts.ts";
 import { knownIn } from "./known_files.ts";
 import { isVersionAt } from "./stored_version.ts";
-import type { UfsIntents } from "./ufs_intents.ts";
 
 /**
  * Number of attempts, since the namespace may learn of a file just after it was written to the
@@ -38,30 +36,16 @@ function neverListed(directory: Path, path: Path): RockpoolError {
 }
 
 export class UnseenFiles {
-  readonly #state: MasterState;
-  readonly #intents: UfsIntents;
-  readonly #ufs: UfsRegistry;
-  readonly #patience: StorePatience;
-  readonly #timers: World["timers"];
+  readonly #parts: SyncParts;
 
-  constructor(parts: {
-    readonly state: MasterState;
-    readonly intents: UfsIntents;
-    readonly ufs: UfsRegistry;
-    readonly patience: StorePatience;
-    readonly timers: World["timers"];
-  }) {
-    this.#state = parts.state;
-    this.#intents = parts.intents;
-    this.#ufs = parts.ufs;
-    this.#patience = parts.patience;
-    this.#timers = parts.timers;
+  constructor(parts: SyncParts) {
+    this.#parts = parts;
   }
 
   #placeOf(path: Path) {
-    const { mount, ufsPath } = this.#state.view.mounts().resolve(path);
+    const { mount, ufsPath } = this.#parts.state.view.mounts().resolve(path);
     const { ufsUri } = mount;
-    return { ufsPath, ufsUri, store: this.#ufs(ufsUri), within: pathWithinStore(ufsPath) };
+    return { ufsPath, ufsUri, store: this.#parts.ufs(ufsUri), within: pathWithinStore(ufsPath) };
   }
 
   /** @throws RockpoolError errors of the store; UNAVAILABLE while it does not answer */
@@ -70,7 +54,7 @@ export class UnseenFiles {
     question: (store: UnderFileSystem, within: string) => Promise<T>,
   ): Promise<T> {
     const { store, ufsUri, within } = this.#placeOf(path);
-    return this.#patience.beforeChange(store, ufsUri, () => question(store, within));
+    return this.#parts.patience.beforeChange(store, ufsUri, () => question(store, within));
   }
 
   statusInStore(path: Path): Promise<UfsStatus | null> {
@@ -82,7 +66,7 @@ export class UnseenFiles {
    * namespace does not know
    */
   async checkNone(path: Path): Promise<void> {
-    const { view } = this.#state;
+    const { view } = this.#parts.state;
     for (let attempt = 1; ; attempt++) {
       const directory = targetOf(view.walk(path));
       const mounts = view.mounts();
@@ -101,21 +85,21 @@ export class UnseenFiles {
         throw neverListed(path, at);
       // Pending removals and files that were just written also cause differences, which soon
       // vanish.
-      await this.#intents.whenClear([ufsPath]);
-      if (attempt > 1) await this.#pause();
+      await this.#parts.intents.whenClear([ufsPath]);
+      if (attempt > 1) await sleep(this.#parts.world.timers, PAUSE_MS);
     }
   }
 
   /** @throws RockpoolError FAILED_PRECONDITION when a file hides an external one */
   async #checkOwn(directory: Path, unsure: readonly FileInode[]): Promise<void> {
-    const { view } = this.#state;
+    const { view } = this.#parts.state;
     const ofOthers: Path[] = [];
     await forEachOf(unsure, AT_ONCE, async ({ id }) => {
       if (await this.#isOwn(id)) return;
       const path = view.pathOf(id);
       if (path === null) return;
       // It may have got there just now.
-      await this.#intents.whenClear([this.#placeOf(path).ufsPath]);
+      await this.#parts.intents.whenClear([this.#placeOf(path).ufsPath]);
       if (await this.#isOwn(id)) return;
       ofOthers.push(path);
     });
@@ -124,7 +108,7 @@ export class UnseenFiles {
 
   /** Whether what the store has under a file's name is that file, or one that it is to replace. */
   async #isOwn(id: InodeId): Promise<boolean> {
-    const { view } = this.#state;
+    const { view } = this.#parts.state;
     const file = view.inode(id);
     const path = view.pathOf(id);
     if (file?.kind !== "file" || path === null || file.persistence === "PERSISTED") return true;
@@ -138,13 +122,9 @@ export class UnseenFiles {
 
   /** Whether a file at the path, or above it, is incomplete or being persisted. */
   #isAtWork(path: Path): boolean {
-    const walk = this.#state.view.walk(path);
+    const walk = this.#parts.state.view.walk(path);
     const inode = walk.inodes[walk.inodes.length - 1];
     return inode?.kind === "file" && (!inode.isCompleted || inode.isInUfs);
-  }
-
-  #pause(): Promise<void> {
-    return new Promise((resolve) => void this.#timers.after(PAUSE_MS, resolve));
   }
 
   /**
@@ -153,9 +133,9 @@ export class UnseenFiles {
    * @throws RockpoolError FAILED_PRECONDITION
    */
   async checkClosed({ seen }: Call): Promise<void> {
-    const file = seen === undefined ? null : targetOf(this.#state.view.walk(seen.path));
+    const file = seen === undefined ? null : targetOf(this.#parts.state.view.walk(seen.path));
     if (seen === undefined || file?.id !== seen.id || file.persistence !== "PERSISTED") return;
-    if (file.kind !== "file" || !(await this.#isBeingWritten(seen.path))) return;
+    if (file.kind !== "file" || !(await this.#isBeingWritten(seen.path).catch(ignoring()))) return;
     throw new RockpoolError(
       "FAILED_PRECONDITION",
       `${seen.path} is being written by others in the under store, and stays as it is`,
@@ -164,14 +144,9 @@ export class UnseenFiles {
   }
 
   async #isBeingWritten(path: Path): Promise<boolean> {
-    try {
-      const { store, ufsUri, within } = this.#placeOf(path);
-      if (store.isBeingWritten === undefined || this.#patience.isSilent(ufsUri)) return false;
-      return await this.#patience.askable(store, ufsUri).isBeingWritten(within);
-    } catch (error) {
-      if (isRockpoolError(error)) return false;
-      throw error;
-    }
+    const { store, ufsUri, within } = this.#placeOf(path);
+    if (store.isBeingWritten === undefined || this.#parts.patience.isSilent(ufsUri)) return false;
+    return this.#parts.patience.askable(store, ufsUri).isBeingWritten(within);
   }
 
   /**
@@ -180,7 +155,7 @@ export class UnseenFiles {
    * @throws RockpoolError UNAVAILABLE while such a disk is missing, which would hide the file later
    */
   async checkDisk(path: Path): Promise<void> {
-    const disk = await this.#missingInnerDisk(path);
+    const disk = await this.#missingInnerDisk(path).catch(ignoring());
     if (disk === null) return;
     throw new RockpoolError(
       "UNAVAILABLE",
@@ -190,12 +165,7 @@ export class UnseenFiles {
   }
 
   async #missingInnerDisk(path: Path): Promise<string | null> {
-    try {
-      const { store, within } = this.#placeOf(path);
-      return await this.#patience.missingInnerDisk(store, within);
-    } catch (error) {
-      if (isRockpoolError(error)) return null;
-      throw error;
-    }
+    const { store, within } = this.#placeOf(path);
+    return this.#parts.patience.missingInnerDisk(store, within);
   }
 }

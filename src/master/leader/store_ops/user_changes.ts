@@ -10,11 +10,9 @@ import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
 import { childOf, type Path } from "../../../common/path.ts";
-import type { Clock } from "../../../world/ports.ts";
 import { firstResult } from "../../commands/first_results.ts";
 import { ifUnchanged } from "../../commands/if_unchanged.ts";
 import { handoversBefore } from "../../commands/posix/handover.ts";
-import type { MasterState } from "../../commands/state_machine.ts";
 import { footprintOf } from "../../commands/store_ops/footprint.ts";
 import type { Call } from "../../model/api.ts";
 import type { Command } from "../../model/command.ts";
@@ -22,7 +20,8 @@ import type { DedupeRow } from "../../model/inode.ts";
 import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
 import type { Handover } from "../../model/posix/hard_links.ts";
 import { isStoreFailure } from "../leader_error.ts";
-import { type Prepare, type Proposer, SYSTEM } from "../proposer.ts";
+import type { LeaderParts } from "../leader_parts.ts";
+import { type Prepare, SYSTEM } from "../proposer.ts";
 import type { UfsLoader } from "../sync/ufs_loader.ts";
 import { checkEviction, handOverAll, needingCopies } from "./handovers.ts";
 import type { UfsIntents } from "./ufs_intents.ts";
@@ -30,14 +29,11 @@ import type { UfsIntents } from "./ufs_intents.ts";
 /** Maximum number of changes that wait for one under store. */
 const INTENTS_MAX = 20_000;
 
-type Parts = {
-  readonly state: MasterState;
-  readonly proposer: Proposer;
+type Parts = LeaderParts & {
   readonly intents: UfsIntents;
   readonly loader: Pick<UfsLoader, "ensureLoaded">;
   /** Waits until the under store has all names of a file. */
   readonly persist: (call: Call, fileId: InodeId) => Promise<void>;
-  readonly clock: Clock;
 };
 
 export class UserChanges {
@@ -49,8 +45,8 @@ export class UserChanges {
 
   /** See `Proposer.change`. @throws RockpoolError also the store's refusal, or a timeout */
   async run(call: Call, wanted: Command, prepare: Prepare): Promise<DedupeRow> {
-    const { state, proposer, intents, clock } = this.#parts;
-    const begunMs = clock.wallMs() - (call.ageMs ?? 0);
+    const { state, proposer, intents, world } = this.#parts;
+    const begunMs = world.clock.wallMs() - (call.ageMs ?? 0);
     let command = ifUnchanged(state.view, call, wanted);
     // A retried call skips this, since its own change may be among those that wait.
     const prepareAll = async () => {
@@ -83,10 +79,10 @@ export class UserChanges {
   }
 
   async #whenStored(call: Call, command: Command, result: DedupeRow): Promise<DedupeRow> {
-    const { state, intents, clock } = this.#parts;
-    const begunMs = clock.monotonicMs();
+    const { state, intents, world } = this.#parts;
+    const begunMs = world.clock.monotonicMs();
     const value = await intents.wait(result.intentIds, call.held ?? "progress");
-    if (call.times !== undefined) call.times.underStoreMs += clock.monotonicMs() - begunMs;
+    if (call.times !== undefined) call.times.underStoreMs += world.clock.monotonicMs() - begunMs;
     if (value !== null) return { value, intentIds: [] };
     return firstResult(state.store, { ...call, command }) ?? result;
   }
@@ -96,7 +92,7 @@ export class UserChanges {
    * @returns whether to repeat it: files were rewritten before the call, and nothing else differs
    */
   async #sync(command: Command, isStale: boolean, begunMs: number): Promise<boolean> {
-    const { state, loader, clock } = this.#parts;
+    const { state, loader, world } = this.#parts;
     const { view } = state;
     const { paths } = footprintOf(view, command);
     // All that is left of a deleted tree is in conflict.
@@ -116,7 +112,7 @@ export class UserChanges {
       // A time in the future says nothing about when a file was written.
       const writtenMs = after === null || after.id === before?.id ? 0 : after.modifiedMs;
       isSpared ||=
-        after?.kind !== before?.kind || (writtenMs > begunMs && writtenMs <= clock.wallMs());
+        after?.kind !== before?.kind || (writtenMs > begunMs && writtenMs <= world.clock.wallMs());
     }
     return isStale && hasNewVersion && !isSpared;
   }

@@ -8,6 +8,7 @@
  */
 import { isRockpoolError, type RockpoolError } from "../../../common/errors.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
+import { sleep } from "../../../world/waiting.ts";
 import { isUfsWithin, type MountedPath, trimUfsUri } from "../../model/mount_table.ts";
 import { isStoreFailure } from "../leader_error.ts";
 import { ASK_AGAIN_MS, AWAY_MAX_MS } from "./store_patience.ts";
@@ -87,9 +88,7 @@ export class LostStores {
       const answer = await this.#ask(ufsUri);
       if (answer === "there") return false;
       if (answer === "gone" || this.#nowMs() >= endMs) return true;
-      await new Promise<void>((resolve) => {
-        this.#parts.world.timers.after(PAUSE_MS, resolve);
-      });
+      await sleep(this.#parts.world.timers, PAUSE_MS);
     }
   }
 

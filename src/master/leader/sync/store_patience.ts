@@ -20,6 +20,7 @@ import type {
   UnderFileSystem,
 } from "../../../ufs/under_file_system.ts";
 import type { World } from "../../../world/ports.ts";
+import { orTimeout } from "../../../world/waiting.ts";
 import { trimUfsUri } from "../../model/mount_table.ts";
 import { isStoreFailure } from "../leader_error.ts";
 
@@ -223,17 +224,8 @@ export class StorePatience {
   }
 
   /** Null when the work takes too long. */
-  async #within<T>(work: Promise<T>): Promise<T | null> {
-    let end = () => {};
-    const late = new Promise<null>((resolve) => {
-      const timer = this.#world.timers.after(SILENCE_MAX_MS, () => resolve(null));
-      end = () => timer.cancel();
-    });
-    try {
-      return await Promise.race([work, late]);
-    } finally {
-      end();
-    }
+  #within<T>(work: Promise<T>): Promise<T | null> {
+    return orTimeout(this.#world.timers, SILENCE_MAX_MS, work);
   }
 
   /** Whether the store answers a query of its root; an error such as a refusal is an answer too. */

@@ -139,6 +139,15 @@ export class UfsLoader {
   }
 
   /**
+   * Syncs a persisted file before an unpersisted one replaces it, unless the store does not answer.
+   * The store keeps it meanwhile, and only the version that the namespace knows is replaced.
+   */
+  async syncReplaced(path: Path): Promise<void> {
+    const isPersisted = targetOf(this.#walk(path))?.persistence === "PERSISTED";
+    if (isPersisted && this.#parts.state.view.rules() >= 4) await this.ensureLoaded(path, NOW);
+  }
+
+  /**
    * Called before a listing says that its path is missing, which S3 shows as an empty listing.
    * @throws RockpoolError UNAVAILABLE when only the store can know that, and it is away
    */

@@ -10,9 +10,7 @@ import { orNull } from "../../../common/or_null.ts";
 import { nameOf, type Path, parentOf } from "../../../common/path.ts";
 import { decodeReceipt, type Receipt } from "../../../common/staging.ts";
 import { needsLeases, notStaged, removedOnceCreated } from "../../../common/written_file_error.ts";
-import type { Random } from "../../../world/ports.ts";
 import { firstResult } from "../../commands/first_results.ts";
-import type { MasterState } from "../../commands/state_machine.ts";
 import { storedParents } from "../../commands/writes/open.ts";
 import type {
   Call,
@@ -20,40 +18,27 @@ import type {
   CreatedFile,
   CreateFileOptions,
   FileInfo,
+  LeasedFile,
   Principal,
 } from "../../model/api.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
 import { type DedupeRow, type Inode, isStored } from "../../model/inode.ts";
 import { targetOf } from "../../model/inode_tree.ts";
 import { hasLeases, type Lease, leaseOf, openFileOf } from "../../model/lease.ts";
-import { type Prepare, type Proposer, SYSTEM } from "../proposer.ts";
+import type { CallParts } from "../call_parts.ts";
+import { SYSTEM } from "../proposer.ts";
 import { roomFor } from "../quotas/quota_claims.ts";
-import { lookAtReplaced } from "../store_ops/replaced_files.ts";
-import type { UfsIntents } from "../store_ops/ufs_intents.ts";
-import type { UnseenFiles } from "../store_ops/unseen_files.ts";
 import { LINE_MAX } from "../sync/ufs_facts.ts";
-import { freshnessFor, type UfsLoader } from "../sync/ufs_loader.ts";
+import { freshnessFor } from "../sync/ufs_loader.ts";
 import type { LeaseKeeper } from "./lease_keeper.ts";
+import { prepareToMake } from "./new_paths.ts";
 import { fileOfCaller, operationText } from "./path_only.ts";
 import { byWriter, unleasedCompletion, unleasedCreation } from "./unleased.ts";
 
 type Open = CommandOf<"openFile">;
 type Publish = CommandOf<"publishFile">;
 
-type Parts = {
-  readonly state: MasterState;
-  readonly proposer: Pick<Proposer, "propose" | "check">;
-  readonly intents: Pick<UfsIntents, "whenClear">;
-  readonly loader: UfsLoader;
-  readonly unseen: Pick<UnseenFiles, "checkDisk" | "checkClosed" | "statusInStore">;
-  readonly leases: LeaseKeeper;
-  readonly random: Random;
-  readonly umask: () => number;
-  readonly infoOf: (inode: Inode, path: Path) => FileInfo;
-  readonly change: (call: Call, command: Command, prepare?: Prepare) => Promise<DedupeRow>;
-  /** Loads what the store has on the way to a new file, and calls `look`. */
-  readonly prepareToMake: (call: Call, path: Path, look: () => Promise<void>) => Promise<void>;
-};
+type Parts = CallParts & { readonly leases: LeaseKeeper };
 
 /** Thousands of years; the journal takes no larger number than JavaScript keeps exactly. */
 const WAIT_MAX_MS = 2 ** 48;
@@ -69,7 +54,8 @@ export class FileWrites {
   }
 
   async open(call: Call, path: Path, options: CreateFileOptions): Promise<CreatedFile> {
-    const { state, intents, change, prepareToMake } = this.#parts;
+    const { state, intents, change, isReady, begin } = this.#parts;
+    if (!isReady()) await begin();
     const { view } = state;
     const open = this.#openCommand(call, path, options);
     if (!hasLeases(view) && isStaged(open)) throw needsLeases(path, "UNAVAILABLE");
@@ -77,7 +63,7 @@ export class FileWrites {
     let isRetry = true;
     const { value } = await change(call, command, () => {
       isRetry = false;
-      return prepareToMake(call, path, () => this.#lookBeforeOpen(call, open));
+      return prepareToMake(this.#parts, call, path, "file", () => this.#lookBeforeOpen(call, open));
     });
     invariant(value.kind === "inode", "a created file has an id");
     if (open.writeType === "through") {
@@ -92,7 +78,7 @@ export class FileWrites {
   }
 
   #openCommand(call: Call, path: Path, options: CreateFileOptions): Open {
-    const { random, umask } = this.#parts;
+    const { world, umask } = this.#parts;
     const {
       firstBlock,
       isAsyncPersist,
@@ -101,7 +87,7 @@ export class FileWrites {
       placement = "named",
       ...file
     } = options;
-    const digits = () => random.uint32().toString(16).padStart(8, "0");
+    const digits = () => world.random.uint32().toString(16).padStart(8, "0");
     return {
       kind: "openFile",
       file: { path, ...file },
@@ -124,7 +110,7 @@ export class FileWrites {
     if (open.writeType !== "async") await unseen.checkDisk(path);
     if (open.writeType === "through") await this.#storeParents(principal, open);
     if (isStaged(open)) return;
-    if (isOverwrite) return lookAtReplaced(this.#parts, path);
+    if (isOverwrite) return this.#parts.loader.syncReplaced(path);
     // An abandoned file gives way, unless it hides a stored one.
     const there = targetOf(state.view.walk(path));
     if (there?.kind !== "file" || there.isCompleted || isStored(there)) return;
@@ -180,11 +166,12 @@ export class FileWrites {
   }
 
   async addBlock(call: Call, path: Path): Promise<BlockId> {
-    const { state, change } = this.#parts;
+    const { state, leases, begin, change } = this.#parts;
+    await begin();
     const { view } = state;
     const held = this.renew(
       call,
-      call.writtenFileId ?? fileOfCaller(view, this.#parts.leases, call, path, null),
+      call.writtenFileId ?? fileOfCaller(view, leases, call, path, null),
     );
     if (held?.renewal?.hasSpareBlock === true) {
       // If this reply is lost, the file does without that number (model/file_blocks.ts).
@@ -201,8 +188,37 @@ export class FileWrites {
     return value.blockId as bigint as BlockId;
   }
 
+  async complete(
+    call: Call,
+    path: Path,
+    options: CompleteFileOptions,
+  ): Promise<FileInfo | undefined> {
+    await this.#parts.begin();
+    const published = await this.#complete(call, path, options);
+    if (published === null) return undefined;
+    const { view } = this.#parts.state;
+    const id = view.inode(published)?.id ?? view.currentId(published);
+    const now = view.pathOf(id);
+    // A writer that goes by id learns here that others have renamed its file.
+    const isRenamed = call.writtenFileId !== undefined && now !== (options.place?.path ?? path);
+    if (now === null || !(isRenamed || options.returnsStatus === true)) return undefined;
+    return this.#parts.infoOf(view.existing(id), now);
+  }
+
+  async leasedFile(id: InodeId): Promise<LeasedFile | null> {
+    await this.#parts.begin();
+    const open = openFileOf(this.#parts.state.view, id);
+    if (open === null) return null;
+    const { user, staging } = open.lease;
+    return {
+      info: this.#parts.infoOf(open.file, open.path),
+      user,
+      stagingUfsPath: staging?.ufsPath ?? null,
+    };
+  }
+
   /** @returns the file that this call, or its first attempt, has published */
-  async complete(call: Call, path: Path, options: CompleteFileOptions): Promise<InodeId | null> {
+  async #complete(call: Call, path: Path, options: CompleteFileOptions): Promise<InodeId | null> {
     const { state, leases } = this.#parts;
     const receipt = decodeReceipt(options.contentHash);
     const named = call.writtenFileId ?? (receipt?.fileId as InodeId | undefined);
@@ -256,7 +272,7 @@ export class FileWrites {
       if (place === null || staged !== null) return;
       await loader.ensureLoadedForMove(place.path, freshnessFor(call), false);
       if (lease.writeType === "async" || command.persistWaitMs >= 0)
-        await lookAtReplaced(this.#parts, place.path);
+        await loader.syncReplaced(place.path);
     };
     for (let attempt = 1; ; attempt++)
       try {

@@ -8,12 +8,8 @@
 import { isRockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import type { Staged } from "../../../common/staging.ts";
-import type { JournalSystem } from "../../../journal/api/journal_system.ts";
 import { forEachOf } from "../../../ufs/attempts.ts";
-import { pathWithinStore, type UfsRegistry } from "../../../ufs/ufs_uri.ts";
-import type { World } from "../../../world/ports.ts";
-import type { ApplyResult } from "../../commands/apply.ts";
-import type { MasterState } from "../../commands/state_machine.ts";
+import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import { isReserved } from "../../commands/store_ops/footprint.ts";
 import type { Call } from "../../model/api.ts";
 import { type Inode, NO_PARENT } from "../../model/inode.ts";
@@ -26,8 +22,8 @@ import {
   openFilesOn,
   stagingPathsOf,
 } from "../../model/lease.ts";
-import type { NamespaceEvent } from "../master_event.ts";
-import { type Proposer, SYSTEM } from "../proposer.ts";
+import type { LeaderParts } from "../leader_parts.ts";
+import { SYSTEM } from "../proposer.ts";
 
 /** A holder counts as gone so long after its connection has ended, or its renewals. */
 export const LEFT_MS = 10 * 60_000;
@@ -48,22 +44,13 @@ export type Renewal = {
   staged: Staged | null;
 };
 
-type Parts = {
-  readonly journal: Pick<JournalSystem<ApplyResult>, "onLeadership">;
-  readonly state: MasterState;
-  readonly proposer: Pick<Proposer, "propose">;
-  readonly ufs: UfsRegistry;
-  readonly world: Pick<World, "clock">;
-  readonly onEvent: (event: NamespaceEvent) => void;
-};
-
 export class LeaseKeeper {
-  readonly #parts: Parts;
+  readonly #parts: LeaderParts;
   readonly #renewals = new Map<InodeId, Renewal>();
   #electedMs: number;
   #sweptMs: number;
 
-  constructor(parts: Parts) {
+  constructor(parts: LeaderParts) {
     this.#parts = parts;
     this.#electedMs = this.#nowMs();
     this.#sweptMs = this.#electedMs;

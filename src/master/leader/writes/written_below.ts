@@ -5,9 +5,8 @@
  */
 import { BoundedMap } from "../../../common/bounded_map.ts";
 import type { InodeId } from "../../../common/ids.ts";
-import { LIST_BATCH } from "../../../common/limits.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
-import { type Listed, walkTree } from "../../model/listing.ts";
+import { descendants, type Listed } from "../../model/listing.ts";
 import type { LeaseKeeper } from "./lease_keeper.ts";
 
 const DIRECTORIES_MAX = 10_000;
@@ -33,15 +32,11 @@ export class WrittenBelow {
   }
 
   /** Searches a directory. @param pause lets other work run */
-  async has({ path, inode: top }: Listed, pause: () => Promise<void>): Promise<boolean> {
-    if (top.kind === "file") return false;
-    const parts = { view: this.#state.view, prepare: () => {}, mayEnter: () => true, pause };
-    const frames = [{ directoryId: top.id, path, afterName: null }];
-    const options = { isRecursive: true, batchSize: LIST_BATCH };
-    for await (const batch of walkTree(parts, frames, options)) {
+  async has(top: Listed, pause: () => Promise<void>): Promise<boolean> {
+    for await (const batch of descendants({ view: this.#state.view, pause }, top)) {
       const written = batch.find(({ inode }) => this.#writers.isWritten(inode));
       if (written === undefined) continue;
-      this.#found.set(top.id, written.inode.id);
+      this.#found.set(top.inode.id, written.inode.id);
       return true;
     }
     return false;

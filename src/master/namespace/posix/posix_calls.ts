@@ -5,25 +5,14 @@
 import type { Path } from "../../../common/path.ts";
 import type { PosixAttributes } from "../../../common/posix.ts";
 import { removedOnceCreated } from "../../../common/written_file_error.ts";
-import type { PersistBarrier } from "../../leader/durability/persist_barrier.ts";
+import type { CallParts } from "../../leader/call_parts.ts";
 import type { Prepare } from "../../leader/proposer.ts";
-import { freshnessFor, type UfsLoader } from "../../leader/sync/ufs_loader.ts";
+import { freshnessFor } from "../../leader/sync/ufs_loader.ts";
+import { prepareToMake } from "../../leader/writes/new_paths.ts";
 import type { Call, CreateDirectoryOptions, FileInfo } from "../../model/api.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
-import type { DedupeRow } from "../../model/inode.ts";
-import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
+import { targetOf } from "../../model/inode_tree.ts";
 import { otherPathsOf } from "../../model/posix/hard_links.ts";
-import type { NamespaceReader } from "../namespace_reader.ts";
-import type { Creation } from "../new_paths.ts";
-
-type Parts = {
-  readonly view: NamespaceView;
-  readonly loader: Pick<UfsLoader, "ensureLoaded">;
-  readonly reader: Pick<NamespaceReader, "infoOf">;
-  readonly barrier: Pick<PersistBarrier, "forFile">;
-  readonly prepareToMake: (creation: Creation) => Promise<void>;
-  readonly change: (call: Call, command: Command, prepare: Prepare) => Promise<DedupeRow>;
-};
 
 export type SpecialOptions = Omit<CommandOf<"makeSpecial">, "kind" | "path"> & {
   /** Answers only when the under store has a symbolic link. */
@@ -36,23 +25,23 @@ const newTime = (time: PosixAttributes["mtime"]) =>
   time === undefined ? null : { instant: time === "now" ? null : time };
 
 export class PosixCalls {
-  readonly #parts: Parts;
+  readonly #parts: CallParts;
 
-  constructor(parts: Parts) {
+  constructor(parts: CallParts) {
     this.#parts = parts;
   }
 
   link(call: Call, path: Path, dstPath: Path): Promise<FileInfo> {
     return this.#change(call, dstPath, { kind: "link", path, dstPath }, async () => {
       await this.#parts.loader.ensureLoaded(path, freshnessFor(call));
-      await this.#parts.prepareToMake({ call, path: dstPath, kind: "file" });
+      await prepareToMake(this.#parts, call, dstPath, "file");
     });
   }
 
   async makeSpecial(call: Call, path: Path, options: SpecialOptions): Promise<FileInfo> {
     const { isThrough, ...fields } = options;
     const info = await this.#change(call, path, { kind: "makeSpecial", path, ...fields }, () =>
-      this.#parts.prepareToMake({ call, path, kind: "file" }),
+      prepareToMake(this.#parts, call, path, "file"),
     );
     if (isThrough) await this.#parts.barrier.forFile(call, info.id);
     return info;
@@ -60,7 +49,7 @@ export class PosixCalls {
 
   makeDirectory(call: Call, path: Path, options: CreateDirectoryOptions): Promise<FileInfo> {
     return this.#change(call, path, { kind: "createDirectory", path, ...options }, () =>
-      this.#parts.prepareToMake({ call, path, kind: "directory" }),
+      prepareToMake(this.#parts, call, path, "directory"),
     );
   }
 
@@ -75,16 +64,16 @@ export class PosixCalls {
 
   /** The other names of the file at a path. Checks no permissions. */
   otherNames(path: Path): readonly Path[] {
-    return otherPathsOf(this.#parts.view, path);
+    return otherPathsOf(this.#parts.state.view, path);
   }
 
   async #change(call: Call, path: Path, command: Command, prepare: Prepare): Promise<FileInfo> {
-    const { view, reader, change } = this.#parts;
+    const { state, infoOf, change } = this.#parts;
     const { value } = await change(call, command, prepare);
     // Others may have renamed or rewritten it since.
-    const now = (value.kind === "inode" ? view.pathOf(value.id) : null) ?? path;
-    const inode = targetOf(view.walk(now));
+    const now = (value.kind === "inode" ? state.view.pathOf(value.id) : null) ?? path;
+    const inode = targetOf(state.view.walk(now));
     if (inode === null) throw removedOnceCreated(path);
-    return reader.infoOf(inode, now);
+    return infoOf(inode, now);
   }
 }
