@@ -16,6 +16,7 @@ import { isRockpoolError, messageOf, RockpoolError } from "../../../common/error
 import type { InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
+import { Batcher, WRITE_LINGER_MS } from "../../../world/batcher.ts";
 import type { Timer } from "../../../world/ports.ts";
 import type { Call } from "../../model/api.ts";
 import type { ApplyValue } from "../../model/inode.ts";
@@ -104,11 +105,14 @@ export class UfsIntents {
   readonly #ended = new Map<Pending, StoreOutcome>();
   /** Number of running attempts by mount. */
   readonly #running = new Map<number | null, number>();
+  /** Lets new files share the entry with their outcomes. */
+  readonly #newFiles: Batcher;
   #isJournaling = false;
   readonly #leadership = new LeadershipSignal();
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.#newFiles = new Batcher(parts.world.timers, WRITE_LINGER_MS);
     parts.state.onChanges(({ newIntents, committed }) => {
       if (newIntents.length > 0 && this.#leadership.isHeld) this.#take(newIntents);
       for (const [id, value] of committed) {
@@ -374,10 +378,12 @@ export class UfsIntents {
   /** Never rejects. */
   async #run(pending: Pending, isNew: boolean): Promise<void> {
     const { signal } = this.#leadership;
-    const { mountId } = pending;
+    const { mountId, action } = pending;
     pending.state = "running";
     this.#running.set(mountId, (this.#running.get(mountId) ?? 0) + 1);
-    const result = await this.#attempt(pending, isNew).catch((failure: unknown) => ({ failure }));
+    const attempt = () => this.#attempt(pending, isNew).catch((failure: unknown) => ({ failure }));
+    const isNewFile = action.kind === "publish" || action.kind === "commitFile";
+    const result = await (isNewFile ? this.#newFiles.run(attempt) : attempt());
     if (signal.aborted) return;
     this.#running.set(mountId, (this.#running.get(mountId) ?? 0) - 1);
     if (pending.outcome === null) {
@@ -445,7 +451,8 @@ export class UfsIntents {
       const what = describe(pending.action);
       this.#parts.onEvent({ kind: "intentRefused", intentId: pending.id, what, message });
     }
-    void this.#journalOutcomes();
+    // After the other attempts of its batch.
+    queueMicrotask(() => void this.#journalOutcomes());
   }
 
   /** Journals outcomes, one entry at a time; later ones go into the next entry. Never rejects. */
