@@ -17,7 +17,16 @@ import {
   UNREADABLE,
   version,
 } from "./contract/content.ts";
-import { type Entry, FILES, isWithin, ROOT, type Snapshot, storedAt } from "./contract/history.ts";
+import {
+  aliasesOf,
+  type Entry,
+  FILES,
+  type History,
+  isWithin,
+  ROOT,
+  type Snapshot,
+  storedAt,
+} from "./contract/history.ts";
 import { LABEL, list } from "./front_ends/client.ts";
 import { METADATA_KEY } from "./front_ends/s3.ts";
 import type { Round } from "./scenario.ts";
@@ -47,6 +56,8 @@ export class Auditor {
   readonly #note: (line: string) => void;
   /** Contents that need not be read again. One without a version comes fresh from the store. */
   readonly #known = new Map<string, { content: Content; version?: string }>();
+  /** Paths that may still have the lease of a failed overwrite, which no status shows. */
+  #leased: readonly string[] = [];
   #version = FIRST_VERSION;
 
   constructor(files: FileSystem, store: Store, note: (line: string) => void) {
@@ -60,6 +71,25 @@ export class Auditor {
     for (const path of paths) this.#known.delete(path);
   }
 
+  noteLeases(round: Pick<History, "calls" | "before">): void {
+    const failed = round.calls.filter(
+      (call) => call.kind === "write" && call.mode === "overwrite" && call.outcome !== "ok",
+    );
+    const paths = [...this.#leased, ...failed.map(({ path }) => path)];
+    this.#leased = [...new Set(paths.flatMap((path) => aliasesOf(round, path)))];
+  }
+
+  /** An eviction by TTL waits for writers, whose leases outlast a scenario. */
+  async #cancelBlockedEvictions(): Promise<void> {
+    for (const { path, ttlMs, ttlAction } of await this.#list("NEVER"))
+      if (
+        ttlMs >= 0 &&
+        ttlAction === "DELETE_ALLUXIO" &&
+        this.#leased.some((one) => isWithin(one, path))
+      )
+        await this.#files.setAttribute(path, { ttlMs: -1 });
+  }
+
   /**
    * Waits for queued changes, persisting and TTLs.
    * @param isShared the store may have files that the masters do not know, so the work may need a sync to end
@@ -71,6 +101,7 @@ export class Auditor {
         isShared && waitMs > SYNC_AFTER_MS ? "ALWAYS" : "NEVER",
       ).catch(String);
       if (pending === undefined || waitMs > SETTLE_MAX_MS / 2) return pending;
+      if (waitMs > SETTLE_MAX_MS / 4) await this.#cancelBlockedEvictions();
       await sleep(waitMs);
     }
   }
