@@ -145,6 +145,7 @@ function edit(
 ): Step[] {
   const { path } = call;
   const handle = idOf(call);
+  const opened = (state: State) => pathsWhere(state, ({ handles }) => handles?.includes(handle));
   const create: Step = (state) => {
     if (isOnMount(call) && !hasParent(state, path)) return [];
     return [
@@ -167,7 +168,7 @@ function edit(
   const apply =
     (change: (content: Content) => Content): Step =>
     (state) => {
-      const [at = ""] = pathsWhere(state, ({ handles }) => handles?.includes(handle));
+      const [at = ""] = opened(state);
       const file = state[at];
       if (file === undefined) return isOnMount(call) ? [state] : []; // as on an unlinked file
       const isFenced = "isLocked" in call && !file.locks?.some(({ actor }) => actor === call.actor);
@@ -176,8 +177,12 @@ function edit(
       return [update(state, at, { content, fallbacks: [ABSENT, ...fallbacksAfter(file)] })];
     };
   if (call.outcome === "rejected") return [maybe(open), maybe(closeNew)];
+  // An append by path starts over if its new file is deleted or replaced before the commit.
+  const isGone = only((state) => opened(state).length === 0);
+  const restart =
+    call.kind === "append" && !isOnMount(call) ? [atomically(isGone, open), closeNew] : [];
   const steps = changes.map(apply);
-  return [open, maybe(closeNew), ...steps.slice(0, -1).map(maybe), ...steps.slice(-1)];
+  return [open, ...[closeNew, ...restart, ...steps.slice(0, -1)].map(maybe), ...steps.slice(-1)];
 }
 
 function rename({ path, to, overwrites }: Call<"rename">): Step {

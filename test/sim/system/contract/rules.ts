@@ -39,7 +39,7 @@ function isSpared({ calls, faults }: History, call: Call, write: Call): boolean 
 
 /** An explicit delete or overwrite may take any version that the store had during the call. */
 function mayDestroy(history: History, call: Call, write: Call<"external">): boolean {
-  if (isExternal(call)) return storedAt(call.storeBefore, call.path) === write.content;
+  if (isExternal(call)) return storedAt(call.storeBefore, call.path).startsWith(write.content);
   if (call.outcome === "rejected" || deadlineOf(call) < write.startMs) return false;
   if (isSpared(history, call, write)) return false;
   const paths = aliasesOf(history, write.path);
