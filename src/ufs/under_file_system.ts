@@ -69,12 +69,6 @@ export type UfsCreateOptions = {
 export type UfsReplacing = { readonly replaces?: boolean };
 
 /**
- * True: the caller compares the file that an empty one replaces, after `create`. A store with
- * conditions then replaces no later version. Default: false.
- */
-export type UfsEmptying = { readonly isExact?: boolean | undefined };
-
-/**
  * Whether missing parents of a new file are made, except the root of the store. Default: true. A
  * directory that was renamed meanwhile must not be made again by a temporary file.
  */
@@ -311,7 +305,7 @@ export interface UnderFileSystem {
   /** `confirm` is called right before the file gets its name. It must not ask this store. */
   create(
     path: string,
-    options: UfsCreateOptions & UfsReplacing & UfsEmptying & UfsFounding & UfsConfirming,
+    options: UfsCreateOptions & UfsReplacing & UfsFounding & UfsConfirming,
   ): Promise<UfsWriter>;
   /**
    * Stages an object so that `publish` need not copy it. These three methods are missing in stores

@@ -215,14 +215,9 @@ export class AzureBucket implements ObjectBucket {
   }
 
   /** @throws RockpoolError ALREADY_EXISTS when a file has the name of the directory `key` */
-  async put(
-    key: string,
-    bytes: Uint8Array,
-    confirm?: Confirm,
-    replaces: Replaces = "anything",
-  ): Promise<void> {
+  async put(key: string, bytes: Uint8Array, confirm?: Confirm): Promise<void> {
     if (key.endsWith("/")) return this.#putMarker(key.slice(0, -1));
-    await this.#upload(key, bytes, { conditions: conditionOf(replaces) }, { confirm });
+    await this.#upload(key, bytes, {}, { confirm });
   }
 
   /** @returns the blob's etag */

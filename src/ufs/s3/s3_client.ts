@@ -200,13 +200,8 @@ export class S3Bucket {
     });
   }
 
-  async put(
-    key: string,
-    bytes: Uint8Array,
-    confirm?: Confirm,
-    replaces: Replaces = "anything",
-  ): Promise<void> {
-    const input = { ...this.#key(key), ...this.#sealed(), ...conditionOf(replaces) };
+  async put(key: string, bytes: Uint8Array, confirm?: Confirm): Promise<void> {
+    const input = { ...this.#key(key), ...this.#sealed() };
     await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
       client.send(confirmed(new sdk.PutObjectCommand({ ...input, Body: bodyOf(bytes) }), confirm)),
     );

@@ -72,12 +72,12 @@ for (const dialect of DIALECTS) {
     assert.notDeepEqual(reader.version.formerFingerprints, []);
   });
 
-  test(`${scheme}: an empty file replaces the version that was compared`, async () => {
+  test(`${scheme}: an empty file replaces another`, async () => {
     const ufs = ufsOf(dialect);
     const old = await ufs.create("/emptied", OWNER);
     await old.write(Buffer.from("old"));
     await old.commit();
-    const empty = await ufs.create("/emptied", { ...OWNER, replaces: true, isExact: true });
+    const empty = await ufs.create("/emptied", { ...OWNER, replaces: true });
     assert.equal((await empty.commit()).lengthBytes, 0);
   });
 

@@ -17,18 +17,17 @@ import type { StagedObject, StagedUpload, StagingWriter } from "../../common/sta
 import type { KnownDirectory } from "../known_tree.ts";
 import { SequentialReader } from "../sequential_reader.ts";
 import { isFinal } from "../store_error.ts";
-import type { PinnedVersion } from "../under_file_system.ts";
 import {
   directoryStays,
   isDisposable,
   joinPieces,
   othersStay,
+  type PinnedVersion,
   rootStays,
   type TakePiece,
   TEMPORARY_PREFIX,
   type UfsConfirming,
   type UfsCreateOptions,
-  type UfsEmptying,
   type UfsMoving,
   type UfsPublishing,
   type UfsReader,
@@ -302,17 +301,15 @@ export class S3UnderFileSystem implements UnderFileSystem {
 
   async create(
     path: string,
-    options: UfsCreateOptions & UfsReplacing & UfsEmptying & UfsConfirming,
+    options: UfsCreateOptions & UfsReplacing & UfsConfirming,
   ): Promise<UfsWriter> {
     const key = this.#check(path);
-    const { confirm, isExact = false } = options;
-    const seen = isExact ? await this.#bucket.head(key) : null;
-    const replaces = options.replaces === true && !(isExact && seen === null);
+    const { confirm, replaces = false } = options;
     // Checked now as well as at `commit`, to save a useless write, and since some stores ignore
     // conditions.
     const requireNoFile = replaces ? null : this.#requireNoFile(path, key);
     await Promise.all([this.#requirePlace(path, key), requireNoFile]);
-    const finish = { ...this.#finishAt(path, replaces), replacedEtag: seen?.etag ?? "", confirm };
+    const finish = { ...this.#finishAt(path, replaces), confirm };
     return new S3Writer(this.#bucket, key, this.#uploads, finish);
   }
 
@@ -320,7 +317,6 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const key = this.#check(path);
     return {
       replaces,
-      replacedEtag: "",
       refusal: () => exists(path, IN_THE_WAY),
       status: async (maker, etag) => {
         const object = await this.#bucket.head(key);

@@ -19,7 +19,7 @@ import {
   type UfsStatus,
   type UfsWriter,
 } from "../under_file_system.ts";
-import { isUnknownCall, type ObjectBucket, type Original, type S3Part } from "./s3_client.ts";
+import type { ObjectBucket, Original, S3Part } from "./s3_client.ts";
 import { S3Error } from "./s3_errors.ts";
 import { folderOf } from "./s3_keys.ts";
 import { makeOnce, newMaker } from "./s3_making.ts";
@@ -51,8 +51,6 @@ const ABORT_PATIENCE_MS = 2000;
 export type Finish = UfsConfirming & {
   /** Whether an existing object is replaced. If not, `commit` fails with `refusal`. */
   readonly replaces: boolean;
-  /** The only version that a file of one call replaces; "" for any. */
-  readonly replacedEtag: string;
   readonly refusal: () => RockpoolError;
   /**
    * Status of the file, once it is written.
@@ -192,25 +190,11 @@ export class S3Writer implements UfsWriter {
 
   async #put(bytes: Uint8Array): Promise<void> {
     const { replaces, confirm } = this.#finish;
-    if (replaces) return this.#putOver(bytes);
+    if (replaces) return this.#bucket.put(this.#key, bytes, confirm);
     await confirm?.();
     await this.#makeNew(async () => {
       this.#etag = await this.#bucket.putNew(this.#key, bytes, this.#maker);
     });
-  }
-
-  async #putOver(bytes: Uint8Array): Promise<void> {
-    const { replacedEtag: etag, confirm, refusal } = this.#finish;
-    if (etag !== "")
-      try {
-        return await this.#bucket.put(this.#key, bytes, confirm, { etag });
-      } catch (error) {
-        const isUnmet = error instanceof S3Error && error.http === 412;
-        if (!isUnmet && !isUnknownCall(error)) throw error;
-        // Some stores refuse a condition that holds.
-        if ((await this.#bucket.head(this.#key))?.etag !== etag) throw refusal();
-      }
-    await this.#bucket.put(this.#key, bytes, confirm);
   }
 
   async #makeNew(make: () => Promise<void>): Promise<void> {
