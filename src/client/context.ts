@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { isRockpoolError, messageOf, RockpoolError } from "../common/errors.ts";
+import { messageOf, RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
 import { TIMER_MS_MAX } from "../common/limits.ts";
 import type { Semaphores } from "../common/semaphore.ts";
@@ -18,9 +18,6 @@ import type { LocalBlockPort, Signal, WorkerPort } from "./ports.ts";
 import type { Locality, WorkerView } from "./workers/block_policy.ts";
 import type { WorkerLiveness } from "./workers/worker_liveness.ts";
 import type { ReplayMemory } from "./write/replay_memory.ts";
-
-/** For requests that only fill caches, when a client is closed. */
-const BACKGROUND_MS = 1000;
 
 export const DEFAULT_PATIENCE: Patience = {
   // Alluxio waits three minutes. Here a stalled reader can use other copies.
@@ -174,13 +171,4 @@ export async function within<T>(work: Promise<T>, limitMs: number, what: string)
 export async function quiet(work: Promise<unknown>, limitMs: number): Promise<void> {
   const over = work.catch(() => undefined);
   await within(over, limitMs, "Waiting").catch(() => undefined);
-}
-
-/** Waits a moment for requests that only fill caches. */
-export async function settledSoon(background: ReadonlySet<Promise<unknown>>): Promise<void> {
-  try {
-    await within(Promise.all(background), BACKGROUND_MS, "Filling caches");
-  } catch (error) {
-    if (!isRockpoolError(error, "DEADLINE_EXCEEDED")) throw error;
-  }
 }

@@ -16,7 +16,7 @@
 
 import { hostname, userInfo } from "node:os";
 import type { Readable } from "node:stream";
-import { isRockpoolError, RockpoolError } from "../common/errors.ts";
+import { ignoring, isRockpoolError, RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
 import { READS_MAX, SMALL_FILES_MAX, WHOLE_WRITES_MAX } from "../common/limits.ts";
 import { parsePath } from "../common/path.ts";
@@ -36,22 +36,22 @@ import { mastersOf, type ZooKeeperAsker } from "./connection/find_masters.ts";
 import {
   type ClientContext,
   DEFAULT_PATIENCE,
-  settledSoon,
+  quiet,
   signalOf,
   throwIfAborted,
   WorkerDirectory,
 } from "./context.ts";
 import { appendChange, type Change, type Content, type Patch, patchChange } from "./edit/change.ts";
 import { type Edited, type EditOptions, editAtPath, FileEdit } from "./edit/file_edit.ts";
-import type {
-  ClusterInfo,
-  FileStatus,
-  MountOptions,
-  MountPoint,
-  ReadType,
-  WorkerStatus,
+import {
+  type ClusterInfo,
+  type FileStatus,
+  type MountOptions,
+  type MountPoint,
+  type ReadType,
+  storesInUfs,
+  type WorkerStatus,
 } from "./file_status.ts";
-import { storesInUfs } from "./file_status.ts";
 import { type AclChange, type Attributes, MasterClient } from "./master_client.ts";
 import type { AttributeTarget } from "./master_options.ts";
 import type {
@@ -122,6 +122,8 @@ const CALL_TIMEOUT_MS = 120_000;
  * a limit of their own use that.
  */
 const FIRST_ANSWER_MS = 10_000;
+/** How long `close` waits for requests that only fill caches. */
+const BACKGROUND_MS = 1000;
 
 /** A cluster's files. Any number of calls may run at once. */
 export class FileSystem {
@@ -224,10 +226,7 @@ export class FileSystem {
       },
       inBackground(work) {
         // A failed caching request is no failure of the read that caused it.
-        const settled = work.then(
-          () => undefined,
-          () => undefined,
-        );
+        const settled = work.catch(() => undefined);
         background.add(settled);
         void settled.then(() => background.delete(settled));
       },
@@ -280,21 +279,13 @@ export class FileSystem {
    * They are fetched while they are read, so a large directory needs little memory.
    */
   async *listStatus(path: string, options: ListOptions = {}): AsyncGenerator<FileStatus> {
-    const {
-      isRecursive = false,
-      isStrict = isRecursive,
-      loadMetadata = "ONCE",
-      startAfter,
-    } = options;
-    const wanted = { isRecursive, isStrict, loadMetadata, startAfter };
-    yield* this.#context.master.listStatus(parsePath(path), wanted, signalOf(options));
+    yield* this.#context.master.listStatus(parsePath(path), options, signalOf(options));
   }
 
   /** Lists a directory in pages, which takes less time than one by one. */
   listPages(path: string, options: ListPagesOptions = {}): AsyncGenerator<readonly FileStatus[]> {
     checked(options);
-    const wanted = { loadMetadata: "ONCE", startAfter: "", hasBlocks: true, ...options } as const;
-    return this.#context.master.listPages(parsePath(path), wanted, signalOf(options));
+    return this.#context.master.listPages(parsePath(path), options, signalOf(options));
   }
 
   /**
@@ -423,9 +414,7 @@ export class FileSystem {
     } catch (error) {
       if (!creates || !isRockpoolError(error, "NOT_FOUND")) throw error;
     }
-    await this.writeFile(path, "", options).catch((error: unknown) => {
-      if (!isRockpoolError(error, "ALREADY_EXISTS")) throw error;
-    });
+    await this.writeFile(path, "", options).catch(ignoring("ALREADY_EXISTS"));
     return this.#writable(path, false, options);
   }
 
@@ -500,32 +489,16 @@ export class FileSystem {
 
   /** @throws RockpoolError NOT_FOUND; ALREADY_EXISTS when `to` exists and not `isOverwrite` */
   async rename(from: string, to: string, options: RenameOptions = {}): Promise<void> {
-    const { isOverwrite = false, ifUnchanged, replacesEmptyDirectory } = checked(options);
-    const persists =
-      options.persists ?? (await this.#defaultsAt(to, signalOf(options))).persistsOnRename;
-    const wanted = {
-      isOverwrite,
-      persists,
-      ifUnchanged,
-      replacesEmptyDirectory,
-      waitsForStore: options.waitsForStore,
-    };
-    await this.#context.master.rename(parsePath(from), parsePath(to), wanted, signalOf(options));
+    const signal = signalOf(checked(options));
+    const persists = options.persists ?? (await this.#defaultsAt(to, signal)).persistsOnRename;
+    const wanted = { ...options, persists };
+    await this.#context.master.rename(parsePath(from), parsePath(to), wanted, signal);
   }
 
   /** @throws RockpoolError NOT_FOUND; FAILED_PRECONDITION when children keep a directory */
   async delete(path: string, options: RemoveOptions = {}): Promise<void> {
-    const { isRecursive = false, isAlluxioOnly = false, isUnchecked = false } = checked(options);
-    const { unmounts = false, ifUnchanged } = options;
-    const wanted = {
-      isRecursive,
-      isAlluxioOnly,
-      isUnchecked,
-      unmounts,
-      ifUnchanged,
-      waitsForStore: options.waitsForStore,
-    };
-    await this.#context.master.remove(parsePath(path), wanted, signalOf(options));
+    const signal = signalOf(checked(options));
+    await this.#context.master.remove(parsePath(path), options, signal);
   }
 
   /** Removes a file that is being written. @throws RockpoolError ALREADY_EXISTS: it is complete */
@@ -697,7 +670,7 @@ export class FileSystem {
 
   /** Closes every connection. Streams that are still open fail. */
   async close(): Promise<void> {
-    await Promise.all([this.sessions.close(), settledSoon(this.#background)]);
+    await Promise.all([this.sessions.close(), quiet(Promise.all(this.#background), BACKGROUND_MS)]);
     await Promise.all([this.#context.master.close(), this.#context.workerPort.close()]);
   }
 }

@@ -10,7 +10,8 @@ import {
   LoadMetadataPType,
 } from "../proto/gen/file_system_master.ts";
 import { fileStatusOf } from "./decode.ts";
-import type { FileStatus, LoadMetadata } from "./file_status.ts";
+import type { FileStatus } from "./file_status.ts";
+import type { ListOptions, ListPagesOptions } from "./options.ts";
 import type { MasterPort, Signal } from "./ports.ts";
 
 const { ListStatus, ListStatusPartial } = FileSystemMasterClientService.methods;
@@ -19,34 +20,18 @@ const PAGE_ENTRIES = 1000;
 /** See `StatusOptions`. */
 export type Synced = { readonly syncIntervalMs?: number | undefined };
 
-export type ListWish = Synced & {
-  readonly isRecursive: boolean;
-  readonly isStrict?: boolean;
-  readonly loadMetadata: LoadMetadata;
-  /** Fetch a directory in pages, from the name after this one; "": from the first. */
-  readonly startAfter?: string | undefined;
-};
-
-export type PagesWish = Synced & {
-  readonly loadMetadata: LoadMetadata;
-  readonly startAfter: string;
-  /** Whether the statuses tell of blocks, and of what is cached. */
-  readonly hasBlocks: boolean;
-  readonly pageEntries?: number;
-  readonly onDirectory?: (id: bigint) => void;
-};
-
 export async function* listStatus(
   port: MasterPort,
   path: string,
-  { isRecursive, isStrict, loadMetadata, startAfter, syncIntervalMs }: ListWish,
+  wanted: ListOptions & Synced,
   signal: Signal,
 ): AsyncGenerator<FileStatus> {
+  const { isRecursive = false, isStrict = isRecursive, loadMetadata = "ONCE", startAfter } = wanted;
   const options = {
     recursive: isRecursive,
     isStrict,
     loadMetadataType: LoadMetadataPType[loadMetadata],
-    commonOptions: { syncIntervalMs },
+    commonOptions: { syncIntervalMs: wanted.syncIntervalMs },
   };
   let listedId: bigint | undefined;
   const listAfter = async function* (name: string) {
@@ -87,18 +72,18 @@ export async function* listStatus(
 export function listPages(
   port: MasterPort,
   path: string,
-  { startAfter, loadMetadata, hasBlocks, syncIntervalMs, ...paging }: PagesWish,
+  { startAfter = "", loadMetadata = "ONCE", hasBlocks = true, ...paging }: ListPagesOptions,
   signal: Signal,
 ): AsyncGenerator<readonly FileStatus[]> {
   const options = {
     loadMetadataType: LoadMetadataPType[loadMetadata],
-    commonOptions: { syncIntervalMs },
+    commonOptions: { syncIntervalMs: paging.syncIntervalMs },
     ...(hasBlocks ? {} : { withoutBlocks: true }),
   };
   return pagesOf(port, path, startAfter, options, signal, paging);
 }
 
-type Paging = Pick<PagesWish, "pageEntries" | "onDirectory"> & {
+type Paging = Pick<ListPagesOptions, "pageEntries" | "onDirectory"> & {
   /** The directory that has given the names before the first page. */
   readonly listedId?: bigint | undefined;
 };

@@ -52,7 +52,7 @@ import {
   type WorkerStatus,
   type Xattr,
 } from "./file_status.ts";
-import { type ListWish, listPages, listStatus, type PagesWish, type Synced } from "./listings.ts";
+import { listPages, listStatus, type Synced } from "./listings.ts";
 import type {
   AttributeTarget,
   CompleteFileOptions,
@@ -61,12 +61,16 @@ import type {
   CreateFileOptions,
   LostStorage,
   MasterDefaults,
-  RemoveOptions,
-  RenameOptions,
   SeenPath,
   WrittenFile,
 } from "./master_options.ts";
-import type { StatusOptions } from "./options.ts";
+import type {
+  ListOptions,
+  ListPagesOptions,
+  RemoveOptions,
+  RenameOptions,
+  StatusOptions,
+} from "./options.ts";
 import type { MasterPort, Signal } from "./ports.ts";
 import { type Guard, guardedPort } from "./session/guard.ts";
 
@@ -121,8 +125,8 @@ function commonOptions(
 }
 
 /**
- * The low 32 bits of the time, and 90 random bits. Masters sort results by id, so those of one batch share
- * a few pages of the metastore instead of rewriting one each.
+ * The low 32 bits of the time, and 90 random bits. Masters sort results by id, so those of one
+ * batch share a few pages of the metastore instead of rewriting one each.
  */
 function newOperationId() {
   // Unlike randomBytes, it draws from a cache.
@@ -247,20 +251,20 @@ export class MasterClient {
   }
 
   /** The children in the masters' order; for a file, the file itself. */
-  listStatus(path: string, wanted: ListWish, signal: Signal): AsyncGenerator<FileStatus> {
+  listStatus(path: string, wanted: ListOptions, signal: Signal): AsyncGenerator<FileStatus> {
     return listStatus(this.#port, path, this.#synced(wanted), signal);
   }
 
   /** The children of a directory after a name, in pages that are fetched as they are read. */
   listPages(
     path: string,
-    wanted: PagesWish,
+    wanted: ListPagesOptions,
     signal: Signal,
   ): AsyncGenerator<readonly FileStatus[]> {
     return listPages(this.#port, path, this.#synced(wanted), signal);
   }
 
-  #synced<T extends Synced>(wanted: T): T {
+  #synced<T>(wanted: T & Synced): T & Synced {
     return { ...wanted, syncIntervalMs: wanted.syncIntervalMs ?? this.#syncIntervalMs };
   }
 
@@ -400,10 +404,10 @@ export class MasterClient {
       {
         path,
         options: {
-          recursive: options.isRecursive,
-          alluxioOnly: options.isAlluxioOnly,
-          unchecked: options.isUnchecked,
-          deleteMountPoint: options.unmounts,
+          recursive: options.isRecursive ?? false,
+          alluxioOnly: options.isAlluxioOnly ?? false,
+          unchecked: options.isUnchecked ?? false,
+          deleteMountPoint: options.unmounts ?? false,
           commonOptions: {
             ...this.#commonOptions(),
             ...seenOf(options.ifUnchanged),

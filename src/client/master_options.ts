@@ -113,25 +113,10 @@ export type AttributeTarget = IfUnchanged & {
   readonly fileId?: bigint;
 };
 
-export type RenameOptions = WaitsForStore &
-  IfUnchanged & {
-    readonly isOverwrite: boolean;
-    readonly persists: boolean;
-    readonly replacesEmptyDirectory?: boolean | undefined;
-  };
-
 export type WaitsForStore = {
   /** Waits for an unavailable under store, instead of timing out with an unknown outcome. */
   readonly waitsForStore?: boolean | undefined;
 };
-
-export type RemoveOptions = WaitsForStore &
-  IfUnchanged & {
-    readonly isRecursive: boolean;
-    readonly isAlluxioOnly: boolean;
-    readonly isUnchecked: boolean;
-    readonly unmounts?: boolean;
-  };
 
 /** Failed directories in one tier of a worker. */
 export type LostStorage = {
