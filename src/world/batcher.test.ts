@@ -34,8 +34,12 @@ test("a few callers do not wait for each other", async () => {
 
 test("a step that hangs delays its own batch by the linger, and no later one", async () => {
   const { waitsOf } = createScene();
-  assert.deepEqual(await waitsOf([1, 2, 50, Infinity]), [11, 11, 50, undefined]);
+  assert.deepEqual(await waitsOf([1, 40, 50, Infinity]), [11, 40, 50, undefined]);
   assert.deepEqual(await waitsOf([1, 1, 1, 2]), [2, 2, 2, 2]);
+});
+
+test("a batch waits while callers keep arriving, for at most four lingers", async () => {
+  assert.deepEqual(await createScene().waitsOf([1, 10, 20, 30, 40, 50]), [41, 41, 41, 41, 41, 50]);
 });
 
 test("a full batch does not wait for later steps", async () => {

@@ -15,6 +15,7 @@ export const WRITE_LINGER_MS = 5;
 const BATCH_MIN = 4;
 /** Larger batches save little more. */
 const BATCH_MAX = 32;
+const LINGERS_MAX = 4;
 
 class Batch {
   size = 0;
@@ -25,8 +26,18 @@ class Batch {
   arrive(timers: Timers, lingerMs: number): Promise<void> | undefined {
     const isLast = this.#arrived.length === this.size - 1;
     if (this.isReleased || isLast || this.size < BATCH_MIN) return void this.#release();
-    this.#linger ??= timers.after(lingerMs, () => this.#release());
-    return new Promise((resolve) => this.#arrived.push(resolve));
+    return new Promise((resolve) => {
+      if (this.#arrived.push(resolve) === 1) this.#wait(timers, lingerMs, LINGERS_MAX);
+    });
+  }
+
+  /** Goes on while callers keep arriving: a busy host is slow, and gains most from a batch. */
+  #wait(timers: Timers, lingerMs: number, lingersLeft: number): void {
+    const before = this.#arrived.length;
+    this.#linger = timers.after(lingerMs, () => {
+      if (this.#arrived.length === before || lingersLeft === 1) this.#release();
+      else this.#wait(timers, lingerMs, lingersLeft - 1);
+    });
   }
 
   #release(): void {
@@ -41,7 +52,7 @@ export class Batcher {
   readonly #lingerMs: number;
   #open = new Batch();
 
-  /** @param lingerMs the longest wait for the others. A step that hangs delays only one batch. */
+  /** @param lingerMs how long to wait for the next caller. A step that hangs delays only one batch. */
   constructor(timers: Timers, lingerMs: number) {
     this.#timers = timers;
     this.#lingerMs = lingerMs;
