@@ -76,10 +76,9 @@ import { Sessions } from "./session/sessions.ts";
 import { WorkerLiveness } from "./workers/worker_liveness.ts";
 import { completeAbandoned } from "./write/abandoned_file.ts";
 import { closed, mayBeThere } from "./write/closed.ts";
-import { FileOutStream } from "./write/file_out_stream.ts";
+import { FileOutStream, writeContent } from "./write/file_out_stream.ts";
 import { openForWriting } from "./write/open_for_writing.ts";
 import { ReplayMemory } from "./write/replay_memory.ts";
-import { writeContent } from "./write/whole_write.ts";
 
 export type { AclEntry } from "../common/acl.ts";
 // biome-ignore lint/performance/noBarrelFile: this file is the package's entry, users import these words from it

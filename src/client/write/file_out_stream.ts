@@ -9,16 +9,17 @@
  */
 
 import { addAbortSignal, Writable } from "node:stream";
+import { finished } from "node:stream/promises";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { parsePath } from "../../common/path.ts";
 import { needsLeases, notTheWrittenFile } from "../../common/written_file_error.ts";
 import { checked } from "../checked_options.ts";
 import { type ClientContext, quiet, within } from "../context.ts";
-import type { FileStatus, WriteType } from "../file_status.ts";
-import { storesInUfs } from "../file_status.ts";
+import { type FileStatus, storesInUfs, type WriteType } from "../file_status.ts";
 import type { CreatedFile, Publication } from "../master_options.ts";
 import { AS_KNOWN } from "../options.ts";
 import type { Signal } from "../ports.ts";
+import { closed, mayBeThere } from "./closed.ts";
 import { FileWriter, type WriteOptions } from "./file_writer.ts";
 
 /** Far less than the ten minutes after which a lease can expire. */
@@ -248,5 +249,33 @@ export class FileOutStream extends Writable {
         ? "unknown"
         : "removed";
     }
+  }
+}
+
+/**
+ * Writes a file whose bytes are all at hand.
+ * @throws RockpoolError INVALID_ARGUMENT before the file is created, when the content is none
+ */
+export async function writeContent(
+  create: () => Promise<FileOutStream>,
+  content: string | Uint8Array,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  // A stream takes `undefined` for an empty file.
+  if (typeof content !== "string" && !ArrayBuffer.isView(content))
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      "The content of a file must be a string or a Uint8Array",
+      "Wrap an ArrayBuffer in a Uint8Array; write a stream with createFile",
+    );
+  const out = await create();
+  out.end(content);
+  try {
+    await finished(out);
+  } catch (error) {
+    await closed(out);
+    const isGivenUp = signal?.aborted === true;
+    if (isGivenUp && out.fate === "complete") return;
+    throw isGivenUp && out.fate === "unknown" ? mayBeThere(out.status.path) : error;
   }
 }

@@ -26,10 +26,10 @@ import { WorkerSlots } from "../../master/leader/replication/worker_slots.ts";
 import { RulesAdoption, type RulesEvent } from "../../master/leader/rules_adoption.ts";
 import {
   createFileSystemMaster,
+  FIRST_ID_CHOICES,
   type NamespaceServices,
 } from "../../master/namespace/file_system_master.ts";
 import { type OsGroupMapping, Principals } from "../../master/namespace/groups.ts";
-import { FIRST_ID_CHOICES } from "../../master/namespace/namespace_options.ts";
 import {
   type BlockMasterEvent,
   createBlockMaster,
@@ -44,7 +44,6 @@ import { type JournalPlace, openJournal } from "../journal/open_journal.ts";
 import type { UnderStores } from "../stores/under_stores.ts";
 import { MasterBackups, masterHost } from "./backups.ts";
 import { MasterConfiguration } from "./configuration.ts";
-
 import type { FirstBackup } from "./first_backup.ts";
 import { MasterRestore } from "./restore.ts";
 

@@ -27,10 +27,9 @@ import { unfinishedChanges } from "../commands/unfinished_changes.ts";
 import { Proposer, SYSTEM } from "../leader/proposer.ts";
 import type { RestoreRow } from "../model/cluster_rows.ts";
 import type { Command } from "../model/command.ts";
-import { STORE_SCHEMA_VERSION } from "../model/inode.ts";
+import { isUnfinishedRow, STORE_SCHEMA_VERSION } from "../model/inode.ts";
 import { idOfKey, TABLE } from "../model/row_keys.ts";
 import { RULES } from "../model/rules.ts";
-import { isUnfinishedRow } from "../model/unfinished_row.ts";
 import {
   BackupReader,
   type BackupSource,

@@ -18,6 +18,7 @@ import {
   checkSchedulePersist,
   checkSetAttribute,
   checkSetMedia,
+  persistLater,
   rename,
   schedulePersist,
   setAttribute,
@@ -58,7 +59,6 @@ import {
   removePathConfiguration,
   setPathConfiguration,
 } from "./path_configuration.ts";
-import { persistLater } from "./persist_later.ts";
 import { checkSetPosixAttributes, setPosixAttributes } from "./posix/attributes.ts";
 import { checkHandedOver, checkHandOver, handOver } from "./posix/handover.ts";
 import { checkLink, link } from "./posix/hard_links.ts";
@@ -95,11 +95,10 @@ import {
 import { settleRefusals } from "./store_ops/refusals.ts";
 import { checkUnreserved, reserve } from "./store_ops/reserve.ts";
 import {
+  applyObservation,
   checkFilePersisted,
   filePersisted,
   initializeNamespace,
-  loadedFromUfs,
-  syncedWithUfs,
 } from "./under_store_facts.ts";
 import {
   checkLease,
@@ -193,7 +192,7 @@ const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
   intentsDone: unchecked(intentsDone),
   intentsResolved: unchecked((change, command) => intentsResolved(change, command, check)),
   link: planned(checkLink, link),
-  loadedFromUfs: unchecked(loadedFromUfs),
+  loadedFromUfs: unchecked(applyObservation),
   makeSpecial: planned(checkMakeSpecial, makeSpecial),
   mount: planned(checkMount, mount),
   newBlock: planned(checkNewBlock, newBlock),
@@ -232,7 +231,7 @@ const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
     editor.setIds({ ...ids, nextContainerId: Math.max(ids.nextContainerId, nextContainerId) });
     return NOTHING;
   }),
-  syncedWithUfs: unchecked(syncedWithUfs),
+  syncedWithUfs: unchecked(applyObservation),
   unmount: planned(checkUnmount, unmount),
   updateMount: planned(
     (context, command) => checkUpdateMount(context, command, context.view.rules() >= 6),
@@ -263,7 +262,7 @@ export function applyEntry(
   const timeMs = Math.max(entry.timeMs, editor.state.lastTimeMs + stepMs);
   let carryOut: Apply;
   try {
-    const restoring = editor.restoring();
+    const restoring = editor.view.restoring();
     if (restoring !== null && !isRestore(command)) throw restoreRefusal(restoring);
     checkUnreserved(editor.view, command);
     checkGuard(editor.view, entry.guard);

@@ -20,6 +20,7 @@ import {
   checkTraversal,
   WRITE,
 } from "../model/permissions.ts";
+import { persistWaitKey } from "../model/persist_wait_index.ts";
 import { isMetadataOnly, withSpecialBits } from "../model/posix/attributes.ts";
 import { isHardLinked } from "../model/posix/hard_links.ts";
 import { asksForCopies } from "../model/replication_index.ts";
@@ -80,12 +81,7 @@ export function checkRename(
   checkMayChangeEntries(context, from);
   const replaced = targetOf(to);
   if (command.replacesDirectory && source.kind === "directory" && replaced?.kind === "directory") {
-    checkRemove(context, {
-      kind: "remove",
-      path: dstPath,
-      isRecursive: false,
-      isAlluxioOnly: false,
-    });
+    checkRemove(context, { path: dstPath, isRecursive: false, isAlluxioOnly: false });
     return { source, to };
   }
   if (replaced !== null && !(isOverwrite && replaced.kind === "file" && source.kind === "file"))
@@ -343,5 +339,24 @@ export function schedulePersist(context: ChangeContext, inode: Inode): Outcome {
     return { value: { kind: "none" }, intentIds: ensureInUfs(context, chain, true) };
   }
   if (inode.persistence === "NOT_PERSISTED") toBePersisted(context, inode);
+  return NOTHING;
+}
+
+/** Persists a file at or after a given time. */
+export function persistLater(
+  context: ChangeContext,
+  { isDue, ...wait }: CommandOf<"persistLater">,
+): Outcome {
+  const { editor } = context;
+  if (!isDue) {
+    editor.transaction.put(persistWaitKey(wait), new Uint8Array(0));
+    return NOTHING;
+  }
+  editor.transaction.remove(persistWaitKey(wait));
+  const file = editor.view.inode(editor.view.currentId(wait.fileId));
+  const path = file === null ? null : editor.view.pathOf(file.id);
+  if (file?.kind !== "file" || path === null || editor.mounts().resolve(path).mount.isReadOnly)
+    return NOTHING;
+  if (file.isCompleted && file.persistence === "NOT_PERSISTED") toBePersisted(context, file);
   return NOTHING;
 }

@@ -30,7 +30,7 @@ export function removalProblem(
 ): string | null {
   const isAlluxioOnly = action === "DELETE_ALLUXIO";
   try {
-    checkRemove(context, { kind: "remove", path, isRecursive: true, isAlluxioOnly });
+    checkRemove(context, { path, isRecursive: true, isAlluxioOnly });
     return null;
   } catch (error) {
     if (isRockpoolError(error)) return error.message;

@@ -27,7 +27,10 @@ import { statusChanged } from "./posix/attributes.ts";
 import { detachAhead, type InUfs } from "./replay/ahead_of_store.ts";
 import { free, noteAbandoned, noteLeft } from "./unlink.ts";
 
-export function checkRemove(context: CheckContext, command: CommandOf<"remove">): Inode {
+export function checkRemove(
+  context: CheckContext,
+  command: Omit<CommandOf<"remove">, "kind">,
+): Inode {
   const { path, isRecursive, isAlluxioOnly } = command;
   const walk = walkToExisting(context, path);
   if (path === "/") throw invalid("Cannot delete the root directory", "Remove what is in it");
@@ -49,7 +52,7 @@ export function checkRemoveUnchecked(
   context: CheckContext,
   { path }: CommandOf<"removeUnchecked">,
 ): Inode {
-  return checkRemove(context, { kind: "remove", path, isRecursive: true, isAlluxioOnly: false });
+  return checkRemove(context, { path, isRecursive: true, isAlluxioOnly: false });
 }
 
 export function removeUnchecked(context: ChangeContext, target: Inode): Outcome {

@@ -107,7 +107,7 @@ export function restoreBegin(
   { editor }: ChangeContext,
   { digest, rowCount, entryCount }: CommandOf<"restoreBegin">,
 ): Outcome {
-  const restoring = editor.restoring();
+  const restoring = editor.view.restoring();
   if (restoring !== null) return progress(restoring);
   const root = editor.view.inode(ROOT_INODE_ID);
   if (root !== null) editor.removeInode(root);

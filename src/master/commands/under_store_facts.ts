@@ -50,33 +50,10 @@ export function initializeNamespace(
 ): Outcome {
   // Two leaders may each propose this in a new cluster; the first entry counts.
   if (editor.view.inode(ROOT_INODE_ID) !== null) return NOTHING;
-  editor.put({
-    kind: "directory",
-    id: ROOT_INODE_ID,
-    parentId: NO_PARENT,
-    name: "",
-    createdMs: timeMs,
-    modifiedMs: timeMs,
-    accessedMs: timeMs,
-    owner: command.rootOwner,
-    group: command.rootGroup,
-    mode: command.rootMode,
-    acl: null,
-    defaultAcl: null,
-    isPinned: false,
-    media: [],
-    ttlMs: -1,
-    ttlAction: "FREE",
-    persistence: "PERSISTED",
-    isInUfs: true,
-    ufsFingerprint: "",
-    replicationMin: 0,
-    replicationMax: -1,
-    xattr: {},
-    childCount: 0,
-    isListed: false,
-    childVersion: 0,
-  });
+  const { rootOwner: owner, rootGroup: group, rootMode: mode } = command;
+  const blank = { name: "", isDirectory: true, lengthBytes: 0, fingerprint: "" };
+  const fact = { ...blank, lastModifiedMs: timeMs, owner, group, mode };
+  editor.put({ ...inodeOf(ROOT_INODE_ID, { id: NO_PARENT, defaultAcl: null }, fact, 0), mode });
   editor.putMount({
     mountId: Number(ROOT_MOUNT_ID),
     path: "/",
@@ -89,27 +66,6 @@ export function initializeNamespace(
   return NOTHING;
 }
 
-export function loadedFromUfs(
-  context: ChangeContext,
-  command: CommandOf<"loadedFromUfs">,
-): Outcome {
-  return bringIn(context, command, () => new Map());
-}
-
-export function syncedWithUfs(
-  context: ChangeContext,
-  command: CommandOf<"syncedWithUfs">,
-): Outcome {
-  return bringIn(context, command, (directoryId) => {
-    const gone = new Map<string, Inode>();
-    for (const known of command.gone) {
-      const inode = takeOut(context, directoryId, known);
-      if (inode !== null) gone.set(inode.name, inode);
-    }
-    return gone;
-  });
-}
-
 function touchesReserved(view: NamespaceView, { directoryId, facts }: Observation): boolean {
   const path = reserves(view) && !view.reservations().isEmpty ? view.pathOf(directoryId) : null;
   if (path === null) return false;
@@ -117,14 +73,10 @@ function touchesReserved(view: NamespaceView, { directoryId, facts }: Observatio
   return blockerOf(view, { paths, hasTrees: false }) !== null;
 }
 
-type Observation = Omit<CommandOf<"loadedFromUfs">, "kind">;
+type Observation = CommandOf<"loadedFromUfs" | "syncedWithUfs">;
 
-/** @param takeOut removes outdated children first, and returns them by name */
-function bringIn(
-  context: ChangeContext,
-  command: Observation,
-  takeOut: (directoryId: InodeId) => ReadonlyMap<string, Inode>,
-): Outcome {
+/** Removes the outdated children of a directory, and loads the new ones. */
+export function applyObservation(context: ChangeContext, command: Observation): Outcome {
   const { editor } = context;
   const directory = editor.view.inode(command.directoryId);
   const chain = editor.view.chainOf(command.directoryId);
@@ -135,7 +87,11 @@ function bringIn(
     (directory.childVersion === command.childVersion || isByName) &&
     !touchesReserved(editor.view, command);
   if (!holds) return { value: { kind: "loaded", isApplied: false }, intentIds: [] };
-  const former = takeOut(directory.id);
+  const former = new Map<string, Inode>();
+  for (const known of command.kind === "syncedWithUfs" ? command.gone : []) {
+    const inode = takeOut(context, directory.id, known);
+    if (inode !== null) former.set(inode.name, inode);
+  }
   if (command.facts.length > 0) ensureInUfs(context, chain, false);
   const keepsTime = keepsStoredTimes(editor.view, ufsPathOf(editor, directory.id));
   const how = { blockSizeBytes: command.blockSizeBytes, keepsTime };
@@ -211,7 +167,7 @@ function loadChild(
  */
 function inodeOf(
   containerId: bigint,
-  { id: parentId, defaultAcl }: DirectoryInode,
+  { id: parentId, defaultAcl }: Pick<DirectoryInode, "id" | "defaultAcl">,
   fact: UfsFact,
   blockSizeBytes: number,
 ): Inode {

@@ -16,12 +16,11 @@ import type { TtlAction } from "../../common/file_facts.ts";
 import type { InodeId } from "../../common/ids.ts";
 import { InvariantError } from "../../common/invariant.ts";
 import type { Path } from "../../common/path.ts";
-import type { Timer, World } from "../../world/ports.ts";
+import type { Timer } from "../../world/ports.ts";
 import { Turns } from "../../world/turns.ts";
 import { NO_ATTRIBUTES } from "../commands/change.ts";
 import { removalProblem } from "../commands/expire.ts";
 import { movesStoredFile } from "../commands/posix/handover.ts";
-import type { MasterState } from "../commands/state_machine.ts";
 import { blockerOf, footprintOf, isReserved } from "../commands/store_ops/footprint.ts";
 import type { DirectoryInode, Inode } from "../model/inode.ts";
 import { descendants, type Listed } from "../model/listing.ts";
@@ -31,9 +30,10 @@ import { type TtlEnd, ttlEndOf, ttlEnds } from "../model/ttl_index.ts";
 import { unevictableWithin } from "./durability/object_metadata.ts";
 import { pendingPersists } from "./durability/pending_persists.ts";
 import type { PersistWaits } from "./durability/persist_waits.ts";
+import type { LeaderParts } from "./leader_parts.ts";
 import { LeadershipSignal } from "./leadership_signal.ts";
 import type { NamespaceEvent } from "./master_event.ts";
-import { type Proposer, SYSTEM } from "./proposer.ts";
+import { SYSTEM } from "./proposer.ts";
 import type { Reclaimer } from "./reclaimer.ts";
 import { handOverAll } from "./store_ops/handovers.ts";
 import type { UfsIntents } from "./store_ops/ufs_intents.ts";
@@ -62,15 +62,11 @@ const SEARCH_RESTS = 10;
 
 export type TtlExpired = Extract<NamespaceEvent, { kind: "ttlExpired" }>;
 
-export type TtlCheckerParts = {
-  readonly state: MasterState;
-  readonly proposer: Proposer;
+export type TtlCheckerParts = Pick<LeaderParts, "state" | "proposer" | "world" | "onEvent"> & {
   readonly intents: Pick<UfsIntents, "pendingCount" | "pendingAt" | "ended">;
   readonly reclaimer: Pick<Reclaimer, "wake">;
   readonly waits: Pick<PersistWaits, "end">;
   readonly writers: Pick<LeaseKeeper, "expire" | "isWritten">;
-  readonly world: Pick<World, "clock" | "timers">;
-  readonly onEvent: (event: NamespaceEvent) => void;
 };
 
 /** Whether `free` would change the inode. */

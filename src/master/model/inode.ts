@@ -315,6 +315,23 @@ export function isFileRow(value: Uint8Array): boolean {
   return value[1] === FILE_KIND;
 }
 
+/** Finds files that are being written among millions of rows, mostly by their first fields. */
+export function isUnfinishedRow(value: Uint8Array): boolean {
+  if (!isFileRow(value)) return false;
+  const r = new ByteReader(value, 2);
+  for (let ids = 0; ids < 2; ids++) r.u64();
+  r.bytes(); // the name
+  for (let times = 0; times < 3; times++) r.varint();
+  for (let owners = 0; owners < 2; owners++) r.bytes();
+  r.varint(); // the mode
+  r.bool();
+  r.zigzag();
+  ttlAction.read(r);
+  if (persistence.read(r) !== "NOT_PERSISTED") return false;
+  const inode = inodeRow.decode(value);
+  return inode.kind === "file" && !inode.isCompleted;
+}
+
 const mountPlace = { mountId: uint, path: text, ufsUri: text, isReadOnly: bool, isShared: bool };
 const plainMount = row(struct(mountPlace));
 const mountWithProperties = row(struct({ ...mountPlace, properties }), MOUNT_VERSION);

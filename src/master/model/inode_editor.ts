@@ -111,9 +111,6 @@ export class NamespaceEditor {
   #state: StateRow;
   #ids: IdsRow | null = null;
   #areIdsChanged = false;
-  /** Undefined: not read yet. */
-  #restoring: RestoreRow | null | undefined;
-  #mounts: MountTable | null = null;
   #usageProgress: UsageProgress;
   /** Null when no inode was counted yet. */
   #usage: UsageEditor | null = null;
@@ -175,13 +172,7 @@ export class NamespaceEditor {
     this.transaction.put(IDS_KEY, idsRow.encode(this.ids()));
   }
 
-  restoring(): RestoreRow | null {
-    if (this.#restoring === undefined) this.#restoring = this.view.restoring();
-    return this.#restoring;
-  }
-
   setRestoring(row: RestoreRow | null): void {
-    this.#restoring = row;
     // Restored inodes come without their parents, so they are counted at the end.
     this.#usage = null;
     this.#usageProgress = COUNT_ANEW;
@@ -190,20 +181,16 @@ export class NamespaceEditor {
     else this.transaction.put(RESTORE_KEY, restoreRow.encode(row));
   }
 
-  /** Cached until a mount changes, which few entries do. */
   mounts(): MountTable {
-    this.#mounts ??= this.view.mounts();
-    return this.#mounts;
+    return this.view.mounts();
   }
 
   putMount(row: MountRow): void {
     this.transaction.put(idKey(TABLE.mount, BigInt(row.mountId)), mountRow.encode(row));
-    this.#mounts = null;
   }
 
   removeMount({ mountId }: MountRow): void {
     this.transaction.remove(idKey(TABLE.mount, BigInt(mountId)));
-    this.#mounts = null;
   }
 
   /** Notes a change for listeners. Changes no row. */
@@ -401,7 +388,6 @@ export class NamespaceEditor {
       ...this.transaction.range({ start: Uint8Array.of(table), end: Uint8Array.of(table + 1) }),
     ];
     for (const { key } of keys) this.transaction.remove(key);
-    this.#mounts = null;
   }
 
   /** Resets the state row to that of an empty store. */

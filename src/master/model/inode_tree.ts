@@ -13,7 +13,6 @@ import {
   type Inode,
   inodeRow,
   lengthRow,
-  type MountRow,
   mountRow,
   NO_PARENT,
   type PathConfigurationRow,
@@ -40,7 +39,7 @@ import {
   STATE_KEY,
   TABLE,
 } from "./row_keys.ts";
-import { rulesOf } from "./rules.ts";
+import { RULES_TABLE, rulesOf } from "./rules.ts";
 import type { TreeCache } from "./tree_cache.ts";
 
 export type ChildEntry = { readonly name: string; readonly id: InodeId };
@@ -104,22 +103,29 @@ export class NamespaceView {
     const cached = this.#cache?.rowsOf<T>(table);
     const known = cached?.get(id);
     if (known !== undefined) return known;
-    const value = this.rows.get(idKey(table, id));
-    const row = value === undefined ? null : codec.decode(value);
+    const row = this.#row(idKey(table, id), codec);
     cached?.set(id, row);
     return row;
   }
 
+  /** A value that depends on one table. It stays cached until a row there changes. */
+  #derived<T>(table: number, derive: () => T): T {
+    const cached = this.#cache?.derived ?? [];
+    if (cached[table] === undefined) cached[table] = derive();
+    return cached[table] as T; // a table has one such value
+  }
+
+  #row<T>(key: Uint8Array, codec: { decode(bytes: Uint8Array): T }): T | null {
+    const value = this.rows.get(key);
+    return value === undefined ? null : codec.decode(value);
+  }
+
   state(): StateRow {
-    if (this.#cache?.state) return this.#cache.state;
-    const value = this.rows.get(STATE_KEY);
-    return value === undefined ? EMPTY_STATE : stateRow.decode(value);
+    return this.#derived(TABLE.state, () => this.#row(STATE_KEY, stateRow) ?? EMPTY_STATE);
   }
 
   ids(): IdsRow {
-    if (this.#cache?.ids) return this.#cache.ids;
-    const value = this.rows.get(IDS_KEY);
-    return value === undefined ? EMPTY_IDS : idsRow.decode(value);
+    return this.#derived(TABLE.ids, () => this.#row(IDS_KEY, idsRow) ?? EMPTY_IDS);
   }
 
   /**
@@ -127,19 +133,12 @@ export class NamespaceView {
    * complete namespace.
    */
   restoring(): RestoreRow | null {
-    const known = this.#cache?.restoring;
-    if (known !== undefined) return known;
-    const value = this.rows.get(RESTORE_KEY);
-    const restoring = value === undefined ? null : restoreRow.decode(value);
-    if (this.#cache !== null) this.#cache.restoring = restoring;
-    return restoring;
+    return this.#derived(TABLE.restore, () => this.#row(RESTORE_KEY, restoreRow));
   }
 
   /** Version of the rules that apply at this position in the log. */
   rules(): number {
-    const rules = this.#cache?.rules ?? rulesOf(this.rows);
-    if (this.#cache !== null) this.#cache.rules = rules;
-    return rules;
+    return this.#derived(RULES_TABLE, () => rulesOf(this.rows));
   }
 
   /** False until the first entry of a cluster's journal was applied. */
@@ -159,8 +158,7 @@ export class NamespaceView {
   inodeInPassing(id: InodeId): Inode | null {
     const known = this.#overlay?.get(id);
     if (known !== undefined) return known;
-    const value = this.rows.get(idKey(TABLE.inode, id));
-    return value === undefined ? null : inodeRow.decode(value);
+    return this.#row(idKey(TABLE.inode, id), inodeRow);
   }
 
   /** The current id of a file that was created with `id`. */
@@ -243,24 +241,18 @@ export class NamespaceView {
 
   /** The length of a committed block of an incomplete file. */
   blockRow(id: BlockId): number | null {
-    const value = this.rows.get(idKey(TABLE.block, id));
-    return value === undefined ? null : lengthRow.decode(value);
+    return this.#row(idKey(TABLE.block, id), lengthRow);
   }
 
   mounts(): MountTable {
-    const known = this.#cache?.mounts;
-    if (known !== null && known !== undefined) return known;
-    const rows: MountRow[] = [];
-    for (const { value } of this.#range(TABLE.mount, null, Infinity))
-      rows.push(mountRow.decode(value));
-    const mounts = new MountTable(rows);
-    if (this.#cache !== null) this.#cache.mounts = mounts;
-    return mounts;
+    return this.#derived(TABLE.mount, () => {
+      const rows = [...this.#range(TABLE.mount, null, Infinity)];
+      return new MountTable(rows.map(({ value }) => mountRow.decode(value)));
+    });
   }
 
   persistRow(fileId: InodeId): PersistRow | null {
-    const value = this.rows.get(idKey(TABLE.persist, fileId));
-    return value === undefined ? null : persistRow.decode(value);
+    return this.#row(idKey(TABLE.persist, fileId), persistRow);
   }
 
   /** @param afterId null: from the first */
@@ -288,28 +280,21 @@ export class NamespaceView {
   /** Properties of exactly this path; null when there are none. */
   pathConfiguration(path: string): PathConfigurationRow | null {
     if (byteLengthOf(path) > CONFIGURED_PATH_BYTES_MAX) return null;
-    const value = this.rows.get(pathConfigurationKey(path));
-    return value === undefined ? null : pathConfigurationRow.decode(value);
+    return this.#row(pathConfigurationKey(path), pathConfigurationRow);
   }
 
   /** Properties that clients use as defaults, by path; in byte order of the paths. */
   pathConfigurations(): ReadonlyMap<string, PathConfigurationRow["properties"]> {
-    const known = this.#cache?.pathConfigurations;
-    if (known !== null && known !== undefined) return known;
-    const rows = this.#range(TABLE.pathConfiguration, null, Infinity);
-    const byPath = new Map(
-      [...rows].map(({ key, value }) => [
-        pathOfConfigurationKey(key),
-        pathConfigurationRow.decode(value).properties,
-      ]),
-    );
-    if (this.#cache !== null) this.#cache.pathConfigurations = byPath;
-    return byPath;
+    return this.#derived(TABLE.pathConfiguration, () => {
+      const byPath = new Map<string, PathConfigurationRow["properties"]>();
+      for (const { key, value } of this.#range(TABLE.pathConfiguration, null, Infinity))
+        byPath.set(pathOfConfigurationKey(key), pathConfigurationRow.decode(value).properties);
+      return byPath;
+    });
   }
 
   intent(id: number): IntentRow | null {
-    const value = this.rows.get(idKey(TABLE.intent, BigInt(id)));
-    return value === undefined ? null : intentRow.decode(value);
+    return this.#row(idKey(TABLE.intent, BigInt(id)), intentRow);
   }
 
   intents(afterId: number, limit: number): { readonly id: number; readonly row: IntentRow }[] {
@@ -329,12 +314,11 @@ export class NamespaceView {
   }
 
   reservations(): Reservations {
-    const known = this.#cache?.reservations;
-    if (known !== null && known !== undefined) return known;
-    const reservations = new Reservations();
-    for (const { id, row } of this.intents(0, Infinity)) reservations.set(id, row);
-    if (this.#cache !== null) this.#cache.reservations = reservations;
-    return reservations;
+    return this.#derived(TABLE.intent, () => {
+      const reservations = new Reservations();
+      for (const { id, row } of this.intents(0, Infinity)) reservations.set(id, row);
+      return reservations;
+    });
   }
 
   reclaimable(limit: number): InodeId[] {

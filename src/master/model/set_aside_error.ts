@@ -1,5 +1,5 @@
 /**
- * The error for the path of a file that a waiting rename has set aside (commands/take_back.ts).
+ * The error for the path of a file that a waiting rename has set aside (commands/replay/).
  * @module
  */
 import { RockpoolError } from "../../common/errors.ts";

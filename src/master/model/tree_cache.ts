@@ -10,30 +10,26 @@
 import { BoundedMap } from "../../common/bounded_map.ts";
 import type { InodeId } from "../../common/ids.ts";
 import type { KeyValueTransaction } from "../../kv/kv.ts";
-import { type IdsRow, idsRow, type RestoreRow } from "./cluster_rows.ts";
-import { type StateRow, stateRow } from "./inode.ts";
+import { idsRow } from "./cluster_rows.ts";
+import { stateRow } from "./inode.ts";
 import { intentRow } from "./intent.ts";
-import type { MountTable } from "./mount_table.ts";
 import type { Reservations } from "./reservations.ts";
 import { idOfKey, nameOfDentryKey, TABLE } from "./row_keys.ts";
-import { RULES_TABLE } from "./rules.ts";
 
 /** About 100 B each. When there are more, all are forgotten; a miss costs only a read of a row. */
 const NAMES_MAX = 200_000;
 /** Applies to each table that is read through {@link TreeCache.rowsOf}. */
 const ROWS_MAX = 4096;
 
-type Properties = readonly { readonly name: string; readonly value: string }[];
+/** Rows that nearly every commit writes, and the next one reads. */
+const COUNTERS = new Map<number, { decode(bytes: Uint8Array): unknown }>([
+  [TABLE.state, stateRow],
+  [TABLE.ids, idsRow],
+]);
 
 export class TreeCache {
-  state: StateRow | null = null;
-  ids: IdsRow | null = null;
-  mounts: MountTable | null = null;
-  /** Undefined: not known. */
-  restoring: RestoreRow | null | undefined;
-  rules: number | null = null;
-  reservations: Reservations | null = null;
-  pathConfigurations: ReadonlyMap<string, Properties> | null = null;
+  /** By table: what is derived from all its rows. Undefined: not known. */
+  readonly derived = new Array<unknown>(256).fill(undefined);
   /** Ids by directory and name; null for names that do not exist. */
   readonly #children = new Map<InodeId, Map<string, InodeId | null>>();
   #nameCount = 0;
@@ -72,32 +68,12 @@ export class TreeCache {
     const rows = this.#rows.get(key[0]);
     if (value === null) rows?.set(idOfKey(key), null);
     else rows?.delete(idOfKey(key));
-    switch (key[0]) {
-      case TABLE.state:
-        this.state = value && stateRow.decode(value);
-        break;
-      case TABLE.ids:
-        this.ids = value && idsRow.decode(value);
-        break;
-      case TABLE.dentry:
-        this.#forgetName(key);
-        break;
-      case TABLE.intent:
-        this.reservations?.set(Number(idOfKey(key)), value && intentRow.decode(value));
-        break;
-      case TABLE.mount:
-        this.mounts = null;
-        break;
-      case TABLE.pathConfiguration:
-        this.pathConfigurations = null;
-        break;
-      case TABLE.restore:
-        this.restoring = undefined;
-        break;
-      case RULES_TABLE:
-        this.rules = null;
-        break;
-    }
+    const table = key[0] ?? 0;
+    if (table === TABLE.dentry) this.#forgetName(key);
+    else if (table === TABLE.intent) {
+      const reservations = this.derived[table] as Reservations | undefined;
+      reservations?.set(Number(idOfKey(key)), value && intentRow.decode(value));
+    } else this.derived[table] = value === null ? undefined : COUNTERS.get(table)?.decode(value);
   }
 
   #forgetName(key: Uint8Array): void {
@@ -109,14 +85,8 @@ export class TreeCache {
   }
 
   clear(): void {
-    this.state = null;
-    this.ids = null;
+    this.derived.fill(undefined);
     this.#rows.clear();
-    this.reservations = null;
-    this.mounts = null;
-    this.restoring = undefined;
-    this.rules = null;
-    this.pathConfigurations = null;
     this.#forgetNames();
   }
 }

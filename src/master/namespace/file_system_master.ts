@@ -14,7 +14,7 @@ import type { PersistQueue } from "../leader/durability/persist_scheduler.ts";
 import { PersistWaits } from "../leader/durability/persist_waits.ts";
 import { FileEdits } from "../leader/edits/file_edits.ts";
 import { ForgottenIds } from "../leader/forgotten_ids.ts";
-import { LeaderDuties } from "../leader/leader_duties.ts";
+import { type InitialNamespaceOptions, LeaderDuties } from "../leader/leader_duties.ts";
 import type { LeaderParts } from "../leader/leader_parts.ts";
 import { Mounter } from "../leader/mounts/mount_checks.ts";
 import { mountedStores } from "../leader/mounts/mounted_stores.ts";
@@ -36,11 +36,40 @@ import type { BlockNamespace, FileSystemMaster } from "../model/api.ts";
 import { AttributeChanger } from "./attribute_changer.ts";
 import { freeTree, inconsistentPaths, persistAt } from "./free_and_check.ts";
 import { JournaledBlocks } from "./journaled_blocks.ts";
-import { FILE_SYSTEM_MASTER_DEFAULTS, type FileSystemMasterOptions } from "./namespace_options.ts";
 import { type NamespaceParts, NamespaceReader } from "./namespace_reader.ts";
 import { PosixCalls, type PosixMaster } from "./posix/posix_calls.ts";
 import { removeChecked } from "./removal_check.ts";
 import { Renames } from "./renames.ts";
+
+/** Settings of the namespace, which the master's daemon takes from the configuration. */
+export type FileSystemMasterOptions = InitialNamespaceOptions & {
+  /** Block size for files that are loaded from the under store. */
+  readonly loadedBlockSizeBytes: number;
+  /** Current value of `alluxio.user.file.metadata.sync.interval`. */
+  readonly syncIntervalMs: () => number;
+  /** `alluxio.security.authorization.permission.umask`, for missing parents. */
+  readonly umask: () => number;
+  /** Host name of this machine, as its worker reports it. */
+  readonly localHost: string | null;
+};
+
+/**
+ * Clients and mounts that outlive a format still have ids of the former cluster. They would read
+ * its bytes for new files, and make workers cache them. With this many, ids begin below 2^52.
+ */
+export const FIRST_ID_CHOICES = 2 ** 28;
+
+export const FILE_SYSTEM_MASTER_DEFAULTS = {
+  isRootUfsReadOnly: null,
+  isRootUfsShared: true,
+  rootMode: 0o755,
+  firstIdChoices: 0,
+  loadedBlockSizeBytes: 64 * 1024 * 1024,
+  syncIntervalMs: () => -1,
+  umask: () => 0o022,
+  localHost: null,
+  awaitsRestore: false,
+} as const;
 
 type Given = "journal" | "state" | "openUfs" | "blocks" | "world" | "onEvent";
 export type FileSystemMasterParts = Pick<LeaderParts, Given> & {
@@ -84,7 +113,8 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   const intents: UfsIntents = new UfsIntents({
     ...leader,
     inlineOf: (fileId) => leases.inlineOf(fileId),
-    onBlocked: (fileId, refusal) => moveDisplaced({ ...leader, loader, fileSystem }, fileId, refusal),
+    onBlocked: (fileId, refusal) =>
+      moveDisplaced({ ...leader, loader, fileSystem }, fileId, refusal),
     onJournaled: () => reclaimer.wake(),
   });
 

@@ -7,12 +7,16 @@
 import { isRockpoolError, messageOf, RockpoolError, STATUS_CODES } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { Semaphore } from "../../common/semaphore.ts";
-import type { AsyncCacheRequest, CacheRequest, LoadRequest } from "../../proto/gen/block_worker.ts";
-import { BlockWorker, TaskStatus } from "../../proto/gen/block_worker.ts";
+import {
+  type AsyncCacheRequest,
+  BlockWorker,
+  type CacheRequest,
+  type LoadRequest,
+  TaskStatus,
+} from "../../proto/gen/block_worker.ts";
 import { HeldBlocks, WorkerControl } from "../../proto/gen/rockpool_internal.ts";
 import { readBlockShape } from "../../rpc/read_messages.ts";
-import type { CallContext, ServiceTable } from "../../rpc/service.ts";
-import { bidi, unary } from "../../rpc/service.ts";
+import { bidi, type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
 import { writeBlockShape } from "../../rpc/write_messages.ts";
 import type { ServiceState } from "../masters/service_state.ts";
 import { clearCounters } from "../masters/worker_metrics.ts";
@@ -20,7 +24,7 @@ import type { BlockStore } from "../store/block_store.ts";
 import type { ReadDeps } from "./block_source.ts";
 import type { CacheWish } from "./cache_jobs.ts";
 import { dropCopy, type SpareCopyDeps } from "./drop_extra_copy.ts";
-import { createLocalBlockHandler, openLocalBlockHandler } from "./local_block.ts";
+import { createLocalBlockHandler, openLocalBlockHandler, requiredBlockId } from "./local_block.ts";
 import type { Persister } from "./persist_file.ts";
 import { type OtherCopies, readBlockHandler } from "./read_block.ts";
 import { type WriteDeps, writeBlockHandler } from "./write_block.ts";
@@ -30,12 +34,6 @@ export type DataServiceDeps = ReadDeps &
   WriteDeps & {
     readonly persister: Persister;
   };
-
-function required(blockId: bigint | undefined): BlockId {
-  if (blockId === undefined || blockId < 0n)
-    throw new RockpoolError("INVALID_ARGUMENT", `There is no block ${blockId ?? "(none)"}`);
-  return blockId as BlockId; // the client says that it is a block id
-}
 
 function wishOf(request: CacheRequest | AsyncCacheRequest, deps: DataServiceDeps): CacheWish {
   const { sourceHost, sourcePort, openUfsBlockOptions: ufs } = request;
@@ -50,7 +48,7 @@ function wishOf(request: CacheRequest | AsyncCacheRequest, deps: DataServiceDeps
       `Cannot cache block ${request.blockId ?? "(none)"}: its length is not given`,
     );
   return {
-    blockId: required(request.blockId),
+    blockId: requiredBlockId(request.blockId),
     lengthBytes,
     source: named !== null && deps.isOwn(named) ? null : named,
     ufs: ufs ?? null,
@@ -67,7 +65,7 @@ async function load(request: LoadRequest, deps: DataServiceDeps) {
         blockSize: block.length,
       };
       try {
-        const blockId = required(block.blockId);
+        const blockId = requiredBlockId(block.blockId);
         await deps.jobs.cache({ blockId, lengthBytes: block.length, source: null, ufs });
         return null;
       } catch (error) {
@@ -126,12 +124,12 @@ export function blockWorkerTable(deps: DataServiceDeps): ServiceTable {
       unary(methods.RemoveBlock, async ({ blockId }, context) => {
         await access.administer(context);
         await context.requireAwaited(); // by now, this may be the only copy
-        await store.remove(required(blockId));
+        await store.remove(requiredBlockId(blockId));
         return {};
       }),
       unary(methods.MoveBlock, async ({ blockId, mediumType }, context) => {
         await access.administer(context);
-        const id = required(blockId);
+        const id = requiredBlockId(blockId);
         if (!(await store.moveTo(id, mediumType ?? "")))
           throw new RockpoolError("NOT_FOUND", `Block ${id} is not on this worker`);
         return {};
@@ -178,7 +176,7 @@ export function heldBlocksTable(isHeld: (id: BlockId) => Promise<boolean>): Serv
     methods: [
       unary(HeldBlocks.methods.FindMissing, async (request) => {
         const turns = new Semaphore(OPENED_AT_ONCE);
-        const ask = (id: bigint) => turns.run(() => isHeld(required(id)));
+        const ask = (id: bigint) => turns.run(() => isHeld(requiredBlockId(id)));
         const held = await Promise.all(request.blockIds.map(ask));
         return { blockIds: request.blockIds.filter((_, at) => !held[at]) };
       }),
@@ -202,7 +200,7 @@ export function workerControlTable(
         return {};
       }),
       unary(WorkerControl.methods.DropCopy, async ({ blockId, keeper }) => {
-        await dropCopy(copies, required(blockId), keeper ?? null);
+        await dropCopy(copies, requiredBlockId(blockId), keeper ?? null);
         return {};
       }),
     ],

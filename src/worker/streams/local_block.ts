@@ -24,7 +24,7 @@ import type { BlockHold } from "../store/short_circuit.ts";
 import { forJava } from "./java_errors.ts";
 import { placeOf, type WriteDeps } from "./write_block.ts";
 
-function idOf(blockId: bigint | undefined): BlockId {
+export function requiredBlockId(blockId: bigint | undefined): BlockId {
   if (blockId === undefined || blockId < 0n)
     throw new RockpoolError("INVALID_ARGUMENT", `There is no block ${blockId ?? "(none)"}`);
   return blockId as BlockId; // the client says that it is a block id
@@ -38,7 +38,7 @@ export function openLocalBlockHandler(
     try {
       for await (const request of requests) {
         if (lock !== null) continue;
-        const blockId = idOf(request.blockId);
+        const blockId = requiredBlockId(request.blockId);
         await deps.access.read(context, blockId, null);
         lock = await deps.store.lockLocal(blockId, context.signal);
         if (request.promote === true) deps.store.promote(blockId);
@@ -75,7 +75,7 @@ export function createLocalBlockHandler(
       for await (const request of requests) {
         const bytes = Math.max(0, request.spaceToReserve ?? SLOT_BYTES);
         if (write === null) {
-          blockId = idOf(request.blockId);
+          blockId = requiredBlockId(request.blockId);
           await access.write(context, blockId);
           const isPinned = request.pinOnCreate === true;
           // Such a client does not wait for room: it goes on with UFS_FALLBACK_BLOCK.

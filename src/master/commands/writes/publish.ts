@@ -20,6 +20,7 @@ import { specialBitsOf, withExtras, withSpecialBits } from "../../model/posix/at
 import { otherPathsOf } from "../../model/posix/hard_links.ts";
 import { pathOfUfs } from "../../model/store_paths.ts";
 import { NO_VERSIONS } from "../../model/store_version.ts";
+import { persistLater } from "../change.ts";
 import {
   type ChangeContext,
   type CheckContext,
@@ -35,7 +36,6 @@ import {
   linkFile,
 } from "../create.ts";
 import { checkUnchanged } from "../if_unchanged.ts";
-import { persistLater } from "../persist_later.ts";
 import { afterWrite } from "../posix/attributes.ts";
 import { releaseNames, renewNames } from "../posix/hard_links.ts";
 import { detach } from "../remove.ts";

@@ -9,12 +9,12 @@ import { BoundedMap } from "../../../common/bounded_map.ts";
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { type InodeId, ROOT_INODE_ID } from "../../../common/ids.ts";
 import { isBlockStored } from "../../../common/revisions.ts";
-import type { MasterState } from "../../commands/state_machine.ts";
 import { sourceOf, storedRevisionOf } from "../../model/edits/revisions.ts";
 import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
 import { primaryOf } from "../../model/posix/hard_links.ts";
 import { encodeLinkFile } from "../../model/posix/link_file.ts";
-import { type Proposer, SYSTEM } from "../proposer.ts";
+import type { LeaderParts } from "../leader_parts.ts";
+import { SYSTEM } from "../proposer.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";
 import {
   mayBeAway,
@@ -30,24 +30,18 @@ const UNANSWERED_MAX = 10_000;
 /** Rows read at once: few at first, since the scheduler often needs only one. */
 const PAGE = { min: 8, max: 256 };
 
+type Parts = LeaderParts & { readonly intents: UfsIntents };
+
 export class JournaledPersistQueue implements PersistQueue {
-  readonly #state: MasterState;
-  readonly #proposer: Proposer;
-  readonly #intents: UfsIntents;
+  readonly #parts: Parts;
   readonly #places: TemporaryPlaces;
   /** Temporary files that a worker may have written although its answer was lost. */
   readonly #unanswered = new BoundedMap<InodeId, string>(UNANSWERED_MAX);
   /** Null while nothing works through the queue. */
   scheduler: Pick<PersistScheduler, "expedite"> | null = null;
 
-  constructor(parts: {
-    readonly state: MasterState;
-    readonly proposer: Proposer;
-    readonly intents: UfsIntents;
-  }) {
-    this.#state = parts.state;
-    this.#proposer = parts.proposer;
-    this.#intents = parts.intents;
+  constructor(parts: Parts) {
+    this.#parts = parts;
     this.#places = new TemporaryPlaces(parts.state.view);
   }
 
@@ -56,7 +50,7 @@ export class JournaledPersistQueue implements PersistQueue {
   }
 
   *waiting(afterFileId: InodeId | null): Iterable<WaitingFile> {
-    const { view } = this.#state;
+    const { view } = this.#parts.state;
     if (view.restoring() !== null) return; // the rows of the files may be missing
     let after = afterFileId;
     for (let limit = PAGE.min; ; limit = Math.min(2 * limit, PAGE.max)) {
@@ -75,7 +69,7 @@ export class JournaledPersistQueue implements PersistQueue {
   }
 
   #taskOf(fileId: InodeId, givenUfsPath: string): PersistTask | null {
-    const { view } = this.#state;
+    const { view } = this.#parts.state;
     const file = view.inode(fileId);
     const path = view.pathOf(fileId);
     // The file is part of a removed tree whose inodes are yet to be deleted.
@@ -101,18 +95,18 @@ export class JournaledPersistQueue implements PersistQueue {
     result: Parameters<PersistQueue["persisted"]>[1],
   ): Promise<void> {
     this.#unanswered.delete(fileId);
-    const { value, intentIds } = await this.#proposer.propose(SYSTEM, {
+    const { value, intentIds } = await this.#parts.proposer.propose(SYSTEM, {
       kind: "filePersisted",
       fileId,
       ...result,
     });
     try {
-      await this.#intents.wait(intentIds);
+      await this.#parts.intents.wait(intentIds);
     } catch (error) {
       const { tempUfsPath } = result;
       const isElsewhere = isOfPlace(error) && this.#places.refuse(fileId, tempUfsPath);
       // Since rules 4 the refusal itself removes it.
-      if (isElsewhere && this.#state.view.rules() < 4) await this.#discard(tempUfsPath);
+      if (isElsewhere && this.#parts.state.view.rules() < 4) await this.#discard(tempUfsPath);
       if (!isRockpoolError(error, "NOT_FOUND")) throw error;
       // Its directory may have been renamed since it was written.
       const movedUfsPath = this.#places.pathFor(fileId, tempUfsPath);
@@ -137,7 +131,7 @@ export class JournaledPersistQueue implements PersistQueue {
   gone(fileId: InodeId): void {
     const tempUfsPath = this.#unanswered.get(fileId);
     this.#unanswered.delete(fileId);
-    if (tempUfsPath === undefined || this.#state.view.persistRow(fileId) !== null) return;
+    if (tempUfsPath === undefined || this.#parts.state.view.persistRow(fileId) !== null) return;
     // A leader that is lost at this moment leaves the file there, which is hidden.
     void this.#discard(tempUfsPath).catch(() => undefined);
   }
@@ -145,6 +139,6 @@ export class JournaledPersistQueue implements PersistQueue {
   /** Removes a temporary file that will not get its name, by a report that names no file. */
   async #discard(tempUfsPath: string): Promise<void> {
     const nothing = { fileId: ROOT_INODE_ID, lengthBytes: 0, ufsFingerprint: "" };
-    await this.#proposer.propose(SYSTEM, { kind: "filePersisted", ...nothing, tempUfsPath });
+    await this.#parts.proposer.propose(SYSTEM, { kind: "filePersisted", ...nothing, tempUfsPath });
   }
 }

@@ -174,13 +174,17 @@ type Retry = {
   readonly reason: string;
 };
 
+type Parts = {
+  readonly queue: PersistQueue;
+  readonly blocks: Pick<BlockMaster, "locationsOf" | "workers">;
+  readonly control: WorkerControl;
+  readonly world: Pick<World, "clock" | "timers">;
+  readonly options: PersistSchedulerOptions;
+  readonly onEvent: (event: PersistEvent) => void;
+};
+
 export class PersistScheduler {
-  readonly #queue: PersistQueue;
-  readonly #blocks: Pick<BlockMaster, "locationsOf" | "workers">;
-  readonly #control: WorkerControl;
-  readonly #world: Pick<World, "clock" | "timers">;
-  readonly #options: PersistSchedulerOptions;
-  readonly #onEvent: (event: PersistEvent) => void;
+  readonly #parts: Parts;
   readonly #leadership = new LeadershipSignal();
   readonly #running = new Map<InodeId, Running>();
   readonly #retries = new Map<InodeId, Retry>();
@@ -206,20 +210,8 @@ export class PersistScheduler {
   #refill: Promise<void> | null = null;
   #timer: Timer | null = null;
 
-  constructor(parts: {
-    readonly queue: PersistQueue;
-    readonly blocks: Pick<BlockMaster, "locationsOf" | "workers">;
-    readonly control: WorkerControl;
-    readonly world: Pick<World, "clock" | "timers">;
-    readonly options: PersistSchedulerOptions;
-    readonly onEvent: (event: PersistEvent) => void;
-  }) {
-    this.#queue = parts.queue;
-    this.#blocks = parts.blocks;
-    this.#control = parts.control;
-    this.#world = parts.world;
-    this.#options = parts.options;
-    this.#onEvent = parts.onEvent;
+  constructor(parts: Parts) {
+    this.#parts = parts;
     parts.queue.attach?.(this);
   }
 
@@ -244,7 +236,7 @@ export class PersistScheduler {
   }
 
   #retryNow(isMeant: (retry: Retry) => boolean): void {
-    const nowMs = this.#world.clock.monotonicMs();
+    const nowMs = this.#parts.world.clock.monotonicMs();
     for (const retry of this.#retries.values()) if (isMeant(retry)) retry.dueMs = nowMs;
   }
 
@@ -319,7 +311,7 @@ export class PersistScheduler {
 
   #arm(delayMs: number): void {
     this.#timer?.cancel();
-    this.#timer = this.#world.timers.after(delayMs, () => this.#pump());
+    this.#timer = this.#parts.world.timers.after(delayMs, () => this.#pump());
   }
 
   /** Starts those of the next tasks in the queue that can start. */
@@ -336,7 +328,7 @@ export class PersistScheduler {
     if (hasEnded) this.#endRound();
     // Without a free slot, the next task that ends calls #pump().
     const hasMore = !hasEnded && free.there > 0;
-    this.#arm(hasMore ? SCAN_PAUSE_MS : this.#options.pollMs);
+    this.#arm(hasMore ? SCAN_PAUSE_MS : this.#parts.options.pollMs);
   }
 
   /**
@@ -347,7 +339,7 @@ export class PersistScheduler {
   #scan(live: ReadonlyMap<WorkerId, WorkerNetAddress>, free: FreeSlots): boolean {
     if (free.there <= 0) return false;
     let left = SCAN_MAX;
-    for (const { fileId, mountId, read } of this.#queue.waiting(this.#cursor)) {
+    for (const { fileId, mountId, read } of this.#parts.queue.waiting(this.#cursor)) {
       if (free.there <= 0 || left <= 0) return false;
       this.#cursor = fileId;
       left -= 1;
@@ -365,7 +357,7 @@ export class PersistScheduler {
   }
 
   #freeSlots(live: ReadonlyMap<WorkerId, WorkerNetAddress>): FreeSlots {
-    const { concurrencyMax, perWorkerMax } = this.#options;
+    const { concurrencyMax, perWorkerMax } = this.#parts.options;
     const max = Math.min(concurrencyMax, perWorkerMax * live.size);
     const free = { there: max, away: max };
     for (const { mountId, slots } of this.#running.values()) free[this.#stateOf(mountId)] -= slots;
@@ -373,7 +365,7 @@ export class PersistScheduler {
   }
 
   #noteSilentStores(): void {
-    const nowMs = this.#world.clock.monotonicMs();
+    const nowMs = this.#parts.world.clock.monotonicMs();
     for (const { mountId, startedMs } of this.#running.values()) {
       const sinceMs = Math.max(startedMs, this.#persistedMs.get(mountId) ?? startedMs);
       if (nowMs - sinceMs > SILENCE_MAX_MS) this.#awaitedMounts.add(mountId);
@@ -381,7 +373,7 @@ export class PersistScheduler {
   }
 
   #liveWorkers() {
-    return this.#blocks.workers().filter(({ isLive }) => isLive);
+    return this.#parts.blocks.workers().filter(({ isLive }) => isLive);
   }
 
   /** Live workers, except those without a heartbeat since they could not be reached. */
@@ -430,14 +422,14 @@ export class PersistScheduler {
 
   #forget(fileId: InodeId): void {
     this.#retries.delete(fileId);
-    this.#queue.gone?.(fileId);
+    this.#parts.queue.gone?.(fileId);
   }
 
   #isDue(fileId: InodeId): boolean {
     const retry = this.#retries.get(fileId);
     if (retry !== undefined) retry.seenInRound = this.#round;
     if (this.#running.has(fileId)) return false;
-    return retry === undefined || retry.dueMs <= this.#world.clock.monotonicMs();
+    return retry === undefined || retry.dueMs <= this.#parts.world.clock.monotonicMs();
   }
 
   /** @returns the slots that it takes; 0 when no worker can write the file now */
@@ -445,12 +437,12 @@ export class PersistScheduler {
     const workerId = this.#pickWorker(task, live);
     const address = workerId === null ? undefined : live.get(workerId);
     if (workerId === null || address === undefined) return 0;
-    const { smallFilesPerSlot = 1 } = this.#options;
+    const { smallFilesPerSlot = 1 } = this.#parts.options;
     const running: Running = {
       workerId,
       mountId: task.mountId,
       slots: lengthOf(task) <= SMALL_BYTES_MAX ? 1 / smallFilesPerSlot : 1,
-      startedMs: this.#world.clock.monotonicMs(),
+      startedMs: this.#parts.world.clock.monotonicMs(),
       abort: new AbortController(),
       isWriting: true,
     };
@@ -468,7 +460,7 @@ export class PersistScheduler {
     const isAnyAble = blocks.every(({ isStored }) => isStored);
     const held = new Map(isAnyAble ? [...live.keys()].map((id) => [id, 0]) : []);
     for (const { blockId, lengthBytes, isStored = false } of blocks) {
-      const holders = this.#blocks.locationsOf(blockId).filter((at) => live.has(at.workerId));
+      const holders = this.#parts.blocks.locationsOf(blockId).filter((at) => live.has(at.workerId));
       if (holders.length === 0 && !isStored) return null;
       for (const { workerId } of preferResponsive(holders))
         held.set(workerId, (held.get(workerId) ?? 0) + lengthBytes);
@@ -488,7 +480,7 @@ export class PersistScheduler {
       null;
     for (const [id, bytes] of held) {
       const count = taken.get(id) ?? 0;
-      if (count >= this.#options.perWorkerMax) continue;
+      if (count >= this.#parts.options.perWorkerMax) continue;
       const isBetter =
         best === null || bytes > best.bytes || (bytes === best.bytes && count < best.count);
       if (isBetter) best = { id, bytes, count };
@@ -514,11 +506,14 @@ export class PersistScheduler {
     const { fileId, tempUfsPath } = task;
     try {
       const { signal } = running.abort;
-      const written = await untilAborted(this.#control.persistFile(worker, task, signal), signal)
+      const written = await untilAborted(
+        this.#parts.control.persistFile(worker, task, signal),
+        signal,
+      )
         .catch((error: unknown) => {
           if (!leading.aborted) {
             this.#noteFailure(fileId, error);
-            this.#queue.notWritten?.(task, error);
+            this.#parts.queue.notWritten?.(task, error);
           }
           throw error;
         })
@@ -527,13 +522,13 @@ export class PersistScheduler {
         });
       if (leading.aborted) return;
       checkLength(task, written.lengthBytes);
-      await this.#queue.persisted(fileId, { tempUfsPath, ...written });
+      await this.#parts.queue.persisted(fileId, { tempUfsPath, ...written });
       if (leading.aborted) return;
       this.#retries.delete(fileId);
-      this.#persistedMs.set(task.mountId, this.#world.clock.monotonicMs());
+      this.#persistedMs.set(task.mountId, this.#parts.world.clock.monotonicMs());
       if (this.#awaitedMounts.delete(task.mountId))
         this.#retryNow(({ awaitedMountId }) => awaitedMountId === task.mountId);
-      this.#onEvent({ kind: "filePersisted", fileId, lengthBytes: written.lengthBytes });
+      this.#parts.onEvent({ kind: "filePersisted", fileId, lengthBytes: written.lengthBytes });
     } catch (error) {
       if (error instanceof InvariantError) throw error;
       if (leading.aborted) return;
@@ -551,7 +546,7 @@ export class PersistScheduler {
     // NOT_FOUND of the worker may also mean that it lost a block.
     if (isRockpoolError(error, "NOT_FOUND") && this.#find(fileId) === null) {
       this.#forget(fileId);
-      this.#onEvent({ kind: "persistObsolete", fileId });
+      this.#parts.onEvent({ kind: "persistObsolete", fileId });
       return;
     }
     for (const waiter of this.#waiters) {
@@ -560,12 +555,12 @@ export class PersistScheduler {
       waiter.resolve({ fileId, error });
     }
     const last = this.#retries.get(fileId);
-    const wasEarly = last !== undefined && last.dueMs > this.#world.clock.monotonicMs();
+    const wasEarly = last !== undefined && last.dueMs > this.#parts.world.clock.monotonicMs();
     const attempts = (last?.attempts ?? 0) + (wasEarly ? 0 : 1);
     const retryInMs = backoffMs(attempts, RETRY);
     const reason = messageOf(error).slice(0, REASON_MAX);
     if (this.#retries.has(fileId) || this.#retries.size < RETRIES_MAX) {
-      const dueMs = this.#world.clock.monotonicMs() + retryInMs;
+      const dueMs = this.#parts.world.clock.monotonicMs() + retryInMs;
       const workerId = this.#running.get(fileId)?.workerId;
       const awaitedMountId = mayBeAway(error) ? mountId : null;
       if (awaitedMountId !== null) this.#awaitedMounts.add(awaitedMountId);
@@ -578,12 +573,13 @@ export class PersistScheduler {
         reason,
       });
     }
-    this.#onEvent({ kind: "persistFailed", fileId, attempts, retryInMs, reason });
+    this.#parts.onEvent({ kind: "persistFailed", fileId, attempts, retryInMs, reason });
   }
 
   #find(fileId: InodeId): WaitingFile | null {
     const before = (fileId - 1n) as InodeId; // need not be the id of a file
-    for (const next of this.#queue.waiting(before)) return next.fileId === fileId ? next : null;
+    for (const next of this.#parts.queue.waiting(before))
+      return next.fileId === fileId ? next : null;
     return null;
   }
 }

@@ -5,7 +5,7 @@
  * which the first heartbeats rebuild on a new leader.
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import { ignoring, RockpoolError } from "../../../common/errors.ts";
 import { conflictOf, type FileLock } from "../../../common/file_lock.ts";
 import type { BlockId, InodeId } from "../../../common/ids.ts";
 import type { Path } from "../../../common/path.ts";
@@ -124,9 +124,7 @@ export class Sessions {
     session.silentMs = 0;
     proposer.propose(SYSTEM, { kind: "endSession", sessionId }).then(
       () => onEvent({ kind: "sessionExpired", user: row.user, label: row.label }),
-      (error: unknown) => {
-        if (!isRockpoolError(error)) throw error; // otherwise it expires again
-      },
+      ignoring(), // it expires again
     );
   }
 

@@ -1,9 +1,10 @@
 /**
- * Whether a file in an under store is the version that the namespace knows. Pure.
+ * Whether a file in an under store is the version that the namespace knows.
  * @module
  */
 import { isOfDate } from "../../../common/dated_version.ts";
-import type { UfsVersion } from "../../../ufs/under_file_system.ts";
+import { isFinal } from "../../../ufs/store_error.ts";
+import type { UfsStatus, UfsVersion, UnderFileSystem } from "../../../ufs/under_file_system.ts";
 import type { StoreVersion } from "../../model/store_version.ts";
 
 export function isVersionOf(known: StoreVersion, found: UfsVersion): boolean {
@@ -23,4 +24,23 @@ export function isVersionOf(known: StoreVersion, found: UfsVersion): boolean {
 
 export function isOneOf(versions: readonly StoreVersion[]): (found: UfsVersion) => boolean {
   return (found) => versions.some((known) => isVersionOf(known, found));
+}
+
+/** Asks the store if the status does not tell. @param found the status at the path */
+export async function isVersionAt(
+  store: Pick<UnderFileSystem, "open">,
+  path: string,
+  known: StoreVersion,
+  found: UfsStatus,
+): Promise<boolean> {
+  if (found.isDirectory) return false;
+  const { fingerprint } = found;
+  if (isVersionOf(known, { ...found, formerFingerprints: [], stem: fingerprint })) return true;
+  // Only readers tell the etags that a moved object had, and what all machines see alike.
+  const reader = await store.open(path).catch((error: unknown) => {
+    if (isFinal(error)) return null;
+    throw error;
+  });
+  await reader?.close();
+  return reader !== null && isVersionOf(known, reader.version);
 }

@@ -20,8 +20,7 @@ import type { NamespaceView } from "../../model/inode_tree.ts";
 import type { ActionOf } from "../../model/intent.ts";
 import type { StoreVersion } from "../../model/store_version.ts";
 import { OF_OBJECTS } from "../sync/ufs_facts.ts";
-import { isOneOf } from "./known_version.ts";
-import { isVersionAt } from "./stored_version.ts";
+import { isOneOf, isVersionAt } from "./known_version.ts";
 
 export const GIVEN_UP = new RockpoolError(
   "FAILED_PRECONDITION",

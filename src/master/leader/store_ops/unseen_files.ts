@@ -16,7 +16,7 @@ import { type FileInode, versionsInStore } from "../../model/inode.ts";
 import { targetOf } from "../../model/inode_tree.ts";
 import type { SyncParts } from "../sync/sync_parts.ts";
 import { knownIn } from "./known_files.ts";
-import { isVersionAt } from "./stored_version.ts";
+import { isVersionAt } from "./known_version.ts";
 
 /**
  * Number of attempts, since the namespace may learn of a file just after it was written to the

@@ -5,6 +5,7 @@
  * @module
  */
 import { RockpoolError } from "../../../common/errors.ts";
+import { Latch } from "../../../world/waiting.ts";
 
 /**
  * The beginning of a name that compares with all names alike by UTF-16, as strings do, and by
@@ -25,12 +26,12 @@ export class ListingProgress {
   #isInOrder = true;
   #hasGap = false;
   #hasEnded = false;
-  #waiting: (() => void)[] = [];
+  readonly #news = new Latch();
 
   constructor(begunMs: number, compare: (progress: ListingProgress) => Promise<void>) {
     const end = () => {
       this.#hasEnded = true;
-      this.#wake();
+      this.#news.open();
     };
     this.begunMs = begunMs;
     this.ended = compare(this).then(() => null);
@@ -51,16 +52,12 @@ export class ListingProgress {
   reach(before: string): void {
     if (!this.#isInOrder || before <= this.#before) return;
     this.#before = before;
-    this.#wake();
+    this.#news.open();
   }
 
   /** Notes that the store has shown a child after it had promised that none was left there. */
   noteDisorder(): void {
     this.#isInOrder = false;
-  }
-
-  #wake(): void {
-    for (const wake of this.#waiting.splice(0)) wake();
   }
 
   /**
@@ -73,7 +70,8 @@ export class ListingProgress {
     for (;;) {
       if (this.#hasEnded) return this.ended;
       if (this.#isInOrder && !this.#hasGap && this.#before > known) return this.#before;
-      await new Promise<void>((wake) => this.#waiting.push(wake));
+      this.#news.close();
+      await this.#news.wait();
     }
   }
 
