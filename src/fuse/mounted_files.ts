@@ -94,7 +94,7 @@ export class MountedFiles {
       onExpired: () => onEvent({ kind: "sessionExpired", lostLockCount: cluster.lockHolders.size }),
       ...parts.session,
     });
-    const view = new View(cluster, new Nodes(parts.root), accounts, parts.validMs);
+    const view = new View(cluster, new Nodes(parts.root), accounts, kernel, parts.validMs);
     const external = new ExternalWrites(view);
     this.#view = view;
     this.#files = new OpenFiles(

@@ -66,6 +66,7 @@ export class Tree {
       make(files, childPath(parent.path, name)),
     );
     view.changed(parent);
+    view.acquired();
     const known = { status, ...view.asking(actor.identity) };
     return view.entryOf(view.nodeAt(parent, name, known), known);
   }

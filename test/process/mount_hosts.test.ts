@@ -14,6 +14,7 @@ import {
   mkdir,
   readFile,
   rename,
+  stat,
   symlink,
   unlink,
   writeFile,
@@ -100,6 +101,21 @@ describe("two hosts", { skip: reasonNotToMount() }, () => {
       await change(there(name));
       assert.equal(await read(here(`/${name}/link/f`)), "old and new");
     });
+
+  test("the holder of a lock file gets current attributes, also in other directories", async () => {
+    const locks = { file: (path: string) => writeFile(path, "", { flag: "wx" }), directory: mkdir };
+    for (const [kind, lock] of Object.entries(locks))
+      for (const [name, change] of Object.entries(CHANGES)) {
+        const top = `/${kind} ${name}`;
+        await mounted.files.writeFile(`${top}/d/f`, "old");
+        await mounted.files.writeFile(`${top}/next/f`, "old and new");
+        await symlink("d", there(`${top}/link`));
+        assert.equal((await stat(here(`${top}/link/f`))).size, 3);
+        await change(there(top));
+        await lock(here(`${top}.lock`));
+        assert.equal((await stat(here(`${top}/link/f`))).size, 11, top);
+      }
+  });
 
   test("an open sees that a name was made, moved or removed", async () => {
     await assert.rejects(read(here("/name")), { code: "ENOENT" });

@@ -222,6 +222,7 @@ export class OpenFiles {
       });
     view.changed(parent);
     if (upload === null) return this.#openInstead(actor, parent, request);
+    if ((flags & OPEN_MODE.EXCLUSIVE) !== 0) view.acquired();
     const known = { status: upload.status, ...view.asking(actor.identity) };
     const node = view.nodeAt(parent, name, known);
     node.openCount += 1;

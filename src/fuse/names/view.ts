@@ -5,6 +5,7 @@
  * current, which makes the mount close-to-open consistent.
  * @module
  */
+
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import type { StatusOptions } from "../../client/options.ts";
@@ -15,6 +16,7 @@ import type { Cluster } from "../cluster.ts";
 import type { Accounts } from "../host/accounts.ts";
 import type { Identity } from "../host/identities.ts";
 import type { Attributes, Entry } from "../kernel/answer.ts";
+import type { KernelCache } from "../kernel/device.ts";
 import { FuseError, hasCode } from "../kernel/errno.ts";
 import { FILE_TYPE } from "../kernel/protocol.ts";
 import { type Actor, Addressing, childPath } from "./addressing.ts";
@@ -60,8 +62,20 @@ export class View {
   readonly address: Addressing;
   readonly #validMs: number;
   readonly #known = new BoundedMap<Node, Known>(STATUSES_MAX);
+  readonly #kernel: KernelCache;
+  /** Until when the kernel may have cached the attributes of a node, by its id. */
+  readonly #shownUntilMs = new BoundedMap<number, number>(STATUSES_MAX);
+  /** The tick of the last `acquired`. */
+  #acquiredAt = 0;
 
-  constructor(cluster: Cluster, nodes: Nodes, accounts: Accounts, validMs: number) {
+  constructor(
+    cluster: Cluster,
+    nodes: Nodes,
+    accounts: Accounts,
+    kernel: KernelCache,
+    validMs: number,
+  ) {
+    this.#kernel = kernel;
     this.cluster = cluster;
     this.nodes = nodes;
     this.accounts = accounts;
@@ -77,6 +91,14 @@ export class View {
   /** This mount has changed a node. */
   changed(node: Node): void {
     node.changedAt = this.nodes.tick();
+  }
+
+  /** A name was created exclusively. If it is a lock, stat(2) must show what its last holder did. */
+  acquired(): void {
+    this.#acquiredAt = this.nodes.tick();
+    for (const [id, untilMs] of this.#shownUntilMs.entries())
+      if (untilMs > performance.now()) this.#kernel.dropAttributes(id);
+    this.#shownUntilMs.clear();
   }
 
   learn(node: Node, known: Known): Known {
@@ -100,6 +122,10 @@ export class View {
   /** For how much longer an answer about a node may be shown. */
   remainingMs(node: Node, { askedAt, askedMs }: Asked): number {
     return askedAt < node.changedAt ? 0 : Math.max(0, askedMs + this.#validMs - performance.now());
+  }
+
+  #attributesValidMs(node: Node, asked: Asked): number {
+    return asked.askedAt < this.#acquiredAt ? 0 : this.remainingMs(node, asked);
   }
 
   async #fetch(
@@ -181,7 +207,7 @@ export class View {
   /** A status that is recent enough for stat(2). */
   async recent(actor: Actor, node: Node): Promise<Known> {
     const known = this.#known.get(node);
-    if (known !== undefined && this.remainingMs(node, known) > 0) return known;
+    if (known !== undefined && this.#attributesValidMs(node, known) > 0) return known;
     const asked = this.asking(actor.identity);
     if (node.openCount === 0 && !node.isUnlinked) {
       const status = await this.address.byName(actor, [node], (files) =>
@@ -223,7 +249,10 @@ export class View {
     };
     // A commit changes the times, which tar would report if the kernel showed that late.
     const isSettled = modified === null && content.isCompleted;
-    return { attributes, attributesValidMs: isSettled ? this.remainingMs(node, known) : 0 };
+    const attributesValidMs = isSettled ? this.#attributesValidMs(node, known) : 0;
+    if (attributesValidMs > 0)
+      this.#shownUntilMs.set(node.id, performance.now() + attributesValidMs + NAME_LATE_MS);
+    return { attributes, attributesValidMs };
   }
 
   /** The node of a name, which the kernel is about to be told. */
