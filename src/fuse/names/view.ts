@@ -93,7 +93,7 @@ export class View {
     node.changedAt = this.nodes.tick();
   }
 
-  /** A name was created exclusively. If it is a lock, stat(2) must show what its last holder did. */
+  /** A name was created exclusively. If it is a lock, stat(2) must show all earlier writes. */
   acquired(): void {
     this.#acquiredAt = this.nodes.tick();
     for (const [id, untilMs] of this.#shownUntilMs.entries())
