@@ -185,6 +185,7 @@ function createNamespace(
       listingIncomplete: "warn",
       syncFailed: "warn",
       ttlExpired: "debug",
+      directoryDisplaced: "warn",
       ttlRefused: "warn",
     }),
   });
