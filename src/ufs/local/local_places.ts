@@ -256,7 +256,8 @@ export async function moveToClaimed(
 
 /**
  * Removes the claim of a failed move, if there is one.
- * @throws RockpoolError UNAVAILABLE while it stays: it would pass for a file, so the move is retried
+ * @throws RockpoolError UNAVAILABLE while it stays: it would pass for a file, so the move is
+ * retried
  */
 export async function releaseClaim(from: string, to: string, check: StepCheck): Promise<void> {
   if (!(await isClaim(from, to).catch(nullIfNowhere))) return;
