@@ -52,7 +52,7 @@ export class Batcher {
   readonly #lingerMs: number;
   #open = new Batch();
 
-  /** @param lingerMs how long to wait for the next caller. A step that hangs delays only one batch. */
+  /** @param lingerMs the wait for the next caller. A step that hangs delays only one batch. */
   constructor(timers: Timers, lingerMs: number) {
     this.#timers = timers;
     this.#lingerMs = lingerMs;
