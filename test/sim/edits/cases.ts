@@ -11,6 +11,7 @@ import type { FileStatus, FileSystem } from "../../../src/client/file_system.ts"
 import { isRockpoolError } from "../../../src/common/errors.ts";
 import type { SimRandom } from "../random.ts";
 import type { SimulatedCluster } from "../system/cluster.ts";
+import { ABSENT } from "../system/contract/content.ts";
 import { machine } from "../system/machine/machine.ts";
 import { Bucket } from "../system/stores/bucket.ts";
 import { until, untilUncached } from "./until.ts";
@@ -120,7 +121,25 @@ const conditionsAndLimitsHold: Case = async ({ auditor: files }) => {
   await assert.rejects(files.appendFile(before, "x"), { status: "NOT_FOUND" });
 };
 
-export const FIXED_CASES = [editsCostTheirBlocks, growingFileIsPersisted, conditionsAndLimitsHold];
+/** The open's first read of the store is held up until the file is renamed and overwritten. */
+const openKeepsToItsName: Case = async (cluster) => {
+  const files = cluster.auditor;
+  await files.writeFile("/a", "old", { writeType: "THROUGH" });
+  const faults = [{ kind: "slowRequest", on: "request", nth: 1, durationMs: 900 }] as const;
+  cluster.injectFaults({ salt: 1, given: {}, tasks: [], faults });
+  const reading = cluster.perform("mount1", { kind: "read", path: "/a" });
+  await until(async () => cluster.hasStruck);
+  await files.rename("/a", "/b");
+  await files.writeFile("/b", "new", { isOverwrite: true, writeType: "CACHE_THROUGH" });
+  assert.deepEqual(await reading, { outcome: "ok", seen: [ABSENT] });
+};
+
+export const FIXED_CASES = [
+  editsCostTheirBlocks,
+  growingFileIsPersisted,
+  conditionsAndLimitsHold,
+  openKeepsToItsName,
+];
 
 /** A file, and all contents that it has had. */
 class EditedFile {

@@ -170,6 +170,10 @@ export class SimulatedCluster implements Target {
     this.#nemesis.arm(faults);
   }
 
+  get hasStruck(): boolean {
+    return this.#nemesis.hasStruck;
+  }
+
   async heal(): Promise<Faults> {
     const { faults: struck, ...observed } = await this.#nemesis.heal();
     const faults = struck.map((kind) =>

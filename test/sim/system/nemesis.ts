@@ -52,6 +52,11 @@ export class Nemesis {
         setTimeout(() => this.#armed === faults && this.#strike(fault), fault.nth);
   }
 
+  /** Whether a fault of this round has occurred. */
+  get hasStruck(): boolean {
+    return this.#struck.length > 0;
+  }
+
   async heal(): Promise<Faults> {
     this.#armed = [];
     const endsMs = [...this.#untilMs].map(
