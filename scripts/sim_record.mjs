@@ -1,6 +1,6 @@
 /**
  * The record of a long run of the system simulator: its bundle, the commit that was bundled, and a
- * line of JSON for each finished seed. A resumed run uses that bundle, whatever the sources are now.
+ * line of JSON for each finished seed. A resumed run uses that bundle, not the sources.
  */
 import { execFileSync } from "node:child_process";
 import {

@@ -85,7 +85,9 @@ export class Driver {
     target.note(`round ${this.playedRounds}`);
     target.injectFaults(round);
     const calls = await this.#runAll(round.tasks);
-    if (round.faults.length > 0) await sleep(BACKGROUND_MS);
+    // A server may still be working on a call whose client has hung up.
+    if (round.faults.length > 0 || calls.some(({ outcome }) => outcome === "unknown"))
+      await sleep(BACKGROUND_MS);
     const struck = await target.heal();
     // No status shows that a file's persistence wait time is running.
     if (calls.some((call) => call.kind === "write" && call.waitMs)) await sleep(WAITING_MS);

@@ -31,7 +31,7 @@ const writerOf = ({ content }: Breach, { calls }: History) =>
 
 function followsCheck(breach: Breach, history: History): boolean {
   const { checkWindows, faults } = history;
-  if (checkWindows === undefined) return !faults.includes("killLeader"); // the next one checks again
+  if (checkWindows === undefined) return !faults.includes("killLeader"); // the next one rechecks
   const writtenMs = writerOf(breach, history)?.startMs ?? -1;
   return checkWindows.some(
     ({ path, fromMs, toMs }) => path === breach.path && fromMs <= writtenMs && writtenMs <= toMs,
