@@ -185,7 +185,6 @@ function createNamespace(
       listingIncomplete: "warn",
       syncFailed: "warn",
       ttlExpired: "debug",
-      directoryDisplaced: "warn",
       ttlRefused: "warn",
     }),
   });

@@ -62,8 +62,6 @@ export type NamespaceEvent =
   | { readonly kind: "ttlRefused"; readonly path: Path; readonly reason: string }
   /** A file was removed because its client disconnected long ago without completing it. */
   | { readonly kind: "abandonedRemoved"; readonly path: Path }
-  /** An external file has the name of a directory, whose unpersisted files were moved aside. */
-  | { readonly kind: "directoryDisplaced"; readonly path: Path; readonly newPath: Path }
   /** Workers have blocks of files that the journal has forgotten. Their ids are not used again. */
   | { readonly kind: "idsSkipped"; readonly newestId: number; readonly nextContainerId: number }
   | { readonly kind: "backgroundFailed"; readonly what: string; readonly message: string };

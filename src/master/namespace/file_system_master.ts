@@ -21,7 +21,6 @@ import { mountedStores } from "../leader/mounts/mounted_stores.ts";
 import { Proposer } from "../leader/proposer.ts";
 import { Reclaimer } from "../leader/reclaimer.ts";
 import { Sessions } from "../leader/sessions/sessions.ts";
-import { moveDisplaced } from "../leader/store_ops/displaced_directories.ts";
 import { StoreChanges } from "../leader/store_ops/store_changes.ts";
 import { UfsIntents } from "../leader/store_ops/ufs_intents.ts";
 import { UnseenFiles } from "../leader/store_ops/unseen_files.ts";
@@ -113,8 +112,6 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   const intents: UfsIntents = new UfsIntents({
     ...leader,
     inlineOf: (fileId) => leases.inlineOf(fileId),
-    onBlocked: (fileId, refusal) =>
-      moveDisplaced({ ...leader, loader, fileSystem }, fileId, refusal),
     onJournaled: () => reclaimer.wake(),
   });
 

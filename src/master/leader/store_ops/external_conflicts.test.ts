@@ -1,6 +1,6 @@
 /** TTLs, persists and dropped renames that meet another state in the store than the known one. */
 import assert from "node:assert/strict";
-import { readFileSync, renameSync, rmSync } from "node:fs";
+import { renameSync, rmSync } from "node:fs";
 import { after, before, beforeEach, test } from "node:test";
 import { RockpoolError } from "../../../common/errors.ts";
 import { FakeS3 } from "../../../ufs/s3/s3_fixture.ts";
@@ -21,7 +21,6 @@ import {
   ended,
   list,
   newFolder,
-  persistNext,
   rejects,
   root,
   type WatchedUfs,
@@ -113,32 +112,27 @@ test("a persist does not adopt an equal object that appears during its copy", as
   assert.deepEqual(storedFiles(), ["f"]);
 });
 
-test("a directory gives way to the external file in its place, and its new file is persisted", async () => {
+async function assertNoWriteBelowFile(master: MasterFixture): Promise<void> {
+  const synced = { ...root, syncIntervalMs: 0 };
+  await assert.rejects(master.fileSystem.createFile(synced, at("/d/e/new"), CREATE_FILE), /a file/);
+  assert.deepEqual(await tree(master), ["/d"]);
+  assert.equal((await master.fileSystem.getStatus(root, at("/d"), STATUS)).lengthBytes, 6);
+}
+
+test("with a sync interval of 0, nothing is written below a folder that a file has replaced", async () => {
   const master = createMaster();
   master.put("d/e/old");
   await tree(master);
-  const aside = `/d.conflict-${(await master.fileSystem.getStatus(root, at("/d"), STATUS)).id}`;
   rmSync(`${master.root}/d`, { recursive: true });
   master.put("d", "theirs");
-  await writeAsync(master, "/d/e/new", [4]);
-  await assert.rejects(persistNext(master, "ours"));
-  await untilEvent(master, "directoryDisplaced");
-  await persistNext(master, "ours");
-  await until(() => master.state.view.walk(at("/d")).missing.length === 0);
-  assert.deepEqual((await tree(master)).sort(), ["/d", aside, `${aside}/e`, `${aside}/e/new`]);
-  assert.equal(readFileSync(`${master.root}/d`, "utf8"), "theirs");
-  assert.equal(readFileSync(`${master.root}${aside}/e/new`, "utf8"), "ours");
+  await assertNoWriteBelowFile(master);
 });
 
-test("so does one in a bucket", async () => {
-  const master = await onBucket("d/old");
+test("nor below a bucket's directory that an object has replaced", async () => {
+  const master = await onBucket("d/e/old");
   s3.objects.clear();
   s3.put("d", "theirs");
-  await writeAsync(master, "/d/new", [4]);
-  await assert.rejects(master.persist());
-  await untilEvent(master, "directoryDisplaced");
-  await master.persist();
-  assert.match(storedFiles().join(" "), /^d d\.conflict-\d+\/new$/);
+  await assertNoWriteBelowFile(master);
 });
 
 /** @returns the number of changes that remain */

@@ -13,7 +13,6 @@
 
 import { backoffMs } from "../../../common/backoff.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { Batcher, WRITE_LINGER_MS } from "../../../world/batcher.ts";
@@ -50,8 +49,6 @@ type Parts = LeaderParts & {
   readonly inlineOf: NonNullable<Attempt["inlineOf"]>;
   /** Called when outcomes were journaled, after which removed trees may be deleted. */
   readonly onJournaled: () => void;
-  /** Called when the store has refused to persist a file. */
-  readonly onBlocked: (fileId: InodeId, refusal: RockpoolError) => Promise<void>;
 };
 
 /** An intent whose outcome is not committed yet. */
@@ -458,7 +455,7 @@ export class UfsIntents {
   /** Journals outcomes, one entry at a time; later ones go into the next entry. Never rejects. */
   async #journalOutcomes(): Promise<void> {
     if (this.#isJournaling || this.#ended.size === 0) return;
-    const { proposer, state, world, onEvent, onJournaled, onBlocked } = this.#parts;
+    const { proposer, state, world, onEvent, onJournaled } = this.#parts;
     const { signal } = this.#leadership;
     const batch = [...this.#ended].slice(0, OUTCOMES_MAX);
     const outcomes = batch.map(([{ id }, { refusal, conflict, ufsFingerprint }]) => ({
@@ -482,11 +479,6 @@ export class UfsIntents {
     if (signal.aborted) return;
     this.#isJournaling = false;
     for (const [pending] of batch) this.#forget(pending);
-    for (const [{ action }, { refusal }] of batch)
-      if (action.kind === "commitFile" && refusal !== null)
-        onBlocked(action.fileId, refusal).catch((error: unknown) =>
-          onEvent({ kind: "backgroundFailed", what: describe(action), message: messageOf(error) }),
-        );
     onJournaled();
     this.#pump();
     void this.#journalOutcomes();
