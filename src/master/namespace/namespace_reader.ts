@@ -2,8 +2,7 @@
  * Reads the namespace on the leader: status of a path, listings, walks of a tree, the mount table.
  *
  * Steps of a read: check that this master serves → read barrier → load metadata of the path from
- * the under store → answer from the replicated state. Changes are in file_system_master.ts, which
- * walks trees in the same way.
+ * the under store → answer from the replicated state. Changes walk trees in the same way.
  * @module
  */
 

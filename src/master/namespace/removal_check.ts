@@ -60,11 +60,6 @@ export async function removeChecked(parts: CallParts, removal: Removal): Promise
  * @returns whether the path itself was a mount point that this call, or an earlier attempt of it,
  * unmounted
  */
-/**
- * Unmounts all mounts at and below a path.
- * @returns whether the path itself was a mount point that this call, or an earlier attempt of it,
- * unmounted
- */
 async function unmountWithin(parts: CallParts, { call, path, options }: Removal): Promise<boolean> {
   await parts.begin();
   const { principal, operationId } = call;
