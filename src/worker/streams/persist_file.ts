@@ -66,7 +66,7 @@ export class Persister {
     if (count >= RUNNING_MAX)
       return Promise.reject(
         new RockpoolError(
-          "RESOURCE_EXHAUSTED",
+          "UNAVAILABLE",
           `Cannot persist file ${request.fileId}: ${RUNNING_MAX} files are being persisted`,
           "Ask again later, or ask another worker",
         ),
