@@ -122,9 +122,10 @@ test("a rename that was cut off after it reserved the name is repeated", async (
   assert.deepEqual(contents(), { to: "moved" });
 });
 
-test("a claim that was cut off before it got its time is recognized", async () => {
+test("a claim that was cut off before it got its time is recognized only by a retry", async () => {
   writeFileSync(to, "", { mode: 0o200 });
-  await store.rename(from, to);
+  await assert.rejects(store.rename(from, to, { isFirst: true }), { status: "ALREADY_EXISTS" });
+  await store.rename(from, to, { isFirst: false });
   assert.deepEqual(contents(), { to: "moved" });
 });
 
@@ -133,6 +134,13 @@ test("a retry that fails removes the claim of an earlier attempt", async () => {
   rmSync(from);
   await assert.rejects(store.rename(from, to, { isFirst: false }), { status: "NOT_FOUND" });
   assert.deepEqual(contents(), {});
+});
+
+test("a deposed leader leaves a claim to the next one", async () => {
+  await claim(from, to);
+  const confirmStep = () => Promise.reject(new Error("deposed"));
+  await assert.rejects(store.rename(from, to, { isFirst: false, confirmStep }), /deposed/);
+  assert.deepEqual(contents(), { from: "moved", to: "" });
 });
 
 const [USER, OTHER_USER] = [4000, 4001];

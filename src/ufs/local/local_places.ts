@@ -21,7 +21,7 @@ import {
 import { basename, dirname, join, relative } from "node:path";
 import { codeOf, RockpoolError } from "../../common/errors.ts";
 import type { TreeEntry, TreeStore } from "../known_tree.ts";
-import { type Confirm, nameTaken, TEMPORARY_PREFIX } from "../under_file_system.ts";
+import { type Confirm, nameTaken, TEMPORARY_PREFIX, type UfsMoving } from "../under_file_system.ts";
 import { type HeldNames, holdFolder, O_PATH, synced } from "./held_folder.ts";
 import { leadsNowhere, nullIfNowhere, translated } from "./local_errors.ts";
 import { isMeantFile } from "./local_inodes.ts";
@@ -36,6 +36,8 @@ const STICKY = 0o1000;
 /** Marks a claim from its creation until it has its time. */
 const CLAIM_MODE = 0o200;
 const CLAIM_TIME_MAX_MS = Date.UTC(1998, 0);
+
+type Move = Steps & Pick<UfsMoving, "isFirst">;
 
 export function isInside(root: string, path: string): boolean {
   return root === "/" || path === root || path.startsWith(`${root}/`);
@@ -141,7 +143,7 @@ export async function moveOver(from: string, to: string, move: Steps): Promise<v
  * Renames a file, without replacing an existing one.
  * @throws RockpoolError ALREADY_EXISTS; other errors of the file system as they are
  */
-export async function moveToFree(from: string, to: string, move: Steps): Promise<void> {
+export async function moveToFree(from: string, to: string, move: Move): Promise<void> {
   const { check, confirm } = move;
   // Nobody else writes to the name of a temporary file.
   const moved = basename(from).startsWith(TEMPORARY_PREFIX) ? null : await exactStats(from);
@@ -159,7 +161,7 @@ export async function moveToFree(from: string, to: string, move: Steps): Promise
     const [source, there] = await Promise.all([exactStats(from), exactStats(to)]);
     if (!isSameFile(source, there)) {
       // Or after it has reserved the name: link(2) reports a taken name before other errors.
-      if (await isClaim(from, to)) return moveToClaimed(from, to, move);
+      if (await isClaim(from, to, move)) return moveToClaimed(from, to, move);
       throw nameTaken(to);
     }
     if (source.nlink === 1n || (await isOneEntry(from, to))) return;
@@ -236,20 +238,17 @@ export async function leadsTo(alias: string, path: string): Promise<boolean> {
 /**
  * Reserves the name with an empty file, then renames over it. For file systems without hard links.
  */
-export async function moveToClaimed(
-  from: string,
-  to: string,
-  { check, confirm }: Steps,
-): Promise<void> {
+export async function moveToClaimed(from: string, to: string, move: Move): Promise<void> {
+  const { check, confirm } = move;
   await confirm?.();
   check();
-  await claim(from, to);
+  await claim(from, to, move);
   await confirm?.();
   check();
   try {
     await rename(from, to);
   } catch (error) {
-    await releaseClaim(from, to, check);
+    await releaseClaim(from, to, move);
     throw error;
   }
 }
@@ -259,9 +258,10 @@ export async function moveToClaimed(
  * @throws RockpoolError UNAVAILABLE while it stays: it would pass for a file, so the move is
  * retried
  */
-export async function releaseClaim(from: string, to: string, check: StepCheck): Promise<void> {
-  if (!(await isClaim(from, to).catch(nullIfNowhere))) return;
-  check();
+export async function releaseClaim(from: string, to: string, move: Move): Promise<void> {
+  if (!(await isClaim(from, to, move).catch(nullIfNowhere))) return;
+  await move.confirm?.(); // the next leader may have moved the file over the claim
+  move.check();
   try {
     await unlink(to).catch(nullIfNowhere);
   } catch (error) {
@@ -271,10 +271,10 @@ export async function releaseClaim(from: string, to: string, check: StepCheck): 
 }
 
 /** Whether a file is still as `claim` makes it: others may write to it by its name. */
-async function isClaim(from: string, to: string): Promise<boolean> {
+async function isClaim(from: string, to: string, { isFirst }: Partial<Move>): Promise<boolean> {
   const { size, mtimeMs, mode } = await lstat(to);
   const isUndated = mode === (constants.S_IFREG | CLAIM_MODE) && mtimeMs > CLAIM_TIME_MAX_MS;
-  return size === 0 && (isUndated || mtimeMs === claimTimeMs(from));
+  return size === 0 && ((isUndated && isFirst === false) || mtimeMs === claimTimeMs(from));
 }
 
 /**
@@ -282,7 +282,7 @@ async function isClaim(from: string, to: string): Promise<boolean> {
  * move that was cut off here can be repeated.
  * @throws RockpoolError ALREADY_EXISTS when another file is there
  */
-export async function claim(from: string, to: string): Promise<void> {
+export async function claim(from: string, to: string, move: Partial<Move> = {}): Promise<void> {
   const timeMs = claimTimeMs(from);
   try {
     const handle = await open(to, "wx", CLAIM_MODE);
@@ -293,7 +293,7 @@ export async function claim(from: string, to: string): Promise<void> {
     }
   } catch (error) {
     if (codeOf(error) !== "EEXIST") throw error;
-    if (!(await isClaim(from, to))) throw nameTaken(to);
+    if (!(await isClaim(from, to, move))) throw nameTaken(to);
   }
 }
 

@@ -465,6 +465,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     { replaces = false, kind, confirm, confirmStep, onCopied, isFirst }: UfsMoving = {},
   ): Promise<void> {
     await this.#atOnce("rename", [from, to], async (check) => {
+      const move = { replaces, check, confirm: confirmStep, onCopied, isFirst };
       const source = await this.#locate(from);
       const folder = await this.#holdToChange(source);
       let targetFolder: HeldFolder | null = null;
@@ -483,7 +484,6 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         await confirm?.();
         if (!isBeside && targetFolder === null)
           await this.#makeFolders(dirname(target), check, { confirm: confirmStep });
-        const move = { replaces, check, confirm: confirmStep, onCopied, isFirst };
         const isElsewhere = there?.isFile() === true && there.dev !== stats.dev;
         if (isElsewhere && stats.isFile() && !replaces)
           return moveAcross(this, source, target, move);
@@ -503,7 +503,8 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         if (!isBeside) await (targetFolder?.sync() ?? syncFolder(dirname(target)));
         await (folder?.sync() ?? syncFolder(dirname(source)));
       } catch (error) {
-        if (isFirst === false) await releaseClaim(source, await this.#locate(to), check);
+        if (isFirst === false && !replaces)
+          await releaseClaim(source, await this.#locate(to), move);
         throw error;
       } finally {
         await Promise.all([folder?.close(), targetFolder?.close()]);
