@@ -56,7 +56,7 @@ export class Auditor {
   readonly #note: (line: string) => void;
   /** Contents that need not be read again. One without a version comes fresh from the store. */
   readonly #known = new Map<string, { content: Content; version?: string }>();
-  /** Paths that may still have the lease of a failed overwrite, which no status shows. */
+  /** Paths of overwrites that a Java or killed client has left open, which no status shows. */
   #leased: readonly string[] = [];
   #version = FIRST_VERSION;
 
@@ -71,11 +71,21 @@ export class Auditor {
     for (const path of paths) this.#known.delete(path);
   }
 
-  noteLeases(round: Pick<History, "calls" | "before">): void {
-    const failed = round.calls.filter(
-      (call) => call.kind === "write" && call.mode === "overwrite" && call.outcome !== "ok",
-    );
-    const paths = [...this.#leased, ...failed.map(({ path }) => path)];
+  noteLeases(round: Pick<History, "calls" | "before" | "faults">): void {
+    const { calls, before, faults } = round;
+    const isRevoked = (path: string) =>
+      !before.namespace.has(path) ||
+      calls.some(
+        (call) =>
+          /write|delete/.test(call.kind) && call.outcome === "ok" && isWithin(path, call.path),
+      );
+    const abandoned = calls
+      .filter((call) => call.kind === "write" && call.mode === "overwrite" && call.outcome !== "ok")
+      .filter(({ actor }) => actor.startsWith("java") || faults.includes(`killClient ${actor}`));
+    const paths = [
+      ...this.#leased.filter((path) => !isRevoked(path)),
+      ...abandoned.map(({ path }) => path),
+    ];
     this.#leased = [...new Set(paths.flatMap((path) => aliasesOf(round, path)))];
   }
 

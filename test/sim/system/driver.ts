@@ -91,7 +91,7 @@ export class Driver {
     const struck = await target.heal();
     // No status shows that a file's persistence wait time is running.
     if (calls.some((call) => call.kind === "write" && call.waitMs)) await sleep(WAITING_MS);
-    auditor.noteLeases({ calls, before });
+    auditor.noteLeases({ calls, before, faults: struck.faults });
     const endless = await auditor.settle(
       struck.lateChanges.length > 0 ||
         calls.some((call) => isExternal(call) || (call.kind === "rename" && call.outcome !== "ok")),
