@@ -176,6 +176,8 @@ export class SimulatedCluster implements Target {
 
   async heal(): Promise<Faults> {
     const { faults: struck, ...observed } = await this.#nemesis.heal();
+    while (struck.includes("upgrade") && !this.#masters.some((one) => one.hasAdoptedRules))
+      await sleep(100);
     const faults = struck.map((kind) =>
       kind.endsWith("Client") ? `${kind} ${this.#victim}` : kind,
     );

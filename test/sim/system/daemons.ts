@@ -69,6 +69,8 @@ export class Daemon {
   process: Process;
   /** When this master last became the leader. */
   electedMs = -1;
+  /** Whether its present process has raised the feature level. */
+  hasAdoptedRules = false;
   readonly #site: Site;
   readonly #configuration: Configuration;
 
@@ -103,6 +105,7 @@ export class Daemon {
 
   restart(downMs: number): void {
     this.process.kill();
+    this.hasAdoptedRules = false;
     setTimeout(() => this.start(), downMs);
   }
 
@@ -112,6 +115,7 @@ export class Daemon {
     const logger: Logger = {
       log: (_level, part, message, fields) => {
         if (message === "this master leads") this.electedMs = scheduler.nowMs;
+        if (message === "rulesAdopted") this.hasAdoptedRules = true;
         // Outside the trace's hash, since fields name real folders.
         scheduler.onLine?.(
           `${" ".repeat(14)}${name} ${part}: ${message} ${inspect(fields, { breakLength: Infinity })}`,
