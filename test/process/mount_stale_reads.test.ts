@@ -97,6 +97,14 @@ describe("a cached file that others change in the store", { skip: reasonNotToMou
     assert.equal(await readFile(join(outside, "known"), "utf8"), "old\n");
   });
 
+  test("mv sees the numbered backups that it has made", async () => {
+    for (const from of ["from", join(mounted.cluster.dir, "from")]) {
+      await sh(`for n in 1 2 3 4; do mkdir ${from}$n; echo $n > ${from}$n/f; done`);
+      await sh(`mkdir to; timeout 20 mv --backup=numbered ${from}?/f to/`);
+      assert.equal(await sh("cat to/f.~?~ to/f; rm -r to"), "1\n2\n3\n4\n");
+    }
+  });
+
   test("the listing of a tree waits for the store, not the rename, which stops others", async () => {
     const other = join(mounted.cluster.dir, "late");
     await mkdir(other);

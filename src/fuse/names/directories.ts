@@ -51,6 +51,7 @@ async function firstPage(
 }
 
 export class Directories {
+  readonly moved = new MovedTrees();
   readonly #view: View;
   readonly #open = new Map<number, Listing>();
   readonly #scans = new BoundedMap<number, Scan>(THREADS_MAX);
@@ -60,7 +61,6 @@ export class Directories {
    */
   readonly #failed = new WeakMap<Node, number>();
   readonly #toSync = new WeakSet<Node>();
-  readonly #moved = new MovedTrees();
   #lastHandle = 0;
 
   constructor(view: View) {
@@ -105,7 +105,7 @@ export class Directories {
   }
 
   async #extend(actor: Actor, listing: Listing, after: string): Promise<void> {
-    listing.shows ??= this.#moved.filterFor(actor.pid, listing.node.path);
+    listing.shows ??= this.moved.filterFor(actor.pid, listing.node.path);
     try {
       const page = await this.#page(actor, listing.node, after);
       for (const child of page) if (listing.shows(child.status.name)) listing.children.push(child);

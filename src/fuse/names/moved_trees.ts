@@ -16,6 +16,11 @@ type Move = { readonly start: string; readonly listed: Map<Path, Set<string>> };
 export class MovedTrees {
   readonly #byProcess = new Map<number, Move>();
 
+  /** The directory is a destination, which `mv --backup` lists again to find a free number. */
+  renamingInto(pid: number, path: Path): void {
+    this.#byProcess.get(pid)?.listed.delete(path);
+  }
+
   /** Called when a process begins to read an open directory. */
   filterFor(pid: number, path: Path): NameFilter {
     for (const [other, { start }] of this.#byProcess)
