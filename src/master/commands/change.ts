@@ -26,6 +26,7 @@ import { isHardLinked } from "../model/posix/hard_links.ts";
 import { asksForCopies } from "../model/replication_index.ts";
 import { reserves } from "../model/rules.ts";
 import { NO_VERSIONS } from "../model/store_version.ts";
+import { noteStored } from "../model/stored_times.ts";
 import {
   type ChangeContext,
   type CheckContext,
@@ -282,6 +283,8 @@ export function setAttribute(
         editor.addIntent({ kind: "setAttributes", ufsPath, owner, group, mode }, timeMs),
       );
     }
+    const setsTtl = (command.ttlMs ?? command.ttlAction) !== null && after.ttlMs >= 0;
+    if (setsTtl && after.ttlAction === "DELETE") noteStored(editor, ufsPathOf(editor, id), timeMs);
     if (command.isPersisted === true) markPersisted(context, id); // last: it may get another id
   }
   return { value: { kind: "none" }, intentIds };

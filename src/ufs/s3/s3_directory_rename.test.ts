@@ -18,8 +18,13 @@ function begin(): void {
     s3.put(key, key.endsWith("/") ? "" : key);
 }
 
-const rename = () =>
-  new S3UnderFileSystem("/", { ...s3.options, attemptsMax: 1 }).rename("/from", "/to");
+/** Attempts by one leader. */
+function newLeader(): () => Promise<void> {
+  const store = new S3UnderFileSystem("/", { ...s3.options, attemptsMax: 1 });
+  return () => store.rename("/from", "/to");
+}
+
+const rename = () => newLeader()();
 const MOVED = { "to/": "", "to/a": "from/a", "to/b/": "", "to/b/c": "from/b/c", "to/d": "from/d" };
 const DENIED = { status: "PERMISSION_DENIED", message: /AccessDenied/ };
 
@@ -31,13 +36,14 @@ function meet(key: string, fate: "denied" | "busy"): void {
 }
 
 test("an object that cannot be copied ends the rename, and nothing stays at the new name", async () => {
+  const rename = newLeader();
   for (const hasEtagsByKey of [false, true]) {
     s3.hasEtagsByKey = hasEtagsByKey;
     const before = s3.texts;
     meet("to/d", "denied");
     await assert.rejects(rename(), DENIED);
     assert.deepEqual(s3.texts, before);
-    // As after a change of leaders: another attempt finds the copies of the first one.
+    // Another attempt knows the copies of the first one.
     meet("to/b/c", "busy");
     await assert.rejects(rename(), { status: "UNAVAILABLE" });
     assert.equal(s3.texts["to/a"], "from/a");
@@ -151,6 +157,7 @@ test("a rename goes on over a first copy that lacks its note", async () => {
 });
 
 test("a rename that goes on takes no other object for its copy where both have no etag", async () => {
+  const rename = newLeader();
   s3.etag = "";
   meet("to/d", "busy");
   await assert.rejects(rename(), { status: "UNAVAILABLE" });
@@ -174,6 +181,7 @@ test("a directory keeps its name when the store garbles a key in its listing", a
 });
 
 test("a rename knows its copies of files that have no etag, as those behind a gateway", async () => {
+  const rename = newLeader();
   for (const end of ["done", "denied", "others"] as const) {
     begin();
     for (const [key, object] of s3.objects) s3.objects.set(key, { ...object, etag: "" });
@@ -249,6 +257,35 @@ test("an undone rename leaves a file of others with the bytes of an original tha
     for (const [key, text] of Object.entries(others)) s3.put(key, text);
     await assert.rejects(rename(), { status: "ALREADY_EXISTS" });
     assert.deepEqual(s3.texts, { ...before, ...others });
+  }
+});
+
+for (const request of ["HEAD to/a", "PUT to/a"])
+  test(`an undone rename spares an equal external object that appears before ${request}`, async () => {
+    for (const hasEtagsByKey of [false, true]) {
+      begin();
+      s3.hasEtagsByKey = hasEtagsByKey;
+      const before = s3.texts;
+      for (const key of Object.keys(before)) s3.kept.add(key);
+      meanwhile([new RegExp(request), () => s3.put("to/a", "from/a")]);
+      await assert.rejects(rename(), DENIED);
+      assert.deepEqual(s3.texts, { ...before, "to/a": "from/a" });
+    }
+  });
+
+test("a new leader that undoes a rename deletes only the copies that it has created", async () => {
+  for (const hasEtagsByKey of [false, true]) {
+    begin();
+    s3.hasEtagsByKey = hasEtagsByKey;
+    const before = s3.texts;
+    s3.gate = ({ method }, { pathname }) =>
+      method === "PUT" && /to\/(a|d)$/.test(pathname) ? { status: 503, code: "SlowDown" } : null;
+    await assert.rejects(rename(), { status: "UNAVAILABLE" });
+    s3.gate = () => null;
+    s3.put("to/a", "from/a");
+    for (const key of Object.keys(before)) s3.kept.add(key);
+    await assert.rejects(rename(), DENIED);
+    assert.deepEqual(s3.texts, { ...before, "to/a": "from/a", "to/b/c": "from/b/c" });
   }
 });
 

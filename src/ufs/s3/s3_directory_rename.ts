@@ -11,6 +11,8 @@
  *   call then finds in the old directory, and no note lists, is new there, and stays.
  * - When the store refuses a part, the copies are undone, as long as no original was removed. After
  *   that only going on keeps all files together.
+ * - Equal bytes only let a rename go on. An undo deletes a copy only if the store has acknowledged
+ *   its creation to this process.
  * @module
  */
 import { createHash, randomBytes } from "node:crypto";
@@ -42,6 +44,8 @@ type Parts = Pick<UfsMoving, "confirm" | "onCopiedBelow"> & {
   readonly remover: S3Remover;
   /** Notes of the renames that this process knows to be half done. */
   readonly halfDone: Set<string>;
+  /** The copies that this process has created for unfinished renames, by their notes. */
+  readonly created: Map<string, Versions>;
 };
 type Source = { readonly object: ListedKey; readonly mayHaveCopy: boolean };
 
@@ -51,6 +55,7 @@ export class S3DirectoryRename {
   readonly #mover: S3Mover;
   readonly #remover: S3Remover;
   readonly #halfDone: Set<string>;
+  readonly #created: Map<string, Versions>;
   /** Called before each copy and removal: others may have new files at the old names by then. */
   readonly #confirm: NonNullable<UfsConfirming["confirm"]>;
   readonly #onCopied: UfsMoving["onCopiedBelow"];
@@ -78,7 +83,7 @@ export class S3DirectoryRename {
 
   /** @param from key of the directory, as `to` */
   constructor(
-    { bucket, mover, remover, halfDone, confirm, onCopiedBelow }: Parts,
+    { bucket, mover, remover, halfDone, created, confirm, onCopiedBelow }: Parts,
     from: string,
     to: string,
   ) {
@@ -87,6 +92,7 @@ export class S3DirectoryRename {
     this.#mover = mover;
     this.#remover = remover;
     this.#halfDone = halfDone;
+    this.#created = created;
     this.#confirm = confirm ?? (() => {});
     this.#onCopied = onCopiedBelow;
     this.#from = prefixOf(from);
@@ -134,6 +140,8 @@ export class S3DirectoryRename {
    */
   async run(isNew: boolean, isLast: boolean): Promise<void> {
     if (isNew && this.#isMarked) await this.#disownCopies();
+    if (isNew || !this.#isBegun || !this.#created.has(this.#note))
+      this.#created.set(this.#note, new Versions());
     this.#sparesNew = this.#isMarked;
     let isCopied = false;
     try {
@@ -167,6 +175,7 @@ export class S3DirectoryRename {
       if (!isCopied) throw this.#halfMoved(error);
       // Without the right to remove anything, both directories have all files.
       this.#halfDone.delete(this.#note);
+      this.#created.delete(this.#note);
       return;
     }
     await this.forget();
@@ -207,6 +216,7 @@ export class S3DirectoryRename {
   /** Removes the notes of this rename. */
   async forget(): Promise<void> {
     this.#halfDone.delete(this.#note);
+    this.#created.delete(this.#note);
     try {
       await this.#removeNotes();
     } catch (error) {
@@ -361,9 +371,17 @@ export class S3DirectoryRename {
     if (there !== null && !(await this.#isOlderCopy(there, object.key)))
       throw exists(`/${to}`, IN_THE_WAY);
     const replaces = there === null ? "nothing" : { etag: there.etag };
-    return mayHaveCopy
-      ? this.#mover.copy(object.key, to, object, replaces, this.#confirm)
-      : this.#mover.copyToFree(object.key, to, object, this.#confirm);
+    const { etag, isOwn } = mayHaveCopy
+      ? await this.#mover.copy(object.key, to, object, replaces, this.#confirm)
+      : await this.#mover.copyToFree(object.key, to, object, this.#confirm);
+    if (isOwn && (there === null || this.#hasCreated(to, there)))
+      this.#created.get(this.#note)?.add({ ...object, key: to, etag });
+    return etag;
+  }
+
+  #hasCreated(key: string, { etag, lengthBytes }: S3Object): boolean {
+    const created = this.#created.get(this.#note);
+    return [etag, ""].some((told) => created?.has({ key, etag: told, lengthBytes }));
   }
 
   /** Whether a file has the name of a directory's object, before or after it was moved. */
@@ -374,7 +392,7 @@ export class S3DirectoryRename {
     return false;
   }
 
-  /** Whether an object is a copy of some version of `key` that this rename has made. */
+  /** Whether an object equals some version of `key` that this rename may have copied. */
   async #isOlderCopy(copy: S3Object, key: string): Promise<boolean> {
     const { etag, formerEtags, lengthBytes } = copy;
     const original = await this.#bucket.head(key);
@@ -419,7 +437,7 @@ export class S3DirectoryRename {
     return isInTime || this.#hasSameBytes(there, original, key);
   }
 
-  /** Removes the copies whose originals are there. Files of others stay. */
+  /** Removes the copies that this process has created, if their originals are there. */
   async #removeCopies(): Promise<void> {
     const folders: string[] = [];
     const originals = new OrderedKeys(this.#bucket.list(this.#from, { isFlat: true }));
@@ -430,7 +448,8 @@ export class S3DirectoryRename {
           (key.endsWith("/") ? folders : files).push(key);
       await forEachOf(files, COPIES_AT_ONCE, async (key) => {
         const copy = await this.#bucket.head(key);
-        if (copy === null || !(await this.#isOlderCopy(copy, this.#oldKeyOf(key)))) return;
+        if (copy === null || !this.#hasCreated(key, copy)) return;
+        if (!(await this.#isOlderCopy(copy, this.#oldKeyOf(key)))) return;
         await this.#bucket.removeSeen(key, copy.etag, this.#confirm);
       });
     }

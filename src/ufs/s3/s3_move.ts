@@ -27,6 +27,13 @@ type Move = UfsConfirming & {
   readonly replaces: Replaces;
 };
 
+export type Copy = {
+  /** "" when the store tells none. */
+  readonly etag: string;
+  /** False: an equal object was found at the new name, which may be an external one. */
+  readonly isOwn: boolean;
+};
+
 /** Files that others put into the folder behind a gateway have no etag, or an outdated one. */
 function hasSameEtag(one: S3ListedObject, other: S3ListedObject): boolean {
   return one.etag !== "" && one.etag === other.etag && one.lengthBytes === other.lengthBytes;
@@ -79,7 +86,7 @@ export class S3Mover {
       this.#requireRemovable(from, moved);
       const made: string | null =
         (attempts === 0 ? copy : null) ??
-        (await this.copy(from, to, moved, place, confirm).catch(nullIfChanged));
+        (await this.copy(from, to, moved, place, confirm).then(({ etag }) => etag, nullIfChanged));
       if (made === null) {
         moved = (await this.#bucket.head(from)) ?? moved;
         continue;
@@ -148,7 +155,6 @@ export class S3Mover {
   }
 
   /**
-   * @returns the etag of the copy; "" when the store tells none
    * @throws RockpoolError ALREADY_EXISTS when `to` has an object that is not to be replaced
    * @throws OriginalChanged when `from` has another version than `object`
    */
@@ -158,17 +164,20 @@ export class S3Mover {
     object: S3ListedObject,
     replaces: Replaces,
     confirm?: Confirm,
-  ): Promise<string> {
+  ): Promise<Copy> {
+    const send = async (over: Replaces) => ({
+      etag: await this.#copier.copy(from, to, object, over, confirm),
+      isOwn: true,
+    });
     try {
-      return await this.#copier.copy(from, to, object, replaces, confirm);
+      return await send(replaces);
     } catch (error) {
       if (!(error instanceof S3Error) || !error.isConflict) throw error;
       const [source, there] = [await this.#original(from, object), await this.#bucket.head(to)];
       if (there === null) throw this.busy(to);
       // A store that refuses a condition that holds takes it for one on the original.
       const holds = typeof replaces === "object" && replaces.etag === there.etag;
-      if (source !== null && holds && error.http === 412)
-        return this.#copier.copy(from, to, object, "anything", confirm);
+      if (source !== null && holds && error.http === 412) return send("anything");
       return this.#requireCopy(from, source, { ...there, key: to });
     }
   }
@@ -182,7 +191,7 @@ export class S3Mover {
     to: string,
     object: S3ListedObject,
     confirm?: Confirm,
-  ): Promise<string> {
+  ): Promise<Copy> {
     const there = await this.#bucket.head(to);
     if (there === null) return this.copy(from, to, object, "nothing", confirm);
     return this.#requireCopy(from, await this.#original(from, object), { ...there, key: to });
@@ -195,14 +204,12 @@ export class S3Mover {
     return found;
   }
 
-  /**
-   * Accepts an object at the new name if it is the copy, made by a call whose answer was lost.
-   * @returns its etag
-   */
-  async #requireCopy(from: string, source: S3Object | null, there: Compared): Promise<string> {
+  /** Accepts an equal object at the new name: a call whose answer was lost may have made it. */
+  async #requireCopy(from: string, source: S3Object | null, there: Compared): Promise<Copy> {
     // Another leader may be moving the same: it has made the copy, and removed the original.
     if (source === null) throw new RockpoolError("NOT_FOUND", `/${from} is gone`, "");
-    if (await this.isCopyOf(there, { ...source, key: from })) return there.etag;
+    if (await this.isCopyOf(there, { ...source, key: from }))
+      return { etag: there.etag, isOwn: false };
     throw exists(`/${there.key}`, IN_THE_WAY);
   }
 

@@ -68,6 +68,7 @@ import { S3Remover } from "./s3_remover.ts";
 import { InlineWriter, publishObject } from "./s3_staging.ts";
 import { type Children, S3TreeLister } from "./s3_tree_listing.ts";
 import { type Finish, S3Writer } from "./s3_upload.ts";
+import type { Versions } from "./s3_versions.ts";
 import { UploadBudget } from "./upload_budget.ts";
 
 export type S3UfsOptions = S3Options & {
@@ -104,7 +105,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
   readonly #root: string;
   readonly #options: S3UfsOptions;
   /** See S3DirectoryRename. */
-  readonly #halfDone = new Set<string>();
+  readonly #renames = { halfDone: new Set<string>(), created: new Map<string, Versions>() };
   /** Whether the store has kept the word by which a writer recognizes its object. */
   #keepsWords = false;
 
@@ -458,7 +459,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     if (source === target) return;
     const { confirm, onCopiedBelow } = options;
     const [bucket, mover, remover] = [this.#bucket, this.#mover, this.#remover];
-    const parts = { bucket, mover, remover, halfDone: this.#halfDone, confirm, onCopiedBelow };
+    const parts = { bucket, mover, remover, ...this.#renames, confirm, onCopiedBelow };
     const directory = new S3DirectoryRename(parts, source, target);
     const isRepeated = options.kind === "directory" && options.isFirst === false;
     await directory.attempt(() => this.#rename(source, target, options, directory), isRepeated);

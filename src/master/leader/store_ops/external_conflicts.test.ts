@@ -32,11 +32,13 @@ before(() => s3.start());
 after(() => s3.stop());
 beforeEach(() => s3.reset());
 
+const TTL_MS = 180_000;
+const ONE_FILE = { isRecursive: false, isAlluxioOnly: false };
+const BUSY = { status: 503, code: "SlowDown" };
+const DENIED = { status: 403, code: "AccessDenied" };
 const TO_FREE = { isOverwrite: false };
 const tree = (master: MasterFixture) => list(master, "/", { isRecursive: true });
 const storedFiles = () => Object.keys(s3.texts).filter((key) => !/^\.|\/$/.test(key));
-const untilEvent = ({ events }: MasterFixture, wanted: string) =>
-  until(() => events.some(({ kind }) => kind === wanted));
 
 async function onBucket(...keys: string[]) {
   const ufs = new S3UnderFileSystem("/", { ...s3.options, attemptsMax: 1 });
@@ -55,20 +57,25 @@ async function onBucket(...keys: string[]) {
     const ufsFingerprint = (await writer.commit()).fingerprint;
     await master.persistQueue.persisted(fileId, { lengthBytes: 4, ufsFingerprint, tempUfsPath });
   };
-  const passMinute = () => {
-    s3.nowMs += 60_000;
-    master.world.pass(60_000);
+  const pass = (ms: number) => {
+    s3.nowMs += ms;
+    master.world.pass(ms);
   };
-  const expire = async (path: string) => {
-    await master.fileSystem.setAttribute(root, at(path), {
+  const passMinute = () => pass(60_000);
+  const setTtl = (path: string) =>
+    master.fileSystem.setAttribute(root, at(path), {
       ...NO_CHANGE,
-      ttlMs: 1,
+      ttlMs: TTL_MS,
       ttlAction: "DELETE",
     });
-    master.world.pass(1000);
-    await untilEvent(master, "ttlExpired");
+  const expire = async () => {
+    pass(TTL_MS);
+    await until(() => {
+      if (master.storeChanges.pendingCount === 0) pass(1000);
+      return master.events.some(({ kind }) => kind === "ttlExpired");
+    });
   };
-  return { ...master, persist, passMinute, expire };
+  return { ...master, persist, passMinute, setTtl, expire };
 }
 
 for (const origin of ["loaded", "persisted", "renamed", "in a renamed directory"])
@@ -77,6 +84,7 @@ for (const origin of ["loaded", "persisted", "renamed", "in a renamed directory"
       test(`the TTL of ${path} ${isRewritten ? "spares an equal rewrite of" : "deletes"} an object that was ${origin}`, async () => {
         const master = await onBucket("d/g", ...(origin === "persisted" ? [] : ["d/f"]));
         if (origin === "persisted") await writeAsync(master, "/d/f", [4]);
+        await master.setTtl(path);
         master.passMinute();
         if (origin === "persisted") await master.persist();
         else if (origin !== "loaded") {
@@ -86,11 +94,23 @@ for (const origin of ["loaded", "persisted", "renamed", "in a renamed directory"
         }
         master.passMinute();
         if (isRewritten) s3.put("d/f", "same");
-        await master.expire(path);
+        await master.expire();
         assert.equal(s3.objects.has("d/f"), isRewritten);
         assert.equal(s3.objects.has("d/g"), path !== "/d");
         assert.equal((await tree(master)).includes("/d/f"), isRewritten);
       });
+
+for (const path of ["/d/f", "/d"])
+  for (const loadMetadata of ["once", "always"] as const)
+    test(`a TTL that ${path} gets after an equal rewrite deletes it (loaded ${loadMetadata})`, async () => {
+      const master = await onBucket("d/f");
+      master.passMinute();
+      s3.put("d/f", "same");
+      await list(master, "/d", { loadMetadata });
+      await master.setTtl(path);
+      await master.expire();
+      assert.deepEqual(storedFiles(), []);
+    });
 
 test("a TTL deletes a persisted object although the store's clock is ahead", async (t) => {
   const master = await onBucket();
@@ -99,7 +119,8 @@ test("a TTL deletes a persisted object although the store's clock is ahead", asy
   s3.tellsTime = true;
   await writeAsync(master, "/d/f", [4]);
   await master.persist();
-  await master.expire("/d");
+  await master.setTtl("/d");
+  await master.expire();
   assert.deepEqual(s3.texts, {});
 });
 
@@ -108,7 +129,7 @@ test("a persist does not adopt an equal object that appears during its copy", as
   await writeAsync(master, "/f", [4]);
   s3.onAsk = (asked) => (asked === "PUT f" ? s3.put("f", "same") : undefined);
   await rejects(master.persist(), "ALREADY_EXISTS");
-  await master.fileSystem.remove(root, at("/f"), { isRecursive: false, isAlluxioOnly: false });
+  await master.fileSystem.remove(root, at("/f"), ONE_FILE);
   assert.deepEqual(storedFiles(), ["f"]);
 });
 
@@ -162,6 +183,65 @@ test("dropping a half-copied directory leaves nothing at the new name", async ()
   const renamed = master.fileSystem.rename(root, at("/d"), at("/e"), TO_FREE);
   await Promise.all([dropFailing(master), assert.rejects(renamed, /dropped/)]);
   assert.deepEqual(storedFiles(), ["d/a", "d/b"]);
+});
+
+test("dropping a half-copied directory keeps and shows an equal external object", async () => {
+  const master = await onBucket("d/a", "d/b", "d/c");
+  s3.gate = ({ method }, { pathname }) =>
+    method === "PUT" && /e\/[bc]$/.test(pathname) ? BUSY : null;
+  const failed = assert.rejects(master.fileSystem.rename(root, at("/d"), at("/e"), TO_FREE));
+  await until(() => master.storeChanges.list().length > 0);
+  s3.put("e/b", "same");
+  await Promise.all([dropFailing(master), failed]);
+  assert.deepEqual(storedFiles(), ["d/a", "d/b", "d/c", "e/b"]);
+  assert.ok((await tree(master)).includes("/e/b"));
+});
+
+/** Begins to persist /f. The store fails from `request` on, or with `isMade` after it. */
+async function persistUntil(request: string, failure: typeof BUSY, isMade = false) {
+  const master = await onBucket();
+  await writeAsync(master, "/f", [4]);
+  s3.gate = () => (s3.asked.slice(0, isMade ? -1 : undefined).includes(request) ? failure : null);
+  const persisted = master.persist().catch(() => {});
+  await until(() => master.storeChanges.list().length > 0);
+  const recover = async () => {
+    s3.gate = () => null;
+    for (const { id, isRefused } of master.storeChanges.list())
+      if (!isRefused) await master.storeChanges.settle([id], true);
+    await persisted;
+  };
+  return { ...master, recover };
+}
+
+for (const [what, request, failure] of [
+  ["dropped", "PUT f", BUSY],
+  ["denied at its copy", "PUT f", DENIED],
+  ["denied before its copy", "HEAD f", DENIED],
+] as const)
+  test(`a persist that is ${what} does not claim an equal external object`, async () => {
+    const master = await persistUntil(request, failure);
+    if (what === "dropped") await dropFailing(master);
+    s3.put("f", "same");
+    await master.recover();
+    await master.fileSystem.remove(root, at("/f"), ONE_FILE);
+    assert.deepEqual(storedFiles(), ["f"]);
+    assert.equal((await master.fileSystem.getStatus(root, at("/f"), STATUS)).lengthBytes, 4);
+  });
+
+test("a persist whose reply is lost waits out denied lookups, and finds its copy", async () => {
+  s3.onAsk = (asked) => {
+    s3.fates = [asked === "PUT f" ? "doneAndLost" : "done"];
+  };
+  const master = await persistUntil("PUT f", DENIED, true);
+  const { fileSystem, storeChanges } = master;
+  await storeChanges.settle(
+    storeChanges.list().map(({ id }) => id),
+    true,
+  );
+  await until(() => master.events.filter(({ kind }) => kind === "intentDelayed").length === 2);
+  await master.recover();
+  assert.equal((await fileSystem.getStatus(root, at("/f"), STATUS)).persistence, "PERSISTED");
+  assert.deepEqual(s3.texts, { f: "same" });
 });
 
 /** The store makes the next rename, and goes away before it replies. */

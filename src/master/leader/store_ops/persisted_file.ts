@@ -8,9 +8,11 @@ import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import { TEMPORARY_PREFIX } from "../../../ufs/under_file_system.ts";
 import { queuedVersionOf } from "../../model/edits/revisions.ts";
+import type { NamespaceView } from "../../model/inode_tree.ts";
 import type { ActionOf } from "../../model/intent.ts";
 import { ufsParentOf } from "../../model/mount_table.ts";
 import { reserves } from "../../model/rules.ts";
+import { hasDigests } from "../../model/stored_times.ts";
 import { isOneOf } from "./known_version.ts";
 import {
   type Attempt,
@@ -111,7 +113,19 @@ async function commitEmpty(attempt: Attempt, action: Commit, journal: Journal): 
 /** Whether a file may have got its name before the store refused a later step. */
 export async function mayBeNamed(attempt: Attempt, { fileId, ufsPath }: Commit): Promise<boolean> {
   const file = attempt.view.inode(fileId);
-  // Only buckets name a file in several steps.
-  if (file?.kind !== "file" || !(attempt.mayBeDone || isBucket(attempt))) return false;
-  return hasAnyOf(attempt, [queuedVersionOf(file)], ufsPath).catch(() => true);
+  if (file?.kind !== "file") return false;
+  try {
+    const isEqual = await hasAnyOf(attempt, [queuedVersionOf(file)], ufsPath);
+    return isEqual && !(await hasAnyOf(attempt, file.replaces, ufsPath));
+  } catch (error) {
+    return !isFinal(error) || error.status === "PERMISSION_DENIED";
+  }
+}
+
+/**
+ * The fingerprint by which the copy of a failed persist may later be replaced or deleted; "" if an
+ * external file could have it too.
+ */
+export function identityOf(view: NamespaceView, { fileId, ufsPath }: Commit): string {
+  return hasDigests(ufsPath) ? "" : (view.inode(fileId)?.ufsFingerprint ?? "");
 }

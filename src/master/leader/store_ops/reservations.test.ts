@@ -153,6 +153,24 @@ for (const [name, [change, after]] of Object.entries(CHANGES).filter(([one]) => 
     assert.deepEqual(await tree(next), after);
   });
 
+test("the rename and delete of a mount outlast an outage of ten minutes", async () => {
+  const master = await setUp();
+  const { fileSystem, ufs, storeChanges, world } = master;
+  const backMs = world.clock.wallMs() + 600_000;
+  ufs.before = (call) => {
+    if (/^(rename|remove)/.test(call) && world.clock.wallMs() < backMs)
+      throw new RockpoolError("UNAVAILABLE", "It is away");
+  };
+  const call = { ...root, held: new AbortController() }; // as for `waitsForStore`
+  const changed = Promise.all([
+    fileSystem.rename(call, at("/d/f"), at("/d/f.bak"), OVER),
+    fileSystem.remove(call, at("/d/g"), REMOVE),
+  ]);
+  await until(() => storeChanges.list().length === 2);
+  await ended(world, changed);
+  assert.deepEqual(await tree(master), ["/d", "/d/cached", "/d/f.bak"]);
+});
+
 test("a rename whose reply is lost stays reserved while the store denies lookups", async () => {
   const master = await setUp();
   const { ufs, storeChanges, world } = master;

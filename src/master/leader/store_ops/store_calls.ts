@@ -11,12 +11,13 @@ import { currentAction } from "../../commands/replay/old_actions.ts";
 import { versionsInStore } from "../../model/inode.ts";
 import { type ActionOf, type IntentRow, type StoreAction, ufsPathsOf } from "../../model/intent.ts";
 import { inodeAt } from "../../model/store_paths.ts";
+import { hasDigests } from "../../model/stored_times.ts";
 import { failAsLeader } from "../leader_error.ts";
 import { LINE_MAX } from "../sync/ufs_facts.ts";
 import { CopiedFiles } from "./copied_files.ts";
 import { deleteFrom, lossesBelow } from "./deletes.ts";
 import { move } from "./moves.ts";
-import { commitFile, mayBeNamed } from "./persisted_file.ts";
+import { commitFile, identityOf, mayBeNamed } from "./persisted_file.ts";
 import { publishStaged } from "./staged_file.ts";
 import {
   type Attempt,
@@ -69,11 +70,15 @@ export async function execute(
     if (!isRefusal(refusal, action)) throw refusal;
     // A denied lookup says nothing about what an earlier attempt has done.
     if (attempt.isInDoubt === true && !hasLooked && refusal.status === "PERMISSION_DENIED")
-      throw new RockpoolError("UNAVAILABLE", refusal.message, refusal.remedy, { cause: refusal });
+      throw inDoubt(refusal);
     const isConflict = refusal.status === "ALREADY_EXISTS" || refusal.reason === "EXTERNAL_CHANGE";
     const conflict = !isConflict ? null : mayBeDone ? "uncertain" : "stale";
-    if (action.kind === "commitFile" && !isConflict && (await mayBeNamed(attempt, action)))
-      return { refusal, conflict, ufsFingerprint: view.inode(action.fileId)?.ufsFingerprint ?? "" };
+    // Only buckets name a file in several steps.
+    const mayBePartial = !isConflict && (mayBeDone || (hasLooked && isBucket(attempt)));
+    if (action.kind === "commitFile" && mayBePartial && (await mayBeNamed(attempt, action))) {
+      if (hasDigests(action.ufsPath)) throw inDoubt(refusal);
+      return { refusal, conflict, ufsFingerprint: identityOf(view, action) };
+    }
     if (intent.held !== undefined && (action.kind === "remove" || action.kind === "removeKnown")) {
       const tree = inodeAt(view, action.ufsPath);
       const path = pathWithinStore(action.ufsPath);
@@ -85,6 +90,10 @@ export async function execute(
     }
     return { refusal, conflict, ufsFingerprint: "" };
   }
+}
+
+function inDoubt(refusal: RockpoolError): RockpoolError {
+  return new RockpoolError("UNAVAILABLE", refusal.message, refusal.remedy, { cause: refusal });
 }
 
 /** @returns the new fingerprint of a file, if any */

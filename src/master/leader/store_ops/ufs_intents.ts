@@ -28,6 +28,7 @@ import type { LeaderParts } from "../leader_parts.ts";
 import { LeadershipSignal } from "../leadership_signal.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { SYSTEM } from "../proposer.ts";
+import { identityOf } from "./persisted_file.ts";
 import { type Attempt, GIVEN_UP } from "./store_attempt.ts";
 import { execute, type StoreOutcome } from "./store_calls.ts";
 
@@ -426,8 +427,8 @@ export class UfsIntents {
     const mayDrop = pending.isGivenUp && (action.kind !== "move" || pending.isWithdrawable);
     const refusal = isFinal(failure) ? failure : mayDrop ? GIVEN_UP : null;
     if (refusal !== null) {
-      const file = action.kind === "commitFile" ? state.view.inode(action.fileId) : null;
-      this.#end(pending, { refusal, conflict: null, ufsFingerprint: file?.ufsFingerprint ?? "" });
+      const ufsFingerprint = action.kind === "commitFile" ? identityOf(state.view, action) : "";
+      this.#end(pending, { refusal, conflict: null, ufsFingerprint });
       return;
     }
     const message = messageOf(failure);
