@@ -89,13 +89,18 @@ export class Auditor {
     this.#leased = [...new Set(paths.flatMap((path) => aliasesOf(round, path)))];
   }
 
-  /** An eviction by TTL waits for writers, whose leases outlast a scenario. */
+  /** An eviction by TTL waits for writers and persists. It must not strike in a later round. */
   async #cancelBlockedEvictions(): Promise<void> {
-    for (const { path, ttlMs, ttlAction } of await this.#list("NEVER"))
+    const files = await this.#list("NEVER");
+    const unfinished = files.filter(
+      (file) => !file.isCompleted || file.persistence === "TO_BE_PERSISTED",
+    );
+    const blockers = [...this.#leased, ...unfinished.map(({ path }) => path)];
+    for (const { path, ttlMs, ttlAction } of files)
       if (
         ttlMs >= 0 &&
         ttlAction === "DELETE_ALLUXIO" &&
-        this.#leased.some((one) => isWithin(one, path))
+        blockers.some((one) => isWithin(one, path))
       )
         await this.#files.setAttribute(path, { ttlMs: -1 });
   }
@@ -133,11 +138,9 @@ export class Auditor {
     );
     const isBlocked = ({ nodeId }: FileStatus) =>
       load === "ALWAYS" && failing.some((file) => file.nodeId === nodeId);
-    const isOpen = (path: string) =>
-      files.some((file) => isWithin(file.path, path) && !file.isCompleted);
-    const busy = files
-      .filter((file) => !isOpen(file.path) && !isBlocked(file))
-      .find((file) => isExpiring(file) || this.#persistenceOf(file) === "TO_BE_PERSISTED");
+    const isQueued = (file: FileStatus) =>
+      file.isCompleted && this.#persistenceOf(file) === "TO_BE_PERSISTED";
+    const busy = files.find((file) => !isBlocked(file) && (isExpiring(file) || isQueued(file)));
     return busy && JSON.stringify({ path: busy.path, ttlMs: busy.ttlMs, unpersisted });
   }
 
