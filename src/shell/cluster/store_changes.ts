@@ -117,6 +117,7 @@ export const COMMANDS: CommandTable = {
     summary: "Drops changes that under stores refused or have not made yet.",
     left:
       "the change no longer exists, or its under store has yet to show how far it got; " +
-      "see `fsadmin report changes`, and unmount a store that is gone for good",
+      "see `fsadmin report changes`. A second drop releases a rename even if its files are split " +
+      "between both names: then sync their directories with `fs ls -f -R`",
   }),
 };

@@ -338,7 +338,7 @@ export const MANUALS: Readonly<Record<string, Manual>> = {
   },
   "fsadmin dropChanges": {
     description: [
-      "A waiting change is attempted once more, and then releases its paths, which stay as they were. A rename that may have reached the store is completed or undone as soon as that responds. If the store is gone for good, unmount it afterwards.",
+      "A waiting change is attempted once more, and then releases its paths, which stay as they were. A rename that may have reached the store is completed or undone as soon as that responds. A second drop releases it regardless, and can leave files under either name.",
     ],
     examples: [["fsadmin dropChanges 17", "drops the change with this number in the report"]],
     seeAlso: ["fsadmin report", "fsadmin retryChanges"],

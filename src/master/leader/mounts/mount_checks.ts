@@ -104,8 +104,6 @@ export class Mounter {
     await begin();
     checkSuperuser(call.principal);
     const command = { kind: "unmount", path } as const;
-    const mount = path === "/" ? null : state.view.mounts().at(path);
-    if (mount !== null) this.#parts.intents.abandon(mount.mountId);
     // Below a read-only mount, no other removal gives a file up.
     const isGivenUp = removal?.isUnchecked === true && state.view.mounts().at(path)?.isReadOnly;
     if (removal === null) await this.#changeKept(call, command);

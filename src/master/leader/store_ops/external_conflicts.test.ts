@@ -277,7 +277,23 @@ test("a dropped rename that its store has made is not hidden by the file that it
   assert.equal((await fileSystem.getStatus(root, at("/to"), STATUS)).lengthBytes, 6);
 });
 
-test("a store that never returns can be unmounted once its rename is dropped", async () => {
+test("a second drop releases a rename in doubt, and a sync shows where its files are", async () => {
+  const master = createMaster();
+  const { fileSystem, world, ufs } = master;
+  master.put("d/f");
+  await tree(master);
+  loseAfterRename(ufs);
+  const failed = assert.rejects(fileSystem.rename(root, at("/d"), at("/e"), TO_FREE));
+  await until(() => master.storeChanges.list().length > 0);
+  assert.equal(await ended(world, dropFailing(master)), 1);
+  assert.equal(await ended(world, dropFailing(master)), 0);
+  await ended(world, failed);
+  ufs.before = () => {};
+  const synced = await list(master, "/", { isRecursive: true, loadMetadata: "always" });
+  assert.deepEqual(synced, ["/e", "/e/f"]);
+});
+
+test("a store that never returns can be unmounted once its rename is dropped twice", async () => {
   const master = createMaster();
   const { fileSystem, storeChanges, world } = master;
   const ufsUri = newFolder();
@@ -295,6 +311,9 @@ test("a store that never returns can be unmounted once its rename is dropped", a
   await until(() => storeChanges.list().length > 0);
   await rejects(ended(world, fileSystem.unmount(root, at("/m"))), "UNAVAILABLE");
   await ended(world, Promise.all([dropFailing(master), failed]));
+  await assert.rejects(ended(world, fileSystem.unmount(root, at("/m"))), /The store is away/);
+  assert.equal(storeChanges.pendingCount, 1);
+  assert.equal(await ended(world, dropFailing(master)), 0);
   await ended(world, fileSystem.unmount(root, at("/m")));
   assert.equal(storeChanges.pendingCount, 0);
 });

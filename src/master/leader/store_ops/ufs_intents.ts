@@ -69,7 +69,8 @@ type Pending = {
   /** Error of the last attempt. */
   failure: string | null;
   retry: Timer | null;
-  isGivenUp: boolean;
+  /** How often an administrator has dropped it. */
+  drops: number;
   mayBeDone: boolean;
   /** It holds a command, and no request that changes the store has been sent for it. */
   isWithdrawable: boolean;
@@ -297,22 +298,16 @@ export class UfsIntents {
 
   /**
    * Counts a failing intent as refused unless its next attempt succeeds. A rename that may have
-   * reached the store ends only once that shows where the files are (moves.ts).
+   * reached the store ends only once that shows where the files are (moves.ts), or when it is
+   * dropped again.
    * @returns false if it is done
    */
   giveUp(id: number): boolean {
     const pending = this.#pending.get(id);
     if (pending === undefined) return false;
-    pending.isGivenUp = true;
+    pending.drops += 1;
     this.hurry(id);
     return true;
-  }
-
-  /** Ends the dropped renames of a store that is being unmounted, whatever became of them. */
-  abandon(mountId: number): void {
-    for (const pending of this.#stores.get(mountId) ?? [])
-      if (pending.isGivenUp && pending.outcome === null)
-        this.#end(pending, { refusal: GIVEN_UP, conflict: null, ufsFingerprint: "" });
   }
 
   /** Called in the turn in which their entry was applied. */
@@ -339,7 +334,7 @@ export class UfsIntents {
       attempts: 0,
       failure: null,
       retry: null,
-      isGivenUp: false,
+      drops: 0,
       mayBeDone,
       isWithdrawable: row.held !== undefined && !mayBeDone,
     };
@@ -415,7 +410,7 @@ export class UfsIntents {
       isInDoubt: row.held !== undefined && !pending.isWithdrawable,
       isByUser: row.held?.isExpiry === false,
       isExpiry: row.held?.isExpiry === true,
-      isDropped: pending.isGivenUp,
+      isDropped: pending.drops > 0,
       inlineOf,
     };
     return execute(attempt, { ...row, id }, (command) => proposer.propose(SYSTEM, command));
@@ -424,7 +419,8 @@ export class UfsIntents {
   #failed(pending: Pending, failure: unknown): void {
     const { state, world, onEvent } = this.#parts;
     const { id, action } = pending;
-    const mayDrop = pending.isGivenUp && (action.kind !== "move" || pending.isWithdrawable);
+    const mayBeMoved = action.kind === "move" && !pending.isWithdrawable;
+    const mayDrop = pending.drops >= (mayBeMoved ? 2 : 1);
     const refusal = isFinal(failure) ? failure : mayDrop ? GIVEN_UP : null;
     if (refusal !== null) {
       const ufsFingerprint = action.kind === "commitFile" ? identityOf(state.view, action) : "";
