@@ -289,6 +289,15 @@ test("a new leader that undoes a rename deletes only the copies that it has crea
   }
 });
 
+test("a rename replaces its copy of an unmarked object that another cluster has rewritten", async () => {
+  meet("to/d", "busy");
+  await assert.rejects(rename(), { status: "UNAVAILABLE" });
+  s3.onAsk = () => {};
+  s3.objects.set("from/a", { bytes: Buffer.from("newer"), maker: "other" });
+  await rename();
+  assert.deepEqual(s3.texts, { ...MOVED, "to/a": "newer" });
+});
+
 test("a new leader that may not look at a half moved directory does not give its rename up", async (t) => {
   const attempt = (isFirst: boolean) =>
     new S3UnderFileSystem("/", s3.options).rename("/from", "/to", { kind: "directory", isFirst });

@@ -397,7 +397,7 @@ export class S3DirectoryRename {
     const { etag, formerEtags, lengthBytes } = copy;
     const original = await this.#bucket.head(key);
     const isAsOriginal = () => original !== null && this.#hasSameBytes(copy, original, key);
-    if (lacksMarkOf(copy, original)) return false;
+    if (etag === original?.etag && lacksMarkOf(copy, original)) return false;
     if (etag === "") return isAsOriginal();
     const versions = [etag, ...formerEtags].map((one) => ({ key, etag: one, lengthBytes }));
     if (versions.some((one) => this.#copied.has(one))) return true;
