@@ -173,7 +173,14 @@ export const PLANTED_BUGS = [
     file: "src/master/commands/under_store_facts.ts",
     find: "editor.view.rules() >= 1 ? { ufsFingerprint } : {}",
     replace: "{}",
-    also: [{ file: "src/ufs/s3/s3_move.ts", find: "if (isHidden &&", replace: "if (false &&" }],
+    also: [
+      { file: "src/ufs/s3/s3_move.ts", find: "if (isHidden &&", replace: "if (false &&" },
+      {
+        file: "src/master/leader/store_ops/store_calls.ts",
+        find: "if (hasDigests(action.ufsPath)) throw inDoubt(refusal);",
+        replace: "",
+      },
+    ],
   },
   {
     name: "copyWithoutNoteUnrecognized",
