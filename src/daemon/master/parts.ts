@@ -51,7 +51,6 @@ import { MasterRestore } from "./restore.ts";
 const ORPHAN_GRACE_MS = 30_000;
 const PERSIST_CONCURRENCY = 64;
 const PERSIST_PER_WORKER = 8;
-const PERSIST_SMALL_PER_SLOT = 4;
 const COPY_PER_WORKER = 4;
 const COPY_CONCURRENCY = 64;
 export type MasterParts = {
@@ -96,7 +95,6 @@ function createPersists(
     options: {
       concurrencyMax: PERSIST_CONCURRENCY,
       perWorkerMax: PERSIST_PER_WORKER,
-      smallFilesPerSlot: PERSIST_SMALL_PER_SLOT,
       get pollMs() {
         return live.get(MasterKeys.persistenceSchedulerInterval);
       },

@@ -159,16 +159,3 @@ test("cacheBlock() sends a worker with the block and its location in the under s
   assert.deepEqual([ufsPath, mountId, offsetInFile, blockSize], ["/ufs/f", 3n, 100, 23]);
   assert.deepEqual([bare?.sourceHost, bare?.openUfsBlockOptions?.ufsPath], [undefined, undefined]);
 });
-
-for (const [message, status] of [
-  ["Cannot persist file 7: 32 files are being persisted", "UNAVAILABLE"],
-  ["Cannot write /ufs/f: ENOSPC", "RESOURCE_EXHAUSTED"],
-] as const)
-  test(`an older worker's "${message}" counts as ${status}`, async () => {
-    const { client, address } = await startWorker(() => {
-      throw new RockpoolError("RESOURCE_EXHAUSTED", message);
-    });
-    await assert.rejects(client.persistFile(address, TASK, new AbortController().signal), {
-      status,
-    });
-  });

@@ -6,7 +6,6 @@
  * @module
  */
 
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
@@ -43,16 +42,6 @@ function hostOf({ host, containerHost }: WorkerNetAddress): string {
   return containerHost === "" ? host : containerHost;
 }
 
-/** Workers of 46ce0a8 refuse a 33rd file with the status of a full store. */
-function retryIfBusy(error: unknown): never {
-  if (
-    isRockpoolError(error, "RESOURCE_EXHAUSTED") &&
-    error.message.endsWith(" are being persisted")
-  )
-    throw new RockpoolError("UNAVAILABLE", error.message, error.remedy, { cause: error });
-  throw error;
-}
-
 export class WorkerControlClient implements WorkerControl, CopyControl {
   readonly #auth: Credentials;
   /** Connections by address, least recently used first. */
@@ -81,7 +70,7 @@ export class WorkerControlClient implements WorkerControl, CopyControl {
     const { methods } = WorkerControlService;
     const answer = await this.#call(worker, ({ channel }) =>
       channel.unary(methods.PersistFile, request, { deadlineMs, signal }),
-    ).catch(retryIfBusy);
+    );
     return { lengthBytes: answer.length, ufsFingerprint: answer.ufsFingerprint ?? "" };
   }
 

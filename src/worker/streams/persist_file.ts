@@ -20,7 +20,7 @@ import type { Mounts } from "./mounts.ts";
  * Files of a mount persisted at a time. Each holds a buffer of up to 1 MiB. The master's scheduler
  * asks for fewer.
  */
-const RUNNING_MAX = 64;
+const RUNNING_MAX = 32;
 /** Files that are answered together share the journal entries and syncs that name them. */
 const LINGER_MS = 25;
 const MODE_DEFAULT = 0o644;

@@ -150,9 +150,7 @@ class Scene {
   readonly events: PersistEvent[] = [];
   readonly scheduler: PersistScheduler;
 
-  constructor(
-    limits: { concurrencyMax?: number; perWorkerMax?: number; smallFilesPerSlot?: number } = {},
-  ) {
+  constructor(limits: { concurrencyMax?: number; perWorkerMax?: number } = {}) {
     this.scheduler = new PersistScheduler({
       queue: this.queue,
       blocks: this.blocks,
@@ -567,12 +565,4 @@ test("the queue is told of a file that was removed after its worker did not answ
   scene.queue.tasks.clear();
   await scene.time.pass(3 * POLL_MS);
   assert.deepEqual(gone, [task.fileId]);
-});
-
-test("small files share a slot, and a large one takes a whole", () => {
-  const scene = new Scene({ perWorkerMax: 2, smallFilesPerSlot: 4 });
-  const tasks = [2000, 1, 1, 1, 1, 1].map((blockCount, at) => scene.add(at + 1, blockCount));
-  scene.blocks.hold("w-a", ...tasks);
-  scene.scheduler.start();
-  assert.equal(scene.control.calls.length, 1 + 4);
 });

@@ -118,14 +118,10 @@ export type PersistSchedulerOptions = {
    */
   readonly concurrencyMax: number;
   readonly perWorkerMax: number;
-  /** So many small files take one slot. Default: 1. */
-  readonly smallFilesPerSlot?: number;
   /** How often the queue is read when nothing else triggers it. */
   readonly pollMs: number;
 };
 
-/** Files up to this length cost round trips and syncs rather than bandwidth. */
-const SMALL_BYTES_MAX = 128 * 1024;
 const RETRY = { minMs: 1000, maxMs: 3_600_000 };
 /** Files examined in one scan; limits how long the event loop is blocked. */
 const SCAN_MAX = 1024;
@@ -150,7 +146,6 @@ const NOT_RENAMED = new RockpoolError(
 type Running = {
   readonly workerId: WorkerId;
   readonly mountId: bigint;
-  readonly slots: number;
   readonly startedMs: number;
   readonly abort: AbortController;
   /** Whether the worker has not answered yet. */
@@ -297,7 +292,7 @@ export class PersistScheduler {
         continue;
       }
       const state = this.#stateOf(task.mountId);
-      if (free[state] > 0) free[state] -= this.#start(task, live);
+      if (free[state] > 0 && this.#start(task, live)) free[state] -= 1;
     }
     return failed;
   }
@@ -347,7 +342,7 @@ export class PersistScheduler {
       if (!this.#isDue(fileId) || free[state] <= 0) continue;
       left -= READ_COST;
       const task = read();
-      if (task !== null) free[state] -= this.#start(task, live);
+      if (task !== null && this.#start(task, live)) free[state] -= 1;
     }
     return true;
   }
@@ -360,7 +355,7 @@ export class PersistScheduler {
     const { concurrencyMax, perWorkerMax } = this.#parts.options;
     const max = Math.min(concurrencyMax, perWorkerMax * live.size);
     const free = { there: max, away: max };
-    for (const { mountId, slots } of this.#running.values()) free[this.#stateOf(mountId)] -= slots;
+    for (const { mountId } of this.#running.values()) free[this.#stateOf(mountId)] -= 1;
     return free;
   }
 
@@ -432,16 +427,14 @@ export class PersistScheduler {
     return retry === undefined || retry.dueMs <= this.#parts.world.clock.monotonicMs();
   }
 
-  /** @returns the slots that it takes; 0 when no worker can write the file now */
-  #start(task: PersistTask, live: ReadonlyMap<WorkerId, WorkerNetAddress>): number {
+  /** @returns false when no worker can write the file now */
+  #start(task: PersistTask, live: ReadonlyMap<WorkerId, WorkerNetAddress>): boolean {
     const workerId = this.#pickWorker(task, live);
     const address = workerId === null ? undefined : live.get(workerId);
-    if (workerId === null || address === undefined) return 0;
-    const { smallFilesPerSlot = 1 } = this.#parts.options;
+    if (workerId === null || address === undefined) return false;
     const running: Running = {
       workerId,
       mountId: task.mountId,
-      slots: lengthOf(task) <= SMALL_BYTES_MAX ? 1 / smallFilesPerSlot : 1,
       startedMs: this.#parts.world.clock.monotonicMs(),
       abort: new AbortController(),
       isWriting: true,
@@ -449,7 +442,7 @@ export class PersistScheduler {
     this.#running.set(task.fileId, running);
     // Rejects only on a bug, which must end the process.
     void this.#run(task, address, running, this.#leadership.signal);
-    return running.slots;
+    return true;
   }
 
   /** How many bytes of a file each live worker has; null when no worker has one of its blocks. */
@@ -488,12 +481,12 @@ export class PersistScheduler {
     return best === null ? null : best.id;
   }
 
-  /** Slots that each worker uses for stores in this state. */
+  /** Files that each worker writes to stores in this state. */
   #takenSlots(state: keyof FreeSlots): ReadonlyMap<WorkerId, number> {
     const taken = new Map<WorkerId, number>();
-    for (const { workerId, mountId, isWriting, slots } of this.#running.values())
+    for (const { workerId, mountId, isWriting } of this.#running.values())
       if (isWriting && this.#stateOf(mountId) === state)
-        taken.set(workerId, (taken.get(workerId) ?? 0) + slots);
+        taken.set(workerId, (taken.get(workerId) ?? 0) + 1);
     return taken;
   }
 
@@ -588,13 +581,10 @@ export function mayBeAway(error: unknown): boolean {
   return isRockpoolError(error, "UNAVAILABLE") || isRockpoolError(error, "DEADLINE_EXCEEDED");
 }
 
-function lengthOf({ content, blocks }: PersistTask): number {
-  return content?.length ?? blocks.reduce((sum, block) => sum + block.lengthBytes, 0);
-}
-
 /** Prevents a truncated file from replacing the whole one in the under store. */
 function checkLength(task: PersistTask, lengthBytes: number): void {
-  const expected = lengthOf(task);
+  const expected =
+    task.content?.length ?? task.blocks.reduce((sum, block) => sum + block.lengthBytes, 0);
   if (lengthBytes === expected) return;
   throw new RockpoolError(
     "DATA_LOSS",
