@@ -3,7 +3,7 @@
  * TypeScript, and with itself on another Node. All run at once and take turns. Prints the tables of
  * docs/performance.md. Needs JDK 17, Maven and FUSE.
  *
- * `node scripts/bench.mjs hot_paths [--node=PATH] [--warm-up=360] [--rounds=3] [--size=1]
+ * `node scripts/bench.mjs hot_paths [--node=PATH] [--warm-up=360] [--rounds=5] [--size=1]
  * [--beside=alluxio,release,js,readers] [--only=metadata,io,client,s3,mount]`. The warm-up is Alluxio's, in
  * seconds; each other system gets an eighth of it. `size` scales the work of a round.
  * @module
@@ -26,7 +26,7 @@ import {
 
 const RELEASE = "46ce0a8";
 const OURS = "this build";
-const ROUNDS = numberFlag("rounds", 3);
+const ROUNDS = numberFlag("rounds", 5);
 const WARM_UP_MS = 1000 * numberFlag("warm-up", 360);
 const beside = textFlag("beside", "alluxio,release,js").split(",");
 const parts = textFlag("only", "metadata,io,client,s3,mount").split(",");
@@ -132,7 +132,7 @@ async function compareSmallFiles(rockpools: readonly Rockpool[]): Promise<void> 
     for (const system of rockpools) {
       if (at > 0 && system.name !== OURS && system.name !== RELEASE) continue;
       const write = await system.open[way]();
-      await writeSmallFiles(system, write, sized(2 * count), concurrency, folders);
+      await writeSmallFiles(system, write, sized(4 * count), concurrency, folders);
       writers.push({ write, ...system });
     }
     const labels = {
