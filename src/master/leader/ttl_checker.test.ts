@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdirSync, symlinkSync } from "node:fs";
+import { readdirSync, symlinkSync, utimesSync } from "node:fs";
 import { test } from "node:test";
 import { type BlockId, ROOT_INODE_ID } from "../../common/ids.ts";
 import { LIST_BATCH } from "../../common/limits.ts";
@@ -553,6 +553,9 @@ test("a time to live takes symbolic links, and leaves the files behind them", as
   const fixture = createMaster();
   const { put, root: folder, fileSystem } = fixture;
   for (const path of ["data/inner/kept", "scratch/own"]) put(path);
+  // The older file expires first, and its directory waits for a round after that.
+  const earlier = new Date(Date.now() - 1000);
+  utimesSync(`${folder}/scratch/own`, earlier, earlier);
   symlinkSync("../data", `${folder}/scratch/input`);
   symlinkSync("../data/inner/kept", `${folder}/scratch/file`);
   symlinkSync("data", `${folder}/current`);
@@ -564,6 +567,7 @@ test("a time to live takes symbolic links, and leaves the files behind them", as
     assert.equal((await fileSystem.getStatus(root, at(path), STATUS)).ttlMs, -1, path);
   fixture.world.pass(Math.max(0, Date.now() - fixture.world.clock.wallMs()));
   await pass(fixture, 2 * HOUR_MS);
+  await pass(fixture, 2000);
   assert.deepEqual(readdirSync(folder), ["data"]);
   assert.deepEqual(readdirSync(`${folder}/data/inner`), ["kept"]);
 });
