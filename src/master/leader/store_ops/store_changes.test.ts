@@ -175,6 +175,22 @@ for (const isSettledByNext of [false, true])
     await assert.rejects(rename(leader.takeOver()), reason);
   });
 
+test("a rename that is dropped during an attempt does not wait for its backoff", async () => {
+  const { put, ufs, ...master } = createMaster();
+  put("from");
+  await list(master, "/");
+  let dropped: Promise<readonly number[]> | undefined;
+  ufs.rename = async (_from, _to, options) => {
+    await options?.confirm?.();
+    const ids = master.state.view.intents(0, 1).map(({ id }) => id);
+    dropped ??= master.storeChanges.settle(ids, false);
+    throw new RockpoolError("UNAVAILABLE", "The store says no");
+  };
+  const renamed = master.fileSystem.rename(root, at("/from"), at("/to"), { isOverwrite: false });
+  await assert.rejects(renamed, /administrator dropped/);
+  assert.deepEqual(await dropped, []);
+});
+
 test("a rename succeeds if the store makes it after refusing its new directory", async () => {
   const { ufs, put, root: folder, ...fixture } = createMaster();
   const { fileSystem, state } = fixture;

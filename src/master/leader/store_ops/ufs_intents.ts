@@ -371,7 +371,7 @@ export class UfsIntents {
   /** Never rejects. */
   async #run(pending: Pending, isNew: boolean): Promise<void> {
     const { signal } = this.#leadership;
-    const { mountId, action } = pending;
+    const { mountId, action, drops } = pending;
     pending.state = "running";
     this.#running.set(mountId, (this.#running.get(mountId) ?? 0) + 1);
     const attempt = () => this.#attempt(pending, isNew).catch((failure: unknown) => ({ failure }));
@@ -383,6 +383,8 @@ export class UfsIntents {
       if ("failure" in result) this.#failed(pending, result.failure);
       else this.#end(pending, result);
     }
+    // Only an attempt that knows of a drop can settle it.
+    if (pending.drops > drops) this.hurry(pending.id);
     this.#pump();
   }
 
