@@ -3,6 +3,7 @@
  * @module
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { startOfRunning } from "../../world/folder_lock.ts";
 
 function fieldOf(path: string, name: string): string | null {
   try {
@@ -40,7 +41,7 @@ export function writesFile(pid: number, inode: number): boolean {
 export function startOfMove(pid: number): string | null {
   try {
     if (readFileSync(`/proc/${pid}/comm`, "latin1") !== "mv\n") return null;
-    return readFileSync(`/proc/${pid}/stat`, "latin1").split(" ")[21] ?? null;
+    return startOfRunning(readFileSync(`/proc/${pid}/stat`, "latin1"));
   } catch {
     return null;
   }

@@ -11,7 +11,7 @@ import * as fs from "node:fs";
 import * as fsp from "node:fs/promises";
 import { freemem, totalmem } from "node:os";
 import { dirname } from "node:path";
-import { codeOf, isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
+import { codeOf, ignoring, messageOf, RockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { GroupSync } from "../../world/shared_calls.ts";
 
@@ -128,10 +128,7 @@ export function diskError(error: unknown, action: string, path: string): Rockpoo
 }
 
 /** For `catch`: null for an error of a `Disk`; throws all others. */
-export function unlessOfDisk(error: unknown): null {
-  if (!isRockpoolError(error)) throw error;
-  return null;
-}
+export const unlessOfDisk = ignoring();
 
 function readOnce(fd: number, into: Uint8Array, at: number, position: number): Promise<number> {
   return new Promise((resolve, reject) => {
