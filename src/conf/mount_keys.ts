@@ -30,6 +30,10 @@ export const MountKeys = {
     scope: "CLIENT",
     doc: "Other hosts see an open file that grows slowly after this time; with O_APPEND, after a second",
   }),
+  followsRewrites: keySpec("rockpool.mount.follow.rewrites", BOOLEAN, "false", {
+    scope: "CLIENT",
+    doc: "The commit interval also applies to a file that is being rewritten, as by `program > log`. Its old version is then replaced before the close",
+  }),
   sessionTimeout: keySpec("rockpool.mount.session.timeout", DURATION, "30s", {
     scope: "CLIENT",
     doc: "A mount that the leader has not heard from for this time loses its file locks; from 3s to 1h",

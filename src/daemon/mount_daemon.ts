@@ -132,6 +132,7 @@ class MountDaemon implements Daemon {
         dropPages: (node) => device.dropPages(node),
       },
       commitIntervalMs: Math.min(configuration.get(MountKeys.commitInterval), TIMER_MS_MAX),
+      followsRewrites: configuration.get(MountKeys.followsRewrites),
       validMs: configuration.get(MountKeys.metadataTime),
       session: {
         label: `${hostname()}:${folder}`,

@@ -59,6 +59,8 @@ export type MountParts = {
   readonly validMs: number;
   /** Other hosts see a slowly growing file after this time; default: 5 s. */
   readonly commitIntervalMs?: number;
+  /** That also holds for a file that is being rewritten; default: no. */
+  readonly followsRewrites?: boolean;
   readonly session: { readonly label: string; readonly timeoutMs: number };
   readonly onEvent: (event: MountEvent) => void;
 };
@@ -98,7 +100,7 @@ export class MountedFiles {
     const external = new ExternalWrites(view);
     this.#view = view;
     this.#files = new OpenFiles(
-      { view, spool, kernel, commitIntervalMs },
+      { view, spool, kernel, commitIntervalMs, followsRewrites: parts.followsRewrites === true },
       external,
       (path, error) => onEvent({ kind: "writeLost", path, error }),
     );

@@ -34,6 +34,8 @@ export type OpenFileParts = {
   readonly kernel: KernelCache;
   /** Other hosts see a slowly growing file after this time. */
   readonly commitIntervalMs: number;
+  /** The interval also applies to rewrites, which then replace the old bytes before their close. */
+  readonly followsRewrites: boolean;
   /** A commit has failed, and its changes are dropped. */
   readonly onLost: (file: OpenFile, error: FuseError, wasWhole: boolean) => void;
 };
@@ -264,14 +266,21 @@ export class OpenFile implements OpenVersion {
     });
   }
 
+  /** A timer may only add bytes to a file. It never replaces the old version by a partial one. */
+  #mayBeFollowed(draft: Draft): boolean {
+    if (draft.isNew) return true;
+    const isRewrite = draft.isWhole && this.status.lengthBytes > 0;
+    return draft.isSequential && (!isRewrite || this.#parts.followsRewrites);
+  }
+
   /** Shows a log to other hosts. A file that grows fast, or is large, waits for its close. */
   #commitLater(draft: Draft): void {
-    if (this.#timer !== undefined || !(draft.isSequential || draft.isNew)) return;
+    if (this.#timer !== undefined || !this.#mayBeFollowed(draft)) return;
     const beforeBytes = this.lengthBytes;
     const commit = async () => {
       if (this.#draft !== draft) return;
       this.#timer = undefined;
-      if (!draft.isSequential && !draft.isNew) return;
+      if (!this.#mayBeFollowed(draft)) return;
       if (draft.isWhole && !draft.isAppendOnly) {
         if (this.lengthBytes > SPOOLED_BYTES_MAX) return;
         if (this.lengthBytes - beforeBytes > MEMORY_BYTES_MAX) return this.#commitLater(draft);
