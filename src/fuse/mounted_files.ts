@@ -162,6 +162,8 @@ export class MountedFiles {
       case "write":
         await files.write(operation);
         return countAnswer(unique, operation.data.length);
+      case "allocate":
+        return void (await files.allocate(operation));
       case "flush":
         return void (await files.flush(operation, request.pid));
       case "fsync":

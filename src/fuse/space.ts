@@ -1,6 +1,6 @@
 /**
- * The figures of `df`: the under store of the mounted directory if it tells its size, otherwise the
- * workers; and the quota that leaves the least space, if there is less.
+ * The figures of `df`: those of the mounted directory's under store, or of the quota that leaves
+ * the least space, if that is less. The cache limits only files that are never persisted.
  * @module
  */
 import type { FileSystem } from "../client/file_system.ts";
@@ -10,6 +10,8 @@ import type { Identity } from "./host/identities.ts";
 import type { Statistics } from "./kernel/answer.ts";
 
 const STATISTICS_MS = 5000;
+/** Shown for a store without a size, such as a bucket: 1 PiB. */
+const UNLIMITED_BYTES = 2 ** 50;
 
 export class Space {
   readonly #cluster: Cluster;
@@ -63,9 +65,10 @@ export class Space {
         freeBytes: ufsFreeBytes < 0 ? unusedBytes : ufsFreeBytes,
       };
     }
-    const workers = await files.workers();
-    const capacityBytes = workers.reduce((sum, worker) => sum + worker.capacityBytes, 0);
-    // Copies are evicted when room is needed.
+    const isCacheOnly = (await files.writeTypeAt(this.#path)) === "MUST_CACHE";
+    const capacityBytes = isCacheOnly
+      ? (await files.workers()).reduce((sum, worker) => sum + worker.capacityBytes, 0)
+      : UNLIMITED_BYTES;
     return { capacityBytes, freeBytes: capacityBytes, unusedBytes: capacityBytes };
   }
 }

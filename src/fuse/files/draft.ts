@@ -16,6 +16,7 @@ import type { FileStatus } from "../../client/file_status.ts";
 import type { EditOptions, FileSystem } from "../../client/file_system.ts";
 import type { HeldClient } from "../../client/user_clients.ts";
 import { hasReason, isRockpoolError } from "../../common/errors.ts";
+import { invariant } from "../../common/invariant.ts";
 import { instantOf } from "../../common/posix.ts";
 import type { Identity } from "../host/identities.ts";
 import { FuseError } from "../kernel/errno.ts";
@@ -109,6 +110,7 @@ export class Draft {
   }
 
   async beginStream(): Promise<void> {
+    invariant(this.isSequential && this.stream === null, "a stream begins once, and in sequence");
     this.#upload ??= await this.#stage();
     await this.#upload.fill(this.buffer, NO_BASE);
     await this.buffer.close();

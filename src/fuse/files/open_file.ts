@@ -8,6 +8,7 @@
 import { type FileStatus, storesInUfs } from "../../client/file_status.ts";
 import type { HeldClient } from "../../client/user_clients.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { invariant } from "../../common/invariant.ts";
 import { NAME_BYTES_MAX } from "../../common/limits.ts";
 import { childOf, nameOf, type Path, parentOf } from "../../common/path.ts";
 import type { Instant } from "../../common/posix.ts";
@@ -266,6 +267,13 @@ export class OpenFile implements OpenVersion {
     });
   }
 
+  /** Extends the file with zeros. Unlike a truncation, that cuts off nothing that others append. */
+  allocate(opener: Opener, endBytes: number): Promise<void> {
+    return this.inTurn(async () => {
+      if (endBytes > this.lengthBytes) await this.#write(opener, endBytes - 1, Buffer.of(0), false);
+    });
+  }
+
   /** A timer may only add bytes to a file. It never replaces the old version by a partial one. */
   #mayBeFollowed(draft: Draft): boolean {
     if (draft.isNew) return true;
@@ -302,6 +310,7 @@ export class OpenFile implements OpenVersion {
   async #commit({ isEarly = false } = {}): Promise<void> {
     const draft = this.#draft;
     if (draft === null || this.isRemoved) return;
+    invariant(this.#turnCount > 0, "a commit holds the file's lock");
     const { node } = this;
     const { view } = this.#parts;
     const defers = isEarly && (await this.#isWriteThrough(draft.author));

@@ -5,11 +5,12 @@
 import type { FileStatus } from "../../client/file_status.ts";
 import { AS_KNOWN } from "../../client/options.ts";
 import { isRockpoolError } from "../../common/errors.ts";
+import { invariant } from "../../common/invariant.ts";
 import { SETGID, SETUID } from "../../common/posix.ts";
 import { isSameProcess, writesFile } from "../host/processes.ts";
 import type { Entry } from "../kernel/answer.ts";
 import { answering, FuseError } from "../kernel/errno.ts";
-import { OPEN_FLAG, OPEN_MODE } from "../kernel/protocol.ts";
+import { ALLOCATE_KEEP_SIZE, OPEN_FLAG, OPEN_MODE } from "../kernel/protocol.ts";
 import type { OperationOf } from "../kernel/request.ts";
 import { type Actor, childPath } from "../names/addressing.ts";
 import { type ExternalWrites, SYNCED } from "../names/external_writes.ts";
@@ -309,6 +310,18 @@ export class OpenFiles {
     }
   }
 
+  /** The cluster reserves no space, so only the length changes. */
+  async allocate({ handle: number, endBytes, mode }: OperationOf<"allocate">): Promise<void> {
+    const handle = this.get(number);
+    reportFailure(handle);
+    if (mode === ALLOCATE_KEEP_SIZE) return;
+    // Programs do without after this error, and a file beyond the spool's size can be streamed.
+    if (mode !== 0 || endBytes - handle.file.lengthBytes > this.#parts.spool.limitBytes)
+      throw new FuseError("EOPNOTSUPP");
+    handle.change = "written";
+    await handle.file.allocate(handle, endBytes).finally(() => reportFailure(handle));
+  }
+
   /**
    * The kernel flushes at each close of any copy of a descriptor. A shell closes one before its
    * command writes, and each child closes those that it has inherited. Neither commits, as long as
@@ -372,8 +385,10 @@ export class OpenFiles {
   }
 
   async #leave(node: Node): Promise<void> {
+    invariant(node.openCount > 0, "a file is closed as often as it is opened");
     node.openCount -= 1;
     if (node.openCount > 0) return;
+    invariant(this.#handlesOf(node).length === 0, "a closed file has no handles");
     const file = this.#byNode.get(node)?.file;
     this.#byNode.delete(node);
     node.open = null;

@@ -4,6 +4,7 @@
  * @module
  */
 import type { Patch } from "../../client/file_system.ts";
+import { invariant } from "../../common/invariant.ts";
 import { Scratch, type Spool } from "./scratch.ts";
 
 const PAGE_BYTES = 64 * 1024;
@@ -96,6 +97,11 @@ export class WriteBuffer {
         range,
       );
     this.#ranges.splice(from, to - from, merged);
+    const [before, after] = [this.#ranges[from - 1], this.#ranges[from + 1]];
+    invariant(
+      (before?.end ?? -1) < merged.start && merged.end < (after?.start ?? Infinity),
+      "written ranges are sorted and apart",
+    );
     this.#lengthMinBytes = Math.max(this.#lengthMinBytes, range.end);
   }
 

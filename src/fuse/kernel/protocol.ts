@@ -45,9 +45,13 @@ export const OPCODE = {
   INTERRUPT: 36,
   DESTROY: 38,
   BATCH_FORGET: 42,
+  FALLOCATE: 43,
   READDIRPLUS: 44,
   RENAME2: 45,
 } as const;
+
+/** The mode of FALLOCATE that leaves the length as it is. */
+export const ALLOCATE_KEEP_SIZE = 1;
 
 /** Abilities that both sides of a connection agree on in INIT. */
 export const INIT_FLAG = {

@@ -91,6 +91,12 @@ export type Operation =
       /** Pages that programs have changed through mappings. */
       readonly isMapped: boolean;
     }
+  | {
+      readonly kind: "allocate";
+      readonly handle: number;
+      readonly endBytes: number;
+      readonly mode: number;
+    }
   | { readonly kind: "flush"; readonly handle: number; readonly lockOwner: bigint }
   | { readonly kind: "testLock"; readonly handle: number; readonly lock: LockRange }
   | {
@@ -287,6 +293,10 @@ function operationOf(opcode: number, node: number, body: Buffer): Operation {
       const isMapped = (body.readUInt32LE(20) & WRITE_FLAG.CACHE) !== 0;
       const [handle, offsetBytes] = [u64(body, 0), u64(body, 8)];
       return { kind: "write", handle, offsetBytes, data, isAppended, isMapped };
+    }
+    case OPCODE.FALLOCATE: {
+      const endBytes = u64(body, 8) + u64(body, 16);
+      return { kind: "allocate", handle: u64(body, 0), endBytes, mode: body.readUInt32LE(24) };
     }
     case OPCODE.FLUSH:
       return { kind: "flush", handle: u64(body, 0), lockOwner: body.readBigInt64LE(16) };

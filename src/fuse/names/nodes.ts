@@ -7,6 +7,7 @@
  */
 import type { FileStatus } from "../../client/file_status.ts";
 import { containerIdOf, type InodeId, isFileId } from "../../common/ids.ts";
+import { invariant } from "../../common/invariant.ts";
 import { childOf, type Path, ROOT_PATH } from "../../common/path.ts";
 import type { FileType, Instant } from "../../common/posix.ts";
 import { FuseError } from "../kernel/errno.ts";
@@ -118,6 +119,7 @@ export class Nodes {
     // By another inode number, `tail -F` notices that its descriptor is left behind.
     const inode = inodeOf(known === undefined ? status.nodeId : status.id);
     const node = new Node(++this.#lastId, inode, status);
+    invariant(!this.#byId.has(node.id), "a node's number is not reused");
     this.#byId.set(node.id, node);
     this.#byNodeId.set(node.nodeId, node);
     return node;
@@ -174,6 +176,7 @@ export class Nodes {
     if (node === undefined || node === this.root) return;
     node.lookups -= count;
     if (node.lookups > 0 || node.openCount > 0) return;
+    invariant(node.open === null, "an open node is not forgotten");
     this.#byId.delete(id);
     if (this.#byNodeId.get(node.nodeId) === node) this.#byNodeId.delete(node.nodeId);
     this.#unname(node);
