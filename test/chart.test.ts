@@ -2,17 +2,22 @@
 import assert from "node:assert/strict";
 import { execFile, spawnSync } from "node:child_process";
 import { once } from "node:events";
+import { cp, mkdtemp, rm } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { devNull } from "node:os";
-import { resolve } from "node:path";
+import { devNull, tmpdir } from "node:os";
+import { join, resolve } from "node:path";
 import { describe, type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 
 const skip = spawnSync("helm", ["version"]).status === 0 ? false : "the program helm is missing";
 
-async function render(values: object, ...flags: readonly string[]): Promise<string> {
-  const words = ["template", "rockpool", "deploy/helm/rockpool", "--values", "-", ...flags];
+const CHART = "deploy/helm/rockpool";
+
+const render = (values: object, ...flags: readonly string[]) => renderAt(CHART, values, flags);
+
+async function renderAt(chart: string, values: object, flags: readonly string[] = []) {
+  const words = ["template", "rockpool", chart, "--values", "-", ...flags];
   const env = { PATH: process.env["PATH"], HOME: resolve("dist/tests/helm"), KUBECONFIG: devNull };
   const run = promisify(execFile)("helm", words, { env });
   run.child.stdin?.end(JSON.stringify({ underStore: "s3://bucket/", ...values }));
@@ -63,6 +68,16 @@ async function installed(t: TestContext, volumeSize: string): Promise<readonly s
 }
 
 describe("the Helm chart", { skip }, () => {
+  for (const release of ["46ce0a8", "14cedc8"])
+    test(`--reuse-values of ${release} gives the same objects as a new installation`, async (t) => {
+      const chart = await mkdtemp(join(tmpdir(), "rockpool-chart-"));
+      t.after(() => rm(chart, { recursive: true }));
+      await cp(CHART, chart, { recursive: true });
+      await cp(`test/fixtures/chart/values-${release}.yaml`, join(chart, "values.yaml"));
+      for (const values of [{}, { s3: { enabled: true, keysSecretName: "keys" } }])
+        assert.equal(await renderAt(chart, values), await render(values));
+    });
+
   test("a folder as under store needs a volume", async () => {
     const underStore = "/srv/under";
     await assert.rejects(render({ underStore }), /on no shared volume/);

@@ -1,3 +1,4 @@
+{{- include "rockpool.defaults" . -}}
 {{- $name := printf "%s-master" (include "rockpool.name" .) }}
 # Names of the single masters. They find each other before they are ready.
 apiVersion: v1

@@ -1,3 +1,4 @@
+{{- include "rockpool.defaults" . -}}
 {{- if .Values.s3.enabled }}
 {{- if not (or .Values.s3.keysSecretName (hasKey .Values.properties "rockpool.s3.anonymous.user")) }}
 {{- fail "Nobody could use the S3 API. Set s3.keysSecretName to a secret whose entry s3-keys is the file of `rockpool s3 key add`" }}

@@ -1,3 +1,4 @@
+{{- include "rockpool.defaults" . -}}
 {{- $store := get .Values.properties "alluxio.master.mount.table.root.ufs" | default .Values.underStore | trimPrefix "file://" }}
 {{- $isShared := or (contains "://" $store) .Values.underVolume }}
 {{- range .Values.extraVolumeMounts }}

@@ -1,3 +1,4 @@
+{{- include "rockpool.defaults" . -}}
 {{- $name := printf "%s-worker" (include "rockpool.name" .) }}
 {{- $keysSecret := and .Values.s3.enabled .Values.s3.keysSecretName }}
 {{- if not (has .Values.workers.medium (list "disk" "memory")) }}
