@@ -16,7 +16,8 @@ type State = Pick<MasterState, "view" | "store">;
 
 type Pages = AsyncGenerator<readonly FileInode[]>;
 
-function filesOf(view: NamespaceView, rows: readonly { readonly fileId: InodeId }[]): FileInode[] {
+/** Those files that are complete and not yet persisted. */
+export function filesOf(view: NamespaceView, rows: readonly { readonly fileId: InodeId }[]): FileInode[] {
   return rows.flatMap(({ fileId }) => {
     const file = view.inodeInPassing(view.currentId(fileId));
     const isPending = file?.kind === "file" && file.isCompleted && file.persistence !== "PERSISTED";
@@ -42,7 +43,7 @@ export async function* queuedFiles({ view }: State, pause: () => Promise<void>):
   }
 }
 
-async function* pendingFiles(state: State, pause: () => Promise<void>, withQueued = true): Pages {
+export async function* pendingFiles(state: State, pause: () => Promise<void>, withQueued = true): Pages {
   yield* delayedFiles(state, pause);
   if (withQueued) yield* queuedFiles(state, pause);
 }

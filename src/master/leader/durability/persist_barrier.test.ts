@@ -8,7 +8,7 @@ import type { BlockMaster } from "../../model/api.ts";
 import { at, CREATE_FILE, STATUS, until } from "../../namespace/master_fixture.ts";
 import { COMPLETE, createMaster, REMOVE, rejects, root, writeAsync } from "../ufs_fixture.ts";
 import { PersistScheduler, type WorkerControl } from "./persist_scheduler.ts";
-import { datasetOf, successorsOf } from "./successors.ts";
+import { treeOf, successorsOf } from "./successors.ts";
 
 const OLD = at("/db/t/data/day=1/old");
 const NEW = at("/db/t/data/day=2/new");
@@ -59,18 +59,33 @@ function setUp() {
 
 const forever = () => new Promise<void>(() => {});
 
-test("a dataset begins two directories above a path, without partitions", () => {
-  assert.equal(datasetOf(at("/db/t/data/y=1/m=2/f")), "/db/t");
-  assert.equal(datasetOf(at("/db/t/metadata/f")), "/db/t");
-  for (const path of ["/d/f", "/d/k=v/f", "/d/e/f"]) assert.equal(datasetOf(at(path)), "/d");
-  for (const path of ["/f", "/k=v/f"]) assert.equal(datasetOf(at(path)), "/");
+test("the tree of a path is its directory, without partitions", () => {
+  assert.equal(treeOf(at("/db/t/data/y=1/m=2/f")), "/db/t/data");
+  assert.equal(treeOf(at("/home/bob/f")), "/home/bob");
+  for (const path of ["/f", "/k=v/f"]) assert.equal(treeOf(at(path)), "/");
+});
+
+test("outside its tree, a delete waits only for its own client's files, unless they are stuck", async () => {
+  for (const isStuck of [false, true]) {
+    const { fileSystem, blockNamespace, write, worker, isStored } = setUp();
+    const [call, own] = [{ ...root, client: { leftMs: null } }, at("/db/t/metadata/v2")];
+    await write("/db/t/metadata/of another client");
+    await fileSystem.createFile(call, own, { ...CREATE_FILE, isRecursive: true });
+    await blockNamespace.commitBlock(await fileSystem.newBlockId(call, own), 1);
+    await fileSystem.completeFile(call, own, { ...COMPLETE, isAsyncPersist: true });
+    worker.before = async () => {
+      if (isStuck || worker.asked.at(-1) !== own) throw new RockpoolError("INVALID_ARGUMENT", "Bad");
+    };
+    await fileSystem.remove(call, OLD, REMOVE);
+    assert.deepEqual([worker.asked[0], isStored(own), isStored(OLD)], [own, !isStuck, false]);
+  }
 });
 
 for (const path of [OLD, "/db/t/data/day=1"])
   test(`${path} stays in the store until the files that replace it are there`, async () => {
     const { write, remove, sync, worker, isStored } = setUp();
     await sync(OLD);
-    const written = [NEW, "/db/t/metadata/v2"];
+    const written = [NEW, "/db/t/data/_log/v2"];
     for (const one of written) await write(one);
     const hadOld: boolean[] = [];
     worker.before = async () => void hadOld.push(isStored(OLD));
@@ -79,7 +94,7 @@ for (const path of [OLD, "/db/t/data/day=1"])
     assert.deepEqual([OLD, ...written].map(isStored), [false, true, true]);
   });
 
-test("a delete waits for no other dataset, no older file, and nothing that it removes", async () => {
+test("a delete waits for no other tree, no older file, and nothing that it removes", async () => {
   const { write, remove, sync, worker, put } = setUp();
   await sync(OLD);
   for (const path of ["/db/u/data/f", "/db/u/data/cached", NEW]) await write(path);
@@ -161,15 +176,15 @@ for (const isAsyncPersist of [true, false])
       assert.equal(isStored(NEW), isAsyncPersist);
     });
 
-test("the search for successors does not read all of another dataset's backlog", async () => {
+test("the search for successors does not read all of another tree's backlog", async () => {
   const { write, sync, state } = setUp();
   await sync(OLD);
   for (let i = 0; i < 4 * LIST_BATCH; i++) await write(`/other/${i}`);
   await write(NEW);
   let pages = 0;
-  const found = await successorsOf(state, OLD, async () => void pages++);
+  const found = await successorsOf(state, OLD, async () => void pages++, async () => []);
   assert.deepEqual(
-    found.map((id) => state.view.pathOf(id)),
+    found.inTree.map((id) => state.view.pathOf(id)),
     [NEW],
   );
   assert.equal(pages, 2);

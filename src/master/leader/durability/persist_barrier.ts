@@ -7,6 +7,7 @@
  * @module
  */
 import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
+import { ClientWrites } from "./client_writes.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import type { Path } from "../../../common/path.ts";
 import type { Call } from "../../model/api.ts";
@@ -27,10 +28,12 @@ const ATTEMPTS_MAX = 3;
 type Parts = LeaderParts & { readonly queue: Pick<JournaledPersistQueue, "scheduler"> };
 
 export class PersistBarrier {
+  readonly writes: ClientWrites;
   readonly #parts: Parts;
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.writes = new ClientWrites(parts);
   }
 
   /**
@@ -61,11 +64,16 @@ export class PersistBarrier {
     throw errorOf(failed, `Cannot persist ${path}`, remedy);
   }
 
-  /** Waits for the successors of a path that is about to be deleted. Throws like `forFile`. */
+  /**
+   * Waits for the successors of a path that is about to be deleted. Throws like `forFile` for one
+   * in the path's own tree. A file that is stuck elsewhere blocks no delete.
+   */
   async beforeDelete(call: Call, path: Path): Promise<void> {
     const { state, queue, pause } = this.#parts;
     if (queue.scheduler === null) return;
-    const failed = await this.#persist(call, await successorsOf(state, path, pause));
+    const successors = await successorsOf(state, path, pause, () => this.writes.pendingOf(call));
+    await this.#persistUnlessStuck(call, successors.elsewhere);
+    const failed = await this.#persist(call, successors.inTree);
     // Only deletes can make space in a full store.
     if (failed === null || isFull(failed.error)) return;
     const successor = state.view.pathOf(failed.fileId);
@@ -74,6 +82,19 @@ export class PersistBarrier {
       `Cannot remove ${path} before the newer file ${successor} is persisted`,
       `Remove ${successor} first, or skip this check with \`rockpool fs rm -U\``,
     );
+  }
+
+  async #persistUnlessStuck(call: Call, fileIds: readonly InodeId[]): Promise<void> {
+    for (let start = 0; start < fileIds.length; start += WINDOW) {
+      const left = new Set(fileIds.slice(start, start + WINDOW));
+      for (;;) {
+        const failed = await this.#persist(call, [...left]);
+        if (failed === null) break;
+        // The delete could not reach an unavailable store either, so its retry must wait again.
+        if (!mayBeAway(failed.error)) this.writes.forget(call, failed.fileId);
+        left.delete(failed.fileId);
+      }
+    }
   }
 
   /** @returns null when each file is persisted or removed */

@@ -3,12 +3,12 @@
  *
  * A compaction writes new files and then deletes old ones, and nothing tells the masters that both
  * belong together. Ordering a delete after all earlier writes would make it wait for the backlog of
- * the whole cluster. So a *successor* is a complete file that is to be persisted, is not older than
- * the deleted data, and lies in the same dataset.
+ * the whole cluster. So: **a delete is ordered after the newer files in its own directory tree, and
+ * after those that its own client has written to that store.**
  * @module
  */
 import type { InodeId } from "../../../common/ids.ts";
-import { isWithin, nameOf, type Path, parentOf } from "../../../common/path.ts";
+import { ROOT_PATH, isWithin, nameOf, type Path, parentOf } from "../../../common/path.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import { type Inode, isStored } from "../../model/inode.ts";
 import { subtree } from "../../model/listing.ts";
@@ -19,36 +19,47 @@ import { delayedFiles, queuedFiles } from "./pending_persists.ts";
 type State = Pick<MasterState, "view" | "store">;
 type Pause = () => Promise<void>;
 
-/**
- * The directory two levels above a path; partitions (`key=value`) do not count. It spans `data/`
- * and `metadata/` of an Iceberg table, Hive's `base_N/` and `delta_N/`, and Git's `objects/`.
- * It never leaves a top-level directory, so a stuck file blocks no delete in another S3 bucket.
- */
-export function datasetOf(path: Path): Path {
+export type Successors = {
+  readonly inTree: readonly InodeId[];
+  /** Files of the deleting client outside that tree. */
+  readonly elsewhere: readonly InodeId[];
+};
+
+const NONE: Successors = { inTree: [], elsewhere: [] };
+
+/** The directory of a path. Partitions (`key=value`) count as part of their table's directory. */
+export function treeOf(path: Path): Path {
   let directory = parentOf(path);
   while (directory !== "/" && nameOf(directory).includes("=")) directory = parentOf(directory);
-  return directory === "/" || parentOf(directory) === "/" ? directory : parentOf(directory);
+  return directory;
 }
 
-export async function successorsOf(state: State, path: Path, pause: Pause): Promise<InodeId[]> {
+/** @param ownFiles gives the pending files of the deleting client */
+export async function successorsOf(
+  state: State,
+  path: Path,
+  pause: Pause,
+  ownFiles: () => Promise<readonly Inode[]>,
+): Promise<Successors> {
   const { view, store } = state;
-  if (view.persistRows(null, 1).length === 0 && !hasPersistWaits(store)) return [];
+  if (view.persistRows(null, 1).length === 0 && !hasPersistWaits(store)) return NONE;
   const sinceMs = await oldestStoredMs(state, path, pause);
-  if (sinceMs === Infinity) return [];
+  if (sinceMs === Infinity) return NONE;
   const mounts = view.mounts();
   const { mount } = mounts.resolve(path);
-  const dataset = datasetOf(path);
+  const tree = treeOf(path);
   // A handover renames the stored file to another of its names, which saves the copy.
   const ownNames = otherPathsOf(view, path);
-  const isSuccessor = ({ id, modifiedMs }: Inode) => {
+  const isSuccessor = ({ id, modifiedMs }: Inode, top: Path) => {
     const at = modifiedMs < sinceMs ? null : view.pathOf(id);
-    if (at === null || !isWithin(dataset, at) || isWithin(path, at)) return false;
+    if (at === null || !isWithin(top, at) || isWithin(path, at)) return false;
     return !ownNames.includes(at) && mounts.resolve(at).mount.mountId === mount.mountId;
   };
-  const found = new Set<InodeId>();
-  for await (const files of candidates(state, dataset, pause))
-    for (const file of files) if (isSuccessor(file)) found.add(file.id);
-  return [...found];
+  const inTree = new Set<InodeId>();
+  for await (const files of candidates(state, tree, pause))
+    for (const file of files) if (isSuccessor(file, tree)) inTree.add(file.id);
+  const own = (await ownFiles()).filter((file) => !inTree.has(file.id) && isSuccessor(file, ROOT_PATH));
+  return { inTree: [...inTree], elsewhere: own.map(({ id }) => id) };
 }
 
 /** When the oldest stored file at or below a path was created; Infinity when there is none. */
@@ -64,16 +75,16 @@ async function oldestStoredMs({ view }: State, path: Path, pause: Pause): Promis
 }
 
 /**
- * Yields a superset of the dataset's pending files, some of them twice. The queue and the dataset
+ * Yields a superset of the tree's pending files, some of them twice. The queue and the tree
  * each contain all queued ones and either can be huge, so both are read in step until one ends.
  */
 async function* candidates(
   state: State,
-  dataset: Path,
+  top: Path,
   pause: Pause,
 ): AsyncGenerator<readonly Inode[]> {
   yield* delayedFiles(state, pause);
-  const tree = subtree({ view: state.view, pause }, dataset);
+  const tree = subtree({ view: state.view, pause }, top);
   for await (const files of queuedFiles(state, pause)) {
     yield files;
     const next = await tree.next();

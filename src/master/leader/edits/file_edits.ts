@@ -138,6 +138,8 @@ export class FileEdits {
   async commit(call: Call, command: CommandOf<"commitEdit">): Promise<FileInfo | null> {
     await this.#parts.change(call, command);
     this.#queue.end(command);
+    if (this.#file(command.fileId)?.persistence === "TO_BE_PERSISTED")
+      this.#parts.barrier.writes.add(call, command.fileId);
     return this.#infoOf(call, command.fileId);
   }
 

@@ -233,11 +233,9 @@ export class FileWrites {
     if (renewal !== null) renewal.staged = receipt?.staged ?? null;
     try {
       const now = openFileOf(state.view, lease.fileId)?.path ?? path;
-      const { value } = await this.#publish(
-        call,
-        lease,
-        publishCommand(lease, now, options, receipt),
-      );
+      const command = publishCommand(lease, now, options, receipt);
+      const { value } = await this.#publish(call, lease, command);
+      if (command.persistWaitMs >= 0) this.#parts.barrier.writes.add(call, lease.fileId);
       if (leaseOf(state.view, lease.fileId) === null) leases.published(lease.fileId);
       // A front end has repeated a whole upload whose first attempt had succeeded.
       else if (lease.placement !== "named") await this.#revoke(call, lease, false);
