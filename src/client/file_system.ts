@@ -559,9 +559,11 @@ export class FileSystem {
 
   /**
    * Removes a mount with all metadata and cached blocks below it, but nothing in the under store.
+   * @param options `onWarning` is told of discarded metadata that only the masters had
    */
-  async unmount(path: string, options: CallOptions = {}): Promise<void> {
-    await this.#context.master.unmount(parsePath(path), signalOf(options));
+  async unmount(path: string, options: CallOptions & { readonly onWarning?: (text: string) => void } = {}): Promise<void> {
+    const warning = await this.#context.master.unmount(parsePath(path), signalOf(options));
+    if (warning !== undefined) options.onWarning?.(warning);
   }
 
   /** Replaces all options of a mount. */

@@ -521,9 +521,9 @@ export class MasterClient {
     await this.#port.unary(FILES.Mount, { alluxioPath, ufsPath, options: wire }, signal);
   }
 
-  async unmount(alluxioPath: string, signal: Signal): Promise<void> {
+  async unmount(alluxioPath: string, signal: Signal): Promise<string | undefined> {
     const options = { commonOptions: this.#commonOptions() };
-    await this.#port.unary(FILES.Unmount, { alluxioPath, options }, signal);
+    return (await this.#port.unary(FILES.Unmount, { alluxioPath, options }, signal)).warning;
   }
 
   async updateMount(alluxioPath: string, options: MountOptions, signal: Signal): Promise<void> {

@@ -157,6 +157,7 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.sasl.SaslMessage 1050 groups optional string -",
   "field alluxio.grpc.file.MountPointInfo 1000 ufs_free_bytes optional int64 -",
   "field alluxio.grpc.sasl.SaslMessage 1000 formerClientId optional string -",
+  "field alluxio.grpc.file.UnmountPResponse 1000 warning optional string -",
 ]);
 
 describe("our .proto files", { skip: java.kind === "missing" }, () => {

@@ -181,6 +181,7 @@ function createNamespace(
       intentDelayed: "warn",
       restoreInterrupted: "warn",
       listingIncomplete: "warn",
+      metadataDiscarded: "warn",
       syncFailed: "warn",
       ttlExpired: "debug",
       ttlRefused: "warn",

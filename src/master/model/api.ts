@@ -415,7 +415,7 @@ export interface FileSystemMaster {
    * @throws RockpoolError FAILED_PRECONDITION while changes are still being written to the store,
    * or files are only in the cache
    */
-  unmount(call: Call, path: Path): Promise<void>;
+  unmount(call: Call, path: Path): Promise<string | undefined>;
   /** Replaces all options of the mount. */
   updateMount(call: Call, path: Path, options: MountOptions): Promise<void>;
   /** The Alluxio path of a location in an under store. */

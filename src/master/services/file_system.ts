@@ -462,8 +462,7 @@ function mounting(ports: MasterServicePorts) {
     }),
     leaderChange(ports, methods.Unmount, async ({ alluxioPath, options }, context) => {
       const call = await callOf(ports, context, options?.commonOptions);
-      await fileSystem.unmount(call, pathOf(alluxioPath));
-      return {};
+      return { warning: await fileSystem.unmount(call, pathOf(alluxioPath)) };
     }),
     leaderChange(ports, methods.UpdateMount, async ({ alluxioPath, options }, context) => {
       const call = await callOf(ports, context, options?.commonOptions);

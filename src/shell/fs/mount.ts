@@ -141,7 +141,8 @@ const unmount: Command = {
   argumentsMax: 1,
   async run(session, given) {
     const { files, path } = await session.open(given.positional[0] ?? "");
-    await files.unmount(path, { signal: session.console.signal });
+    const onWarning = (text: string) => session.console.err(`Warning: ${visible(text)}\n`);
+    await files.unmount(path, { onWarning, signal: session.console.signal });
     await sayNames(session.console, `Unmounted ${path}`);
     return EXIT_OK;
   },

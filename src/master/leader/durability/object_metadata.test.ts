@@ -55,24 +55,22 @@ for (const path of [at("/b"), at("/b/object")]) {
   });
 }
 
-test("a store with such an object is unmounted only when unchecked", async () => {
-  const { fileSystem, mount, metadata } = await withObject(ENCRYPTED, { isMounted: true });
+test("a store with such an object is evicted only when unchecked", async () => {
+  const { fileSystem, metadata } = await withObject(ENCRYPTED, { isMounted: true });
   const removal = { ...EVICT, unmounts: true };
-  await rejects(fileSystem.unmount(root, at("/b")), "FAILED_PRECONDITION", REFUSAL);
-  await rejects(mount(true), "FAILED_PRECONDITION", REFUSAL);
   await rejects(fileSystem.remove(root, at("/b"), removal), "FAILED_PRECONDITION", REFUSAL);
   assert.equal(await metadata(), ENCRYPTED);
   await fileSystem.remove(root, at("/b"), { ...removal, isUnchecked: true });
   assert.equal((await fileSystem.mountPoints(root)).length, 1);
 });
 
-test("the time that a copy tool attaches prevents no unmount, unlike a key beside it", async () => {
+test("an unmount warns of a key, but not of the time that a copy tool attaches", async () => {
   const unmount = async (meta: object) => {
     const { fileSystem } = await withObject(JSON.stringify({ v: 1, meta }), { isMounted: true });
-    await fileSystem.unmount(root, at("/b"));
+    return fileSystem.unmount(root, at("/b"));
   };
-  await unmount({ mtime: "1700000000.5" });
-  await rejects(unmount({ mtime: "1", "x-amz-key-v2": "a2V5" }), "FAILED_PRECONDITION", REFUSAL);
+  assert.equal(await unmount({ mtime: "1700000000.5" }), undefined);
+  assert.match(`${await unmount({ mtime: "1", "x-amz-key-v2": "a2V5" })}`, /the S3 metadata of/);
 });
 
 test("tags, locks and encodings are kept; digests, types and damaged attributes are not", async () => {

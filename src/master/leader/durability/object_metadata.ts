@@ -66,10 +66,35 @@ export async function checkEvictable(
   pause: () => Promise<void>,
 ): Promise<void> {
   const object = path === "/" ? null : await unevictableWithin(view, path, pause);
-  if (object === null) return;
+  if (object !== null) throw notEvictable(view, path, object);
+}
+
+/**
+ * An unmount is an administrator's explicit wish, so only locks prevent it.
+ * @returns a warning that names the metadata which it discards
+ * @throws RockpoolError FAILED_PRECONDITION
+ */
+export async function unmountWarning(
+  view: NamespaceView,
+  path: Path,
+  pause: () => Promise<void>,
+): Promise<string | undefined> {
+  let first: string | undefined;
+  let count = 0;
+  for await (const batch of subtree({ view, pause }, path))
+    for (const entry of batch) {
+      const what = isStored(entry.inode) ? atStake(view, entry.inode) : null;
+      if (what === "locks") throw notEvictable(view, path, entry.path);
+      if (what !== null && count++ === 0) first = `the ${what} of ${entry.path}`;
+    }
+  const more = count > 1 ? ` and the metadata of ${count - 1} more paths` : "";
+  return first && `Discarded ${first}${more}, which only the masters had`;
+}
+
+function notEvictable(view: NamespaceView, path: Path, object: Path): RockpoolError {
   const flags = view.mounts().isMountPoint(path) ? "-R -m" : "-R";
   const remedy = `Use \`rockpool fs free\` to reclaim space, or discard the metadata with \`rockpool fs rm --alluxioOnly -U ${flags} ${path}\``;
-  throw new RockpoolError(
+  return new RockpoolError(
     "FAILED_PRECONDITION",
     `Cannot evict ${path}: only the masters have the ${atStake(view, lastOf(view.walk(object))) ?? "metadata"} of ${object}. ${remedy}`,
     remedy,

@@ -24,7 +24,7 @@ import { subtree } from "../../model/listing.ts";
 import { modeUnder } from "../../model/mount_table.ts";
 import { checkSuperuser } from "../../model/permissions.ts";
 import type { CallParts } from "../call_parts.ts";
-import { checkEvictable } from "../durability/object_metadata.ts";
+import { unmountWarning, checkEvictable } from "../durability/object_metadata.ts";
 import { checkPersisted } from "../durability/pending_persists.ts";
 import { INTENT_WAIT_MS } from "../store_ops/ufs_intents.ts";
 import { checkNoAlias } from "./mount_aliases.ts";
@@ -99,18 +99,20 @@ export class Mounter {
    * @param removal the removal that unmounts, and gives up files that only the cache has. One from
    * the cluster alone is refused for files on their way to the store.
    */
-  async unmount(call: Call, path: Path, removal: RemoveOptions | null): Promise<void> {
+  async unmount(call: Call, path: Path, removal: RemoveOptions | null): Promise<string | undefined> {
     const { begin, state, pause } = this.#parts;
     await begin();
     checkSuperuser(call.principal);
     const command = { kind: "unmount", path } as const;
     // Below a read-only mount, no other removal gives a file up.
     const isGivenUp = removal?.isUnchecked === true && state.view.mounts().at(path)?.isReadOnly;
-    if (removal === null) await this.#changeKept(call, command);
+    let warning: string | undefined;
+    if (removal === null) warning = await this.#changeKept(call, command);
     else if (removal.isAlluxioOnly && isGivenUp !== true)
       await this.#changeKept(call, command, async () => {
         await checkPersisted(state, path, pause);
         if (removal.isUnchecked !== true) await checkEvictable(state.view, path, pause);
+        return undefined;
       });
     else {
       await this.#whenSettled(path);
@@ -118,6 +120,7 @@ export class Mounter {
     }
     this.#parts.onEvent({ kind: "unmounted", path });
     this.#parts.reclaimer.wake();
+    return warning;
   }
 
   async updateMount(call: Call, path: Path, options: MountOptions): Promise<void> {
@@ -217,25 +220,32 @@ export class Mounter {
   /**
    * Removes or replaces a mount, unless that would lose a file. No file is completed between the
    * check and the change.
+   * @returns the check's warning
    */
   async #changeKept(
     call: Call,
     command: CommandOf<"mount" | "unmount">,
     check = () => this.#checkKeeps(command.path),
-  ): Promise<void> {
+  ): Promise<string | undefined> {
     const { path } = command;
     await this.#whenSettled(path);
+    let message: string | undefined;
     await this.#parts.proposer.hold([path], async () => {
-      await check();
+      message = await check();
       await this.#parts.change(call, command);
     });
+    if (message !== undefined) this.#parts.onEvent({ kind: "metadataDiscarded", path, message });
+    return message;
   }
 
-  /** @throws RockpoolError FAILED_PRECONDITION for a file or metadata that only the cluster has */
-  async #checkKeeps(path: Path): Promise<void> {
+  /**
+   * @returns a warning about metadata that only the masters have
+   * @throws RockpoolError FAILED_PRECONDITION for a locked file, or one that only the cluster has
+   */
+  async #checkKeeps(path: Path): Promise<string | undefined> {
     const { state, pause } = this.#parts;
     const { view } = state;
-    if (path === "/" || !view.mounts().isMountPoint(path)) return;
+    if (path === "/" || !view.mounts().isMountPoint(path)) return undefined;
     for await (const batch of subtree({ view, pause }, path))
       for (const { path: file, inode } of batch)
         if (inode.kind === "file" && inode.isCompleted && inode.persistence === "NOT_PERSISTED")
@@ -244,6 +254,6 @@ export class Mounter {
             `Cannot unmount ${path}: ${file} is not persisted, and would be lost`,
             `Persist it first, with \`rockpool fs persist ${path}\`; \`rockpool fs rm -R -m ${path}\` unmounts and deletes such files`,
           );
-    await checkEvictable(view, path, pause);
+    return unmountWarning(view, path, pause);
   }
 }
