@@ -482,7 +482,11 @@ export class FileSystem {
     path: string,
     options: CallOptions & { readonly isLocal?: boolean } = {},
   ): Promise<LoadOutcome> {
-    const file = await this.#readable(path, options);
+    const file = await this.#readable(path, options).catch((error: unknown) => {
+      // A special file cannot be opened, and has no blocks to load.
+      if (isRockpoolError(error, "FAILED_PRECONDITION")) return this.getStatus(path, options);
+      throw error;
+    });
     return loadFile(this.#context, file, options.isLocal ?? false, signalOf(options));
   }
 

@@ -4,6 +4,7 @@
  */
 
 import { join, relative } from "node:path/posix";
+import { copyLink, lacksContent } from "../client/special_files.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import { STAYS } from "../client/options.ts";
 import { RockpoolError } from "../common/errors.ts";
@@ -47,6 +48,8 @@ export async function copyTree(
         `Cannot copy ${from} onto itself`,
         "Choose another place for the copy",
       );
+    if (source.linkTarget !== null && (await lacksContent(files, source)))
+      return copyLink(files, source.linkTarget, to, isOverwrite);
     const file = await files.openFile(from);
     await writeWhole(files, to, file.chunks({ signal }), { isOverwrite, signal });
     return;

@@ -4,6 +4,7 @@
  * @module
  */
 import { isUtf8 } from "node:buffer";
+import { lacksContent } from "../../client/special_files.ts";
 import { readdir, stat } from "node:fs/promises";
 import { basename, join, normalize } from "node:path";
 import type { FileStatus } from "../../client/file_status.ts";
@@ -44,6 +45,8 @@ export type Entry = {
   readonly access?: Access;
   /** Recognises a local directory under any path. */
   readonly directoryId?: string;
+  /** Set for a symbolic link in a tree of the cluster that leads to no readable file. */
+  readonly linkTarget?: Uint8Array;
 };
 
 const STANDARD_ENTRY: Entry = {
@@ -134,6 +137,13 @@ function entryOfStatus(status: FileStatus): Entry {
   };
 }
 
+async function entryInTree(files: FileSystem, status: FileStatus): Promise<Entry> {
+  const entry = entryOfStatus(status);
+  if (!(await lacksContent(files, status))) return entry;
+  const { linkTarget } = status;
+  return linkTarget === null ? { ...entry, isStream: true } : { ...entry, linkTarget };
+}
+
 /**
  * @returns entries of a directory; null for a file that was removed meanwhile, or a broken link; an
  * error for a name that is not UTF-8, or that cannot be examined
@@ -145,7 +155,7 @@ export async function* childrenOf(
   if (place.kind === "standard") return;
   if (place.kind === "cluster") {
     for await (const status of place.files.listStatus(place.path, { isStrict: true, signal }))
-      yield { name: status.name, entry: entryOfStatus(status) };
+      yield { name: status.name, entry: await entryInTree(place.files, status) };
     return;
   }
   for (const bytes of (await readdir(place.path, "buffer")).sort(Buffer.compare)) {

@@ -11,6 +11,8 @@
  * @module
  */
 import { once } from "node:events";
+import { visible } from "../../common/visible.ts";
+import { copyLink } from "../../client/special_files.ts";
 import { createReadStream } from "node:fs";
 import { dirname } from "node:path";
 import type { Readable, Writable } from "node:stream";
@@ -441,7 +443,19 @@ export class TreeCopy {
     await place.files.createDirectory(place.path, options);
   }
 
+  /** On the local disk, a link from the cluster could send later copies to any directory. */
+  async #copyLink({ from, to }: Job, target: Uint8Array): Promise<void> {
+    this.#progress.clear();
+    if (to.kind !== "cluster") {
+      const text = visible(Buffer.from(target).toString());
+      return this.#console.err(`Skipped ${quoted(from)}: it is a link to "${text}", no file\n`);
+    }
+    await copyLink(to.files, target, to.path, this.#options.isOverwriting);
+    await sayNames(this.#console, `Copied ${shown(from)} to ${shown(to)}`);
+  }
+
   async #copyFile(job: Job): Promise<void> {
+    if (job.entry.linkTarget !== undefined) return this.#copyLink(job, job.entry.linkTarget);
     const target = job.to.kind === "cluster" ? null : await this.#entryOf(job.to);
     // A stream can be read or written only once, so its copy cannot be repeated.
     const isStream = job.entry.isStream || target?.isStream === true;
