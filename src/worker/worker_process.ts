@@ -8,6 +8,7 @@
  */
 
 import { RockpoolError } from "../common/errors.ts";
+import { newReceipts } from "./streams/receipts.ts";
 import { type BlockId, isPartialId } from "../common/ids.ts";
 import { invariant } from "../common/invariant.ts";
 import { CHUNK_BYTES_MAX, SLOT_BYTES } from "../common/limits.ts";
@@ -323,6 +324,7 @@ async function open(
     leaderCalls,
     clock,
     reads,
+    receipts: newReceipts(),
     localWrites: new LocalWrites(timers),
   };
   const holders = new KnownHolders(leaderCalls, world);
@@ -373,7 +375,7 @@ async function open(
     containerHost: address.containerHost ?? "",
     dataPort: address.dataPort ?? 0,
   });
-  server.addService(workerControlTable(persister, standing, { store, peers, place }));
+  server.addService(workerControlTable(persister, standing, { store, peers, place }, shared.receipts));
   const rpcPort = await server.listen(options.bindHost, options.rpcPort);
   address = addressOf(options, rpcPort);
   await readers?.start();

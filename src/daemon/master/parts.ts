@@ -151,6 +151,7 @@ function createNamespace(
   journal: ReplicatedJournal<ApplyResult>,
   state: MasterState,
   late: LateParts,
+  control: WorkerControlClient,
 ): NamespaceServices {
   return createFileSystemMaster({
     journal,
@@ -159,6 +160,10 @@ function createNamespace(
     blocks: {
       locationsOf: (blockId) => late.blocks?.locationsOf(blockId) ?? [],
       blocksRemoved: (blockIds) => late.blocks?.blocksRemoved(blockIds),
+    },
+    findReceipt(fileId) {
+      const workers = late.blocks?.workers().filter(({ isLive }) => isLive) ?? [];
+      return control.findReceipt(workers.map(({ address }) => address), fileId);
     },
     world,
     options: {
@@ -241,7 +246,7 @@ export function createParts(context: DaemonContext, options: PartsOptions): Mast
   const journalTimes = new JournalTimes();
   const journal = openJournal(context, place, state, condition, journalTimes);
   const control = new WorkerControlClient(processCredentials(configuration));
-  const namespace = createNamespace(context, options, journal, state, late);
+  const namespace = createNamespace(context, options, journal, state, late, control);
   const blocks = createBlocks(context, namespace, journal, late);
   late.blocks = blocks;
   const persists = createPersists(context, namespace, blocks, control);

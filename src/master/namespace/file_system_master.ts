@@ -28,7 +28,7 @@ import { UserChanges } from "../leader/store_ops/user_changes.ts";
 import { StorePatience } from "../leader/sync/store_patience.ts";
 import { UfsLoader } from "../leader/sync/ufs_loader.ts";
 import { TtlChecker } from "../leader/ttl_checker.ts";
-import { FileWrites } from "../leader/writes/file_writes.ts";
+import { type FindReceipt, FileWrites } from "../leader/writes/file_writes.ts";
 import { LeaseKeeper } from "../leader/writes/lease_keeper.ts";
 import { makeDirectoryAt } from "../leader/writes/new_paths.ts";
 import type { BlockNamespace, FileSystemMaster } from "../model/api.ts";
@@ -72,6 +72,7 @@ export const FILE_SYSTEM_MASTER_DEFAULTS = {
 
 type Given = "journal" | "state" | "openUfs" | "blocks" | "world" | "onEvent";
 export type FileSystemMasterParts = Pick<LeaderParts, Given> & {
+  readonly findReceipt?: FindReceipt;
   readonly options: Omit<FileSystemMasterOptions, keyof typeof FILE_SYSTEM_MASTER_DEFAULTS> &
     Partial<FileSystemMasterOptions>;
 };
@@ -93,7 +94,7 @@ export type NamespaceServices = {
 
 /** Builds the parts of a leader in layers, each of which gets those below it. */
 export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceServices {
-  const { journal, state, openUfs, world } = given;
+  const { journal, state, openUfs, world, findReceipt } = given;
   const options = { ...FILE_SYSTEM_MASTER_DEFAULTS, ...given.options };
   const { loadedBlockSizeBytes: blockSizeBytes, syncIntervalMs, umask, localHost } = options;
   const leader: LeaderParts = {
@@ -137,7 +138,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
       return result;
     },
   };
-  const fileSystem = fileSystemOf(calls, new FileWrites({ ...calls, leases }));
+  const fileSystem = fileSystemOf(calls, new FileWrites({ ...calls, leases, findReceipt }));
 
   const ttl = new TtlChecker({ ...stores, writers: leases });
   const forgotten = new ForgottenIds(leader);

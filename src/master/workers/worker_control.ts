@@ -7,7 +7,7 @@
  */
 
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
-import type { BlockId } from "../../common/ids.ts";
+import type { BlockId, InodeId } from "../../common/ids.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import { WorkerControl as WorkerControlService } from "../../proto/gen/rockpool_internal.ts";
 import { type Credentials, openChannel, type RpcChannel } from "../../rpc/channel.ts";
@@ -72,6 +72,18 @@ export class WorkerControlClient implements WorkerControl, CopyControl {
       channel.unary(methods.PersistFile, request, { deadlineMs, signal }),
     );
     return { lengthBytes: answer.length, ufsFingerprint: answer.ufsFingerprint ?? "" };
+  }
+
+  /** Asks workers for the receipt of a staged file. @returns "" when none that answers has it */
+  findReceipt(workers: readonly WorkerNetAddress[], fileId: InodeId): Promise<string> {
+    const { GetReceipt } = WorkerControlService.methods;
+    const ask = async (worker: WorkerNetAddress) => {
+      const { receipt } = await this.#call(worker, ({ channel }) =>
+        channel.unary(GetReceipt, { fileId }, { deadlineMs: KEEPALIVE.timeMs }),
+      );
+      return receipt ?? Promise.reject();
+    };
+    return Promise.any(workers.map(ask)).catch(() => "");
   }
 
   /** Makes a call that may take long, and keeps its connection open meanwhile. */

@@ -5,6 +5,7 @@
  */
 
 import { isRockpoolError, messageOf, RockpoolError, STATUS_CODES } from "../../common/errors.ts";
+import { type Receipts } from "./receipts.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { Semaphore } from "../../common/semaphore.ts";
 import {
@@ -188,6 +189,7 @@ export function workerControlTable(
   persister: Persister,
   standing: ServiceState,
   copies: SpareCopyDeps,
+  receipts: Receipts,
 ): ServiceTable {
   return {
     name: WorkerControl.name,
@@ -195,6 +197,7 @@ export function workerControlTable(
     isForMembers: true,
     methods: [
       unary(WorkerControl.methods.PersistFile, (request) => persister.persist(request)),
+      unary(WorkerControl.methods.GetReceipt, ({ fileId }) => ({ receipt: receipts.get(fileId) })),
       unary(WorkerControl.methods.SetStanding, async (request) => {
         await standing.set(request);
         return {};

@@ -18,6 +18,7 @@
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { type Receipts } from "./receipts.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
 import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/block_worker.ts";
@@ -52,6 +53,7 @@ export type WriteDeps = {
   readonly counters: WorkerCounters;
   readonly access: DataAccess;
   readonly localWrites: LocalWrites;
+  readonly receipts: Receipts;
   readonly onEvent: (event: DataEvent) => void;
 };
 

@@ -5,6 +5,7 @@
  * @module
  */
 import { isRockpoolError } from "../../common/errors.ts";
+import { type Receipts } from "./receipts.ts";
 import { markFullStore } from "../../common/full_store.ts";
 import {
   encodeReceipt,
@@ -40,12 +41,13 @@ type Deps = {
   readonly mounts: Mounts;
   readonly leaderCalls: Pick<LeaderCalls, "unary">;
   readonly counters: WorkerCounters;
+  readonly receipts: Receipts;
   readonly store: Pick<BlockStore, "noteWriteThrough">;
 };
 
 export async function openUfsSink(
   { id, createUfsFileOptions: options }: WriteRequestCommand,
-  { mounts, leaderCalls, counters, store }: Deps,
+  { mounts, leaderCalls, counters, receipts, store }: Deps,
   user: string,
 ): Promise<Sink> {
   const { mountId, ufsPath, owner = "", group = "", mode = MODE_DEFAULT } = options ?? {};
@@ -85,6 +87,9 @@ export async function openUfsSink(
       isOver = true;
       const fingerprint = staged.kind === "file" ? staged.fingerprint : "";
       const receipt = name && encodeReceipt({ fileId: name.fileId, lengthBytes, staged });
+      // Only Rockpool's clients send the file's id. The leader finds a staged file by its name.
+      if (name && receipt && id !== name.fileId && staged.kind !== "file")
+        receipts.set(name.fileId, receipt);
       return { offset: lengthBytes, contentHash: receipt ?? fingerprint };
     },
     abort: async () => {

@@ -38,7 +38,10 @@ import { byWriter, unleasedCompletion, unleasedCreation } from "./unleased.ts";
 type Open = CommandOf<"openFile">;
 type Publish = CommandOf<"publishFile">;
 
-type Parts = CallParts & { readonly leases: LeaseKeeper };
+/** Asks the workers for the receipt of a staged file; "" when none has it. */
+export type FindReceipt = (fileId: InodeId) => Promise<string>;
+
+type Parts = CallParts & { readonly leases: LeaseKeeper; readonly findReceipt: FindReceipt | undefined };
 
 /** Thousands of years; the journal takes no larger number than JavaScript keeps exactly. */
 const WAIT_MAX_MS = 2 ** 48;
@@ -220,8 +223,8 @@ export class FileWrites {
   /** @returns the file that this call, or its first attempt, has published */
   async #complete(call: Call, path: Path, options: CompleteFileOptions): Promise<InodeId | null> {
     const { state, leases } = this.#parts;
-    const receipt = decodeReceipt(options.contentHash);
-    const named = call.writtenFileId ?? (receipt?.fileId as InodeId | undefined);
+    const forwarded = decodeReceipt(options.contentHash);
+    const named = call.writtenFileId ?? (forwarded?.fileId as InodeId | undefined);
     const held = this.renew(call, named ?? this.#closedBy(call, path, options));
     if (held === null)
       return this.#completeUnleased(
@@ -230,6 +233,9 @@ export class FileWrites {
         options,
       );
     const { lease, renewal } = held;
+    const receipt = this.#lacksReceipt(lease, options)
+      ? decodeReceipt((await this.#parts.findReceipt?.(lease.fileId)) ?? "")
+      : forwarded;
     if (renewal !== null) renewal.staged = receipt?.staged ?? null;
     try {
       const now = openFileOf(state.view, lease.fileId)?.path ?? path;
@@ -248,6 +254,13 @@ export class FileWrites {
         await this.#revoke(call, lease, true).catch(() => undefined); // else it expires
       throw error;
     }
+  }
+
+  /** Alluxio's clients before 2.9.3 forward none, and only that tells where a staged object is. */
+  #lacksReceipt({ staging }: Lease, { contentHash, ufsLengthBytes }: CompleteFileOptions): boolean {
+    if (staging === null || contentHash !== "" || ufsLengthBytes === null) return false;
+    const { state, ufs } = this.#parts;
+    return !!state.view.mounts().holding(staging.ufsPath) && !!ufs(staging.ufsPath).publish;
   }
 
   /** The file of a path-only client. A retry has none: its path may have a new writer by now. */
