@@ -302,6 +302,7 @@ async function open(
   const store: BlockStore = await BlockStore.open({
     options: checkedStorage(options),
     disk: deps.disk ?? nodeDisk(),
+    overwrittenBy: (blockId) => files.overwrittenBy(blockId),
     ...{ kernels, slots, files: ownFiles, clock, timers, onEvent },
   });
   let address = addressOf(options, options.rpcPort);

@@ -187,6 +187,8 @@ export type LeasedFile = {
   readonly info: FileInfo;
   readonly user: string;
   readonly stagingUfsPath: string | null;
+  /** The blocks of the cache-only file that it overwrites in place, which give way in a full cache. */
+  readonly overwrittenBlockIds: () => readonly BlockId[];
 };
 
 export type CompleteFileOptions = {

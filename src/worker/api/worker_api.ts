@@ -108,6 +108,8 @@ export type BlockStoreEvent =
       readonly path: string;
       readonly reason: string;
     }
+  /** An overwrite in place had no space beside the cache-only version that it replaces. */
+  | { readonly kind: "oldVersionDropped"; readonly blockId: BlockId; readonly count: number }
   | { readonly kind: "blocksEvicted"; readonly blockIds: readonly BlockId[] }
   /** Deleting a removed block's files failed. They stay until the worker starts again. */
   | { readonly kind: "blockCleanupFailed"; readonly blockId: BlockId; readonly message: string }

@@ -93,6 +93,7 @@ export class BlockStore {
     this.#room = new RoomMaker({
       ...{ ...deps, tiers, name: options.tiers.map(({ alias }) => alias).join(", ") },
       moveAway: (bytes, candidates) => this.#mover.makeRoom(bytes, candidates),
+      dropOverwritten: (blockId) => this.#dropOverwritten(blockId),
       unfinished: () => this.#reservations.ids(),
     });
     const onListed = (id: BlockId) => this.#tell("added", id);
@@ -634,6 +635,14 @@ export class BlockStore {
       this.#tiers.quotas.release(directory, lengthBytes);
       await this.#trim(directory);
     }
+    return true;
+  }
+
+  async #dropOverwritten(blockId: BlockId): Promise<boolean> {
+    const blockIds = (await this.#deps.overwrittenBy?.(blockId))?.filter((id) => this.has(id));
+    if (!blockIds?.length) return false;
+    this.#deps.onEvent({ kind: "oldVersionDropped", blockId, count: blockIds.length });
+    await Promise.all(blockIds.map((id) => this.remove(id)));
     return true;
   }
 

@@ -3,6 +3,7 @@
  * @module
  */
 import type { Kernels } from "../../kernels/kernels.ts";
+import { type BlockId } from "../../common/ids.ts";
 import type { SlotPool } from "../../kernels/slot_pool.ts";
 import type { Clock, Timers } from "../../world/ports.ts";
 import type { BlockStoreEvent } from "../api/worker_api.ts";
@@ -69,6 +70,8 @@ export type BlockStoreDeps = {
   readonly kernels: Kernels;
   readonly slots: SlotPool;
   readonly files: FileStatePort;
+  /** See `FileStates`. Left out: no writer displaces a block that may be the only replica. */
+  readonly overwrittenBy?: (blockId: BlockId) => Promise<readonly BlockId[]>;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly onEvent: (event: BlockStoreEvent) => void;

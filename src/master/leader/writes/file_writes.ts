@@ -4,6 +4,8 @@
  */
 
 import { hasReason, isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import { blockIdsOf } from "../../model/file_blocks.ts";
+import { isHardLinked } from "../../model/posix/hard_links.ts";
 import { type BlockId, blockIdOf, containerIdOf, type InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { orNull } from "../../../common/or_null.ts";
@@ -23,7 +25,7 @@ import type {
 } from "../../model/api.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
 import { type DedupeRow, type Inode, isStored } from "../../model/inode.ts";
-import { targetOf } from "../../model/inode_tree.ts";
+import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
 import { hasLeases, type Lease, leaseOf, openFileOf } from "../../model/lease.ts";
 import type { CallParts } from "../call_parts.ts";
 import { SYSTEM } from "../proposer.ts";
@@ -217,6 +219,7 @@ export class FileWrites {
       info: this.#parts.infoOf(open.file, open.path),
       user,
       stagingUfsPath: staging?.ufsPath ?? null,
+      overwrittenBlockIds: () => overwrittenBlocks(this.#parts.state.view, open.lease),
     };
   }
 
@@ -340,6 +343,13 @@ export class FileWrites {
     await change(call, { kind: "revokeLease", fileId, path, keepsRow });
     void leases.discardStaged(lease);
   }
+}
+
+/** Any other version becomes evictable by itself, and a write-through can do without the cache. */
+function overwrittenBlocks(view: NamespaceView, { shadowed, writeType }: Lease): readonly BlockId[] {
+  const old = shadowed && writeType !== "through" ? view.inode(view.currentId(shadowed.id)) : null;
+  const givesWay = old?.kind === "file" && old.persistence === "NOT_PERSISTED" && !isHardLinked(old);
+  return givesWay ? blockIdsOf(old) : [];
 }
 
 /** A worker stages a rewrite as its writer's file, which must not reveal more than the old one. */

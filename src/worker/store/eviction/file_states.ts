@@ -8,7 +8,8 @@
  * every writer waits for masters that are away.
  * @module
  */
-import { isRockpoolError } from "../../../common/errors.ts";
+import { ignoring, isRockpoolError } from "../../../common/errors.ts";
+import { UserRights } from "../../../proto/gen/rockpool_internal.ts";
 import type { BlockId, InodeId } from "../../../common/ids.ts";
 import { fileIdOfBlock } from "../../../common/ids.ts";
 import { isBlockStored, SERIAL_MAX, storedRevisionIn } from "../../../common/revisions.ts";
@@ -98,6 +99,16 @@ export class FileStates implements FileStatePort {
       // A persisted file may have an edit under way.
       return state === "safe" ? "writing" : state;
     });
+  }
+
+  /** The blocks of the old version that a block's writer may displace; none without an answer. */
+  async overwrittenBy(blockId: BlockId): Promise<readonly BlockId[]> {
+    if (this.#clock.monotonicMs() < this.#silentUntilMs) return [];
+    const request = { fileId: fileIdOfBlock(blockId) };
+    const answer = await withTimeLimit(this.#timers, ANSWER_MAX_MS, (signal) =>
+      this.#calls.unary(UserRights.methods.GetOverwritten, request, { signal }),
+    ).catch(ignoring());
+    return (answer?.blockIds ?? []) as readonly BlockId[]; // ids of the master
   }
 
   #stateOf(fileId: InodeId): Promise<Answer> | Answer {

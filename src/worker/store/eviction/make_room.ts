@@ -80,6 +80,11 @@ export type RoomMakerDeps = {
    * room in one of the candidates now.
    */
   readonly moveAway: (bytes: number, candidates: readonly number[]) => Promise<boolean>;
+  /**
+   * The last resort: removes the version that a block's file overwrites in place. Resolves to
+   * whether any of its blocks was here.
+   */
+  readonly dropOverwritten?: (blockId: BlockId) => Promise<boolean>;
   /** Blocks that are being written. */
   readonly unfinished: () => Iterable<BlockId>;
 };
@@ -178,6 +183,8 @@ export class RoomMaker {
             endWait ??= this.#writers.add(wish.blockId, wish.openBytes ?? 0, nowMs);
           const outlook = await this.#outlook(wish, beganMs, isWaiting);
           if (outlook !== "wait") {
+            const isWriter = wish.waitSignal !== undefined && this.#canEverHold(wish);
+            if (isWriter && (await this.#deps.dropOverwritten?.(wish.blockId))) continue;
             refusedMs = nowMs;
             throw noRoom(wish, this.#deps, { nowMs, outlook, isAnswered: search.isAnswered });
           }
