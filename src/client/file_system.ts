@@ -318,7 +318,7 @@ export class FileSystem {
     const { persistWaitMs = defaults.persistWaitMs, mayOverflow = defaults.mayOverflow } = options;
     const writeType = options.writeType ?? defaults.writeType;
     const replicationDurable = options.replicationDurable ?? defaults.replicationDurable;
-    const writing = { writeType, persistWaitMs, mayOverflow, replicationDurable, signal };
+    const writing = { writeType, persistWaitMs, mayOverflow, replicationDurable, isEncrypted: options.isEncrypted, signal };
     const target = parsePath(path);
     const { isRewrite = false, isOverwrite = isRewrite } = options;
     const isStaged = Boolean(

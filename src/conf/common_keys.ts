@@ -97,6 +97,10 @@ export const CommonKeys = {
     scope: "ALL",
     doc: "Check permissions of files and directories",
   }),
+  skipsClosed: keySpec("rockpool.listing.skip.closed", BOOLEAN, "false", {
+    scope: "ALL",
+    doc: "Listings of masters and of the S3 API leave out directories that their user may not list, and invalid names, without an error",
+  }),
   supergroup: keySpec(
     "alluxio.security.authorization.permission.supergroup",
     STRING,

@@ -2,7 +2,7 @@
  * Properties of the S3 API, which workers and the process `proxy` serve.
  * @module
  */
-import { keySpec, LIST, LOCATION, oneOf, PORT, STRING, unsetKeySpec } from "./key_spec.ts";
+import { BOOLEAN, keySpec, LIST, LOCATION, oneOf, PORT, STRING, unsetKeySpec } from "./key_spec.ts";
 
 export const S3Keys = {
   s3Port: unsetKeySpec("rockpool.s3.port", PORT, {
@@ -36,6 +36,10 @@ export const S3Keys = {
   s3Region: unsetKeySpec("rockpool.s3.region", STRING, {
     scope: "ALL",
     doc: "The only region that clients may name; unset: any, and the service calls itself us-east-1",
+  }),
+  s3StrictProtections: keySpec("rockpool.s3.protections.strict", BOOLEAN, "false", {
+    scope: "ALL",
+    doc: "Refuse writes that ask for server-side encryption, grants, or an ACL that the cluster does not enforce; otherwise what is not given is logged",
   }),
   s3WriteType: keySpec(
     "alluxio.proxy.s3.writetype",

@@ -101,11 +101,13 @@ export async function startS3(
     checksPermissions:
       configuration.get(CommonKeys.permissionEnabled) &&
       configuration.get(CommonKeys.authenticationType) !== "NOSASL",
+    isStrict: configuration.get(S3Keys.s3StrictProtections),
+    skipsClosed: configuration.get(CommonKeys.skipsClosed),
     rules: () => ({ region, keyOf: (id) => keys().get(id) ?? null }),
     clients: new UserClients((user) => clientOf(configuration, user, options).get()),
     hashLarge: (names) => hashThread.open(names),
     nowMs: () => world.clock.wallMs(),
-    onEvent: telemetry.listen<S3GatewayEvent>("s3", { s3Request: "debug", s3Failed: "warn" }),
+    onEvent: telemetry.listen<S3GatewayEvent>("s3", { s3Request: "debug", s3HeaderIgnored: "warn", s3Failed: "warn" }),
   });
   const port = await gateway.listen();
   return {

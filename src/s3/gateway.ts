@@ -6,6 +6,7 @@
  * @module
  */
 import { randomBytes } from "node:crypto";
+import { BoundedMap } from "../common/bounded_map.ts";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { TLSSocket } from "node:tls";
 import { quiet } from "../client/context.ts";
@@ -29,7 +30,7 @@ import { KnownLocks } from "./known_locks.ts";
 import { Objects } from "./objects.ts";
 import { handlerOf } from "./operations.ts";
 import { authenticateForm, isFormUpload } from "./post_object.ts";
-import { checkProtections } from "./protection.ts";
+import { ENCRYPTION_HEADER, type ProtectionRules, checkProtections } from "./protection.ts";
 import { receivedBody } from "./received_body.ts";
 import { headersOfBody, parseRequest, type S3Request } from "./request.ts";
 import { SmallObjects } from "./small_objects.ts";
@@ -43,6 +44,7 @@ const KEEP_ALIVE_MS = 60_000;
 const CLEAN_UP_MS = 3000;
 /** How long the rest of a refused body is read, so that its sender sees the reason. */
 const REFUSED_MS = 10_000;
+const WARNINGS_MAX = 1000;
 const DEFAULT_REGION = "us-east-1";
 
 export type S3GatewayEvent =
@@ -53,6 +55,8 @@ export type S3GatewayEvent =
       readonly user: string;
       readonly tookMs: number;
     }
+  /** A write has succeeded without a protection that it asked for. */
+  | { readonly kind: "s3HeaderIgnored"; readonly bucket: string; readonly header: string }
   | { readonly kind: "s3Failed"; readonly operation: string; readonly error: unknown };
 
 export type OtherPages = {
@@ -60,7 +64,7 @@ export type OtherPages = {
   readonly answer: (incoming: IncomingMessage, response: ServerResponse) => Promise<void>;
 };
 
-export type S3GatewayOptions = {
+export type S3GatewayOptions = ProtectionRules & {
   readonly bindHost: string;
   /** 0: any free port. */
   readonly port: number;
@@ -72,8 +76,8 @@ export type S3GatewayOptions = {
   readonly anonymousUser: string | null;
   /** The user who reads the CORS rules of buckets, since they apply before a sender is known. */
   readonly serviceUser: string;
-  /** Whether the cluster enforces file modes. */
-  readonly checksPermissions: boolean;
+  /** Whether listings leave out directories that their user may not list. Default: they fail. */
+  readonly skipsClosed?: boolean;
   readonly rules: () => Omit<SignatureRules, "nowMs">;
   readonly clients: UserClients;
   /** Computes the hashes of large bodies. */
@@ -130,6 +134,7 @@ export class S3Gateway {
   readonly #door: Door | null;
   readonly #serving = new Set<Promise<void>>();
   readonly #smallObjects = new SmallObjects();
+  readonly #warned = new BoundedMap<string, true>(WARNINGS_MAX);
   readonly #knownLocks = new KnownLocks();
   readonly #turns = new Map<string, { readonly lock: Semaphore; users: number }>();
 
@@ -252,14 +257,15 @@ export class S3Gateway {
     this.#options.onEvent({ kind: "s3Request", operation, status, user, tookMs });
   }
 
-  #run(
+  async #run(
     { request, body, accessKey, handler }: Authenticated,
     user: string,
     files: FileSystem,
     signal: AbortSignal,
   ): Promise<S3Reply> {
-    const { nowMs, checksPermissions } = this.#options;
-    checkProtections(request, checksPermissions);
+    const { nowMs, skipsClosed = false } = this.#options;
+    const ignored = checkProtections(request, this.#options);
+    const claimed: Record<string, string> = {};
     const bypass = request.headers.get("x-amz-bypass-governance-retention");
     const objects = new Objects(files, {
       user,
@@ -267,8 +273,14 @@ export class S3Gateway {
       nowMs,
       signal,
       knownLocks: this.#knownLocks,
+      skipsClosed,
+      onEncrypted: (algorithm) => {
+        if (algorithm !== null) claimed[ENCRYPTION_HEADER] = algorithm;
+        if (algorithm === null || algorithm !== (request.headers.get(ENCRYPTION_HEADER) ?? algorithm))
+          this.#warn(request, ENCRYPTION_HEADER);
+      },
     });
-    return handler({
+    const reply = await handler({
       request,
       body,
       bucket: request.bucket ?? "",
@@ -283,6 +295,17 @@ export class S3Gateway {
       inTurn: (key, work) => this.#inTurn(key, work),
       signal,
     });
+    for (const header of ignored) this.#warn(request, header);
+    return ENCRYPTION_HEADER in claimed ? { ...reply, headers: { ...reply.headers, ...claimed } } : reply;
+  }
+
+  /** Once for each bucket and header. */
+  #warn(request: S3Request, header: string): void {
+    const bucket = request.bucket ?? "";
+    const key = `${bucket}/${header}`;
+    if (this.#warned.get(key)) return;
+    this.#warned.set(key, true);
+    this.#options.onEvent({ kind: "s3HeaderIgnored", bucket, header });
   }
 
   /** Errors have these headers, too, so that a web page can read them. */

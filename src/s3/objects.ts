@@ -56,6 +56,7 @@ type Freshness = Pick<StatusOptions, "loadMetadata">;
 export const COMPARED: Freshness = { loadMetadata: "ALWAYS" };
 /** A listing that does not ask the under store, and is seldom read beyond its first entry. */
 const KNOWN: ListPagesOptions = { ...AS_KNOWN, pageEntries: 4 };
+const AS_READER: StatusOptions = { ...AS_KNOWN, accessBits: 4 };
 
 export type StoredObject = Version & {
   readonly key: string;
@@ -123,6 +124,10 @@ export type ObjectsOptions = {
   readonly nowMs: () => number;
   /** Those of the gateway; left out: each write asks the masters. */
   readonly knownLocks?: KnownLocks;
+  /** Whether a directory that the user may not list counts as empty. */
+  readonly skipsClosed?: boolean;
+  /** Told how the store has encrypted an object that asked for it; null: not at all. */
+  readonly onEncrypted?: (algorithm: string | null) => void;
   /** Fires when the client is gone. Its change would then meet what it has written since. */
   readonly signal?: AbortSignal;
 };
@@ -216,7 +221,7 @@ export class Objects {
   async put(
     bucket: string,
     key: string,
-    object: Pick<Publication, "source" | "signal" | "isPrivate"> & {
+    object: Pick<Publication, "source" | "signal" | "isPrivate" | "isEncrypted"> & {
       readonly attributes: NewAttributes;
       readonly condition: WriteCondition;
       /** The object of this key that the new one is made from. No other one is replaced. */
@@ -236,8 +241,10 @@ export class Objects {
         return seen(await this.#matching(bucket, key, condition, original));
       return (await locks) === null ? undefined : this.#unlocked(bucket, key);
     };
+    const { isEncrypted = false } = object;
     try {
-      await publish(this.files, {
+      const { encryption } = await publish(this.files, {
+        isEncrypted,
         source,
         signal,
         path,
@@ -247,6 +254,7 @@ export class Objects {
         isNew: condition.kind === "absent",
         look: async () => [await lookAtKey(), await upload?.()].filter((one) => one !== undefined),
       });
+      if (isEncrypted) this.#options.onEncrypted?.(encryption);
     } catch (error) {
       if (isRockpoolError(error, "NOT_FOUND")) await this.bucket(bucket);
       throw error;

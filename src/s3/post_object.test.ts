@@ -37,6 +37,7 @@ async function start(t: TestContext) {
     anonymousUser: "guest",
     serviceUser: "rockpool",
     checksPermissions: true,
+    isStrict: true,
     rules: () => ({ region: null, keyOf: (id) => (id === KEY.id ? KEY : null) }),
     clients: new UserClients(async (user) => filesOf(user) as unknown as FileSystem),
     hashLarge: hashHere,

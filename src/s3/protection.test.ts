@@ -5,7 +5,10 @@ import { parseRequest } from "./request.ts";
 
 const request = (method: string, ...headers: string[]) => parseRequest(method, "/b/k", headers, []);
 
-test("a write is refused when it asks for a protection that is not given", () => {
+const STRICT = { checksPermissions: true, isStrict: true };
+const UNCHECKED = { ...STRICT, checksPermissions: false };
+
+test("in strict mode, a write is refused when it asks for a protection that is not given", () => {
   for (const [name, value, code] of [
     ["x-amz-server-side-encryption", "aws:kms", "NotImplemented"],
     ["x-amz-server-side-encryption-customer-key", "a2V5", "NotImplemented"],
@@ -14,15 +17,24 @@ test("a write is refused when it asks for a protection that is not given", () =>
     ["x-amz-acl", "Private", "InvalidArgument"],
   ] as const) {
     for (const method of ["PUT", "POST"])
-      assert.throws(() => checkProtections(request(method, name, value), true), { code });
-    checkProtections(request("GET", name, value), true);
+      assert.throws(() => checkProtections(request(method, name, value), STRICT), { code });
+    checkProtections(request("GET", name, value), STRICT);
   }
 });
 
 test("the ACL private needs a cluster that checks permissions", () => {
   const write = request("PUT", "x-amz-acl", "private");
-  checkProtections(write, true);
-  checkProtections({ ...write, key: "folder/" }, false);
-  assert.throws(() => checkProtections(write, false), /checks no permissions/);
-  checkProtections(request("PUT", "x-amz-acl", "bucket-owner-full-control"), false);
+  checkProtections(write, STRICT);
+  checkProtections({ ...write, key: "folder/" }, UNCHECKED);
+  assert.throws(() => checkProtections(write, UNCHECKED), /checks no permissions/);
+  checkProtections(request("PUT", "x-amz-acl", "bucket-owner-full-control"), UNCHECKED);
+});
+
+test("otherwise such headers are reported, and only customer keys are refused", () => {
+  const check = (...headers: string[]) =>
+    checkProtections(request("PUT", ...headers), { ...UNCHECKED, isStrict: false });
+  assert.deepEqual(check("x-amz-acl", "private"), ["x-amz-acl"]);
+  assert.deepEqual(check("x-amz-grant-read", "id=bob"), ["x-amz-grant-read"]);
+  assert.deepEqual(check("x-amz-server-side-encryption", "AES256"), []);
+  assert.throws(() => check("x-amz-server-side-encryption-customer-key", "a2V5"), /not encrypt/);
 });

@@ -1,5 +1,6 @@
 /**
- * Protections that a write may ask for. Each is either given or refused, never ignored.
+ * Protections that a write may ask for. One that cannot be given is never claimed: the gateway
+ * warns of it, or in strict mode refuses the write.
  *
  * The ACL `private` becomes a file mode, so it binds every client of the cluster. The other canned
  * ACLs that are accepted leave the default mode.
@@ -21,6 +22,10 @@ const GRANTING_ACLS = [
   "log-delivery-write",
 ];
 const ENCRYPTION = /^x-amz-server-side-encryption(?!-bucket-key-enabled$)/;
+const CUSTOMER_KEY = /^x-amz-server-side-encryption-customer-/;
+export const ENCRYPTION_HEADER = "x-amz-server-side-encryption";
+
+export const asksEncryption = ({ headers }: S3Request) => Boolean(headers.get(ENCRYPTION_HEADER));
 
 export const asksPrivate = ({ headers }: S3Request) => headers.get("x-amz-acl") === "private";
 
@@ -31,31 +36,53 @@ export const directoryMode = (isPrivate = false) => (isPrivate ? { mode: 0o700 }
 
 export const isPrivateMode = (mode: number) => (mode & 0o077) === 0;
 
+export type ProtectionRules = {
+  /** Whether the cluster enforces file modes. */
+  readonly checksPermissions: boolean;
+  /** Whether a write is refused unless it is sure to get all that it asks for. */
+  readonly isStrict: boolean;
+};
+
 /**
- * @param checksPermissions whether the cluster enforces file modes
- * @throws S3Error when a write asks for a protection that it would not get
+ * @returns the headers of a write that have no effect
+ * @throws S3Error for customer keys and unknown ACLs; in strict mode, instead of returning any
  */
-export function checkProtections(request: S3Request, checksPermissions: boolean): void {
-  if (request.method !== "PUT" && request.method !== "POST") return;
+export function checkProtections(request: S3Request, rules: ProtectionRules): readonly string[] {
+  if (request.method !== "PUT" && request.method !== "POST") return [];
+  const ignored: string[] = [];
   for (const [name, value] of request.headers) {
-    if (value === "") continue;
-    if (ENCRYPTION.test(name))
-      throw new S3Error(
-        "NotImplemented",
-        "This service does not encrypt objects. Encrypt them in the client, or leave out the header.",
-        { Header: name },
-      );
-    if (name.startsWith("x-amz-grant-") || (name === "x-amz-acl" && GRANTING_ACLS.includes(value)))
-      throw new S3Error(
-        "AccessControlListNotSupported",
-        "Grants are not supported. Use the ACL private, and add users with `rockpool fs setfacl`.",
-      );
-    if (name === "x-amz-acl" && !CANNED_ACLS.includes(value))
-      throw invalidArgument(name, value, `The ACL must be one of: ${CANNED_ACLS.join(", ")}`);
+    const refusal = value === "" ? null : refusalOf(request, name, value, rules);
+    if (refusal === null) continue;
+    if (rules.isStrict || CUSTOMER_KEY.test(name)) throw refusal;
+    // Whether the store encrypts is known only after the write.
+    if (name !== ENCRYPTION_HEADER) ignored.push(name);
   }
-  if (asksPrivate(request) && !checksPermissions && !isDirectoryKey(request.key ?? ""))
-    throw new S3Error(
-      "AccessControlListNotSupported",
-      "This cluster checks no permissions, so nothing in it is private. Send no ACL, or bucket-owner-full-control.",
+  return ignored;
+}
+
+function refusalOf(
+  { key }: S3Request,
+  name: string,
+  value: string,
+  { checksPermissions }: ProtectionRules,
+): S3Error | null {
+  if (ENCRYPTION.test(name))
+    return new S3Error(
+      "NotImplemented",
+      "This service does not encrypt objects. Encrypt them in the client, or leave out the header.",
+      { Header: name },
     );
+  if (name.startsWith("x-amz-grant-") || (name === "x-amz-acl" && GRANTING_ACLS.includes(value)))
+    return new S3Error(
+      "AccessControlListNotSupported",
+      "Grants are not supported. Use the ACL private, and add users with `rockpool fs setfacl`.",
+    );
+  if (name !== "x-amz-acl") return null;
+  if (!CANNED_ACLS.includes(value))
+    throw invalidArgument(name, value, `The ACL must be one of: ${CANNED_ACLS.join(", ")}`);
+  if (value !== "private" || checksPermissions || isDirectoryKey(key ?? "")) return null;
+  return new S3Error(
+    "AccessControlListNotSupported",
+    "This cluster checks no permissions, so nothing in it is private. Send no ACL, or bucket-owner-full-control.",
+  );
 }

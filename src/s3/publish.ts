@@ -44,6 +44,8 @@ export type Publication = {
   readonly life?: typeof STAYS;
   /** Only its owner may read it, from the first byte on. */
   readonly isPrivate?: boolean;
+  /** Asks the under store to encrypt it. */
+  readonly isEncrypted?: boolean;
   /** Fails if there is a file already. */
   readonly isNew: boolean;
   /**
@@ -139,10 +141,11 @@ async function swapIn(files: FileSystem, out: FileOutStream, publication: Public
 }
 
 /** @throws S3Error PreconditionFailed, ObjectParentIsFile, ExistingObjectIsDirectory */
-export async function publish(files: FileSystem, publication: Publication): Promise<void> {
-  const { path, root, source, life, isPrivate, signal } = publication;
+export async function publish(files: FileSystem, publication: Publication): Promise<Pick<FileOutStream, "encryption">> {
+  const { path, root, source, life, isPrivate, isEncrypted = false, signal } = publication;
   const options = {
     isStaged: true,
+    isEncrypted,
     isRecursive: false,
     persistWaitMs: 0,
     signal,
@@ -164,6 +167,7 @@ export async function publish(files: FileSystem, publication: Publication): Prom
     }
     out ??= await open();
     await swapIn(files, out, publication);
+    return out;
   } catch (error) {
     if (out !== null) await closed(out.destroy());
     await removeImplied(files, root, path).catch(() => undefined); // the first error is reported

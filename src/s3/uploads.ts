@@ -6,8 +6,8 @@
  *
  * The id begins with the time, so that uploads of one key sort by it. The directory has the
  * attributes that the object will have (`attributes.ts`), and `rockpool.s3.upload` with a JSON
- * object: `v` (1), `key`, `sum` (the checksum's algorithm), `type` (the checksum's type) and
- * `private` (true with that ACL, otherwise absent).
+ * object: `v` (1), `key`, `sum` (the checksum's algorithm), `type` (the checksum's type),
+ * `private` (true with that ACL) and `encrypted` (true if the store is to encrypt it).
  *
  * A gateway may die after it has given the object its name and before it removes the upload.
  * Therefore it first notes in `rockpool.s3.over` the id of the file that the object takes the place
@@ -84,6 +84,7 @@ export type Upload = {
   /** Null: the client has asked for none. */
   readonly checksum: UploadChecksum | null;
   readonly isPrivate: boolean;
+  readonly isEncrypted: boolean;
 };
 
 export type Part = {
@@ -144,6 +145,7 @@ function uploadOf(status: FileStatus): Upload | null {
     attributes: decodeAttributes(status.xattr),
     checksum: algorithm === null ? null : { algorithm, type },
     isPrivate: found["private"] === true,
+    isEncrypted: found["encrypted"] === true,
   };
 }
 
@@ -166,7 +168,7 @@ export class Uploads {
     key: string,
     attributes: Partial<ObjectAttributes>,
     checksum: UploadChecksum | null,
-    isPrivate = false,
+    { isPrivate = false, isEncrypted = false } = {},
   ): Promise<string> {
     keyPath(bucket, key); // refuses now what could not be completed
     const time = this.#nowMs().toString(16).padStart(12, "0");
@@ -177,6 +179,7 @@ export class Uploads {
       sum: checksum?.algorithm,
       type: checksum?.type,
       private: isPrivate || undefined,
+      encrypted: isEncrypted || undefined,
     };
     try {
       await this.#objects.files.createDirectory(`${bucketPath(bucket)}/${PREFIX}${id}`, {
@@ -237,6 +240,7 @@ export class Uploads {
         life: STAYS, // it ends with its upload
         isNew: false,
         isPrivate: upload.isPrivate,
+isEncrypted: upload.isEncrypted,
         signal,
       });
     } catch (error) {
@@ -400,6 +404,7 @@ export class Uploads {
         };
       },
       isPrivate: upload.isPrivate,
+isEncrypted: upload.isEncrypted,
       upload: () => this.#inTurn(bucket, upload, turn),
       condition,
       signal,

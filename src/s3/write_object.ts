@@ -38,7 +38,7 @@ import { lockOfHeaders, type ObjectLock } from "./locks.ts";
 import { isDirectoryKey, namesOfKey } from "./names.ts";
 import { COMPARED, Overtaken, type StoredObject, type Written } from "./objects.ts";
 import { patiently } from "./patient_reply.ts";
-import { asksPrivate, isPrivateMode } from "./protection.ts";
+import { asksEncryption, asksPrivate, isPrivateMode } from "./protection.ts";
 import { CHANGED_TRIES } from "./publish.ts";
 import type { S3Request } from "./request.ts";
 import { OBJECT_TAGS_MAX, tagSet, tagsOfDocument, tagsOfHeader } from "./tags.ts";
@@ -101,6 +101,7 @@ export const putObject: Handler = async (call) => {
       attributes,
       condition,
       isPrivate,
+      isEncrypted: asksEncryption(request),
       signal,
     });
   }
@@ -250,7 +251,7 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<Written>> {
   const wasPrivate = original !== undefined && isPrivateMode(original.mode);
   const isPrivate = asksPrivate(request) || (wasPrivate && !asksPublic);
   return async () => {
-    const object = { source: copy.bytes(), attributes, condition, original, isPrivate, signal };
+    const object = { source: copy.bytes(), attributes, condition, original, isPrivate, isEncrypted: asksEncryption(request), signal };
     if (!isDirectoryKey(key)) await objects.put(bucket, key, object);
     else await objects.putDirectory(bucket, key, attributes(), condition, original);
     return copy.digests();

@@ -83,6 +83,8 @@ export type UfsStaging = {
   readonly key: string;
   /** The file's final path as of now. */
   readonly target: () => Promise<string>;
+  /** Asks for server-side encryption, and is called if the store confirms it. */
+  readonly onEncrypted?: ((algorithm: string) => void) | undefined;
 };
 
 export type UfsPublishing = Pick<UfsStaging, "key"> & {

@@ -158,6 +158,8 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.file.MountPointInfo 1000 ufs_free_bytes optional int64 -",
   "field alluxio.grpc.sasl.SaslMessage 1000 formerClientId optional string -",
   "field alluxio.grpc.file.UnmountPResponse 1000 warning optional string -",
+  "field alluxio.proto.dataserver.CreateUfsFileOptions 1000 is_encrypted optional bool -",
+  "field alluxio.grpc.block.WriteResponse 1001 encryption optional string -",
 ]);
 
 describe("our .proto files", { skip: java.kind === "missing" }, () => {

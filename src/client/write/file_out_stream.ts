@@ -79,6 +79,11 @@ export class FileOutStream extends Writable {
     return this.#status;
   }
 
+  /** After a write with `isEncrypted`: the store's algorithm, or null if it has not encrypted. */
+  get encryption(): string | null {
+    return this.#writer.encryption;
+  }
+
   /** Number of bytes accepted so far. */
   get lengthBytes(): number {
     return this.#writer.lengthBytes;

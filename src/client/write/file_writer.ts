@@ -35,6 +35,7 @@ export type WriteOptions = {
   readonly mayOverflow?: boolean;
   /** Copies of each block of an ASYNC_THROUGH file, if that is more than its minimum. */
   readonly replicationDurable?: number;
+  readonly isEncrypted?: boolean | undefined;
 };
 
 /** One call at a time. */
@@ -100,7 +101,7 @@ export class FileWriter {
     this.#ufs = storesInUfs(writeType)
       ? new PlacedWrite(context, {
           what: `${file.path} in the under store`,
-          command: ufsFileCommand(file),
+          command: ufsFileCommand(file, options.isEncrypted),
           spaceBytes: this.#isCaching && this.#finishesAtOnce ? file.blockSizeBytes : 0,
           isSpaceOptional: true,
           isExtra: false,
@@ -111,6 +112,10 @@ export class FileWriter {
 
   get lengthBytes(): number {
     return this.#lengthBytes;
+  }
+
+  get encryption(): string | null {
+    return this.#ufs?.encryption ?? null;
   }
 
   /** The caller may reuse the memory of the bytes when the promise resolves. */

@@ -45,6 +45,8 @@ type Sent = Pick<Chunk, "encoded" | "lengthBytes" | "keep" | "forget" | "release
  * early.
  */
 export class WorkerWrite {
+  /** The algorithm with which the under store encrypts the file, if it was asked to. */
+  encryption: string | null = null;
   readonly #call: BidiCall<WriteMessageInit, WriteResponse>;
   readonly #ended: Promise<void>;
   readonly #context: ClientContext;
@@ -85,7 +87,8 @@ export class WorkerWrite {
 
   async #readToEnd(): Promise<void> {
     // Most responses only report progress. Only the last one matters.
-    for await (const { contentHash, lastBlockWorkerId } of this.#call.responses) {
+    for await (const { contentHash, lastBlockWorkerId, encryption } of this.#call.responses) {
+      if (encryption !== undefined) this.encryption = encryption;
       if (contentHash !== undefined) this.#contentHash = contentHash;
       if (lastBlockWorkerId !== undefined) this.#lastBlockWorkerId = lastBlockWorkerId;
     }
@@ -216,6 +219,11 @@ export class PlacedWrite {
   /** The worker's receipt for a staged file; "" for a block. */
   get contentHash(): string {
     return this.#stream?.contentHash ?? "";
+  }
+
+  /** As in {@link WorkerWrite}. */
+  get encryption(): string | null {
+    return this.#stream?.encryption ?? null;
   }
 
   /** As in {@link WorkerWrite}. */
@@ -461,7 +469,7 @@ export function ufsFileCommand(file: {
   readonly group: string;
   readonly mode: number;
   readonly mountId: bigint;
-}): WriteRequestCommandInit {
+}, isEncrypted = false): WriteRequestCommandInit {
   return {
     type: RequestType.UFS_FILE,
     id: file.id,
@@ -472,6 +480,7 @@ export function ufsFileCommand(file: {
       group: file.group,
       mode: file.mode,
       mountId: file.mountId,
+      ...(isEncrypted && { isEncrypted }),
     },
   };
 }

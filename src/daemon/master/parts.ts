@@ -178,6 +178,7 @@ function createNamespace(
       loadedBlockSizeBytes: configuration.get(UserKeys.blockSize),
       syncIntervalMs: () => live.get(UserKeys.metadataSyncInterval),
       localHost: configuration.get(WorkerKeys.hostname) ?? machineName(configuration),
+      skipsClosed: configuration.get(CommonKeys.skipsClosed),
       umask: () => live.get(CommonKeys.umask),
       awaitsRestore: configuration.get(MasterKeys.initFromBackup) !== null,
     },

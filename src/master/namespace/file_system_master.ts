@@ -50,6 +50,8 @@ export type FileSystemMasterOptions = InitialNamespaceOptions & {
   readonly umask: () => number;
   /** Host name of this machine, as its worker reports it. */
   readonly localHost: string | null;
+  /** Whether strict listings, too, only log what they leave out. */
+  readonly skipsClosed: boolean;
 };
 
 /**
@@ -67,6 +69,7 @@ export const FILE_SYSTEM_MASTER_DEFAULTS = {
   syncIntervalMs: () => -1,
   umask: () => 0o022,
   localHost: null,
+  skipsClosed: false,
   awaitsRestore: false,
 } as const;
 
@@ -96,7 +99,7 @@ export type NamespaceServices = {
 export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceServices {
   const { journal, state, openUfs, world, findReceipt } = given;
   const options = { ...FILE_SYSTEM_MASTER_DEFAULTS, ...given.options };
-  const { loadedBlockSizeBytes: blockSizeBytes, syncIntervalMs, umask, localHost } = options;
+  const { loadedBlockSizeBytes: blockSizeBytes, syncIntervalMs, umask, localHost, skipsClosed } = options;
   const leader: LeaderParts = {
     ...given,
     proposer: new Proposer(journal, state, world.clock, () => intents),
@@ -121,7 +124,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   const persistQueue = new JournaledPersistQueue(stores);
   const barrier = new PersistBarrier({ ...leader, queue: persistQueue });
   const changes = new UserChanges({ ...stores, loader, persist: barrier.forFile.bind(barrier) });
-  const reader = new NamespaceReader({ ...leader, loader, sessions, localHost });
+  const reader = new NamespaceReader({ ...leader, loader, sessions, localHost, skipsClosed });
 
   const calls: NamespaceParts = {
     ...stores,

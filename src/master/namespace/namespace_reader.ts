@@ -75,6 +75,7 @@ type NamespaceReaderParts = LeaderParts & {
   readonly sessions: Pick<Sessions, "watch">;
   /** Host name of this machine, as its worker reports it; it has the data of local folders. */
   readonly localHost: string | null;
+  readonly skipsClosed: boolean;
 };
 
 export type NamespaceParts = CallParts & {
@@ -191,7 +192,7 @@ export class NamespaceReader {
     refusals.end();
     const incomplete = gaps.errorOf(path);
     if (incomplete === null) return;
-    if (isStrict) throw incomplete;
+    if (isStrict && !this.#parts.skipsClosed) throw incomplete;
     this.#logGaps(call, incomplete);
   }
 

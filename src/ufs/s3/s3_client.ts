@@ -91,8 +91,8 @@ export type Replaces = "nothing" | "anything" | { readonly etag: string };
 export type S3Part = { readonly number: number; readonly etag: string };
 
 /** What under stores need of a bucket. Other stores of objects offer the same. */
-export type ObjectBucket = Omit<S3Bucket, "beginCopy" | "copyPart" | "attemptsMax"> &
-  Partial<Pick<S3Bucket, "attemptsMax">>;
+export type ObjectBucket = Omit<S3Bucket, "beginCopy" | "copyPart" | "attemptsMax" | "beginEncrypted"> &
+  Partial<Pick<S3Bucket, "attemptsMax" | "beginEncrypted">>;
 
 /** An object to remove: in any version when `etag` is null; "" when it was listed without one. */
 export type Removal = { readonly key: string; readonly etag: string | null };
@@ -490,7 +490,21 @@ export class S3Bucket {
     maker: string,
     notes: Partial<CreateMultipartUploadCommandInput> = {},
   ): Promise<string> {
-    const { UploadId } = await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
+    return (await this.#begin(key, maker, notes)).uploadId;
+  }
+
+  /** With the mount's KMS key, or else the store's own. @returns null if the store cannot encrypt */
+  async beginEncrypted(key: string, maker: string) {
+    try {
+      return await this.#begin(key, maker, { ServerSideEncryption: "AES256", ...this.#sealed() });
+    } catch (error) {
+      if (isUnknownCall(error)) return null;
+      throw error;
+    }
+  }
+
+  async #begin(key: string, maker: string, notes: Partial<CreateMultipartUploadCommandInput>) {
+    const { UploadId, ServerSideEncryption: algorithm } = await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
       client.send(
         new sdk.CreateMultipartUploadCommand({
           ...this.#key(key),
@@ -500,7 +514,7 @@ export class S3Bucket {
         }),
       ),
     );
-    if (UploadId !== undefined) return UploadId;
+    if (UploadId !== undefined) return { uploadId: UploadId, algorithm };
     throw this.#error(`write ${this.#at(key)}`, new Error("the store gave no upload id"));
   }
 

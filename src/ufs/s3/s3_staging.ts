@@ -4,7 +4,6 @@
  * @module
  */
 import {
-  INLINE_BYTES_MAX,
   type Staged,
   type StagedObject,
   type StagingWriter,
@@ -17,18 +16,20 @@ import { versionOf } from "./s3_known.ts";
 
 /** Keeps a small object in memory, and passes a larger one to another writer. */
 export class InlineWriter implements StagingWriter {
+  readonly #bytesMax: number;
   readonly #open: () => Promise<StagingWriter>;
   readonly #pieces: Uint8Array[] = [];
   #lengthBytes = 0;
   #large: StagingWriter | null = null;
 
-  constructor(open: () => Promise<StagingWriter>) {
+  constructor(bytesMax: number, open: () => Promise<StagingWriter>) {
+    this.#bytesMax = bytesMax;
     this.#open = open;
   }
 
   async write(bytes: Uint8Array): Promise<void> {
     this.#lengthBytes += bytes.length;
-    if (this.#lengthBytes <= INLINE_BYTES_MAX) return void this.#pieces.push(Buffer.from(bytes));
+    if (this.#lengthBytes <= this.#bytesMax) return void this.#pieces.push(Buffer.from(bytes));
     this.#large ??= await this.#open();
     for (const piece of [...this.#pieces.splice(0), bytes]) await this.#large.write(piece);
   }

@@ -13,6 +13,7 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { INLINE_BYTES_MAX } from "../../common/staging.ts";
 import type { StagedObject, StagedUpload, StagingWriter } from "../../common/staging.ts";
 import type { KnownDirectory } from "../known_tree.ts";
 import { SequentialReader } from "../sequential_reader.ts";
@@ -333,12 +334,14 @@ export class S3UnderFileSystem implements UnderFileSystem {
     };
   }
 
-  stage(stagingPath: string, { key: maker, target }: UfsStaging): StagingWriter {
-    return new InlineWriter(async () => {
-      // An upload that cannot be completed under a condition becomes a temporary object.
-      const isDirect = this.#bucket.joinsWithConditions;
+  stage(stagingPath: string, { key: maker, target, onEncrypted }: UfsStaging): StagingWriter {
+    // An upload that cannot be completed under a condition becomes a temporary object.
+    const isDirect = this.#bucket.joinsWithConditions;
+    // Encryption is set when an upload begins. A receipt's bytes, or a copy, would go without.
+    const encrypts = isDirect && onEncrypted !== undefined;
+    return new InlineWriter(encrypts ? 0 : INLINE_BYTES_MAX, async () => {
       const path = isDirect ? await target() : stagingPath;
-      const finish = this.#finishAt(path, true);
+      const finish = { ...this.#finishAt(path, true), ...(encrypts && { onEncrypted }) };
       const writer = new S3Writer(this.#bucket, this.#check(path), this.#uploads, finish, maker);
       return {
         write: (bytes) => writer.write(bytes),

@@ -16,6 +16,7 @@ import { StoreError } from "../store_error.ts";
 import {
   TEMPORARY_PREFIX,
   type UfsConfirming,
+  type UfsStaging,
   type UfsStatus,
   type UfsWriter,
 } from "../under_file_system.ts";
@@ -48,7 +49,7 @@ const BUFFER_MIN_BYTES = 64 * 1024;
 /** Time that running parts get to end when the upload is cancelled. After it they are cut off. */
 const ABORT_PATIENCE_MS = 2000;
 
-export type Finish = UfsConfirming & {
+export type Finish = UfsConfirming & Pick<UfsStaging, "onEncrypted"> & {
   /** Whether an existing object is replaced. If not, `commit` fails with `refusal`. */
   readonly replaces: boolean;
   readonly refusal: () => RockpoolError;
@@ -132,7 +133,11 @@ export class S3Writer implements UfsWriter {
     const key = isDirect
       ? this.#key
       : `${folderOf(this.#key)}${TEMPORARY_PREFIX}upload.${this.#maker}`;
-    return { key, uploadId: await this.#bucket.begin(key, this.#maker), done: new Set() };
+    const { onEncrypted } = this.#finish;
+    const encrypted = onEncrypted && (await this.#bucket.beginEncrypted?.(key, this.#maker));
+    if (encrypted?.algorithm !== undefined) onEncrypted?.(encrypted.algorithm);
+    const uploadId = encrypted?.uploadId ?? (await this.#bucket.begin(key, this.#maker));
+    return { key, uploadId, done: new Set() };
   }
 
   /** Sends the filled buffer as a part. Resolves when there is memory for the next one. */

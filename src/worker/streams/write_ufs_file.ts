@@ -62,10 +62,15 @@ export async function openUfsSink(
     const file = await leaderCalls.unary(UserRights.methods.Check, request);
     return (await mounts.locate(mountId, file.ufsPath ?? ufsPath, "write")).path;
   };
+  let encryption: string | undefined;
+  const noteEncryption = (algorithm: string) => {
+    encryption = algorithm;
+  };
+  const onEncrypted = options?.isEncrypted === true ? noteEncryption : undefined;
   const name = parseStagingPath(path);
   const open = async () => {
     if (name === null) return asStaging(await ufs.create(path, rights));
-    return ufs.stage?.(path, { key: name.key, target }) ?? stageFile(location, name, rights);
+    return ufs.stage?.(path, { key: name.key, target, onEncrypted }) ?? stageFile(location, name, rights);
   };
   // HDFS charges a whole block for each open file, so its room may be back in a moment.
   const refuse = ufs.type === "hdfs" ? (error: unknown) => Promise.reject(error) : markFullStore;
@@ -90,7 +95,7 @@ export async function openUfsSink(
       // Only Rockpool's clients send the file's id. The leader finds a staged file by its name.
       if (name && receipt && id !== name.fileId && staged.kind !== "file")
         receipts.set(name.fileId, receipt);
-      return { offset: lengthBytes, contentHash: receipt ?? fingerprint };
+      return { offset: lengthBytes, contentHash: receipt ?? fingerprint, encryption };
     },
     abort: async () => {
       if (isOver) return;
