@@ -260,7 +260,7 @@ export const PLANTED_BUGS = [
     plot: "commit",
     seed: 1,
     file: "src/master/leader/durability/persist_barrier.ts",
-    find: "await successorsOf(state, path, pause)",
+    find: "successors.inTree",
     replace: "[]",
   },
   {

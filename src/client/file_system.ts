@@ -318,7 +318,14 @@ export class FileSystem {
     const { persistWaitMs = defaults.persistWaitMs, mayOverflow = defaults.mayOverflow } = options;
     const writeType = options.writeType ?? defaults.writeType;
     const replicationDurable = options.replicationDurable ?? defaults.replicationDurable;
-    const writing = { writeType, persistWaitMs, mayOverflow, replicationDurable, isEncrypted: options.isEncrypted, signal };
+    const writing = {
+      writeType,
+      persistWaitMs,
+      mayOverflow,
+      replicationDurable,
+      isEncrypted: options.isEncrypted,
+      signal,
+    };
     const target = parsePath(path);
     const { isRewrite = false, isOverwrite = isRewrite } = options;
     const isStaged = Boolean(
@@ -565,7 +572,10 @@ export class FileSystem {
    * Removes a mount with all metadata and cached blocks below it, but nothing in the under store.
    * @param options `onWarning` is told of discarded metadata that only the masters had
    */
-  async unmount(path: string, options: CallOptions & { readonly onWarning?: (text: string) => void } = {}): Promise<void> {
+  async unmount(
+    path: string,
+    options: CallOptions & { readonly onWarning?: (text: string) => void } = {},
+  ): Promise<void> {
     const warning = await this.#context.master.unmount(parsePath(path), signalOf(options));
     if (warning !== undefined) options.onWarning?.(warning);
   }

@@ -107,7 +107,11 @@ export async function startS3(
     clients: new UserClients((user) => clientOf(configuration, user, options).get()),
     hashLarge: (names) => hashThread.open(names),
     nowMs: () => world.clock.wallMs(),
-    onEvent: telemetry.listen<S3GatewayEvent>("s3", { s3Request: "debug", s3HeaderIgnored: "warn", s3Failed: "warn" }),
+    onEvent: telemetry.listen<S3GatewayEvent>("s3", {
+      s3Request: "debug",
+      s3HeaderIgnored: "warn",
+      s3Failed: "warn",
+    }),
   });
   const port = await gateway.listen();
   return {

@@ -4,9 +4,9 @@
  */
 
 import { join, relative } from "node:path/posix";
-import { copyLink, lacksContent } from "../client/special_files.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import { STAYS } from "../client/options.ts";
+import { copyLink, lacksContent } from "../client/special_files.ts";
 import { RockpoolError } from "../common/errors.ts";
 import { isWithin, parsePath } from "../common/path.ts";
 import { HIDDEN } from "../s3/names.ts";

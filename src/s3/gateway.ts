@@ -6,12 +6,12 @@
  * @module
  */
 import { randomBytes } from "node:crypto";
-import { BoundedMap } from "../common/bounded_map.ts";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { TLSSocket } from "node:tls";
 import { quiet } from "../client/context.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import type { UserClients } from "../client/user_clients.ts";
+import { BoundedMap } from "../common/bounded_map.ts";
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import { Semaphore } from "../common/semaphore.ts";
 import { type Door, guard, PLAIN_REFUSAL, type ServerTls, standingOf } from "../tls/door.ts";
@@ -30,7 +30,7 @@ import { KnownLocks } from "./known_locks.ts";
 import { Objects } from "./objects.ts";
 import { handlerOf } from "./operations.ts";
 import { authenticateForm, isFormUpload } from "./post_object.ts";
-import { ENCRYPTION_HEADER, type ProtectionRules, checkProtections } from "./protection.ts";
+import { checkProtections, ENCRYPTION_HEADER, type ProtectionRules } from "./protection.ts";
 import { receivedBody } from "./received_body.ts";
 import { headersOfBody, parseRequest, type S3Request } from "./request.ts";
 import { SmallObjects } from "./small_objects.ts";
@@ -276,7 +276,10 @@ export class S3Gateway {
       skipsClosed,
       onEncrypted: (algorithm) => {
         if (algorithm !== null) claimed[ENCRYPTION_HEADER] = algorithm;
-        if (algorithm === null || algorithm !== (request.headers.get(ENCRYPTION_HEADER) ?? algorithm))
+        if (
+          algorithm === null ||
+          algorithm !== (request.headers.get(ENCRYPTION_HEADER) ?? algorithm)
+        )
           this.#warn(request, ENCRYPTION_HEADER);
       },
     });
@@ -296,7 +299,9 @@ export class S3Gateway {
       signal,
     });
     for (const header of ignored) this.#warn(request, header);
-    return ENCRYPTION_HEADER in claimed ? { ...reply, headers: { ...reply.headers, ...claimed } } : reply;
+    return ENCRYPTION_HEADER in claimed
+      ? { ...reply, headers: { ...reply.headers, ...claimed } }
+      : reply;
   }
 
   /** Once for each bucket and header. */

@@ -519,8 +519,14 @@ export class Objects {
     const isRefused = isRockpoolError(error, "PERMISSION_DENIED");
     if (!isMissing(error) && (!isRefused || path === root)) return false;
     if (isRockpoolError(error, "NOT_FOUND")) return true;
-    const known = await this.files.getStatus(path, AS_KNOWN).catch(nullIfMissing);
-    return known === null ? !isRefused : !known.isDirectory;
+    const skips = this.#options.skipsClosed === true && path !== root;
+    try {
+      return !(await this.files.getStatus(path, skips ? AS_READER : AS_KNOWN)).isDirectory;
+    } catch (reason) {
+      if (skips && isRockpoolError(reason, "PERMISSION_DENIED")) return true;
+      if (isMissing(reason)) return !isRefused;
+      throw reason;
+    }
   }
 
   #removeLeft({ path, isDirectory, isCompleted, modifiedMs }: FileStatus): void {

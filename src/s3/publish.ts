@@ -141,7 +141,10 @@ async function swapIn(files: FileSystem, out: FileOutStream, publication: Public
 }
 
 /** @throws S3Error PreconditionFailed, ObjectParentIsFile, ExistingObjectIsDirectory */
-export async function publish(files: FileSystem, publication: Publication): Promise<Pick<FileOutStream, "encryption">> {
+export async function publish(
+  files: FileSystem,
+  publication: Publication,
+): Promise<Pick<FileOutStream, "encryption">> {
   const { path, root, source, life, isPrivate, isEncrypted = false, signal } = publication;
   const options = {
     isStaged: true,

@@ -41,7 +41,10 @@ export const createUpload: Handler = async (call) => {
   if (isDirectoryKey(key)) throw new S3Error("DirectoryObjectContainsData");
   const attributes = await newAttributes(call);
   const checksum = uploadChecksum(request.headers);
-  const id = await uploads.create(bucket, key, attributes, checksum, { isPrivate: asksPrivate(request), isEncrypted: asksEncryption(request) });
+  const id = await uploads.create(bucket, key, attributes, checksum, {
+    isPrivate: asksPrivate(request),
+    isEncrypted: asksEncryption(request),
+  });
   const reply = xmlReply("InitiateMultipartUploadResult", {
     Bucket: bucket,
     Key: key,

@@ -240,7 +240,7 @@ export class Uploads {
         life: STAYS, // it ends with its upload
         isNew: false,
         isPrivate: upload.isPrivate,
-isEncrypted: upload.isEncrypted,
+        isEncrypted: upload.isEncrypted,
         signal,
       });
     } catch (error) {
@@ -404,7 +404,7 @@ isEncrypted: upload.isEncrypted,
         };
       },
       isPrivate: upload.isPrivate,
-isEncrypted: upload.isEncrypted,
+      isEncrypted: upload.isEncrypted,
       upload: () => this.#inTurn(bucket, upload, turn),
       condition,
       signal,

@@ -251,7 +251,15 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<Written>> {
   const wasPrivate = original !== undefined && isPrivateMode(original.mode);
   const isPrivate = asksPrivate(request) || (wasPrivate && !asksPublic);
   return async () => {
-    const object = { source: copy.bytes(), attributes, condition, original, isPrivate, isEncrypted: asksEncryption(request), signal };
+    const object = {
+      source: copy.bytes(),
+      attributes,
+      condition,
+      original,
+      isPrivate,
+      isEncrypted: asksEncryption(request),
+      signal,
+    };
     if (!isDirectoryKey(key)) await objects.put(bucket, key, object);
     else await objects.putDirectory(bucket, key, attributes(), condition, original);
     return copy.digests();

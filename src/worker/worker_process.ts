@@ -8,7 +8,6 @@
  */
 
 import { RockpoolError } from "../common/errors.ts";
-import { newReceipts } from "./streams/receipts.ts";
 import { type BlockId, isPartialId } from "../common/ids.ts";
 import { invariant } from "../common/invariant.ts";
 import { CHUNK_BYTES_MAX, SLOT_BYTES } from "../common/limits.ts";
@@ -68,6 +67,7 @@ import { Mounts } from "./streams/mounts.ts";
 import { overflowStores } from "./streams/overflow_stores.ts";
 import { Peers } from "./streams/peers.ts";
 import { Persister } from "./streams/persist_file.ts";
+import { newReceipts } from "./streams/receipts.ts";
 import { StoreFiles } from "./streams/store_files.ts";
 
 export type WorkerOptions = {
@@ -376,7 +376,9 @@ async function open(
     containerHost: address.containerHost ?? "",
     dataPort: address.dataPort ?? 0,
   });
-  server.addService(workerControlTable(persister, standing, { store, peers, place }, shared.receipts));
+  server.addService(
+    workerControlTable(persister, standing, { store, peers, place }, shared.receipts),
+  );
   const rpcPort = await server.listen(options.bindHost, options.rpcPort);
   address = addressOf(options, rpcPort);
   await readers?.start();

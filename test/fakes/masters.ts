@@ -258,7 +258,7 @@ function fakeMasters(
       }),
     ),
     mount: note("mount", Promise.resolve()),
-    unmount: note("unmount", Promise.resolve()),
+    unmount: note("unmount", Promise.resolve(undefined)),
     updateMount: note("updateMount", Promise.resolve()),
     reverseResolve: note("reverseResolve", Promise.resolve(parsePath("/x"))),
   };

@@ -462,14 +462,17 @@ export function blockCommand(
 }
 
 /** The first message of an under store file's stream. Alluxio's clients send -1 as the id. */
-export function ufsFileCommand(file: {
-  readonly id: bigint;
-  readonly ufsPath: string;
-  readonly owner: string;
-  readonly group: string;
-  readonly mode: number;
-  readonly mountId: bigint;
-}, isEncrypted = false): WriteRequestCommandInit {
+export function ufsFileCommand(
+  file: {
+    readonly id: bigint;
+    readonly ufsPath: string;
+    readonly owner: string;
+    readonly group: string;
+    readonly mode: number;
+    readonly mountId: bigint;
+  },
+  isEncrypted = false,
+): WriteRequestCommandInit {
   return {
     type: RequestType.UFS_FILE,
     id: file.id,

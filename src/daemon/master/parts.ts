@@ -163,7 +163,10 @@ function createNamespace(
     },
     findReceipt(fileId) {
       const workers = late.blocks?.workers().filter(({ isLive }) => isLive) ?? [];
-      return control.findReceipt(workers.map(({ address }) => address), fileId);
+      return control.findReceipt(
+        workers.map(({ address }) => address),
+        fileId,
+      );
     },
     world,
     options: {

@@ -28,7 +28,7 @@ import { UserChanges } from "../leader/store_ops/user_changes.ts";
 import { StorePatience } from "../leader/sync/store_patience.ts";
 import { UfsLoader } from "../leader/sync/ufs_loader.ts";
 import { TtlChecker } from "../leader/ttl_checker.ts";
-import { type FindReceipt, FileWrites } from "../leader/writes/file_writes.ts";
+import { FileWrites, type FindReceipt } from "../leader/writes/file_writes.ts";
 import { LeaseKeeper } from "../leader/writes/lease_keeper.ts";
 import { makeDirectoryAt } from "../leader/writes/new_paths.ts";
 import type { BlockNamespace, FileSystemMaster } from "../model/api.ts";
@@ -99,7 +99,13 @@ export type NamespaceServices = {
 export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceServices {
   const { journal, state, openUfs, world, findReceipt } = given;
   const options = { ...FILE_SYSTEM_MASTER_DEFAULTS, ...given.options };
-  const { loadedBlockSizeBytes: blockSizeBytes, syncIntervalMs, umask, localHost, skipsClosed } = options;
+  const {
+    loadedBlockSizeBytes: blockSizeBytes,
+    syncIntervalMs,
+    umask,
+    localHost,
+    skipsClosed,
+  } = options;
   const leader: LeaderParts = {
     ...given,
     proposer: new Proposer(journal, state, world.clock, () => intents),

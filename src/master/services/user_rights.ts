@@ -23,11 +23,13 @@ export function userRightsService(ports: MasterServicePorts): ServiceTable {
     name,
     isAuthenticated: true,
     isForMembers: true,
-    methods: [leaderUnary(ports, methods.Check, (request) => check(ports, request)),
- leaderUnary(ports, methods.GetOverwritten, async ({ fileId }) => {
-   const leased = await ports.fileSystem.leasedFile(fileId as InodeId); // others are not found
-   return { blockIds: leased?.overwrittenBlockIds() ?? [] };
- })],
+    methods: [
+      leaderUnary(ports, methods.Check, (request) => check(ports, request)),
+      leaderUnary(ports, methods.GetOverwritten, async ({ fileId }) => {
+        const leased = await ports.fileSystem.leasedFile(fileId as InodeId); // others are not found
+        return { blockIds: leased?.overwrittenBlockIds() ?? [] };
+      }),
+    ],
   };
 }
 

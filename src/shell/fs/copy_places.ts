@@ -4,11 +4,11 @@
  * @module
  */
 import { isUtf8 } from "node:buffer";
-import { lacksContent } from "../../client/special_files.ts";
 import { readdir, stat } from "node:fs/promises";
 import { basename, join, normalize } from "node:path";
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
+import { lacksContent } from "../../client/special_files.ts";
 import { modeWithMask } from "../../common/acl.ts";
 import { codeOf, isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";

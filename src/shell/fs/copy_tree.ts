@@ -11,15 +11,15 @@
  * @module
  */
 import { once } from "node:events";
-import { visible } from "../../common/visible.ts";
-import { copyLink } from "../../client/special_files.ts";
 import { createReadStream } from "node:fs";
 import { dirname } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { copyLink } from "../../client/special_files.ts";
 import type { FileOutStream } from "../../client/write/file_out_stream.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { visible } from "../../common/visible.ts";
 import { makeFolder } from "../../world/folders.ts";
 import { errorText, isLeftBehind, PartialFailure } from "../core/command.ts";
 import { type Console, sayNames } from "../core/console.ts";

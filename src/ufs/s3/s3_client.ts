@@ -91,7 +91,10 @@ export type Replaces = "nothing" | "anything" | { readonly etag: string };
 export type S3Part = { readonly number: number; readonly etag: string };
 
 /** What under stores need of a bucket. Other stores of objects offer the same. */
-export type ObjectBucket = Omit<S3Bucket, "beginCopy" | "copyPart" | "attemptsMax" | "beginEncrypted"> &
+export type ObjectBucket = Omit<
+  S3Bucket,
+  "beginCopy" | "copyPart" | "attemptsMax" | "beginEncrypted"
+> &
   Partial<Pick<S3Bucket, "attemptsMax" | "beginEncrypted">>;
 
 /** An object to remove: in any version when `etag` is null; "" when it was listed without one. */
@@ -504,15 +507,17 @@ export class S3Bucket {
   }
 
   async #begin(key: string, maker: string, notes: Partial<CreateMultipartUploadCommandInput>) {
-    const { UploadId, ServerSideEncryption: algorithm } = await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
-      client.send(
-        new sdk.CreateMultipartUploadCommand({
-          ...this.#key(key),
-          ...this.#sealed(),
-          ...notes,
-          Metadata: { ...notes.Metadata, [MAKER]: maker },
-        }),
-      ),
+    const { UploadId, ServerSideEncryption: algorithm } = await this.#call(
+      `write ${this.#at(key)}`,
+      ({ sdk, client }) =>
+        client.send(
+          new sdk.CreateMultipartUploadCommand({
+            ...this.#key(key),
+            ...this.#sealed(),
+            ...notes,
+            Metadata: { ...notes.Metadata, [MAKER]: maker },
+          }),
+        ),
     );
     if (UploadId !== undefined) return { uploadId: UploadId, algorithm };
     throw this.#error(`write ${this.#at(key)}`, new Error("the store gave no upload id"));

@@ -3,11 +3,7 @@
  * with one conditional request (common/staging.ts).
  * @module
  */
-import {
-  type Staged,
-  type StagedObject,
-  type StagingWriter,
-} from "../../common/staging.ts";
+import type { Staged, StagedObject, StagingWriter } from "../../common/staging.ts";
 import type { UfsPublishing } from "../under_file_system.ts";
 import { isUnknownCall, type ObjectBucket, type Replaces, type S3Object } from "./s3_client.ts";
 import { S3Error } from "./s3_errors.ts";

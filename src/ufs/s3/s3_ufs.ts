@@ -13,8 +13,8 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { INLINE_BYTES_MAX } from "../../common/staging.ts";
 import type { StagedObject, StagedUpload, StagingWriter } from "../../common/staging.ts";
+import { INLINE_BYTES_MAX } from "../../common/staging.ts";
 import type { KnownDirectory } from "../known_tree.ts";
 import { SequentialReader } from "../sequential_reader.ts";
 import { isFinal } from "../store_error.ts";

@@ -49,17 +49,18 @@ const BUFFER_MIN_BYTES = 64 * 1024;
 /** Time that running parts get to end when the upload is cancelled. After it they are cut off. */
 const ABORT_PATIENCE_MS = 2000;
 
-export type Finish = UfsConfirming & Pick<UfsStaging, "onEncrypted"> & {
-  /** Whether an existing object is replaced. If not, `commit` fails with `refusal`. */
-  readonly replaces: boolean;
-  readonly refusal: () => RockpoolError;
-  /**
-   * Status of the file, once it is written.
-   * @param maker the word that is stored with it
-   * @param etag that of a new object; "" when no answer has told it
-   */
-  readonly status: (maker: string, etag: string) => Promise<UfsStatus>;
-};
+export type Finish = UfsConfirming &
+  Pick<UfsStaging, "onEncrypted"> & {
+    /** Whether an existing object is replaced. If not, `commit` fails with `refusal`. */
+    readonly replaces: boolean;
+    readonly refusal: () => RockpoolError;
+    /**
+     * Status of the file, once it is written.
+     * @param maker the word that is stored with it
+     * @param etag that of a new object; "" when no answer has told it
+     */
+    readonly status: (maker: string, etag: string) => Promise<UfsStatus>;
+  };
 
 type Running = {
   /** The object that the parts become. */

@@ -2,8 +2,9 @@
  * Options, dependencies and status of a block store.
  * @module
  */
+
+import type { BlockId } from "../../common/ids.ts";
 import type { Kernels } from "../../kernels/kernels.ts";
-import { type BlockId } from "../../common/ids.ts";
 import type { SlotPool } from "../../kernels/slot_pool.ts";
 import type { Clock, Timers } from "../../world/ports.ts";
 import type { BlockStoreEvent } from "../api/worker_api.ts";

@@ -5,7 +5,6 @@
  */
 
 import { isRockpoolError, messageOf, RockpoolError, STATUS_CODES } from "../../common/errors.ts";
-import { type Receipts } from "./receipts.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { Semaphore } from "../../common/semaphore.ts";
 import {
@@ -28,6 +27,7 @@ import { dropCopy, type SpareCopyDeps } from "./drop_extra_copy.ts";
 import { createLocalBlockHandler, openLocalBlockHandler, requiredBlockId } from "./local_block.ts";
 import type { Persister } from "./persist_file.ts";
 import { type OtherCopies, readBlockHandler } from "./read_block.ts";
+import type { Receipts } from "./receipts.ts";
 import { type WriteDeps, writeBlockHandler } from "./write_block.ts";
 
 export type DataServiceDeps = ReadDeps &

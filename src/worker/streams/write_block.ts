@@ -18,7 +18,6 @@
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { type Receipts } from "./receipts.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
 import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/block_worker.ts";
@@ -38,6 +37,7 @@ import { forJava } from "./java_errors.ts";
 import type { LocalWrites } from "./local_writes.ts";
 import type { Mounts } from "./mounts.ts";
 import { OverflowingWrite } from "./overflow_write.ts";
+import type { Receipts } from "./receipts.ts";
 import { openUfsSink, type Sink } from "./write_ufs_file.ts";
 
 export type WriteDeps = {

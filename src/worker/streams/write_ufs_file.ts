@@ -5,7 +5,6 @@
  * @module
  */
 import { isRockpoolError } from "../../common/errors.ts";
-import { type Receipts } from "./receipts.ts";
 import { markFullStore } from "../../common/full_store.ts";
 import {
   encodeReceipt,
@@ -20,6 +19,7 @@ import type { UfsCreateOptions, UfsWriter } from "../../ufs/under_file_system.ts
 import type { LeaderCalls, WorkerCounters } from "../api/worker_api.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import type { Mounts, UfsLocation } from "./mounts.ts";
+import type { Receipts } from "./receipts.ts";
 
 /** Target of one WriteBlock stream. */
 export interface Sink {
@@ -70,7 +70,9 @@ export async function openUfsSink(
   const name = parseStagingPath(path);
   const open = async () => {
     if (name === null) return asStaging(await ufs.create(path, rights));
-    return ufs.stage?.(path, { key: name.key, target, onEncrypted }) ?? stageFile(location, name, rights);
+    return (
+      ufs.stage?.(path, { key: name.key, target, onEncrypted }) ?? stageFile(location, name, rights)
+    );
   };
   // HDFS charges a whole block for each open file, so its room may be back in a moment.
   const refuse = ufs.type === "hdfs" ? (error: unknown) => Promise.reject(error) : markFullStore;

@@ -17,7 +17,10 @@ type State = Pick<MasterState, "view" | "store">;
 type Pages = AsyncGenerator<readonly FileInode[]>;
 
 /** Those files that are complete and not yet persisted. */
-export function filesOf(view: NamespaceView, rows: readonly { readonly fileId: InodeId }[]): FileInode[] {
+export function filesOf(
+  view: NamespaceView,
+  rows: readonly { readonly fileId: InodeId }[],
+): FileInode[] {
   return rows.flatMap(({ fileId }) => {
     const file = view.inodeInPassing(view.currentId(fileId));
     const isPending = file?.kind === "file" && file.isCompleted && file.persistence !== "PERSISTED";
@@ -43,7 +46,11 @@ export async function* queuedFiles({ view }: State, pause: () => Promise<void>):
   }
 }
 
-export async function* pendingFiles(state: State, pause: () => Promise<void>, withQueued = true): Pages {
+export async function* pendingFiles(
+  state: State,
+  pause: () => Promise<void>,
+  withQueued = true,
+): Pages {
   yield* delayedFiles(state, pause);
   if (withQueued) yield* queuedFiles(state, pause);
 }

@@ -8,7 +8,7 @@ import type { BlockMaster } from "../../model/api.ts";
 import { at, CREATE_FILE, STATUS, until } from "../../namespace/master_fixture.ts";
 import { COMPLETE, createMaster, REMOVE, rejects, root, writeAsync } from "../ufs_fixture.ts";
 import { PersistScheduler, type WorkerControl } from "./persist_scheduler.ts";
-import { treeOf, successorsOf } from "./successors.ts";
+import { successorsOf, treeOf } from "./successors.ts";
 
 const OLD = at("/db/t/data/day=1/old");
 const NEW = at("/db/t/data/day=2/new");
@@ -74,7 +74,8 @@ test("outside its tree, a delete waits only for its own client's files, unless t
     await blockNamespace.commitBlock(await fileSystem.newBlockId(call, own), 1);
     await fileSystem.completeFile(call, own, { ...COMPLETE, isAsyncPersist: true });
     worker.before = async () => {
-      if (isStuck || worker.asked.at(-1) !== own) throw new RockpoolError("INVALID_ARGUMENT", "Bad");
+      if (isStuck || worker.asked.at(-1) !== own)
+        throw new RockpoolError("INVALID_ARGUMENT", "Bad");
     };
     await fileSystem.remove(call, OLD, REMOVE);
     assert.deepEqual([worker.asked[0], isStored(own), isStored(OLD)], [own, !isStuck, false]);
@@ -182,7 +183,12 @@ test("the search for successors does not read all of another tree's backlog", as
   for (let i = 0; i < 4 * LIST_BATCH; i++) await write(`/other/${i}`);
   await write(NEW);
   let pages = 0;
-  const found = await successorsOf(state, OLD, async () => void pages++, async () => []);
+  const found = await successorsOf(
+    state,
+    OLD,
+    async () => void pages++,
+    async () => [],
+  );
   assert.deepEqual(
     found.inTree.map((id) => state.view.pathOf(id)),
     [NEW],

@@ -7,7 +7,6 @@
  * @module
  */
 import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
-import { ClientWrites } from "./client_writes.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import type { Path } from "../../../common/path.ts";
 import type { Call } from "../../model/api.ts";
@@ -15,6 +14,7 @@ import { revisionOf, storedRevisionOf } from "../../model/edits/revisions.ts";
 import { siblingsOf } from "../../model/posix/hard_links.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { SYSTEM } from "../proposer.ts";
+import { ClientWrites } from "./client_writes.ts";
 import { pendingPersistWithin } from "./pending_persists.ts";
 import type { JournaledPersistQueue } from "./persist_queue.ts";
 import { type FailedAttempt, mayBeAway } from "./persist_scheduler.ts";

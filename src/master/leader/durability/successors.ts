@@ -8,7 +8,7 @@
  * @module
  */
 import type { InodeId } from "../../../common/ids.ts";
-import { ROOT_PATH, isWithin, nameOf, type Path, parentOf } from "../../../common/path.ts";
+import { isWithin, nameOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import { type Inode, isStored } from "../../model/inode.ts";
 import { subtree } from "../../model/listing.ts";
@@ -58,7 +58,9 @@ export async function successorsOf(
   const inTree = new Set<InodeId>();
   for await (const files of candidates(state, tree, pause))
     for (const file of files) if (isSuccessor(file, tree)) inTree.add(file.id);
-  const own = (await ownFiles()).filter((file) => !inTree.has(file.id) && isSuccessor(file, ROOT_PATH));
+  const own = (await ownFiles()).filter(
+    (file) => !inTree.has(file.id) && isSuccessor(file, ROOT_PATH),
+  );
   return { inTree: [...inTree], elsewhere: own.map(({ id }) => id) };
 }
 

@@ -24,7 +24,7 @@ import { subtree } from "../../model/listing.ts";
 import { modeUnder } from "../../model/mount_table.ts";
 import { checkSuperuser } from "../../model/permissions.ts";
 import type { CallParts } from "../call_parts.ts";
-import { unmountWarning, checkEvictable } from "../durability/object_metadata.ts";
+import { checkEvictable, unmountWarning } from "../durability/object_metadata.ts";
 import { checkPersisted } from "../durability/pending_persists.ts";
 import { INTENT_WAIT_MS } from "../store_ops/ufs_intents.ts";
 import { checkNoAlias } from "./mount_aliases.ts";
@@ -99,7 +99,11 @@ export class Mounter {
    * @param removal the removal that unmounts, and gives up files that only the cache has. One from
    * the cluster alone is refused for files on their way to the store.
    */
-  async unmount(call: Call, path: Path, removal: RemoveOptions | null): Promise<string | undefined> {
+  async unmount(
+    call: Call,
+    path: Path,
+    removal: RemoveOptions | null,
+  ): Promise<string | undefined> {
     const { begin, state, pause } = this.#parts;
     await begin();
     checkSuperuser(call.principal);

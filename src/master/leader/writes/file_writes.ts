@@ -4,8 +4,6 @@
  */
 
 import { hasReason, isRockpoolError, RockpoolError } from "../../../common/errors.ts";
-import { blockIdsOf } from "../../model/file_blocks.ts";
-import { isHardLinked } from "../../model/posix/hard_links.ts";
 import { type BlockId, blockIdOf, containerIdOf, type InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { orNull } from "../../../common/or_null.ts";
@@ -24,9 +22,11 @@ import type {
   Principal,
 } from "../../model/api.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
+import { blockIdsOf } from "../../model/file_blocks.ts";
 import { type DedupeRow, type Inode, isStored } from "../../model/inode.ts";
 import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
 import { hasLeases, type Lease, leaseOf, openFileOf } from "../../model/lease.ts";
+import { isHardLinked } from "../../model/posix/hard_links.ts";
 import type { CallParts } from "../call_parts.ts";
 import { SYSTEM } from "../proposer.ts";
 import { roomFor } from "../quotas/quota_claims.ts";
@@ -43,7 +43,10 @@ type Publish = CommandOf<"publishFile">;
 /** Asks the workers for the receipt of a staged file; "" when none has it. */
 export type FindReceipt = (fileId: InodeId) => Promise<string>;
 
-type Parts = CallParts & { readonly leases: LeaseKeeper; readonly findReceipt: FindReceipt | undefined };
+type Parts = CallParts & {
+  readonly leases: LeaseKeeper;
+  readonly findReceipt: FindReceipt | undefined;
+};
 
 /** Thousands of years; the journal takes no larger number than JavaScript keeps exactly. */
 const WAIT_MAX_MS = 2 ** 48;
@@ -346,9 +349,13 @@ export class FileWrites {
 }
 
 /** Any other version becomes evictable by itself, and a write-through can do without the cache. */
-function overwrittenBlocks(view: NamespaceView, { shadowed, writeType }: Lease): readonly BlockId[] {
+function overwrittenBlocks(
+  view: NamespaceView,
+  { shadowed, writeType }: Lease,
+): readonly BlockId[] {
   const old = shadowed && writeType !== "through" ? view.inode(view.currentId(shadowed.id)) : null;
-  const givesWay = old?.kind === "file" && old.persistence === "NOT_PERSISTED" && !isHardLinked(old);
+  const givesWay =
+    old?.kind === "file" && old.persistence === "NOT_PERSISTED" && !isHardLinked(old);
   return givesWay ? blockIdsOf(old) : [];
 }
 

@@ -9,12 +9,12 @@
  * @module
  */
 import { ignoring, isRockpoolError } from "../../../common/errors.ts";
-import { UserRights } from "../../../proto/gen/rockpool_internal.ts";
 import type { BlockId, InodeId } from "../../../common/ids.ts";
 import { fileIdOfBlock } from "../../../common/ids.ts";
 import { isBlockStored, SERIAL_MAX, storedRevisionIn } from "../../../common/revisions.ts";
 import type { FileInfo } from "../../../proto/gen/file_system_master.ts";
 import { FileSystemMasterWorkerService } from "../../../proto/gen/file_system_master.ts";
+import { UserRights } from "../../../proto/gen/rockpool_internal.ts";
 import type { Clock, Timers } from "../../../world/ports.ts";
 import { withTimeLimit } from "../../../world/waiting.ts";
 import type { LeaderCalls } from "../../api/worker_api.ts";

@@ -116,6 +116,7 @@ function* ordered(history: History): Iterable<Finding> {
     for (const write of undisputed) {
       if (write.kind !== "write" || write.writeType !== "ASYNC_THROUGH") continue;
       const { path, content, endMs } = write;
+      if (!path.startsWith(removal.path.replace(/[^/]*$/, ""))) continue;
       if (endMs < removal.startMs && storedAt(removal.storeAfter, path) !== content)
         yield { path, content, message: `is not stored when ${removal.path} is deleted` };
     }
