@@ -1,8 +1,8 @@
 /**
  * Runs tests that start real processes: `node scripts/process_tests.mjs test/process/` runs all
  * tests below a folder, or those whose path begins with one of the arguments. One file runs at a
- * time, unless `--test-concurrency` says otherwise. Other flags are for Node, as
- * `--test-name-pattern=TEXT`; `--verbose` prints the output of passing tests, too.
+ * time, unless `--test-concurrency` says otherwise. `--except=PREFIX` leaves files out. Other flags
+ * are for Node, as `--test-name-pattern=TEXT`; `--verbose` prints all output.
  */
 import { readdirSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -15,6 +15,7 @@ import "./help.mjs";
 /** A file of tests that has not ended by then hangs. Some run for a given time besides. */
 const TIMEOUT_MS = (15 + Number(process.env.ROCKPOOL_MINUTES ?? 0)) * 60_000;
 const CONCURRENCY = "--test-concurrency=";
+const EXCEPT = "--except=";
 
 const words = process.argv.slice(2).filter((argument) => !argument.startsWith("--"));
 // `npm run test:process -- FILE` names the folder and then the file.
@@ -26,10 +27,11 @@ const options = process.argv.slice(2).filter((argument) => argument.startsWith("
 const concurrency = Number(
   options.findLast((flag) => flag.startsWith(CONCURRENCY))?.slice(CONCURRENCY.length) ?? 1,
 );
-const flags = options.filter((flag) => !flag.startsWith(CONCURRENCY));
+const flags = options.filter((flag) => !flag.startsWith(CONCURRENCY) && !flag.startsWith(EXCEPT));
 const found = readdirSync("test", { recursive: true, encoding: "utf8" })
   .map((path) => `test/${path}`)
   .filter((path) => path.endsWith(".test.ts") && wanted.some((word) => path.startsWith(word)))
+  .filter((path) => !options.some((flag) => `${EXCEPT}${path}`.startsWith(flag)))
   .sort();
 if (found.length === 0) {
   console.error(`No test matches ${wanted.join(" ")}`);

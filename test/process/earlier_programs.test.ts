@@ -20,7 +20,12 @@ let proxy: S3Proxy;
 
 before(async () => {
   const definitions = [SKIPS, "alluxio.user.block.size.bytes.default=1MB"];
-  cluster = await LocalCluster.start({ masters: 1, workers: 1, workerBytes: 20 * MIB, definitions });
+  cluster = await LocalCluster.start({
+    masters: 1,
+    workers: 1,
+    workerBytes: 20 * MIB,
+    definitions,
+  });
   files = await FileSystem.connect({ masters: cluster.masters });
   proxy = await S3Proxy.start(cluster, SKIPS, "rockpool.s3.anonymous.user=ann");
 });

@@ -34,10 +34,14 @@ const ASK_TIMEOUT_MS = 500;
 const CONDITION_TIMEOUT_MS = 120_000;
 const START_TRIES = 3;
 
-/** ROCKPOOL_RPC_SERVER=h2 or grpc-js runs any suite on that transport. */
-const { ROCKPOOL_RPC_SERVER } = process.env;
-const OF_THIS_RUN =
-  ROCKPOOL_RPC_SERVER === undefined ? [] : [`rockpool.rpc.server=${ROCKPOOL_RPC_SERVER}`];
+/**
+ * ROCKPOOL_RPC_SERVER=h2 or grpc-js runs any suite on that transport, and ROCKPOOL_READERS=2 with
+ * reader processes, as large hosts have them.
+ */
+const OF_THIS_RUN = Object.entries({
+  "rockpool.rpc.server": process.env["ROCKPOOL_RPC_SERVER"],
+  "rockpool.worker.reader.processes": process.env["ROCKPOOL_READERS"],
+}).flatMap(([key, value]) => (value === undefined ? [] : `${key}=${value}`));
 
 const PARTS: LocalParts = {
   mainScript: MAIN,

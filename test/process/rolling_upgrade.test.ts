@@ -1,5 +1,5 @@
 /**
- * Every master and worker of a 46ce0a8 cluster is upgraded in turn, while clients of both builds
+ * Every master and worker of a released cluster is upgraded in turn, while clients of both builds
  * write, rename, read and delete. No client sees an error, errors keep their reasons at each stage,
  * and in the end the namespace and the under store hold exactly what was acknowledged.
  * @module
@@ -16,7 +16,10 @@ import { LocalCluster } from "./local_cluster.ts";
 import { buildRelease, hasRelease } from "./released_build.ts";
 import { listOf } from "./whole_listing.ts";
 
-const RELEASE = "46ce0a8";
+const RELEASES = [
+  { release: "46ce0a8", hasLeases: false },
+  { release: "14cedc8", hasLeases: true },
+];
 const UNDER_LOAD = /^\/load(\/|$)/;
 
 const contentOf = (path: string) => path.repeat(100);
@@ -75,7 +78,12 @@ class Load {
   }
 }
 
-describe(`a rolling upgrade from ${RELEASE}`, { skip: !hasRelease(RELEASE) }, () => {
+for (const from of RELEASES)
+  describe(`a rolling upgrade from ${from.release}`, { skip: !hasRelease(from.release) }, () =>
+    upgradeFrom(from),
+  );
+
+function upgradeFrom({ release, hasLeases }: (typeof RELEASES)[number]): void {
   let cluster: LocalCluster;
   let files: FileSystem;
   let oldFiles: FileSystem;
@@ -83,7 +91,7 @@ describe(`a rolling upgrade from ${RELEASE}`, { skip: !hasRelease(RELEASE) }, ()
   const loads: Load[] = [];
 
   before(async () => {
-    const cli = buildRelease(RELEASE);
+    const cli = buildRelease(release);
     cluster = await LocalCluster.start({ masters: 3, workers: 2, cli });
     const { masters } = cluster;
     const old = await import(pathToFileURL(join(dirname(cli), "client.js")).href);
@@ -155,7 +163,7 @@ describe(`a rolling upgrade from ${RELEASE}`, { skip: !hasRelease(RELEASE) }, ()
     await elect(leader); // it has applied the new leader's entries
     await upgrade("master", second);
     const stage = () => files.writeFile("/load/staged", "x", { isStaged: true });
-    await assert.rejects(stage(), /write leases/);
+    if (!hasLeases) await assert.rejects(stage(), /write leases/);
     const unleased = await files.createFile("/load/unleased", { writeType: "CACHE_THROUGH" });
     await upgrade("master", leader);
     await cluster.until("the masters grant leases", () =>
@@ -186,7 +194,7 @@ describe(`a rolling upgrade from ${RELEASE}`, { skip: !hasRelease(RELEASE) }, ()
       assert.deepEqual(new Set(storedIn((await files.getStatus(directory)).ufsPath)), names);
     }
   });
-});
+}
 
 /** Without temporary files, which a stopped worker may leave. */
 function storedIn(folder: string): readonly string[] {

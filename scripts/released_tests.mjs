@@ -1,0 +1,126 @@
+/**
+ * Runs the black-box tests of the last release, unchanged, against this build: a copy of the
+ * checkout gets that release's `test/`. Only the tests in test/released_differences.json may fail.
+ *
+ *   npm run test:released                       all suites that CI runs with real processes
+ *   npm run test:released -- test/process/s3    the files whose path begins so
+ *   npm run test:released -- --changed          the files that were edited or deleted since
+ *
+ * Other flags are those of process_tests.mjs.
+ */
+import { execFileSync, spawn } from "node:child_process";
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { buildIfStale } from "./prepare.mjs";
+import { countsText } from "./run_bundles.mjs";
+import "./help.mjs";
+
+const { release, differences } = JSON.parse(readFileSync("test/released_differences.json", "utf8"));
+const SUITES = [
+  ...["process/", "interop/", "failover/", "smoke/", "browser/", "hosts/", "edge/"],
+  ...["hdfs", "s3", "azure", "python", "zookeeper", "leader_election"].map(
+    (name) => `services/${name}`,
+  ),
+  ...["engines/spark_secured", "alluxio/metadata"],
+].map((prefix) => `test/${prefix}`);
+
+const git = (...words) => execFileSync("git", words, { maxBuffer: 1024 ** 3 });
+const linesOf = (bytes) => String(bytes).split("\n").filter(Boolean);
+
+/** A file that has only gained lines still makes all of its old assertions in this build's suites. */
+function changedFiles() {
+  return linesOf(git("diff", "--numstat", "--no-renames", release, "--", "test"))
+    .map((line) => line.split("\t"))
+    .filter(([, deleted, path]) => deleted !== "0" && path.endsWith(".test.ts"))
+    .map(([, , path]) => path)
+    .filter((path) => SUITES.some((prefix) => path.startsWith(prefix)));
+}
+
+function assemble(folder) {
+  const sources = linesOf(git("ls-files", "-co", "--exclude-standard", "--", ":!test"));
+  // The build comes last, so that it is newer than its sources.
+  for (const path of [...sources, "src/proto/gen", "workers-runtime/dist", "dist"].filter(
+    existsSync,
+  ))
+    cpSync(path, join(folder, path), {
+      recursive: true,
+      verbatimSymlinks: true,
+      preserveTimestamps: path === "package-lock.json",
+      filter: (from) => !/dist\/(tests|sim)$/.test(from),
+    });
+  for (const path of ["node_modules", ".git"]) symlinkSync(resolve(path), join(folder, path));
+  execFileSync("tar", ["x", "-C", folder], { input: git("archive", release, "test") });
+  chmodSync(folder, 0o755); // some tests run commands as other users
+}
+
+/** Passes the output on, and resolves to it. */
+async function runTests(folder, words) {
+  const child = spawn(process.execPath, ["scripts/process_tests.mjs", ...words], {
+    cwd: folder,
+    env: {
+      ROCKPOOL_ROUNDS: "2",
+      ...process.env,
+      ROCKPOOL_CACHE: resolve(process.env.ROCKPOOL_CACHE ?? ".cache"),
+    },
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => child.kill(signal));
+  let output = "";
+  for await (const text of child.stdout.setEncoding("utf8")) {
+    process.stdout.write(text);
+    output += text;
+  }
+  return output;
+}
+
+/** The failed tests, without the suites around them. A file that crashed or hung counts, too. */
+function failuresIn(output) {
+  return output.split(/^\[\d+\/\d+\] /m).flatMap((report) => {
+    const [, outcome, file] = /^(FAILED|TIMED OUT) (\S+)/.exec(report) ?? [];
+    if (outcome === undefined) return [];
+    const block = /^( *)not ok \d+ - (.*)$[\s\S]*?^\1 {2}\.\.\.$/gm;
+    const tests = [...report.matchAll(block)]
+      .filter(([text]) => !text.includes("'subtestsFailed'"))
+      .map(([, , name]) => name);
+    if (tests.length === 0 || report.includes("# Subtest:")) tests.push("(the file as a whole)");
+    return tests.map((test) => ({ file, test }));
+  });
+}
+
+/** @returns whether all failures are listed differences */
+function judge(output) {
+  const [, passed, skipped] = /^(\d+) passed, \d+ failed, (\d+) skipped\n$/m.exec(output) ?? [];
+  let failed = passed === undefined ? 1 : 0;
+  for (const { file, test } of failuresIn(output)) {
+    const known = differences.find((one) => one.file === file && one.test === test);
+    console.log(
+      `${known ? "Differs" : "BROKEN"}: ${file}: ${test}${known ? `\n  ${known.reason}` : ""}`,
+    );
+    if (!known) failed += 1;
+  }
+  console.log(`${release}: ${countsText({ passed: passed ?? 0, failed, skipped: skipped ?? 0 })}`);
+  return failed === 0;
+}
+
+const given = process.argv.slice(2);
+const flags = given.filter((word) => word.startsWith("--") && word !== "--changed");
+const named = given.filter((word) => !word.startsWith("--"));
+const fallback = named.length === 0 ? SUITES : [];
+const files = [...named, ...(given.includes("--changed") ? changedFiles() : fallback)];
+if (files.length === 0) console.log(`No black-box test has changed since ${release}`);
+else {
+  buildIfStale();
+  const folder = mkdtempSync(join(tmpdir(), "rockpool-released-"));
+  process.on("exit", () => rmSync(folder, { recursive: true, force: true }));
+  assemble(folder);
+  process.exitCode = judge(await runTests(folder, [...files, ...flags])) ? 0 : 1;
+}
