@@ -11,6 +11,7 @@
  */
 import { isRockpoolError, RockpoolError, type StatusName } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
+import { invariant } from "../../common/invariant.ts";
 import { orNull } from "../../common/or_null.ts";
 import { isBlockStored } from "../../common/revisions.ts";
 import { isDamagedInStore } from "../../common/store_damage.ts";
@@ -221,6 +222,10 @@ export class BlockReader {
         else if (event.kind === "failed") this.#leave(event.source, event.error, streams.sources);
         else {
           this.#doneBytes += event.bytes.length;
+          invariant(
+            this.#doneBytes <= this.#range.lengthBytes,
+            "hedged streams deliver each byte once",
+          );
           yield event.bytes;
           this.#progressMs = performance.now();
         }

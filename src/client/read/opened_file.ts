@@ -4,6 +4,7 @@
  */
 import { Readable } from "node:stream";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { invariant } from "../../common/invariant.ts";
 import { checkedRange } from "../checked_options.ts";
 import { type ClientContext, throwIfAborted } from "../context.ts";
 import type { FileStatus, ReadType } from "../file_status.ts";
@@ -146,6 +147,7 @@ export class OpenedFile {
         into.set(bytes, filled);
         filled += bytes.length;
       }
+      invariant(filled === into.length, "a read returns all bytes of its range, or fails");
       return into;
     }, options.signal);
   }

@@ -3,6 +3,8 @@
  * workers and stores it goes to.
  * @module
  */
+
+import { invariant } from "../../common/invariant.ts";
 import { CHUNK_HEAD_BYTES, putChunkHead } from "../../rpc/write_messages.ts";
 import { CHUNK_BYTES, type ReplayMemory } from "./replay_memory.ts";
 
@@ -41,6 +43,7 @@ export class Chunk {
 
   /** Undoes one `keep`. */
   forget(memory: ReplayMemory): void {
+    invariant(this.#keeperCount > 0, "only a kept chunk is forgotten");
     this.#keeperCount -= 1;
     if (this.#keeperCount === 0) memory.giveBack(this.lengthBytes);
   }

@@ -9,6 +9,7 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { invariant } from "../../common/invariant.ts";
 import { parentOf, parsePath } from "../../common/path.ts";
 import { isQuotaExceeded, quotaExceeded } from "../../common/quota_error.ts";
 import { formatSize } from "../../common/units.ts";
@@ -227,6 +228,7 @@ export class FileWriter {
 
   /** Completes a sealed file. Can be repeated after a rejection. */
   async complete(publication: Publication): Promise<FileStatus | null> {
+    invariant(this.#sealed !== null, "a file is sealed before it is completed");
     const { persistWaitMs = this.#persistWaitMs, path = this.#file.path } = publication;
     const options = {
       ufsLengthBytes: this.#ufs === null ? null : this.#lengthBytes,

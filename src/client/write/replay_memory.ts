@@ -3,6 +3,7 @@
  * worker if the first one is lost. Pure.
  * @module
  */
+import { invariant } from "../../common/invariant.ts";
 
 /** Alluxio's `alluxio.user.streaming.writer.chunk.size.bytes`. */
 export const CHUNK_BYTES = 1024 * 1024;
@@ -26,6 +27,7 @@ export class ReplayMemory {
 
   giveBack(bytes: number): void {
     this.#leftBytes += bytes;
+    invariant(this.#leftBytes <= MEMORY_BYTES, "replay memory is released once");
   }
 
   /** Memory of a whole chunk's message that nobody needs any more. */

@@ -9,6 +9,7 @@
  * @module
  */
 import type { InodeId } from "../../../common/ids.ts";
+import { invariant } from "../../../common/invariant.ts";
 import { childOf, type Path, ROOT_PATH } from "../../../common/path.ts";
 import type { World } from "../../../world/ports.ts";
 import type { Inode } from "../../model/inode.ts";
@@ -114,7 +115,9 @@ export class CacheLeases {
   #unwatch(cache: ClientCache, id: InodeId): void {
     cache.watches.delete(id);
     const by = this.#watched.get(id)?.by;
-    if (by?.delete(cache) === true && by.size === 0) this.#watched.delete(id);
+    invariant(by?.has(cache) === true, "a watch is indexed by its inode");
+    by.delete(cache);
+    if (by.size === 0) this.#watched.delete(id);
   }
 
   /** @param inodes of one commit; null for deleted ones */
@@ -130,6 +133,7 @@ export class CacheLeases {
     const watched = this.#watched.get(id);
     if (watched === undefined || isSameWay(watched.inode, inode)) return;
     for (const cache of watched.by) {
+      invariant(cache.watches.has(id), "the index of watches has no ended one");
       for (const path of cache.watches.get(id)?.paths ?? []) this.#recall(cache, path);
       this.#unwatch(cache, id);
       if (cache.recalls.length > RECALLS_MAX) this.reset(cache);

@@ -8,6 +8,7 @@
 import { ignoring, RockpoolError } from "../../../common/errors.ts";
 import { conflictOf, type FileLock } from "../../../common/file_lock.ts";
 import type { BlockId, InodeId } from "../../../common/ids.ts";
+import { invariant } from "../../../common/invariant.ts";
 import type { Path } from "../../../common/path.ts";
 import type { Timer } from "../../../world/ports.ts";
 import { checkMayLock, checkNodes, sessionEnded } from "../../commands/session.ts";
@@ -92,6 +93,7 @@ export class Sessions {
   }
 
   #add(id: bigint, { isInherited }: { readonly isInherited: boolean }): void {
+    invariant(this.#term !== null, "only a leader tracks sessions");
     if (this.#live.has(id)) return;
     this.#live.set(id, { cache: this.#leases.add(isInherited), silentMs: 0 });
     this.#blocks.report(id, isInherited ? null : []);
@@ -117,6 +119,7 @@ export class Sessions {
 
   #age(sessionId: bigint, session: LiveSession): void {
     const { state, proposer, onEvent } = this.#parts;
+    invariant(this.#term !== null, "only a leader expires sessions");
     this.#leases.dropEndedWatches(session.cache);
     session.silentMs += SWEEP_MS;
     const row = sessionOf(state.store, sessionId);

@@ -372,13 +372,16 @@ export class UfsIntents {
   async #run(pending: Pending, isNew: boolean): Promise<void> {
     const { signal } = this.#leadership;
     const { mountId, action, drops } = pending;
+    invariant(pending.outcome === null, "an intent with an outcome is not executed again");
     pending.state = "running";
     this.#running.set(mountId, (this.#running.get(mountId) ?? 0) + 1);
     const attempt = () => this.#attempt(pending, isNew).catch((failure: unknown) => ({ failure }));
     const isNewFile = action.kind === "publish" || action.kind === "commitFile";
     const result = await (isNewFile ? this.#newFiles.run(attempt) : attempt());
     if (signal.aborted) return;
-    this.#running.set(mountId, (this.#running.get(mountId) ?? 0) - 1);
+    const runningCount = this.#running.get(mountId) ?? 0;
+    invariant(runningCount > 0, "an attempt is counted while it runs");
+    this.#running.set(mountId, runningCount - 1);
     if (pending.outcome === null) {
       if ("failure" in result) this.#failed(pending, result.failure);
       else this.#end(pending, result);
@@ -421,6 +424,7 @@ export class UfsIntents {
   #failed(pending: Pending, failure: unknown): void {
     const { state, world, onEvent } = this.#parts;
     const { id, action } = pending;
+    invariant(pending.state === "running", "only a running intent fails");
     const mayBeMoved = action.kind === "move" && !pending.isWithdrawable;
     const mayDrop = pending.drops >= (mayBeMoved ? 2 : 1);
     const refusal = isFinal(failure) ? failure : mayDrop ? GIVEN_UP : null;
@@ -439,6 +443,8 @@ export class UfsIntents {
   }
 
   #end(pending: Pending, outcome: StoreOutcome): void {
+    invariant(pending.outcome === null, "an intent has one outcome");
+    invariant(this.#pending.get(pending.id) === pending, "an intent ends in the term that took it");
     pending.state = "ended";
     pending.outcome = outcome;
     this.#ended.set(pending, outcome);

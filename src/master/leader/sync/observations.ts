@@ -6,6 +6,8 @@
  * it ends. So nothing is tracked while no store is being read.
  * @module
  */
+
+import { invariant } from "../../../common/invariant.ts";
 import { childOf } from "../../../common/path.ts";
 import { TEMPORARY_PREFIX } from "../../../ufs/under_file_system.ts";
 import type { StoreChange } from "../../model/inode_editor.ts";
@@ -46,6 +48,7 @@ export class Observation {
 
   /** Whether the observation of a tree holds for all children of a directory in it. */
   holdsIn(ufsPath: string): boolean {
+    invariant(this.scope === "tree", "only the observation of a tree covers subdirectories");
     for (let at = ufsPath; at.length > this.ufsPath.length; at = ufsParentOf(at))
       if (this.changed.has(this.#relative(at))) return false;
     return !this.isVoid && !this.outdated.has(trimUfsUri(ufsPath));

@@ -10,6 +10,7 @@
  */
 import { RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
+import { invariant } from "../../../common/invariant.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
 import { childOf } from "../../../common/path.ts";
 import { isReserved } from "../../commands/store_ops/footprint.ts";
@@ -174,12 +175,17 @@ export class Reconciler {
   #commandFor(observed: Observed, found: readonly Finding[], endsListing: boolean): Command | null {
     const { state, blockSizeBytes } = this.#parts;
     const { id: directoryId, observation } = observed;
+    invariant(!observation.isVoid, "a void observation is not journaled");
     const inode = state.view.existing(directoryId);
     if (inode.kind !== "directory") return null;
     const differences = found.map((finding) => this.#differenceOf(observed, finding));
     const facts = differences.flatMap(({ add }) => add ?? []);
     const gone = differences.flatMap(({ remove }) =>
       remove === undefined ? [] : { id: remove.id, fingerprint: remove.ufsFingerprint },
+    );
+    invariant(
+      differences.every(({ remove }) => remove === undefined || isSettled(state.view, remove)),
+      "a sync removes only inodes on which the store is the authority",
     );
     // The store may have a name that the listing has lost and the namespace lacks.
     const exists = (name: string) => state.view.childId(directoryId, name) !== null;
