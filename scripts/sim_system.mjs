@@ -1,13 +1,13 @@
 /**
  * Simulates whole clusters and checks them against docs/semantics.md.
  *
- *   node scripts/sim_system.mjs --seeds 100 [--from 1] [--jobs 2]
+ *   node scripts/sim_system.mjs [--seeds 140] [--from 1] [--jobs 2]
  *   node scripts/sim_system.mjs --seed 42 [--trace] [--shrink]    several: --seed 7,42
  *   node scripts/sim_system.mjs --planted all|NAME,NAME           reverts fixes, one at a time
  *
  *   --record NAME          keeps bundle and results in dist/sim/records, and resumes from them
  *   --without NAME,NAME    withdraws exceptions of the model (test/sim/system/contract/exceptions.ts)
- *   --plot NAME            plays only rounds of one kind (test/sim/system/plots.ts)
+ *   --plot NAME            plays only one kind of round (test/sim/system/plots.ts), or one workload
  *   --plant NAME           runs the seeds with one fix reverted
  *   --coverage             reports the line coverage of the code that changes namespace or store
  */
@@ -50,7 +50,7 @@ const text = { type: "string" };
 const flag = { type: "boolean", default: false };
 const { values: options } = parseArgs({
   options: {
-    seeds: { ...text, default: "100" },
+    seeds: { ...text, default: "140" },
     from: { ...text, default: "1" },
     jobs: { ...text, default: "2" },
     seed: text,
@@ -76,12 +76,19 @@ const substitutes = {
   },
 };
 
-/** Limits of the product, lowered so that a few small files reach the code for many and large ones. */
+/** Limits of the product, lowered so that small files and short waits stand for large and long ones. */
 const SCALED = [
   ["src/common/staging.ts", "INLINE_BYTES_MAX", 1024],
   ["src/ufs/s3/s3_upload.ts", "PART_BYTES", 2048],
   ["src/ufs/s3/s3_copy.ts", "PART_BYTES", 2048],
   ["src/ufs/s3/s3_copy_notes.ts", "PART_BYTES_MIN", 2048],
+  ["src/common/limits.ts", "PAGE_BYTES", 256],
+  ["src/client/read/block_read.ts", "CHUNK_BYTES", 768],
+  ["src/worker/fetch/fetcher.ts", "RANGE_BYTES_MAX", 768],
+  ["src/worker/fetch/read_ahead.ts", "SHORT_RUN_BYTES", 1024],
+  ["src/client/write/file_out_stream.ts", "RENEW_MS", 2000],
+  ["src/master/leader/writes/lease_keeper.ts", "LEFT_MS", 10_000],
+  ["src/master/leader/writes/lease_keeper.ts", "SWEEP_MS", 2000],
 ].map(([file, name, value]) => ({
   file,
   find: new RegExp(`const ${name} = .*;`),
@@ -107,7 +114,7 @@ function bugNamed(name) {
 
 async function bundle(bug) {
   const outfile = `${folder}/${bug?.name ?? "system"}.mjs`;
-  const [first, ...also] = [...SCALED, ...(bug === undefined ? [] : [bug, ...(bug.also ?? [])])];
+  const [first, ...also] = [...(bug === undefined ? [] : [bug, ...(bug.also ?? [])]), ...SCALED];
   const plugins = [substitutes, plant({ name: bug?.name ?? "SCALED", also, ...first })];
   const entryPoints = ["test/sim/system/main.ts"];
   await build({ ...nodeTarget, entryPoints, outfile, plugins, sourcemap: false });
@@ -162,9 +169,10 @@ async function* simulate(script, seeds, plot = options.plot) {
 
 function showFailure({ seed, setup, rounds, failure, scenario }) {
   console.log(
-    `\nSeed ${seed} FAILS in round ${rounds}: ${failure.message}\n  ${JSON.stringify(setup)}`,
+    `\nSeed ${seed} FAILS${rounds > 0 ? ` in round ${rounds}` : ""}: ${failure.message}\n  ${JSON.stringify(setup)}`,
   );
-  if (scenario === undefined)
+  if (rounds === 0) console.log(`  To replay it add: --seed ${seed} --trace`);
+  else if (scenario === undefined)
     console.log(`  For a minimal example add: --seed ${seed} --shrink --trace`);
   for (const [at, { given, tasks, faults }] of scenario?.rounds.entries() ?? [])
     for (const item of [given, ...tasks, ...faults])
@@ -183,12 +191,22 @@ function summarize(results) {
       `${Math.round(sum((one) => one.virtualMs) / 60_000)} virtual min, ${Math.round(sum((one) => one.cpuMs) / results.length)} CPU-ms a seed`,
   );
   const keys = [...new Set(results.flatMap(({ counts }) => Object.keys(counts)))].sort();
-  for (const group of ["calls", "ok", "faults", "exceptions"]) {
+  for (const group of ["calls", "ok", "faults", "exceptions", "excused", "workloads"]) {
     const counted = keys
       .filter((key) => key.startsWith(group))
       .map((key) => `${key.slice(group.length)} ${sum((one) => one.counts[key])}`);
     console.log(`${group}:${counted.join()}`);
   }
+  const total = (prefix) =>
+    keys
+      .filter((key) => key.startsWith(prefix))
+      .reduce((count, key) => count + sum((one) => one.counts[key]), 0);
+  const share = (part, whole) =>
+    `${Math.round((100 * total(part)) / (total(whole) || 1))} % of ${total(whole)}`;
+  console.log(
+    `In rounds, a failure would be excused for ${share("excused", "calls")} calls, and "durable" ` +
+      `skips ${share("durable skipped", "durable")} changes. Workloads ran ${total("workloads")} steps.`,
+  );
 }
 
 async function runSeeds(seeds) {
@@ -229,7 +247,11 @@ async function runSeeds(seeds) {
 
 /** The first seed that fails with the bug and passes without it. */
 async function findBug(bug, cleanScript, seeds) {
-  for await (const result of simulate(await bundle(bug), [bug.seed, ...seeds], bug.plot)) {
+  for await (const result of simulate(
+    await bundle(bug),
+    [bug.seed ?? [], seeds].flat(),
+    bug.plot,
+  )) {
     if (result.failure === null) continue;
     for await (const clean of simulate(cleanScript, [result.seed], bug.plot))
       if (clean.failure === null) return result;

@@ -22,7 +22,7 @@ import {
 import type { Operation } from "../sim/system/contract/history.ts";
 import { Driver } from "../sim/system/driver.ts";
 import { clientFrontEnd, type FrontEnd } from "../sim/system/front_ends/client.ts";
-import { mountFrontEnd } from "../sim/system/front_ends/mount.ts";
+import { kernelFrontEnd, mountKernel } from "../sim/system/front_ends/mount.ts";
 import { s3FrontEnd } from "../sim/system/front_ends/s3.ts";
 import { scenarioOf } from "../sim/system/plots.ts";
 import type { Round } from "../sim/system/scenario.ts";
@@ -87,9 +87,11 @@ test("real processes keep the contract", async (t) => {
   };
   const port = Number(new URL(proxy.endpoint).port);
   const mount = async () =>
-    mountFrontEnd(
-      await connect({ writeType: setup.mountWriteType, comparesWithStore: false, via: "mount" }),
-      dir,
+    kernelFrontEnd(
+      await mountKernel(
+        await connect({ writeType: setup.mountWriteType, comparesWithStore: false, via: "mount" }),
+        dir,
+      ),
     );
   const startJvm = async (isShortCircuit: boolean) => {
     const settings = [

@@ -23,7 +23,14 @@ async function simulate(play: Case, seed: number, setup: Partial<Setup>): Promis
     await machine().run(async () => {
       setTimeout(() => scheduler.fail(new Error("a call hangs")), RUN_MAX_MS);
       const cluster = await SimulatedCluster.start(
-        { ...new Dice(seed).setup, isNested: false, hasSmallCache: false, ...setup },
+        {
+          ...new Dice(seed).setup,
+          isNested: false,
+          cacheBytes: 2 ** 30,
+          tiers: 1,
+          fetchesWholeBlocks: false,
+          ...setup,
+        },
         folder,
       );
       await play(cluster, new SimRandom(seed));

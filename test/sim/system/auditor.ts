@@ -4,6 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { FileStatus, FileSystem, LoadMetadata } from "../../../src/client/file_system.ts";
+import { isRockpoolError } from "../../../src/common/errors.ts";
 import { orNull } from "../../../src/common/or_null.ts";
 import {
   ABSENT,
@@ -27,7 +28,7 @@ import {
   type Snapshot,
   storedAt,
 } from "./contract/history.ts";
-import { LABEL, list } from "./front_ends/client.ts";
+import { LABEL, list, versionOf } from "./front_ends/client.ts";
 import { METADATA_KEY } from "./front_ends/s3.ts";
 import type { Round } from "./scenario.ts";
 import type { Store } from "./stores/store.ts";
@@ -36,7 +37,7 @@ const SYNC_AFTER_MS = 2000;
 const CONFLICT = /exist|others|changed|not a file|gone|NoSuchKey/i;
 const SETTLE_MAX_MS = 120_000;
 /** Above the numbers of a scenario's own versions. */
-const FIRST_VERSION = 100;
+const FIRST_VERSION = 1000;
 
 const textOf = (bytes?: Uint8Array | null) => Buffer.from(bytes ?? []).toString();
 
@@ -159,7 +160,7 @@ export class Auditor {
   }
 
   async #entryOf(file: FileStatus): Promise<Entry> {
-    const version = `${file.id}.${file.revision}`;
+    const version = versionOf(file);
     const known = this.#known.get(file.path);
     const isKnown = known !== undefined && (known.version ?? version) === version;
     const content = isKnown ? known.content : await this.#read(file);
@@ -188,6 +189,17 @@ export class Auditor {
     });
   }
 
+  /** @returns false if the cache is full */
+  async #cache(path: string, content: Content): Promise<boolean> {
+    try {
+      await this.#files.writeFile(path, bytesOf(content), { writeType: "MUST_CACHE" });
+      return true;
+    } catch (error) {
+      if (!isRockpoolError(error, "RESOURCE_EXHAUSTED")) throw error;
+      return false;
+    }
+  }
+
   /** Removes the remains of failed writers and of conflicts, and provides what a round starts from. */
   async prepare(snapshot: Snapshot, given: Round["given"]): Promise<Snapshot> {
     const unwanted = [
@@ -206,8 +218,8 @@ export class Auditor {
     }
     for (const path of missing) {
       const content = version(this.#version, this.#version++ % 3 === 0 ? 8 : 2);
-      if (given[path] === "present") this.#store.set(path, content);
-      else await this.#files.writeFile(path, bytesOf(content), { writeType: "MUST_CACHE" });
+      const isCached = given[path] === "cacheOnly" && (await this.#cache(path, content));
+      if (!isCached) this.#store.set(path, content);
       this.#known.set(path, { content });
       await sleep(2); // a folder tells versions apart by their times
     }

@@ -3,13 +3,11 @@
  * A check counts only if it is recent, so a change that relies on an old one gets no window.
  * @module
  */
-import type { CheckWindow } from "./contract/history.ts";
+import type { CheckWindow, Span } from "./contract/history.ts";
 import type { Process } from "./machine/machine.ts";
 
 /** Enough for a few requests and a proof of leadership. */
 const CHECK_AGE_MAX_MS = 50;
-
-type Span = Pick<CheckWindow, "fromMs" | "toMs">;
 
 export class CheckWindows {
   readonly found: CheckWindow[] = [];

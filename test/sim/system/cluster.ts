@@ -3,11 +3,13 @@
  * @module
  */
 
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connectMasters, connectWorkers } from "../../../src/client/connection/connections.ts";
 import { type ConnectOptions, FileSystem } from "../../../src/client/file_system.ts";
+import type { WorkerNetAddress } from "../../../src/common/file_facts.ts";
 import { SimRandom } from "../random.ts";
+import { fillCaches } from "./cache_pressure.ts";
 import { BLOCK_BYTES } from "./contract/content.ts";
 import {
   type Actor,
@@ -17,24 +19,24 @@ import {
   ROOT,
   type User,
 } from "./contract/history.ts";
-import { Daemon, S3_PORT, type Site } from "./daemons.ts";
+import { Daemon, S3_PORT, type Site, TIERS } from "./daemons.ts";
 import type { Target } from "./driver.ts";
 import { clientFrontEnd, type FrontEnd } from "./front_ends/client.ts";
-import { javaFrontEnd } from "./front_ends/java.ts";
-import { mountFrontEnd } from "./front_ends/mount.ts";
+import { javaFrontEnd, type Ports } from "./front_ends/java.ts";
+import type { Kernel } from "./front_ends/kernel.ts";
+import { kernelFrontEnd, mountKernel } from "./front_ends/mount.ts";
 import { S3_KEY, s3FrontEnd } from "./front_ends/s3.ts";
 import { serveFolder } from "./machine/files.ts";
 import { machine, type Process } from "./machine/machine.ts";
-import { resetConnections, systemError } from "./machine/sockets.ts";
+import { partition, resetConnections, systemError } from "./machine/sockets.ts";
 import { Nemesis } from "./nemesis.ts";
-import type { Fault, Round, Setup } from "./scenario.ts";
+import { type Fault, type Round, type Setup, SMALL_CACHE_BYTES } from "./scenario.ts";
 import { Bucket } from "./stores/bucket.ts";
 import { Folder } from "./stores/folder.ts";
 import { offerRules } from "./substitutes/rules.ts";
 import { serveBucket } from "./substitutes/s3_sdk.ts";
 
 const CALL_TIMEOUT_MS = 30_000;
-const SMALL_CACHE_BYTES = 8 * BLOCK_BYTES;
 const ERRNOS = { lost: "ETIMEDOUT", denied: "EACCES", full: "ENOSPC" };
 
 type Program = { readonly process: Process; frontEnd?: Promise<FrontEnd> };
@@ -65,6 +67,8 @@ export class SimulatedCluster implements Target {
   readonly #workers: readonly Daemon[];
   readonly #users = new Map<Actor, Program>();
   readonly #nemesis: Nemesis;
+  #workerAddresses: readonly WorkerNetAddress[] = [];
+  #ports: Ports | undefined;
   /** The client that this round's faults hit. */
   #victim: Actor = "external";
 
@@ -101,7 +105,7 @@ export class SimulatedCluster implements Target {
       folder,
       masters: hosts("master", setup.masters),
       rootUri: setup.isNested ? `${folder}/root` : `${storeUri}/`,
-      cacheBytes: setup.hasSmallCache ? SMALL_CACHE_BYTES : 2 ** 30,
+      setup,
     };
     const cluster = new SimulatedCluster(setup, site, await connect(site, { via: "mount" }));
     if (setup.isNested) mkdirSync(site.rootUri);
@@ -109,8 +113,10 @@ export class SimulatedCluster implements Target {
     for (const master of cluster.#masters) master.start();
     while (cluster.#masters.every(({ electedMs }) => electedMs < 0)) await sleep(50);
     for (const worker of cluster.#workers) worker.start();
-    do await sleep(150);
-    while ((await cluster.auditor.workers()).length < setup.workers);
+    while (cluster.#workerAddresses.length < setup.workers) {
+      await sleep(150);
+      cluster.#workerAddresses = (await cluster.auditor.workers()).map(({ address }) => address);
+    }
     if (setup.isNested) await cluster.#mount(storeUri + ROOT);
     return cluster;
   }
@@ -147,27 +153,55 @@ export class SimulatedCluster implements Target {
       return clientFrontEnd(
         await connect(this.#site, { defaults: { mayOverflow: actor === "client1" } }),
       );
-    if (actor.startsWith("java")) {
-      const auth = { kind: "simple", user: "sim" } as const;
-      const addresses = this.#site.masters.map((host) => `${host}:19998`);
-      const masters = connectMasters({ addresses, auth, callTimeoutMs: CALL_TIMEOUT_MS });
-      return javaFrontEnd({
-        masters,
-        workers: connectWorkers({ auth, silenceMs: CALL_TIMEOUT_MS }),
-      });
-    }
+    if (actor.startsWith("java")) return javaFrontEnd(this.connectPorts());
+    return kernelFrontEnd(await this.mount());
+  }
+
+  /** Connections of the calling process, for requests that the TypeScript client does not make. */
+  connectPorts(): Ports {
+    const auth = { kind: "simple", user: "sim" } as const;
+    const addresses = this.#site.masters.map((host) => `${host}:19998`);
+    return {
+      masters: connectMasters({ addresses, auth, callTimeoutMs: CALL_TIMEOUT_MS }),
+      workers: connectWorkers({ auth, silenceMs: CALL_TIMEOUT_MS }),
+    };
+  }
+
+  /** A further mount in the calling process. */
+  async mount(): Promise<Kernel> {
     const options = {
       writeType: this.#setup.mountWriteType,
       comparesWithStore: false,
       via: "mount",
     };
-    return mountFrontEnd(await connect(this.#site, options), this.#site.folder);
+    return mountKernel(await connect(this.#site, options), this.#site.folder);
   }
 
   injectFaults({ salt, faults, tasks }: Round): void {
     this.#victim = tasks[0]?.actor ?? "external";
     machine().timing = new SimRandom(salt);
     this.#nemesis.arm(faults);
+  }
+
+  /** Arms a fault outside a round. */
+  inject(fault: Fault): void {
+    this.#nemesis.arm([fault]);
+  }
+
+  /** Makes the workers evict all that they may. */
+  async fillCaches(): Promise<void> {
+    this.#ports ??= this.connectPorts();
+    await fillCaches(this.#ports.workers, this.#workerAddresses, this.#setup);
+  }
+
+  /** The files in which workers keep a block, or some of its pages. */
+  filesOfBlock(id: bigint): string[] {
+    return this.#workers
+      .flatMap(({ process }) => TIERS.map((tier) => `${process.name}/${tier}/alluxioworker`))
+      .flatMap((folder) =>
+        [id, `partial/${id}`].map((name) => `${this.#site.folder}/${folder}/${name}`),
+      )
+      .filter((path) => existsSync(path));
   }
 
   get hasStruck(): boolean {
@@ -181,7 +215,8 @@ export class SimulatedCluster implements Target {
     const faults = struck.map((kind) =>
       kind.endsWith("Client") ? `${kind} ${this.#victim}` : kind,
     );
-    return { faults: this.#setup.hasSmallCache ? [...faults, "smallCache"] : faults, ...observed };
+    const isSmall = this.#setup.cacheBytes <= SMALL_CACHE_BYTES;
+    return { faults: isSmall ? [...faults, "smallCache"] : faults, ...observed };
   }
 
   note(line: string): void {
@@ -195,6 +230,13 @@ export class SimulatedCluster implements Target {
       offerRules("newest");
       for (const master of this.#masters) master.restart(durationMs);
     }
+    if (kind === "fullCache") void this.fillCaches();
+    if (kind === "isolateLeader")
+      partition(
+        leader.process,
+        this.#masters.map(({ process }) => process),
+        durationMs,
+      );
     const daemon = kind.endsWith("Worker") ? timing.pick(this.#workers) : leader;
     const { process } = (kind.endsWith("Client") ? this.#users.get(this.#victim) : daemon) ?? {};
     if (process?.isAlive !== true) return;

@@ -21,8 +21,10 @@ import { nodeWorld } from "../../../src/world/node_world.ts";
 import { BLOCK_BYTES } from "./contract/content.ts";
 import { S3_KEY } from "./front_ends/s3.ts";
 import { machine, type Process } from "./machine/machine.ts";
+import type { Setup } from "./scenario.ts";
 import { SEGMENT_BYTES } from "./substitutes/thread_port.ts";
 
+export const TIERS = ["MEM", "SSD"];
 export const S3_PORT = 39999;
 /** Prometheus's collectors would keep real timers. */
 const NO_METRICS = new Proxy({} as Metrics, { get: () => () => 0 });
@@ -31,12 +33,27 @@ export type Site = {
   readonly folder: string;
   readonly masters: readonly string[];
   readonly rootUri: string;
-  readonly cacheBytes: number;
+  readonly setup: Setup;
 };
 
 const journalAddress = (host: string) => `${host}:19200`;
 
-function configure(host: string, { folder, masters, rootUri, cacheBytes }: Site): Configuration {
+function cacheProperties(folder: string, setup: Setup): Record<string, string> {
+  const tiers = TIERS.slice(0, setup.tiers).flatMap((alias, level) => [
+    [`alluxio.worker.tieredstore.level${level}.alias`, alias],
+    [`alluxio.worker.tieredstore.level${level}.dirs.path`, `${folder}/${alias}`],
+    [`alluxio.worker.tieredstore.level${level}.dirs.quota`, String(setup.cacheBytes / setup.tiers)],
+  ]);
+  return {
+    ...Object.fromEntries(tiers),
+    "alluxio.worker.tieredstore.levels": String(setup.tiers),
+    "alluxio.worker.block.annotator.class": `${setup.evictionOrder}Annotator`,
+    "rockpool.worker.fetch.concurrency": String(setup.fetchConcurrency),
+    "rockpool.worker.fetch.whole.blocks": String(setup.fetchesWholeBlocks),
+  };
+}
+
+function configure(host: string, { folder, masters, rootUri, setup }: Site): Configuration {
   const properties = {
     "alluxio.home": `${folder}/${host}`,
     "alluxio.conf.dir": `${folder}/${host}`,
@@ -50,8 +67,7 @@ function configure(host: string, { folder, masters, rootUri, cacheBytes }: Site)
     "alluxio.security.group.mapping.class": "IdentityUserGroupsMapping",
     "alluxio.underfs.s3.endpoint": "http://127.0.0.1",
     "alluxio.user.block.size.bytes.default": String(BLOCK_BYTES),
-    "alluxio.worker.tieredstore.level0.dirs.path": `${folder}/${host}`,
-    "alluxio.worker.tieredstore.level0.dirs.quota": String(cacheBytes),
+    ...cacheProperties(`${folder}/${host}`, setup),
     "rockpool.s3.port": String(S3_PORT),
     "rockpool.worker.reader.processes": "0",
     "s3a.accessKeyId": "-",
@@ -83,7 +99,8 @@ export class Daemon {
   async format(): Promise<void> {
     const { folder, masters } = this.#site;
     const { name } = this.process;
-    mkdirSync(`${folder}/${name}/journal`, { recursive: true });
+    for (const part of ["journal", ...TIERS])
+      mkdirSync(`${folder}/${name}/${part}`, { recursive: true });
     writeFileSync(`${folder}/${name}/s3-keys`, keyLine(S3_KEY), { mode: 0o600 });
     if (!masters.includes(name)) return;
     const options = {

@@ -7,7 +7,13 @@ import { WRITE_TYPES, type WriteType } from "../../../src/client/file_status.ts"
 import { SimRandom } from "../random.ts";
 import { ABSENT, EMPTY, version } from "./contract/content.ts";
 import { type Actor, DIRECTORIES, type Kind, type Operation, ROOT } from "./contract/history.ts";
-import type { Fault, FaultKind, Setup } from "./scenario.ts";
+import {
+  AMPLE_CACHE_BYTES,
+  type Fault,
+  type FaultKind,
+  type Setup,
+  SMALL_CACHE_BYTES,
+} from "./scenario.ts";
 
 export type Weights<K extends string> = Partial<Record<K, number>>;
 /** The two files of a round. */
@@ -67,10 +73,12 @@ const FAULTS: Weights<FaultKind> = {
   resetWorker: 1,
   killClient: 1,
   pauseClient: 1,
+  isolateLeader: 2,
+  fullCache: 4,
 };
 
 /** A few faults outlast the timeouts of calls, or those of leases. */
-const LONG_MS: Weights<FaultKind> = { outage: 70_000, slowRequest: 70_000, killClient: 700_000 };
+const LONG_MS: Weights<FaultKind> = { outage: 70_000, slowRequest: 70_000, killClient: 15_000 };
 
 export class Dice extends SimRandom {
   readonly setup: Setup;
@@ -79,8 +87,9 @@ export class Dice extends SimRandom {
   constructor(seed: number, fixed: Partial<Setup> = {}) {
     super(seed);
     const store = this.chance(0.7) ? "bucket" : "folder";
+    const cache = this.fork("cache");
     this.setup = {
-      masters: this.chance(0.15) ? 3 : 1,
+      masters: this.chance(0.4) ? 3 : 1,
       workers: this.pick([1, 1, 2]),
       store,
       isNested: this.chance(0.2),
@@ -89,7 +98,11 @@ export class Dice extends SimRandom {
       hasAllCalls: this.chance(0.7),
       pageKeys: this.pick([2, 1000, 1000]),
       mountWriteType: this.pick([...WRITE_TYPES, "ASYNC_THROUGH"]),
-      hasSmallCache: this.chance(0.06),
+      cacheBytes: this.chance(0.2) ? SMALL_CACHE_BYTES : AMPLE_CACHE_BYTES,
+      tiers: cache.pick([1, 1, 2]),
+      evictionOrder: cache.pick(["LIRS", "LIRS", "LRU", "LRFU"]),
+      fetchConcurrency: cache.pick([2, 48]),
+      fetchesWholeBlocks: cache.chance(0.15),
       ...fixed,
     };
   }
@@ -103,7 +116,11 @@ export class Dice extends SimRandom {
   faults(probability: number, kinds = FAULTS): Fault[] {
     if (!this.chance(probability)) return [];
     const kind = this.weighted(kinds);
-    const on = this.weighted({ change: 4, request: 2, ms: /kill|pause|reset/.test(kind) ? 4 : 0 });
+    const on = this.weighted({
+      change: 4,
+      request: 2,
+      ms: /Leader|Worker|Client|Cache/.test(kind) ? 4 : 0,
+    });
     const nth = 1 + this.below({ change: this.pick([2, 6]), request: 15, ms: 80 }[on]);
     const durationMs = this.pick([1, 100, 100, 100, 2000, 2000, 6000]);
     return [{ kind, on, nth, durationMs: (this.chance(0.06) && LONG_MS[kind]) || durationMs }];
@@ -170,6 +187,13 @@ export class Dice extends SimRandom {
       case "lock":
         return { kind, path, isShared: this.chance(0.2) };
       case "read":
+        if (isClient && this.chance(0.4))
+          return {
+            kind,
+            path,
+            fromCell: this.below(this.pick([2, 8])),
+            cellCount: 1 + this.below(3),
+          };
         return { kind, path, openMs: this.pick([0, 0, 50]) };
       case "sync":
         return { kind, path: this.pick([path, directory, ROOT]) };

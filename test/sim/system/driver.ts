@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { FileSystem } from "../../../src/client/file_system.ts";
 import { Auditor } from "./auditor.ts";
 import { judge } from "./contract/exceptions.ts";
+import { excuseOf } from "./contract/excuses.ts";
 import {
   type Actor,
   type Call,
@@ -22,6 +23,7 @@ import {
   type User,
 } from "./contract/history.ts";
 import { describeCall, describeRound } from "./contract/report.ts";
+import { durabilityOf } from "./contract/rules.ts";
 import type { Round, Task } from "./scenario.ts";
 import type { Store } from "./stores/store.ts";
 
@@ -124,10 +126,12 @@ export class Driver {
     return (await Promise.all(running)).flat();
   }
 
-  async #run({ actor, operations }: Task): Promise<Call[]> {
+  async #run({ actor, operations, areIndependent }: Task): Promise<Call[]> {
     const calls: Call[] = [];
     for (const operation of operations) {
-      const hasFailed = calls.some(({ outcome }) => outcome !== "ok");
+      const hasFailed = calls.some(({ outcome }) =>
+        areIndependent ? outcome === "unknown" : outcome !== "ok",
+      );
       if (!hasFailed || operation.kind === "unlock") calls.push(await this.#call(actor, operation));
       await sleep(0.01);
     }
@@ -156,6 +160,12 @@ export class Driver {
       ...history.calls.map(({ outcome }) => `calls ${outcome}`),
       ...history.calls.filter(({ outcome }) => outcome === "ok").map(({ kind }) => `ok ${kind}`),
       ...history.faults.map((fault) => `faults ${fault.split(" ")[0]}`),
+      ...history.calls
+        .flatMap((call) => excuseOf(history, call) ?? [])
+        .map((by) => `excused ${by}`),
+      ...history.calls
+        .flatMap((call) => durabilityOf(history, call) ?? [])
+        .map((how) => `durable ${how}`),
       ...granted.map((name) => `exceptions ${name}`),
     ];
     for (const key of keys) this.counts[key] = (this.counts[key] ?? 0) + 1;

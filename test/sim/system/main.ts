@@ -6,11 +6,13 @@
 import "./machine/install.ts";
 import { mkdtempSync, rmSync } from "node:fs";
 import { SimulatedCluster } from "./cluster.ts";
+import { Dice } from "./dice.ts";
 import { ContractError, Driver } from "./driver.ts";
 import { Machine, machine } from "./machine/machine.ts";
 import { type PlotName, scenarioOf } from "./plots.ts";
 import type { Scenario } from "./scenario.ts";
 import { shrink } from "./shrink.ts";
+import { playWorkload, workloadOf } from "./workloads/workloads.ts";
 
 type Order = {
   readonly seeds: readonly number[];
@@ -21,20 +23,28 @@ type Order = {
   readonly shrinks: boolean;
 };
 
-const RUN_MAX_MS = 60 * 60_000;
+const RUN_MAX_MS = 30 * 60_000;
 const order = JSON.parse(process.argv[2] ?? "{}") as Order;
 
-async function simulate({ seed, setup, rounds }: Scenario, isTraced = false) {
+type Player = Pick<Driver, "counts" | "playedRounds">;
+
+async function simulate({ seed, setup, rounds, workload }: Scenario, isTraced = false) {
   const { scheduler } = new Machine(seed);
   const folder = mkdtempSync(`${order.folder}/`);
   if (isTraced) scheduler.onLine = (line) => line.includes(" · ") || console.error(line);
   const isUpgraded = rounds[0]?.faults[0]?.kind === "upgrade";
-  let driver: Driver | undefined;
+  let player: Player = { counts: {}, playedRounds: 0 };
   const failure = await machine()
     .run(async () => {
       setTimeout(() => scheduler.fail(new ContractError("live", "a call hangs")), RUN_MAX_MS);
-      driver = new Driver(await SimulatedCluster.start(setup, folder, isUpgraded), order.without);
-      await driver.play(rounds);
+      const cluster = await SimulatedCluster.start(setup, folder, isUpgraded);
+      if (workload === undefined) {
+        const driver = new Driver(cluster, order.without);
+        player = driver;
+        return driver.play(rounds);
+      }
+      const dice = new Dice(seed, setup);
+      player.counts[`workloads ${workload}`] = await playWorkload(workload, cluster, dice);
     })
     .then(
       () => null,
@@ -51,8 +61,8 @@ async function simulate({ seed, setup, rounds }: Scenario, isTraced = false) {
     hash,
     virtualMs,
     eventCount,
-    rounds: driver?.playedRounds ?? 0,
-    counts: driver?.counts ?? {},
+    rounds: player.playedRounds,
+    counts: player.counts,
     failure,
   };
 }
@@ -73,7 +83,7 @@ for (const event of ["unhandledRejection", "uncaughtException"])
 
 for (const seed of order.seeds) {
   const began = process.cpuUsage();
-  const scenario = scenarioOf(seed, order);
+  const scenario = workloadOf(seed, order.plot) ?? scenarioOf(seed, order);
   const result = await (order.shrinks
     ? simulateAndShrink(scenario)
     : simulate(scenario, order.isTraced));

@@ -4,9 +4,17 @@
  * @module
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { PRESSURE_MS } from "./cache_pressure.ts";
 import { CheckWindows } from "./check_windows.ts";
-import { type Call, type Faults, FILES, storedAt } from "./contract/history.ts";
-import { machine } from "./machine/machine.ts";
+import {
+  type Call,
+  type Faults,
+  FILES,
+  type Span,
+  type Stored,
+  storedAt,
+} from "./contract/history.ts";
+import { machine, type Process } from "./machine/machine.ts";
 import type { Fault, FaultKind } from "./scenario.ts";
 import type { Store } from "./stores/store.ts";
 
@@ -26,11 +34,18 @@ const RECOVERY_MS = 2500;
 /** Senders may give a request up after this time. */
 const TIMEOUT_MS = 30_000;
 
+function recoveryMsOf(kind: FaultKind): number {
+  if (kind === "fullCache") return 2 * PRESSURE_MS;
+  return /Leader|Worker|outage|upgrade/.test(kind) ? RECOVERY_MS : 10;
+}
+
 export class Nemesis {
   readonly #store: Store;
   readonly #hitProcess: (fault: Fault) => void;
   #armed: readonly Fault[] = [];
   #struck: FaultKind[] = [];
+  #spans: Span[] = [];
+  #storeLog: { atMs: number; store: Stored }[] = [];
   #lateChanges: Call<"external">[] = [];
   #windows = new CheckWindows();
   #counts = { request: 0, change: 0 };
@@ -44,6 +59,8 @@ export class Nemesis {
   arm(faults: readonly Fault[]): void {
     this.#armed = faults;
     this.#struck = [];
+    this.#spans = [];
+    this.#storeLog = [];
     this.#lateChanges = [];
     this.#windows = new CheckWindows();
     this.#counts = { request: 0, change: 0 };
@@ -59,12 +76,11 @@ export class Nemesis {
 
   async heal(): Promise<Faults> {
     this.#armed = [];
-    const endsMs = [...this.#untilMs].map(
-      ([kind, untilMs]) => untilMs + (/Leader|Worker|outage|upgrade/.test(kind) ? RECOVERY_MS : 10),
-    );
-    await sleep(Math.max(0, ...endsMs) - performance.now());
+    await sleep(Math.max(0, ...this.#spans.map(({ toMs }) => toMs)) - performance.now());
     return {
       faults: this.#struck,
+      faultSpans: this.#spans,
+      storeLog: this.#storeLog,
       lateChanges: this.#lateChanges,
       checkWindows: this.#windows.found,
     };
@@ -74,8 +90,9 @@ export class Nemesis {
     const { kind, durationMs } = fault;
     machine().scheduler.note(`FAULT ${kind} for ${durationMs} ms`);
     this.#struck.push(kind);
-    if (/slow|late|pauseLeader/.test(kind)) this.#windows.stalled(durationMs);
-    const untilMs = performance.now() + (kind.startsWith("lost") ? 0 : durationMs);
+    if (/slow|lateRequest|(pause|isolate)Leader/.test(kind)) this.#windows.stalled(durationMs);
+    const untilMs = performance.now() + (/lost|reset|fullCache/.test(kind) ? 0 : durationMs);
+    this.#spans.push({ fromMs: performance.now(), toMs: untilMs + recoveryMsOf(kind) });
     this.#untilMs.set(kind, Math.max(untilMs, this.#untilMs.get(kind) ?? 0));
     machine().after(0, kind, () => this.#hitProcess(fault), machine().harness);
   }
@@ -110,6 +127,11 @@ export class Nemesis {
     return result;
   }
 
+  #noteChange(sender: Process, paths: readonly string[]): void {
+    for (const path of paths) this.#windows.changed(sender, path);
+    this.#storeLog.push({ atMs: performance.now(), store: this.#store.contents() });
+  }
+
   /** Carries a request to the store, where it takes effect even if its sender has died. */
   send<T>({ label, paths, isChange, takesSpace, apply, error }: StoreRequest<T>): Promise<T> {
     const { current: sender, harness, timing, scheduler } = machine();
@@ -133,9 +155,9 @@ export class Nemesis {
           const isOrphan =
             lasting("slowRequest") > 0 &&
             (lasting("slowRequest") > TIMEOUT_MS ||
-              this.#struck.some((kind) => /(kill|pause)Leader/.test(kind)));
+              this.#struck.some((kind) => /(kill|pause|isolate)Leader/.test(kind)));
           const result = lasting("lateRequest") > 0 || isOrphan ? this.#applyLate(apply) : apply();
-          if (isChange) for (const path of paths) this.#windows.changed(sender, path);
+          if (isChange) this.#noteChange(sender, paths);
           if (lasting("lostReply") > 0) throw error("lost");
           reply("done", () => resolve(result));
         } catch (failure) {

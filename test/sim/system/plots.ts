@@ -15,7 +15,7 @@ import {
 
 type Plot = (dice: Dice, paths: Pair) => Omit<Round, "salt">;
 
-const ROUNDS = 5;
+const ROUNDS = 6;
 
 const next = (actor: Actor, ...operations: Operation[]): Task => ({
   actor,
@@ -73,6 +73,33 @@ const mixture: Plot = (dice, paths) => {
   };
 };
 
+const CROWD = { write: 4, append: 3, patch: 1, rename: 2, link: 2, delete: 1, read: 8 };
+
+/** Several users make many calls on two files at once. */
+const crowd: Plot = (dice, paths) => {
+  const users = dice.shuffled(["client1", "client2", "mount1", "mount2", "java1", "s3"] as const);
+  const tasks = users.slice(3).map((user) => {
+    const kinds = /client|mount/.test(user) ? CROWD : undefined;
+    const operations = times(5, () => dice.operation(user, anyOrder(dice, paths), kinds));
+    return { ...racing(dice.below(20), next(user, ...operations)), areIndependent: true };
+  });
+  return { given: { [paths[0]]: "present" }, tasks, faults: dice.faults(0.5) };
+};
+
+/** Adds a reader to a plot, during its calls and after them. */
+const observed =
+  (plot: Plot): Plot =>
+  (dice, paths) => {
+    const round = plot(dice, paths);
+    const reads = () => {
+      const operations = times(2, () =>
+        dice.operation("client2", anyOrder(dice, paths), { read: 5, list: 1 }),
+      );
+      return { ...next("client2", ...operations), areIndependent: true };
+    };
+    return { ...round, tasks: [...round.tasks, racing(dice.below(30), reads()), reads()] };
+  };
+
 /** A change fails or is held up in the store, while others use its paths. */
 const interruptedChange: Plot = (dice, paths) => {
   const kind = dice.weighted({
@@ -108,6 +135,26 @@ const lateRetry: Plot = (dice, paths) => {
     given: givenFor(dice, change),
     tasks: [next("client1", change), racing(1400, interference(dice, change))],
     faults: [{ kind, on: "change", nth: dice.pick([1, 1, 2]), durationMs: 1500 }],
+  };
+};
+
+/** An external writer gets in between the masters' look at the store and their request. */
+const overtakenChange: Plot = (dice, paths) => {
+  const drawn = dice.operation("client1", paths, {
+    write: 4,
+    rename: 3,
+    delete: 1,
+    append: 1,
+    expire: 1,
+    link: 1,
+  });
+  const change = drawn.kind === "write" ? { ...drawn, openMs: 0, aborts: false } : drawn;
+  return {
+    given: givenFor(dice, change),
+    tasks: [next("client1", change), racing(1200, interference(dice, change))],
+    faults: [
+      { kind: "slowRequest", on: "change", nth: dice.pick([1, 1, 1, 2, 2, 4]), durationMs: 1500 },
+    ],
   };
 };
 
@@ -281,27 +328,31 @@ const upgrade: Plot = (dice, paths) => {
 };
 
 const PLOTS = {
-  mixture,
+  mixture: observed(mixture),
+  crowd,
   interruptedChange,
   lateRetry,
+  overtakenChange,
   staleChange,
-  disturbedWriter,
+  disturbedWriter: observed(disturbedWriter),
   compareAndSwap,
   commit,
-  sharedFile,
+  sharedFile: observed(sharedFile),
   criticalSections,
-  hardLink,
+  hardLink: observed(hardLink),
   symbolicLink,
   eviction,
   treeAttributes,
 };
 const WEIGHTS = {
-  mixture: 12,
-  interruptedChange: 13,
+  mixture: 8,
+  crowd: 9,
+  interruptedChange: 11,
   lateRetry: 3,
-  staleChange: 3,
+  overtakenChange: 6,
+  staleChange: 5,
   disturbedWriter: 8,
-  compareAndSwap: 2,
+  compareAndSwap: 4,
   commit: 2,
   sharedFile: 2,
   criticalSections: 1,

@@ -4,6 +4,7 @@
  * @module
  */
 import type { WriteType } from "../../../src/client/file_status.ts";
+import { BLOCK_BYTES } from "./contract/content.ts";
 import type { Actor, Operation } from "./contract/history.ts";
 
 export type Setup = {
@@ -19,15 +20,24 @@ export type Setup = {
   readonly hasAllCalls: boolean;
   readonly pageKeys: number;
   readonly mountWriteType: WriteType;
-  /** A worker holds only a few files. */
-  readonly hasSmallCache: boolean;
+  /** The capacity of each worker. */
+  readonly cacheBytes: number;
+  readonly tiers: number;
+  readonly evictionOrder: "LIRS" | "LRU" | "LRFU";
+  readonly fetchConcurrency: number;
+  readonly fetchesWholeBlocks: boolean;
 };
+
+/** Holds only a few files, so writers can run out of space. */
+export const SMALL_CACHE_BYTES = 10 * BLOCK_BYTES;
+export const AMPLE_CACHE_BYTES = 96 * BLOCK_BYTES;
 
 /** Begins `delayMs` after the task before it has ended or, if it `races`, has begun. */
 export type Task = {
   readonly actor: Actor;
-  /** They run in turn. After one has failed, only `unlock` follows. */
+  /** They run in turn. After one has failed, only `unlock` follows, unless they are independent. */
   readonly operations: readonly Operation[];
+  readonly areIndependent?: boolean;
   readonly delayMs: number;
   readonly races: boolean;
 };
@@ -38,6 +48,10 @@ export type FaultKind =
   | "rejection"
   | "fullStore"
   | "outage"
+  /** The leader is cut off from the other masters, but clients still reach it. */
+  | "isolateLeader"
+  /** Another writer takes all space that the workers can free, and then gives up. */
+  | "fullCache"
   /** The client is that of the round's first task. */
   | `${"kill" | "pause" | "reset"}${"Leader" | "Worker" | "Client"}`
   /** The masters have followed the last release's rules so far, and restart with the present ones. */
@@ -64,6 +78,8 @@ export type Scenario = {
   readonly seed: number;
   readonly setup: Setup;
   readonly rounds: readonly Round[];
+  /** Runs in place of rounds (workloads/workloads.ts). */
+  readonly workload?: string;
 };
 
 export const SESSION_TIMEOUT_MS = 3000;

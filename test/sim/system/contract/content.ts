@@ -34,6 +34,20 @@ export function halvesOf(content: Content): [Content, Content] {
   return [cells.splice(0, cells.length / 2).join(""), cells.join("")];
 }
 
+export type CellRange = { readonly fromCell?: number; readonly cellCount?: number };
+
+/** What a read of a range sees. */
+export function sliceOf(
+  content: Content,
+  { fromCell = 0, cellCount = Infinity }: CellRange,
+): Content {
+  return isData(content)
+    ? cellsOf(content)
+        .slice(fromCell, fromCell + cellCount)
+        .join("")
+    : content;
+}
+
 /** As pwrite(2), or with `truncates` as ftruncate(2) and then pwrite(2). */
 export function patched(
   base: Content,

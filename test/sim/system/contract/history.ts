@@ -3,7 +3,7 @@
  * @module
  */
 import type { TtlAction, WriteType } from "../../../../src/client/file_status.ts";
-import { ABSENT, type Content } from "./content.ts";
+import { ABSENT, type CellRange, type Content } from "./content.ts";
 
 /** Few names, so that operations collide. The root is a bucket of the S3 API. */
 export const ROOT = "/box";
@@ -41,7 +41,7 @@ type Arguments = {
   label: { label: string };
   expire: { action: TtlAction };
   lock: { isShared: boolean };
-  read: { openMs?: number };
+  read: CellRange & { openMs?: number };
   /** Puts a file into the store, or with ABSENT deletes one. */
   external: { content: Content };
 } & Record<
@@ -64,6 +64,8 @@ export type Result = {
   readonly error?: string;
   /** A read, or the one before a conditional change, has seen one of these. */
   readonly seen?: readonly Content[];
+  /** The version that a read has opened, as in `Entry`. */
+  readonly version?: string;
   readonly isListed?: boolean;
 };
 
@@ -97,16 +99,22 @@ export type Snapshot = {
   readonly store: Stored;
 };
 
+export type Span = { readonly fromMs: number; readonly toMs: number };
+
 /** The time between a process's check of a stored file and its change of that file. */
-export type CheckWindow = { readonly path: string; readonly fromMs: number; readonly toMs: number };
+export type CheckWindow = Span & { readonly path: string };
 
 export type Faults = {
   /** Kinds of the faults that have occurred. */
   readonly faults: readonly string[];
+  /** When each of them had effects. One without a span lasts for the whole round. */
+  readonly faultSpans?: readonly Span[];
   /** Changes by requests that reached the store after their senders had given up. */
   readonly lateChanges: readonly Call<"external">[];
   /** Left out if the store's requests cannot be observed. */
   readonly checkWindows?: readonly CheckWindow[];
+  /** The store after each request that changed it. Left out likewise. */
+  readonly storeLog?: readonly { readonly atMs: number; readonly store: Stored }[];
 };
 
 export type History = Faults & {
@@ -133,6 +141,7 @@ export type Finding = {
 export const isWithin = (path: string, top: string) => path === top || path.startsWith(`${top}/`);
 export const isThrough = (writeType: WriteType) => /^(CACHE_)?THROUGH$/.test(writeType);
 export const isExternal = (call: Call): call is Call<"external"> => call.kind === "external";
+export const isChange = ({ kind }: Call) => !/read|list|sync|free|lock/.test(kind);
 export const storedAt = (store: Stored, path: string) => store.get(path) ?? ABSENT;
 export const contentAt = ({ namespace }: Snapshot, path: string) =>
   namespace.get(path)?.content ?? ABSENT;
@@ -167,5 +176,5 @@ export function callsOn(history: Pick<History, "calls" | "before">, path: string
 }
 
 export function changesOf(history: History, path: string): Call[] {
-  return callsOn(history, path).filter(({ kind }) => !/read|list|sync|free|lock/.test(kind));
+  return callsOn(history, path).filter(isChange);
 }

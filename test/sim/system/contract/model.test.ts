@@ -22,7 +22,7 @@ function persisted(files: Record<string, string>): Snapshot {
       [
         path,
         {
-          version: "1",
+          version: content,
           node: path,
           content,
           persistence: "PERSISTED",
@@ -158,4 +158,26 @@ test("a store without conditions loses an external file only between a check and
   assert.equal(checkedAt(45), "");
   assert.equal(checkedAt(55), "retained");
   assert.equal(checkedAt(45, true), "retained");
+});
+
+test("a failure is excused only by a fault or a call that can reach it", () => {
+  const failed = call(100, { kind: "read", path: X }, { outcome: "unknown" });
+  const under = (fault: string, toMs: number) =>
+    broken([failed], { [X]: OLD }, { faults: [fault], faultSpans: [{ fromMs: 0, toMs }] });
+  assert.equal(under("outage", 105), "");
+  assert.equal(under("outage", 50), "available");
+  assert.equal(under("fullStore", 105), "available");
+  assert.equal(under("killClient client2", 105), "available");
+  const beside = (path: string) =>
+    broken([failed, call(95, { ...WRITE, path })], { [X]: OLD, [path]: NEW }, { faults: [] });
+  assert.equal(beside(X), "");
+  assert.equal(beside(Y), "available");
+});
+
+test("a range of a version has that version's bytes", () => {
+  const range = { kind: "read", path: X, fromCell: 1, cellCount: 1 } as const;
+  const seeing = (cell: string, version: string) =>
+    broken([call(0, WRITE), call(5, range, { seen: [cell], version })], { [X]: NEW });
+  assert.equal(seeing("2b", NEW), "");
+  assert.equal(seeing("2b", OLD), "immutable");
 });

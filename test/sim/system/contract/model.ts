@@ -14,9 +14,11 @@ import {
   INCOMPLETE,
   isData,
   patched,
+  sliceOf,
   symlinkTo,
   targetOf,
 } from "./content.ts";
+import { concerns, excuseOf } from "./excuses.ts";
 import {
   aliasesOf,
   type Call,
@@ -64,8 +66,11 @@ const atomically =
 const exists = (path: string) => only((state) => state[path] !== undefined);
 const isFree = (path: string) => only((state) => state[path] === undefined);
 const makesParent = (path: string) => maybe((state) => [withParent(state, path)]);
-const isAsSeen = ({ path, seen }: Call) =>
-  only((state) => seen?.includes(contentIn(state, path)) ?? true);
+const isAsSeen = (call: Call) =>
+  only((state) => {
+    const content = contentIn(state, call.path);
+    return call.seen?.includes(call.kind === "read" ? sliceOf(content, call) : content) ?? true;
+  });
 
 /** A step that needs a file at a path. */
 const on =
@@ -312,11 +317,6 @@ function stepsAsAnswered(call: Call): Step[] {
   }
 }
 
-/** Whether nothing but the state of the files can make a call fail. */
-export function isUndisturbed({ faults, calls }: History, call: Call): boolean {
-  return faults.length === 0 && !calls.some(rivals(call)) && !("aborts" in call && call.aborts);
-}
-
 /** A checked delete refuses a directory whose files are not listed, as after an eviction. */
 function meetsUnlisted(history: History, call: Call): boolean {
   if (call.kind !== "delete" || call.isUnchecked || !DIRECTORIES.includes(call.path)) return false;
@@ -326,15 +326,17 @@ function meetsUnlisted(history: History, call: Call): boolean {
 }
 
 export function stepsOf(history: History, call: Call): Step[] {
+  if (call.outcome === "unknown" && /read|list/.test(call.kind)) return [];
   const steps = stepsAsAnswered(call);
   const isOptional =
     /sync|free|persist|evict|remount/.test(call.kind) ||
     ("ifUnchanged" in call && !call.seen) ||
     meetsUnlisted(history, call);
-  if (call.outcome !== "rejected" || isOptional || !isUndisturbed(history, call)) return steps;
+  if (call.outcome !== "rejected" || isOptional || excuseOf(history, call) !== null) return steps;
   const succeed = atomically(...stepsAsAnswered({ ...call, outcome: "ok" }));
   const isBusy = (state: State) =>
-    pathsWhere(state, ({ content }) => content === INCOMPLETE).length > 0;
+    call.kind !== "read" &&
+    pathsWhere(state, ({ content }) => content === INCOMPLETE).some((path) => concerns(call, path));
   return [only((state) => succeed(state).length === 0 || isBusy(state)), ...steps];
 }
 

@@ -3,7 +3,8 @@
  * and real clusters alike. exceptions.ts has their limits.
  * @module
  */
-import { ABSENT, INCOMPLETE } from "./content.ts";
+import { ABSENT, type Content, cellsOf, INCOMPLETE, isData } from "./content.ts";
+import { excuseOf } from "./excuses.ts";
 import {
   aliasesOf,
   type Call,
@@ -21,7 +22,6 @@ import {
   storedAt,
 } from "./history.ts";
 import { linearizable } from "./linearizable.ts";
-import { isUndisturbed } from "./model.ts";
 
 export type Rule = keyof typeof RULES;
 export type Breach = Finding & { readonly rule: Rule };
@@ -67,28 +67,67 @@ function* retained(history: History): Iterable<Finding> {
   }
 }
 
+/** What the store must have held for a call. With rivals, any moment of the call counts. */
+function storedFor(history: History, call: Call): Content[] {
+  const { path, startMs, endMs, storeBefore, storeAfter } = call;
+  if (!changesOf(history, path).some(rivals(call))) return [storedAt(storeAfter, path)];
+  const during = (history.storeLog ?? []).filter(({ atMs }) => startMs <= atMs && atMs <= endMs);
+  const paths = "content" in call ? aliasesOf(history, path) : [path];
+  return [storeBefore, ...during.map(({ store }) => store), storeAfter].flatMap((store) =>
+    paths.map((one) => storedAt(store, one)),
+  );
+}
+
 function isStoredInTime(history: History, call: Call): boolean {
-  const [before, after] = [
-    storedAt(call.storeBefore, call.path),
-    storedAt(call.storeAfter, call.path),
-  ];
+  const stored = storedFor(history, call);
   switch (call.kind) {
     case "write":
-      if (isThrough(call.writeType)) return after === call.content;
-      return call.writeType === "MUST_CACHE" || before === ABSENT || after !== ABSENT;
+      if (isThrough(call.writeType))
+        return stored.some(
+          (content) =>
+            content === call.content ||
+            (call.actor.startsWith("mount") && content.startsWith(call.content)),
+        );
+      return call.storeAfter.has(call.path);
     case "append":
     case "patch":
-      return !isThrough(call.writeType) || after.includes(call.content);
-    case "persist": {
-      const isLast = changesOf(history, call.path).every(({ startMs }) => startMs <= call.startMs);
-      return !isLast || after === contentAt(history.synced, call.path);
+      return !isThrough(call.writeType) || stored.some((content) => content.includes(call.content));
+    case "persist":
+      return stored.includes(contentAt(history.synced, call.path));
+    default: {
+      const external = history.calls.filter(isExternal).map(({ content }) => content);
+      return [ABSENT, ...external].some((content) => stored.includes(content));
     }
-    case "delete":
-    case "rename":
-      return after === ABSENT;
-    default:
-      return true;
   }
+}
+
+const mayRemove = (call: Call) =>
+  !("content" in call) ||
+  call.content === ABSENT ||
+  ("writeType" in call && call.writeType === "MUST_CACHE");
+
+/** Whether `durable` can judge a call; null if the call promises nothing about the store. */
+export function durabilityOf(history: History, call: Call): "judged" | "skipped" | null {
+  if (call.outcome !== "ok" || !/write|append|patch|persist|delete|rename/.test(call.kind))
+    return null;
+  if ("writeType" in call && !isThrough(call.writeType))
+    if (
+      call.kind !== "write" ||
+      call.writeType === "MUST_CACHE" ||
+      !call.storeBefore.has(call.path)
+    )
+      return null;
+  const obscures = (other: Call) => {
+    if (call.kind === "persist") return other !== call && deadlineOf(other) >= call.startMs;
+    if (!rivals(call)(other) || /chmod|label|persist/.test(other.kind)) return false;
+    if (history.storeLog === undefined) return true;
+    if (other.kind === "append" || (other.outcome === "rejected" && history.faults.length === 0))
+      return false;
+    if (call.kind === "write" && !isThrough(call.writeType)) return mayRemove(other);
+    // Others can supersede an edit before its upload, and unlink a file that is open on a mount.
+    return call.kind === "write" ? call.actor.startsWith("mount") : "content" in call;
+  };
+  return changesOf(history, call.path).some(obscures) ? "skipped" : "judged";
 }
 
 /**
@@ -97,9 +136,8 @@ function isStoredInTime(history: History, call: Call): boolean {
  */
 function* durable(history: History): Iterable<Finding> {
   for (const call of history.calls) {
-    const { path, kind, outcome, storeAfter } = call;
-    if (outcome !== "ok" || changesOf(history, path).some(rivals(call))) continue;
-    if (!isStoredInTime(history, call))
+    const { path, kind, storeAfter } = call;
+    if (durabilityOf(history, call) === "judged" && !isStoredInTime(history, call))
       yield { path, content: storedAt(storeAfter, path), message: `is stored after the ${kind}` };
   }
 }
@@ -149,11 +187,31 @@ function* stable(history: History): Iterable<Finding> {
   }
 }
 
-/** Without faults and rivals, calls get definite answers. */
+/** A call gets a definite answer unless a fault or a rival can reach it. */
 function* available(history: History): Iterable<Finding> {
   for (const call of history.calls)
-    if (call.outcome === "unknown" && isUndisturbed(history, call))
+    if (call.outcome === "unknown" && excuseOf(history, call) === null)
       yield { path: call.path, content: call.kind, message: `fails: ${call.error}` };
+}
+
+/** One version has one content, whoever reads whichever part of it. */
+function* immutable({ before, calls, settled, synced }: History): Iterable<Finding> {
+  const audited = [before, settled, synced].flatMap(({ namespace }) =>
+    Array.from(namespace, ([path, entry]) => ({ ...entry, path, fromCell: 0 })),
+  );
+  const read = calls.flatMap((call) =>
+    call.kind === "read" ? { fromCell: 0, ...call, content: call.seen?.[0] ?? ABSENT } : [],
+  );
+  const cells = new Map<string, string>();
+  for (const { path, version, content, fromCell } of [...audited, ...read]) {
+    if (version === undefined || !isData(content)) continue;
+    for (const [at, cell] of cellsOf(content).entries()) {
+      const key = `cell ${fromCell + at} of version ${version}`;
+      const known = cells.get(key) ?? cell;
+      if (known !== cell) yield { path, content, message: `is read, but ${key} was "${known}"` };
+      cells.set(key, cell);
+    }
+  }
 }
 
 /** Temporary files do not show in the namespace. */
@@ -162,7 +220,17 @@ function* tidy({ synced }: History): Iterable<Finding> {
     if (!PATHS.includes(path)) yield { path, content, message: "is left behind" };
 }
 
-const RULES = { linearizable, retained, durable, ordered, converged, stable, available, tidy };
+const RULES = {
+  linearizable,
+  immutable,
+  retained,
+  durable,
+  ordered,
+  converged,
+  stable,
+  available,
+  tidy,
+};
 
 export function breachesOf(history: History): Breach[] {
   return (Object.keys(RULES) as Rule[]).flatMap((rule) =>

@@ -5,14 +5,18 @@
 import { dirname } from "node:path/posix";
 import { finished } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { FileSystem, LoadMetadata, SeenPath } from "../../../../src/client/file_system.ts";
+import type {
+  FileStatus,
+  FileSystem,
+  LoadMetadata,
+  SeenPath,
+} from "../../../../src/client/file_system.ts";
 import { isRockpoolError } from "../../../../src/common/errors.ts";
 import { orNull } from "../../../../src/common/or_null.ts";
 import {
   ABSENT,
   bytesOf,
   CELL_BYTES,
-  type Content,
   contentOf,
   halvesOf,
   INCOMPLETE,
@@ -25,21 +29,24 @@ export const LABEL = "user.label";
 const DEFINITE =
   /NOT_FOUND|ALREADY_EXISTS|FAILED_PRECONDITION|INVALID_ARGUMENT|PERMISSION_DENIED|ABORTED/;
 
+export const versionOf = ({ id, revision }: FileStatus) => `${id}.${revision}`;
+
 export function failureOf(error: unknown): Result {
   if (!isRockpoolError(error)) throw error;
   const outcome = DEFINITE.test(error.status) ? "rejected" : "unknown";
   return { outcome, error: `${error.status} ${error.message}` };
 }
 
-async function read(files: FileSystem, { path, openMs = 0 }: Operation<"read">): Promise<Content> {
+async function read(files: FileSystem, operation: Operation<"read">): Promise<Result> {
+  const { path, openMs = 0, fromCell = 0, cellCount = Infinity } = operation;
   const status = await orNull(files.getStatus(path, { accessBits: 4 }));
-  if (status === null) return ABSENT;
-  if (!status.isCompleted) return INCOMPLETE;
+  if (!status?.isCompleted) return { outcome: "ok", seen: [status === null ? ABSENT : INCOMPLETE] };
   const file = files.openKnown(status);
   const head = await file.readAt(0, openMs > 0 ? status.lengthBytes / 2 : 0);
   await sleep(openMs);
-  const tail = await file.readAt(head.length, status.lengthBytes - head.length);
-  return contentOf(Buffer.concat([head, tail]));
+  const tail = await file.readAt(fromCell * CELL_BYTES + head.length, cellCount * CELL_BYTES);
+  const seen = [contentOf(Buffer.concat([head, tail]))];
+  return { outcome: "ok", seen, version: versionOf(status) };
 }
 
 async function write(
@@ -175,7 +182,7 @@ function request(
 
 async function perform(files: FileSystem, operation: Operation, seen?: SeenPath): Promise<Result> {
   if (operation.kind === "write") return write(files, operation, seen);
-  if (operation.kind === "read") return { outcome: "ok", seen: [await read(files, operation)] };
+  if (operation.kind === "read") return read(files, operation);
   if (operation.kind === "list") {
     const listed = (await orNull(list(files, dirname(operation.path), "ONCE", false))) ?? [];
     return { outcome: "ok", isListed: listed.some(({ path }) => path === operation.path) };

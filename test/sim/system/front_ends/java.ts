@@ -27,7 +27,7 @@ import { clientFrontEnd, type FrontEnd, failureOf } from "./client.ts";
 
 const { CreateFile, GetNewBlockIdForFile, CompleteFile } = FileSystemMasterClientService.methods;
 
-type Ports = { readonly masters: MasterPort; readonly workers: WorkerPort };
+export type Ports = { readonly masters: MasterPort; readonly workers: WorkerPort };
 type Stream = BidiCall<WriteRequestInit, WriteResponse>;
 
 function newOperation() {
@@ -43,7 +43,7 @@ async function commit(stream: Stream): Promise<string | undefined> {
   return hash;
 }
 
-class FileOutStream {
+export class FileOutStream {
   readonly #ports: Ports;
   readonly #worker: WorkerNetAddress;
   readonly #write: Operation<"write">;

@@ -166,9 +166,9 @@ export class Kernel {
     });
   }
 
-  async close({ node, handle }: Descriptor): Promise<void> {
+  async close({ node, handle }: Descriptor, lockOwner = 0n): Promise<void> {
     try {
-      await this.send(node, { kind: "flush", handle, lockOwner: 0n });
+      await this.send(node, { kind: "flush", handle, lockOwner });
     } finally {
       await this.send(node, { kind: "release", handle });
     }

@@ -130,8 +130,7 @@ class Program {
   }
 }
 
-/** Operations take turns, since programs on one mount see each other's unfinished writes. */
-export async function mountFrontEnd(files: FileSystem, spoolFolder: string): Promise<FrontEnd> {
+export async function mountKernel(files: FileSystem, spoolFolder: string): Promise<Kernel> {
   const caches = new Caches();
   const mounted = await MountedFiles.open({
     root: await files.getStatus("/"),
@@ -144,6 +143,11 @@ export async function mountFrontEnd(files: FileSystem, spoolFolder: string): Pro
     session: { label: "sim", timeoutMs: SESSION_TIMEOUT_MS },
     onEvent() {},
   });
-  const [program, turn] = [new Program(new Kernel(mounted, caches)), new Semaphore(1)];
+  return new Kernel(mounted, caches);
+}
+
+/** Operations take turns, since programs on one mount see each other's unfinished writes. */
+export function kernelFrontEnd(kernel: Kernel): FrontEnd {
+  const [program, turn] = [new Program(kernel), new Semaphore(1)];
   return (operation) => turn.run(() => program.perform(operation));
 }

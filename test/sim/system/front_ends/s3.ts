@@ -17,9 +17,9 @@ type Gateway = { readonly host: string; readonly port: number; readonly key: typ
 type Headers = Readonly<Record<string, string>>;
 type Body = (sent: ClientRequest) => void;
 
-class Refusal extends Error {}
+export class Refusal extends Error {}
 
-async function send(
+export async function send(
   { host, port, key }: Gateway,
   line: string,
   given: Headers = {},

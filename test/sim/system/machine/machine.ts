@@ -13,6 +13,8 @@ import { Host, Lane, Scheduler, type SimEvent } from "../../scheduler.ts";
 export class Process extends Lane {
   /** Releases sockets and files, as the kernel does when a process ends. */
   readonly onExit = new Set<() => void>();
+  /** Packets from these processes arrive no earlier than the given time. */
+  readonly heldUntilMs = new Map<Process, number>();
 
   constructor(host: string) {
     super(host, new Host(host));

@@ -42,7 +42,8 @@ class Socket extends Duplex {
   deliver(act: (socket: Socket) => void): void {
     const { scheduler, timing } = machine();
     const latencyMs = timing.skewed(0.05, timing.chance(0.02) ? 30 : 1);
-    this.#lastArrivalMs = Math.max(this.#lastArrivalMs, scheduler.nowMs + latencyMs);
+    const heldUntilMs = (this.peer && this.process.heldUntilMs.get(this.peer.process)) ?? 0;
+    this.#lastArrivalMs = Math.max(this.#lastArrivalMs, heldUntilMs, scheduler.nowMs + latencyMs);
     scheduler.at(this.#lastArrivalMs, this.process, "packet", () => this.destroyed || act(this));
   }
 
@@ -90,6 +91,14 @@ export function resetConnections(process: Process): void {
   for (const socket of sockets)
     if (socket.process === process && socket.listenerCount("error") > 0)
       machine().after(0, "reset", () => socket.destroy(systemError("ECONNRESET")), process);
+}
+
+/** Holds back the packets between a process and some others. */
+export function partition(process: Process, others: readonly Process[], durationMs: number): void {
+  for (const other of others.filter((one) => one !== process)) {
+    process.heldUntilMs.set(other, performance.now() + durationMs);
+    other.heldUntilMs.set(process, performance.now() + durationMs);
+  }
 }
 
 const SERVER = {

@@ -49,6 +49,10 @@ export function s3Failure(httpStatusCode: number, name: string): Error {
 export class Bucket implements Store {
   readonly isConditional: boolean;
   readonly renamesByCopy = true;
+  /** Bytes of objects that were read. */
+  sentBytes = 0;
+  /** So many of the next bodies break off halfway. */
+  brokenBodies = 0;
   readonly #setup: Setup;
   readonly #objects = new Map<string, Item>();
   readonly #uploads = new Map<string, Upload>();
@@ -151,13 +155,24 @@ export class Bucket implements Store {
     const [first = 0, last = bytes.length] = Range?.match(/\d+/g)?.map(Number) ?? [];
     if (Range !== undefined && first >= bytes.length) throw s3Failure(416, "InvalidRange");
     const part = Buffer.from(bytes.subarray(first, last + 1));
+    this.sentBytes += part.length;
     return {
       ...object,
       ContentLength: part.length,
       ContentRange: Range && `bytes ${first}-${first + part.length - 1}/${bytes.length}`,
-      Body: Readable.from([part], { objectMode: false }),
+      Body: Readable.from(this.#bodyOf(part), { objectMode: false }),
       $metadata: { httpStatusCode: Range === undefined ? 200 : 206 },
     };
+  }
+
+  *#bodyOf(bytes: Buffer): Iterable<Buffer> {
+    const half = bytes.length >> 1;
+    yield bytes.subarray(0, half);
+    if (this.brokenBodies > 0) {
+      this.brokenBodies -= 1;
+      throw Object.assign(new Error("aborted"), { code: "ECONNRESET" });
+    }
+    yield bytes.subarray(half);
   }
 
   #put(
