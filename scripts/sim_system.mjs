@@ -4,6 +4,7 @@
  *   node scripts/sim_system.mjs [--seeds 140] [--from 1] [--jobs 2]
  *   node scripts/sim_system.mjs --seed 42 [--trace] [--shrink]    several: --seed 7,42
  *   node scripts/sim_system.mjs --planted all|NAME,NAME           reverts fixes, one at a time
+ *   node scripts/sim_system.mjs --planted blind                   scores the seeds on unaimed bugs
  *
  *   --record NAME          keeps bundle and results in dist/sim/records, and resumes from them
  *   --without NAME,NAME    withdraws exceptions of the model (test/sim/system/contract/exceptions.ts)
@@ -21,6 +22,7 @@ import { parseArgs } from "node:util";
 import { build } from "esbuild";
 import { nodeTarget } from "../build.mjs";
 import { plant } from "./plant.mjs";
+import { BLIND_BUGS } from "./planted_blind_bugs.mjs";
 import { PLANTED_BUGS } from "./planted_system_bugs.mjs";
 import { reportCoverage } from "./sim_coverage.mjs";
 import { openRecord } from "./sim_record.mjs";
@@ -105,11 +107,9 @@ function numberOf(given) {
 }
 
 function bugNamed(name) {
-  const names = PLANTED_BUGS.map((bug) => bug.name);
-  return (
-    PLANTED_BUGS[names.indexOf(name)] ??
-    refuse(`No bug "${name}". Choose from: ${names.join(", ")}`)
-  );
+  const bugs = [...PLANTED_BUGS, ...BLIND_BUGS];
+  const names = bugs.map((bug) => bug.name);
+  return bugs[names.indexOf(name)] ?? refuse(`No bug "${name}". Choose from: ${names.join(", ")}`);
 }
 
 async function bundle(bug) {
@@ -267,7 +267,7 @@ async function runPlanted(bugs, seeds) {
     if (found !== null) foundCount += 1;
     const how =
       found === null ? "NOT FOUND" : `seed ${found.seed}  ${found.failure.message.split("\n")[0]}`;
-    console.log(`${bug.name.padEnd(30)} ${how}`);
+    console.log(`${bug.name.padEnd(34)} ${how}`);
   }
   console.log(`${foundCount} of ${bugs.length} planted bugs were found`);
   return foundCount === bugs.length;
@@ -287,5 +287,7 @@ for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exi
 const seeds =
   options.seed?.split(",").map(numberOf) ??
   Array.from({ length: numberOf(options.seeds) }, (_, at) => numberOf(options.from) + at);
-const bugs = options.planted === "all" ? PLANTED_BUGS : options.planted?.split(",").map(bugNamed);
+const bugs =
+  { all: PLANTED_BUGS, blind: BLIND_BUGS }[options.planted] ??
+  options.planted?.split(",").map(bugNamed);
 process.exitCode = (await (bugs === undefined ? runSeeds(seeds) : runPlanted(bugs, seeds))) ? 0 : 1;

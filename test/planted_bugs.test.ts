@@ -12,10 +12,11 @@ type PlantedBug = Piece & { readonly name: string; readonly also?: readonly Piec
 const embedded = await import("../scripts/planted_bugs.mjs" as string);
 const shared = await import("../scripts/planted_shared_bugs.mjs" as string);
 const system = await import("../scripts/planted_system_bugs.mjs" as string);
+const blind = await import("../scripts/planted_blind_bugs.mjs" as string);
 
 test("what a planted bug replaces stands in its source exactly once", () => {
-  const bugs: readonly PlantedBug[] = [embedded, shared, system].flatMap(
-    (list) => list.PLANTED_BUGS,
+  const bugs: readonly PlantedBug[] = [embedded, shared, system, blind].flatMap(
+    (list) => list.PLANTED_BUGS ?? list.BLIND_BUGS,
   );
   const fits = ({ file, find }: Piece) => readFileSync(file, "utf8").split(find).length === 2;
   const outdated = bugs.filter((bug) => ![bug, ...(bug.also ?? [])].every(fits));

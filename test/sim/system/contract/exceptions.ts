@@ -207,6 +207,28 @@ const EXCEPTIONS: Readonly<Record<string, Exception>> = {
       ),
   },
 
+  /** In a full cache, an overwrite in place that fails may have displaced a cache-only version. */
+  displacedVersion: {
+    excuses: ({ rule, path }, history) => {
+      const changes = changesOf(history, path);
+      const wasCacheOnly =
+        changes.some(
+          (call) => call.outcome === "ok" && "writeType" in call && call.writeType === "MUST_CACHE",
+        ) ||
+        aliasesOf(history, path).some(
+          (one) => history.before.namespace.get(one)?.persistence === "NOT_PERSISTED",
+        );
+      return (
+        wasCacheOnly &&
+        /linearizable|available|converged/.test(rule) &&
+        history.faults.some((fault) => fault.endsWith("Cache")) &&
+        changes.some(
+          (call) => call.kind === "write" && call.mode === "overwrite" && call.outcome !== "ok",
+        )
+      );
+    },
+  },
+
   /** Without conditional requests, an external write between a check and its change is lost. */
   unconditionalStore: {
     excuses: (breach, history) =>

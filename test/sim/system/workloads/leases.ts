@@ -91,7 +91,8 @@ export class Leases implements Workload {
     kill: [1, () => this.#withWriter((writer) => this.#kill(writer))],
     rename: [8, () => this.#rename()],
     delete: [6, () => this.#delete(this.#dice.pick(PATHS))],
-    fillCaches: [2, () => this.#context.cluster.fillCaches()],
+    // The writers have their space by then, and so displace no old version.
+    fillCaches: [2, () => sleep(150).then(() => this.#context.cluster.fillCaches())],
     wait: [1, () => sleep(1.3 * LEFT_MS)],
     fault: [2, () => withFault(this.#context, ["killLeader", "resetLeader"])],
   };

@@ -1,0 +1,190 @@
+/**
+ * Bugs that measure the system simulator (see plant.mjs). A model wrote them from the product's
+ * sources, without a look at the simulator. They name no plot and no seed. When a source changes,
+ * adapt `find` and `replace`, but keep the bug's effect.
+ */
+export const BLIND_BUGS = [
+  {
+    name: "overwriteSparesEarlierWriter",
+    area: "leases",
+    file: "src/master/commands/writes/open.ts",
+    find: "openFilesOn(editor.view, shadowed)",
+    replace: "openFilesOn(editor.view, file)",
+    effect:
+      "A second in-place overwrite does not revoke the first, whose close then succeeds and makes the later writer fail.",
+  },
+  {
+    name: "newLeaderCountsSilenceFromStart",
+    area: "leases",
+    file: "src/master/leader/writes/lease_keeper.ts",
+    find: "this.#renewals.clear();\n      this.#electedMs = this.#nowMs();",
+    replace: "this.#renewals.clear();",
+    effect:
+      "After a failover to a master that has run for over ten minutes, live overwrites lose their leases at once and fail.",
+  },
+  {
+    name: "renamedDirectoryNotRecalled",
+    area: "leases",
+    file: "src/master/leader/sessions/cache_leases.ts",
+    find: "    after.name === before.name &&\n",
+    replace: "",
+    effect:
+      "After a directory is renamed within its parent, other sessions still take cached statuses under the old path as current.",
+  },
+  {
+    name: "oldTermConfirmsRecalls",
+    area: "leases",
+    file: "src/master/leader/sessions/sessions.ts",
+    find: "if (beat.term === term) this.#leases.confirm",
+    replace: "if (beat.term <= term) this.#leases.confirm",
+    effect:
+      "After a failover a session keeps its cached statuses, and uses them although others have since changed those files.",
+  },
+
+  {
+    name: "staleRevisionAccepted",
+    area: "conditions",
+    file: "src/master/commands/edit.ts",
+    find: "revisionOf(file) !== ifRevision",
+    replace: "revisionOf(file) < ifRevision",
+    effect: "A patch with an outdated ifRevision succeeds and overwrites another client's update.",
+  },
+  {
+    name: "publishIgnoresSeen",
+    area: "conditions",
+    file: "src/master/commands/writes/publish.ts",
+    find: "for (const seen of command.seen) checkUnchanged",
+    replace: "for (const seen of command.seen.slice(1)) checkUnchanged",
+    effect:
+      "Two concurrent conditional overwrites (If-Match) of one version both succeed, so one update is lost.",
+  },
+  {
+    name: "refusedPutRepeatedUnconditionally",
+    area: "conditions",
+    file: "src/ufs/s3/s3_staging.ts",
+    find: "if (now.etag !== there?.etag) throw",
+    replace: "if (there !== null && now.etag !== there.etag) throw",
+    effect:
+      "An external object that appears between the HEAD and the PUT of a write-through create is silently overwritten.",
+  },
+  {
+    name: "localDeleteIgnoresVersion",
+    area: "conditions",
+    file: "src/ufs/local/local_ufs.ts",
+    find: "stats.isFile() && !(await isMeantFile(clean, stats, isMeant))",
+    replace: "stats.isFile() && !isMeantFile(clean, stats, isMeant)",
+    effect:
+      "A delayed or retried delete in a local store removes a newer file that an external writer has put there since it began.",
+  },
+
+  {
+    name: "firstColdReadSkipsVersionCheck",
+    area: "fetching",
+    file: "src/worker/streams/store_files.ts",
+    find: "if (!isJustTold) memo =",
+    replace: "if (!isJustTold && remembered !== undefined) memo =",
+    effect:
+      "A worker's first cold read of an externally replaced file returns the new bytes under the old length, or mixed with cached old blocks.",
+  },
+  {
+    name: "editedBlockReadAtItsIndex",
+    area: "fetching",
+    file: "src/worker/streams/store_files.ts",
+    find: "offsetBytes: editedBlock.index * known.blockBytes",
+    replace: "offsetBytes: editedBlock.index * editedBlock.lengthBytes",
+    effect:
+      "A cold read of the short last block of an appended or patched multi-block file returns bytes from the wrong offset.",
+  },
+  {
+    name: "failedExtentKept",
+    area: "fetching",
+    file: "src/worker/fetch/extents.ts",
+    find: "extent.isSpent || extent.range === null || this.#isStopped",
+    replace: "extent.isSpent || this.#isStopped",
+    effect:
+      "After one failed fetch, reads of that range keep failing with the old error for as long as they are retried, although the store is back.",
+  },
+
+  {
+    name: "editedBlocksCountAsStored",
+    area: "eviction",
+    file: "src/worker/store/eviction/file_states.ts",
+    find: "if (isBlockStored(id, storedRevision)) return",
+    replace: "if (storedRevision !== null) return",
+    effect:
+      "Under cache pressure, blocks appended or patched onto a stored file are evicted before their upload, and the edit is lost.",
+  },
+  {
+    name: "unansweredQuestionMeansDeleted",
+    area: "eviction",
+    file: "src/worker/store/eviction/file_states.ts",
+    find: "+ SILENCE_TTL_MS;\n      return UNKNOWN;",
+    replace: "+ SILENCE_TTL_MS;\n      return DELETED;",
+    effect: "A full worker that cannot reach a leader evicts the only copy of cache-only files.",
+  },
+  {
+    name: "unpinnedBlocksNeverEvictable",
+    area: "eviction",
+    file: "src/worker/store/storage_tiers.ts",
+    find: "this.#unpark(entry);\n      this.#idle.add(entry);",
+    replace: "this.#unpark(entry);",
+    effect:
+      "Blocks that were pinned or awaited persistence while the cache was full stay unevictable afterwards, so writes fail for lack of room.",
+  },
+
+  {
+    name: "renamedPrimaryLeavesIndex",
+    area: "links",
+    file: "src/master/model/inode_editor.ts",
+    find: "if (leadsToPrimary(this.view, inode)) addToIndex",
+    replace: 'if (inode.kind === "file" && leadsToPrimary(this.view, inode)) addToIndex',
+    effect:
+      "After a directory with a hard-linked file is renamed, deleting a tree above it loses the content of the file's unpersisted names elsewhere.",
+  },
+  {
+    name: "rewrittenNamesNotPersisted",
+    area: "links",
+    file: "src/master/commands/posix/hard_links.ts",
+    find: "  for (const id of ids) queueCopy(context, id);",
+    replace: "  for (const id of kept) queueCopy(context, id);",
+    effect:
+      "After a hard-linked file is rewritten, the store keeps the old content under its other names.",
+  },
+  {
+    name: "innerLinkResolvedLast",
+    area: "links",
+    file: "src/master/model/posix/symbolic_links.ts",
+    find: "names.unshift(",
+    replace: "names.push(",
+    effect:
+      "A symbolic link whose target passes through a link to a directory is listed as empty and cannot be opened, or shows another file.",
+  },
+
+  {
+    name: "splitLockLosesTail",
+    area: "locks",
+    file: "src/common/file_lock.ts",
+    find: "if (lock.endBytes > change.endBytes)",
+    replace: "else if (lock.endBytes > change.endBytes)",
+    effect:
+      "Unlocking or converting the middle of a range also releases its tail, which another client can then lock.",
+  },
+  {
+    name: "sessionOnlyGuardIgnored",
+    area: "locks",
+    file: "src/master/commands/session.ts",
+    find: "if (guard === undefined) return;",
+    replace: "if (guard === undefined || guard.nodes.length === 0) return;",
+    effect:
+      "A client whose session and locks have ended can still make changes guarded by that session, over those of the new lock holder.",
+  },
+  {
+    name: "rewrittenLockedFileEvicted",
+    area: "locks",
+    file: "src/master/leader/durability/object_metadata.ts",
+    find: "locksOf(view.rows, nodeIdOf(inode))",
+    replace: "locksOf(view.rows, inode.id)",
+    effect:
+      "Metadata eviction takes a locked file that was once overwritten, after which a second client gets the same exclusive lock.",
+  },
+];
