@@ -13,7 +13,8 @@ x-daemon: &daemon
   restart: on-failure
   # A daemon ends itself when a disk hangs, which a process with the id 1 cannot do.
   init: true
-  stop_grace_period: 15s
+  # A worker persists its files for up to a minute.
+  stop_grace_period: 75s
   volumes:
     # Cached blocks: a volume for each container. After `down`, new containers begin without them.
     - /var/lib/rockpool

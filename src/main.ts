@@ -2,7 +2,8 @@
  * Entry point of the daemons: `main.js master|worker|proxy|fuse [--conf-dir DIR] [-Dkey=value …]`.
  *
  * Reads the configuration, starts logging, and starts the daemon. After SIGTERM or SIGINT the
- * daemon stops normally, with exit code 0; a second signal ends it at once. A failed start and
+ * daemon stops normally, with exit code 0; a second signal ends it at once, or cuts the drain of a
+ * worker short. A failed start and
  * fatal errors have their own exit codes (`EXIT`). An uncaught exception is a bug, which is logged
  * and ends the process.
  * @module
@@ -185,8 +186,15 @@ function stopOnSignal(daemon: Daemon, { telemetry }: DaemonContext): void {
       },
     );
   };
-  process.on("SIGTERM", stop);
-  process.on("SIGINT", stop);
+  let draining: AbortController | null = null;
+  const onSignal = (signal: NodeJS.Signals) => {
+    if (isStopping || daemon.drain === undefined) return stop(signal);
+    if (draining !== null) return draining.abort();
+    draining = new AbortController();
+    void daemon.drain(draining).finally(() => stop(signal));
+  };
+  process.on("SIGTERM", onSignal);
+  process.on("SIGINT", onSignal);
 }
 
 async function run(words: readonly string[]): Promise<void> {

@@ -553,9 +553,20 @@ export class MasterClient {
   }
 
   /** @throws RockpoolError NOT_FOUND for a block that was not committed */
-  async blockInfo(id: bigint, signal: Signal): Promise<Omit<FileBlock, "id" | "offsetBytes">> {
-    const { blockInfo } = await this.#port.unary(BLOCKS.GetBlockInfo, { blockId: id }, signal);
-    return { lengthBytes: blockInfo?.length ?? 0, locations: blockLocationsOf(blockInfo) };
+  async blockInfo(
+    id: bigint,
+    signal: Signal,
+  ): Promise<Omit<FileBlock, "id" | "offsetBytes"> & { readonly isRestarting: boolean }> {
+    const { blockInfo, isRestarting = false } = await this.#port.unary(
+      BLOCKS.GetBlockInfo,
+      { blockId: id },
+      signal,
+    );
+    return {
+      lengthBytes: blockInfo?.length ?? 0,
+      locations: blockLocationsOf(blockInfo),
+      isRestarting,
+    };
   }
 
   async clusterInfo(signal: Signal): Promise<ClusterInfo> {

@@ -111,6 +111,10 @@ export const WorkerKeys = {
       doc: "Ranged reads of one mount at a time; throttling lowers it for a while",
     },
   ),
+  drainTimeout: keySpec("rockpool.worker.drain.timeout", DURATION, "60s", {
+    scope: "WORKER",
+    doc: "How long a worker that is told to stop goes on persisting its files; 0: it stops at once",
+  }),
   readerProcesses: unsetKeySpec("rockpool.worker.reader.processes", integer({ min: 0, max: 64 }), {
     scope: "WORKER",
     doc: "Processes that serve cached reads and TLS; unset: half of the cores, at most 8, and none below 8 cores",

@@ -45,6 +45,11 @@ export interface Daemon {
    * `start` has resolved.
    */
   stop(): Promise<void>;
+  /**
+   * Saves what a stop would put at risk, within a time limit of its own. Called before `stop`.
+   * @param cut aborted when the user does not want to wait; the daemon aborts it at its deadline
+   */
+  drain?(cut: AbortController): Promise<void>;
   /** How long a stop may take before the process is ended; default: some seconds. */
   readonly stopTimeoutMs?: number;
 }

@@ -31,6 +31,7 @@ import { runningGateways, stopGateways } from "./gateways.ts";
 import { requireOwnPlace } from "./place.ts";
 import { type ClusterShape, HOST, type LocalNode } from "./plan.ts";
 import {
+  drainWorkers,
   type LocalCluster,
   requireFreePorts,
   runningIdentity,
@@ -363,6 +364,7 @@ async function stop(
   );
   const gateways = node === null ? runningGateways(cluster.dir) : [];
   if (node === null) await stopGateways(cluster.dir, context.say);
+  await drainWorkers(cluster, nodes, context);
   const troubles = await stopNodes(cluster, nodes);
   for (const trouble of troubles) context.sayError(trouble);
   const left = nodes.filter((one) => runningIdentity(cluster, one) !== null);

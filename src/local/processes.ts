@@ -6,6 +6,7 @@ import type { ChildProcess } from "node:child_process";
 import { realpathSync } from "node:fs";
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import { lastLines, REFUSAL_AFTER_MS, requireNotKeptOut } from "../processes/daemon_log.ts";
+import { drainProcess } from "../processes/drain_watch.ts";
 import { describeTaken, takenPorts } from "../processes/ports.ts";
 import { askHealth } from "../processes/probe.ts";
 import {
@@ -165,10 +166,43 @@ export async function stopProcess(
   return result;
 }
 
-/** Stops only the process that was started for this node. */
+/** Longer than a draining worker waits for a leader. */
+const DRAIN_SILENCE_MS = 30_000;
+const REPEATED_SIGNAL_MS = 250;
+
+/** Stops the workers among the nodes once they have persisted their files, or at Ctrl-C. */
+export async function drainWorkers(
+  cluster: LocalCluster,
+  nodes: readonly LocalNode[],
+  { say, sayError }: Readonly<Record<"say" | "sayError", (line: string) => void>>,
+): Promise<void> {
+  const cut = new AbortController();
+  const begunMs = performance.now();
+  // npm passes a Ctrl-C on to a process that the terminal has sent it to already.
+  const onInterrupt = () => performance.now() - begunMs > REPEATED_SIGNAL_MS && cut.abort();
+  const drain = async (node: LocalNode) => {
+    const identity = node.kind === "worker" ? runningIdentity(cluster, node) : null;
+    if (identity === null) return;
+    await drainProcess(identity, {
+      logFile: logFile(cluster.dir, node),
+      silenceMaxMs: DRAIN_SILENCE_MS,
+      signal: cut.signal,
+      onReport(text, isFinal) {
+        if (isFinal) sayError(`worker ${node.number}: ${text}`);
+        else say(`worker ${node.number}: ${text}; Ctrl-C stops at once`);
+      },
+    });
+  };
+  process.on("SIGINT", onInterrupt);
+  await Promise.all(nodes.map(drain)).finally(() => process.off("SIGINT", onInterrupt));
+}
+
+/** Stops only the process that was started for this node. A worker's drain is cut short. */
 export async function stopNode(cluster: LocalCluster, node: LocalNode): Promise<StopResult> {
   const identity = readRunFile(cluster.dir, node);
-  const result = identity === null ? "wasNotRunning" : await stopProcess(identity, STOP_TIMEOUT_MS);
+  const stopped = identity === null ? "wasNotRunning" : stopProcess(identity, STOP_TIMEOUT_MS);
+  if (identity !== null && node.kind === "worker") signalProcess(identity, "SIGINT");
+  const result = await stopped;
   removeRunFile(cluster.dir, node);
   return result;
 }

@@ -18,7 +18,7 @@ import { clientConfDir, readShape } from "./cluster_files.ts";
 import { stopGateways } from "./gateways.ts";
 import { Narrator } from "./narrator.ts";
 import { HOST, type LocalNode } from "./plan.ts";
-import { type LocalCluster, runningIdentity, stopNodes } from "./processes.ts";
+import { drainWorkers, type LocalCluster, runningIdentity, stopNodes } from "./processes.ts";
 import { saveSecurity } from "./security.ts";
 import { startServing } from "./serving.ts";
 import type { ServingPlan } from "./serving_plan.ts";
@@ -166,6 +166,7 @@ export async function runCluster(parts: LocalParts, options: RunOptions): Promis
   // A proxy or mount that is being started would outlive the cluster.
   if (options.serving !== null) await settled;
   await stopGateways(cluster.dir, options.say);
+  await drainWorkers(cluster, cluster.nodes, options);
   const troubles = await stopNodes(cluster, cluster.nodes);
   for (const trouble of troubles) options.sayError(trouble);
   options.say("All processes have ended.");

@@ -13,7 +13,7 @@ export function logEnd(path: string): number {
   return existsSync(path) ? statSync(path).size : 0;
 }
 
-function textAfter(path: string, fromByte: number): string {
+export function textAfter(path: string, fromByte: number): string {
   const bytes = Buffer.alloc(Math.max(0, Math.min(LOOK_BYTES_MAX, logEnd(path) - fromByte)));
   if (bytes.length === 0) return "";
   const descriptor = openSync(path, "r");

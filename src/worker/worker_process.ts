@@ -36,6 +36,7 @@ import { Fetcher } from "./fetch/fetcher.ts";
 import type { FetchLimits } from "./fetch/range_scheduler.ts";
 import { lockFolders } from "./folder_locks.ts";
 import { Committer } from "./masters/committer.ts";
+import { Drain } from "./masters/drain.ts";
 import { FoundBlockCheck } from "./masters/found_block_check.ts";
 import { HomeCluster } from "./masters/home_cluster.ts";
 import { Leader } from "./masters/leader.ts";
@@ -178,6 +179,8 @@ export interface WorkerProcess {
   openBlock(blockId: BlockId): Promise<VerifiedBlock | null>;
   /** Whose token has this SHA-256. @throws RockpoolError UNAVAILABLE when no master answers */
   holderOf(hash: Uint8Array): Promise<TokenHolder | null>;
+  /** See `Drain.run`. */
+  drain(signal: AbortSignal): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -236,6 +239,7 @@ export function createWorker(options: WorkerOptions, deps: WorkerDeps): WorkerPr
       if (running !== null) return running.holderOf(hash);
       throw new RockpoolError("UNAVAILABLE", "This worker is starting", "Try again");
     },
+    drain: async (signal) => running?.drain(signal),
     async stop() {
       await running?.stop();
       unlock();
@@ -249,6 +253,8 @@ type Running = {
   blocks(): readonly { readonly id: BlockId; readonly lengthBytes: number }[];
   openBlock(blockId: BlockId): Promise<VerifiedBlock | null>;
   holderOf(hash: Uint8Array): Promise<TokenHolder | null>;
+  /** See `Drain.run`. */
+  drain(signal: AbortSignal): Promise<void>;
   stop(): Promise<void>;
 };
 
@@ -307,17 +313,21 @@ async function open(
   });
   let address = addressOf(options, options.rpcPort);
   let sync: MasterSync | null = null;
-  const leader = new Leader({
-    ...{ calls: leaderCalls, store },
-    address: () => address,
-    confirm: () => sync?.confirm() ?? Promise.resolve(),
-  });
+  const confirm = async () => sync?.confirm();
+  const leader = new Leader({ calls: leaderCalls, store, confirm, address: () => address });
   const mounts = new Mounts(leader, deps.ufs, world);
   const peers = new Peers(options.credentials, timers);
-  const committer = new Committer(store, leader, onEvent);
+  const drain = new Drain({
+    ...{ calls: leaderCalls, world, counters, confirm, onEvent },
+    workerId: () => sync?.workerId ?? null,
+    mayHoldOnlyReplicas: () => store.mayHoldOnlyReplicas,
+  });
+  const committer = new Committer(store, leader, onEvent, () => drain.checkCommit());
   const storeFiles = new StoreFiles(mounts, leaderCalls);
   store.overflow.start(overflowStores({ mounts, storeFiles, leader }));
-  const access = options.areUsersChecked ? new CheckedAccess(leaderCalls, world) : OPEN_ACCESS;
+  const access = drain.guard(
+    options.areUsersChecked ? new CheckedAccess(leaderCalls, world) : OPEN_ACCESS,
+  );
   const reads = new ReadMeter(counters, world);
   const shared = {
     ...{ access, store, slots, mounts, storeFiles, peers, committer, counters, onEvent },
@@ -370,7 +380,7 @@ async function open(
   server.addService(blockEditsTable({ ...shared, leader, fetcher }));
   server.addService(heldBlocksTable((id) => canOpen(store, id)));
   const joiner = new CrcJoiner();
-  const standing = new ServiceState(foldersOf(options), timers, async () => sync?.confirm());
+  const standing = new ServiceState(foldersOf(options), timers, confirm);
   const place = () => ({
     host: address.host ?? "",
     containerHost: address.containerHost ?? "",
@@ -387,7 +397,7 @@ async function open(
     ...fileMetrics(reads.window()),
     ...(deps.storeMetrics?.() ?? []),
   ];
-  const isDecommissioned = () => standing.isDecommissioned;
+  const isDecommissioned = () => standing.isDecommissioned || drain.hasBegun;
   sync = syncWith(
     { ...options, metrics, isDecommissioned },
     { leader, store, home, world, onEvent },
@@ -417,6 +427,7 @@ async function open(
       freeSlots: slots.freeCount,
       slotCount: slots.slotCount - REQUEST_SLOTS,
     }),
+    drain: (signal) => drain.run(signal),
     holderOf: (hash) => holders.find(hash),
     openBlock(blockId) {
       const onRead = (lengthBytes: number) => {

@@ -378,9 +378,10 @@ export async function startMaster(
     clearMetrics: () => {},
     secrets: { seal: (options) => options, open: (options) => options },
     setWorkerStanding: async (...given) => void fake.calls.push(["setWorkerStanding", ...given]),
+    persistFirst: async () => 0,
     onlyCopiesAt: async () => {
       const none = { count: 0, examples: [] };
-      return { waiting: none, unpersisted: none, unfinished: none };
+      return { waiting: none, waitingIds: [], unpersisted: none, unfinished: none };
     },
     nowMs: () => 100_000,
   };

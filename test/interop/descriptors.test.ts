@@ -160,6 +160,7 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.file.UnmountPResponse 1000 warning optional string -",
   "field alluxio.proto.dataserver.CreateUfsFileOptions 1000 is_encrypted optional bool -",
   "field alluxio.grpc.block.WriteResponse 1001 encryption optional string -",
+  "field alluxio.grpc.block.GetBlockInfoPResponse 1000 is_restarting optional bool -",
 ]);
 
 describe("our .proto files", { skip: java.kind === "missing" }, () => {

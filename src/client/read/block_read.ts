@@ -161,6 +161,8 @@ export class BlockReader {
   #lastFailure: RockpoolError | null = null;
   /** True when a worker that may have the block failed for a temporary reason. */
   #hasHope = false;
+  /** True while the masters expect a worker with the block to come back. */
+  #isRestarting = false;
   #isWorkerMissing: boolean | null = null;
   /** False after the file of a local block could not be read. */
   #canReadHere = true;
@@ -321,7 +323,10 @@ export class BlockReader {
     const { id } = this.#range;
     if (isRefresh) workers.invalidate();
     const known = this.#file.blocks.find((block) => block.id === id)?.locations ?? [];
-    const locations = isRefresh ? (await master.blockInfo(id, this.#signal)).locations : known;
+    const now = isRefresh ? await master.blockInfo(id, this.#signal) : null;
+    const locations = now?.locations ?? known;
+    this.#isRestarting = now?.isRestarting === true;
+    this.#hasHope ||= this.#isRestarting;
     const isInUfs = this.#ufs !== undefined;
     return readSources(
       { id, holders: locations.map((location) => location.address) },
@@ -369,7 +374,7 @@ export class BlockReader {
   /** How long to search when no worker is left to ask. */
   async #patienceMs(sourceCount: number): Promise<number> {
     const { workerSearchMs, workerAbsenceMs } = this.#context.patience;
-    const normalMs = sourceCount === 0 ? workerAbsenceMs : workerSearchMs;
+    const normalMs = sourceCount === 0 && !this.#isRestarting ? workerAbsenceMs : workerSearchMs;
     if (isDamagedInStore(this.#lastFailure) && !this.#hasHope) return 0;
     if (this.#isGoneFromUfs) return Math.min(normalMs, GONE_MS);
     if (this.#isLost) return Math.min(normalMs, this.#lastFailure === null ? NOWHERE_MS : GONE_MS);
@@ -443,7 +448,7 @@ export class BlockReader {
     const what = `Block ${this.#range.id} of ${path}`;
     const why = cause === null ? "no worker has it" : cause.message;
     if (this.#isLost) {
-      // The masters forget a worker that is stopped in order, so it does not count as missing.
+      // The masters forget a worker that is stopped in order, so it is not missing for long.
       const remedy =
         "First start workers that are stopped: one of them may have it. Otherwise write " +
         `${path} again, or remove it. What is left of a damaged copy is in the quarantine ` +

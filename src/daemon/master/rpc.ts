@@ -136,6 +136,7 @@ function servicePorts(
       }
     },
     setWorkerStanding: (worker, standing) => parts.control.setStanding(worker, standing),
+    persistFirst: (fileIds) => parts.namespace.barrier.hurry(fileIds),
     onlyCopiesAt: (workerId) => findOnlyCopies(workerId, { blocks, view: state.view, world }),
     nowMs: () => world.clock.wallMs(),
   };

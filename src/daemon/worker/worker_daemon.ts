@@ -7,6 +7,7 @@ import { accessSync, chmodSync, constants } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 import { join } from "node:path";
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
+import { TIMER_MS_MAX } from "../../common/limits.ts";
 import { masterRpcAddresses, zookeeperServers } from "../../conf/cluster.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import type { Configuration } from "../../conf/configuration.ts";
@@ -212,6 +213,7 @@ class WorkerDaemon implements Daemon {
       blockOverflowed: "debug",
       blocksEvicted: "debug",
       filePersisted: "debug",
+      drainIncomplete: "warn",
       malformedMessage: "warn",
       readerEnded: "error",
       handlerFailed: "error",
@@ -325,6 +327,14 @@ class WorkerDaemon implements Daemon {
     for (const { message, remedy } of failures)
       telemetry.logger.log("warn", "worker", "goes on without a folder", { message, remedy });
     return made;
+  }
+
+  async drain(cut: AbortController): Promise<void> {
+    const { configuration, world } = this.#context;
+    const timeoutMs = Math.min(configuration.get(WorkerKeys.drainTimeout), TIMER_MS_MAX);
+    if (timeoutMs <= 0) return;
+    const deadline = world.timers.after(timeoutMs, () => cut.abort());
+    await this.#worker.drain(cut.signal).finally(() => deadline.cancel());
   }
 
   async stop(): Promise<void> {

@@ -100,6 +100,8 @@ export type BlockInfo = {
   readonly blockId: BlockId;
   readonly lengthBytes: number;
   readonly locations: readonly BlockLocation[];
+  /** A worker that had the block has stopped in order a moment ago. */
+  readonly isRestarting?: boolean;
   /**
    * Hosts of the under store that hold the data, if the store reports them; for blocks that no
    * worker holds. Found after all else (block_places.ts).

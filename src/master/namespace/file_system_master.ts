@@ -86,6 +86,7 @@ export type NamespaceServices = {
   readonly posix: PosixMaster;
   readonly blockNamespace: BlockNamespace;
   readonly persistQueue: PersistQueue;
+  readonly barrier: PersistBarrier;
   readonly edits: FileEdits;
   /** Changes that under stores have not made yet. */
   readonly storeChanges: StoreChanges;
@@ -157,6 +158,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     fileSystem,
     sessions,
     persistQueue,
+    barrier,
     ttl,
     posix: new PosixCalls(calls),
     edits: new FileEdits(calls),

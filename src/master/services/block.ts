@@ -44,9 +44,10 @@ export function blockClientService(ports: MasterServicePorts): ServiceTable {
     name,
     isAuthenticated: true,
     methods: [
-      leaderUnary(ports, methods.GetBlockInfo, async ({ blockId }) => ({
-        blockInfo: blockInfoToWire(await blocks.getBlockInfo(blockIdFromWire(blockId))),
-      })),
+      leaderUnary(ports, methods.GetBlockInfo, async ({ blockId }) => {
+        const info = await blocks.getBlockInfo(blockIdFromWire(blockId));
+        return { blockInfo: blockInfoToWire(info), isRestarting: info.isRestarting };
+      }),
       leaderUnary(ports, methods.GetCapacityBytes, () => ({
         bytes: sumOf(liveTiers(), capacityOf),
       })),

@@ -127,6 +127,8 @@ export type MasterServicePorts = {
   ) => Promise<void>;
   /** Files that would be lost with a worker. */
   readonly onlyCopiesAt: (workerId: WorkerId) => Promise<OnlyCopies>;
+  /** See `PersistBarrier.hurry`. */
+  readonly persistFirst: (fileIds: readonly InodeId[]) => Promise<number>;
   /** Wall clock. */
   readonly nowMs: () => number;
 };

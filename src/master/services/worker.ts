@@ -246,15 +246,23 @@ export function blockWorkerService(ports: MasterServicePorts): ServiceTable {
 }
 
 /** Workers call this on every master, since each has its own registry. */
-export function workerFarewellService({ blocks }: MasterServicePorts): ServiceTable {
+export function workerFarewellService(ports: MasterServicePorts): ServiceTable {
   const { methods, name } = WorkerFarewell;
   return {
     name,
     isAuthenticated: true,
     isForMembers: true,
     methods: [
+      leaderUnary(ports, methods.Drain, async ({ workerId, persists }) => {
+        const id = workerIdFromWire(workerId);
+        // Before its registration, a new leader would find that no file needs the worker.
+        if (!ports.blocks.workers().some((one) => one.id === id && one.isLive))
+          throw new RockpoolError("UNAVAILABLE", `Worker ${id} is not registered`, "Ask again");
+        const { waitingIds, ...groups } = await ports.onlyCopiesAt(id);
+        return { ...groups, rejectedCount: persists ? await ports.persistFirst(waitingIds) : 0 };
+      }),
       unary(methods.Leave, ({ workerId }) => {
-        blocks.leave(workerIdFromWire(workerId));
+        ports.blocks.leave(workerIdFromWire(workerId));
         return {};
       }),
     ],

@@ -115,6 +115,8 @@ const PATROL_SLOTS_MAX = 4000;
 const SUSPECTS_MAX = 100_000;
 /** Minimum time between two checks for silent workers. */
 const EXPIRE_EVERY_MS = 250;
+/** How long readers wait for a worker that has stopped in order. */
+const RESTART_MS = 60_000;
 /** Fastest tier first, the order in which clients expect locations. */
 const TIER_ORDER = ["MEM", "SSD", "HDD"];
 
@@ -138,6 +140,8 @@ class BlockMasterOfReports implements SoftBlockMaster {
   /** Registrations of live workers. */
   readonly #holdings = new Map<WorkerId, Holding>();
   readonly #open = new Map<WorkerId, OpenRegistration>();
+  /** The last registrations of workers that have stopped in order, and may be restarting. */
+  readonly #stopped = new Map<WorkerId, { readonly holding: Holding; readonly untilMs: number }>();
   /** Finished and unfinished registrations, by their number in the block map. */
   readonly #byHolder = new Map<Holder, Holding>();
   readonly #tiers: { readonly tierAlias: string; readonly mediumType: string }[] = [];
@@ -207,6 +211,7 @@ class BlockMasterOfReports implements SoftBlockMaster {
       if (this.#blocks.has(blockId, holder)) pendingFrees.add(blockId);
     }
     if (before !== undefined) this.#drop(before);
+    this.#forgetStopped(worker.id);
     this.#holdings.set(worker.id, open.holding);
     this.#registry.registered(worker, facts);
     const { id: workerId, address } = worker;
@@ -234,6 +239,12 @@ class BlockMasterOfReports implements SoftBlockMaster {
     this.#blocks.retire(holding.holder);
   }
 
+  #forgetStopped(workerId: WorkerId): void {
+    const stopped = this.#stopped.get(workerId);
+    if (stopped !== undefined) this.#drop(stopped.holding);
+    this.#stopped.delete(workerId);
+  }
+
   checkWorkers(): void {
     this.#expireAtMs = 0;
     this.#expire();
@@ -243,6 +254,7 @@ class BlockMasterOfReports implements SoftBlockMaster {
     const now = this.#clock.monotonicMs();
     if (now < this.#expireAtMs) return;
     this.#expireAtMs = now + EXPIRE_EVERY_MS;
+    for (const [id, { untilMs }] of this.#stopped) if (now >= untilMs) this.#forgetStopped(id);
     const { lost, forgotten } = this.#registry.expire();
     for (const { id: workerId, address } of lost) {
       const holding = this.#holdings.get(workerId);
@@ -332,7 +344,8 @@ class BlockMasterOfReports implements SoftBlockMaster {
     const holding = this.#holdings.get(workerId);
     const blockCount = holding === undefined ? 0 : this.#blocks.countOf(holding.holder);
     this.#holdings.delete(workerId);
-    if (holding !== undefined) this.#drop(holding);
+    const untilMs = this.#clock.monotonicMs() + RESTART_MS;
+    if (holding !== undefined) this.#stopped.set(workerId, { holding, untilMs });
     this.#registry.left(worker);
     this.#onEvent({ kind: "workerLeft", workerId, address: worker.address, blockCount });
   }
@@ -391,7 +404,11 @@ class BlockMasterOfReports implements SoftBlockMaster {
         "Its file was removed or never completed: ask for the file's status again",
       );
     }
-    return { blockId, lengthBytes, locations: silentLast(this.locationsOf(currentId)) };
+    const locations = silentLast(this.locationsOf(currentId));
+    const isRestarting = [...this.#stopped.values()].some(({ holding }) =>
+      this.#blocks.has(currentId, holding.holder),
+    );
+    return { blockId, lengthBytes, locations, ...(isRestarting && { isRestarting }) };
   }
 
   locationsOf(blockId: BlockId): readonly BlockLocation[] {
@@ -402,7 +419,7 @@ class BlockMasterOfReports implements SoftBlockMaster {
       const tier = this.#tiers[tierNumber];
       invariant(holding !== undefined && tier !== undefined, "who holds blocks is known");
       const { worker } = holding;
-      if (this.#holdings.get(worker.id) !== holding) return; // registration unfinished
+      if (this.#holdings.get(worker.id) !== holding) return; // not yet registered, or stopped
       const location = { workerId: worker.id, workerAddress: worker.address, ...tier };
       found.push(this.#registry.isSilent(worker) ? { isSilent: true, ...location } : location);
     });

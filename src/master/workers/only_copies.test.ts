@@ -85,7 +85,9 @@ test("files without another copy in service are counted once, by whether they ar
   blocks.setStanding(leaving, true);
   blocks.setStanding(also, true);
   const found = await find(leaving);
-  assert.deepEqual(found, {
+  const { waitingIds, ...groups } = found;
+  assert.equal(waitingIds.length, groups.waiting.count);
+  assert.deepEqual(groups, {
     waiting: { count: 1, examples: ["/2"] },
     unpersisted: { count: 1, examples: ["/4"] },
     unfinished: { count: 1, examples: ["/3"] },

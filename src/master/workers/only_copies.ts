@@ -9,7 +9,7 @@
 import { fileIdOfBlock, type InodeId, type WorkerId } from "../../common/ids.ts";
 import type { World } from "../../world/ports.ts";
 import { Turns } from "../../world/turns.ts";
-import { isSetAside } from "../model/inode.ts";
+import { isSetAside, NO_PARENT } from "../model/inode.ts";
 import type { NamespaceView } from "../model/inode_tree.ts";
 import { waitPages } from "../model/persist_wait_index.ts";
 import type { SoftBlockMaster } from "./block_master.ts";
@@ -24,6 +24,7 @@ type Group = { readonly count: number; readonly examples: readonly string[] };
 export type OnlyCopies = {
   /** Complete files that are to be persisted, or that a waiting rename replaces. */
   readonly waiting: Group;
+  readonly waitingIds: readonly InodeId[];
   /** Complete files that nobody persists. */
   readonly unpersisted: Group;
   /** Files that are being written, or were when their clients ended. */
@@ -60,7 +61,8 @@ export async function findOnlyCopies(
       const file = view.inodeInPassing(fileId);
       if (file?.kind !== "file" || file.persistence === "PERSISTED") continue;
       if (blocks.locationsOf(blockId).some((place) => inService.has(place.workerId))) continue;
-      if (!isSetAside(file) && view.pathOf(fileId) === null) continue; // it was removed
+      const isUnnamed = isSetAside(file) || (!file.isCompleted && file.parentId === NO_PARENT);
+      if (!isUnnamed && view.pathOf(fileId) === null) continue; // it was removed
       const isWaiting = isSetAside(file) || file.persistence === "TO_BE_PERSISTED";
       (!file.isCompleted ? unfinished : isWaiting ? waiting : unpersisted).add(fileId);
     }
@@ -83,6 +85,7 @@ export async function findOnlyCopies(
   };
   return {
     waiting: groupOf(waiting),
+    waitingIds: [...waiting],
     unpersisted: groupOf(unpersisted),
     unfinished: groupOf(unfinished),
   };

@@ -85,7 +85,9 @@ export type StartOnHosts = {
 /** Prints the warnings of a restore once, since all masters read the same backup. */
 async function sayWarnings(session: Session, outcomes: readonly HostOutcome[]): Promise<void> {
   const lines = outcomes.flatMap(({ isOk, result }) => (isOk ? result.stdout.split("\n") : []));
-  const warnings = lines.filter((line) => /^Warning: (left behind|the restored)/.test(line));
+  const warnings = lines.filter((line) =>
+    /^Warning: (left behind|the restored|worker: )/.test(line),
+  );
   for (const line of new Set(warnings)) await say(session.console, line);
 }
 
@@ -131,7 +133,9 @@ export async function stopOnHosts(
       `Stopping ${plural(group.kind)} on ${count(group.hosts.length, "host")}`,
     );
     const own = group.kind === "master" ? ["--whole-cluster"] : [];
-    outcomes.push(...(await runGroup(session, runner, group, ["stop", ...own, ...flags])));
+    const found = await runGroup(session, runner, group, ["stop", ...own, ...flags]);
+    outcomes.push(...found);
+    if (group.kind === "worker") await sayWarnings(session, found);
   }
   const ended = outcomes.filter(({ result }) => /killed 1 process/.test(result.stdout)).length;
   return conclude(session, outcomes, `Successfully killed ${ended} process(es)`);

@@ -21,6 +21,7 @@ import { hasSharedJournal } from "../../conf/shared_journal.ts";
 import { WorkerKeys } from "../../conf/worker_keys.ts";
 import { nameWarnings } from "../../launch/visible_name.ts";
 import { lastLines, REFUSAL_AFTER_MS, requireNotKeptOut } from "../../processes/daemon_log.ts";
+import { drainProcess } from "../../processes/drain_watch.ts";
 import { PidFile } from "../../processes/pid_file.ts";
 import { prepareStop } from "../../processes/planned_stop.ts";
 import { describeTaken, type NamedPort, takenPorts } from "../../processes/ports.ts";
@@ -320,23 +321,24 @@ export class HostDaemon {
     const identity = this.running();
     if (identity !== null && this.kind === "master" && !isWholeCluster)
       await this.#prepareStop(isForced);
-    if (identity === null || !signalProcess(identity, "SIGTERM")) {
+    if (identity === null || !isRunning(identity)) {
       this.#pidFile.forget(noted);
       return 0;
     }
-    const deadlineMs = performance.now() + STOP_WITHIN_MS;
-    while (isRunning(identity)) {
-      if (performance.now() > deadlineMs) {
-        if (isSoft)
-          throw new RockpoolError(
-            "DEADLINE_EXCEEDED",
-            `The ${this.kind} process ${identity.pid} did not end in ${STOP_WITHIN_MS} ms`,
-            "Stop it without -s to have it killed",
-          );
-        signalProcess(identity, "SIGKILL");
-      }
-      await sleep(ASK_EVERY_MS);
-    }
+    const hasEnded = await drainProcess(identity, {
+      logFile: this.logFile,
+      silenceMaxMs: STOP_WITHIN_MS,
+      signal: this.#console.signal,
+      onReport: (text, isFinal) =>
+        say(this.#console, `${isFinal ? "Warning: " : ""}worker: ${text}`),
+    });
+    if (!hasEnded && isSoft)
+      throw new RockpoolError(
+        "DEADLINE_EXCEEDED",
+        `The ${this.kind} process ${identity.pid} did not end in ${STOP_WITHIN_MS} ms`,
+        "Stop it without -s to have it killed",
+      );
+    while (isRunning(identity) && signalProcess(identity, "SIGKILL")) await sleep(ASK_EVERY_MS);
     this.#pidFile.forget(noted);
     return 1;
   }

@@ -160,6 +160,8 @@ export type MasterState = "connecting" | "registering" | "registered";
 
 export type MasterEvent =
   | { readonly kind: "masterRegistered"; readonly address: string; readonly blockCount: number }
+  /** The progress of a drain, and what it has left, as sentences for users. */
+  | { readonly kind: "draining" | "drainIncomplete"; readonly text: string }
   | { readonly kind: "masterLost"; readonly address: string; readonly reason: string }
   /** The blocks are of another cluster than this master. They are kept, and nobody gets them. */
   | {

@@ -21,8 +21,16 @@ export class Committer {
   readonly #onEvent: (event: DataEvent) => void;
   /** Blocks whose commit got no answer. */
   readonly #inDoubt = new BoundedMap<BlockId, true>(IN_DOUBT_MAX);
+  readonly #checkCommit: () => void;
 
-  constructor(store: BlockStore, leader: LeaderPort, onEvent: (event: DataEvent) => void) {
+  /** @param checkCommit throws when a written block must not be acknowledged any more */
+  constructor(
+    store: BlockStore,
+    leader: LeaderPort,
+    onEvent: (event: DataEvent) => void,
+    checkCommit = () => {},
+  ) {
+    this.#checkCommit = checkCommit;
     this.#store = store;
     this.#leader = leader;
     this.#onEvent = onEvent;
@@ -50,6 +58,7 @@ export class Committer {
     let isWanted = true;
     try {
       await this.#leader.commitBlock(blockId, lengthBytes, isWithFile);
+      this.#checkCommit();
       // A master may have had it removed before it knew the block, or the disk may have failed.
       if (!this.#store.has(blockId))
         throw new RockpoolError(

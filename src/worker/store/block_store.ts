@@ -198,6 +198,12 @@ export class BlockStore {
     return this.#tiers.blockCount + this.overflow.count;
   }
 
+  /** False when every block is known to be in an under store. */
+  get mayHoldOnlyReplicas(): boolean {
+    for (const entry of this.#tiers.entries()) if (!entry.isExpendable) return true;
+    return this.overflow.count > 0;
+  }
+
   /** Each tier, the highest first. */
   status(): readonly TierStatus[] {
     return this.#directories.status();

@@ -9,6 +9,8 @@
 import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import type { Path } from "../../../common/path.ts";
+import { forEachOf } from "../../../ufs/attempts.ts";
+import { withTimeLimit } from "../../../world/waiting.ts";
 import type { Call } from "../../model/api.ts";
 import { revisionOf, storedRevisionOf } from "../../model/edits/revisions.ts";
 import { siblingsOf } from "../../model/posix/hard_links.ts";
@@ -24,7 +26,9 @@ import { successorsOf } from "./successors.ts";
 const WINDOW = 16;
 /** A failure can make the next attempt use another temporary directory, so it is not final. */
 const ATTEMPTS_MAX = 3;
+const HURRY_MS = 2000;
 
+type Waiter = Pick<Call, "givenUp">;
 type Parts = LeaderParts & { readonly queue: Pick<JournaledPersistQueue, "scheduler"> };
 
 export class PersistBarrier {
@@ -72,7 +76,8 @@ export class PersistBarrier {
     const { state, queue, pause } = this.#parts;
     if (queue.scheduler === null) return;
     const successors = await successorsOf(state, path, pause, () => this.writes.pendingOf(call));
-    await this.#persistUnlessStuck(call, successors.elsewhere);
+    for await (const fileId of this.#rejectedAmong(call, successors.elsewhere))
+      this.writes.forget(call, fileId);
     const failed = await this.#persist(call, successors.inTree);
     // Only deletes can make space in a full store.
     if (failed === null || isFull(failed.error)) return;
@@ -84,21 +89,38 @@ export class PersistBarrier {
     );
   }
 
-  async #persistUnlessStuck(call: Call, fileIds: readonly InodeId[]): Promise<void> {
+  /**
+   * Ends the persist delays of files, and persists them ahead of the queue for a moment.
+   * @returns how many of them their store has rejected meanwhile
+   */
+  hurry(fileIds: readonly InodeId[]): Promise<number> {
+    return withTimeLimit(this.#parts.world.timers, HURRY_MS, async (givenUp) => {
+      await forEachOf(fileIds, WINDOW, (id) => this.#endDelay(id));
+      let count = 0;
+      try {
+        for await (const _ of this.#rejectedAmong({ givenUp }, fileIds)) count++;
+      } catch (error) {
+        if (!isRockpoolError(error, "CANCELLED")) throw error;
+      }
+      return count;
+    });
+  }
+
+  /** Attempts to persist all files, and yields those whose failure is not an outage. */
+  async *#rejectedAmong(call: Waiter, fileIds: readonly InodeId[]): AsyncGenerator<InodeId> {
     for (let start = 0; start < fileIds.length; start += WINDOW) {
       const left = new Set(fileIds.slice(start, start + WINDOW));
       for (;;) {
         const failed = await this.#persist(call, [...left]);
         if (failed === null) break;
-        // The delete could not reach an unavailable store either, so its retry must wait again.
-        if (!mayBeAway(failed.error)) this.writes.forget(call, failed.fileId);
+        if (!mayBeAway(failed.error)) yield failed.fileId;
         left.delete(failed.fileId);
       }
     }
   }
 
   /** @returns null when each file is persisted or removed */
-  async #persist({ givenUp }: Call, fileIds: readonly InodeId[]): Promise<FailedAttempt | null> {
+  async #persist({ givenUp }: Waiter, fileIds: readonly InodeId[]): Promise<FailedAttempt | null> {
     const { scheduler } = this.#parts.queue;
     const failures = new Map<InodeId, number>();
     for (let start = 0; scheduler !== null && start < fileIds.length; start += WINDOW) {
