@@ -144,6 +144,7 @@ async function buildCommandLine() {
 
 /** The pages in the browser: one script and one style sheet, with nothing loaded from elsewhere. */
 async function buildWebUi() {
+  const { version } = JSON.parse(readFileSync("package.json", "utf8"));
   const { metafile } = await build({
     metafile: true,
     bundle: true,
@@ -153,6 +154,7 @@ async function buildWebUi() {
     target: ["chrome109", "firefox115", "safari16"],
     jsx: "automatic",
     jsxImportSource: "preact",
+    define: { ROCKPOOL_VERSION: JSON.stringify(version) },
     logLevel: "warning",
     entryPoints: { app: "src/web_ui/main.tsx", style: "src/web_ui/style.css" },
     outdir: "dist/web_ui",

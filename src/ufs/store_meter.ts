@@ -104,7 +104,7 @@ class StoreMeter {
   #fail(reason: string): void {
     this.#counts.StoreRequests++;
     this.#counts.StoreErrors++;
-    this.#failure = reason.slice(0, REASON_CHARS_MAX);
+    this.#failure = reason.replaceAll(PROBED_NAME, "").slice(0, REASON_CHARS_MAX);
   }
 }
 

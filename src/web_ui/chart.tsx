@@ -3,6 +3,7 @@
  * @module
  */
 import { useEffect, useRef } from "preact/hooks";
+import { rate, size } from "./format.ts";
 import uPlot from "uplot";
 import type { Sample } from "./store.ts";
 import { useColours } from "./theme.ts";
@@ -38,6 +39,10 @@ function dataOf(history: readonly Sample[], lines: readonly Line[]): uPlot.Align
     ...lines.map((line) => history.map((sample, at) => line.valueOf(sample, history[at - 1]))),
   ];
 }
+
+/** Sizes are shown in powers of 1024, in which decimal steps are not round. */
+const BYTE_FORMATS = [size, rate];
+const BYTE_STEPS = Array.from({ length: 53 }, (_, power) => 2 ** power);
 
 const HEIGHT = 180;
 const WINDOW_MIN_S = 60;
@@ -86,7 +91,7 @@ export function Chart(props: {
         },
         axes: [
           { ...axis, space: 80, values: (_plot, splits) => splits.map(clockText) },
-          { ...axis, size: 76, values: (_plot, splits) => splits.map(format) },
+          { ...axis, ...(BYTE_FORMATS.includes(format) && { incrs: BYTE_STEPS }), size: 76, values: (_plot, splits) => splits.map(format) },
         ],
         series: [
           { label: "at", value: "{HH}:{mm}:{ss}" },

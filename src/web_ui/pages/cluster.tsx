@@ -28,7 +28,7 @@ const WORKER_COLUMNS: readonly Column<WorkerSummary>[] = [
     ),
   },
   { head: "Blocks", isNumber: true, cell: ({ blockCount }) => count(blockCount) },
-  { head: "Version", cell: ({ version }) => version },
+  { head: "Protocol", cell: ({ version }) => version },
 ];
 
 export function WorkersPage({ master }: { readonly master: MasterStatus }) {

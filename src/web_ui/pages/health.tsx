@@ -40,12 +40,17 @@ export function StoreBadge({ state }: { readonly state: StoreState }) {
   return <Badge mood={MOODS[state]}>{state}</Badge>;
 }
 
+/** Messages put commands between backticks. */
+function withCode(text: string) {
+  return text.split(/`([^`]*)`/).map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>));
+}
+
 export function Problems({ problems }: Pick<HealthReport, "problems">) {
   return (
     <>
       {problems.map(({ severity, text, remedy }) => (
         <Notice key={text} mood={severity === "error" ? "bad" : "warn"}>
-          <strong>{text}.</strong> {remedy}.
+          <strong>{withCode(text)}.</strong> {withCode(remedy)}.
         </Notice>
       ))}
     </>

@@ -21,14 +21,18 @@ import type { Live, Sample } from "../store.ts";
 import { useAnswer } from "../use_answer.ts";
 import { Health } from "./health.tsx";
 
+/** Set by the build. A process serves the pages of its own build. */
+declare const ROCKPOOL_VERSION: string;
+
 export const sum = (tiers: readonly TierStatus[], field: "capacityBytes" | "usedBytes") =>
   tiers.reduce((total, tier) => total + tier[field], 0);
 
-export function ratesOf(history: readonly Sample[], name: string): readonly number[] {
+export function ratesOf(history: readonly Sample[], ...names: readonly string[]): readonly number[] {
+  const total = (sample?: Sample) => names.reduce((all, name) => all + (sample?.values[name] ?? 0), 0);
   return history.slice(1).map((sample, at) => {
     const before = history[at];
     const seconds = (sample.atMs - (before?.atMs ?? 0)) / 1000;
-    const grown = (sample.values[name] ?? 0) - (before?.values[name] ?? 0);
+    const grown = total(sample) - total(before);
     return before === undefined || seconds <= 0 ? 0 : Math.max(0, grown / seconds);
   });
 }
@@ -102,8 +106,8 @@ function MasterTiles({
   const live = master.workers.filter(({ state }) => state === "live");
   const tiers = live.flatMap((worker) => worker.tiers);
   const operations = ratesOf(history, OPERATIONS);
-  const reads = ratesOf(history, "Cluster.BytesReadRemote");
-  const writes = ratesOf(history, "Cluster.BytesWrittenRemote");
+  const reads = ratesOf(history, "Cluster.BytesReadRemote", "Cluster.BytesReadLocal");
+  const writes = ratesOf(history, "Cluster.BytesWrittenRemote", "Cluster.BytesWrittenLocal");
   const available = master.members.filter(({ isAvailable }) => isAvailable).length;
   const { census, failover } = master;
   return (
@@ -173,7 +177,7 @@ export function MasterOverview({
               ["Cluster", <code key="id">{master.clusterId || "not created yet"}</code>],
               ["Started", time(master.startedMs)],
               ["Up for", duration(master.uptimeMs)],
-              ["Version", master.version],
+              ["Version", ROCKPOOL_VERSION],
               ["Term", count(master.term)],
               ["Applied entry", count(master.appliedIndex)],
               [
@@ -289,7 +293,7 @@ export function WorkerOverview({
               ],
               ["Started", time(worker.startedMs)],
               ["Up for", duration(worker.uptimeMs)],
-              ["Version", worker.version],
+              ["Version", ROCKPOOL_VERSION],
             ]}
           />
         </Card>
