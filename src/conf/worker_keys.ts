@@ -2,7 +2,7 @@
  * Keys of workers.
  * @module
  */
-import {
+import { DURATION,
   BOOLEAN,
   classOf,
   DATASIZE,

@@ -3,8 +3,8 @@
  * @module
  */
 import { useEffect, useRef } from "preact/hooks";
-import { rate, size } from "./format.ts";
 import uPlot from "uplot";
+import { rate, size } from "./format.ts";
 import type { Sample } from "./store.ts";
 import { useColours } from "./theme.ts";
 
@@ -91,7 +91,12 @@ export function Chart(props: {
         },
         axes: [
           { ...axis, space: 80, values: (_plot, splits) => splits.map(clockText) },
-          { ...axis, ...(BYTE_FORMATS.includes(format) && { incrs: BYTE_STEPS }), size: 76, values: (_plot, splits) => splits.map(format) },
+          {
+            ...axis,
+            ...(BYTE_FORMATS.includes(format) && { incrs: BYTE_STEPS }),
+            size: 76,
+            values: (_plot, splits) => splits.map(format),
+          },
         ],
         series: [
           { label: "at", value: "{HH}:{mm}:{ss}" },

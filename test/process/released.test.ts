@@ -66,9 +66,11 @@ for (const build of isolate() ? readdirSync(RELEASED) : [])
       rmSync(join(PLACE, "data/master-2/metastore"), { recursive: true });
       setClocksAfter(expected);
       await cluster.startAll();
-      await cluster.until("the upgrade is finished", async () =>
-        FEATURE_LEVELS[build] === RULES ||
-        cluster.log("master", await cluster.leader()).includes(`rulesAdopted rules=${RULES}`),
+      await cluster.until(
+        "the upgrade is finished",
+        async () =>
+          FEATURE_LEVELS[build] === RULES ||
+          cluster.log("master", await cluster.leader()).includes(`rulesAdopted rules=${RULES}`),
       );
       files = await FileSystem.connect({ masters: cluster.masters });
     });

@@ -42,7 +42,9 @@ export function StoreBadge({ state }: { readonly state: StoreState }) {
 
 /** Messages put commands between backticks. */
 function withCode(text: string) {
-  return text.split(/`([^`]*)`/).map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>));
+  return text
+    .split(/`([^`]*)`/)
+    .map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>));
 }
 
 export function Problems({ problems }: Pick<HealthReport, "problems">) {

@@ -27,8 +27,12 @@ declare const ROCKPOOL_VERSION: string;
 export const sum = (tiers: readonly TierStatus[], field: "capacityBytes" | "usedBytes") =>
   tiers.reduce((total, tier) => total + tier[field], 0);
 
-export function ratesOf(history: readonly Sample[], ...names: readonly string[]): readonly number[] {
-  const total = (sample?: Sample) => names.reduce((all, name) => all + (sample?.values[name] ?? 0), 0);
+export function ratesOf(
+  history: readonly Sample[],
+  ...names: readonly string[]
+): readonly number[] {
+  const total = (sample?: Sample) =>
+    names.reduce((all, name) => all + (sample?.values[name] ?? 0), 0);
   return history.slice(1).map((sample, at) => {
     const before = history[at];
     const seconds = (sample.atMs - (before?.atMs ?? 0)) / 1000;
