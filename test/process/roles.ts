@@ -95,6 +95,8 @@ function requestFor(name: string, { path, blockId }: File): unknown {
     DecommissionWorker: { workerHostname: "localhost" },
     RemoveDisabledWorker: { workerHostname: "localhost" },
     GetTransferLeaderMessage: { transferId: "none" },
+    Drain: { workerId: 1n },
+    GetReceipt: { fileId },
     Leave: { workerId: 1n },
     Load: { options: { tag: "", positionShort: false } },
     PersistFile: { fileId: 1n, tempUfsPath: "/none", mountId: 1n },
