@@ -159,7 +159,7 @@ export type CreateFileOptions = CallOptions & {
    * waiting for room. Default: `alluxio.user.file.ufs.tier.enabled`, false.
    */
   readonly mayOverflow?: boolean;
-  /** Asks an S3 store to encrypt a write-through file. The stream's `encryption` tells if it has. */
+  /** Asks an S3 store to encrypt a write-through file. See the stream's `encryption`. */
   readonly isEncrypted?: boolean;
   readonly xattr?: Xattr;
 };

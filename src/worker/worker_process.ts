@@ -36,7 +36,7 @@ import { Fetcher } from "./fetch/fetcher.ts";
 import type { FetchLimits } from "./fetch/range_scheduler.ts";
 import { lockFolders } from "./folder_locks.ts";
 import { Committer } from "./masters/committer.ts";
-import { Drain } from "./masters/drain.ts";
+import { Drain } from "./streams/drain.ts";
 import { FoundBlockCheck } from "./masters/found_block_check.ts";
 import { HomeCluster } from "./masters/home_cluster.ts";
 import { Leader } from "./masters/leader.ts";

@@ -95,7 +95,7 @@ function requestFor(name: string, { path, blockId }: File): unknown {
     DecommissionWorker: { workerHostname: "localhost" },
     RemoveDisabledWorker: { workerHostname: "localhost" },
     GetTransferLeaderMessage: { transferId: "none" },
-    Drain: { workerId: 1n },
+    Drain: { workerId: 1n, persists: false },
     GetReceipt: { fileId },
     Leave: { workerId: 1n },
     Load: { options: { tag: "", positionShort: false } },

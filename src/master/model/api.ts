@@ -189,7 +189,7 @@ export type LeasedFile = {
   readonly info: FileInfo;
   readonly user: string;
   readonly stagingUfsPath: string | null;
-  /** The blocks of the cache-only file that it overwrites in place, which give way in a full cache. */
+  /** Blocks of the cache-only file that it overwrites in place. A full cache drops them. */
   readonly overwrittenBlockIds: () => readonly BlockId[];
 };
 

@@ -496,7 +496,7 @@ export class S3Bucket {
     return (await this.#begin(key, maker, notes)).uploadId;
   }
 
-  /** With the mount's KMS key, or else the store's own. @returns null if the store cannot encrypt */
+  /** With the mount's KMS key, or else the store's own. @returns null if it cannot encrypt */
   async beginEncrypted(key: string, maker: string) {
     try {
       return await this.#begin(key, maker, { ServerSideEncryption: "AES256", ...this.#sealed() });

@@ -18,7 +18,7 @@ import {
 import type { World } from "../../world/ports.ts";
 import { orTimeout, sleep } from "../../world/waiting.ts";
 import type { LeaderCalls, MasterEvent, WorkerCounters } from "../api/worker_api.ts";
-import type { DataAccess } from "../streams/data_access.ts";
+import type { DataAccess } from "./data_access.ts";
 
 /** How long running writes may go on, and then how long their files may take to be closed. */
 const WRITERS_MS = 3000;
