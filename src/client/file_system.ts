@@ -585,8 +585,11 @@ export class FileSystem {
     await this.#context.master.updateMount(parsePath(path), checked(options), signalOf(options));
   }
 
-  async getMountTable(options: CallOptions = {}): Promise<readonly MountPoint[]> {
-    return this.#context.master.mountPoints(signalOf(options));
+  /** With `hasSpace: false`, no store is asked for its size, which is then -1. */
+  async getMountTable(
+    options: CallOptions & { readonly hasSpace?: boolean } = {},
+  ): Promise<readonly MountPoint[]> {
+    return this.#context.master.mountPoints(signalOf(options), options.hasSpace !== false);
   }
 
   /** Live workers, also those that are silent at the moment. */

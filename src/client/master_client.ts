@@ -531,8 +531,8 @@ export class MasterClient {
     await this.#port.unary(FILES.UpdateMount, { alluxioPath, options: wire }, signal);
   }
 
-  async mountPoints(signal: Signal): Promise<readonly MountPoint[]> {
-    const { mountPoints } = await this.#port.unary(FILES.GetMountTable, { checkUfs: true }, signal);
+  async mountPoints(signal: Signal, checkUfs: boolean): Promise<readonly MountPoint[]> {
+    const { mountPoints } = await this.#port.unary(FILES.GetMountTable, { checkUfs }, signal);
     return [...mountPoints].map(([path, wire]) => mountPointOf(path, wire));
   }
 

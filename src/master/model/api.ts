@@ -398,7 +398,7 @@ export interface FileSystemMaster {
   checkConsistency(call: Call, path: Path): Promise<readonly Path[]>;
   /** @throws RockpoolError NOT_FOUND also when the caller may not list the file */
   getFilePath(call: Call, id: InodeId): Promise<Path>;
-  mountPoints(call: Call): Promise<readonly MountPoint[]>;
+  mountPoints(call: Call, hasSpace?: boolean): Promise<readonly MountPoint[]>;
   /** @throws RockpoolError NOT_FOUND */
   mountedStore(mountId: bigint): Promise<MountedStore>;
   /**

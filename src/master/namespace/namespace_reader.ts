@@ -393,7 +393,7 @@ export class NamespaceReader {
     throw new RockpoolError("NOT_FOUND", `inodeId ${id} does not exist`, "Check the id");
   }
 
-  async mountPoints(_call: Call): Promise<readonly MountPoint[]> {
+  async mountPoints(_call: Call, hasSpace = true): Promise<readonly MountPoint[]> {
     await this.#begin();
     const { rows } = this.#parts.state.view.mounts();
     return Promise.all(
@@ -401,10 +401,11 @@ export class NamespaceReader {
         const { path, mountId, ufsUri, isReadOnly, isShared } = row;
         const store = storeIfUsable(this.#parts.ufs, ufsUri);
         const space =
-          store &&
-          (await orTimeout(this.#parts.world.timers, SPACE_WAIT_MS, store.space()).catch(
-            () => null,
-          ));
+          store === null || !hasSpace
+            ? null
+            : await orTimeout(this.#parts.world.timers, SPACE_WAIT_MS, store.space()).catch(
+                () => null,
+              );
         return {
           path: path as Path, // a row's path was checked when it was mounted
           mountId: BigInt(mountId),

@@ -139,8 +139,8 @@ function reads(ports: MasterServicePorts) {
       const id = fileId as InodeId; // any number can be asked for; unknown ones are not found
       return { path: await fileSystem.getFilePath(await callOf(ports, context), id) };
     }),
-    leaderUnary(ports, methods.GetMountTable, async (_request, context) => {
-      const mounts = await fileSystem.mountPoints(await callOf(ports, context));
+    leaderUnary(ports, methods.GetMountTable, async ({ checkUfs }, context) => {
+      const mounts = await fileSystem.mountPoints(await callOf(ports, context), checkUfs);
       return { mountPoints: new Map(mounts.map((mount) => [mount.path, mountPointToWire(mount)])) };
     }),
     leaderUnary(ports, methods.ReverseResolve, async ({ ufsUri }, context) => {
