@@ -20,7 +20,7 @@ import {
 import { invalidArgument, S3Error } from "./errors.ts";
 import { compareKeys, type Listed, listKeys } from "./key_order.ts";
 import { forgottenByAll } from "./known_locks.ts";
-import { bucketPath, isBucketName, isDirectoryKey, parentOf } from "./names.ts";
+import { isBucketName, isDirectoryKey, parentOf } from "./names.ts";
 import { objectOf } from "./objects.ts";
 import { keyOfToken, tokenOf } from "./page_token.ts";
 import { asksPrivate, directoryMode, isPrivateMode } from "./protection.ts";
@@ -104,7 +104,8 @@ export const createBucket: Handler = async (call) => {
   try {
     const hasLocks = headers.get("x-amz-bucket-object-lock-enabled")?.toLowerCase() === "true";
     const xattr = encodeAttributes({ tags, locks: hasLocks ? { retention: null } : null });
-    await objects.files.createDirectory(bucketPath(bucket), {
+    // Fails for a mounted bucket, too, which a new directory would hide.
+    await objects.files.createDirectory((await objects.layout(bucket)).directory(), {
       ...STAYS,
       ...directoryMode(asksPrivate(request)),
       isRecursive: false,
@@ -217,15 +218,16 @@ async function pageOf(
   isContinued: boolean,
 ): Promise<Page> {
   const { request, objects, bucket } = call;
-  const root = bucketPath(bucket);
   const entries: Listed[] = [];
   const prefix = parameter(request, "prefix") ?? "";
-  const keys = listKeys(objects.tree(parentOf(`${root}/${prefix}`), isContinued), {
-    root,
-    prefix,
-    delimiter: parameter(request, "delimiter") ?? "",
-    after,
-  });
+  const delimiter = parameter(request, "delimiter") ?? "";
+  const layout = await objects.layout(bucket);
+  const keys = layout.list({ prefix, delimiter, after }, (query) =>
+    listKeys(
+      layout.pruned(objects.tree(parentOf(`${query.root}/${query.prefix}`), isContinued)),
+      query,
+    ),
+  );
   if (limit > 0)
     for await (const page of keys) {
       for (const entry of page) entries.push(entry);

@@ -8,9 +8,9 @@
 import type { FileSystem } from "../client/file_system.ts";
 import { AS_KNOWN } from "../client/options.ts";
 import type { Xattr } from "./attributes.ts";
+import type { BucketLayouts } from "./bucket_layout.ts";
 import { checkOwner, type Handler, NO_CONTENT, type S3Reply, xmlReply } from "./call.ts";
 import { S3Error, s3ErrorOf } from "./errors.ts";
-import { bucketPath } from "./names.ts";
 import { isHeaderName, METHODS, type S3Request } from "./request.ts";
 import { childrenOf, parseXmlAs, textOf, type XmlElement, xmlRoot } from "./xml.ts";
 
@@ -67,9 +67,14 @@ function storedRules(xattr: Xattr): readonly CorsRule[] {
  * The rules for a sender who is not authenticated yet. A missing bucket has none, like one without
  * a configuration, and no under store is asked.
  */
-export async function corsRulesOf(files: FileSystem, bucket: string): Promise<readonly CorsRule[]> {
+export async function corsRulesOf(
+  files: FileSystem,
+  layouts: BucketLayouts,
+  bucket: string,
+): Promise<readonly CorsRule[]> {
   try {
-    return storedRules((await files.getStatus(bucketPath(bucket), AS_KNOWN)).xattr);
+    const directory = (await layouts.of(files, bucket)).directory();
+    return storedRules((await files.getStatus(directory, AS_KNOWN)).xattr);
   } catch (error) {
     if (s3ErrorOf(error).status >= 500) throw error;
     return [];

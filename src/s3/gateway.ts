@@ -21,6 +21,7 @@ import { withQueryHeaders } from "./auth/query_headers.ts";
 import { checkSignature, isSigned, type SignatureRules, type Signer } from "./auth/signature.ts";
 import { checkSignatureV2, isSignedV2, withSignedHeaders } from "./auth/signature_v2.ts";
 import { Body } from "./body.ts";
+import { BucketLayouts } from "./bucket_layout.ts";
 import { type Authenticated, checkHeaderValue, type S3Reply } from "./call.ts";
 import type { OpenHashes } from "./checksums/body_hashes.ts";
 import { corsHeaders, corsRulesOf, preflight } from "./cors.ts";
@@ -136,6 +137,7 @@ export class S3Gateway {
   readonly #smallObjects = new SmallObjects();
   readonly #warned = new BoundedMap<string, true>(WARNINGS_MAX);
   readonly #knownLocks = new KnownLocks();
+  readonly #layouts = new BucketLayouts();
   readonly #turns = new Map<string, { readonly lock: Semaphore; users: number }>();
 
   constructor(options: S3GatewayOptions) {
@@ -282,6 +284,7 @@ export class S3Gateway {
         )
           this.#warn(request, ENCRYPTION_HEADER);
       },
+      layouts: this.#layouts,
     });
     const reply = await handler({
       request,
@@ -318,7 +321,9 @@ export class S3Gateway {
     const { bucket, headers } = request;
     if (bucket === null || !headers.has("origin")) return new Map();
     const { clients, serviceUser } = this.#options;
-    const rules = await clients.use(serviceUser, (files) => corsRulesOf(files, bucket));
+    const rules = await clients.use(serviceUser, (files) =>
+      corsRulesOf(files, this.#layouts, bucket),
+    );
     return corsHeaders(rules, request);
   }
 

@@ -53,7 +53,12 @@ export function namesOfKey(key: string): readonly string[] {
 
 /** The path of a key. @throws S3Error as `namesOfKey` */
 export function keyPath(bucket: string, key: string): string {
-  const path = `${bucketPath(bucket)}/${namesOfKey(key).join("/")}`;
+  return pathBelow(bucketPath(bucket), key);
+}
+
+/** The path of a key that is relative to a directory. @throws S3Error as `namesOfKey` */
+export function pathBelow(root: string, key: string): string {
+  const path = `${root}/${namesOfKey(key).join("/")}`;
   if (Buffer.byteLength(path) > PATH_BYTES_MAX) throw new S3Error("KeyTooLongError");
   return path;
 }

@@ -21,12 +21,13 @@ import {
   type ObjectAttributes,
   type Xattr,
 } from "./attributes.ts";
+import { BucketLayout, type BucketLayouts } from "./bucket_layout.ts";
 import { checkWrite, type Version, type WriteCondition } from "./conditions.ts";
 import { S3Error } from "./errors.ts";
 import type { Tree } from "./key_order.ts";
 import type { KnownLocks } from "./known_locks.ts";
 import { type BucketLocks, lockState, newLock, ttlOutlasting } from "./locks.ts";
-import { bucketPath, HIDDEN, isDirectoryKey, keyPath } from "./names.ts";
+import { HIDDEN, isDirectoryKey } from "./names.ts";
 import {
   CHANGED_TRIES,
   CREATE_TRIES,
@@ -128,6 +129,8 @@ export type ObjectsOptions = {
   readonly skipsClosed?: boolean;
   /** Told how the store has encrypted an object that asked for it; null: not at all. */
   readonly onEncrypted?: (algorithm: string | null) => void;
+  /** Those of the gateway; left out: buckets are directories only. */
+  readonly layouts?: BucketLayouts;
   /** Fires when the client is gone. Its change would then meet what it has written since. */
   readonly signal?: AbortSignal;
 };
@@ -147,9 +150,14 @@ export class Objects {
     this.#whileAwaited = options.signal === undefined ? {} : { signal: options.signal };
   }
 
-  /** @throws S3Error NoSuchBucket */
-  async bucket(bucket: string): Promise<FileStatus> {
-    const status = await this.files.getStatus(bucketPath(bucket)).catch(nullIfMissing);
+  async layout(bucket: string): Promise<BucketLayout> {
+    return this.#options.layouts?.of(this.files, bucket) ?? BucketLayout.ofDirectory(bucket);
+  }
+
+  /** @param key see {@link BucketLayout.directory} @throws S3Error NoSuchBucket */
+  async bucket(bucket: string, key = ""): Promise<FileStatus> {
+    const directory = (await this.layout(bucket)).directory(key);
+    const status = await this.files.getStatus(directory).catch(nullIfMissing);
     if (status?.isDirectory === true) return status;
     throw new S3Error("NoSuchBucket", null, { BucketName: bucket });
   }
@@ -165,8 +173,8 @@ export class Objects {
   }
 
   /** Null: objects of the bucket cannot be locked. @throws S3Error NoSuchBucket */
-  async locksOf(bucket: string): Promise<BucketLocks | null> {
-    return decodeAttributes((await this.bucket(bucket)).xattr).locks;
+  async locksOf(bucket: string, key = ""): Promise<BucketLocks | null> {
+    return decodeAttributes((await this.bucket(bucket, key)).xattr).locks;
   }
 
   /** @throws S3Error AccessDenied when a lock keeps this user from a change */
@@ -199,7 +207,9 @@ export class Objects {
 
   /** Null: there is no such object. The file of the object is open for reading. */
   async find(bucket: string, key: string, freshness: Freshness = {}): Promise<StoredObject | null> {
-    const path = keyPath(bucket, key);
+    const layout = await this.layout(bucket);
+    if (layout.isAboveObjects(key)) return null;
+    const { path } = layout.place(key);
     try {
       if (!isDirectoryKey(key)) {
         const file = await this.files.openFile(path, freshness);
@@ -230,16 +240,17 @@ export class Objects {
       readonly upload?: () => Promise<SeenPath>;
     },
   ): Promise<void> {
-    const path = keyPath(bucket, key);
+    const layout = await this.layout(bucket);
+    const { root, path } = layout.place(key);
     const { source, signal, attributes, condition, original, upload, isPrivate = false } = object;
-    const ask = () => this.locksOf(bucket);
+    const ask = () => this.locksOf(bucket, key);
     const { knownLocks, user } = this.#options;
-    const locks = knownLocks?.of(user, bucket, ask) ?? ask(); // while the bytes arrive
+    const locks = knownLocks?.of(user, root, ask) ?? ask(); // while the bytes arrive
     locks.catch(() => undefined); // `xattr` reports it
     const lookAtKey = async () => {
       if (condition.kind === "matches" || original !== undefined)
         return seen(await this.#matching(bucket, key, condition, original));
-      return (await locks) === null ? undefined : this.#unlocked(bucket, key);
+      return (await locks) === null && !layout.isMounted ? undefined : this.#unlocked(bucket, key);
     };
     const { isEncrypted = false } = object;
     try {
@@ -248,7 +259,7 @@ export class Objects {
         source,
         signal,
         path,
-        root: bucketPath(bucket),
+        root,
         isPrivate,
         xattr: async () => this.#encodeNew(await locks, await attributes()),
         isNew: condition.kind === "absent",
@@ -280,7 +291,8 @@ export class Objects {
 
   /** The file or directory where a key's object is or would be, which the user may not read. */
   async placeOf(bucket: string, key: string): Promise<FileStatus | null> {
-    return this.files.getStatus(keyPath(bucket, key)).catch(nullIfMissing);
+    const { path } = (await this.layout(bucket)).place(key);
+    return this.files.getStatus(path).catch(nullIfMissing);
   }
 
   /** Null: nothing is there. @throws S3Error AccessDenied when a lock protects it */
@@ -304,15 +316,17 @@ export class Objects {
     condition: WriteCondition,
     original?: FileStatus,
   ): Promise<void> {
-    const path = keyPath(bucket, key);
-    const xattr = this.#encodeNew(await this.locksOf(bucket), attributes);
+    const layout = await this.layout(bucket);
+    if (layout.isAboveObjects(key)) return;
+    const { root, path } = layout.place(key);
+    const xattr = this.#encodeNew(await this.locksOf(bucket, key), attributes);
     if (condition.kind === "matches" || original !== undefined) {
       const look = () => this.#matching(bucket, key, condition, original);
       return this.#change(look, async () => xattr);
     }
     for (let tries = 1; ; tries++)
       try {
-        await makeParents(this.files, bucketPath(bucket), path);
+        await makeParents(this.files, root, path);
         return await this.#makeDirectory(bucket, key, xattr, condition);
       } catch (error) {
         if (!isRockpoolError(error, "NOT_FOUND")) throw error;
@@ -328,7 +342,7 @@ export class Objects {
     xattr: Xattr,
     condition: WriteCondition,
   ): Promise<void> {
-    const path = keyPath(bucket, key);
+    const { path } = (await this.layout(bucket)).place(key);
     try {
       await this.files.createDirectory(path, { ...STAYS, isRecursive: false, xattr });
     } catch (error) {
@@ -398,7 +412,9 @@ export class Objects {
     check: (object: StoredObject) => void,
     freshness: Freshness = {},
   ): Promise<void> {
-    const path = keyPath(bucket, key);
+    const layout = await this.layout(bucket);
+    if (layout.isAboveObjects(key)) return;
+    const { root, path } = layout.place(key);
     for (let tries = 1; ; tries++)
       try {
         const object = objectOf(key, await this.files.getStatus(path, freshness));
@@ -420,7 +436,7 @@ export class Objects {
       }
     // A directory that had children when it was removed has become an implied one.
     const from = isDirectoryKey(key) ? `${path}/` : path;
-    await removeImplied(this.files, bucketPath(bucket), from);
+    await removeImplied(this.files, root, from);
   }
 
   /** @throws RockpoolError ABORTED when others have changed or replaced it since */
@@ -447,7 +463,10 @@ export class Objects {
 
   /** Removes a bucket without objects. @throws S3Error BucketNotEmpty */
   async removeBucket(bucket: string): Promise<void> {
-    const path = bucketPath(bucket);
+    const layout = await this.layout(bucket);
+    if (layout.isMounted)
+      throw new S3Error("AccessDenied", "This bucket is mounted: use fs unmount.");
+    const path = layout.directory();
     const notEmpty = (cause?: unknown) =>
       new S3Error("BucketNotEmpty", null, { BucketName: bucket }, cause);
     for (let tries = 1; ; tries++) {
@@ -476,7 +495,8 @@ export class Objects {
           ? this.#children(root, path, { startAfter })
           : this.#childrenFromWithin(root, path, startAfter),
       knownChildren: (path) => this.#children(root, path, KNOWN),
-      child: (path, name) => this.files.getStatus(`${path}/${name}`).catch(nullIfMissing),
+      child: (path, name) =>
+        this.files.getStatus(`${path === "/" ? "" : path}/${name}`).catch(nullIfMissing),
       isObject: (directory) => !decodeAttributes(directory.xattr).isImplied,
     };
   }
@@ -500,7 +520,7 @@ export class Objects {
     options: ListPagesOptions,
   ): AsyncGenerator<readonly FileStatus[]> {
     try {
-      const pages = this.files.listPages(path, { ...options, hasBlocks: false });
+      const pages = this.files.listPages(path || "/", { ...options, hasBlocks: false });
       for await (const page of pages) {
         if (page[0]?.path === path) return; // a file, which has no children
         for (const status of page) if (status.name.startsWith(HIDDEN)) this.#removeLeft(status);

@@ -21,6 +21,7 @@
  */
 
 import { randomBytes } from "node:crypto";
+import { join } from "node:path/posix";
 import { pause } from "../client/context.ts";
 import type { FileStatus } from "../client/file_status.ts";
 import type { SeenPath } from "../client/master_options.ts";
@@ -48,7 +49,7 @@ import {
 } from "./checksums/digests.ts";
 import { checkWrite, type WriteCondition } from "./conditions.ts";
 import { S3Error } from "./errors.ts";
-import { bucketPath, HIDDEN, keyPath } from "./names.ts";
+import { HIDDEN } from "./names.ts";
 import { type Objects, objectOf, type StoredObject, type Written } from "./objects.ts";
 import { directoryMode } from "./protection.ts";
 import { publish } from "./publish.ts";
@@ -170,7 +171,8 @@ export class Uploads {
     checksum: UploadChecksum | null,
     { isPrivate = false, isEncrypted = false } = {},
   ): Promise<string> {
-    keyPath(bucket, key); // refuses now what could not be completed
+    // Refuses now what could not be completed.
+    const { root } = (await this.#objects.layout(bucket)).place(key);
     const time = this.#nowMs().toString(16).padStart(12, "0");
     const id = `${time}-${randomBytes(12).toString("hex")}`;
     const about = {
@@ -182,7 +184,7 @@ export class Uploads {
       encrypted: isEncrypted || undefined,
     };
     try {
-      await this.#objects.files.createDirectory(`${bucketPath(bucket)}/${PREFIX}${id}`, {
+      await this.#objects.files.createDirectory(`${root}/${PREFIX}${id}`, {
         isRecursive: false,
         ...directoryMode(isPrivate),
         ttlMs: LIFE_MS,
@@ -202,7 +204,7 @@ export class Uploads {
   /** @throws S3Error NoSuchBucket, NoSuchUpload */
   async get(bucket: string, key: string, id: string): Promise<Upload> {
     if (ID.test(id)) {
-      const path = `${bucketPath(bucket)}/${PREFIX}${id}`;
+      const path = join((await this.#objects.layout(bucket)).directory(key), `${PREFIX}${id}`);
       const status = await orNull(this.#objects.files.getStatus(path));
       const upload = status && uploadOf(status);
       if (upload?.key === key) return upload;
@@ -213,14 +215,14 @@ export class Uploads {
 
   /** The bucket's uploads, by key and time. */
   async list(bucket: string): Promise<readonly Upload[]> {
-    const path = bucketPath(bucket);
     await this.#objects.bucket(bucket);
     const uploads: Upload[] = [];
-    for await (const status of this.#objects.files.listStatus(path, { startAfter: PREFIX })) {
-      if (!status.name.startsWith(PREFIX)) break;
-      const upload = uploadOf(status);
-      if (upload !== null) uploads.push(upload);
-    }
+    for (const path of (await this.#objects.layout(bucket)).directories)
+      for await (const status of this.#objects.files.listStatus(path, { startAfter: PREFIX })) {
+        if (!status.name.startsWith(PREFIX)) break;
+        const upload = uploadOf(status);
+        if (upload !== null) uploads.push(upload);
+      }
     return uploads;
   }
 

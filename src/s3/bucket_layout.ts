@@ -1,0 +1,189 @@
+/**
+ * Where the keys of a bucket are in the namespace.
+ *
+ * A bucket is the directory of its name. Without such a directory, it is the S3 bucket of that name
+ * as far as that is mounted, so stored locations work with only the endpoint changed:
+ *
+ *     mount                                  bucket   key             path
+ *     s3://lake/warehouse at /warehouse      lake     warehouse/t/f   /warehouse/t/f
+ * @module
+ */
+import type { FileSystem } from "../client/file_system.ts";
+import { AS_KNOWN, type StatusOptions } from "../client/options.ts";
+import { BoundedMap } from "../common/bounded_map.ts";
+import { ignoring } from "../common/errors.ts";
+import { canonicalLocation } from "../common/store_location.ts";
+import { S3Error } from "./errors.ts";
+import { compareKeys, type Listed, type ListingQuery, type Tree } from "./key_order.ts";
+import { bucketPath, pathBelow } from "./names.ts";
+
+/** The keys with a prefix, which is empty or ends with a slash. */
+type Section = {
+  readonly prefix: string;
+  /** Their directory, without a final slash: "" is the root. */
+  readonly root: string;
+  /** Prefixes within it that are left out, since other locations are mounted there. */
+  readonly hidden: readonly string[];
+};
+
+type Pages = AsyncIterable<readonly Listed[]>;
+
+/** How long a gateway may miss a change of the mounts of a bucket that it serves. */
+const TTL_MS = 1000;
+const BUCKETS_MAX = 1000;
+
+function contains({ prefix, hidden }: Section, key: string): boolean {
+  return key.startsWith(prefix) && !hidden.some((one) => key.startsWith(one));
+}
+
+export class BucketLayout {
+  /** Whether the bucket has its name from a store. Its files then belong to other buckets, too. */
+  readonly isMounted: boolean;
+  /** In the order of their keys. Mounts never overlap. */
+  readonly #sections: readonly Section[];
+
+  private constructor(sections: readonly Section[], isMounted: boolean) {
+    this.#sections = sections;
+    this.isMounted = isMounted;
+  }
+
+  static ofDirectory(bucket: string): BucketLayout {
+    return new BucketLayout([{ prefix: "", root: bucketPath(bucket), hidden: [] }], false);
+  }
+
+  /** Null when no part of the bucket is mounted. */
+  static ofMounts(
+    bucket: string,
+    mounts: readonly { readonly path: string; readonly ufsUri: string }[],
+  ): BucketLayout | null {
+    const sections = mounts.flatMap(({ path, ufsUri }) => {
+      const { store, names } = canonicalLocation(ufsUri);
+      if (store !== `s3://${bucket}`) return [];
+      const prefix = names.map((name) => `${name}/`).join("");
+      const root = path.replace(/\/$/, "");
+      const inner = mounts.filter(
+        (other) => other.path !== path && other.path.startsWith(`${root}/`),
+      );
+      return [
+        {
+          prefix,
+          root,
+          hidden: inner.map((other) => `${prefix}${other.path.slice(root.length + 1)}/`),
+        },
+      ];
+    });
+    sections.sort((a, b) => compareKeys(a.prefix, b.prefix));
+    return sections.length === 0 ? null : new BucketLayout(sections, true);
+  }
+
+  /** The directories that hold the bucket's objects and uploads. */
+  get directories(): readonly string[] {
+    return this.#sections.map(({ root }) => root || "/");
+  }
+
+  /** The directory whose attributes are the bucket's; with a key, those that apply to it. */
+  directory(key = ""): string {
+    return (this.#sectionOf(key) ?? this.#sections[0])?.root || "/";
+  }
+
+  /** A tree without the mounts of other locations. */
+  pruned(tree: Tree): Tree {
+    if (!this.isMounted) return tree;
+    return {
+      ...tree,
+      async *children(path, startAfter) {
+        for await (const page of tree.children(path, startAfter))
+          yield page.filter(({ isMountPoint }) => !isMountPoint);
+      },
+      child: (path, name) =>
+        tree.child(path, name).then((one) => (one?.isMountPoint === true ? null : one)),
+    };
+  }
+
+  /** Whether a key names a mounted prefix or one above it. Those are implied directories. */
+  isAboveObjects(key: string): boolean {
+    const directory = key.endsWith("/") ? key : `${key}/`;
+    return this.#sections.some(({ prefix }) => prefix.startsWith(directory));
+  }
+
+  /** @throws S3Error AccessDenied outside the mounts, and as `namesOfKey` */
+  place(key: string): { readonly root: string; readonly path: string } {
+    const section = this.#sectionOf(key);
+    if (section === undefined || this.isAboveObjects(key)) throw this.#notMounted();
+    return { root: section.root, path: pathBelow(section.root, key.slice(section.prefix.length)) };
+  }
+
+  /** Joins the listings of the sections. @throws S3Error AccessDenied outside the mounts */
+  async *list(
+    query: Omit<ListingQuery, "root">,
+    listDirectory: (query: ListingQuery) => Pages,
+  ): Pages {
+    const { prefix: wanted, delimiter } = query;
+    const sections = this.#sections.filter(
+      (section) => contains(section, wanted) || section.prefix.startsWith(wanted),
+    );
+    if (sections.length === 0) throw this.#notMounted();
+    let { after } = query;
+    for (const { prefix, root } of sections) {
+      const end = delimiter === "" ? -1 : prefix.indexOf(delimiter, wanted.length);
+      if (end >= 0) {
+        const key = prefix.slice(0, end + delimiter.length);
+        if (compareKeys(key, after) <= 0) continue;
+        after = key;
+        yield [{ kind: "prefix", key }];
+      } else if (after.startsWith(prefix) || compareKeys(after, prefix) < 0) {
+        const within = (key: string) => (key.startsWith(prefix) ? key.slice(prefix.length) : "");
+        for await (const page of listDirectory({
+          root,
+          delimiter,
+          prefix: within(wanted),
+          after: within(after),
+        }))
+          yield prefix === "" ? page : page.map((one) => ({ ...one, key: prefix + one.key }));
+      }
+    }
+  }
+
+  #sectionOf(key: string): Section | undefined {
+    return this.#sections.find((section) => contains(section, key));
+  }
+
+  /** Not NoSuchKey or an empty listing: the store may well have objects there. */
+  #notMounted(): S3Error {
+    const prefixes = this.#sections.map(({ prefix }) => `"${prefix}"`).join(", ");
+    return new S3Error(
+      "AccessDenied",
+      `Of this bucket, only these prefixes are served, without other mounts in them: ${prefixes}`,
+    );
+  }
+}
+
+/** Finds layouts, and remembers those of existing buckets for a moment. */
+export class BucketLayouts {
+  readonly #known = new BoundedMap<
+    string,
+    { readonly layout: BucketLayout; readonly untilMs: number }
+  >(BUCKETS_MAX);
+
+  async of(files: FileSystem, bucket: string): Promise<BucketLayout> {
+    const nowMs = performance.now();
+    const known = this.#known.get(bucket);
+    if (known !== undefined && nowMs < known.untilMs) return known.layout;
+    const layout = await findLayout(files, bucket);
+    if (layout !== null) this.#known.set(bucket, { layout, untilMs: nowMs + TTL_MS });
+    return layout ?? BucketLayout.ofDirectory(bucket);
+  }
+}
+
+async function findLayout(files: FileSystem, bucket: string): Promise<BucketLayout | null> {
+  const own = BucketLayout.ofDirectory(bucket);
+  const exists = async (options: StatusOptions) => {
+    const status = await files
+      .getStatus(own.directory(), options)
+      .catch(ignoring("NOT_FOUND", "INVALID_ARGUMENT"));
+    return status?.isDirectory === true;
+  };
+  if (bucket.includes(":") || (await exists(AS_KNOWN))) return own;
+  const mounted = BucketLayout.ofMounts(bucket, await files.getMountTable({ hasSpace: false }));
+  return mounted !== null && (await exists({})) ? own : mounted;
+}

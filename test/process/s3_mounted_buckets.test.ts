@@ -1,0 +1,103 @@
+/**
+ * Through the S3 API, a mounted bucket keeps its name and keys.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { type ListObjectsV2CommandInput, paginateListObjectsV2, S3 } from "@aws-sdk/client-s3";
+import { FakeS3 } from "../../src/ufs/s3/s3_fixture.ts";
+import { LocalCluster } from "./local_cluster.ts";
+import { S3Proxy } from "./s3_proxy.ts";
+
+const Bucket = "bucket";
+const KEYS = ["a/one/x", "a/one/y", "a/two/z", "root/top"];
+const store = new FakeS3();
+let cluster: LocalCluster;
+let proxy: S3Proxy;
+let s3: S3;
+
+const read = async (Bucket: string, Key: string) =>
+  (await s3.getObject({ Bucket, Key })).Body?.transformToString();
+
+async function list(query: Partial<ListObjectsV2CommandInput>) {
+  const found: unknown[] = [];
+  for await (const { Contents = [], CommonPrefixes = [] } of paginateListObjectsV2(
+    { client: s3, pageSize: 1 },
+    { Bucket, ...query },
+  ))
+    found.push(...Contents.map(({ Key }) => Key), ...CommonPrefixes.map(({ Prefix }) => Prefix));
+  return found;
+}
+
+before(async () => {
+  await store.start();
+  const definitions = [
+    "s3a.accessKeyId=key",
+    "s3a.secretKey=topsecret",
+    `alluxio.underfs.s3.endpoint=${store.options.endpoint}`,
+    "alluxio.master.mount.table.root.ufs=s3://bucket/root",
+  ];
+  cluster = await LocalCluster.start({ masters: 1, workers: 1, definitions });
+  for (const name of ["one", "two"])
+    assert.equal((await cluster.cli("fs", "mount", `/${name}`, `s3://bucket/a/${name}`)).exit, 0);
+  proxy = await S3Proxy.start(cluster);
+  const credentials = { accessKeyId: cluster.user, secretAccessKey: proxy.secret };
+  s3 = new S3({ endpoint: proxy.endpoint, region: "us-east-1", forcePathStyle: true, credentials });
+  for (const Key of KEYS) await s3.putObject({ Bucket, Key, Body: Key });
+});
+
+after(async () => {
+  s3?.destroy();
+  await proxy?.stop();
+  await cluster?.stop();
+  await store.stop();
+});
+
+test("objects have their keys in the store, and both names here", async () => {
+  for (const key of KEYS) assert.ok(store.objects.has(key), key);
+  assert.equal(await read(Bucket, "root/top"), "root/top");
+  assert.equal(await read("one", "x"), "a/one/x");
+});
+
+test("listings join the mounts, and show each object once", async () => {
+  assert.deepEqual(await list({}), KEYS);
+  assert.deepEqual(await list({ StartAfter: "a/one/x" }), KEYS.slice(1));
+  assert.deepEqual(await list({ Delimiter: "/" }), ["a/", "root/"]);
+  assert.deepEqual(await list({ Delimiter: "/", Prefix: "a/" }), ["a/one/", "a/two/"]);
+  assert.deepEqual(await list({ Delimiter: "/", Prefix: "root/" }), ["root/top"]);
+  assert.deepEqual(await list({ Prefix: "a/one/y" }), ["a/one/y"]);
+});
+
+test("a part is copied from one mount into another", async () => {
+  const object = { Bucket, Key: "a/two/copy" };
+  const { UploadId } = await s3.createMultipartUpload(object);
+  assert.equal((await s3.listMultipartUploads({ Bucket })).Uploads?.[0]?.Key, object.Key);
+  const { CopyPartResult } = await s3.uploadPartCopy({
+    ...object,
+    UploadId,
+    PartNumber: 1,
+    CopySource: "bucket/a/one/x",
+  });
+  const Parts = [{ PartNumber: 1, ETag: CopyPartResult?.ETag }];
+  await s3.completeMultipartUpload({ ...object, UploadId, MultipartUpload: { Parts } });
+  assert.equal(await read("two", "copy"), "a/one/x");
+  await s3.deleteObject(object);
+  assert.equal(store.objects.has(object.Key), false);
+});
+
+test("keys outside the mounts are refused, and the mounts stay", async () => {
+  for (const Key of ["a/other", "root/one/x"]) {
+    await assert.rejects(read(Bucket, Key), { name: "AccessDenied" });
+    await assert.rejects(s3.deleteObject({ Bucket, Key }), { name: "AccessDenied" });
+  }
+  await assert.rejects(list({ Prefix: "b/" }), { name: "AccessDenied" });
+  await assert.rejects(s3.createBucket({ Bucket }), { name: "BucketAlreadyOwnedByYou" });
+  await assert.rejects(s3.deleteBucket({ Bucket }), { name: "AccessDenied" });
+  await s3.deleteObject({ Bucket, Key: "a/one/" });
+  assert.equal(await read(Bucket, "a/one/x"), "a/one/x");
+});
+
+test("a directory of the bucket's name comes first", async () => {
+  assert.equal((await cluster.cli("fs", "mkdir", "/bucket")).exit, 0);
+  await cluster.until("the directory shows", async () => (await list({})).length === 0);
+});
