@@ -9,6 +9,7 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { FileSystem } from "../../src/client/file_system.ts";
+import { jvmSetup } from "../../test/engines/setup.ts";
 import { CLI, type CommandResult } from "../../test/process/commands.ts";
 import type { LocalCluster } from "../../test/process/local_cluster.ts";
 import { S3Proxy } from "../../test/process/s3_proxy.ts";
@@ -68,6 +69,8 @@ async function* javaClients(cluster: LocalCluster, classpath: string): AsyncGene
       .split("\n");
   yield javaClient("Java", classpath, [`-Dalluxio.master.rpc.addresses=${cluster.masters}`]);
   yield javaClient("Java, settings", classpath, await settings());
+  const { jar, options } = await jvmSetup(cluster);
+  yield javaClient("Java, setup", `${jar}:${classpath}`, options);
   const relay = spawn(process.execPath, [CLI, "client", "relay", "--port", "0"], {
     env: { ...process.env, ALLUXIO_CONF_DIR: join(cluster.dir, "conf") },
     stdio: ["ignore", "pipe", "ignore"],

@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!-- `mvn -f hadoop/client/pom.xml package` makes hadoop/client/target/alluxio-2.9.4-client.jar: Alluxio's own client, unmodified, in one jar for Spark, Flink
-     and Hive, with the class that gives it TLS (rockpool.tls). Its libraries have names of their own in it, since each engine brings other versions of them. Alluxio published such a jar for other
+     and Hive, with Rockpool's classes for TLS, failover and the stores' own schemes. Its libraries have names of their own in it, since each engine brings other versions of them. Alluxio published such a jar for other
      releases, not for 2.9.4. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
@@ -26,6 +26,18 @@
         <exclusion><groupId>org.slf4j</groupId><artifactId>*</artifactId></exclusion>
         <exclusion><groupId>log4j</groupId><artifactId>*</artifactId></exclusion>
       </exclusions>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.hadoop</groupId>
+      <artifactId>hadoop-client-api</artifactId>
+      <version>3.3.6</version>
+      <scope>provided</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>1.7.36</version>
+      <scope>provided</scope>
     </dependency>
   </dependencies>
   <build>

@@ -67,7 +67,7 @@ export const CLIENT_ADVICE: readonly (readonly [string, string])[] = [
   // Without pings, a read from a silent worker waits three minutes. A Java writer cannot change its
   // worker, so this limit is longer.
   ["alluxio.user.network.streaming.keepalive.time", "10s"],
-  ["alluxio.user.network.streaming.keepalive.timeout", "10s"],
+  ["alluxio.user.network.streaming.keepalive.timeout", "5s"],
   // The masters leave silent workers out of this list.
   ["alluxio.user.worker.list.refresh.interval", "5s"],
 ];

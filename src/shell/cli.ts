@@ -9,6 +9,7 @@
  * @module
  */
 
+import { join } from "node:path";
 import { RockpoolError } from "../common/errors.ts";
 import { visible } from "../common/visible.ts";
 import {
@@ -118,6 +119,14 @@ export function commandGroups(parts: ShellParts): Groups {
       [["log"], async () => (await import("./cluster/conf_commands.ts")).CONF_COMMANDS],
     ],
     client: [
+      [
+        ["setup"],
+        async () => ({
+          setup: (await import("./cluster/client_commands.ts")).setupCommand(
+            join(parts.cliScript, "../../hadoop"),
+          ),
+        }),
+      ],
       [["settings", "relay"], async () => (await import("./cluster/client_commands.ts")).COMMANDS],
     ],
     exec: [

@@ -39,7 +39,7 @@ export const USAGE = `Usage: rockpool COMMAND [-Dkey=value ...] [arguments]
   info COMMAND       the cluster: report, nodes, cache, doctor, collect, version
   fsadmin COMMAND    the administrator's commands of Alluxio 2.9
   conf COMMAND       properties and where they were set
-  client COMMAND     fast failover for Java clients: settings, relay
+  client COMMAND     Spark, Hadoop and other Java clients: setup, settings, relay
   journal COMMAND    the journal: quorum info|elect|remove|add, checkpoint, backup, read, verify, repair
   cache COMMAND      what the workers keep: free, format
   migrate COMMAND    from Alluxio: check, run

@@ -1,8 +1,11 @@
 /**
- * `client settings` and `client relay`: fast failover for Alluxio's unmodified Java client.
+ * `client setup` prepares an engine. `client settings` and `client relay` give fast failover to
+ * programs that keep Alluxio's own jar.
  * @module
  */
 import { once } from "node:events";
+import { homedir } from "node:os";
+import { join, resolve } from "node:path";
 import { CLIENT_ADVICE } from "../../conf/dynamic_keys.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { dialTls } from "../../conf/security_keys.ts";
@@ -12,24 +15,33 @@ import { type ParsedArguments, UsageError } from "../core/arguments.ts";
 import type { Command, CommandTable } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
 import type { Session } from "../core/session.ts";
-
-type Setting = readonly [key: string, value: string];
+import { provideJar } from "./client_jar.ts";
+import {
+  asJavaOption,
+  asProperty,
+  asXml,
+  ENGINES,
+  hadoopSettings,
+  jvmSettings,
+  type Setting,
+} from "./engine_settings.ts";
 
 const RELAY_PORT = 19997;
 const PORT_FLAG = { names: ["port"], value: "port", help: `port of the relay (${RELAY_PORT})` };
 /** A client's connection is closed after this long without a leader; the client then retries. */
 const RELAY_RETRY = { baseMs: 20, maxMs: 200, budgetMs: 10_000 };
 
-/** The client's pool of connections holds a lock while it waits for a silent host this long. */
+/** Each new connection to a silent host waits this long, partly with the lock of the pool. */
 const POOL_TIMEOUTS: readonly Setting[] = [
+  ["alluxio.network.connection.auth.timeout", "5s"],
   ["alluxio.network.connection.health.check.timeout", "1s"],
   ["alluxio.network.connection.shutdown.graceful.timeout", "1s"],
 ];
 
 const FORMATS = new Map<string, (setting: Setting) => string>([
-  ["properties", ([key, value]) => `${key}=${value}`],
-  ["java", ([key, value]) => `-D${key}=${value}`],
-  ["xml", ([key, value]) => `<property><name>${key}</name><value>${value}</value></property>`],
+  ["properties", asProperty],
+  ["java", asJavaOption],
+  ["xml", asXml],
 ]);
 
 function portOf(given: ParsedArguments): number {
@@ -127,5 +139,48 @@ const relay: Command = {
     return EXIT_OK;
   },
 };
+
+/** @param project the package's `hadoop/` folder */
+export const setupCommand = (project: string): Command => ({
+  usage: "[--dir <folder> | --jar <path>] spark|hadoop|java",
+  summary: "Builds the jar for an engine, and prints all its settings for this cluster.",
+  flags: [
+    { names: ["dir"], value: "folder", help: "where the jar is kept (~/.rockpool/client)" },
+    { names: ["jar"], value: "path", help: "build nothing: the engine's hosts have the jar there" },
+  ],
+  argumentsMin: 1,
+  argumentsMax: 1,
+  makesFiles: true,
+  manual: {
+    examples: [
+      ["client setup spark", "prints lines for spark-defaults.conf"],
+      ["client setup --dir /opt/rockpool hadoop", "keeps the jar in that folder"],
+    ],
+    seeAlso: ["client settings"],
+  },
+  async run(session, given) {
+    const { console, configuration } = session;
+    const [engine = ""] = given.positional;
+    const render = ENGINES.get(engine);
+    if (render === undefined)
+      throw new UsageError(`${engine} is none of ${[...ENGINES.keys()].join(", ")}`);
+    if (given.has("dir") && given.has("jar")) throw new UsageError("Give --dir or --jar, not both");
+    const mounts = await (await session.files()).getMountTable({
+      hasSpace: false,
+      signal: console.signal,
+    });
+    const folder = resolve(console.cwd, given.value("dir") ?? join(homedir(), ".rockpool/client"));
+    const lines = render({
+      jar: given.value("jar") ?? (await provideJar(project, folder, console)),
+      jvm: [...(await mastersOf(session, given)), ...jvmSettings(configuration)],
+      hadoop: hadoopSettings(
+        await session.masters(),
+        mounts.map(({ ufsUri }) => ufsUri),
+      ),
+    });
+    await say(console, lines.join("\n"));
+    return EXIT_OK;
+  },
+});
 
 export const COMMANDS: CommandTable = { settings, relay };

@@ -121,7 +121,11 @@ def stream(spark, base, files, meetings, folder, settings):
     return [told(spark.read.parquet(f"{base}/batches/*")), told(spark.read.parquet(f"{base}/sink"))]
 
 
-JOBS = {job.__name__: job for job in [formats, committers, table, words, interrupted, stream]}
+def sql(spark, statement):
+    return [list(row) for row in spark.sql(statement).collect()]
+
+
+JOBS = {job.__name__: job for job in [formats, committers, table, words, interrupted, stream, sql]}
 
 
 def main():

@@ -1,0 +1,152 @@
+/**
+ * The settings with which an engine uses a cluster through Rockpool's jar, in the engine's syntax.
+ * @module
+ */
+import { quote } from "../../common/quote.ts";
+import { canonicalLocation } from "../../common/store_location.ts";
+import { CommonKeys } from "../../conf/common_keys.ts";
+import type { Configuration } from "../../conf/configuration.ts";
+import { CLIENT_ADVICE } from "../../conf/dynamic_keys.ts";
+import { dialTls, SecurityKeys } from "../../conf/security_keys.ts";
+
+export type Setting = readonly [key: string, value: string];
+
+export type EngineSetup = {
+  readonly jar: string;
+  /** Alluxio's client reads these before it sees Hadoop's configuration. */
+  readonly jvm: readonly Setting[];
+  readonly hadoop: readonly Setting[];
+};
+
+const FS = "org.apache.hadoop.fs";
+/** Hadoop's schemes for each kind of store, with their usual drivers. */
+const DRIVERS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  s3: { s3a: `${FS}.s3a.S3AFileSystem`, s3: `${FS}.s3a.S3AFileSystem` },
+  gs: { gs: "com.google.cloud.hadoop.fs.gcs.GoogleHadoopFileSystem" },
+  wasb: {
+    abfs: `${FS}.azurebfs.AzureBlobFileSystem`,
+    abfss: `${FS}.azurebfs.SecureAzureBlobFileSystem`,
+    wasb: `${FS}.azure.NativeAzureFileSystem`,
+    wasbs: `${FS}.azure.NativeAzureFileSystem$Secure`,
+  },
+  oss: { oss: `${FS}.aliyun.oss.AliyunOSSFileSystem` },
+  obs: { obs: `${FS}.obs.OBSFileSystem` },
+};
+
+const POLICY = "rockpool.failover.ResponsiveWorkerPolicy";
+/** The cluster's own values of these are kept. */
+const FAILOVER: readonly Setting[] = [
+  ...CLIENT_ADVICE,
+  ["alluxio.user.block.write.location.policy.class", POLICY],
+  ["alluxio.user.ufs.block.read.location.policy", POLICY],
+  // A connection whose send buffer is full does not close at once.
+  ["alluxio.network.connection.shutdown.timeout", "200ms"],
+];
+/** Java 17 needs the second flag, and Java 8 the first to accept it. */
+const JVM_FLAGS = [
+  "-XX:+IgnoreUnrecognizedVMOptions",
+  "--add-opens=java.base/java.nio=ALL-UNNAMED",
+];
+
+export function jvmSettings(configuration: Configuration): readonly Setting[] {
+  const own = new Set(configuration.setNames());
+  const settings = FAILOVER.map(
+    ([key, value]): Setting => [key, (own.has(key) ? configuration.text(key) : null) ?? value],
+  );
+  settings.push([
+    "alluxio.network.tls.ssl.context.provider.classname",
+    "rockpool.failover.FailoverProvider",
+  ]);
+  const tls = dialTls(configuration);
+  if (tls !== undefined)
+    settings.push([SecurityKeys.tlsEnabled.key, "true"], [SecurityKeys.securityDir.key, tls]);
+  if (configuration.get(CommonKeys.authenticationType) === "NOSASL")
+    settings.push([CommonKeys.authenticationType.key, "NOSASL"]);
+  return settings;
+}
+
+function schemeSettings([scheme, driver]: Setting): readonly Setting[] {
+  return [
+    [`fs.${scheme}.impl`, "rockpool.hadoop.CachedFileSystem"],
+    [`fs.AbstractFileSystem.${scheme}.impl`, "rockpool.hadoop.CachedFs"],
+    [`rockpool.fs.${scheme}.impl`, driver],
+    // A driver's own committers refuse any other file system.
+    [
+      `mapreduce.outputcommitter.factory.scheme.${scheme}`,
+      "org.apache.hadoop.mapreduce.lib.output.FileOutputCommitterFactory",
+    ],
+  ];
+}
+
+/** @param storeUris of the mounts. Schemes of other kinds of stores keep their drivers */
+export function hadoopSettings(
+  masters: readonly string[],
+  storeUris: readonly string[],
+): readonly Setting[] {
+  const kinds = new Set(storeUris.map((uri) => canonicalLocation(uri).store.replace(/:.*/, "")));
+  return [
+    ["fs.alluxio.impl", "alluxio.hadoop.FileSystem"],
+    ["fs.AbstractFileSystem.alluxio.impl", "alluxio.hadoop.AlluxioFileSystem"],
+    ["alluxio.master.nameservices.rockpool", masters.map((_, at) => `m${at + 1}`).join()],
+    ...masters.map(
+      (address, at): Setting => [`alluxio.master.rpc.address.rockpool.m${at + 1}`, address],
+    ),
+    ...[...kinds].flatMap((kind) => Object.entries(DRIVERS[kind] ?? {})).flatMap(schemeSettings),
+  ];
+}
+
+export const asProperty = ([key, value]: Setting) => `${key}=${value}`;
+export const asJavaOption = (setting: Setting) => `-D${asProperty(setting)}`;
+export function asXml([key, value]: Setting): string {
+  const text = value.replaceAll("&", "&amp;").replaceAll("<", "&lt;");
+  return `<property><name>${key}</name><value>${text}</value></property>`;
+}
+
+const quotedIfSpaced = (word: string) => (/\s/.test(word) ? `"${word}"` : word);
+const javaOptions = (jvm: readonly Setting[]) =>
+  [...JVM_FLAGS, ...jvm.map(asJavaOption)].map(quotedIfSpaced);
+
+function forSpark({ jar, jvm, hadoop }: EngineSetup): readonly string[] {
+  return [
+    "# For conf/spark-defaults.conf. Every host needs the jar under this path.",
+    ...["driver", "executor"].flatMap((role) => [
+      `spark.${role}.extraClassPath=${jar}`,
+      // Spark joins these with a job's own extraJavaOptions.
+      `spark.${role}.defaultJavaOptions=${javaOptions(jvm).join(" ")}`,
+    ]),
+    ...hadoop.map((setting) => `spark.hadoop.${asProperty(setting)}`),
+  ];
+}
+
+function forHadoop({ jar, jvm, hadoop }: EngineSetup): readonly string[] {
+  const options = javaOptions(jvm).join(" ");
+  const ofTasks = [
+    "mapreduce.admin.map.child.java.opts",
+    "mapreduce.admin.reduce.child.java.opts",
+    "yarn.app.mapreduce.am.admin-command-opts",
+  ];
+  return [
+    "# For etc/hadoop/hadoop-env.sh. Every host needs the jar under this path.",
+    `export HADOOP_CLASSPATH=${quote(jar)}\${HADOOP_CLASSPATH:+:$HADOOP_CLASSPATH}`,
+    `export HADOOP_CLIENT_OPTS=${quote(options)}" $HADOOP_CLIENT_OPTS"`,
+    "",
+    "<!-- For etc/hadoop/core-site.xml, inside its configuration element. -->",
+    ...hadoop.map(asXml),
+    "",
+    "<!-- For etc/hadoop/mapred-site.xml, if you run MapReduce. Give jobs the jar with -libjars. -->",
+    ...[
+      ...ofTasks.map((key): Setting => [key, options]),
+      ...hadoop.filter(([key]) => key.startsWith("mapreduce.")),
+    ].map(asXml),
+  ];
+}
+
+function forJava({ jar, jvm }: EngineSetup): readonly string[] {
+  return [`# Options for a JVM that has ${jar} on its class path.`, ...javaOptions(jvm)];
+}
+
+export const ENGINES: ReadonlyMap<string, (setup: EngineSetup) => readonly string[]> = new Map([
+  ["spark", forSpark],
+  ["hadoop", forHadoop],
+  ["java", forJava],
+]);
