@@ -126,7 +126,7 @@ async function buildCommandLine() {
   const { metafile } = await build({
     ...nodeTarget,
     packages: "bundle",
-    external: ["@aws-sdk/client-s3", ...CLOUD_LIBRARIES],
+    external: ["@aws-sdk/*", "@smithy/*", ...CLOUD_LIBRARIES],
     supported: { "dynamic-import": false }, // `import()` is experimental in bin/code_cache.js
     format: "cjs",
     minify: true,

@@ -10,6 +10,21 @@ groups:
         annotations:
           summary: "No master leads"
 
+      - alert: RockpoolMasterLost
+        expr: Rockpool_LostMasters > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} masters do not answer the leader"
+
+      # With ZooKeeper, the leader does not know which masters there should be.
+      - alert: RockpoolMasterDown
+        expr: up{job="rockpool-masters"} == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The master {{ $labels.instance }} cannot be scraped"
+
       - alert: RockpoolBlocksLost
         expr: (Master_LostBlockCount > 0) and on(instance) Master_RoleId == 1
         for: 1m
@@ -37,6 +52,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The under store of {{ $labels.mount }} takes over a second to answer"
+
+      - alert: RockpoolStoreEventErrors
+        expr: rate(Rockpool_StoreEventErrors[5m]) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot handle event notifications, so external changes show late"
 
       - alert: RockpoolPersistBacklog
         expr: (Rockpool_PersistBacklogAgeSeconds > 600) and on(instance) Master_RoleId == 1

@@ -159,7 +159,12 @@ const parts: ShellParts = {
         const { checkStore } = await import("./daemon/stores/store_diagnosis.ts");
         const { loadConfiguration } = await import("./conf/load.ts");
         const { configuration } = loadConfiguration({ ...master, kind: "master", variables: {} });
-        await checkStore(configuration, store);
+        return checkStore(configuration, store);
+      },
+      async requireFuse(folder) {
+        const { fusermountLauncher, isRoot } = await import("./fuse/kernel/fusermount.ts");
+        if (!isRoot())
+          fusermountLauncher({ folder, source: "", isReadOnly: false }, process.env["PATH"] ?? "");
       },
       say: (line) => void console.out(`${asCalled(line, command)}\n`), // need not be awaited
       sayError: (line) => sayError(console, asCalled(line, command)),

@@ -14,6 +14,7 @@ import {
   DURATION,
   integer,
   keySpec,
+  LIST,
   LOCATION,
   oneOf,
   PORT,
@@ -227,6 +228,14 @@ export const MasterKeys = {
   standbyTimeout: keySpec("alluxio.master.heartbeat.timeout", POSITIVE_DURATION, "10min", {
     scope: "MASTER",
     doc: "The report of a standby that was silent for this long is forgotten",
+  }),
+  eventQueues: keySpec("rockpool.master.store.events.sqs.urls", LIST, "", {
+    scope: "MASTER",
+    doc: "SQS queues with S3 event notifications, which the leader consumes",
+  }),
+  eventTokenPath: unsetKeySpec("rockpool.master.store.events.token.path", LOCATION, {
+    scope: "MASTER",
+    doc: "File with the bearer token of the webhook for S3 event notifications; read again when it changes; unset: there is no webhook",
   }),
   workerTimeout: keySpec("alluxio.master.worker.timeout", POSITIVE_DURATION, "5min", {
     scope: "MASTER",

@@ -10,6 +10,7 @@ import {
   keySpec,
   LOCATION,
   MODE,
+  PORT,
   POSITIVE_DURATION,
   STRING,
   unsetKeySpec,
@@ -52,6 +53,22 @@ export const UfsKeys = {
     scope: "SERVER",
     doc: "Secret key for S3",
     aliases: ["aws.secretKey"],
+  }),
+  s3Anonymous: keySpec("rockpool.underfs.s3.anonymous.enabled", BOOLEAN, "false", {
+    scope: "SERVER",
+    doc: "Send requests without a signature, for public buckets",
+  }),
+  s3ProxyHost: unsetKeySpec(`${S3}.proxy.host`, STRING, {
+    scope: "SERVER",
+    doc: "HTTP proxy for requests to S3; unset: by HTTPS_PROXY, HTTP_PROXY and NO_PROXY",
+  }),
+  s3ProxyPort: unsetKeySpec(`${S3}.proxy.port`, PORT, {
+    scope: "SERVER",
+    doc: "Port of that proxy; unset: 80",
+  }),
+  objectOwner: unsetKeySpec("rockpool.underfs.object.owner", STRING, {
+    scope: "SERVER",
+    doc: "Owner of the files and directories that are loaded from an object store; unset: the user of the master's process",
   }),
   s3Endpoint: unsetKeySpec(`${S3}.endpoint`, STRING, {
     scope: "SERVER",

@@ -254,8 +254,8 @@ const RULES: readonly Rule[] = [
       "alluxio.underfs.s3.streaming.* alluxio.underfs.s3.upload.* alluxio.underfs.s3.admin.* alluxio.underfs.s3.intermediate.* alluxio.underfs.s3.request.timeout alluxio.underfs.s3.connection.ttl alluxio.underfs.s3.directory.suffix",
   },
   {
-    why: "lists are of version 2, signatures of version 4, and there is no proxy on the way to S3",
-    names: "alluxio.underfs.s3.list.* alluxio.underfs.s3.signer.* alluxio.underfs.s3.proxy.*",
+    why: "lists are of version 2, and signatures of version 4",
+    names: "alluxio.underfs.s3.list.* alluxio.underfs.s3.signer.*",
   },
   {
     why: "there is no such under store; a root in one is refused",

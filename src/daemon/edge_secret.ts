@@ -45,7 +45,11 @@ export class WatchedFile<T> {
 /** The secret of the cluster for signed URLs; null when there is none. */
 export function edgeSecret(configuration: Configuration): (() => Uint8Array) | null {
   const path = configuration.get(EdgeKeys.edgeSecretPath);
-  if (path === null) return null;
+  return path === null ? null : watchedSecret(path);
+}
+
+/** Reads the secret in a file, without surrounding white space. */
+export function watchedSecret(path: string): () => Uint8Array {
   const file = new WatchedFile<Uint8Array>(path, (bytes) => {
     const secret = Buffer.from(bytes.toString("latin1").trim(), "latin1");
     if (secret.length >= SECRET_BYTES_MIN) return secret;

@@ -42,13 +42,14 @@ import {
 import { rollingRestart } from "./rolling.ts";
 import { runCluster, welcome } from "./run.ts";
 import { saveSecurity, secureDefinitions, unsavedSettings } from "./security.ts";
-import { requireFuse, requireOwnCredentials, startServing } from "./serving.ts";
+import { requireFuseDevice, requireOwnCredentials, startServing } from "./serving.ts";
 import {
   DEFAULT_REFRESH,
   planServing,
   SERVING_OPTIONS,
   type ServedStore,
   type ServingPlan,
+  type StoreFindings,
 } from "./serving_plan.ts";
 
 export type LocalContext = LocalParts & {
@@ -57,7 +58,9 @@ export type LocalContext = LocalParts & {
   readonly checkStore: (
     store: ServedStore,
     master: { readonly home: string; readonly definitions: readonly string[] },
-  ) => Promise<void>;
+  ) => Promise<StoreFindings>;
+  /** @throws RockpoolError with what this user lacks to mount there */
+  readonly requireFuse?: (folder: string) => Promise<void>;
   /** The folder of a cluster when no --dir is given. */
   readonly defaultDir: string;
   /** Whether that folder belongs to the installation, and the command is run in another folder. */
@@ -82,9 +85,10 @@ export const LOCAL_USAGE = `Usage: rockpool local COMMAND [options]
 Options
   --store URI        run, start: serve s3://bucket/prefix, another store or a folder, also by S3
   --endpoint URL     its S3 server, if not Amazon's; keys and region come from the AWS settings
+  --no-sign-request  read a public bucket without your keys
   --readonly         refuse changes to that store
   --refresh T        how soon changes of others in that store show (${DEFAULT_REFRESH}); -1: never
-  --mount FOLDER     run, start: show that store, or else the cluster, in a folder; needs root
+  --mount FOLDER     run, start: show that store, or else the cluster, in a folder
   --dir D            folder of the cluster (./data)
   --masters N        for a new cluster (3)
   --workers N        (2)
@@ -481,15 +485,18 @@ async function checkedServing(
   if (plan === null) return null;
   if (!["run", "start"].includes(positionals.join(" ")))
     throw usageError("--store and --mount are for run and start of the whole cluster");
-  if (plan.folder !== null) requireFuse();
+  if (plan.folder !== null) {
+    requireFuseDevice();
+    await context.requireFuse?.(plan.folder);
+  }
   const { store } = plan;
   if (store === null) return plan;
   const checkStore = () =>
     context.checkStore(store, { home: join(clusterDir, "master-1"), definitions });
   // An existing cluster may have the store mounted with options that only its journal knows.
   if (isLocalCluster(clusterDir)) return { ...plan, checkStore };
-  await checkStore();
-  return plan;
+  const findings = await checkStore();
+  return { ...plan, checkStore: async () => findings };
 }
 
 async function dispatch(words: readonly string[], context: LocalContext): Promise<number> {

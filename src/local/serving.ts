@@ -15,6 +15,7 @@ import { parseDurationMs } from "../common/units.ts";
 import type { Variables } from "../conf/environment.ts";
 import { S3Keys } from "../conf/s3_keys.ts";
 import { dialTls, SecurityKeys } from "../conf/security_keys.ts";
+import { UfsKeys } from "../conf/ufs_keys.ts";
 import { UserKeys } from "../conf/user_keys.ts";
 import { CA_FILE } from "../tls/certificates.ts";
 import { readMounts } from "../world/mount_table.ts";
@@ -30,6 +31,7 @@ import {
   mountOptions,
   type ServedStore,
   type ServingPlan,
+  type StoreFindings,
 } from "./serving_plan.ts";
 
 /** Runs a command against the cluster. @returns its standard output */
@@ -48,11 +50,11 @@ export function requireOwnCredentials(variables: Variables): void {
 }
 
 /** Called before anything is started. */
-export function requireFuse(): void {
-  if (process.getuid?.() === 0 && existsSync("/dev/fuse")) return;
+export function requireFuseDevice(): void {
+  if (existsSync("/dev/fuse")) return;
   throw new RockpoolError(
     "FAILED_PRECONDITION",
-    "--mount needs root and /dev/fuse: run it with sudo -E, or leave --mount out and read by S3",
+    "--mount needs /dev/fuse: run modprobe fuse, give the container that device, or leave --mount out and read by S3",
     "",
   );
 }
@@ -64,13 +66,14 @@ export async function startServing(
   { store, folder, checkStore }: ServingPlan,
 ): Promise<readonly string[]> {
   const run = runnerFor(cluster, cliScript);
-  const { path, isReadOnly } =
-    store === null ? { path: "/", isReadOnly: false } : await mountStore(run, store, checkStore);
+  const { path, isReadOnly, notes } =
+    store === null
+      ? { path: "/", isReadOnly: false, notes: [] }
+      : await mountStore(run, store, checkStore);
   if (folder !== null && !isMounted(cluster, path, folder)) await run("mount", path, folder);
   if (store === null) return [`  ls ${quote(folder ?? "")}    # the whole cluster`];
   const settings = quote(await startProxy(run, cluster));
-  const byMount =
-    folder === null ? `bin/rockpool mount ${path} FOLDER    # as root` : `ls ${quote(folder)}`;
+  const byMount = folder === null ? `bin/rockpool mount ${path} FOLDER` : `ls ${quote(folder)}`;
   return [
     `  Mount   ${byMount}`,
     `  Shell   bin/rockpool fs ls ${path}`,
@@ -78,6 +81,7 @@ export async function startServing(
     `  Python  (. ${settings} && python3 -c 'import boto3; print(boto3.client("s3").list_objects_v2(Bucket="${path.split("/")[1]}", MaxKeys=5))')`,
     `${store.uri} is served as ${path}${isReadOnly ? ", read-only" : "; writes and removals reach it"}.`,
     freshnessLine(store, path),
+    ...notes,
   ];
 }
 
@@ -114,17 +118,27 @@ function freePath(name: string, mounts: readonly MountRow[]): string {
   }
 }
 
+/** Buckets have no owners. Under sudo their files would be root's, and closed to the user. */
+function sudoOwner({ uri }: ServedStore): readonly (readonly [string, string])[] {
+  const user = process.getuid?.() === 0 ? process.env["SUDO_USER"] : undefined;
+  return user && !uri.startsWith("/") ? [[UfsKeys.objectOwner.key, user]] : [];
+}
+
 /** A store that is mounted already keeps its path, cache and protections. */
 async function mountStore(
   run: Run,
   store: ServedStore,
   check: ServingPlan["checkStore"],
-): Promise<Pick<MountRow, "path" | "isReadOnly">> {
+): Promise<Pick<MountRow, "path" | "isReadOnly"> & Pick<StoreFindings, "notes">> {
   const mounts: readonly MountRow[] = JSON.parse(await run("fs", "mount", "--format", "json"));
   const known = mounts.find(({ ufsUri }) => isSameLocation(ufsUri, store.uri));
   const path = known?.path ?? freePath(directoryNameOf(store.uri), mounts);
-  const options = mountOptions(store, known);
-  if (known === undefined) await check?.();
+  const findings = known === undefined ? await check?.() : undefined;
+  const added = findings === undefined ? [] : [...findings.properties, ...sudoOwner(store)];
+  const options = mountOptions(
+    { ...store, properties: new Map([...store.properties, ...added]) },
+    known,
+  );
   if (options !== null)
     await run(
       "fs",
@@ -134,7 +148,11 @@ async function mountStore(
     );
   const interval = `${UserKeys.metadataSyncInterval.key}=${store.refresh}`;
   await run("fsadmin", "pathConf", "add", "--property", interval, path);
-  return { path, isReadOnly: store.isReadOnly || known?.isReadOnly === true };
+  return {
+    path,
+    isReadOnly: store.isReadOnly || known?.isReadOnly === true,
+    notes: findings?.notes ?? [],
+  };
 }
 
 function isMounted({ dir }: LocalCluster, path: string, folder: string): boolean {

@@ -13,6 +13,7 @@ import { UfsKeys } from "../conf/ufs_keys.ts";
 export const SERVING_OPTIONS = {
   store: { type: "string" },
   endpoint: { type: "string" },
+  "no-sign-request": { type: "boolean" },
   readonly: { type: "boolean" },
   refresh: { type: "string" },
   mount: { type: "string" },
@@ -21,6 +22,7 @@ export const SERVING_OPTIONS = {
 type Given = {
   readonly store?: string | undefined;
   readonly endpoint?: string | undefined;
+  readonly "no-sign-request"?: boolean | undefined;
   readonly readonly?: boolean | undefined;
   readonly refresh?: string | undefined;
   readonly mount?: string | undefined;
@@ -36,12 +38,20 @@ export type ServedStore = {
   readonly refresh: string;
 };
 
+/** The result of trying a store. */
+export type StoreFindings = {
+  /** Further options that its mount needs. */
+  readonly properties: ReadonlyMap<string, string>;
+  /** Lines for the user. */
+  readonly notes: readonly string[];
+};
+
 export type ServingPlan = {
   readonly store: ServedStore | null;
   /** Absolute path at which the store is mounted, or without a store the whole cluster. */
   readonly folder: string | null;
-  /** A check that is still due, unless the store turns out to be mounted already. */
-  readonly checkStore?: () => Promise<void>;
+  /** Is skipped if the store turns out to be mounted already. */
+  readonly checkStore?: () => Promise<StoreFindings>;
 };
 
 /** As `fs mount --format json` prints it, with masked secrets. */
@@ -56,6 +66,10 @@ export type MountRow = {
 type Place = { readonly cwd: string; readonly clusterDir: string; readonly variables: Variables };
 
 export const DEFAULT_REFRESH = "1min";
+/** Options that a first start adds by itself, and later ones keep. */
+const FOUND_OPTIONS = [UfsKeys.s3Anonymous, UfsKeys.s3DisableDnsBuckets, UfsKeys.objectOwner].map(
+  ({ key }) => key,
+);
 
 const invalid = (message: string) => new RockpoolError("INVALID_ARGUMENT", message, "");
 
@@ -78,19 +92,22 @@ export function planServing(given: Given, place: Place): ServingPlan | null {
 function storeOf(given: Given, { cwd, variables }: Place): ServedStore | null {
   const { store, refresh = DEFAULT_REFRESH } = given;
   if (store === undefined) {
-    for (const option of ["endpoint", "readonly", "refresh"] as const)
+    for (const option of ["endpoint", "no-sign-request", "readonly", "refresh"] as const)
       if (given[option] !== undefined) throw invalid(`--${option} needs --store`);
     return null;
   }
   if (parseDurationMs(refresh) === null)
     throw invalid(`--refresh takes a time such as 10s or 5min, or -1 for never, not "${refresh}"`);
   const isS3 = /^s3a?:/i.test(store);
-  if (!isS3 && given.endpoint !== undefined) throw invalid("--endpoint is for stores at s3://");
+  for (const option of ["endpoint", "no-sign-request"] as const)
+    if (!isS3 && given[option] !== undefined) throw invalid(`--${option} is for stores at s3://`);
   const endpoint =
     given.endpoint ?? (variables["AWS_ENDPOINT_URL_S3"] || variables["AWS_ENDPOINT_URL"] || null);
+  const properties = new Map(isS3 && endpoint !== null ? endpointProperties(endpoint) : []);
+  if (given["no-sign-request"] === true) properties.set(UfsKeys.s3Anonymous.key, "true");
   return {
     uri: /^[a-z][a-z0-9+.-]*:\//i.test(store) ? store : resolve(cwd, store),
-    properties: isS3 && endpoint !== null ? endpointProperties(endpoint) : new Map(),
+    properties,
     isReadOnly: given.readonly === true,
     refresh,
   };
@@ -123,19 +140,22 @@ export function directoryNameOf(uri: string): string {
  * @throws RockpoolError INVALID_ARGUMENT when the update, which replaces all options, drops one
  */
 export function mountOptions(store: ServedStore, known?: MountRow): readonly string[] | null {
-  const properties = [...store.properties];
+  const kept = Object.entries(known?.properties ?? {}).filter(([key]) =>
+    FOUND_OPTIONS.includes(key),
+  );
+  const properties = new Map([...kept, ...store.properties]);
   const isReadOnly = store.isReadOnly || known?.isReadOnly === true;
   if (known !== undefined) {
-    const hasAll = properties.every(([key, value]) => known.properties[key] === value);
+    const hasAll = [...properties].every(([key, value]) => known.properties[key] === value);
     if (hasAll && isReadOnly === known.isReadOnly) return null;
-    const dropped = Object.keys(known.properties).filter((key) => !store.properties.has(key));
+    const dropped = Object.keys(known.properties).filter((key) => !properties.has(key));
     if (dropped.length > 0)
       throw invalid(
         `${known.path} would lose its options ${dropped.join(", ")}: change it with \`fs updateMount\``,
       );
   }
   return [
-    ...properties.flatMap(([key, value]) => ["--option", `${key}=${value}`]),
+    ...[...properties].flatMap(([key, value]) => ["--option", `${key}=${value}`]),
     ...(isReadOnly ? ["--readonly"] : []),
     ...(known?.isShared === true ? ["--shared"] : []),
   ];

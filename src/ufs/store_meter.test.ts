@@ -4,6 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { LocalUnderFileSystem } from "./local/local_ufs.ts";
+import { FakeS3 } from "./s3/s3_fixture.ts";
+import { S3UnderFileSystem } from "./s3/s3_ufs.ts";
 import { STALL_MS, StoreMeters } from "./store_meter.ts";
 
 const root = mkdtempSync(join(tmpdir(), "store-meter-"));
@@ -38,4 +40,28 @@ test("a look-up without an answer is an error while it lasts", async () => {
   await pending;
   assert.equal(read("StoreRequests")?.tags.get("failure"), "");
   assert.deepEqual([read("StoreErrors")?.value, read("StoreTimedMs")?.value], [1, STALL_MS]);
+});
+
+test("a denial counts against a bucket only if its probe is denied, too", async (t) => {
+  const s3 = new FakeS3();
+  await s3.start();
+  t.after(() => s3.stop());
+  for (const [denied, errors] of [
+    ["closed", 0],
+    ["", 1],
+  ] as const) {
+    s3.gate = (_, { href }) =>
+      href.includes(denied) ? { status: 403, code: "AccessDenied" } : null;
+    const meters = new StoreMeters(
+      { monotonicMs: () => 0 },
+      () => new S3UnderFileSystem("/", s3.options),
+    );
+    const probe = t.mock.method(meters, "probe");
+    const store = meters.open("s3://bucket/", new Map());
+    for (const name of "ab")
+      await assert.rejects(store.status(`/closed/${name}`), { status: "PERMISSION_DENIED" });
+    assert.equal(probe.mock.callCount(), 1);
+    await probe.mock.calls[0]?.result;
+    assert.equal(meters.metrics().find(({ name }) => name === "StoreErrors")?.value, errors);
+  }
 });

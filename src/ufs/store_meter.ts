@@ -2,7 +2,8 @@
  * Measures the requests, errors and latency of under stores, whatever their driver.
  *
  * A request is a call of the driver, which may retry or page by itself. One that is cancelled, or
- * refused for its arguments, says nothing about the health of the store, and is not counted.
+ * refused for its arguments, says nothing about the health of the store, and is not counted. A
+ * denied one may concern one object or all of them, as with revoked keys, so a probe decides.
  * @module
  */
 
@@ -18,6 +19,7 @@ import type { UfsReader, UfsWriter, UnderFileSystem } from "./under_file_system.
 
 /** A look-up or read without an answer counts as one error for each such period. */
 export const STALL_MS = 10_000;
+const PROBE_EVERY_MS = 10_000;
 const STORES_MAX = 1024;
 const REASON_CHARS_MAX = 300;
 /** Drivers of buckets may answer for the root itself without a request. */
@@ -57,6 +59,10 @@ class StoreMeter {
   #failure = "";
   readonly #pending = new Set<{ readonly begunMs: number; stallsMs: number }>();
 
+  /** Asks the store with the options that it was last opened with. */
+  probe: (() => Promise<void>) | null = null;
+  #probeDueMs = 0;
+
   constructor(clock: Pick<Clock, "monotonicMs">) {
     this.#clock = clock;
   }
@@ -78,6 +84,7 @@ class StoreMeter {
       (error: unknown) => {
         this.#pending.delete(pending);
         if (isFailure(error)) this.#fail(messageOf(error));
+        else if (isRockpoolError(error, "PERMISSION_DENIED")) this.#probeIfDue();
       },
     );
     return call;
@@ -91,6 +98,13 @@ class StoreMeter {
       this.#fail(`No answer for ${Math.round((nowMs - call.begunMs) / 1000)} s`);
     }
     return { counts: this.#counts, failure: this.#failure };
+  }
+
+  #probeIfDue(): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs < this.#probeDueMs) return;
+    this.#probeDueMs = nowMs + PROBE_EVERY_MS;
+    void this.probe?.();
   }
 
   #succeed(tookMs: number | null): void {
@@ -181,7 +195,10 @@ export class StoreMeters {
     const plain = this.#open(uri, properties);
     const known = this.#metered.get(plain);
     if (known?.uri === uri) return known.store;
-    const store = meteredStore(plain, this.#meterOf(uri));
+    const meter = this.#meterOf(uri);
+    // Folders have no credentials that could be revoked.
+    if (plain.requireFolder === undefined) meter.probe = () => this.probe(uri, properties);
+    const store = meteredStore(plain, meter);
     this.#metered.set(plain, { uri, store });
     return store;
   };

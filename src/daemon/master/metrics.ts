@@ -90,6 +90,14 @@ function clusterGauges({ parts, watch, rootSpace }: Parts): readonly Value[] {
       "Workers that were lost",
       () => blocks.workers().length - live().length,
     ],
+    [
+      "Rockpool.LostMasters",
+      "Masters that do not answer the leader; 0 on a standby",
+      () =>
+        parts.isServing()
+          ? journal.status().members.filter(({ isAvailable }) => !isAvailable).length
+          : 0,
+    ],
     ["Cluster.CacheHitRate", "Share of the bytes read that was cached", hitRate],
     ["Cluster.ActiveRpcReadCount", "Reads open on workers", () => sums.total("ActiveRpcReadCount")],
     [

@@ -12,6 +12,8 @@ import { masterHandler } from "../../web/master_api.ts";
 import { pathOf, refuseUpgrade, startWebServer, type WebServer } from "../../web/server.ts";
 import { type DaemonContext, machineName } from "../daemon.ts";
 import { commonSource, LazyClient } from "../process_web.ts";
+import { EventSync } from "../stores/event_sync.ts";
+import { StoreEvents } from "../stores/store_events.ts";
 import { behindLogin, holderIn } from "../web_login.ts";
 import { createMasterEdge } from "./edge_gateway.ts";
 import type { MasterObservers } from "./observers.ts";
@@ -76,32 +78,45 @@ export async function startMasterWeb(
     common.guard.allowedHosts,
     serve,
   );
+  const events = new StoreEvents(
+    context,
+    new EventSync(
+      () => client.get(),
+      () => watch.health.mounts(),
+    ),
+  );
+  for (const reading of events.readings()) serve(reading);
   const server = await startWebServer({
     bindHost: configuration.get(MasterKeys.webBindHost),
     port: configuration.get(MasterKeys.webPort),
     tls: serverTls(configuration),
-    handle: behindLogin(
-      context,
-      holderIn(parts.tokens),
-      client,
-      masterHandler({
-        ...common,
-        // Includes the masters that ZooKeeper lists.
-        peers: () => [
-          ...new Set([...common.peers(), ...page.status().members.map(({ web }) => web)]),
-        ],
-        status: () => page.status(),
-        async health() {
-          await watch.health.refresh(HEALTH_WAIT_MS);
-          return { ...watch.health.report(page.status()), history: watch.health.activity.history };
-        },
-        files: new WebFiles(
-          { fileSystem: namespace.fileSystem, census: watch.census, quotas: parts.quotas },
-          client,
-        ),
-        elect: (address) => admin.transferTo(address),
-        configCheck: () => configCheckOf(parts),
-      }),
+    handle: events.withWebhook(
+      behindLogin(
+        context,
+        holderIn(parts.tokens),
+        client,
+        masterHandler({
+          ...common,
+          // Includes the masters that ZooKeeper lists.
+          peers: () => [
+            ...new Set([...common.peers(), ...page.status().members.map(({ web }) => web)]),
+          ],
+          status: () => page.status(),
+          async health() {
+            await watch.health.refresh(HEALTH_WAIT_MS);
+            return {
+              ...watch.health.report(page.status()),
+              history: watch.health.activity.history,
+            };
+          },
+          files: new WebFiles(
+            { fileSystem: namespace.fileSystem, census: watch.census, quotas: parts.quotas },
+            client,
+          ),
+          elect: (address) => admin.transferTo(address),
+          configCheck: () => configCheckOf(parts),
+        }),
+      ),
     ),
     onError: (path, error) => telemetry.logger.log("error", "web", "page failed", { path, error }),
     onUpgrade: (request, socket, head) => {
@@ -110,9 +125,11 @@ export async function startMasterWeb(
       else refuseUpgrade(socket, "404 Not Found");
     },
   });
+  await events.consumeQueues(() => parts.isServing());
   return {
     port: server.port,
     async close() {
+      events.close();
       await edge?.close();
       await server.close();
       await client.close();

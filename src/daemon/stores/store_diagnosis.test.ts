@@ -21,7 +21,7 @@ test("checkStore() says in one line which setting is wrong", async (t) => {
       properties: new Map([["alluxio.underfs.s3.endpoint", endpoint]]),
       isReadOnly: false,
     });
-  await check();
+  assert.match((await check()).notes.join(), /^"s3:\/\/bucket\/data" is empty/);
   const secure = s3.options.endpoint.replace("http", "https");
   await assert.rejects(check(secure), { message: /^Wrong endpoint: .* try http:\/\/$/ });
   for (const [status, code, verdict] of [

@@ -3,10 +3,13 @@
  * setting is wrong.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { messageOf, RockpoolError } from "../../common/errors.ts";
 import type { Configuration } from "../../conf/configuration.ts";
 import { UfsKeys } from "../../conf/ufs_keys.ts";
-import { S3Error } from "../../ufs/s3/s3_errors.ts";
+import type { StoreFindings } from "../../local/serving_plan.ts";
+import { S3Error, UNTRUSTED } from "../../ufs/s3/s3_errors.ts";
+import { S3UnderFileSystem } from "../../ufs/s3/s3_ufs.ts";
+import { amazonBucketAt } from "./bucket_urls.ts";
 import { locate, UnderStores } from "./under_stores.ts";
 
 type Store = {
@@ -15,6 +18,10 @@ type Store = {
   readonly isReadOnly: boolean;
 };
 
+type Property = readonly [key: string, value: string];
+
+const PATH_STYLE: Property = [UfsKeys.s3DisableDnsBuckets.key, "true"];
+const UNSIGNED: Property = [UfsKeys.s3Anonymous.key, "true"];
 /** A person is waiting. */
 const QUICKLY = [
   [UfsKeys.s3MaxErrorRetry.key, "1"],
@@ -24,26 +31,96 @@ const QUICKLY = [
 const refusal = (line: string) => new RockpoolError("FAILED_PRECONDITION", line, "");
 
 /** Only reads. @throws RockpoolError */
-export async function checkStore(configuration: Configuration, store: Store): Promise<void> {
-  const { uri, properties, isReadOnly } = store;
-  const { kind, path } = locate(uri);
+export async function checkStore(
+  configuration: Configuration,
+  store: Store,
+): Promise<StoreFindings> {
+  const { uri } = store;
+  const { kind } = locate(uri);
+  if (kind === "web") return checkWebServer(configuration, store);
+  if (kind !== "s3") return examine(configuration, store, []);
+  const { awsProfile } = await import("../../ufs/s3/aws_setup.ts");
+  const profile = await awsProfile();
+  const named =
+    store.properties.get(UfsKeys.s3Endpoint.key) ?? configuration.get(UfsKeys.s3Endpoint);
+  // As with the AWS CLI, a custom endpoint implies paths.
+  const needsPaths =
+    named === null && profile.endpoint !== null && profile.addressingStyle === "auto";
   try {
-    const opened = UnderStores.of(configuration).at(uri, new Map([...properties, ...QUICKLY]));
-    const root = await opened.status(path);
-    if (root === null) throw refusal(`Wrong store: ${uri} does not exist`);
-    if (!root.isDirectory) throw refusal(`Wrong store: ${uri} is a file. Name its folder`);
-    if (!isReadOnly) await opened.requireSafeChanges?.();
+    return await checkBucket(configuration, store, needsPaths ? [PATH_STYLE] : []);
   } catch (error) {
-    if (kind !== "s3" || !(error instanceof S3Error)) throw error;
-    const endpoint =
-      properties.get(UfsKeys.s3Endpoint.key) ?? configuration.get(UfsKeys.s3Endpoint);
-    throw refusal(diagnose(error, uri, endpoint));
+    throw error instanceof S3Error
+      ? refusal(diagnose(error, uri, named ?? profile.endpoint))
+      : error;
   }
+}
+
+/** Somebody without any keys may mean a public bucket. */
+async function checkBucket(
+  configuration: Configuration,
+  store: Store,
+  added: readonly Property[],
+): Promise<StoreFindings> {
+  try {
+    return await examine(configuration, store, added);
+  } catch (error) {
+    // An expired login has another message, and is reported.
+    if (!(error instanceof S3Error && error.message.includes("from any providers"))) throw error;
+    const found = await examine(configuration, store, [...added, UNSIGNED]).catch(() =>
+      Promise.reject(error),
+    );
+    return {
+      ...found,
+      notes: ["No AWS keys were found, so it is read as a public bucket.", ...found.notes],
+    };
+  }
+}
+
+async function checkWebServer(configuration: Configuration, store: Store): Promise<StoreFindings> {
+  const { uri } = store;
+  const ofAmazon = amazonBucketAt(uri);
+  try {
+    const found = await examine(configuration, store, []);
+    return ofAmazon === null
+      ? found
+      : { ...found, notes: [`It is read as a web site. For the bucket, use: --store ${ofAmazon}`] };
+  } catch (error) {
+    if (ofAmazon !== null)
+      throw refusal(`Wrong store: that is a bucket's web address. Use: --store ${ofAmazon}`);
+    const { store: origin, path } = locate(uri);
+    const bucket = path.length > 1 ? `s3:/${path}` : "s3://BUCKET";
+    throw refusal(
+      `${messageOf(error)}. If it is a bucket, use: --store ${bucket} --endpoint ${origin}`,
+    );
+  }
+}
+
+async function examine(
+  configuration: Configuration,
+  store: Store,
+  added: readonly Property[],
+): Promise<StoreFindings> {
+  const { uri, properties, isReadOnly } = store;
+  const { path } = locate(uri);
+  const opened = UnderStores.of(configuration).at(
+    uri,
+    new Map([...properties, ...added, ...QUICKLY]),
+  );
+  const root = await opened.status(path);
+  if (root === null) throw refusal(`Wrong store: ${uri} does not exist`);
+  if (!root.isDirectory) throw refusal(`Wrong store: ${uri} is a file. Name its folder`);
+  if (!isReadOnly) await opened.requireSafeChanges?.();
+  // A bucket has every prefix, so a mistyped one can only be told by its emptiness.
+  const isEmpty = opened instanceof S3UnderFileSystem && (await opened.isEmpty());
+  const note = `"${uri}" is empty. If you expected files, check the prefix: capitals, blanks, % and * count as typed.`;
+  return { properties: new Map(added), notes: isEmpty ? [note] : [] };
 }
 
 function diagnose(error: S3Error, uri: string, endpoint: string | null): string {
   const server = endpoint ?? "Amazon S3";
   const reason = error.message.replace(/^Cannot .*?: /, "");
+  if (UNTRUSTED.test(error.code))
+    return `Unknown CA: the certificate of ${server} is not trusted. ${error.remedy}`;
   switch (error.code) {
     case "CredentialsProviderError":
       return `No keys for ${uri}: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or an AWS_PROFILE that is logged in`;

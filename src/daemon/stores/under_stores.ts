@@ -18,6 +18,7 @@ import { type HadoopProperties, nameNodesOf, readHadoopSites } from "../../ufs/h
 import type { KerberosLogin } from "../../ufs/hdfs/hdfs_login.ts";
 import { HdfsUnderFileSystem } from "../../ufs/hdfs/hdfs_ufs.ts";
 import type { WebHdfsOptions } from "../../ufs/hdfs/webhdfs_client.ts";
+import type { HttpProxy } from "../../ufs/http_proxy.ts";
 import type { KnownDisks } from "../../ufs/local/known_disks.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { DEFAULT_REGION, regionOfEndpoint } from "../../ufs/s3/s3_region.ts";
@@ -96,7 +97,7 @@ function optionsBy(configuration: Configuration, role: Role, own: OwnOptions): U
     hdfsUser: get(CommonKeys.hdfsUser) ?? user,
     hdfsCaFile: get(UfsKeys.hdfsCaPath),
     hdfsLogin: kerberosLogin(configuration, role, get(CommonKeys.hdfsUser)),
-    s3: s3Options(get, user),
+    s3: s3Options(get, get(UfsKeys.objectOwner) ?? user),
     settings: get,
     textOf: (name) => own.text(name) ?? configuration.text(name),
   };
@@ -158,6 +159,8 @@ function s3Options(get: <T>(spec: KeySpec<T>) => T, owner: string): Omit<S3UfsOp
     region: get(UfsKeys.s3EndpointRegion) ?? get(UfsKeys.s3Region) ?? likelyRegion(endpoint),
     credentials:
       accessKeyId === null || secretAccessKey === null ? null : { accessKeyId, secretAccessKey },
+    isAnonymous: get(UfsKeys.s3Anonymous),
+    proxy: configuredProxy(get),
     isPathStyle: get(UfsKeys.s3DisableDnsBuckets),
     isEncrypted,
     kmsKeyId,
@@ -170,6 +173,13 @@ function s3Options(get: <T>(spec: KeySpec<T>) => T, owner: string): Omit<S3UfsOp
     owner,
     mode: get(UfsKeys.s3DefaultMode),
   };
+}
+
+function configuredProxy(get: Settings): HttpProxy | undefined {
+  const [host, port] = [get(UfsKeys.s3ProxyHost), get(UfsKeys.s3ProxyPort)];
+  if (host === null) return undefined;
+  const address = port === null ? host : `${host}:${port}`;
+  return { address, source: UfsKeys.s3ProxyHost.key, isBypassed: () => false };
 }
 
 /** Null leaves the search to the AWS chain, which knows only about Amazon's store. */

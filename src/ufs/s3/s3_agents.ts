@@ -8,6 +8,8 @@ import { Agent as HttpAgent } from "node:http";
 import { Agent as HttpsAgent } from "node:https";
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import type { SecureContext } from "node:tls";
+import { type HttpProxy, ProxyRouter, proxyOfEnvironment } from "../http_proxy.ts";
 
 const CONNECT_MAX_MS = 5000;
 
@@ -34,7 +36,21 @@ class SecureAgent extends HttpsAgent {
   }
 }
 
-export function s3Agents(maxSockets: number) {
-  const options = { keepAlive: true, maxSockets };
-  return { httpAgent: new PlainAgent(options), httpsAgent: new SecureAgent(options) };
+type Route = {
+  /** Left out: that of the environment, if any. */
+  readonly proxy?: HttpProxy | undefined;
+  /** Left out: the CAs that Node trusts. */
+  readonly secureContext?: SecureContext | undefined;
+};
+
+export function s3Agents(maxSockets: number, { proxy, secureContext }: Route = {}) {
+  const options = { keepAlive: true, maxSockets, ...(secureContext && { secureContext }) };
+  const routed = (scheme: "http" | "https", direct: HttpAgent): HttpAgent => {
+    const chosen = proxy ?? proxyOfEnvironment(scheme, process.env);
+    return chosen === null ? direct : new ProxyRouter(scheme, chosen, direct, options);
+  };
+  return {
+    httpAgent: routed("http", new PlainAgent(options)),
+    httpsAgent: routed("https", new SecureAgent(options)),
+  };
 }

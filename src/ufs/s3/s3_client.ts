@@ -14,6 +14,7 @@ import { text } from "node:stream/consumers";
 import type { CopyObjectCommandInput, CreateMultipartUploadCommandInput } from "@aws-sdk/client-s3";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { orNull } from "../../common/or_null.ts";
+import type { HttpProxy } from "../http_proxy.ts";
 import type { Confirm } from "../under_file_system.ts";
 import { etagsIn, type Look, lookAt, notesForCopy, PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import type { S3Dialect } from "./s3_dialect.ts";
@@ -44,6 +45,10 @@ export type S3Options = {
   readonly region?: string | null;
   /** Null: found by the AWS chain (environment, files, the machine's role). */
   readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string } | null;
+  /** Sends requests without a signature, as public buckets allow. */
+  readonly isAnonymous?: boolean;
+  /** Left out: that of the environment, if any. */
+  readonly proxy?: HttpProxy | undefined;
   /** URLs are http://endpoint/bucket/key instead of http://bucket.endpoint/key. */
   readonly isPathStyle?: boolean;
   /** The endpoint is a custom domain of the bucket: URLs are http://endpoint/key. */

@@ -91,6 +91,10 @@ const REMEDY_OF_CODE: Readonly<Record<string, string>> = {
 };
 /** Errors about who asks, not about what he may. */
 const ABOUT_KEYS = /^(InvalidAccessKeyId|SignatureDoesNotMatch|CredentialsProviderError)$/;
+/** OpenSSL's codes for a certificate of an unknown CA. */
+export const UNTRUSTED = /SELF_SIGNED_CERT|^UNABLE_TO_(GET_ISSUER_CERT|VERIFY_LEAF_SIGNATURE)/;
+const CA_BUNDLE =
+  "Name a readable PEM file with its CA in AWS_CA_BUNDLE, or in the profile's ca_bundle";
 
 function remedyOf(code: string, status: StatusName, settings: StoreSettings | null): string {
   const { keys, endpoint } = settings ?? AMAZON;
@@ -98,6 +102,8 @@ function remedyOf(code: string, status: StatusName, settings: StoreSettings | nu
     return settings === null
       ? `Correct ${keys}, or leave both out for the AWS chain of credentials`
       : `Correct ${keys} where they are set`;
+  if (UNTRUSTED.test(code))
+    return settings === null ? CA_BUNDLE : "Name its CA in NODE_EXTRA_CA_CERTS";
   const ofCode = REMEDY_OF_CODE[code];
   if (ofCode !== undefined) return ofCode;
   switch (status) {

@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import type { S3ClientConfig } from "@aws-sdk/client-s3";
 import type { Confirm } from "../under_file_system.ts";
-import { s3Agents } from "./s3_agents.ts";
+import { accessConfig, hideNodeWarning } from "./s3_access.ts";
 import type { S3Options } from "./s3_client.ts";
 import { type StoreRequest, speak } from "./s3_dialect.ts";
 import { errorOfAnswer } from "./s3_errors.ts";
@@ -36,8 +36,6 @@ type Answer = {
 };
 
 const ATTEMPTS_MAX = 4;
-const SOCKETS_MAX = 64;
-const SILENCE_MAX_MS = 20_000;
 const ANSWERED_IN_XML = /^(Copy|UploadPartCopy|Complete|DeleteObjects|List)/;
 /** The name of the first element of a document. */
 const ROOT = /<(?:\w+:)?(\w+)/;
@@ -46,25 +44,19 @@ const RESULT = /^(Copy|Upload|Complete|Delete|List)/;
 const OF_STORE = /^(etag$|last-modified$|x-(amz|goog|oss|cos|obs)-)/i;
 
 export async function load(options: S3Options): Promise<Loaded> {
-  // Hides the SDK's warning that later versions need a newer Node: its version is fixed here.
-  process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
+  hideNodeWarning();
   const { s3: sdk } = await import("./s3_sdk.ts");
-  const { endpoint = null, credentials = null, dialect = null } = options;
-  const { isPathStyle = false, isBucketEndpoint = false, attemptsMax = ATTEMPTS_MAX } = options;
+  const { endpoint = null, dialect = null } = options;
+  const { isBucketEndpoint = false, attemptsMax = ATTEMPTS_MAX } = options;
   const region = new BucketRegion(options.region ?? (await regionOfEnvironment(sdk)));
   const config: S3ClientConfig = {
-    forcePathStyle: isPathStyle || isBucketEndpoint,
+    ...accessConfig(options),
     maxAttempts: attemptsMax,
     region: region.provider,
     // Some stores send wrong checksums for ranges. Rockpool checks what it reads by other means.
     responseChecksumValidation: "WHEN_REQUIRED",
-    requestHandler: {
-      socketTimeout: options.silenceMaxMs ?? SILENCE_MAX_MS,
-      ...s3Agents(options.socketsMax ?? SOCKETS_MAX),
-    },
     ...(dialect === null ? {} : { requestChecksumCalculation: "WHEN_REQUIRED" as const }),
     ...(endpoint === null ? {} : { endpoint }),
-    ...(credentials === null ? {} : { credentials }),
   };
   const client = new sdk.S3Client(config);
   const { requestHandler } = client.config;

@@ -185,6 +185,10 @@ export class S3UnderFileSystem implements UnderFileSystem {
     return isRoot || (await this.#isDirectory(key)) ? this.#directoryStatus(key) : null;
   }
 
+  async isEmpty(): Promise<boolean> {
+    return !(await this.#hasAny(prefixOf(this.#root), "", () => false));
+  }
+
   async #objectAt(key: string): Promise<S3Object | null> {
     try {
       return key === "" ? null : await this.#bucket.head(key);

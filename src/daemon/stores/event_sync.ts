@@ -1,0 +1,73 @@
+/**
+ * Syncs the paths that S3 event notifications name. The store is asked what it has now, so a late,
+ * repeated or forged event costs a look-up and changes nothing else.
+ * @module
+ */
+import { dirname, join } from "node:path/posix";
+import type { FileSystem } from "../../client/file_system.ts";
+import { AS_KNOWN } from "../../client/options.ts";
+import { ignoring } from "../../common/errors.ts";
+import { Semaphore } from "../../common/semaphore.ts";
+import { canonicalLocation, isLocationWithin } from "../../common/store_location.ts";
+import { type ChangedObject, changedObjects } from "../../ufs/s3/s3_events.ts";
+import { TEMPORARY_PREFIX } from "../../ufs/under_file_system.ts";
+
+type Mount = { readonly path: string; readonly ufsUri: string };
+type Place = { readonly mountPoint: string; readonly path: string };
+
+/** Leaves most connections to a bucket to the calls of clients. */
+const SYNCS_AT_ONCE = 16;
+const nullIfMissing = ignoring("NOT_FOUND", "INVALID_ARGUMENT");
+
+/** Where mounts show an object; nowhere for a key that the namespace would not list. */
+export function placesOf(
+  mounts: readonly Mount[],
+  { bucket, key }: ChangedObject,
+): readonly Place[] {
+  const names = key.replace(/\/$/, "").split("/");
+  if (names.some((name) => /^\.{0,2}$/.test(name) || name.startsWith(TEMPORARY_PREFIX))) return [];
+  return mounts.flatMap(({ path, ufsUri }) => {
+    const root = canonicalLocation(ufsUri);
+    if (!isLocationWithin(root, { store: `s3://${bucket}`, names })) return [];
+    return [{ mountPoint: path, path: join(path, names.slice(root.names.length).join("/")) }];
+  });
+}
+
+export class EventSync {
+  readonly #files: () => Promise<FileSystem>;
+  readonly #mounts: () => readonly Mount[];
+  readonly #limit = new Semaphore(SYNCS_AT_ONCE);
+
+  /** @param files a client, so that a standby can take events, too */
+  constructor(files: () => Promise<FileSystem>, mounts: () => readonly Mount[]) {
+    this.#files = files;
+    this.#mounts = mounts;
+  }
+
+  /**
+   * Resolves when the change shows. Senders keep an event until then, so there is no queue here.
+   * @throws RockpoolError INVALID_ARGUMENT when it is no notification
+   */
+  async handle(notification: string, signal: AbortSignal): Promise<void> {
+    const places = changedObjects(notification).flatMap((object) =>
+      placesOf(this.#mounts(), object),
+    );
+    for (const place of places) await this.#limit.run(() => this.#sync(place, signal), signal);
+  }
+
+  /** A directory of a bucket ends with its last object, without an event of its own. */
+  async #sync({ mountPoint, path }: Place, signal: AbortSignal): Promise<void> {
+    const files = await this.#files();
+    for (let at = path; at !== mountPoint; at = dirname(at)) {
+      if (
+        (await files.getStatus(at, { loadMetadata: "ALWAYS", signal }).catch(nullIfMissing)) !==
+        null
+      )
+        return;
+      const parent = await files
+        .getStatus(dirname(at), { ...AS_KNOWN, signal })
+        .catch(nullIfMissing);
+      if (parent !== null && parent.lengthBytes > 0) return; // it has other children
+    }
+  }
+}

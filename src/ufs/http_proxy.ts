@@ -1,0 +1,129 @@
+/**
+ * Sends requests for stores through an HTTP proxy.
+ * @module
+ */
+import type { ClientRequest, Agent as HttpAgent } from "node:http";
+import type { AgentOptions } from "node:https";
+import { Socket } from "node:net";
+import { Agent, type AgentConnectOpts } from "agent-base";
+import { HttpProxyAgent } from "http-proxy-agent";
+import { HttpsProxyAgent } from "https-proxy-agent";
+import { codeOf, messageOf } from "../common/errors.ts";
+import type { Variables } from "../conf/environment.ts";
+import { isLoopbackAddress } from "../world/addresses.ts";
+
+export type HttpProxy = {
+  readonly address: string;
+  /** The variable or property that names it. */
+  readonly source: string;
+  readonly isBypassed: (host: string, port: number) => boolean;
+};
+
+/** For the connection to the proxy, and for its own to the store. */
+const CONNECT_MAX_MS = 10_000;
+
+/** Errors leave out the address, which may hold a password. */
+function urlOf({ address }: HttpProxy): URL {
+  const url = address.includes("://") ? address : `http://${address}`;
+  if (/^https?:/i.test(url) && URL.canParse(url)) return new URL(url);
+  throw new Error("write it as http://HOST:PORT");
+}
+
+/** By `http_proxy` or `https_proxy`, and `no_proxy`. A proxy cannot reach this host's loopback. */
+export function proxyOfEnvironment(
+  scheme: "http" | "https",
+  variables: Variables,
+): HttpProxy | null {
+  const get = (name: string) => variables[name.toLowerCase()] ?? variables[name] ?? "";
+  const name = `${scheme.toUpperCase()}_PROXY`;
+  if (get(name) === "" || /^socks\w*:/i.test(get(name))) return null;
+  const exempt = (
+    get("NO_PROXY")
+      .toLowerCase()
+      .match(/[^\s,]+/g) ?? []
+  ).map((one) => one.replace(/^\*?\./, ""));
+  const isExempt = (place: string) =>
+    exempt.some((one) => one === "*" || `.${place}`.endsWith(`.${one}`));
+  return {
+    address: get(name),
+    source: name,
+    isBypassed: (host, port) =>
+      host === "localhost" ||
+      isLoopbackAddress(host) ||
+      isExempt(host) ||
+      isExempt(`${host}:${port}`),
+  };
+}
+
+/** Node's pool serves the next waiting request only when a socket closes, so failures need one. */
+function failedSocket(request: ClientRequest, error: Error): Socket {
+  const socket = new Socket().on("error", () => undefined);
+  request.once("socket", () => socket.destroy(error));
+  setImmediate(() => socket.destroy(error));
+  return socket;
+}
+
+/** Adds a timeout and the store's CAs to the library's agents, and keeps their connections. */
+class ProxyPool extends Agent {
+  readonly #proxy: HttpProxy;
+
+  constructor(proxy: HttpProxy, options: AgentOptions) {
+    super(options);
+    this.#proxy = proxy;
+  }
+
+  override async connect(
+    request: Parameters<HttpProxyAgent<string>["connect"]>[0],
+    options: AgentConnectOpts,
+  ) {
+    const aborter = new AbortController();
+    const timer = setTimeout(() => aborter.abort(), CONNECT_MAX_MS);
+    const Dialer = options.secureEndpoint ? HttpsProxyAgent : HttpProxyAgent;
+    const { signal } = aborter;
+    const dialing = { signal, keepAlive: this.keepAlive };
+    try {
+      return await new Dialer<string>(urlOf(this.#proxy), dialing).connect(request, options);
+    } catch (cause) {
+      const reason = signal.aborted
+        ? `no connection within ${CONNECT_MAX_MS} ms`
+        : messageOf(cause);
+      const error = new Error(`the proxy of ${this.#proxy.source}: ${reason}`);
+      return failedSocket(
+        request,
+        Object.assign(error, { code: signal.aborted ? "ETIMEDOUT" : codeOf(cause) }),
+      );
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}
+
+/** Chooses between the proxy and a direct connection for each request. */
+export class ProxyRouter extends Agent {
+  readonly #proxy: HttpProxy;
+  readonly #direct: HttpAgent;
+  readonly #pool: HttpAgent;
+
+  constructor(
+    scheme: "http" | "https",
+    proxy: HttpProxy,
+    direct: HttpAgent,
+    options: AgentOptions,
+  ) {
+    super({ keepAlive: true });
+    this.protocol = `${scheme}:`;
+    this.#proxy = proxy;
+    this.#direct = direct;
+    // Without a tunnel, a request is rewritten for the proxy as it connects, so each one connects.
+    this.#pool = new ProxyPool(proxy, scheme === "https" ? options : {});
+  }
+
+  override connect(
+    request: ClientRequest,
+    { host = "", port, secureEndpoint }: AgentConnectOpts,
+  ): HttpAgent {
+    if (this.#proxy.isBypassed(host, port)) return this.#direct;
+    request.shouldKeepAlive = secureEndpoint;
+    return this.#pool;
+  }
+}

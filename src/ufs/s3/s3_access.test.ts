@@ -1,0 +1,140 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer, type RequestListener, type Server } from "node:http";
+import { createServer as createSecureServer } from "node:https";
+import { type AddressInfo, connect } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pipeline } from "node:stream";
+import { after, beforeEach, type TestContext, test } from "node:test";
+import { proxyOfEnvironment } from "../http_proxy.ts";
+import { S3Bucket, type S3Options } from "./s3_client.ts";
+
+const PEM = "test/fixtures/localhost.pem";
+const folder = mkdtempSync(join(tmpdir(), "aws-"));
+const config = join(folder, "config");
+const original = { ...process.env };
+
+function useVariables(variables: NodeJS.ProcessEnv): void {
+  for (const name of Object.keys(process.env))
+    if (/^AWS_|_PROXY$/i.test(name)) delete process.env[name];
+  Object.assign(process.env, variables);
+}
+
+beforeEach(() => {
+  writeFileSync(config, "");
+  useVariables({
+    AWS_CONFIG_FILE: config,
+    AWS_SHARED_CREDENTIALS_FILE: join(folder, "credentials"),
+    AWS_EC2_METADATA_DISABLED: "true",
+    AWS_ACCESS_KEY_ID: "variable",
+    AWS_SECRET_ACCESS_KEY: "secret",
+  });
+});
+after(() => {
+  useVariables(original);
+  rmSync(folder, { recursive: true });
+});
+
+/** Every object consists of the access key and the target of its request. */
+const echo: RequestListener = ({ headers, url = "" }, response) =>
+  response.end(
+    `${/Credential=(\w+)/.exec(headers.authorization ?? "")?.[1] ?? "unsigned"} ${url.split("?")[0]}`,
+  );
+const secureEcho = () =>
+  createSecureServer({ key: readFileSync(PEM), cert: readFileSync(PEM) }, echo);
+
+async function listen(t: TestContext, server: Server): Promise<number> {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close().closeAllConnections());
+  return (server.address() as AddressInfo).port;
+}
+
+const bucketAt = (endpoint: string, options: Partial<S3Options> = {}) =>
+  new S3Bucket({
+    bucket: "lake",
+    region: "r",
+    attemptsMax: 1,
+    socketsMax: 1,
+    endpoint,
+    ...options,
+  });
+const proxyAt = (port: number) => ({
+  address: `127.0.0.1:${port}`,
+  source: "TEST",
+  isBypassed: () => false,
+});
+
+test("a profile gives the addressing style, and keys once it has some", async (t) => {
+  const endpoint = `http://localhost:${await listen(t, createServer(echo))}`;
+  process.env["AWS_PROFILE"] = "own";
+  writeFileSync(config, "[profile own]\ns3 =\n  addressing_style = path\n");
+  let nowMs = 0;
+  t.mock.method(performance, "now", () => nowMs);
+  const bucket = bucketAt(endpoint);
+  assert.equal(await bucket.readSmall("f"), "variable /lake/f");
+  for (const key of ["first", "renewed"]) {
+    writeFileSync(
+      join(folder, "credentials"),
+      `[own]\naws_access_key_id=${key}\naws_secret_access_key=s\n`,
+    );
+    nowMs += 1000;
+    assert.equal(await bucket.readSmall("f"), `${key} /lake/f`);
+  }
+  assert.equal(await bucketAt(endpoint, { isAnonymous: true }).readSmall("f"), "unsigned /lake/f");
+});
+
+test("a private CA is trusted by the profile's bundle, also through a reused tunnel", async (t) => {
+  const port = await listen(t, secureEcho());
+  const endpoint = `https://127.0.0.1:${port}`;
+  const tunnels: unknown[] = [];
+  const server = createServer().on("connect", ({ url }, socket) => {
+    tunnels.push(url);
+    socket.write("HTTP/1.1 200 OK\r\n\r\n");
+    pipeline(socket, connect(port, "127.0.0.1"), socket, () => {});
+  });
+  const proxy = proxyAt(await listen(t, server));
+  for (const options of [{}, { proxy }])
+    await assert.rejects(bucketAt(endpoint, options).readSmall("f"), { remedy: /AWS_CA_BUNDLE/ });
+  writeFileSync(config, `[default]\nca_bundle=${PEM}\n`);
+  tunnels.length = 0;
+  for (const options of [{}, { proxy }, { proxy: { ...proxy, isBypassed: () => true } }]) {
+    const bucket = bucketAt(endpoint, options);
+    await Promise.all([..."abc"].map((key) => bucket.readSmall(key)));
+    assert.equal(await bucket.readSmall("f"), "variable /lake/f");
+  }
+  assert.deepEqual(tunnels, [`127.0.0.1:${port}`]);
+});
+
+test("HTTP_PROXY gets each plain request with its whole URL", async (t) => {
+  process.env["HTTP_PROXY"] = `http://127.0.0.1:${await listen(t, createServer(echo))}`;
+  const bucket = bucketAt("http://store.invalid:9000", { isPathStyle: true });
+  for (const key of "ab")
+    assert.equal(await bucket.readSmall(key), `variable http://store.invalid:9000/lake/${key}`);
+});
+
+test("a failing proxy is named, also to requests that waited for a connection", async (t) => {
+  const port = await listen(
+    t,
+    createServer().on("connect", (_, socket) => socket.destroy()),
+  );
+  const bucket = bucketAt(`https://127.0.0.1:${port}`, { proxy: proxyAt(port) });
+  await Promise.all(
+    [..."abc"].map((key) => assert.rejects(bucket.readSmall(key), /the proxy of TEST/)),
+  );
+});
+
+test("NO_PROXY exempts domains and ports", () => {
+  const proxy = proxyOfEnvironment("https", {
+    https_proxy: "p:1",
+    NO_PROXY: ".corp.test, s3:9000",
+  });
+  const hosts = ["corp.test", "a.corp.test", "s3", "127.0.0.1", "acorp.test"];
+  assert.deepEqual(
+    hosts.filter((host) => !proxy?.isBypassed(host, 9000)),
+    ["acorp.test"],
+  );
+  assert.equal(proxy?.isBypassed("s3", 443), false);
+  assert.equal(proxyOfEnvironment("http", { https_proxy: "p:1" }), null);
+});
