@@ -81,7 +81,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   edge: BASE,
   web: BASE,
   s3: [...BASE, "client", "web"],
-  fuse: [...BASE, "client"],
+  fuse: [...BASE, "client", "processes"],
   rest: [...BASE, "client", "web", "s3"],
   // Runs in the browser: of the others it takes types alone, and what computes.
   web_ui: ["common", "telemetry", "web"],

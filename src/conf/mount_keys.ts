@@ -38,6 +38,10 @@ export const MountKeys = {
     scope: "CLIENT",
     doc: "A mount that the leader has not heard from for this time loses its file locks; from 3s to 1h",
   }),
+  recovers: keySpec("rockpool.mount.recovery.enabled", BOOLEAN, "false", {
+    scope: "CLIENT",
+    doc: "A mount outlives a crash or an upgrade of its process, with its open files and locks",
+  }),
   spoolPath: keySpec("rockpool.mount.spool.path", LOCATION, `\${alluxio.work.dir}/spool`, {
     scope: "CLIENT",
     doc: "The local folder for files that programs change in the middle, until they are closed",

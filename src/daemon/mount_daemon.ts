@@ -6,6 +6,7 @@
 
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
 import { ownDefaults } from "../client/cluster_defaults.ts";
 import { UserClients } from "../client/user_clients.ts";
 import { EXIT, RockpoolError } from "../common/errors.ts";
@@ -20,7 +21,7 @@ import { dialTls } from "../conf/security_keys.ts";
 import { UserKeys } from "../conf/user_keys.ts";
 import { Spool } from "../fuse/files/scratch.ts";
 import { Accounts } from "../fuse/host/accounts.ts";
-import { FuseDevice } from "../fuse/kernel/device.ts";
+import { FuseDevice, READERS, type RequestHandler } from "../fuse/kernel/device.ts";
 import { DESCRIPTOR_VARIABLE } from "../fuse/kernel/fusermount.ts";
 import {
   abort,
@@ -28,20 +29,27 @@ import {
   mount,
   mountAt,
   prepareFolder,
+  provokeRequests,
   readFurtherAhead,
   realFolder,
   unmount,
 } from "../fuse/kernel/mount_point.ts";
-import { type MountEvent, MountedFiles } from "../fuse/mounted_files.ts";
+import { type MountEvent, MountedFiles, type MountParts } from "../fuse/mounted_files.ts";
+import { Recovery } from "../fuse/recovery/recovery.ts";
+import { ONLY, type SavedState } from "../fuse/recovery/rows.ts";
+import { HANDOVER_SIGNAL, STATE_VARIABLE } from "../fuse/recovery/state_folder.ts";
 import { type NeededLogin, neededLogin } from "../shell/core/credentials.ts";
-import type { MountEntry } from "../world/mount_table.ts";
 import { nodeWorld } from "../world/node_world.ts";
 import { type Daemon, type DaemonContext, processUser } from "./daemon.ts";
 import { LocalBlocks } from "./local_blocks.ts";
+import { endHard } from "./process_end.ts";
 import { masterInquiry } from "./zookeeper_masters.ts";
 
 /** At a stop, programs that use the mount have this long to close their files. */
 const CLOSE_WITHIN_MS = 1000;
+/** At a handover, requests have this long to finish. The next process gets the rest. */
+const DRAIN_MS = 1000;
+const DRAIN_POLL_MS = 5;
 
 /**
  * How the mount logs in for a user. With a token, all connections are of its holder, who acts for
@@ -78,6 +86,24 @@ function userClients(configuration: Configuration, login: NeededLogin | null): U
   });
 }
 
+function deviceFor(
+  files: MountedFiles,
+  descriptor: number,
+  recorder: MountParts["recorder"],
+): FuseDevice {
+  const handler: RequestHandler = {
+    take(request) {
+      void files.answer(request).then((answer) => {
+        if (answer !== null && !device.send(request.unique, answer.header, answer.pieces))
+          answer.undo?.();
+      });
+    },
+    interrupt: (unique) => files.interrupt(unique),
+  };
+  const device = new FuseDevice(descriptor, handler, recorder);
+  return device;
+}
+
 class MountDaemon implements Daemon {
   /** What programs have written may wait for a new leader. */
   readonly stopTimeoutMs = 120_000;
@@ -89,9 +115,12 @@ class MountDaemon implements Daemon {
   #mounted: {
     readonly files: MountedFiles;
     readonly device: FuseDevice;
-    /** Another mount may have the folder later. */
-    readonly entry: MountEntry | null;
+    /** Of its device. Another mount may have the folder later. */
+    readonly number: string | null;
   } | null = null;
+  readonly #recovery: Recovery | null;
+  #started = Promise.resolve();
+  #isHandingOver = false;
   #isStopping = false;
   /** The kernel sends no more requests. */
   #hasEnded = false;
@@ -103,39 +132,80 @@ class MountDaemon implements Daemon {
     this.#path = parsePath(configuration.get(MountKeys.mountedPath));
     this.#login = neededLogin(configuration);
     this.#clients = userClients(configuration, this.#login);
+    const state = process.env[STATE_VARIABLE];
+    const onFailure = (error: unknown) => this.#log("error", "recoveryUnavailable", { error });
+    this.#recovery = state === undefined ? null : new Recovery(state, onFailure);
   }
 
   async start() {
+    const recovery = this.#recovery;
+    if (recovery !== null) process.on(HANDOVER_SIGNAL, () => void this.#handOver(recovery));
+    try {
+      const mainScript = fileURLToPath(new URL("main.js", this.#context.scriptFolder));
+      this.#started = this.#serve(recovery?.begin(mainScript) ?? null);
+      await this.#started;
+      return { path: this.#path, folder: this.#folder };
+    } catch (error) {
+      recovery?.disable();
+      recovery?.folder.remove();
+      throw error;
+    }
+  }
+
+  /** @param saved the state of the previous process */
+  async #serve(saved: SavedState | null): Promise<void> {
+    const parts = this.#parts();
+    const files = await (saved === null
+      ? MountedFiles.open({ ...parts, root: await this.#root(parts.ownUser) })
+      : MountedFiles.restore(parts, saved));
+    const descriptor = await this.#mount();
+    const device = deviceFor(files, descriptor, parts.recorder);
+    const number = this.#recovery?.folder.device ?? mountAt(this.#folder)?.device ?? null;
+    this.#mounted = { files, device, number };
+    const requests = saved?.requests.rows.get(ONLY);
+    if (requests !== undefined)
+      this.#log("info", "resumed", { requests: device.takeOver(requests) });
+    if (number !== null) this.#recovery?.protect(descriptor, number);
+    device.start();
+    if (saved === null) await readFurtherAhead(this.#folder);
+    else files.resume();
+    void this.#endWith(device);
+  }
+
+  async #root(user: string) {
+    const status = await this.#clients.use(user, (files) => files.getStatus(this.#path));
+    if (status.isDirectory) return status;
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      `Cannot mount ${this.#path}: it is a file`,
+      "Name a directory",
+    );
+  }
+
+  #parts(): Omit<MountParts, "root"> {
     const { configuration, telemetry } = this.#context;
     const user = this.#login?.user ?? processUser(configuration);
-    const status = await this.#clients.use(user, (files) => files.getStatus(this.#path));
-    if (!status.isDirectory)
-      throw new RockpoolError(
-        "FAILED_PRECONDITION",
-        `Cannot mount ${this.#path}: it is a file`,
-        "Name a directory",
-      );
-    const folder = this.#folder;
-    const files = await MountedFiles.open({
-      root: status,
+    return {
+      recorder: this.#recovery?.log,
       clients: this.#clients,
       ownUser: user,
       accounts: new Accounts(
         this.#login === null ? null : { name: user, id: process.getuid?.() ?? 0 },
       ),
       spool: new Spool(
-        configuration.get(MountKeys.spoolPath),
+        this.#recovery?.folder.spool ?? configuration.get(MountKeys.spoolPath),
         configuration.get(MountKeys.spoolSize),
+        { keepsNames: this.#recovery !== null },
       ),
       kernel: {
-        dropAttributes: (node) => device.dropAttributes(node),
-        dropPages: (node) => device.dropPages(node),
+        dropAttributes: (node) => this.#mounted?.device.dropAttributes(node),
+        dropPages: async (node) => this.#mounted?.device.dropPages(node),
       },
       commitIntervalMs: Math.min(configuration.get(MountKeys.commitInterval), TIMER_MS_MAX),
       followsRewrites: configuration.get(MountKeys.followsRewrites),
       validMs: configuration.get(MountKeys.metadataTime),
       session: {
-        label: `${hostname()}:${folder}`,
+        label: `${hostname()}:${this.#folder}`,
         timeoutMs: configuration.get(MountKeys.sessionTimeout),
       },
       onEvent: telemetry.listen<MountEvent>("mount", {
@@ -143,20 +213,37 @@ class MountDaemon implements Daemon {
         sessionExpired: "warn",
         requestFailed: "warn",
       }),
-    });
-    const device: FuseDevice = new FuseDevice(await this.#mount(), {
-      take(request) {
-        void files.answer(request).then((answer) => {
-          if (answer !== null) device.send(request.unique, answer.header, answer.pieces);
-        });
-      },
-      interrupt: (unique) => files.interrupt(unique),
-    });
-    device.start();
-    this.#mounted = { files, device, entry: mountAt(folder) };
-    await readFurtherAhead(folder);
-    void this.#endWith(device);
-    return { path: this.#path, folder };
+    };
+  }
+
+  #log(
+    level: "info" | "error",
+    event: string,
+    detail: Readonly<Record<string, unknown>> = {},
+  ): void {
+    this.#context.telemetry.logger.log(level, "mount", event, detail);
+  }
+
+  /** Ends this process at a moment at which the log holds all drafts. The mount stays. */
+  async #handOver(recovery: Recovery): Promise<void> {
+    await this.#started.catch(() => undefined); // `start` reports that
+    if (this.#mounted === null || this.#isHandingOver) return;
+    const { files, device } = this.#mounted;
+    this.#isHandingOver = true;
+    device.pause();
+    provokeRequests(this.#folder, READERS);
+    const deadlineMs = performance.now() + DRAIN_MS;
+    while (!device.isDrained && performance.now() < deadlineMs) await sleep(DRAIN_POLL_MS);
+    const suspended = await files.suspend();
+    if (recovery.prepareHandover()) {
+      this.#log("info", "handedOver");
+      this.#context.telemetry.logger.flush();
+      endHard();
+    }
+    this.#log("error", "handoverCancelled");
+    for (const resume of suspended) resume();
+    device.unpause();
+    this.#isHandingOver = false;
   }
 
   /** @returns the descriptor of /dev/fuse */
@@ -182,17 +269,25 @@ class MountDaemon implements Daemon {
 
   async stop(): Promise<void> {
     this.#isStopping = true;
+    // A process that resumes has a mount to end, and does not wait for the cluster.
+    if (this.#recovery?.folder.device) await this.#started;
+    this.#recovery?.disable();
+    await this.#unmount();
+    this.#recovery?.folder.remove();
+  }
+
+  async #unmount(): Promise<void> {
     const mounted = this.#mounted;
     if (mounted === null) return;
-    const { entry } = mounted;
-    const hasFolder = entry !== null && mountAt(this.#folder)?.device === entry.device;
+    const { number } = mounted;
+    const hasFolder = mountAt(this.#folder)?.device === number;
     if (hasFolder && !(await unmount(this.#folder))) await detach(this.#folder);
     // Programs may also use it after a lazy unmount, or in another mount namespace.
     await Promise.race([mounted.device.ended, sleep(CLOSE_WITHIN_MS)]);
     await mounted.files.close();
     await this.#clients.close();
     // The number of a mount that has ended may be another one's.
-    if (entry !== null && !this.#hasEnded) await abort(entry);
+    if (number !== null && !this.#hasEnded) await abort({ device: number });
     await mounted.device.ended;
   }
 }

@@ -5,12 +5,14 @@
  * the mount opens another one, but this user's changes fail until the lost locks are released.
  * @module
  */
+
 import type { FileSystem } from "../client/file_system.ts";
 import type { Guard } from "../client/session/guard.ts";
 import type { Session, SessionOptions } from "../client/session/session.ts";
 import type { HeldClient, UserClients } from "../client/user_clients.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import type { Identity } from "./host/identities.ts";
+import { ONLY, type Recorder, singleRow } from "./recovery/rows.ts";
 
 export type LockHolder = { readonly identity: Identity; readonly session: Session };
 
@@ -21,13 +23,19 @@ export class Cluster {
   readonly lockHolders = new Set<LockHolder>();
   readonly #clients: UserClients;
   readonly #options: SessionOptions;
+  readonly #recorder: Recorder;
   #session: Session | null = null;
   #opening: Promise<Session> | null = null;
 
-  constructor(clients: UserClients, ownUser: string, options: SessionOptions) {
+  constructor(clients: UserClients, ownUser: string, options: SessionOptions, recorder: Recorder) {
     this.own = { uid: -1, user: ownUser, groups: [], key: ownUser };
     this.#clients = clients;
     this.#options = options;
+    this.#recorder = recorder;
+    recorder.register(
+      "session",
+      singleRow(() => this.#session?.id),
+    );
   }
 
   session(): Session | Promise<Session> {
@@ -41,7 +49,16 @@ export class Cluster {
   async #openSession(): Promise<Session> {
     const { files } = await this.hold(this.own); // for as long as the mount runs
     this.#session = await files.sessions.open(this.#options);
+    this.#recorder.touch("session", ONLY);
     return this.#session;
+  }
+
+  /** Continues the session of the previous process. @returns a way to find that, or an older one */
+  async resume(sessionId: bigint): Promise<(id: bigint) => Session> {
+    const { sessions } = (await this.hold(this.own)).files;
+    const current = sessions.resume(sessionId, this.#options);
+    this.#session = current;
+    return (id) => (id === sessionId ? current : sessions.resume(id));
   }
 
   /** The session that must live for a change by this user; undefined without locks. */
@@ -60,9 +77,9 @@ export class Cluster {
     call: (files: FileSystem) => Promise<T>,
     given: Guard = {},
   ): Promise<T> {
-    const { sessionId = this.fenceOf(identity), nodes = [] } = given;
-    const isPlain = sessionId === undefined && nodes.length === 0;
-    const guarded = (files: FileSystem) => call(files.guarded({ sessionId, nodes }));
+    const { sessionId = this.fenceOf(identity), nodes = [], operationId } = given;
+    const isPlain = sessionId === undefined && nodes.length === 0 && operationId === undefined;
+    const guarded = (files: FileSystem) => call(files.guarded({ sessionId, nodes, operationId }));
     return this.#clients.use(identity.user, isPlain ? call : guarded, identity.groups);
   }
 

@@ -2,8 +2,11 @@
  * Answers the kernel's requests from the cluster.
  * @module
  */
+
+import { randomBytes } from "node:crypto";
 import type { FileStatus } from "../client/file_status.ts";
 import type { UserClients } from "../client/user_clients.ts";
+import { invariant } from "../common/invariant.ts";
 import { Cluster } from "./cluster.ts";
 import { OpenFiles } from "./files/open_files.ts";
 import type { Spool } from "./files/scratch.ts";
@@ -13,6 +16,7 @@ import {
   attributesAnswer,
   countAnswer,
   createdAnswer,
+  type Entry,
   entryAnswer,
   headerOf,
   initAnswer,
@@ -24,7 +28,7 @@ import {
 import type { KernelCache } from "./kernel/device.ts";
 import { answering, FuseError, fuseErrorOf } from "./kernel/errno.ts";
 import { TRANSFER_BYTES_MAX } from "./kernel/protocol.ts";
-import type { FuseRequest, OperationOf } from "./kernel/request.ts";
+import type { FuseRequest, Operation, OperationOf } from "./kernel/request.ts";
 import type { Actor } from "./names/addressing.ts";
 import { Directories } from "./names/directories.ts";
 import { ExternalWrites } from "./names/external_writes.ts";
@@ -32,13 +36,19 @@ import { type Node, Nodes } from "./names/nodes.ts";
 import { Retries } from "./names/retries.ts";
 import { type Known, View } from "./names/view.ts";
 import { Xattrs } from "./names/xattrs.ts";
+import { NO_RECORDER, ONLY, type Recorder, type SavedState, singleRow } from "./recovery/rows.ts";
 import { Space } from "./space.ts";
 import { Tree } from "./tree.ts";
 
 /** The header of an answer, and pieces of its body that are sent from where they are. */
-export type Answer = { readonly header: Uint8Array; readonly pieces?: readonly Uint8Array[] };
+export type Answer = {
+  readonly header: Uint8Array;
+  readonly pieces?: readonly Uint8Array[];
+  /** Releases the node or handle that it gives out, if the kernel no longer waits for it. */
+  readonly undo?: () => void;
+};
 /** A whole message, the pieces of a body, or plain success. */
-type Result = Uint8Array | readonly Uint8Array[] | undefined;
+type Result = Answer | Uint8Array | readonly Uint8Array[] | undefined;
 
 export type MountEvent =
   /** Changes of a file have not reached the cluster. */
@@ -63,6 +73,8 @@ export type MountParts = {
   readonly followsRewrites?: boolean;
   readonly session: { readonly label: string; readonly timeoutMs: number };
   readonly onEvent: (event: MountEvent) => void;
+  /** For a mount that outlives its process. */
+  readonly recorder?: Recorder | undefined;
 };
 
 /** Failures that programs cause all the time. Others are worth a line in the log. */
@@ -70,6 +82,19 @@ const EXPECTED = new Set([
   ...["ENOENT", "EEXIST", "EACCES", "EPERM", "ENODATA", "ENOTEMPTY", "EXDEV", "ENOSYS"],
   ...["EOPNOTSUPP", "EINTR", "ENAMETOOLONG", "ESTALE", "EBADF", "EBUSY", "ERANGE", "EINVAL"],
   ...["ENOTCONN", "EAGAIN", "ENOTDIR"],
+]);
+
+/** Requests whose change the masters must recognize when the kernel resends them. */
+const CHANGES: ReadonlySet<Operation["kind"]> = new Set([
+  "create",
+  "makeDirectory",
+  "makeFile",
+  "makeSymbolicLink",
+  "link",
+  "unlink",
+  "removeDirectory",
+  "rename",
+  "setAttributes",
 ]);
 
 /** How far the kernel may read ahead; it takes the least of this and its own limit. */
@@ -88,23 +113,45 @@ export class MountedFiles {
   /** Requests that wait for a lock. */
   readonly #waits = new Map<number, AbortController>();
   #isClosed = false;
+  /** Null for a mount that ends with its process. */
+  readonly #id: bigint | null;
 
-  private constructor(parts: MountParts) {
+  private constructor(parts: MountParts, id: bigint | null) {
+    const { root, recorder = NO_RECORDER } = parts;
+    this.#id = id;
+    if (id !== null)
+      recorder.register(
+        "mount",
+        singleRow(() => ({ id, root })),
+      );
     const { accounts, spool, kernel, onEvent, commitIntervalMs = 5000 } = parts;
-    const cluster: Cluster = new Cluster(parts.clients, parts.ownUser, {
-      openFiles: () => this.#files.statuses(),
-      onExpired: () => onEvent({ kind: "sessionExpired", lostLockCount: cluster.lockHolders.size }),
-      ...parts.session,
-    });
-    const view = new View(cluster, new Nodes(parts.root), accounts, kernel, parts.validMs);
+    const cluster: Cluster = new Cluster(
+      parts.clients,
+      parts.ownUser,
+      {
+        openFiles: () => this.#files.statuses(),
+        onExpired: () =>
+          onEvent({ kind: "sessionExpired", lostLockCount: cluster.lockHolders.size }),
+        ...parts.session,
+      },
+      recorder,
+    );
+    const view = new View(cluster, new Nodes(root, recorder), accounts, kernel, parts.validMs);
     const external = new ExternalWrites(view);
     this.#view = view;
     this.#files = new OpenFiles(
-      { view, spool, kernel, commitIntervalMs, followsRewrites: parts.followsRewrites === true },
+      {
+        view,
+        spool,
+        kernel,
+        recorder,
+        commitIntervalMs,
+        followsRewrites: parts.followsRewrites === true,
+      },
       external,
       (path, error) => onEvent({ kind: "writeLost", path, error }),
     );
-    this.#directories = new Directories(view);
+    this.#directories = new Directories(view, recorder);
     this.#tree = new Tree(view, this.#files, this.#directories, external);
     this.#xattrs = new Xattrs(view);
     this.#space = new Space(cluster, parts.root.path);
@@ -114,9 +161,34 @@ export class MountedFiles {
 
   /** @throws RockpoolError FAILED_PRECONDITION while a master runs an older version */
   static async open(parts: MountParts): Promise<MountedFiles> {
-    const files = new MountedFiles(parts);
+    const files = new MountedFiles(parts, parts.recorder ? randomBytes(8).readBigInt64LE() : null);
     await files.#view.cluster.session();
     return files;
+  }
+
+  /** Rebuilds the state of the previous process, also while no master answers. */
+  static async restore(parts: Omit<MountParts, "root">, saved: SavedState): Promise<MountedFiles> {
+    const [mount, sessionId] = [saved.mount.rows.get(ONLY), saved.session.rows.get(ONLY)];
+    invariant(mount !== undefined && sessionId !== undefined, "a log begins with a snapshot");
+    const files = new MountedFiles({ ...parts, root: mount.root }, mount.id);
+    files.#view.nodes.restore(saved.nodes, performance.now() + parts.validMs);
+    files.#directories.restore(saved);
+    await files.#files.restore(saved, () => files.#view.cluster.resume(sessionId));
+    return files;
+  }
+
+  /** Follows `restore`, once the kernel takes notifications, and before the first request. */
+  resume(): void {
+    this.#inBackground("resume", this.#files.resume());
+  }
+
+  /** Prepares the open files for a handover. @returns functions that undo it */
+  suspend(): Promise<(() => void)[]> {
+    return this.#files.suspend();
+  }
+
+  #inBackground(operation: string, work: Promise<void>): void {
+    work.catch((error: unknown) => this.#onEvent({ kind: "requestFailed", operation, error }));
   }
 
   /**
@@ -134,6 +206,7 @@ export class MountedFiles {
       if (this.#isClosed) throw new FuseError("ENOTCONN");
       const result = (await this.#answer(request)) ?? [];
       if (result instanceof Uint8Array) return { header: result };
+      if ("header" in result) return result;
       const bodyBytes = result.reduce((sum, piece) => sum + piece.length, 0);
       return { header: headerOf(unique, bodyBytes), pieces: result };
     } catch (error) {
@@ -160,7 +233,7 @@ export class MountedFiles {
         return handle.file.read(handle, operation.offsetBytes, operation.lengthBytes);
       }
       case "write":
-        await files.write(operation);
+        await files.write(operation, unique);
         return countAnswer(unique, operation.data.length);
       case "allocate":
         return void (await files.allocate(operation));
@@ -201,11 +274,14 @@ export class MountedFiles {
   async #answerAsCaller(request: FuseRequest): Promise<Result> {
     const node = this.#view.nodes.get(request.node);
     const identity = await this.#identities.of(request);
+    // A resent change may have moved its own nodes.
+    const isResent = request.unique < 0;
     const actor = {
       identity,
       pid: request.pid,
-      isRetry: this.#retries.isRetry(request),
-      mayBeRetry: this.#retries.mayBeRetry(request),
+      isRetry: isResent || this.#retries.isRetry(request),
+      mayBeRetry: isResent || this.#retries.mayBeRetry(request),
+      operationId: this.#operationIdOf(request),
     };
     try {
       const result = await this.#answerAbout(actor, node, request);
@@ -218,6 +294,18 @@ export class MountedFiles {
     }
   }
 
+  #operationIdOf({ unique, operation }: FuseRequest): Actor["operationId"] {
+    if (this.#id === null || !CHANGES.has(operation.kind)) return undefined;
+    return { mostSignificantBits: this.#id, leastSignificantBits: BigInt(Math.abs(unique)) };
+  }
+
+  #entry(unique: number, entry: Entry): Answer {
+    return {
+      header: entryAnswer(unique, entry),
+      undo: () => this.#view.nodes.forget(entry.node, 1),
+    };
+  }
+
   async #answerAbout(
     actor: Actor,
     node: Node,
@@ -226,19 +314,19 @@ export class MountedFiles {
     const tree = this.#tree;
     switch (operation.kind) {
       case "lookup":
-        return entryAnswer(unique, await tree.lookup(actor, node, operation.name));
+        return this.#entry(unique, await tree.lookup(actor, node, operation.name));
       case "getAttributes":
         return this.#attributes(unique, node, await this.#view.recent(actor, node));
       case "setAttributes":
         return this.#attributes(unique, node, await tree.setAttributes(actor, node, operation));
       case "makeDirectory":
-        return entryAnswer(unique, await tree.makeDirectory(actor, node, operation));
+        return this.#entry(unique, await tree.makeDirectory(actor, node, operation));
       case "makeFile":
-        return entryAnswer(unique, await tree.makeFile(actor, node, operation));
+        return this.#entry(unique, await tree.makeFile(actor, node, operation));
       case "makeSymbolicLink":
-        return entryAnswer(unique, await tree.makeSymbolicLink(actor, node, operation));
+        return this.#entry(unique, await tree.makeSymbolicLink(actor, node, operation));
       case "link":
-        return entryAnswer(unique, await tree.link(actor, node, operation));
+        return this.#entry(unique, await tree.link(actor, node, operation));
       case "readSymbolicLink":
         return [await tree.readSymbolicLink(actor, node)];
       case "unlink":
@@ -250,14 +338,24 @@ export class MountedFiles {
         return void (await tree.access(actor, node, operation.bits));
       case "open": {
         const { handle, flags } = await this.#files.open(actor, node, operation.flags);
-        return openedAnswer(unique, handle, flags);
+        const undo = () => this.#inBackground("open", this.#files.cancelOpen(handle));
+        return { header: openedAnswer(unique, handle, flags), undo };
       }
       case "create": {
         const { entry, handle, flags } = await this.#files.create(actor, node, operation);
-        return createdAnswer(unique, entry, handle, flags);
+        const undo = () => {
+          this.#view.nodes.forget(entry.node, 1);
+          this.#inBackground("create", this.#files.cancelOpen(handle));
+        };
+        return { header: createdAnswer(unique, entry, handle, flags), undo };
       }
-      case "openDirectory":
-        return openedAnswer(unique, await this.#directories.open(actor, node), 0);
+      case "openDirectory": {
+        const handle = await this.#directories.open(actor, node);
+        return {
+          header: openedAnswer(unique, handle, 0),
+          undo: () => this.#directories.release(handle),
+        };
+      }
       case "readDirectory":
         return this.#directories.read(actor, unique, operation);
       case "statistics":

@@ -4,11 +4,18 @@
  */
 import type { MasterPort } from "../ports.ts";
 
+export type OperationId = {
+  readonly mostSignificantBits: bigint;
+  readonly leastSignificantBits: bigint;
+};
+
 export type Guard = {
   /** Changes fail with the reason SESSION_ENDED once this session has ended. */
   readonly sessionId?: bigint | undefined;
   /** Calls fail with the reason NODE_MOVED unless each path leads to that `FileStatus.nodeId`. */
   readonly nodes?: readonly { readonly path: string; readonly nodeId: bigint }[];
+  /** In place of a random id: of the changes of one kind that carry it, only the first is made. */
+  readonly operationId?: OperationId | undefined;
 };
 
 type Options = { readonly options?: Options; readonly commonOptions?: object };
@@ -17,8 +24,14 @@ type Options = { readonly options?: Options; readonly commonOptions?: object };
 function withGuard<T>(request: T, guard: Guard | null): T {
   if (guard === null) return request;
   const { options, commonOptions } = request as Options;
-  if (commonOptions !== undefined)
-    return { ...request, commonOptions: { guard, ...commonOptions } };
+  if (commonOptions !== undefined) {
+    if ("guard" in commonOptions) return request;
+    const { operationId } = guard;
+    return {
+      ...request,
+      commonOptions: { guard, ...commonOptions, ...(operationId && { operationId }) },
+    };
+  }
   return options === undefined ? request : { ...request, options: withGuard(options, guard) };
 }
 

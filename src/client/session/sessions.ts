@@ -64,6 +64,11 @@ export class Sessions {
         { cause },
       );
     }
+    return this.resume(sessionId, options);
+  }
+
+  /** Takes over the session of a process that has ended. It may turn out to have expired. */
+  resume(sessionId: bigint, options: SessionOptions = {}): Session {
     const session = new Session(this.#port, sessionId, options);
     this.#opened = [...this.#opened.filter(({ hasEnded }) => !hasEnded), session];
     return session;

@@ -11,6 +11,7 @@
  * become a patch after it.
  * @module
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { FileStatus } from "../../client/file_status.ts";
 import type { EditOptions, FileSystem } from "../../client/file_system.ts";
@@ -24,6 +25,7 @@ import { isSameContent } from "../names/addressing.ts";
 import { SYNCED } from "../names/external_writes.ts";
 import { type Node, versionOf } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
+import type { SavedDraft } from "../recovery/rows.ts";
 import type { Spool } from "./scratch.ts";
 import { Upload } from "./upload.ts";
 import { VersionReader } from "./version_reader.ts";
@@ -63,6 +65,8 @@ export class Draft {
   #upload: Upload | null;
   /** The session of the locks under which it was written. */
   #fence: bigint | undefined;
+  /** During a handover, a temporary file stands for the stream. */
+  #prefix: FileStatus | null = null;
 
   /** @param created the upload of a new file */
   constructor(
@@ -85,7 +89,7 @@ export class Draft {
   }
 
   get isWhole(): boolean {
-    return this.#upload !== null || this.buffer.replacesAll;
+    return this.#upload !== null || this.#prefix !== null || this.buffer.replacesAll;
   }
 
   /** The upload, once it has bytes. The buffer then lies over those. */
@@ -94,7 +98,7 @@ export class Draft {
   }
 
   lengthOver(base: FileStatus): number {
-    return this.buffer.lengthOver((this.stream ?? base).lengthBytes);
+    return this.buffer.lengthOver((this.#prefix ?? this.stream ?? base).lengthBytes);
   }
 
   touch(writer: Identity): void {
@@ -233,6 +237,57 @@ export class Draft {
     this.#upload = await Upload.begin(files, path, { mode });
     await this.#upload.fill(this.buffer, base);
     await this.#upload.publish({});
+  }
+
+  /** It holds no bytes: the file was only created or truncated. */
+  get isBlank(): boolean {
+    return this.stream === null && this.#prefix === null && this.buffer.usedBytes === 0;
+  }
+
+  save(): SavedDraft {
+    invariant(this.stream === null, "a stream ends with its process");
+    const { author, modified, isSequential, isAppendOnly } = this;
+    return {
+      author,
+      modified,
+      isSequential,
+      isAppendOnly,
+      fence: this.#fence,
+      buffer: this.buffer.save(),
+      prefix: this.#prefix,
+    };
+  }
+
+  async restore(saved: SavedDraft): Promise<void> {
+    await this.buffer.restore(saved.buffer);
+    this.modified = saved.modified;
+    this.isSequential = saved.isSequential;
+    this.isAppendOnly = saved.isAppendOnly;
+    this.#fence = saved.fence;
+    this.#prefix = saved.prefix;
+  }
+
+  /** Ends the stream of a rewrite in a temporary file, which leaves the old version in place. */
+  async suspendStream(path: string): Promise<void> {
+    invariant(this.stream !== null, "the draft is being streamed");
+    const publication = { path, isOverwrite: false, mode: 0o600, persistWaitMs: -1 };
+    this.#prefix = await this.stream.publish({}, publication);
+    this.#upload = null;
+  }
+
+  async resumeStream({ files }: HeldClient): Promise<void> {
+    const prefix = this.#prefix;
+    if (prefix === null) return;
+    this.#upload = await this.#stage();
+    const reader = new VersionReader(files.openKnown(prefix));
+    await this.#upload.fill(new WriteBuffer(this.#spool), reader).finally(() => reader.close());
+    this.#prefix = null;
+    await files.delete(prefix.path).catch(() => undefined); // a leftover must not cost the draft
+  }
+
+  /** Replaces an incomplete version, whose upload has ended with its process. */
+  async replace(incomplete: FileStatus): Promise<FileStatus> {
+    return (await this.#commitWhole(NO_BASE, incomplete).finally(() => this.close())).status;
   }
 
   async #dropUpload(): Promise<void> {

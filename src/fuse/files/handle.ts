@@ -2,16 +2,21 @@
  * One open(2) of a file, which all copies of its descriptor share.
  * @module
  */
-import type { FuseError } from "../kernel/errno.ts";
+
+import { FuseError } from "../kernel/errno.ts";
+import type { HandleRow } from "../recovery/rows.ts";
 import type { Opener, OpenFile } from "./open_file.ts";
 
 export type Handle = Opener & {
+  readonly number: number;
   readonly file: OpenFile;
   /** The thread that has opened it. */
   readonly pid: number;
   readonly writes: boolean;
   /** It appends past the page cache, which would split a write(2) between two commits. */
   readonly isDirect: boolean;
+  /** The kernel has released it, and its commit or unlock is under way. */
+  isReleased: boolean;
   /** Since its last close or sync. "opened": the open itself has created or emptied the file. */
   change: "none" | "opened" | "mapped" | "written";
   /**
@@ -20,6 +25,47 @@ export type Handle = Opener & {
    */
   failure: { readonly error: FuseError; readonly isFinal: boolean } | null;
 };
+
+export function rowOfHandle(handle: Handle): HandleRow {
+  const { file, identity, pid, reads, writes, isDirect, isReleased, change } = handle;
+  const failure = handle.failure && {
+    code: handle.failure.error.code,
+    isFinal: handle.failure.isFinal,
+  };
+  return {
+    node: file.node.id,
+    identity,
+    pid,
+    reads,
+    writes,
+    isDirect,
+    isReleased,
+    change,
+    failure,
+  };
+}
+
+export async function handleOfRow(number: number, file: OpenFile, row: HandleRow): Promise<Handle> {
+  const { identity, pid, reads, writes, isDirect, isReleased, change } = row;
+  const failure = row.failure && {
+    error: new FuseError(row.failure.code),
+    isFinal: row.failure.isFinal,
+  };
+  const client = await file.clientOf(identity);
+  return {
+    number,
+    file,
+    identity,
+    client,
+    pid,
+    reads,
+    writes,
+    change,
+    failure,
+    isDirect,
+    isReleased,
+  };
+}
 
 export function reportFailure(handle: Handle): void {
   const { failure } = handle;

@@ -4,12 +4,15 @@
  * A file is committed before a lock is released, and read anew after one is taken.
  * @module
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Session } from "../../client/session/session.ts";
 import { hasReason, isRockpoolError } from "../../common/errors.ts";
 import { type FileLock, type LockRange, TO_END, withLock } from "../../common/file_lock.ts";
 import { Semaphore } from "../../common/semaphore.ts";
 import type { Cluster, LockHolder } from "../cluster.ts";
 import { FuseError } from "../kernel/errno.ts";
+import { type LockRow, type Recorder, type SavedTable, sourceOf } from "../recovery/rows.ts";
 import type { Handle } from "./handle.ts";
 import type { OpenFile } from "./open_file.ts";
 
@@ -18,6 +21,7 @@ const RETRY_MS = 200;
 /** An owner of locks on one file. */
 type Holder = LockHolder &
   Pick<LockRange, "owner" | "family"> & {
+    readonly key: number;
     readonly nodeId: bigint;
     /** The open by which it has last locked. */
     handle: Handle;
@@ -31,12 +35,37 @@ function unlockAll({ owner, family }: Pick<LockRange, "owner" | "family">): Lock
   return { owner, family, type: "unlock", startBytes: 0, endBytes: TO_END, pid: 0 };
 }
 
+function rowOf({ handle, identity, session, owner, family, nodeId, locks }: Holder): LockRow {
+  return { handle: handle.number, identity, sessionId: session.id, owner, family, nodeId, locks };
+}
+
 export class Locks {
   readonly #cluster: Cluster;
   readonly #byFile = new WeakMap<OpenFile, FileLocks>();
+  readonly #recorder: Recorder;
+  readonly #byKey = new Map<number, Holder>();
+  #lastKey = 0;
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, recorder: Recorder) {
     this.#cluster = cluster;
+    this.#recorder = recorder;
+    recorder.register("locks", sourceOf(this.#byKey, rowOf));
+  }
+
+  restore(
+    { rows, lastKey }: SavedTable<LockRow>,
+    handles: ReadonlyMap<number, Handle>,
+    sessionOf: (id: bigint) => Session,
+  ): void {
+    this.#lastKey = lastKey;
+    for (const [key, row] of rows) {
+      const handle = handles.get(row.handle);
+      if (handle === undefined) continue; // the masters have refused its release
+      const holder = { ...row, key, handle, session: sessionOf(row.sessionId) };
+      this.#locksOf(handle.file).holders.add(holder);
+      this.#cluster.lockHolders.add(holder);
+      this.#byKey.set(key, holder);
+    }
   }
 
   async test({ file, client }: Handle, lock: LockRange): Promise<LockRange | null> {
@@ -85,9 +114,14 @@ export class Locks {
     });
   }
 
-  #inTurn<T>(file: OpenFile, work: (holders: Set<Holder>) => Promise<T>): Promise<T> {
+  #locksOf(file: OpenFile): FileLocks {
     const locks = this.#byFile.get(file) ?? { turns: new Semaphore(1), holders: new Set() };
     this.#byFile.set(file, locks);
+    return locks;
+  }
+
+  #inTurn<T>(file: OpenFile, work: (holders: Set<Holder>) => Promise<T>): Promise<T> {
+    const locks = this.#locksOf(file);
     return locks.turns.run(() => work(locks.holders));
   }
 
@@ -97,9 +131,12 @@ export class Locks {
     const { owner, family } = lock;
     const known = [...holders].find((one) => one.owner === owner && one.family === family);
     if (known === undefined && lock.type === "unlock") return true;
+    // A killed program leaves its request behind, and nobody would release that lock.
+    if (handle.isReleased && lock.type !== "unlock") throw new FuseError("EBADF");
     await file.commit().catch(() => undefined); // its writers report that
     const session = known?.session ?? (await this.#cluster.session());
     const holder = known ?? {
+      key: ++this.#lastKey,
       identity,
       session,
       owner,
@@ -111,6 +148,10 @@ export class Locks {
     const before = holder.locks;
     holder.locks = withLock(before, { sessionId: session.id, ...lock });
     holder.handle = handle;
+    // The next process must know of every lock that the masters may have granted.
+    this.#byKey.set(holder.key, holder);
+    this.#recorder.touch("locks", holder.key);
+    this.#recorder.flush();
     try {
       if (await this.#send(holder, lock)) return true;
       holder.locks = before;
@@ -123,6 +164,8 @@ export class Locks {
       for (const set of [holders, this.#cluster.lockHolders])
         if (holder.locks.length > 0) set.add(holder);
         else set.delete(holder);
+      if (holder.locks.length === 0) this.#byKey.delete(holder.key);
+      this.#recorder.touch("locks", holder.key);
     }
   }
 

@@ -5,6 +5,7 @@
  * version, until a program takes a lock or commits. Changes take turns.
  * @module
  */
+
 import { type FileStatus, storesInUfs } from "../../client/file_status.ts";
 import type { HeldClient } from "../../client/user_clients.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
@@ -19,6 +20,7 @@ import { FuseError, fuseErrorOf } from "../kernel/errno.ts";
 import { isSameContent } from "../names/addressing.ts";
 import { type Node, type OpenVersion, versionOf } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
+import type { FileRow, Recorder } from "../recovery/rows.ts";
 import { Draft } from "./draft.ts";
 import { MEMORY_BYTES_MAX, type Spool } from "./scratch.ts";
 import type { Upload } from "./upload.ts";
@@ -33,6 +35,7 @@ export type OpenFileParts = {
   readonly view: View;
   readonly spool: Spool;
   readonly kernel: KernelCache;
+  readonly recorder: Recorder;
   /** Other hosts see a slowly growing file after this time. */
   readonly commitIntervalMs: number;
   /** The interval also applies to rewrites, which then replace the old bytes before their close. */
@@ -77,12 +80,20 @@ export class OpenFile implements OpenVersion {
   /** A program here has created or emptied it. */
   #wasEmptied = false;
   #timer: NodeJS.Timeout | undefined;
+  /** See `FileRow`. */
+  #creator: Identity | null = null;
+  #lastWrite = 0;
+  #isWriting = false;
+  #isSuspended = false;
+  /** The log says that changes would end with this process. */
+  #isRecordedVolatile = false;
 
   constructor(parts: OpenFileParts, node: Node, status: FileStatus) {
     this.#parts = parts;
     this.node = node;
     this.status = status;
     this.#statusAt = parts.view.nodes.tick();
+    this.#touch();
   }
 
   get lengthBytes(): number {
@@ -115,7 +126,119 @@ export class OpenFile implements OpenVersion {
       return await this.#turns.run(work);
     } finally {
       this.#turnCount -= 1;
+      this.#record();
     }
+  }
+
+  /** Also while the outcome of a write or commit is open, so that neither is ever repeated. */
+  get #isVolatile(): boolean {
+    if (this.#isSuspended) return false;
+    return (
+      this.#isWriting ||
+      this.#statusAt === Number.POSITIVE_INFINITY ||
+      this.#draft?.isBlank === false
+    );
+  }
+
+  /** Of a series of writes, only the first changes the row. */
+  #record(): void {
+    if (!(this.#isRecordedVolatile && this.#isVolatile)) this.#touch();
+  }
+
+  #touch(): void {
+    this.#parts.recorder.touch("files", this.node.id);
+  }
+
+  /** The row for the log. */
+  save(): FileRow {
+    const { status, isRemoved, awaitsStore } = this;
+    this.#isRecordedVolatile = this.#isVolatile;
+    return {
+      status,
+      isRemoved,
+      awaitsStore,
+      wasEmptied: this.#wasEmptied,
+      creator: status.isCompleted ? null : this.#creator,
+      draft: this.#isVolatile ? "volatile" : (this.#draft?.save() ?? null),
+      lastWrite: this.#lastWrite,
+      kept: this.#reader?.saveKept() ?? null,
+    };
+  }
+
+  /** Stops all changes, so that the row can hold the draft. @returns a function that undoes it */
+  suspend(): Promise<() => void> {
+    return new Promise((suspended) => {
+      void this.inTurn(async () => {
+        await this.#endStream().catch(() => undefined); // `onLost` has reported it
+        this.#isSuspended = true;
+        await new Promise<void>((resume) => suspended(resume));
+        this.#isSuspended = false;
+        await this.#resumeDraft().catch(() => undefined); // the same
+      });
+    });
+  }
+
+  /** Commits early where no old bytes are at stake, or no temporary file can be made. */
+  async #endStream(): Promise<void> {
+    const draft = this.#draft;
+    if (!draft?.stream) return;
+    const path = unfinishedPath(this.node.foundAt ?? this.node.path, Date.now());
+    if (this.status.lengthBytes > 0) await draft.suspendStream(path).catch(() => undefined);
+    if (draft.stream !== null) await this.#commit({ isEarly: true });
+  }
+
+  /** Takes over from the previous process, without asking the cluster. `resume` must follow. */
+  async restore({ draft, kept, ...row }: FileRow): Promise<void> {
+    const { view, spool, onLost } = this.#parts;
+    this.isRemoved = row.isRemoved;
+    this.awaitsStore = row.awaitsStore;
+    this.#wasEmptied = row.wasEmptied;
+    this.#creator = row.creator;
+    this.#lastWrite = row.lastWrite;
+    // Without its copy, a removed file lasts as long as the cache has it.
+    if (kept !== null)
+      await this.readerOf(await this.clientOf(view.cluster.own))
+        .restoreKept(spool, kept)
+        .catch(() => undefined);
+    if (draft === "volatile") {
+      const cause = new RockpoolError("DATA_LOSS", "The mount's process ended before the commit");
+      onLost(this, new FuseError("EIO", cause), true);
+    } else if (draft !== null) {
+      this.#draft = new Draft(this.#parts, this.node, draft.author);
+      await this.#draft.restore(draft);
+    }
+  }
+
+  /** Replaces the uploads of the previous process. Must precede all requests. */
+  resume(): Promise<void> {
+    this.#dropPages();
+    return this.inTurn(() => this.#completeCreation().finally(() => this.#resumeDraft()));
+  }
+
+  async #completeCreation(): Promise<void> {
+    if (this.#creator === null || this.isRemoved) return;
+    const { view } = this.#parts;
+    const now = (await view.refresh(this.#creator, this.node))?.status;
+    if (now?.id !== this.status.id) return;
+    const status = now.isCompleted
+      ? now
+      : await new Draft(this.#parts, this.node, this.#creator).replace(now);
+    view.changed(this.node);
+    this.adopt(status, view.nodes.tick());
+  }
+
+  async #resumeDraft(): Promise<void> {
+    const draft = this.#draft;
+    if (draft === null) return;
+    await this.#orLose(draft, draft.resumeStream(await this.clientOf(draft.author)));
+    this.#commitLater(draft);
+  }
+
+  /** Undoes an open that has created or emptied the file, unless something is written. */
+  discardBlankDraft(): Promise<void> {
+    return this.inTurn(async () => {
+      if (this.#draft?.isBlank === true) await this.#dropDraft();
+    });
   }
 
   observe(now: FileStatus, askedAt: number): boolean {
@@ -131,7 +254,9 @@ export class OpenFile implements OpenVersion {
   }
 
   adopt(status: FileStatus, askedAt: number): void {
-    if (versionOf(status) !== versionOf(this.status)) this.#dropReader();
+    const isOther = versionOf(status) !== versionOf(this.status);
+    if (isOther) this.#dropReader();
+    if (isOther || status.persistence !== this.status.persistence) this.#touch();
     this.status = status;
     this.#statusAt = askedAt;
   }
@@ -180,6 +305,8 @@ export class OpenFile implements OpenVersion {
     this.#draft = new Draft(this.#parts, this.node, identity, upload);
     this.#draft.isAppendOnly = isAppended;
     this.#wasEmptied = true;
+    this.#creator = identity;
+    this.#touch();
     this.#commitLater(this.#draft);
   }
 
@@ -192,11 +319,27 @@ export class OpenFile implements OpenVersion {
   /**
    * @param offsetBytes with `isAppended`, only what the kernel takes for the end
    * @param data is copied before this returns its promise
+   * @param unique the request. The kernel sends one append at a time, and other writes may repeat
    */
-  write(opener: Opener, offsetBytes: number, data: Uint8Array, isAppended: boolean): Promise<void> {
+  write(
+    opener: Opener,
+    offsetBytes: number,
+    data: Uint8Array,
+    isAppended: boolean,
+    unique: number,
+  ): Promise<void> {
+    if (unique < 0 && -unique === this.#lastWrite) return Promise.resolve();
     const isSentAtOnce = this.#turnCount === 0 && this.#streamAt(offsetBytes) !== null;
     const bytes = isSentAtOnce ? data : Buffer.from(data);
-    return this.inTurn(() => this.#write(opener, offsetBytes, bytes, isAppended));
+    return this.inTurn(async () => {
+      this.#isWriting = true;
+      try {
+        await this.#write(opener, offsetBytes, bytes, isAppended);
+        if (isAppended) this.#lastWrite = Math.abs(unique);
+      } finally {
+        this.#isWriting = false;
+      }
+    });
   }
 
   #streamAt(offsetBytes: number): Upload | null {
@@ -317,6 +460,8 @@ export class OpenFile implements OpenVersion {
     this.awaitsStore ||= defers;
     const hasPages = node.pagesVersion === versionOf(this.status);
     this.#statusAt = Number.POSITIVE_INFINITY;
+    this.#record();
+    this.#parts.recorder.flush();
     const commit = draft.commit(this.status, defers ? { writeType: "ASYNC_THROUGH" } : {});
     const { status, isMerged } = await this.#orLose(draft, commit);
     view.changed(node);
@@ -396,6 +541,7 @@ export class OpenFile implements OpenVersion {
       await removal();
       this.node.isUnlinked = true;
       this.isRemoved = (await view.refresh(identity, this.node)) === null;
+      this.#touch();
     });
   }
 

@@ -2,8 +2,10 @@
  * Opens and closes files, and decides which close commits.
  * @module
  */
+
 import type { FileStatus } from "../../client/file_status.ts";
 import { AS_KNOWN } from "../../client/options.ts";
+import type { Session } from "../../client/session/session.ts";
 import { isRockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { SETGID, SETUID } from "../../common/posix.ts";
@@ -17,7 +19,8 @@ import { type ExternalWrites, SYNCED } from "../names/external_writes.ts";
 import { type Node, versionOf } from "../names/nodes.ts";
 import { checkStorable } from "../names/storable_names.ts";
 import { READ, type View, WRITE } from "../names/view.ts";
-import { type Handle, reportFailure } from "./handle.ts";
+import { type SavedState, sourceOf } from "../recovery/rows.ts";
+import { type Handle, handleOfRow, reportFailure, rowOfHandle } from "./handle.ts";
 import { Locks } from "./locks.ts";
 import { OpenFile, type OpenFileParts } from "./open_file.ts";
 import { Upload } from "./upload.ts";
@@ -45,7 +48,7 @@ export class OpenFiles {
   readonly #parts: OpenFileParts;
   readonly #view: View;
   readonly #external: ExternalWrites;
-  readonly #byNode = new Map<Node, Shared>();
+  readonly #byNode = new Map<number, Shared>();
   readonly #handles = new Map<number, Handle>();
   #lastHandle = 0;
 
@@ -57,7 +60,10 @@ export class OpenFiles {
     this.#parts = {
       onLost: ({ node }, error, isFinal) => {
         for (const handle of this.#handlesOf(node))
-          if (handle.change !== "none") handle.failure = { error, isFinal };
+          if (handle.change !== "none") {
+            handle.failure = { error, isFinal };
+            parts.recorder.touch("handles", handle.number);
+          }
         // The store has a file of that name, which the program's cleanup would remove.
         if (error.code === "EEXIST") external.protect(node.path);
         onLost(node.path, error.cause ?? error);
@@ -66,7 +72,58 @@ export class OpenFiles {
     };
     this.#view = parts.view;
     this.#external = external;
-    this.locks = new Locks(parts.view.cluster);
+    this.locks = new Locks(parts.view.cluster, parts.recorder);
+    parts.recorder.register(
+      "files",
+      sourceOf(this.#byNode, ({ file }) => file.save()),
+    );
+    parts.recorder.register("handles", sourceOf(this.#handles, rowOfHandle));
+  }
+
+  /** @param resumeSession is called once the files are back whose blocks the session keeps */
+  async restore(
+    { files, handles, locks }: SavedState,
+    resumeSession: () => Promise<(id: bigint) => Session>,
+  ): Promise<void> {
+    const sharedOf = (node: number) => this.#byNode.get(node) as Shared;
+    for (const [id, { status }] of files.rows)
+      this.#fileOf(this.#view.nodes.get(id), status).node.openCount += 1; // until it is resumed
+    this.#lastHandle = handles.lastKey;
+    this.#parts.recorder.touch("handles", handles.lastKey);
+    for (const [number, row] of handles.rows) {
+      const { file } = sharedOf(row.node);
+      file.node.openCount += 1;
+      this.#register(await handleOfRow(number, file, row));
+    }
+    for (const [id, row] of files.rows) await sharedOf(id).file.restore(row);
+    await this.#parts.spool.sweep();
+    this.locks.restore(locks, this.#handles, await resumeSession());
+  }
+
+  /** Continues what the previous process had begun. */
+  async resume(): Promise<void> {
+    const files = [...this.#byNode.values()].map(({ file }) => file);
+    const released = [...this.#handles.values()].filter(({ isReleased }) => isReleased);
+    await Promise.all([
+      ...files.map((file) => file.resume().finally(() => this.#leave(file.node))),
+      ...released.map((handle) => this.#release(handle)),
+    ]);
+  }
+
+  /** See `OpenFile.suspend`. */
+  suspend(): Promise<(() => void)[]> {
+    return Promise.all([...this.#byNode.values()].map(({ file }) => file.suspend()));
+  }
+
+  #register(handle: Handle): void {
+    this.#byNode.get(handle.file.node.id)?.handles.add(handle);
+    this.#handles.set(handle.number, handle);
+    this.#parts.recorder.touch("handles", handle.number);
+  }
+
+  #setChange(handle: Handle, change: Handle["change"]): void {
+    if (handle.change !== change) this.#parts.recorder.touch("handles", handle.number);
+    handle.change = change;
   }
 
   /** The versions that are open. */
@@ -76,12 +133,12 @@ export class OpenFiles {
 
   get(handle: number): Handle {
     const found = this.#handles.get(handle);
-    if (found === undefined) throw new FuseError("EBADF");
+    if (found === undefined || found.isReleased) throw new FuseError("EBADF");
     return found;
   }
 
   #handlesOf(node: Node): Handle[] {
-    return [...(this.#byNode.get(node)?.handles ?? [])];
+    return [...(this.#byNode.get(node.id)?.handles ?? [])];
   }
 
   async open(actor: Actor, node: Node, flags: number): Promise<Opened> {
@@ -99,7 +156,7 @@ export class OpenFiles {
 
   /** The file with all that any host has committed so far. */
   async #currentFile(actor: Actor, node: Node, mode: Mode): Promise<OpenFile> {
-    const open = this.#byNode.get(node)?.file;
+    const open = this.#byNode.get(node.id)?.file;
     if (open?.hasOnlyAppends === true && mode.reads) await open.commit().catch(() => undefined);
     let isOvertaken = false;
     const find = async () => {
@@ -157,11 +214,11 @@ export class OpenFiles {
   }
 
   #fileOf(node: Node, status: FileStatus): OpenFile {
-    const shared = this.#byNode.get(node) ?? {
+    const shared = this.#byNode.get(node.id) ?? {
       file: new OpenFile(this.#parts, node, status),
       handles: new Set(),
     };
-    this.#byNode.set(node, shared);
+    this.#byNode.set(node.id, shared);
     node.open = shared.file;
     return shared.file;
   }
@@ -178,6 +235,7 @@ export class OpenFiles {
     const change = truncates || created !== null ? "opened" : "none";
     const client = await file.clientOf(identity);
     const handle: Handle = {
+      number: ++this.#lastHandle,
       file,
       identity,
       client,
@@ -187,11 +245,11 @@ export class OpenFiles {
       change,
       failure: null,
       isDirect: mode.appends && !reads,
+      isReleased: false,
     };
     if (created !== null) file.created(handle, created, mode.appends);
     if (truncates) await file.truncate(handle, 0);
-    this.#byNode.get(node)?.handles.add(handle);
-    this.#handles.set(++this.#lastHandle, handle);
+    this.#register(handle);
     const version = versionOf(file.status);
     if (node.lengthVersion !== version && created === null)
       this.#parts.kernel.dropAttributes(node.id);
@@ -201,7 +259,7 @@ export class OpenFiles {
       (keepsPages ? OPEN_FLAG.KEEP_CACHE : 0) |
       (writes ? 0 : OPEN_FLAG.NO_FLUSH) |
       (handle.isDirect ? OPEN_FLAG.DIRECT_IO : 0);
-    return { handle: this.#lastHandle, flags };
+    return { handle: handle.number, flags };
   }
 
   async create(
@@ -252,23 +310,20 @@ export class OpenFiles {
   }
 
   /** Copies the data before it returns its promise. */
-  async write({
-    handle,
-    offsetBytes,
-    data,
-    isAppended,
-    isMapped,
-  }: OperationOf<"write">): Promise<void> {
+  async write(
+    { handle, offsetBytes, data, isAppended, isMapped }: OperationOf<"write">,
+    unique: number,
+  ): Promise<void> {
     const writer = this.get(handle);
     const { file } = writer;
     reportFailure(writer);
-    if (!isMapped) writer.change = "written";
+    if (!isMapped) this.#setChange(writer, "written");
     // The kernel sends the pages of all mappings by one descriptor, which need not be theirs.
     else
       for (const one of this.#handlesOf(file.node))
-        if (one.reads && one.writes && one.change !== "written") one.change = "mapped";
+        if (one.reads && one.writes && one.change !== "written") this.#setChange(one, "mapped");
     await file
-      .write(writer, offsetBytes, data, isAppended && !isMapped)
+      .write(writer, offsetBytes, data, isAppended && !isMapped, unique)
       .finally(() => reportFailure(writer));
     if (writer.isDirect) await this.#dropPages(file.node);
     // The masters clear these bits at the commit.
@@ -299,7 +354,7 @@ export class OpenFiles {
     try {
       const handle = this.get(number);
       reportFailure(handle);
-      handle.change = "written";
+      this.#setChange(handle, "written");
       await handle.file.truncate(handle, lengthBytes);
       if (given === null) await this.#commit(handle);
     } finally {
@@ -318,7 +373,7 @@ export class OpenFiles {
     // Programs do without after this error, and a file beyond the spool's size can be streamed.
     if (mode !== 0 || endBytes - handle.file.lengthBytes > this.#parts.spool.limitBytes)
       throw new FuseError("EOPNOTSUPP");
-    handle.change = "written";
+    this.#setChange(handle, "written");
     await handle.file.allocate(handle, endBytes).finally(() => reportFailure(handle));
   }
 
@@ -343,7 +398,7 @@ export class OpenFiles {
       await handle.file.commit();
     } finally {
       // Another thread may have written meanwhile.
-      if (handle.file.isSettled) handle.change = "none";
+      if (handle.file.isSettled) this.#setChange(handle, "none");
       reportFailure(handle);
     }
   }
@@ -371,15 +426,29 @@ export class OpenFiles {
 
   /** The last descriptor of an open is closed. No program waits for this. */
   async release(number: number): Promise<void> {
+    await this.#release(this.get(number));
+  }
+
+  /** A signal has ended the open before its answer, so the kernel will not release it. */
+  async cancelOpen(number: number): Promise<void> {
     const handle = this.get(number);
-    const { file } = handle;
-    this.#handles.delete(number);
-    this.#byNode.get(file.node)?.handles.delete(handle);
+    const changers = this.#handlesOf(handle.file.node).filter(({ change }) => change !== "none");
+    if (changers.length === 1 && changers[0] === handle) await handle.file.discardBlankDraft();
+    await this.#release(handle);
+  }
+
+  async #release(handle: Handle): Promise<void> {
+    const { file, number } = handle;
+    handle.isReleased = true;
+    this.#parts.recorder.touch("handles", number);
+    this.#byNode.get(file.node.id)?.handles.delete(handle);
     try {
       const commit = handle.change === "none" ? null : file.commit().catch(() => undefined); // logged
       await this.locks.release(handle);
       await commit;
     } finally {
+      this.#handles.delete(number);
+      this.#parts.recorder.touch("handles", number);
       await this.#leave(file.node);
     }
   }
@@ -389,15 +458,16 @@ export class OpenFiles {
     node.openCount -= 1;
     if (node.openCount > 0) return;
     invariant(this.#handlesOf(node).length === 0, "a closed file has no handles");
-    const file = this.#byNode.get(node)?.file;
-    this.#byNode.delete(node);
+    const file = this.#byNode.get(node.id)?.file;
+    this.#byNode.delete(node.id);
     node.open = null;
+    this.#parts.recorder.touch("files", node.id);
     this.#view.nodes.forget(node.id, 0);
     await file?.close();
   }
 
   async commit(node: Node): Promise<void> {
-    await this.#byNode.get(node)?.file.commit();
+    await this.#byNode.get(node.id)?.file.commit();
   }
 
   /** A rename publishes what its caller has written, and never puts an incomplete file in place. */
@@ -414,7 +484,7 @@ export class OpenFiles {
     node: Node | undefined,
     removal: () => Promise<void>,
   ): Promise<void> {
-    const file = node && this.#byNode.get(node)?.file;
+    const file = node && this.#byNode.get(node.id)?.file;
     if (file === undefined) return removal();
     const reader = this.#handlesOf(file.node).find(({ reads }) => reads);
     file.node.openCount += 1;

@@ -2,16 +2,19 @@
  * The bytes of a file that is being written in any order: in memory while they are few, otherwise
  * in a local file.
  *
- * The local file has no name from its first moment, so that it vanishes with the process. All of
- * them share a limit.
+ * The local file has no name, so that it vanishes with the process, unless the mount may outlive
+ * that. All of them share a limit.
  * @module
  */
+
 import { randomBytes } from "node:crypto";
 import { mkdirSync } from "node:fs";
-import { type FileHandle, open, unlink } from "node:fs/promises";
+import { type FileHandle, open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { OpenedFile } from "../../client/read/opened_file.ts";
 import { RockpoolError } from "../../common/errors.ts";
+import { invariant } from "../../common/invariant.ts";
+import type { SavedScratch } from "../recovery/rows.ts";
 
 const MiB = 1024 * 1024;
 export const MEMORY_BYTES_MAX = MiB;
@@ -22,8 +25,11 @@ export class Spool {
   readonly #folder: string;
   readonly limitBytes: number;
   #usedBytes = 0;
+  /** The names of the open files; null if they get none. */
+  readonly #names: Map<FileHandle, string> | null;
 
-  constructor(folder: string, limitBytes: number) {
+  constructor(folder: string, limitBytes: number, { keepsNames = false } = {}) {
+    this.#names = keepsNames ? new Map() : null;
     this.#folder = folder;
     this.limitBytes = limitBytes;
   }
@@ -45,10 +51,40 @@ export class Spool {
 
   async open(): Promise<FileHandle> {
     mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
-    const path = join(this.#folder, randomBytes(12).toString("hex"));
+    const name = randomBytes(12).toString("hex");
+    const path = join(this.#folder, name);
     const file = await open(path, "wx+", 0o600);
-    await unlink(path);
+    if (this.#names === null) await rm(path);
+    else this.#names.set(file, name);
     return file;
+  }
+
+  nameOf(file: FileHandle): string {
+    const name = this.#names?.get(file);
+    invariant(name !== undefined, "only a file with a name is saved");
+    return name;
+  }
+
+  /** Opens a file of the previous process, whatever the limit is now. */
+  async reopen(name: string, lengthBytes: number): Promise<FileHandle> {
+    const file = await open(join(this.#folder, name), "r+");
+    this.#names?.set(file, name);
+    this.#usedBytes += lengthBytes;
+    return file;
+  }
+
+  /** Deletes the files of the previous process that were not reopened. */
+  async sweep(): Promise<void> {
+    const used = new Set(this.#names?.values());
+    for (const name of await readdir(this.#folder))
+      if (!used.has(name)) await rm(join(this.#folder, name));
+  }
+
+  async close(file: FileHandle): Promise<void> {
+    const name = this.#names?.get(file);
+    this.#names?.delete(file);
+    await file.close();
+    if (name !== undefined) await rm(join(this.#folder, name), { force: true });
   }
 }
 
@@ -66,6 +102,20 @@ export class Scratch {
 
   get lengthBytes(): number {
     return this.#lengthBytes;
+  }
+
+  save(): SavedScratch {
+    const lengthBytes = this.#lengthBytes;
+    const content =
+      this.#file === null ? this.#memory.subarray(0, lengthBytes) : this.#spool.nameOf(this.#file);
+    return { content, lengthBytes };
+  }
+
+  async restore({ content, lengthBytes }: SavedScratch): Promise<void> {
+    if (typeof content !== "string") return this.write(0, content);
+    this.#file = await this.#spool.reopen(content, lengthBytes);
+    this.#lengthBytes = lengthBytes;
+    this.#takenBytes = lengthBytes;
   }
 
   get isInMemory(): boolean {
@@ -90,7 +140,7 @@ export class Scratch {
       await writeAll(file, this.#memory.subarray(0, this.#lengthBytes), 0);
     } catch (error) {
       // The disk is full. The bytes are still in memory.
-      await file.close();
+      await this.#spool.close(file);
       throw error;
     }
     this.#file = file;
@@ -161,7 +211,7 @@ export class Scratch {
   async close(): Promise<void> {
     this.#spool.giveBack(this.#takenBytes);
     this.#takenBytes = 0;
-    await this.#file?.close();
+    if (this.#file !== null) await this.#spool.close(this.#file);
     this.#file = null;
     this.#memory = Buffer.alloc(0);
     this.#lengthBytes = 0;

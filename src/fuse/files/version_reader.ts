@@ -6,7 +6,9 @@
  * come in another order, so some of what was read is kept for a while.
  * @module
  */
+
 import type { OpenedFile } from "../../client/read/opened_file.ts";
+import type { SavedScratch } from "../recovery/rows.ts";
 import { Scratch, type Spool } from "./scratch.ts";
 
 const MiB = 1024 * 1024;
@@ -109,6 +111,16 @@ export class VersionReader {
       await scratch.close();
       throw error;
     }
+    this.#kept = scratch;
+  }
+
+  saveKept(): SavedScratch | null {
+    return this.#kept?.save() ?? null;
+  }
+
+  async restoreKept(spool: Spool, saved: SavedScratch): Promise<void> {
+    const scratch = new Scratch(spool);
+    await scratch.restore(saved);
     this.#kept = scratch;
   }
 

@@ -3,8 +3,10 @@
  * spool space only for the pages that were written.
  * @module
  */
+
 import type { Patch } from "../../client/file_system.ts";
 import { invariant } from "../../common/invariant.ts";
+import type { SavedBuffer } from "../recovery/rows.ts";
 import { Scratch, type Spool } from "./scratch.ts";
 
 const PAGE_BYTES = 64 * 1024;
@@ -140,6 +142,24 @@ export class WriteBuffer {
     }));
     if (this.#truncatedBytes === Number.POSITIVE_INFINITY) return { writes };
     return { writes, truncateBytes: this.#truncatedBytes, lengthBytes: this.#lengthMinBytes };
+  }
+
+  save(): SavedBuffer {
+    return {
+      scratch: this.#scratch.save(),
+      pages: this.#pages,
+      ranges: this.#ranges,
+      truncatedBytes: this.#truncatedBytes,
+      lengthMinBytes: this.#lengthMinBytes,
+    };
+  }
+
+  async restore(saved: SavedBuffer): Promise<void> {
+    await this.#scratch.restore(saved.scratch);
+    for (const [page, position] of saved.pages) this.#pages.set(page, position);
+    this.#ranges = [...saved.ranges];
+    this.#truncatedBytes = saved.truncatedBytes;
+    this.#lengthMinBytes = saved.lengthMinBytes;
   }
 
   close(): Promise<void> {

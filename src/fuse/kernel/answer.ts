@@ -24,8 +24,10 @@ import {
   INIT_FLAG,
   LOCK_TYPES,
   NOTIFY_INVAL_INODE,
+  NOTIFY_RESEND,
   PROTOCOL_MAJOR,
   PROTOCOL_MINOR,
+  RESENT_BIT,
   TRANSFER_BYTES_MAX,
 } from "./protocol.ts";
 
@@ -90,7 +92,8 @@ function writeI64(into: Buffer, value: number, at: number): void {
 function message(unique: number, bodyBytes: number): Buffer {
   const into = Buffer.alloc(HEADER_BYTES + bodyBytes);
   into.writeUInt32LE(into.length, 0);
-  writeU64(into, unique, 8);
+  writeU64(into, Math.abs(unique), 8);
+  if (unique < 0) into.writeUInt8(RESENT_BIT, 15);
   return into;
 }
 
@@ -198,6 +201,12 @@ export function invalidation(node: number, dropsPages: boolean): Buffer {
   into.writeInt32LE(NOTIFY_INVAL_INODE, 4);
   writeU64(into, node, 16);
   writeI64(into, dropsPages ? 0 : -1, 24);
+  return into;
+}
+
+export function resendNotification(): Buffer {
+  const into = message(0, 0);
+  into.writeInt32LE(NOTIFY_RESEND, 4);
   return into;
 }
 

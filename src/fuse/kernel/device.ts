@@ -6,17 +6,19 @@
  * whole request, and each write is one whole answer.
  * @module
  */
+
 import { close, read, write, writeSync, writevSync } from "node:fs";
 import { constants } from "node:os";
 import { codeOf } from "../../common/errors.ts";
-import { isAskedToEnd } from "../host/signals.ts";
-import { invalidation, statusAnswer } from "./answer.ts";
+import { isAskedToEnd, isKilled } from "../host/signals.ts";
+import { NO_RECORDER, ONLY, type Recorder, type RequestsRow, singleRow } from "../recovery/rows.ts";
+import { invalidation, resendNotification, statusAnswer } from "./answer.ts";
 import { fuseErrorOf } from "./errno.ts";
 import { REQUEST_BYTES_MAX } from "./protocol.ts";
 import { decodeRequest, type FuseRequest, uniqueOf } from "./request.ts";
 
 /** Reads that wait at once. Each has a thread and a buffer of a good MiB. */
-const READERS = 4;
+export const READERS = 4;
 /** The request was interrupted before it could be taken, or the call was. */
 const AGAIN = new Set(["ENOENT", "EINTR", "EAGAIN"]);
 /** The mount has ended: before a read, or while that was taking a request. */
@@ -35,6 +37,8 @@ const GIVEN_UP: ReadonlySet<string> = new Set([
  */
 const GIVEN_UP_TO_END: ReadonlyMap<string, number> = new Map([
   ["flush", constants.errno.EIO],
+  ["lookup", constants.errno.EINTR],
+  ["open", constants.errno.EINTR],
   ["openDirectory", constants.errno.EINTR],
   ["readDirectory", constants.errno.EINTR],
   ["rename", constants.errno.EINTR],
@@ -46,6 +50,10 @@ const GIVEN_UP_TO_END: ReadonlyMap<string, number> = new Map([
  * expect that reading a file fails because of one.
  */
 const GIVE_UP_AFTER_MS = 1000;
+/** The newest request number is recorded whenever it has grown by this much. */
+const RECORD_EVERY = 1024;
+/** Also covers requests that were read and not yet dispatched. */
+const UNRECORDED_MAX = 4 * RECORD_EVERY;
 
 export type RequestHandler = {
   /** Must copy data of a request that it keeps after it has returned. */
@@ -65,13 +73,23 @@ export class FuseDevice implements KernelCache {
   readonly #handler: RequestHandler;
   readonly #ended: PromiseWithEnd = promiseWithEnd();
   #readers = 0;
-  /** Requests without an answer that may be given up. */
+  readonly #recorder: Recorder;
+  #recordedUnique = 0;
+  /** The buffers of readers that have stopped for a handover; null unless paused. */
+  #paused: Buffer[] | null = null;
+  #killWatch: NodeJS.Timeout | undefined;
+  /** Requests without an answer. */
   readonly #pending = new Map<number, FuseRequest>();
 
   /** @param descriptor of /dev/fuse, with a mount that belongs to it */
-  constructor(descriptor: number, handler: RequestHandler) {
+  constructor(descriptor: number, handler: RequestHandler, recorder = NO_RECORDER) {
     this.#descriptor = descriptor;
     this.#handler = handler;
+    this.#recorder = recorder;
+    recorder.register(
+      "requests",
+      singleRow(() => ({ newest: this.#recordedUnique, pending: [...this.#pending.keys()] })),
+    );
   }
 
   /** Resolves when the kernel has ended the mount. Rejects when the device cannot be read. */
@@ -82,13 +100,65 @@ export class FuseDevice implements KernelCache {
   start(): void {
     for (; this.#readers < READERS; this.#readers += 1)
       this.#next(Buffer.allocUnsafeSlow(REQUEST_BYTES_MAX));
+    this.#watchKilled();
+  }
+
+  /**
+   * Deals with the requests that the previous process has read and not answered; before `start`.
+   * A kernel that cannot resend them gets EIO for every number that they may have.
+   */
+  takeOver({ newest, pending }: RequestsRow): "resent" | "failed" {
+    this.#recordedUnique = newest;
+    try {
+      this.#write(resendNotification());
+      return "resent";
+    } catch (error) {
+      if (codeOf(error) !== "EINVAL") throw error;
+    }
+    const fail = (unique: number) => this.#write(statusAnswer(unique, constants.errno.EIO));
+    pending.forEach(fail);
+    // Odd numbers are those of interrupts.
+    for (let at = Math.max(2, newest - UNRECORDED_MAX); at <= newest + UNRECORDED_MAX; at += 2)
+      fail(at);
+    return "failed";
+  }
+
+  /** Leaves further requests in the kernel. A read cannot be cancelled, so each takes one more. */
+  pause(): void {
+    this.#paused ??= [];
+  }
+
+  unpause(): void {
+    const buffers = this.#paused ?? [];
+    this.#paused = null;
+    for (const buffer of buffers) this.#next(buffer);
+  }
+
+  /** It is paused, and has answered all that it has read. */
+  get isDrained(): boolean {
+    return this.#paused?.length === this.#readers && this.#pending.size === 0;
+  }
+
+  /**
+   * A killed program stays until its request is answered, whatever that is. Interrupts do not
+   * suffice to find it: none comes for the files that it closes as it ends.
+   */
+  #watchKilled(): void {
+    let earlier: readonly FuseRequest[] = [];
+    this.#killWatch = setInterval(() => {
+      for (const { unique, pid } of earlier)
+        if (this.#pending.has(unique) && isKilled(pid))
+          this.send(unique, statusAnswer(unique, constants.errno.EINTR));
+      earlier = [...this.#pending.values()];
+    }, GIVE_UP_AFTER_MS).unref();
   }
 
   #next(buffer: Buffer): void {
     read(this.#descriptor, buffer, 0, buffer.length, null, (error, lengthBytes) => {
       if (error !== null && !AGAIN.has(codeOf(error))) return this.#leave(error);
       if (error === null) this.#take(buffer.subarray(0, lengthBytes));
-      this.#next(buffer);
+      if (this.#paused === null) this.#next(buffer);
+      else this.#paused.push(buffer);
     });
   }
 
@@ -103,7 +173,12 @@ export class FuseDevice implements KernelCache {
     }
     const { operation, unique } = request;
     const { kind } = operation;
-    if (GIVEN_UP.has(kind) || GIVEN_UP_TO_END.has(kind)) this.#pending.set(unique, request);
+    if (kind !== "forget" && kind !== "interrupt") this.#pending.set(unique, request);
+    if (unique >= this.#recordedUnique + RECORD_EVERY && kind !== "interrupt") {
+      this.#recordedUnique = unique;
+      this.#recorder.touch("requests", ONLY);
+      this.#recorder.flush();
+    }
     if (operation.kind === "interrupt") this.#interrupt(operation.unique);
     else this.#handler.take(request);
   }
@@ -119,6 +194,7 @@ export class FuseDevice implements KernelCache {
       const waiting = this.#pending.get(unique);
       if (waiting === undefined) return;
       const errno = GIVEN_UP_TO_END.get(waiting.operation.kind);
+      if (errno === undefined && !GIVEN_UP.has(waiting.operation.kind)) return;
       // The kernel tells only of the first signal.
       if (errno !== undefined && !isAskedToEnd(waiting.pid)) return this.#interrupt(unique);
       this.send(unique, statusAnswer(unique, errno ?? constants.errno.EINTR));
@@ -127,7 +203,7 @@ export class FuseDevice implements KernelCache {
 
   dropAttributes(node: number): void {
     try {
-      this.send(0, invalidation(node, false));
+      if (this.#readers > 0) this.#write(invalidation(node, false));
     } catch (error) {
       // A kernel that is ending the mount rejects notifications.
       if (codeOf(error) !== "EINVAL") throw error;
@@ -144,6 +220,7 @@ export class FuseDevice implements KernelCache {
 
   #leave(error: Error): void {
     this.#readers -= 1;
+    clearInterval(this.#killWatch);
     if (!ENDED.has(codeOf(error))) this.#ended.reject(error);
     if (this.#readers === 0) close(this.#descriptor, () => this.#ended.resolve());
   }
@@ -151,16 +228,24 @@ export class FuseDevice implements KernelCache {
   /**
    * Sends an answer. The kernel copies it at once into the memory of the process that waits.
    * @param pieces of the body, after the header
+   * @returns false when nobody waits for it any more
    */
-  send(unique: number, header: Uint8Array, pieces: readonly Uint8Array[] = []): void {
+  send(unique: number, header: Uint8Array, pieces: readonly Uint8Array[] = []): boolean {
     this.#pending.delete(unique);
     // The descriptor may be another file's by now.
-    if (this.#readers === 0) return;
+    if (this.#readers === 0) return false;
+    this.#recorder.flush();
+    return this.#write(header, pieces);
+  }
+
+  #write(header: Uint8Array, pieces: readonly Uint8Array[] = []): boolean {
     try {
       if (pieces.length === 0) writeSync(this.#descriptor, header);
       else writevSync(this.#descriptor, [header, ...pieces]);
+      return true;
     } catch (error) {
       if (!NOBODY_WAITS.has(codeOf(error))) throw error;
+      return false;
     }
   }
 }

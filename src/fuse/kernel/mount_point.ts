@@ -8,10 +8,11 @@
 
 import { spawn } from "node:child_process";
 import { closeSync, openSync, readlinkSync } from "node:fs";
-import { mkdir, mkdtemp, readdir, rmdir, stat, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, rmdir, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { isAbsolute, join, resolve } from "node:path";
 import { codeOf, messageOf, RockpoolError } from "../../common/errors.ts";
+import { isDeadMount } from "../../processes/dead_mount.ts";
 import { type MountEntry, readMounts } from "../../world/mount_table.ts";
 import { isRoot, type MountChoice } from "./fusermount.ts";
 import { FILE_TYPE, TRANSFER_BYTES_MAX } from "./protocol.ts";
@@ -117,7 +118,7 @@ function openDevice(): number {
  */
 export async function prepareFolder(folder: string): Promise<void> {
   if (mountAt(folder) !== null) {
-    if (await isAlive(folder))
+    if (!(await isDeadMount(folder)))
       throw new RockpoolError(
         "ALREADY_EXISTS",
         `The cluster is mounted on ${folder} already`,
@@ -144,17 +145,6 @@ export async function prepareFolder(folder: string): Promise<void> {
   }
 }
 
-/** Whether the process behind a mount answers. */
-async function isAlive(folder: string): Promise<boolean> {
-  try {
-    await stat(folder);
-    return true;
-  } catch (error) {
-    // ENOTCONN: the process has ended and left its mount. Any other error is an answer.
-    return codeOf(error) !== "ENOTCONN";
-  }
-}
-
 /**
  * Mounts, and opens the descriptor by which the kernel asks.
  * @throws RockpoolError UNAVAILABLE with what to do
@@ -176,6 +166,12 @@ export async function mount({ folder, source, isReadOnly }: MountChoice): Promis
     `Cannot mount on ${folder}: ${complaint}`,
     "Run it as root. A container needs --cap-add SYS_ADMIN",
   );
+}
+
+/** Makes the kernel send some harmless requests, which end as many reads of the device. */
+export function provokeRequests(folder: string, count: number): void {
+  const words = ["-f", ...Array<string>(count).fill(folder)];
+  spawn("stat", words, { stdio: "ignore" }).on("error", () => undefined);
 }
 
 /** Lets the kernel read further ahead than its default of 128 KiB. Without it reads are slower. */
@@ -206,7 +202,7 @@ export async function detach(folder: string): Promise<void> {
 }
 
 /** Ends the kernel's side of a mount, whatever still uses it. Its programs get errors. */
-export async function abort({ device }: MountEntry): Promise<void> {
+export async function abort({ device }: Pick<MountEntry, "device">): Promise<void> {
   const minor = device.split(":")[1] ?? "";
   const abortIn = (connections: string) => writeFile(join(connections, minor, "abort"), "1");
   await abortIn(CONNECTIONS)

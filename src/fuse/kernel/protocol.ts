@@ -131,6 +131,10 @@ export const LOCK_TYPES = ["shared", "exclusive", "unlock"] as const;
 export const LOCK_FLOCK = 1;
 /** The code of a notification that drops attributes and pages of a node. */
 export const NOTIFY_INVAL_INODE = 2;
+/** The code of a notification after which all unanswered requests come again; Linux 6.9. */
+export const NOTIFY_RESEND = 7;
+/** The top bit of such a request's number, within its last byte. */
+export const RESENT_BIT = 0x80;
 
 /** The node of the mounted directory. */
 export const ROOT_NODE = 1;

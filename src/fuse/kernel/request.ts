@@ -23,6 +23,7 @@ import {
   LOCK_TYPES,
   OPCODE,
   OPEN_MODE,
+  RESENT_BIT,
   WRITE_FLAG,
 } from "./protocol.ts";
 
@@ -140,7 +141,7 @@ export type OperationOf<K extends Operation["kind"]> = Extract<Operation, { kind
 export type Forgotten = { readonly node: number; readonly count: number };
 
 export type FuseRequest = Caller & {
-  /** The answer names the request by this number. */
+  /** The answer names the request by this number. It is negated when the request is resent. */
   readonly unique: number;
   readonly node: number;
   readonly operation: Operation;
@@ -151,6 +152,11 @@ const HEADER_BYTES = 40;
 /** Reads 64 bits. Kernels count requests and nodes from 1; offsets beyond 2^53 lose precision. */
 function u64(bytes: Buffer, at: number): number {
   return bytes.readUInt32LE(at) + bytes.readUInt32LE(at + 4) * 2 ** 32;
+}
+
+function uniqueAt(bytes: Buffer, at: number): number {
+  if ((bytes.readUInt8(at + 7) & RESENT_BIT) === 0) return u64(bytes, at);
+  return -Number(BigInt.asUintN(63, bytes.readBigUInt64LE(at)));
 }
 
 /** @throws FuseError EILSEQ for a name that is not UTF-8, because the cluster's names are */
@@ -255,7 +261,7 @@ function operationOf(opcode: number, node: number, body: Buffer): Operation {
     case OPCODE.BATCH_FORGET:
       return forgotten(body);
     case OPCODE.INTERRUPT:
-      return { kind: "interrupt", unique: u64(body, 0) };
+      return { kind: "interrupt", unique: uniqueAt(body, 0) };
     case OPCODE.GETATTR:
       return { kind: "getAttributes" };
     case OPCODE.SETATTR:
@@ -353,7 +359,7 @@ function operationOf(opcode: number, node: number, body: Buffer): Operation {
 
 /** The number by which the answer to a request names it. */
 export function uniqueOf(message: Buffer): number {
-  return u64(message, 8);
+  return uniqueAt(message, 8);
 }
 
 /**

@@ -3,8 +3,10 @@
  * is guarded by the node's identity, so it never acts on another file that has taken the path.
  * @module
  */
+
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
+import type { OperationId } from "../../client/session/guard.ts";
 import { hasReason } from "../../common/errors.ts";
 import { NAME_BYTES_MAX } from "../../common/limits.ts";
 import { orNull } from "../../common/or_null.ts";
@@ -23,6 +25,8 @@ export type Actor = {
   readonly pid: number;
   readonly isRetry: boolean;
   readonly mayBeRetry: boolean;
+  /** For a change that the kernel may resend to the next process. */
+  readonly operationId?: OperationId | undefined;
 };
 
 export type PathCall<T> = (files: FileSystem, path: Path) => Promise<T>;
@@ -72,13 +76,15 @@ export class Addressing {
    * @throws FuseError ESTALE if the kernel has used an outdated name; ENOENT for a removed node
    */
   async byName<T>(
-    { identity, isRetry }: Actor,
+    { identity, isRetry, operationId }: Actor,
     nodes: readonly Node[],
     call: (files: FileSystem) => Promise<T>,
   ): Promise<T> {
     const guarded = (files: FileSystem) => {
       const guards = nodes.flatMap((node) => this.#guardOf(node, node.path));
-      return call(files.guarded({ sessionId: this.#cluster.fenceOf(identity), nodes: guards }));
+      return call(
+        files.guarded({ sessionId: this.#cluster.fenceOf(identity), nodes: guards, operationId }),
+      );
     };
     for (let moves = 0; ; moves++) {
       try {
@@ -99,12 +105,20 @@ export class Addressing {
    * For a descriptor: follows the node wherever it has moved.
    * @throws FuseError ESTALE for a removed node
    */
-  async byIdentity<T>(identity: Identity, node: Node, call: PathCall<T>): Promise<T> {
+  async byIdentity<T>(
+    identity: Identity,
+    node: Node,
+    call: PathCall<T>,
+    operationId?: OperationId,
+  ): Promise<T> {
     for (let moves = 0; moves < MOVES_MAX; moves++) {
       const path = node.foundAt ?? node.path;
       try {
         const nodes = this.#guardOf(node, path);
-        return await this.#cluster.as(identity, (files) => call(files, path), { nodes });
+        return await this.#cluster.as(identity, (files) => call(files, path), {
+          nodes,
+          operationId,
+        });
       } catch (error) {
         if (!hasReason(error, "NODE_MOVED")) throw error;
       }
@@ -116,7 +130,7 @@ export class Addressing {
 
   /** For requests that do not tell whether a program has given a path or a descriptor. */
   byEither<T>(actor: Actor, node: Node, call: PathCall<T>): Promise<T> {
-    if (node.openCount > 0) return this.byIdentity(actor.identity, node, call);
+    if (node.openCount > 0) return this.byIdentity(actor.identity, node, call, actor.operationId);
     return this.byName(actor, [node], (files) => call(files, node.path));
   }
 

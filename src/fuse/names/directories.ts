@@ -11,6 +11,7 @@ import { DirectoryAnswer } from "../kernel/answer.ts";
 import { FuseError, hasCode } from "../kernel/errno.ts";
 import { FILE_TYPE } from "../kernel/protocol.ts";
 import type { OperationOf } from "../kernel/request.ts";
+import { type Cursor, type Recorder, type SavedState, sourceOf } from "../recovery/rows.ts";
 import type { Actor } from "./addressing.ts";
 import { MovedTrees, type NameFilter } from "./moved_trees.ts";
 import { inodeOf, type Node } from "./nodes.ts";
@@ -28,6 +29,9 @@ const THREADS_MAX = 64;
 type Listing = {
   readonly node: Node;
   children: Known[];
+  /** The index of the first of those, and the name before it. */
+  start: { readonly index: number; readonly after: string };
+  cursor: Cursor;
   /** The name after which the next page begins; null at the end. */
   after: string | null;
   shows?: NameFilter;
@@ -39,6 +43,21 @@ type Scan = {
   begun: Asked;
   ahead: Map<string, Known>;
 };
+
+const BEGINNING: Cursor = { first: 0, names: [] };
+
+function listingOf(node: Node, cursor: Cursor): Listing {
+  return { node, children: [], start: { index: 0, after: "" }, after: "", cursor };
+}
+
+/** Continues by name where possible, since removed children have shifted the indexes. */
+function restart(listing: Listing, index: number): void {
+  const { first, names } = listing.cursor;
+  const after = names[index - first];
+  listing.start = after === undefined ? { index: 0, after: "" } : { index, after };
+  listing.children = [];
+  listing.after = listing.start.after;
+}
 
 async function firstPage(
   files: FileSystem,
@@ -53,6 +72,7 @@ async function firstPage(
 export class Directories {
   readonly moved = new MovedTrees();
   readonly #view: View;
+  readonly #recorder: Recorder;
   readonly #open = new Map<number, Listing>();
   readonly #scans = new BoundedMap<number, Scan>(THREADS_MAX);
   /**
@@ -63,8 +83,23 @@ export class Directories {
   readonly #toSync = new WeakSet<Node>();
   #lastHandle = 0;
 
-  constructor(view: View) {
+  constructor(view: View, recorder: Recorder) {
     this.#view = view;
+    this.#recorder = recorder;
+    recorder.register(
+      "listings",
+      sourceOf(this.#open, ({ node, cursor }) => ({ node: node.id, cursor })),
+    );
+  }
+
+  restore({ listings }: SavedState): void {
+    this.#lastHandle = listings.lastKey;
+    this.#recorder.touch("listings", listings.lastKey);
+    for (const [handle, row] of listings.rows) {
+      const node = this.#view.nodes.get(row.node);
+      node.openCount += 1;
+      this.#open.set(handle, listingOf(node, row.cursor));
+    }
   }
 
   /**
@@ -84,8 +119,10 @@ export class Directories {
       await this.#view.confirm(actor, node, { accessBits: READ });
     if (this.#toSync.has(node))
       await this.#sync(actor, node).finally(() => this.#toSync.delete(node));
-    node.openCount += 1;
-    this.#open.set(++this.#lastHandle, { node, children: [], after: "" });
+    // The kernel may have forgotten the node, if a signal has ended the open.
+    this.#view.nodes.get(node.id).openCount += 1;
+    this.#open.set(++this.#lastHandle, listingOf(node, BEGINNING));
+    this.#recorder.touch("listings", this.#lastHandle);
     return this.#lastHandle;
   }
 
@@ -125,9 +162,11 @@ export class Directories {
   ): Promise<Uint8Array> {
     const listing = this.#open.get(handle);
     if (listing === undefined) throw new FuseError("EBADF");
-    if (offset === 0) Object.assign(listing, { children: [], after: "" });
     const first = Math.max(0, offset - FIRST_CHILD);
-    while (first >= listing.children.length && listing.after !== null)
+    if (offset === 0 || listing.after === "" || first < listing.start.index)
+      restart(listing, first);
+    const from = first - listing.start.index;
+    while (from >= listing.children.length && listing.after !== null)
       await this.#extend(actor, listing, listing.after);
     const { node, children } = listing;
     const answer = new DirectoryAnswer(unique, lengthBytes, isPlus);
@@ -135,8 +174,16 @@ export class Directories {
     if (offset < 1) answer.add({ name: ".", inode: node.inode, type, next: 1 }, null);
     if (offset < 2)
       answer.add({ name: "..", inode: (node.parent ?? node).inode, type, next: 2 }, null);
-    for (let at = first; at < children.length; at++)
-      if (!(await this.#add(answer, node, children[at] as Known, at, isPlus))) break;
+    const names = [
+      children[Math.min(from, children.length) - 1]?.status.name ?? listing.start.after,
+    ];
+    for (let at = from; at < children.length; at++) {
+      const child = children[at] as Known;
+      if (!(await this.#add(answer, node, child, listing.start.index + at, isPlus))) break;
+      names.push(child.status.name);
+    }
+    listing.cursor = { first, names };
+    this.#recorder.touch("listings", handle);
     return answer.end();
   }
 
@@ -211,6 +258,7 @@ export class Directories {
   release(handle: number): void {
     const node = this.#open.get(handle)?.node;
     this.#open.delete(handle);
+    this.#recorder.touch("listings", handle);
     if (node === undefined) return;
     node.openCount -= 1;
     this.#view.nodes.forget(node.id, 0);

@@ -5,6 +5,7 @@
  * gets a second node, and programs that have the first one open keep their bytes.
  * @module
  */
+
 import type { FileStatus } from "../../client/file_status.ts";
 import { containerIdOf, type InodeId, isFileId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
@@ -12,6 +13,13 @@ import { childOf, type Path, ROOT_PATH } from "../../common/path.ts";
 import type { FileType, Instant } from "../../common/posix.ts";
 import { FuseError } from "../kernel/errno.ts";
 import { ROOT_NODE } from "../kernel/protocol.ts";
+import {
+  NO_RECORDER,
+  type NodeRow,
+  type Recorder,
+  type SavedTable,
+  sourceOf,
+} from "../recovery/rows.ts";
 
 /** The number that stat(2) shows for an id. The root's id is 0, which readdir(3) passes over. */
 export function inodeOf(clusterId: bigint): number {
@@ -65,7 +73,7 @@ export class Node {
   pagesVersion = "";
   lengthVersion = "";
 
-  constructor(id: number, inode: number, { nodeId, type }: FileStatus) {
+  constructor(id: number, inode: number, { nodeId, type }: Pick<FileStatus, "nodeId" | "type">) {
     this.id = id;
     this.inode = inode;
     this.nodeId = nodeId;
@@ -78,7 +86,26 @@ export class Node {
   }
 }
 
+function rowOf(node: Node): NodeRow {
+  const { inode, nodeId, type, lookups, name, anchor, isUnlinked } = node;
+  const names = node.names
+    .filter((one) => one.parent.children.get(one.name) === node)
+    .map((one) => [one.parent.id, one.name] as const);
+  return {
+    inode,
+    nodeId,
+    type,
+    lookups,
+    parent: node.parent?.id ?? null,
+    name,
+    anchor,
+    names,
+    isUnlinked,
+  };
+}
+
 export class Nodes {
+  readonly #recorder: Recorder;
   readonly root: Node;
   readonly #byId = new Map<number, Node>();
   readonly #byNodeId = new Map<bigint, Node>();
@@ -86,10 +113,47 @@ export class Nodes {
   #ticks = 0;
 
   /** @param status of the mounted directory */
-  constructor(status: FileStatus) {
+  constructor(status: FileStatus, recorder = NO_RECORDER) {
     this.root = new Node(ROOT_NODE, inodeOf(status.nodeId), status);
     this.root.anchor = status.path as Path;
     this.#byId.set(ROOT_NODE, this.root);
+    this.#recorder = recorder;
+    recorder.register("nodes", sourceOf(this.#byId, rowOf));
+  }
+
+  /** @param aliasedUntilMs until when the kernel may use names that it has now */
+  restore({ rows, lastKey }: SavedTable<NodeRow>, aliasedUntilMs: number): void {
+    this.#lastId = Math.max(ROOT_NODE, lastKey);
+    this.#recorder.touch("nodes", lastKey);
+    // Of several nodes of one file, the newest counts.
+    const sorted = [...rows].filter(([id]) => id !== ROOT_NODE).sort(([a], [b]) => a - b);
+    for (const [id, row] of sorted) {
+      const { lookups, name, anchor, isUnlinked } = row;
+      const node = Object.assign(new Node(id, row.inode, row), {
+        lookups,
+        name,
+        anchor,
+        isUnlinked,
+      });
+      if (row.names.length > 1) node.aliasedUntilMs = aliasedUntilMs;
+      this.#byId.set(id, node);
+      this.#byNodeId.set(node.nodeId, node);
+    }
+    for (const [id, row] of sorted) this.#restoreNames(this.get(id), row);
+  }
+
+  /** A node whose directory the kernel has forgotten is found by its identity. */
+  #restoreNames(node: Node, row: NodeRow): void {
+    node.parent = row.parent === null ? null : (this.#byId.get(row.parent) ?? null);
+    node.names = row.names.flatMap(([id, name]) => {
+      const parent = this.#byId.get(id);
+      parent?.children.set(name, node);
+      return parent === undefined ? [] : [{ parent, name }];
+    });
+  }
+
+  #touch(node: Node | undefined): void {
+    if (node !== undefined) this.#recorder.touch("nodes", node.id);
   }
 
   get count(): number {
@@ -129,10 +193,13 @@ export class Nodes {
   reidentify(node: Node, { nodeId }: FileStatus): void {
     if (this.#byNodeId.get(node.nodeId) === node) this.#byNodeId.delete(node.nodeId);
     node.nodeId = nodeId;
+    this.#touch(node);
     if (!this.#byNodeId.has(nodeId)) this.#byNodeId.set(nodeId, node);
   }
 
   name(node: Node, parent: Node, name: string): void {
+    this.#touch(node);
+    this.#touch(parent.children.get(name));
     if (node.type === "directory") this.#unname(node);
     if (parent.children.get(name) !== node)
       node.names = [
@@ -156,6 +223,7 @@ export class Nodes {
   unlink(parent: Node, name: string): void {
     const node = parent.children.get(name);
     if (node !== undefined) node.isUnlinked = true;
+    this.#touch(node);
     parent.children.delete(name);
   }
 
@@ -164,6 +232,7 @@ export class Nodes {
     this.#unname(node);
     node.parent = null;
     node.anchor = path;
+    this.#touch(node);
   }
 
   #unname(node: Node): void {
@@ -175,6 +244,7 @@ export class Nodes {
     const node = this.#byId.get(id);
     if (node === undefined || node === this.root) return;
     node.lookups -= count;
+    if (count > 0 || node.lookups <= 0) this.#touch(node);
     if (node.lookups > 0 || node.openCount > 0) return;
     invariant(node.open === null, "an open node is not forgotten");
     this.#byId.delete(id);

@@ -22,15 +22,22 @@ import {
   realFolder,
   unmount,
 } from "../../fuse/kernel/mount_point.ts";
+import {
+  PID_FILE_VARIABLE,
+  STATE_VARIABLE,
+  type StateFolder,
+} from "../../fuse/recovery/state_folder.ts";
 import { lastLines, logEnd } from "../../processes/daemon_log.ts";
+import { isDeadMount } from "../../processes/dead_mount.ts";
 import { PidFile } from "../../processes/pid_file.ts";
 import { isRunning } from "../../processes/process_table.ts";
-import { runDaemon, spawnDaemon } from "../../processes/spawn_daemon.ts";
+import { type DaemonCommand, runDaemon, spawnDaemon } from "../../processes/spawn_daemon.ts";
 import { makeFolder } from "../../world/folders.ts";
 import { type ParsedArguments, UsageError } from "../core/arguments.ts";
 import type { Command, CommandTable } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
 import type { Session } from "../core/session.ts";
+import { followSuccessors, handOver, newStateFolder } from "./mount_recovery.ts";
 
 /** Masters that elect a leader answer sooner. */
 const ANSWER_WITHIN_MS = 15_000;
@@ -44,16 +51,19 @@ const ENDED_WITHIN_MS = 120_000;
 const ACCEPTED =
   /^(allow_other|default_permissions|nosuid|nodev|noatime|max_idle_threads=\d+|auto_cache|kernel_cache)$/;
 
+const RECOVERS = `${MountKeys.recovers.key}=true`;
+
 /** The properties that `-o` stands for. */
 function definitionOf(option: string): readonly string[] {
   if (option === "ro" || option === "rw") return [`${MountKeys.isReadOnly.key}=${option === "ro"}`];
+  if (option === "recover") return [RECOVERS];
   if (option === "follow_rewrites") return [`${MountKeys.followsRewrites.key}=true`];
   const seconds = /^(?:attr|entry)_timeout=(\d+(?:\.\d+)?)$/.exec(option)?.[1];
   if (seconds !== undefined)
     return [`${MountKeys.metadataTime.key}=${Math.round(Number(seconds) * 1000)}ms`];
   if (ACCEPTED.test(option)) return [];
   throw new UsageError(
-    `Unknown option "${option}" after -o: there are ro, rw, attr_timeout=SECONDS, entry_timeout=SECONDS and follow_rewrites`,
+    `Unknown option "${option}" after -o: there are ro, rw, recover, attr_timeout=SECONDS, entry_timeout=SECONDS and follow_rewrites`,
   );
 }
 
@@ -63,7 +73,6 @@ function placesOf(session: Session, folder: string) {
   const name = `fuse${folder.replace(/[^\w.-]+/g, "-")}`;
   const isOurs = (command: string) => /main\.m?js fuse( |$)/.test(command);
   return {
-    logs,
     logFile: join(logs, `${name}.out`),
     pidFile: new PidFile(join(logs, `${name}.pid`), isOurs),
   };
@@ -86,16 +95,10 @@ async function wantedOf(session: Session, [path, folder]: readonly string[]): Pr
 async function mountInBackground(
   session: Session,
   { folder, path }: Wanted,
-  definitions: readonly string[],
-  mainScript: string,
+  command: Omit<DaemonCommand, "logFile">,
 ): Promise<void> {
-  const { logs, logFile, pidFile } = placesOf(session, folder);
-  const { key } = CommonKeys.logsDir;
-  makeFolder(logs, `logs (${key})`, `Set ${key} to a folder that this user may make`);
-  const { child, process, logFromByte } = spawnDaemon({
-    ...commandOf(session, { folder, path }, definitions, mainScript),
-    logFile,
-  });
+  const { logFile, pidFile } = placesOf(session, folder);
+  const { child, process, logFromByte } = spawnDaemon({ ...command, logFile });
   let ended: string | null = null;
   child.once("error", (error) => {
     ended = messageOf(error);
@@ -119,6 +122,32 @@ async function mountInBackground(
   await say(session.console, `Mounted ${path} on ${folder}`);
 }
 
+async function mountInForeground(
+  { folder }: Wanted,
+  command: Omit<DaemonCommand, "logFile">,
+  state: StateFolder | null,
+): Promise<number> {
+  const exitCode = await runDaemon(command);
+  const hasSuccessor = state?.isServed === true;
+  if (hasSuccessor) await followSuccessors(state);
+  if (mountAt(folder) !== null && (await isDeadMount(folder)))
+    throw new RockpoolError(
+      "UNAVAILABLE",
+      `The mount on ${folder} has lost its process`,
+      "Mount again",
+    );
+  return hasSuccessor ? EXIT_OK : exitCode;
+}
+
+function makeLogsFolder({ configuration }: Session): void {
+  const { key } = CommonKeys.logsDir;
+  makeFolder(
+    configuration.get(CommonKeys.logsDir),
+    `logs (${key})`,
+    `Set ${key} to a folder that this user may make`,
+  );
+}
+
 function launcherOf(
   session: Session,
   { folder, path }: Wanted,
@@ -138,7 +167,12 @@ function commandOf(
   wanted: Wanted,
   definitions: readonly string[],
   mainScript: string,
+  state: StateFolder | null,
 ) {
+  const recovery = state && {
+    [STATE_VARIABLE]: state.path,
+    [PID_FILE_VARIABLE]: placesOf(session, wanted.folder).pidFile.path,
+  };
   const { siteFile, confDir } = session.loaded();
   const { console } = session;
   return {
@@ -148,7 +182,7 @@ function commandOf(
     confDir: siteFile === null ? confDir : dirname(siteFile),
     definitions: [...session.definitions, ...definitions],
     cwd: console.home,
-    env: { ...process.env, ...console.env },
+    env: { ...process.env, ...console.env, ...recovery },
   } as const;
 }
 
@@ -171,7 +205,7 @@ function mountCommand(mainScript: string): Command {
       {
         names: ["o"],
         value: "options",
-        help: "ro or rw; attr_timeout=SECONDS; follow_rewrites; separated by commas",
+        help: "ro or rw; recover; attr_timeout=SECONDS; follow_rewrites; separated by commas",
       },
       { names: ["foreground", "f"], help: "stay, and log here, until Ctrl-C" },
     ],
@@ -200,9 +234,15 @@ function mountCommand(mainScript: string): Command {
         `${MountKeys.mountedPath.key}=${wanted.path}`,
         ...(await mastersOf(session, given.positional[0] ?? "")),
       ];
-      if (given.has("foreground"))
-        return runDaemon(commandOf(session, wanted, definitions, mainScript));
-      await mountInBackground(session, wanted, definitions, mainScript);
+      const { configuration } = session;
+      const recovers = options.includes(RECOVERS) || configuration.get(MountKeys.recovers);
+      const state = recovers
+        ? newStateFolder(configuration.get(MountKeys.spoolPath), wanted.folder)
+        : null;
+      const command = commandOf(session, wanted, definitions, mainScript, state);
+      if (recovers || !given.has("foreground")) makeLogsFolder(session);
+      if (given.has("foreground")) return mountInForeground(wanted, command, state);
+      await mountInBackground(session, wanted, command);
       return EXIT_OK;
     },
   };
@@ -291,6 +331,42 @@ const unmountCommand: Command = {
   },
 };
 
+function restartCommand(mainScript: string): Command {
+  return {
+    usage: "[<folder>]",
+    summary: "Replaces the process of a mount by one of this installation, while programs use it.",
+    flags: [],
+    manual: {
+      description: ["The mount must have been made with -o recover."],
+      examples: [["fuse restart /mnt/data", "after an upgrade, or a change of the site file"]],
+      seeAlso: ["fuse mount"],
+    },
+    argumentsMin: 0,
+    argumentsMax: 1,
+    async run(session, given) {
+      const named = given.positional[0] ?? session.configuration.get(MountKeys.mountPoint);
+      const folder = realFolder(resolve(session.console.cwd, named));
+      const { pidFile, logFile } = placesOf(session, folder);
+      const server = pidFile.running();
+      if (server === null)
+        throw new RockpoolError(
+          "NOT_FOUND",
+          `No known process serves ${folder}`,
+          "See the mounts with: rockpool fuse stat",
+        );
+      await say(
+        session.console,
+        `Process ${await handOver(server, mainScript, logFile)} serves ${folder}`,
+      );
+      return EXIT_OK;
+    },
+  };
+}
+
+async function noteIfDead(folder: string): Promise<string> {
+  return (await isDeadMount(folder)) ? " (dead: its process has ended; mount again)" : "";
+}
+
 const statCommand: Command = {
   usage: "",
   summary: "Lists the mounts of this host, with their processes.",
@@ -303,7 +379,7 @@ const statCommand: Command = {
     if (mounts.length === 0) await say(session.console, "Nothing is mounted");
     for (const { folder, source } of mounts) {
       const pid = placesOf(session, folder).pidFile.running()?.pid;
-      const server = pid === undefined ? "" : ` (process ${pid})`;
+      const server = pid === undefined ? await noteIfDead(folder) : ` (process ${pid})`;
       await say(session.console, `${source.replace(/^rockpool:/, "")} on ${folder}${server}`);
     }
     return EXIT_OK;
@@ -312,5 +388,10 @@ const statCommand: Command = {
 
 /** @param mainScript entry point of the daemons */
 export function fuseCommands(mainScript: string): CommandTable {
-  return { mount: mountCommand(mainScript), unmount: unmountCommand, stat: statCommand };
+  return {
+    mount: mountCommand(mainScript),
+    unmount: unmountCommand,
+    restart: restartCommand(mainScript),
+    stat: statCommand,
+  };
 }

@@ -1,0 +1,57 @@
+/**
+ * This process's part in a mount that outlives it: the folder, the log and the standby.
+ * @module
+ */
+import { PidFile } from "../../processes/pid_file.ts";
+import { readProcess } from "../../processes/process_table.ts";
+import type { SavedState } from "./rows.ts";
+import { Standby } from "./standby.ts";
+import { PID_FILE_VARIABLE, StateFolder } from "./state_folder.ts";
+import { readStateLog, StateLog } from "./state_log.ts";
+
+export class Recovery {
+  readonly folder: StateFolder;
+  readonly log: StateLog;
+  readonly #onFailure: (error: unknown) => void;
+  #standby: Standby | null = null;
+
+  /** @param onFailure the mount goes on, but would not survive this process at the moment */
+  constructor(path: string, onFailure: (error: unknown) => void) {
+    this.folder = new StateFolder(path);
+    this.log = new StateLog(this.folder.log, onFailure);
+    this.#onFailure = onFailure;
+  }
+
+  /** @returns what the previous process has left; null for a new mount */
+  begin(mainScript: string): SavedState | null {
+    const { folder } = this;
+    folder.create();
+    folder.countStart(Date.now());
+    folder.setSuccessor(mainScript);
+    folder.note("server", process.pid);
+    const [pidFile, own] = [process.env[PID_FILE_VARIABLE], readProcess(process.pid)];
+    if (pidFile !== undefined && own !== null) new PidFile(pidFile, () => true).note(own);
+    return folder.device === null ? null : readStateLog(folder.log);
+  }
+
+  /** To be called once all tables are complete, and before the first answer. */
+  protect(descriptor: number, device: string): void {
+    this.log.snapshot();
+    this.folder.noteDevice(device);
+    this.#standby = new Standby(this.folder, descriptor, this.#onFailure);
+    // After a fatal error, Node's exit would wait for the threads that read the device.
+    process.once("exit", () => this.#standby !== null && process.kill(process.pid, "SIGKILL"));
+  }
+
+  /** Writes all rows. @returns whether a next process would resume from them */
+  prepareHandover(): boolean {
+    return this.#standby?.isRunning === true && this.log.snapshot();
+  }
+
+  /** The mount is about to end. */
+  disable(): void {
+    this.#standby?.dismiss();
+    this.#standby = null;
+    this.log.close();
+  }
+}

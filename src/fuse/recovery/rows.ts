@@ -1,0 +1,143 @@
+/**
+ * The state that the next process of a mount needs: whatever the kernel can name in a request.
+ * These types, with `FileStatus`, are the format of state_log.ts, which later builds must read.
+ * @module
+ */
+import type { FileStatus } from "../../client/file_status.ts";
+import type { FileLock, LockRange } from "../../common/file_lock.ts";
+import type { Path } from "../../common/path.ts";
+import type { FileType, Instant } from "../../common/posix.ts";
+import type { Identity } from "../host/identities.ts";
+import type { ErrnoName } from "../kernel/errno.ts";
+
+export type NodeRow = {
+  readonly inode: number;
+  readonly nodeId: bigint;
+  readonly type: FileType;
+  readonly lookups: number;
+  readonly parent: number | null;
+  readonly name: string;
+  readonly anchor: Path;
+  readonly names: readonly (readonly [parent: number, name: string])[];
+  readonly isUnlinked: boolean;
+};
+
+/** `content` is the bytes, or the name of their file in the spool. */
+export type SavedScratch = { readonly content: Uint8Array | string; readonly lengthBytes: number };
+
+export type SavedBuffer = {
+  readonly scratch: SavedScratch;
+  readonly pages: ReadonlyMap<number, number>;
+  readonly ranges: readonly { readonly start: number; readonly end: number }[];
+  readonly truncatedBytes: number;
+  readonly lengthMinBytes: number;
+};
+
+export type SavedDraft = {
+  readonly author: Identity;
+  readonly modified: Instant;
+  readonly isSequential: boolean;
+  readonly isAppendOnly: boolean;
+  readonly fence: bigint | undefined;
+  readonly buffer: SavedBuffer;
+  /** A temporary file with the bytes that were streamed already. */
+  readonly prefix: FileStatus | null;
+};
+
+export type FileRow = {
+  readonly status: FileStatus;
+  readonly isRemoved: boolean;
+  readonly awaitsStore: boolean;
+  readonly wasEmptied: boolean;
+  /** The user for whom this mount has created the file, until it is complete. */
+  readonly creator: Identity | null;
+  /** "volatile": there are changes that end with the process. */
+  readonly draft: SavedDraft | "volatile" | null;
+  /** The last append request that `status` or a saved draft contains. */
+  readonly lastWrite: number;
+  /** The bytes of a removed file. */
+  readonly kept: SavedScratch | null;
+};
+
+export type HandleRow = {
+  readonly node: number;
+  readonly identity: Identity;
+  readonly pid: number;
+  readonly reads: boolean;
+  readonly writes: boolean;
+  readonly isDirect: boolean;
+  readonly isReleased: boolean;
+  readonly change: "none" | "opened" | "mapped" | "written";
+  readonly failure: { readonly code: ErrnoName; readonly isFinal: boolean } | null;
+};
+
+export type LockRow = Pick<LockRange, "owner" | "family"> & {
+  readonly handle: number;
+  readonly identity: Identity;
+  readonly sessionId: bigint;
+  readonly nodeId: bigint;
+  readonly locks: readonly FileLock[];
+};
+
+/** The kernel may continue anywhere in the last answer: child `first + i` follows `names[i]`. */
+export type Cursor = { readonly first: number; readonly names: readonly string[] };
+
+/** Unanswered requests are among `pending`, or near `newest`. */
+export type RequestsRow = { readonly newest: number; readonly pending: readonly number[] };
+
+export type Rows = {
+  /** `id` is random, and a part of each operation id. */
+  readonly mount: { readonly id: bigint; readonly root: FileStatus };
+  readonly session: bigint;
+  readonly requests: RequestsRow;
+  readonly nodes: NodeRow;
+  /** By node. */
+  readonly files: FileRow;
+  readonly handles: HandleRow;
+  readonly locks: LockRow;
+  readonly listings: { readonly node: number; readonly cursor: Cursor };
+};
+
+export type TableName = keyof Rows;
+
+/** The key in a table with one row. */
+export const ONLY = 0;
+
+/** Reads rows from the live objects that they describe. */
+export type RowSource<Row> = {
+  keys(): Iterable<number>;
+  /** Undefined for a deleted row. */
+  rowOf(key: number): Row | undefined;
+};
+
+export function sourceOf<T, Row>(
+  items: ReadonlyMap<number, T>,
+  rowOf: (item: T) => Row,
+): RowSource<Row> {
+  return {
+    keys: () => items.keys(),
+    rowOf(key) {
+      const item = items.get(key);
+      return item === undefined ? undefined : rowOf(item);
+    },
+  };
+}
+
+export function singleRow<Row>(rowOf: () => Row | undefined): RowSource<Row> {
+  return { keys: () => [ONLY], rowOf };
+}
+
+/** `lastKey` counts deleted rows too, so that no number is given out twice. */
+export type SavedTable<Row> = { readonly rows: Map<number, Row>; lastKey: number };
+export type SavedState = { readonly [Name in TableName]: SavedTable<Rows[Name]> };
+
+export interface Recorder {
+  register<Name extends TableName>(table: Name, source: RowSource<Rows[Name]>): void;
+  /** A row has changed. */
+  touch(table: TableName, key: number): void;
+  /** Writes the changed rows. Must precede whatever lets others rely on them. */
+  flush(): void;
+}
+
+/** For a mount that ends with its process. */
+export const NO_RECORDER: Recorder = { register() {}, touch() {}, flush() {} };
