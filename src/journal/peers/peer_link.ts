@@ -7,9 +7,11 @@
  *   reset, the peer's process is gone: `onPeerDied`. A time-out does not prove that; the peer may
  *   be slow, or the network cut.
  * - Pings find half-open connections: silence for `PING_TIMEOUT_MS` closes them.
+ * - A name can lead to a peer's former address for as long as DNS caches it. So a dial that reaches
+ *   no host is followed by one to the address from which the peer is connected.
  * @module
  */
-import type { Socket } from "node:net";
+import { isIP, type LookupFunction, type Socket } from "node:net";
 import { messageOf } from "../../common/errors.ts";
 import { InvariantError } from "../../common/invariant.ts";
 import { PEER_INFLIGHT_BYTES_MAX } from "../../common/limits.ts";
@@ -64,6 +66,8 @@ export type PeerLinkOptions = {
   readonly onPeerDied: () => void;
   /** Data came from the peer. */
   readonly onHeard: () => void;
+  /** The IP address from which the peer is connected to this master, if it is. */
+  readonly inboundAddress?: () => string | undefined;
 };
 
 /** Splits "host:port". An IPv6 host is in brackets. */
@@ -73,6 +77,13 @@ export function hostAndPort(address: string): { readonly host: string; readonly 
     host: address.slice(0, colon).replace(/^\[|\]$/g, ""),
     port: Number(address.slice(colon + 1)),
   };
+}
+
+/** Replaces only the lookup, so that a certificate is still checked against the name. */
+function resolvingTo(address: string): LookupFunction {
+  const family = isIP(address);
+  return (_name, { all }, found) =>
+    process.nextTick(found, null, all ? [{ address, family }] : address, family);
 }
 
 export class PeerLink {
@@ -92,6 +103,8 @@ export class PeerLink {
   #readySinceMs = 0;
   #isClosed = false;
   #droppedCount = 0;
+  /** The IP address that the current or next dial uses instead of asking DNS. */
+  #fallback: string | undefined;
 
   constructor(options: PeerLinkOptions) {
     this.#options = options;
@@ -169,7 +182,8 @@ export class PeerLink {
   #dial(): void {
     if (this.#isClosed) return;
     const { world, crc32c, tls } = this.#options;
-    const socket = dial({ host: this.#host, port: this.#port, noDelay: true }, tls);
+    const lookup = this.#fallback === undefined ? {} : { lookup: resolvingTo(this.#fallback) };
+    const socket = dial({ host: this.#host, port: this.#port, noDelay: true, ...lookup }, tls);
     this.#socket = socket;
     this.#sequence = 0;
     this.#heardMs = world.clock.monotonicMs();
@@ -249,6 +263,8 @@ export class PeerLink {
 
   #onClose(reason: unknown): void {
     const hadBeenReady = this.#isReady;
+    const wasByName = this.#fallback === undefined;
+    this.#fallback = undefined;
     this.#socket = null;
     this.#isReady = false;
     this.#pingTimer?.cancel();
@@ -263,7 +279,11 @@ export class PeerLink {
       }
     }
     const code = reason instanceof Error && "code" in reason ? reason.code : undefined;
-    if (DEAD.has(code) && this.#wasReady) {
+    const isUnreached = !hadBeenReady && !DEAD.has(code) && this.#refusedMs === null;
+    if (wasByName && isUnreached && isIP(this.#host) === 0)
+      this.#fallback = this.#options.inboundAddress?.();
+    // Behind address translation, another host refuses the fallback.
+    if (DEAD.has(code) && this.#wasReady && wasByName) {
       // Called once per working connection; after that the peer is known to be gone.
       this.#wasReady = false;
       this.#options.onPeerDied();

@@ -226,6 +226,7 @@ export class RaftTransport implements PeerTransport {
         if (peer.id !== null) this.#handlers.onPeerDied(peer.id);
       },
       onHeard: () => this.#heard(peer),
+      inboundAddress: () => peer.inbound?.remoteAddress,
     });
     const heardMs = Number.NEGATIVE_INFINITY;
     const peer: Peer = { id, address, link, inbound: null, greeting: null, heardMs };
