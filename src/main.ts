@@ -1,5 +1,5 @@
 /**
- * Entry point of the daemons: `main.js master|worker|proxy|fuse [--conf-dir DIR] [-Dkey=value …]`.
+ * Entry point of the daemons: `main.js KIND [--conf-dir DIR] [-Dkey=value …]`.
  *
  * Reads the configuration, starts logging, and starts the daemon. After SIGTERM or SIGINT the
  * daemon stops normally, with exit code 0; a second signal ends it at once, or cuts the drain of a
@@ -35,7 +35,7 @@ const STOP_TIMEOUT_MS = 8_000;
 /** Time for calls to file systems after a second signal. */
 const AT_ONCE_MS = 1_000;
 
-const KINDS = ["master", "worker", "proxy", "fuse"] as const;
+const KINDS = ["master", "worker", "proxy", "fuse", "csi", "csi-keeper"] as const;
 type Kind = (typeof KINDS)[number];
 
 type Arguments = {
@@ -81,7 +81,8 @@ function load({ kind, confDir, definitions }: Arguments): Loaded {
   // As the commands do, gateways find a local cluster of this machine.
   const moreConfDirs = isServer(kind) ? [] : localConfDirs([home, process.cwd()]);
   return loadConfiguration({
-    ...{ kind, definitions, variables: process.env, home, confDir },
+    kind: kind === "csi" || kind === "csi-keeper" ? "client" : kind,
+    ...{ definitions, variables: process.env, home, confDir },
     moreConfDirs,
   });
 }
@@ -135,6 +136,9 @@ async function createDaemon(kind: Arguments["kind"], context: DaemonContext): Pr
     return (await import("./daemon/master/master_daemon.ts")).createMasterDaemon(context);
   if (kind === "proxy") return (await import("./daemon/s3_daemon.ts")).createS3Daemon(context);
   if (kind === "fuse") return (await import("./daemon/mount_daemon.ts")).createMountDaemon(context);
+  if (kind === "csi") return (await import("./daemon/csi_daemon.ts")).createCsiDaemon(context);
+  if (kind === "csi-keeper")
+    return (await import("./daemon/csi_daemon.ts")).createKeeperDaemon(context);
   return (await import("./daemon/worker/worker_daemon.ts")).createWorkerDaemon(context);
 }
 
@@ -142,7 +146,7 @@ async function createDaemon(kind: Arguments["kind"], context: DaemonContext): Pr
 async function joinLocalCluster(kind: Kind, { localDir }: Loaded, context: DaemonContext) {
   const hasItsMasters =
     context.configuration.source(MasterKeys.rpcAddresses.key) === "SITE_PROPERTY";
-  if (isServer(kind) || localDir === null || !hasItsMasters) return;
+  if ((kind !== "proxy" && kind !== "fuse") || localDir === null || !hasItsMasters) return;
   const { registerGateway } = await import("./local/gateways.ts");
   try {
     registerGateway(localDir, kind === "fuse" ? "mount" : kind);
@@ -249,12 +253,12 @@ async function run(words: readonly string[]): Promise<void> {
   const startedMs = performance.now();
   try {
     requireSafe(configuration, isServer(given.kind) ? given.kind : "client");
-    // A mount opens no port.
-    if (given.kind !== "fuse") requireCertificate(configuration);
+    const hasPorts = isServer(given.kind) || given.kind === "proxy";
+    if (hasPorts) requireCertificate(configuration);
     await joinLocalCluster(given.kind, loaded, context);
     const daemon = await createDaemon(given.kind, context);
     stopOnSignal(daemon, context);
-    if (given.kind !== "fuse") watchCertificate(context, given.kind);
+    if (hasPorts) watchCertificate(context, given.kind);
     const facts = await daemon.start();
     logger.log("info", "main", "started", {
       ...facts,

@@ -82,6 +82,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   web: BASE,
   s3: [...BASE, "client", "web"],
   fuse: [...BASE, "client", "processes"],
+  csi: [...BASE, "client", "rpc", "fuse", "processes"],
   rest: [...BASE, "client", "web", "s3"],
   // Runs in the browser: of the others it takes types alone, and what computes.
   web_ui: ["common", "telemetry", "web"],
@@ -90,7 +91,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   daemon: [
     ...[...BASE, "raft", "rpc", "kv", "ufs", "ufs_journal", "journal", "zookeeper"],
     ...["master", "worker", "client", "edge", "web", "s3", "rest", "fuse", "local", "processes"],
-    ...["launch", "shell", "ldap"],
+    ...["launch", "shell", "ldap", "csi"],
   ],
 };
 /** Files that start a process or are a package's door; nothing imports them. */

@@ -42,7 +42,7 @@ alluxio.job.master.network: flowcontrol.window=2MB; keepalive.time=2h; keepalive
   max.inbound.message.size=100MB; permit.keepalive.time=30sec
 alluxio.job.worker: bind.host=0.0.0.0; data.port=30002; hostname=\${alluxio.worker.hostname}; rpc.port=30001;
   threadpool.size=10; throttling=false; web.bind.host=0.0.0.0; web.port=30003
-alluxio.locality: compare.node.ip=false; node; order=node,rack; rack; script=alluxio-locality.sh
+alluxio.locality: compare.node.ip=false; order=node,rack; rack; script=alluxio-locality.sh
 alluxio.logserver: hostname; logs.dir=\${alluxio.work.dir}/logs; port=45600; threads.max=2048; threads.min=512
 alluxio.master: async.persist.size.validation=true; audit.logging.enabled=false; audit.logging.queue.capacity=10000;
   bind.host=0.0.0.0; block.scan.invalid.batch.max.size=10000000; cluster.metrics.update.interval=1min;

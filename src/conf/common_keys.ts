@@ -131,6 +131,14 @@ export const CommonKeys = {
     scope: "SERVER",
     doc: "Further names under which this process is reached, as that of a proxy; under others its web port answers health checks alone",
   }),
+  webForwarding: keySpec("rockpool.web.forwarding.enabled", BOOLEAN, "false", {
+    scope: "SERVER",
+    doc: "A standby passes web requests on to the leader instead of naming it; for a load balancer",
+  }),
+  localityNode: unsetKeySpec("alluxio.locality.node", STRING, {
+    scope: "ALL",
+    doc: "The machine of a worker or mount in a container; a mount prefers the workers of its own",
+  }),
   slowOperationThreshold: keySpec("rockpool.slow.operation.threshold", DURATION, "1s", {
     scope: "SERVER",
     doc: "Operations that take this long are logged with where the time went; 0 logs none",

@@ -2,8 +2,10 @@
  * The table of all keys, and look-ups for names that are not in it.
  * @module
  */
+
 import { ACCEPTED_NAMES, isAcceptedName } from "./accepted_names.ts";
 import { CommonKeys } from "./common_keys.ts";
+import { CsiKeys } from "./csi_keys.ts";
 import { EdgeKeys } from "./edge_keys.ts";
 import type { KeySpec } from "./key_spec.ts";
 import { LdapKeys } from "./ldap_keys.ts";
@@ -30,6 +32,7 @@ export const ALL_KEYS: readonly KeySpec<unknown>[] = [
   ...Object.values(RestKeys),
   ...Object.values(S3Keys),
   ...Object.values(MountKeys),
+  ...Object.values(CsiKeys),
   ...Object.values(SecurityKeys),
   ...Object.values(LdapKeys),
   ...Object.values(ZooKeeperKeys),

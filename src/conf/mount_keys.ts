@@ -42,6 +42,10 @@ export const MountKeys = {
     scope: "CLIENT",
     doc: "A mount outlives a crash or an upgrade of its process, with its open files and locks",
   }),
+  squashesUsers: keySpec("rockpool.mount.squash.users", BOOLEAN, "false", {
+    scope: "CLIENT",
+    doc: "All programs act as the user of the mount, whichever account runs them",
+  }),
   spoolPath: keySpec("rockpool.mount.spool.path", LOCATION, `\${alluxio.work.dir}/spool`, {
     scope: "CLIENT",
     doc: "The local folder for files that programs change in the middle, until they are closed",

@@ -62,7 +62,7 @@ function loginFor(user: string, login: NeededLogin | null) {
   return { user: login.user, token, impersonate: user };
 }
 
-function userClients(configuration: Configuration, login: NeededLogin | null): UserClients {
+export function userClients(configuration: Configuration, login: NeededLogin | null): UserClients {
   const localBlocks = new LocalBlocks();
   return new UserClients(async (user, groups) => {
     const { FileSystem } = await import("../client/file_system.ts");
@@ -75,6 +75,7 @@ function userClients(configuration: Configuration, login: NeededLogin | null): U
       via: "mount",
       comparesWithStore: false, // the mount syncs such files itself
       localBlocks,
+      hostName: configuration.get(CommonKeys.localityNode) ?? hostname(),
       authentication: configuration.get(CommonKeys.authenticationType),
       // Programs cannot know the size of the cache.
       defaults: { mayOverflow: true, ...ownDefaults(configuration) },
@@ -84,6 +85,16 @@ function userClients(configuration: Configuration, login: NeededLogin | null): U
       property: (name) => configuration.text(name) ?? undefined,
     });
   });
+}
+
+export async function mountedDirectory(clients: UserClients, user: string, path: string) {
+  const status = await clients.use(user, (files) => files.getStatus(path));
+  if (status.isDirectory) return status;
+  throw new RockpoolError(
+    "FAILED_PRECONDITION",
+    `Cannot mount ${path}: it is a file`,
+    "Name a directory",
+  );
 }
 
 function deviceFor(
@@ -156,7 +167,10 @@ class MountDaemon implements Daemon {
   async #serve(saved: SavedState | null): Promise<void> {
     const parts = this.#parts();
     const files = await (saved === null
-      ? MountedFiles.open({ ...parts, root: await this.#root(parts.ownUser) })
+      ? MountedFiles.open({
+          ...parts,
+          root: await mountedDirectory(this.#clients, parts.ownUser, this.#path),
+        })
       : MountedFiles.restore(parts, saved));
     const descriptor = await this.#mount();
     const device = deviceFor(files, descriptor, parts.recorder);
@@ -172,16 +186,6 @@ class MountDaemon implements Daemon {
     void this.#endWith(device);
   }
 
-  async #root(user: string) {
-    const status = await this.#clients.use(user, (files) => files.getStatus(this.#path));
-    if (status.isDirectory) return status;
-    throw new RockpoolError(
-      "FAILED_PRECONDITION",
-      `Cannot mount ${this.#path}: it is a file`,
-      "Name a directory",
-    );
-  }
-
   #parts(): Omit<MountParts, "root"> {
     const { configuration, telemetry } = this.#context;
     const user = this.#login?.user ?? processUser(configuration);
@@ -189,6 +193,7 @@ class MountDaemon implements Daemon {
       recorder: this.#recovery?.log,
       clients: this.#clients,
       ownUser: user,
+      squashesUsers: configuration.get(MountKeys.squashesUsers),
       accounts: new Accounts(
         this.#login === null ? null : { name: user, id: process.getuid?.() ?? 0 },
       ),

@@ -62,6 +62,8 @@ export type MountParts = {
   readonly clients: UserClients;
   /** The user that runs the mount. */
   readonly ownUser: string;
+  /** All programs act as that user. */
+  readonly squashesUsers?: boolean;
   readonly accounts: Accounts;
   readonly spool: Spool;
   readonly kernel: KernelCache;
@@ -155,7 +157,7 @@ export class MountedFiles {
     this.#tree = new Tree(view, this.#files, this.#directories, external);
     this.#xattrs = new Xattrs(view);
     this.#space = new Space(cluster, parts.root.path);
-    this.#identities = new Identities(accounts);
+    this.#identities = new Identities(accounts, parts.squashesUsers ? parts.ownUser : null);
     this.#onEvent = onEvent;
   }
 

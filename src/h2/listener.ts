@@ -4,7 +4,7 @@
  * @module
  */
 import { promises as dns } from "node:dns";
-import { createServer, type Server, type Socket } from "node:net";
+import { createServer, type ListenOptions, type Server, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { Door, type ServerTls } from "../tls/door.ts";
 import { Http2Socket, type Remote, SocketBuffers, type SocketOptions } from "./socket.ts";
@@ -64,16 +64,20 @@ export class Http2Listener {
     let failure: unknown = new Error(`${host} has no address`);
     for (const address of new Set(found.map((each) => each.address)))
       try {
-        chosen = await this.#listenOn(address, chosen);
+        chosen = await this.#listenOn({ host: address, port: chosen });
       } catch (error) {
         failure = error;
       }
     if (this.#servers.size === 0) throw failure;
-    this.#watch ??= setInterval(() => this.#look(), this.#options.watchMs).unref();
     return chosen;
   }
 
-  #listenOn(host: string, port: number): Promise<number> {
+  /** Listens on a Unix socket. */
+  async listenAt(path: string): Promise<void> {
+    await this.#listenOn({ path });
+  }
+
+  #listenOn(where: ListenOptions): Promise<number> {
     return new Promise((resolve, reject) => {
       const server = createServer({ pauseOnConnect: true, noDelay: true }, (accepted) => {
         if (this.#options.relays?.take(accepted) === true) return;
@@ -81,11 +85,12 @@ export class Http2Listener {
         else this.#door.admit(accepted);
       });
       server.once("error", reject);
-      server.listen({ host, port, backlog: BACKLOG }, () => {
+      server.listen({ ...where, backlog: BACKLOG }, () => {
         server.off("error", reject);
         this.#servers.add(server);
+        this.#watch ??= setInterval(() => this.#look(), this.#options.watchMs).unref();
         const address = server.address();
-        resolve(typeof address === "object" && address !== null ? address.port : port);
+        resolve(typeof address === "object" && address !== null ? address.port : (where.port ?? 0));
       });
     });
   }

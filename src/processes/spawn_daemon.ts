@@ -38,7 +38,7 @@ export type SpawnedDaemon = {
 
 type Started = Omit<DaemonCommand, "logFile">;
 
-function start(
+export function startDaemon(
   { mainScript, kind, confDir, definitions, cwd, env, launcher = [] }: Started,
   options: SpawnOptions,
 ): ChildProcess {
@@ -57,7 +57,7 @@ function start(
  */
 export function runDaemon(command: Started): Promise<number> {
   return new Promise((resolve, reject) => {
-    const child = start(command, { stdio: "inherit" });
+    const child = startDaemon(command, { stdio: "inherit" });
     const passOn = () => child.kill("SIGTERM");
     process.on("SIGTERM", passOn);
     child.once("error", reject);
@@ -73,7 +73,7 @@ export function spawnDaemon(command: DaemonCommand): SpawnedDaemon {
   const logFromByte = logEnd(logFile);
   const log = openSync(logFile, "a");
   try {
-    const child = start(command, { detached: true, stdio: ["ignore", log, log] });
+    const child = startDaemon(command, { detached: true, stdio: ["ignore", log, log] });
     const found = child.pid === undefined ? null : readProcess(child.pid);
     return { child, process: found, logFromByte };
   } finally {

@@ -139,6 +139,13 @@ export class H2Server implements RpcServer {
     }
   }
 
+  /** Listens on a Unix socket. */
+  async listenAt(path: string): Promise<void> {
+    await this.#listener.listenAt(path).catch((error: Error) => {
+      throw new RockpoolError("UNAVAILABLE", `Cannot listen on ${path}: ${error.message}`);
+    });
+  }
+
   close(graceMs: number): Promise<void> {
     this.#closing ??= this.#shutDown(graceMs);
     return this.#closing;

@@ -2,12 +2,13 @@
  * A mount with `-o recover`, whose process is killed or replaced while programs use it.
  * @module
  */
-import { tmpdir } from "node:os";
+
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, writeFileSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { mkdir, readdir, statfs, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, describe, type TestContext, test } from "node:test";
@@ -15,7 +16,8 @@ import { HANDOVER_SIGNAL, StateFolder } from "../../src/fuse/recovery/state_fold
 import { useMount } from "./mounted_cluster.ts";
 import { reasonNotToMount } from "./this_host.ts";
 
-const skip = reasonNotToMount() || (spawnSync("python3", ["-V"]).status !== 0 && "python3 is missing");
+const skip =
+  reasonNotToMount() || (spawnSync("python3", ["-V"]).status !== 0 && "python3 is missing");
 
 /** Evaluates each line of its input, and prints the value or the error's name. */
 const EVALUATOR = `
@@ -53,7 +55,11 @@ describe("a mount that recovers", { skip }, () => {
   const faults = mkdtempSync(join(tmpdir(), "rockpool-faults-"));
   writeFileSync(join(faults, "faults.cjs"), `if (process.argv[2] === "fuse") {${FAULTS}}`);
   process.env["NODE_OPTIONS"] = `--require ${join(faults, "faults.cjs")}`;
-  const mounted = useMount(["-o", "recover,attr_timeout=600", "-Drockpool.mount.commit.interval=1h"]);
+  const mounted = useMount([
+    "-o",
+    "recover,attr_timeout=600",
+    "-Drockpool.mount.commit.interval=1h",
+  ]);
   after(() => rmSync(faults, { recursive: true }));
   const { at, text } = mounted;
   let known: StateFolder | null = null;
@@ -62,24 +68,31 @@ describe("a mount that recovers", { skip }, () => {
     if (known?.exists !== true) known = StateFolder.ofProcess(await mounted.pid(0));
     return known ?? assert.fail("the mount has no state");
   }
-  const pidOf = async (role: "server" | "standby") => (await state()).running(role)?.pid ?? assert.fail(`no ${role}`);
+  const pidOf = async (role: "server" | "standby") =>
+    (await state()).running(role)?.pid ?? assert.fail(`no ${role}`);
 
   async function replaceBy(signal: NodeJS.Signals): Promise<void> {
     const [folder, old] = [await state(), await pidOf("server")];
     process.kill(old, signal);
-    await mounted.cluster.until("another process serves", () => (folder.running("server")?.pid ?? old) !== old);
+    await mounted.cluster.until(
+      "another process serves",
+      () => (folder.running("server")?.pid ?? old) !== old,
+    );
     await statfs(at("/"));
   }
 
   function program(t: TestContext, directory = "/") {
-    const child = spawn("python3", ["-c", EVALUATOR, at(directory)], { stdio: ["pipe", "pipe", "inherit"] });
+    const child = spawn("python3", ["-c", EVALUATOR, at(directory)], {
+      stdio: ["pipe", "pipe", "inherit"],
+    });
     t.after(() => child.kill("SIGKILL"));
     const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
     const run = async (expression: string): Promise<string> => {
       child.stdin.write(`${expression}\n`);
       return (await lines.next()).value;
     };
-    const isWaiting = () => /request_wait|fuse/.test(readFileSync(`/proc/${child.pid}/wchan`, "utf8"));
+    const isWaiting = () =>
+      /request_wait|fuse/.test(readFileSync(`/proc/${child.pid}/wchan`, "utf8"));
     return Object.assign(run, {
       child,
       blocked: () => mounted.cluster.until("it waits for the mount", isWaiting),
@@ -97,14 +110,18 @@ describe("a mount that recovers", { skip }, () => {
     await replace();
     await appender("0");
     assert.match(await appended, /^\d+$/);
-    assert.equal(await text(path), Array.from({ length: Number(await appended) }, (_, n) => `${n}\n`).join(""));
+    assert.equal(
+      await text(path),
+      Array.from({ length: Number(await appended) }, (_, n) => `${n}\n`).join(""),
+    );
   }
 
   test("after kill -9, descriptors, mappings, listings and locks go on, and lost writes are EIO", async (t) => {
     const { files } = mounted;
     const names = Array.from({ length: 150 }, (_, n) => String(n).padStart(240, "0"));
     await Promise.all(names.map((name) => files.createDirectory(`/work/many/${name}`)));
-    for (const name of ["read", "mapped", "dirty", "removed", "emptied"]) await files.writeFile(`/work/${name}`, name);
+    for (const name of ["read", "mapped", "dirty", "removed", "emptied"])
+      await files.writeFile(`/work/${name}`, name);
     const run = program(t, "/work");
     await run.must(
       "(r := open('read', O_RDONLY)), flock(r, LOCK_EX)",
@@ -119,10 +136,22 @@ describe("a mount that recovers", { skip }, () => {
     await replaceBy("SIGKILL");
     assert.equal(await run("read(r, 9), m[:], read(gone, 9)"), "(b'read', b'mapped', b'removed')");
     assert.equal(await run("[int(one.name) for one in listing] == [*range(1, 150)]"), "True");
-    for (const call of ["write(dirty, b'more')", "fsync(dirty)", "close(dirty)"]) assert.equal(await run(call), "EIO", call);
-    await run.must("[(write(f, b'two'), close(f)) for f in (synced, new, emptied)]", "m.write(b'M'), m.flush()", "close(open('made', O_CREAT))");
-    const expected = { dirty: "dirty", synced: "onetwo", new: "two", emptied: "two", mapped: "Mapped" };
-    for (const [name, content] of Object.entries(expected)) assert.equal(await text(`/moved/${name}`), content);
+    for (const call of ["write(dirty, b'more')", "fsync(dirty)", "close(dirty)"])
+      assert.equal(await run(call), "EIO", call);
+    await run.must(
+      "[(write(f, b'two'), close(f)) for f in (synced, new, emptied)]",
+      "m.write(b'M'), m.flush()",
+      "close(open('made', O_CREAT))",
+    );
+    const expected = {
+      dirty: "dirty",
+      synced: "onetwo",
+      new: "two",
+      emptied: "two",
+      mapped: "Mapped",
+    };
+    for (const [name, content] of Object.entries(expected))
+      assert.equal(await text(`/moved/${name}`), content);
     assert.equal((await files.getStatus("/moved/new")).mode, 0o640);
     assert.ok(await files.exists("/moved/made"));
     const [session, locked] = [await files.sessions.open(), await files.getStatus("/moved/read")];
@@ -133,11 +162,19 @@ describe("a mount that recovers", { skip }, () => {
   });
 
   test("an upgrade loses no write, and publishes no unfinished rewrite", async (t) => {
-    for (const name of ["small", "spooled", "streamed"]) await mounted.files.writeFile(`/up/${name}`, "old");
+    for (const name of ["small", "spooled", "streamed"])
+      await mounted.files.writeFile(`/up/${name}`, "old");
     const run = program(t, "/up");
-    const flags = { small: "O_WRONLY", spooled: "O_RDWR | O_TRUNC", streamed: "O_WRONLY | O_TRUNC", fresh: "O_WRONLY | O_CREAT", large: "O_WRONLY | O_CREAT" };
+    const flags = {
+      small: "O_WRONLY",
+      spooled: "O_RDWR | O_TRUNC",
+      streamed: "O_WRONLY | O_TRUNC",
+      fresh: "O_WRONLY | O_CREAT",
+      large: "O_WRONLY | O_CREAT",
+    };
     const lengthOf = (name: string) => (/small|fresh/.test(name) ? 5 : 2_500_000);
-    for (const [name, flag] of Object.entries(flags)) await run.must(`write(${name} := open('${name}', ${flag}), b'a' * ${lengthOf(name)})`);
+    for (const [name, flag] of Object.entries(flags))
+      await run.must(`write(${name} := open('${name}', ${flag}), b'a' * ${lengthOf(name)})`);
     await run.must("write(temp := open('temp', O_RDWR | O_CREAT), b'temp'), unlink('temp')");
     await whileAppending(t, "/log", async () => {
       const logs = `-Dalluxio.logs.dir=${join(mounted.cluster.dir, "mount-logs")}`;
@@ -145,7 +182,8 @@ describe("a mount that recovers", { skip }, () => {
       const { stdout, stderr } = await mounted.cluster.cli("fuse", "restart", logs, at("/"));
       assert.match(stdout, new RegExp(`^Process ${standby} serves`), stderr);
     });
-    for (const name of ["small", "spooled", "streamed"]) assert.equal(await text(`/up/${name}`), "old");
+    for (const name of ["small", "spooled", "streamed"])
+      assert.equal(await text(`/up/${name}`), "old");
     assert.equal(await run("pread(temp, 9, 0), close(temp)"), "(b'temp', None)");
     for (const name of Object.keys(flags)) {
       await run.must(`write(${name}, b'b'), close(${name})`);
@@ -159,7 +197,10 @@ describe("a mount that recovers", { skip }, () => {
     unlink: ["unlink('f')", ["d"]],
     rename: ["rename('d', '../renamed')", ["f"]],
     mkdir: ["mkdir('n')", ["d", "f", "n"]],
-    create: ["write(n := open('n', O_WRONLY | O_CREAT | O_EXCL), b'new') and close(n)", ["d", "f", "n"]],
+    create: [
+      "write(n := open('n', O_WRONLY | O_CREAT | O_EXCL), b'new') and close(n)",
+      ["d", "f", "n"],
+    ],
   } as const;
   for (const [name, [call, left]] of Object.entries(CHANGES))
     test(`${name} succeeds once if the process dies between the change and its answer`, async (t) => {
@@ -194,7 +235,10 @@ describe("a mount that recovers", { skip }, () => {
   test("a lost standby is replaced, and a mount that cannot come back is reported", async () => {
     const [folder, standby] = [await state(), await pidOf("standby")];
     process.kill(standby, "SIGKILL");
-    await mounted.cluster.until("there is another", () => (folder.running("standby")?.pid ?? standby) !== standby);
+    await mounted.cluster.until(
+      "there is another",
+      () => (folder.running("standby")?.pid ?? standby) !== standby,
+    );
     rmSync(folder.log);
     process.kill(await pidOf("server"), "SIGKILL");
     await mounted.cluster.until("it gives up", () => !folder.exists);

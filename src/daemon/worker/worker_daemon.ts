@@ -115,7 +115,9 @@ function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOption
     bindHost: configuration.get(WorkerKeys.bindHost),
     rpcPort: configuration.get(WorkerKeys.rpcPort),
     webPort: configuration.get(WorkerKeys.webPort),
-    localityTiers: [],
+    localityTiers: [configuration.get(CommonKeys.localityNode) ?? []]
+      .flat()
+      .map((value) => ({ name: "node", value })),
     storage: storageOptions(configuration),
     fetch: {
       memoryBytes: configuration.get(WorkerKeys.fetchMemory),

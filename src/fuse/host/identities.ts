@@ -24,13 +24,18 @@ type Known = { readonly gid: number; readonly identity: Identity; readonly endMs
 
 export class Identities {
   readonly #accounts: Accounts;
+  readonly #soleUser: string | null;
   readonly #byThread = new BoundedMap<number, Known>(THREADS_MAX);
 
-  constructor(accounts: Accounts) {
+  /** @param soleUser every process acts as this user, with the groups that the masters know */
+  constructor(accounts: Accounts, soleUser: string | null = null) {
+    this.#soleUser = soleUser;
     this.#accounts = accounts;
   }
 
   async of({ uid, gid, pid }: Caller): Promise<Identity> {
+    if (this.#soleUser !== null)
+      return { uid, user: this.#soleUser, groups: [], key: this.#soleUser };
     const known = this.#byThread.get(pid);
     const nowMs = performance.now();
     if (known?.identity.uid === uid && known.gid === gid && nowMs < known.endMs)

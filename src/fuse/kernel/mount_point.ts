@@ -7,7 +7,7 @@
  */
 
 import { spawn } from "node:child_process";
-import { closeSync, openSync, readlinkSync } from "node:fs";
+import { closeSync, openSync, readFileSync, readlinkSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, rmdir, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { isAbsolute, join, resolve } from "node:path";
@@ -166,6 +166,36 @@ export async function mount({ folder, source, isReadOnly }: MountChoice): Promis
     `Cannot mount on ${folder}: ${complaint}`,
     "Run it as root. A container needs --cap-add SYS_ADMIN",
   );
+}
+
+export function isReadOnlyMount(folder: string): boolean {
+  const line = new RegExp(`^${mountAt(folder)?.id} (\\S+ ){4}ro\\b`, "m");
+  return line.test(readFileSync("/proc/self/mountinfo", "utf8"));
+}
+
+async function mountOrThrow(...words: readonly string[]): Promise<void> {
+  const complaint = await run("mount", ["-i", "-c", "-n", ...words]);
+  if (complaint !== "") throw new RockpoolError("UNAVAILABLE", complaint);
+}
+
+/** Shows a mount in a second place. @throws RockpoolError UNAVAILABLE */
+export async function bind(
+  source: string,
+  folder: string,
+  { isReadOnly }: Pick<MountChoice, "isReadOnly">,
+): Promise<void> {
+  if (mountAt(source) === null)
+    throw new RockpoolError("UNAVAILABLE", `${source} is no longer mounted`);
+  if (!isReadOnly) return mountOrThrow("--bind", source, folder);
+  // Other mount namespaces get a mount with its first flags, and mount(8) sets `ro` afterwards.
+  const step = await mkdtemp(join(tmpdir(), "rockpool-bind-"));
+  try {
+    await mountOrThrow("--bind", "-o", "ro,nosuid,nodev", source, step);
+    await mountOrThrow("--bind", step, folder);
+  } finally {
+    await detach(step);
+    await rmdir(step);
+  }
 }
 
 /** Makes the kernel send some harmless requests, which end as many reads of the device. */

@@ -117,6 +117,12 @@ export class StateFolder {
     }
   }
 
+  /** A process has mounted or resumed, after which it starts a standby. */
+  get isReady(): boolean {
+    const [server, standby] = [this.running("server"), this.running("standby")];
+    return server !== null && standby !== null && server.pid !== standby.pid;
+  }
+
   /** A process serves the mount, or is about to. A standby becomes the server, hence the order. */
   get isServed(): boolean {
     return this.running("standby") !== null || this.running("server") !== null;

@@ -54,7 +54,7 @@ const ACCEPTED =
 const RECOVERS = `${MountKeys.recovers.key}=true`;
 
 /** The properties that `-o` stands for. */
-function definitionOf(option: string): readonly string[] {
+export function definitionOf(option: string): readonly string[] {
   if (option === "ro" || option === "rw") return [`${MountKeys.isReadOnly.key}=${option === "ro"}`];
   if (option === "recover") return [RECOVERS];
   if (option === "follow_rewrites") return [`${MountKeys.followsRewrites.key}=true`];

@@ -57,9 +57,8 @@ export async function handOver(
   signalProcess(server, HANDOVER_SIGNAL);
   const deadlineMs = performance.now() + HANDOVER_MS;
   for (; state.isServed && performance.now() < deadlineMs; await sleep(POLL_MS)) {
-    const [next, standby] = [state.running("server"), state.running("standby")];
-    // The successor starts a standby of its own once it has resumed.
-    if (next && standby && next.pid !== server.pid && next.pid !== standby.pid) return next.pid;
+    const { pid } = state.running("server") ?? server;
+    if (pid !== server.pid && state.isReady) return pid;
   }
   throw new RockpoolError("UNAVAILABLE", "No new process serves the mount", `See ${logFile}`);
 }

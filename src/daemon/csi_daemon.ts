@@ -1,0 +1,200 @@
+/**
+ * The processes `csi`, the driver for Kubernetes' volumes, and `csi-keeper`.
+ * @module
+ */
+import { chmodSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { hostname } from "node:os";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import type { UserClients } from "../client/user_clients.ts";
+import { messageOf, RockpoolError } from "../common/errors.ts";
+import { invariant } from "../common/invariant.ts";
+import { CommonKeys } from "../conf/common_keys.ts";
+import { CsiKeys } from "../conf/csi_keys.ts";
+import { knownNames } from "../conf/keys.ts";
+import { loadConfiguration } from "../conf/load.ts";
+import { MountKeys } from "../conf/mount_keys.ts";
+import { controllerService } from "../csi/controller.ts";
+import { identityService, registrationService } from "../csi/identity.ts";
+import { Keeper, type KeeperEvent } from "../csi/keeper.ts";
+import { type MountProcessEvent, MountProcesses } from "../csi/mount_processes.ts";
+import { nodeService } from "../csi/node.ts";
+import type { VolumeMount } from "../csi/staged_volume.ts";
+import { PidFile } from "../processes/pid_file.ts";
+import { readProcess } from "../processes/process_table.ts";
+import { startDaemon } from "../processes/spawn_daemon.ts";
+import type { RpcServerEvent } from "../rpc/call_runner.ts";
+import { H2Server } from "../rpc/h2_server.ts";
+import { trustingAuthenticator } from "../rpc/sasl.ts";
+import { neededLogin } from "../shell/core/credentials.ts";
+import { definitionOf } from "../shell/hosts/fuse_commands.ts";
+import { type Daemon, type DaemonContext, processUser } from "./daemon.ts";
+import { mountedDirectory, userClients } from "./mount_daemon.ts";
+
+/** Programs wait this much longer when the next driver takes their mount over. */
+const RECONCILE_MS = 200;
+const KEEPER_RECONCILE_MS = 500;
+const MESSAGE_BYTES_MAX = 1024 * 1024;
+const CLOSE_MS = 2000;
+
+/** An option of `rockpool mount -o`, or a property of clients or mounts. */
+function definitionsOf(option: string): readonly string[] {
+  const name = /^((?:alluxio\.user|rockpool\.(?:user|mount))\.[\w.]+)=/.exec(option)?.[1];
+  try {
+    return name !== undefined && knownNames().includes(name) ? [option] : definitionOf(option);
+  } catch (error) {
+    throw new RockpoolError("INVALID_ARGUMENT", `mountOptions: ${messageOf(error)}`);
+  }
+}
+
+function versionOf({ scriptFolder }: DaemonContext): string {
+  const text = readFileSync(new URL("../package.json", scriptFolder), "utf8");
+  return (JSON.parse(text) as { version: string }).version;
+}
+
+function makeStateRoot({ configuration }: DaemonContext): string {
+  const root = configuration.get(CsiKeys.statePath);
+  mkdirSync(root, { recursive: true, mode: 0o700 });
+  return root;
+}
+
+class CsiDaemon implements Daemon {
+  /** A mount may have to wait for a leader before it can be handed over. */
+  readonly stopTimeoutMs = 120_000;
+  readonly #context: DaemonContext;
+  readonly #server: H2Server;
+  readonly #clients: UserClients;
+  readonly #processes: MountProcesses;
+  /** During an upgrade a node has two drivers. The one that has started last is in charge. */
+  readonly #owner: PidFile;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(context: DaemonContext) {
+    const { configuration, telemetry } = context;
+    const root = makeStateRoot(context);
+    this.#context = context;
+    this.#owner = new PidFile(join(root, "driver.pid"), () => true);
+    this.#clients = userClients(configuration, neededLogin(configuration));
+    this.#server = new H2Server({
+      authenticator: trustingAuthenticator("kubelet"),
+      messageBytesMax: MESSAGE_BYTES_MAX,
+      onEvent: telemetry.listen<RpcServerEvent>("rpc", {
+        handlerFailed: "error",
+        malformedMessage: "warn",
+      }),
+    });
+    this.#processes = new MountProcesses({
+      root,
+      spawn: (mount, env, launcher) =>
+        startDaemon(
+          { ...this.#commandOf(mount, env), launcher },
+          { stdio: ["ignore", "inherit", "inherit"] },
+        ),
+      onEvent: telemetry.listen<MountProcessEvent>("csi", {
+        takingOver: "info",
+        mountDead: "error",
+        cannotStart: "error",
+      }),
+    });
+  }
+
+  /** A mount has the driver's configuration. Its token stays out of the list of processes. */
+  #commandOf({ definitions, token }: VolumeMount, env: NodeJS.ProcessEnv = {}) {
+    const { configuration, scriptFolder } = this.#context;
+    const own = process.argv.filter((word) => word.startsWith("-D")).map((word) => word.slice(2));
+    return {
+      kind: "fuse",
+      mainScript: fileURLToPath(new URL("main.js", scriptFolder)),
+      confDir: configuration.get(CommonKeys.confDir),
+      definitions: [...own, ...definitions],
+      cwd: process.cwd(),
+      env: { ...process.env, ...env, ROCKPOOL_SECURITY_TOKEN: token },
+    } as const;
+  }
+
+  async #check(mount: VolumeMount): Promise<void> {
+    const { kind, confDir, definitions, env: variables } = this.#commandOf(mount);
+    const home = this.#context.configuration.get(CommonKeys.home);
+    const { configuration } = loadConfiguration({ kind, confDir, definitions, variables, home });
+    const clients = userClients(configuration, neededLogin(configuration));
+    const path = configuration.get(MountKeys.mountedPath);
+    await mountedDirectory(clients, processUser(configuration), path).finally(() =>
+      clients.close(),
+    );
+  }
+
+  async start() {
+    const { configuration, telemetry } = this.#context;
+    const name = configuration.get(CsiKeys.driverName);
+    const socket = configuration.get(CsiKeys.socketPath);
+    const nodeId = configuration.get(CommonKeys.localityNode) ?? hostname();
+    const { files } = await this.#clients.hold(processUser(configuration));
+    const onRefused = (reason: string) =>
+      telemetry.logger.log("error", "csi", "registrationRefused", { reason });
+    for (const service of [
+      identityService(name, versionOf(this.#context)),
+      registrationService(name, socket, onRefused),
+      controllerService(files),
+      nodeService({
+        nodeId,
+        processes: this.#processes,
+        definitionsOf,
+        check: (mount) => this.#check(mount),
+      }),
+    ])
+      this.#server.addService(service);
+    await this.#takeCharge(socket);
+    this.#timer = setInterval(() => {
+      const owner = this.#owner.running();
+      if (owner === null) void this.#takeCharge(socket);
+      else if (owner.pid === process.pid) this.#processes.reconcile();
+    }, RECONCILE_MS);
+    return { name, socket, nodeId };
+  }
+
+  /** Renames the socket into place, so the end of the previous driver does not remove it. */
+  async #takeCharge(socket: string): Promise<void> {
+    const own = readProcess(process.pid);
+    invariant(own !== null, "a process finds itself");
+    this.#owner.note(own);
+    const hidden = join(dirname(socket), `.rockpool-${own.pid}`);
+    rmSync(hidden, { force: true });
+    await this.#server.listenAt(hidden);
+    chmodSync(hidden, 0o600);
+    renameSync(hidden, socket);
+  }
+
+  async stop(): Promise<void> {
+    clearInterval(this.#timer);
+    // The kubelet takes that for the removal of the driver.
+    if (this.#owner.running()?.pid === process.pid)
+      rmSync(this.#context.configuration.get(CsiKeys.socketPath), { force: true });
+    await this.#server.close(CLOSE_MS);
+    await this.#processes.handOver();
+    await this.#clients.close();
+  }
+}
+
+export function createCsiDaemon(context: DaemonContext): Daemon {
+  return new CsiDaemon(context);
+}
+
+export function createKeeperDaemon(context: DaemonContext): Daemon {
+  const root = makeStateRoot(context);
+  const keeper = new Keeper(
+    root,
+    context.telemetry.listen<KeeperEvent>("csi", {
+      holding: "info",
+      mountGivenUp: "error",
+      cannotHold: "error",
+    }),
+  );
+  let timer: NodeJS.Timeout | undefined;
+  return {
+    async start() {
+      timer = setInterval(() => keeper.reconcile(performance.now()), KEEPER_RECONCILE_MS);
+      return { root };
+    },
+    stop: async () => clearInterval(timer),
+  };
+}
