@@ -25,7 +25,11 @@ async function renderAt(chart: string, values: object, flags: readonly string[] 
 }
 
 /** An API with one worker, which was installed with 23Gi. @returns the flags that lead helm there */
-async function installed(t: TestContext, volumeSize: string): Promise<readonly string[]> {
+async function installed(
+  t: TestContext,
+  volumeSize: string,
+  more: Record<string, object> = {},
+): Promise<readonly string[]> {
   const claim = (storage: string) => ({
     kind: "PersistentVolumeClaim",
     spec: { resources: { requests: { storage } } },
@@ -39,11 +43,12 @@ async function installed(t: TestContext, volumeSize: string): Promise<readonly s
     versions: [{ groupVersion: `${name}/v1`, version: "v1" }],
   });
   const pages: Record<string, object> = {
+    ...more,
     "/version": { major: "1", minor: "30", gitVersion: "v1.30.0" },
     "/api": { versions: ["v1"] },
     "/apis": { groups: [group("apps"), group("policy")] },
     "/apis/policy/v1": offering("policy/v1", "PodDisruptionBudget"),
-    "/api/v1": offering("v1", "ConfigMap", "Service", "PersistentVolumeClaim"),
+    "/api/v1": offering("v1", "ConfigMap", "Service", "Pod", "PersistentVolumeClaim"),
     "/apis/apps/v1": offering("apps/v1", "StatefulSet"),
     "/api/v1/namespaces/default/persistentvolumeclaims/data-rockpool-worker-0": claim(volumeSize),
     "/apis/apps/v1/namespaces/default/statefulsets/rockpool-worker": {
@@ -74,7 +79,11 @@ describe("the Helm chart", { skip }, () => {
       t.after(() => rm(chart, { recursive: true }));
       await cp(CHART, chart, { recursive: true });
       await cp(`test/fixtures/chart/values-${release}.yaml`, join(chart, "values.yaml"));
-      for (const values of [{}, { s3: { enabled: true, keysSecretName: "keys" } }])
+      for (const values of [
+        {},
+        { csi: { enabled: true } },
+        { s3: { enabled: true, keysSecretName: "keys" } },
+      ])
         assert.equal(await renderAt(chart, values), await render(values));
     });
 
@@ -133,6 +142,72 @@ describe("the Helm chart", { skip }, () => {
     assert.match(await upgrade(40, "45Gi"), /storage: 23Gi/);
     await assert.rejects(upgrade(40, "45Gi", 2), /--cascade=orphan/);
     assert.match(await render({ workers: { storage: "1Ti" } }), /storage: 1Ti/);
+  });
+
+  test("nested properties and lists are flattened, and mistyped values refused", async () => {
+    const text = await render(
+      { properties: { "a.b": 1 } },
+      "--set",
+      "properties.a.b=2,properties.a.c={x,y}",
+    );
+    assert.match(text, / a\.b=2\s+a\.c=x,y\n/);
+    await assert.rejects(render({ workers: { replica: 3 } }), /replica/);
+    await assert.rejects(render({ workers: { medium: "ssd" } }), /medium/);
+  });
+
+  test("an upgrade keeps a majority of masters and their volumes, and checks new properties", async (t) => {
+    const core = "/api/v1/namespaces/default";
+    const claim = {
+      kind: "PersistentVolumeClaim",
+      spec: { resources: { requests: { storage: "10Gi" } } },
+    };
+    const pod = { kind: "Pod", status: { conditions: [{ type: "Ready", status: "True" }] } };
+    const upgrade = async (ready: readonly number[], values = {}) =>
+      render(
+        values,
+        ...(await installed(t, "23Gi", {
+          "/apis/apps/v1/namespaces/default/statefulsets/rockpool-master": {
+            kind: "StatefulSet",
+            spec: { replicas: 3, volumeClaimTemplates: [claim] },
+          },
+          [`${core}/persistentvolumeclaims/data-rockpool-master-0`]: claim,
+          [`${core}/configmaps/rockpool`]: {
+            kind: "ConfigMap",
+            data: { "alluxio-site.properties": "a=b" },
+          },
+          ...Object.fromEntries(ready.map((at) => [`${core}/pods/rockpool-master-${at}`, pod])),
+        })),
+      );
+    assert.match(await upgrade([1, 2]), /partition: 3/);
+    assert.match(await upgrade([0, 1]), /partition: 0.*hook: pre-upgrade/s);
+    await assert.rejects(
+      upgrade([], { masters: { storage: "20Gi" } }),
+      /patch pvc data-rockpool-master-0 .*20Gi/,
+    );
+  });
+
+  test("with logins, nodes get no key, and volumes need a Secret", async () => {
+    await assert.rejects(render({ security: { logins: true } }), /needs security.tls=required/);
+    const text = await render({
+      security: { tls: "required", logins: true },
+      csi: { enabled: true },
+    });
+    const driver = text.split("\n---").find((one) => one.includes("name: rockpool-csi-node")) ?? "";
+    assert.match(driver, /ca\.pem/);
+    assert.doesNotMatch(driver, /key\.pem/);
+    for (const line of [
+      /type=CUSTOM/,
+      /nodeStageSecretRef.*rockpool-login/,
+      /secret-name: rockpool-login/,
+    ])
+      assert.match(text, line);
+  });
+
+  test("the default claim and provisioning can be left out", async () => {
+    for (const files of [false, null]) {
+      const csi = { enabled: true, claims: { files }, provisioning: { enabled: false } };
+      assert.doesNotMatch(await render({ csi }), /kind: (PersistentVolume|StorageClass)/);
+    }
   });
 
   test("the S3 API has a Service, a port and keys", async () => {

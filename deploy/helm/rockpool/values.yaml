@@ -43,6 +43,47 @@ s3:
     port: 39999
     annotations: {}
 
+# The DNS domain of the Kubernetes cluster.
+clusterDomain: cluster.local
+
+security:
+  # disabled or required. A running cluster gets there by one upgrade for each step: accepted (ports
+  # take TLS too), preferred (pods use it), required (ports take nothing else).
+  tls: disabled
+  # Users must prove their names by tokens. Needs `tls: required`.
+  logins: false
+  # A secret with ca.crt, tls.crt and tls.key, as cert-manager writes it, and optionally
+  # secrets.key. "": the chart makes RELEASE-tls once, for ten years.
+  secretName: ""
+
+# Directories of the cluster as volumes of pods.
+csi:
+  enabled: false
+  # Each release with a driver needs its own.
+  driverName: csi.rockpool
+  # Each becomes a claim RELEASE-KEY. Fields: path; user, as whom all programs act; readOnly;
+  # namespace; secretName, for a login; mountOptions. `false` removes one.
+  claims:
+    files: {path: /, user: rockpool}
+  # With security.logins: the secret in a claim's namespace with the entries user and token.
+  loginSecretName: rockpool-login
+  # The storage class RELEASE, whose volumes are new directories with a quota.
+  provisioning:
+    enabled: true
+    reclaimPolicy: Delete
+    # Also owner and group.
+    parameters: {parent: /volumes, mode: "777"}
+    images:
+      provisioner: registry.k8s.io/sig-storage/csi-provisioner:v5.2.0
+      resizer: registry.k8s.io/sig-storage/csi-resizer:v1.13.2
+  kubeletDir: /var/lib/kubelet
+  # Of the driver on each node, whose mounts share them.
+  resources:
+    requests: {cpu: 100m, memory: 512Mi}
+  priorityClassName: system-node-critical
+  nodeSelector: {kubernetes.io/os: linux}
+  tolerations: [{operator: Exists}]
+
 masters:
   # 1, 3 or 5. Change it as in docs/guide/kubernetes.md.
   replicas: 3
@@ -62,8 +103,10 @@ workers:
   # chart is rendered without access to the cluster, as by Argo CD.
   storage: null
   # disk: a volume that survives the pod. memory: RAM of the node; files that are not persisted yet
-  # are lost with the pod. A memory request that does not cover the cache is raised by its size.
+  # are lost if the pod crashes. A memory request that does not cover the cache is raised by its size.
   medium: disk
+  # How long a stopping worker may persist its files.
+  terminationGracePeriodSeconds: 330
   # Processes that serve cached reads and TLS. Add a core and 200Mi to the requests for each.
   readerProcesses: 0
   storageClassName: null

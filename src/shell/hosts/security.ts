@@ -5,6 +5,7 @@
  * key and certificate over ssh; running daemons use them from their next connection on.
  * @module
  */
+
 import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
@@ -17,6 +18,7 @@ import { CA_FILE, CERTIFICATE_FILE } from "../../tls/certificates.ts";
 import { makeFolder } from "../../world/folders.ts";
 import { machineNames } from "../../world/machine_names.ts";
 import { type FlagSpec, type ParsedArguments, UsageError } from "../core/arguments.ts";
+import { allHosts } from "../core/cluster_hosts.ts";
 import type { Command, CommandTable } from "../core/command.ts";
 import { EXIT_FAILED, EXIT_OK, say } from "../core/console.ts";
 import type { Session } from "../core/session.ts";
@@ -67,7 +69,10 @@ async function issue(
   const authority = await openAuthority(folder, mayMake);
   const order = await orderFor(session, mainScript, authority);
   if (!(await onAllHosts(session, (entry) => equip(order, entry, days)))) return EXIT_FAILED;
-  await say(console, `All hosts have certificates for ${days} days in ${folder}`);
+  const hosts = allHosts(session).map(({ host }) => host);
+  await say(console, `Certificates for ${days} days are in ${folder} on ${hosts.join(", ")}`);
+  if (console.env["KUBERNETES_SERVICE_HOST"] !== undefined)
+    await say(console, "Other pods have none. With the Helm chart, set security.tls instead");
   if (!configuration.get(SecurityKeys.tlsEnabled))
     await say(
       console,

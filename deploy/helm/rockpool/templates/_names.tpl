@@ -29,13 +29,10 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ .Values.serviceAccount.name | default (ternary (include "rockpool.name" .) "" .Values.serviceAccount.create) }}
 {{- end }}
 
-{{/* Settings that both kinds of pods share. */}}
-{{- define "rockpool.pod" -}}
+{{/* Settings of all pods without privileges. */}}
+{{- define "rockpool.restrictedPod" -}}
 {{- with .Values.imagePullSecrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- with include "rockpool.serviceAccount" . }}
-serviceAccountName: {{ . }}
 {{- end }}
 # Variables for Services, such as ROCKPOOL_S3_PORT, look like those for properties.
 enableServiceLinks: false
@@ -46,8 +43,20 @@ securityContext:
   runAsGroup: 10001
   fsGroup: 10001
   fsGroupChangePolicy: OnRootMismatch
-# A daemon ends within 8 s; a leader hands over first.
+{{- end }}
+
+{{- define "rockpool.masterPod" -}}
+{{ include "rockpool.pod" . }}
+# A master ends within 8 s; a leader hands over first.
 terminationGracePeriodSeconds: 15
+{{- end }}
+
+{{/* Settings that masters and workers share. */}}
+{{- define "rockpool.pod" -}}
+{{ include "rockpool.restrictedPod" . }}
+{{- with include "rockpool.serviceAccount" . }}
+serviceAccountName: {{ . }}
+{{- end }}
 # A daemon ends itself when a disk hangs, which a process with the id 1 cannot do.
 shareProcessNamespace: true
 {{- end }}
@@ -83,7 +92,7 @@ livenessProbe:
 
 {{- define "rockpool.mounts" -}}
 - {name: data, mountPath: /var/lib/rockpool}
-- {name: conf, mountPath: /etc/alluxio, readOnly: true}
+{{ include "rockpool.confMounts" . }}
 {{- if .Values.underVolume }}
 - {name: under, mountPath: {{ trimPrefix "file://" .Values.underStore }}}
 {{- end }}
@@ -93,8 +102,7 @@ livenessProbe:
 {{- end }}
 
 {{- define "rockpool.volumes" -}}
-- name: conf
-  configMap: {name: {{ include "rockpool.name" . }}}
+{{ include "rockpool.confVolumes" (list . "member") }}
 {{- with .Values.underVolume }}
 - name: under
   {{- toYaml . | nindent 2 }}

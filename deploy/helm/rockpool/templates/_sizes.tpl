@@ -55,3 +55,27 @@ it, and checks that the cache fits into the volume of each worker. */}}
 {{- end }}
 {{- $size }}
 {{- end }}
+
+{{/* The same for the masters, whose volumes must have masters.storage. */}}
+{{- define "rockpool.masterStorage" -}}
+{{- $name := printf "%s-master" (include "rockpool.name" .) }}
+{{- $namespace := .Release.Namespace }}
+{{- $wanted := .Values.masters.storage }}
+{{- $size := $wanted }}
+{{- range lookup "apps/v1" "StatefulSet" $namespace $name | dig "spec" "volumeClaimTemplates" list }}
+  {{- $size = .spec.resources.requests.storage }}
+{{- end }}
+{{- range until (int .Values.masters.replicas) }}
+  {{- $claimName := printf "data-%s-%d" $name . }}
+  {{- $claim := lookup "v1" "PersistentVolumeClaim" $namespace $claimName }}
+  {{- $actual := dig "spec" "resources" "requests" "storage" $size $claim }}
+  {{- if lt (include "rockpool.mebibytes" $actual | int64) (include "rockpool.mebibytes" $wanted | int64) }}
+    {{- $remedy := printf "Let the next upgrade renew the claim template (the pods keep running): kubectl -n %s delete statefulset %s --cascade=orphan" $namespace $name }}
+    {{- if $claim }}
+      {{- $remedy = printf `Expand the volume of each master first: kubectl -n %s patch pvc %s -p '{"spec":{"resources":{"requests":{"storage":"%v"}}}}'` $namespace $claimName $wanted }}
+    {{- end }}
+    {{- fail (printf "masters.storage is %v, and the volume %s has %v. %s" $wanted $claimName $actual $remedy) }}
+  {{- end }}
+{{- end }}
+{{- $size }}
+{{- end }}

@@ -53,6 +53,7 @@ spec:
   replicas: {{ .Values.masters.replicas }}
   # The first start needs a majority. Updates go one by one all the same.
   podManagementPolicy: Parallel
+  {{- include "rockpool.masterUpdates" . | nindent 2 }}
   # Time in which a restarted master receives what it lacks.
   minReadySeconds: 10
   selector:
@@ -69,7 +70,7 @@ spec:
         {{- end }}
       annotations: {{- include "rockpool.podAnnotations" . | nindent 8 }}
     spec:
-      {{- include "rockpool.pod" . | nindent 6 }}
+      {{- include "rockpool.masterPod" . | nindent 6 }}
       {{- with .Values.masters.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -113,4 +114,4 @@ spec:
         {{- with .Values.masters.storageClassName }}
         storageClassName: {{ . }}
         {{- end }}
-        resources: {requests: {storage: {{ .Values.masters.storage }}}}
+        resources: {requests: {storage: {{ include "rockpool.masterStorage" . }}}}

@@ -20,7 +20,18 @@ data:
     rockpool.worker.reader.processes={{ .Values.workers.readerProcesses | default 0 }}
     alluxio.worker.ramdisk.size={{ .Values.workers.cacheGiB }}GB
     alluxio.user.worker.list.refresh.interval=10s
-    rockpool.web.allowed.hosts={{ $name := include "rockpool.name" . }}{{ $name }},{{ $name }}.{{ .Release.Namespace }},{{ $name }}.{{ .Release.Namespace }}.svc
+    rockpool.web.allowed.hosts={{ include "rockpool.serviceNames" (list . (include "rockpool.name" .)) }}
+    rockpool.web.forwarding.enabled=true
+    {{- if ne .Values.security.tls "disabled" }}
+    rockpool.security.dir=/etc/rockpool-tls
+    {{- end }}
+    {{- if include "rockpool.dialsTls" . }}
+    alluxio.network.tls.enabled=true
+    rockpool.security.plain.accepted={{ eq .Values.security.tls "preferred" }}
+    {{- end }}
+    {{- if .Values.security.logins }}
+    alluxio.security.authentication.type=CUSTOM
+    {{- end }}
     {{- if .Values.s3.enabled }}
     rockpool.s3.port=39999
     rockpool.s3.keys.path=/etc/rockpool-s3/s3-keys

@@ -1,9 +1,6 @@
 {{- include "rockpool.defaults" . -}}
 {{- $name := printf "%s-worker" (include "rockpool.name" .) }}
 {{- $keysSecret := and .Values.s3.enabled .Values.s3.keysSecretName }}
-{{- if not (has .Values.workers.medium (list "disk" "memory")) }}
-{{- fail "workers.medium must be disk or memory" }}
-{{- end }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -57,6 +54,7 @@ spec:
       annotations: {{- include "rockpool.podAnnotations" . | nindent 8 }}
     spec:
       {{- include "rockpool.pod" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ int .Values.workers.terminationGracePeriodSeconds }}
       {{- with .Values.workers.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -66,8 +64,10 @@ spec:
       containers:
         - name: worker
           {{- include "rockpool.container" . | nindent 10 }}
-          args: [worker]
+          args: [worker, -Dalluxio.locality.node=$(NODE_NAME)]
           env:
+            - name: NODE_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: ALLUXIO_WORKER_HOSTNAME
