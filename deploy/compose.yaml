@@ -66,6 +66,8 @@ services:
   worker:
     <<: *daemon
     command: worker
+    # It persists its files first, for up to rockpool.worker.drain.timeout.
+    stop_grace_period: 75s
     environment:
       <<: *settings
       ALLUXIO_WORKER_TIEREDSTORE_LEVEL0_DIRS_PATH: /var/lib/rockpool/cache

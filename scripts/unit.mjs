@@ -20,7 +20,7 @@ const SHARDS_EACH = 3;
 const TIMEOUT_MS = 600_000;
 /** Tests that start other programs have scripts of their own. */
 const SUITES =
-  /^test\/(process|interop|failover|browser|hosts|services|edge|engines|alluxio|long|network|smoke)\//;
+  /^test\/(process|interop|failover|browser|hosts|services|edge|engines|alluxio|kubernetes|long|network|smoke)\//;
 
 /** Files that sweep all fault points, run hundreds of seeds, or wait out real backoffs. */
 const SLOW = [

@@ -8,6 +8,7 @@
  * and ends the process.
  * @module
  */
+
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { setFlagsFromString } from "node:v8";
@@ -17,6 +18,7 @@ import type { Configuration } from "./conf/configuration.ts";
 import { LiveConfiguration } from "./conf/live.ts";
 import { defaultHome, type Loaded, loadConfiguration, localConfDirs } from "./conf/load.ts";
 import { MasterKeys } from "./conf/master_keys.ts";
+import { MountKeys } from "./conf/mount_keys.ts";
 import { namesWithoutEffect, requireSafe } from "./conf/property_support.ts";
 import { requireCertificate, watchCertificate } from "./daemon/certificates.ts";
 import { type Daemon, type DaemonContext, StartFailure } from "./daemon/daemon.ts";
@@ -149,7 +151,11 @@ async function joinLocalCluster(kind: Kind, { localDir }: Loaded, context: Daemo
   if ((kind !== "proxy" && kind !== "fuse") || localDir === null || !hasItsMasters) return;
   const { registerGateway } = await import("./local/gateways.ts");
   try {
-    registerGateway(localDir, kind === "fuse" ? "mount" : kind);
+    registerGateway(
+      localDir,
+      kind === "fuse" ? "mount" : kind,
+      context.configuration.get(MountKeys.mountPoint),
+    );
   } catch (error) {
     const { logger } = context.telemetry;
     logger.log("warn", "main", "`local stop` will not end this process", {

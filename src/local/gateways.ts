@@ -1,11 +1,13 @@
 /**
  * The proxies and mounts of a local cluster. Each registers itself, however it was started, with a
- * pid file `run/<kind>-<pid>.pid`.
+ * pid file `run/<kind>-<pid>.pid`. A mount names its folder in a file beside that.
  * @module
  */
-import { existsSync, readdirSync } from "node:fs";
+
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { invariant } from "../common/invariant.ts";
+import { isDeadMount } from "../processes/dead_mount.ts";
 import { PidFile } from "../processes/pid_file.ts";
 import { isRunning, type ProcessIdentity, readProcess } from "../processes/process_table.ts";
 import { isLocalCluster, madeIn } from "./cluster_files.ts";
@@ -21,11 +23,15 @@ const STOP_TIMEOUT_MS = 130_000;
 const pidFileOf = (dir: string, name: string) =>
   new PidFile(join(dir, "run", name), (command) => / (proxy|fuse)( |$)/.test(command));
 
+const folderNoteOf = ({ path }: PidFile) => path.replace(/pid$/, "folder");
+
 /** Makes this process a part of the cluster. @throws Error when it may not write to its folder */
-export function registerGateway(dir: string, kind: GatewayKind): void {
+export function registerGateway(dir: string, kind: GatewayKind, folder = ""): void {
   const own = readProcess(process.pid);
   invariant(own !== null, "a process finds itself");
-  pidFileOf(dir, `${kind}-${own.pid}.pid`).note(own);
+  const file = pidFileOf(dir, `${kind}-${own.pid}.pid`);
+  file.note(own);
+  if (kind === "mount") writeFileSync(folderNoteOf(file), folder);
 }
 
 function registrations(dir: string) {
@@ -46,6 +52,16 @@ export function runningGateways(dir: string): readonly Gateway[] {
   });
 }
 
+/** The folders on which a mount has lost its process, and has not come back. */
+export async function deadMounts(dir: string): Promise<readonly string[]> {
+  const notes = registrations(dir).flatMap(({ file }) =>
+    file.running() === null ? [folderNoteOf(file)] : [],
+  );
+  const folders = [...new Set(notes.filter(existsSync).map((note) => readFileSync(note, "utf8")))];
+  const areDead = await Promise.all(folders.map(isDeadMount));
+  return folders.filter((_, at) => areDead[at]);
+}
+
 /** Must precede the stop of masters and workers, to which gateways flush their open files. */
 export async function stopGateways(dir: string, say: (line: string) => void): Promise<void> {
   const stop = async ({ kind, identity }: Gateway) => {
@@ -55,5 +71,9 @@ export async function stopGateways(dir: string, say: (line: string) => void): Pr
     else say(`${name} ${result === "killed" ? "did not end and was killed" : "stopped"}`);
   };
   await Promise.all(runningGateways(dir).map(stop));
-  for (const { file } of registrations(dir)) if (file.running() === null) file.forget(file.noted());
+  for (const { file } of registrations(dir))
+    if (file.running() === null) {
+      file.forget(file.noted());
+      rmSync(folderNoteOf(file), { force: true });
+    }
 }

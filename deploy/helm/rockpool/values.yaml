@@ -105,8 +105,8 @@ workers:
   # disk: a volume that survives the pod. memory: RAM of the node; files that are not persisted yet
   # are lost if the pod crashes. A memory request that does not cover the cache is raised by its size.
   medium: disk
-  # How long a stopping worker may persist its files.
-  terminationGracePeriodSeconds: 330
+  # A stopping worker persists its files. Keep this 15 above rockpool.worker.drain.timeout.
+  terminationGracePeriodSeconds: 75
   # Processes that serve cached reads and TLS. Add a core and 200Mi to the requests for each.
   readerProcesses: 0
   storageClassName: null

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import dns from "node:dns";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
@@ -175,6 +176,20 @@ test("RaftTransport delivers messages in order, and drops those for a missing pe
   await other.transport.close();
   await until("its death is noticed", () => one.died.includes(memberIdOf(b)));
   assert.ok(!one.transport.isConnected(memberIdOf(b)));
+});
+
+test("RaftTransport reaches a peer whose name leads nowhere at the address that it calls from", async (t) => {
+  const { lookup } = dns;
+  t.mock.method(dns, "lookup", (name: string, ...rest: unknown[]) => {
+    if (name !== "moved.invalid") return Reflect.apply(lookup, dns, [name, ...rest]);
+    return setImmediate(rest.at(-1) as (error: Error) => void, new Error("no such name"));
+  });
+  const addresses = [await freeAddress(), `moved.invalid:${await freePort()}`];
+  const [a = "", b = ""] = addresses;
+  const one = await member({ address: a, addresses });
+  const other = await member({ address: b, addresses });
+  await until("it is reached", () => one.transport.isConnected(memberIdOf(b)));
+  await Promise.all([one.transport.close(), other.transport.close()]);
 });
 
 test("RaftTransport carries messages over TLS, and refuses strangers", async () => {

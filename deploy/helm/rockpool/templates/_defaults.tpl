@@ -27,7 +27,7 @@ a list of the result, a prefix and a map. */}}
 {{- define "rockpool.addedValues" -}}
 serviceAccount: {create: false}
 s3: {service: {type: ClusterIP, port: 39999}}
-workers: {terminationGracePeriodSeconds: 330}
+workers: {terminationGracePeriodSeconds: 75}
 clusterDomain: cluster.local
 security:
   tls: disabled
