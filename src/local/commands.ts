@@ -27,7 +27,7 @@ import {
   waitUntilServing,
 } from "./cluster.ts";
 import { clientConfDir, isLocalCluster, removeRunFile } from "./cluster_files.ts";
-import { runningGateways, stopGateways } from "./gateways.ts";
+import { deadMounts, runningGateways, stopGateways } from "./gateways.ts";
 import { requireOwnPlace } from "./place.ts";
 import { type ClusterShape, HOST, type LocalNode } from "./plan.ts";
 import {
@@ -444,6 +444,8 @@ async function status(dir: string, context: LocalContext): Promise<number> {
   context.say(`Cluster in ${cluster.dir}`);
   const urlOf = webUrls(cluster);
   const lines = await Promise.all(cluster.nodes.map((node) => statusLine(cluster, node, urlOf)));
+  for (const folder of await deadMounts(cluster.dir))
+    lines.push(`${"mount".padEnd(10)}${"down".padEnd(11)}${folder}: mount it again`);
   for (const line of lines) context.say(line);
   for (const { kind, identity } of runningGateways(cluster.dir))
     context.say(`${kind.padEnd(10)}${"running".padEnd(11)}pid ${identity.pid}`);

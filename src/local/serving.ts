@@ -70,7 +70,8 @@ export async function startServing(
     store === null
       ? { path: "/", isReadOnly: false, notes: [] }
       : await mountStore(run, store, checkStore);
-  if (folder !== null && !isMounted(cluster, path, folder)) await run("mount", path, folder);
+  if (folder !== null && !isMounted(cluster, path, folder))
+    await run("mount", "-o", "recover", path, folder);
   if (store === null) return [`  ls ${quote(folder ?? "")}    # the whole cluster`];
   const settings = quote(await startProxy(run, cluster));
   const byMount = folder === null ? `bin/rockpool mount ${path} FOLDER` : `ls ${quote(folder)}`;

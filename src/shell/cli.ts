@@ -199,7 +199,7 @@ export function commandGroups(parts: ShellParts): Groups {
     ],
     fuse: [
       [
-        ["mount", "unmount", "stat"],
+        ["mount", "unmount", "restart", "stat"],
         async () =>
           (await import("./hosts/fuse_commands.ts")).fuseCommands(parts.processes.mainScript),
       ],

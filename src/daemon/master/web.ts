@@ -3,13 +3,21 @@
  * @module
  */
 
+import { CommonKeys } from "../../conf/common_keys.ts";
 import { type Inconsistency, inconsistencies } from "../../conf/consistency.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
-import { serverTls } from "../../conf/security_keys.ts";
+import { dialTls, serverTls } from "../../conf/security_keys.ts";
 import { EDGE_PATH } from "../../edge/gateway.ts";
 import type { Reading } from "../../telemetry/metrics.ts";
+import { forwardingToLeader } from "../../web/forward.ts";
 import { masterHandler } from "../../web/master_api.ts";
-import { pathOf, refuseUpgrade, startWebServer, type WebServer } from "../../web/server.ts";
+import {
+  pathOf,
+  refuseUpgrade,
+  startWebServer,
+  type WebHandler,
+  type WebServer,
+} from "../../web/server.ts";
 import { type DaemonContext, machineName } from "../daemon.ts";
 import { commonSource, LazyClient } from "../process_web.ts";
 import { EventSync } from "../stores/event_sync.ts";
@@ -55,6 +63,15 @@ function byScope(found: readonly Inconsistency[]) {
   );
 }
 
+function viaLeader({ configuration }: DaemonContext, page: MasterStatusPage, handle: WebHandler) {
+  if (!configuration.get(CommonKeys.webForwarding)) return handle;
+  const target = () => {
+    const { role, leader } = page.status();
+    return role === "leader" ? null : (leader?.web ?? null);
+  };
+  return forwardingToLeader(handle, { target, tls: dialTls(configuration) });
+}
+
 export async function startMasterWeb(
   context: DaemonContext,
   parts: MasterParts,
@@ -95,27 +112,31 @@ export async function startMasterWeb(
         context,
         holderIn(parts.tokens),
         client,
-        masterHandler({
-          ...common,
-          // Includes the masters that ZooKeeper lists.
-          peers: () => [
-            ...new Set([...common.peers(), ...page.status().members.map(({ web }) => web)]),
-          ],
-          status: () => page.status(),
-          async health() {
-            await watch.health.refresh(HEALTH_WAIT_MS);
-            return {
-              ...watch.health.report(page.status()),
-              history: watch.health.activity.history,
-            };
-          },
-          files: new WebFiles(
-            { fileSystem: namespace.fileSystem, census: watch.census, quotas: parts.quotas },
-            client,
-          ),
-          elect: (address) => admin.transferTo(address),
-          configCheck: () => configCheckOf(parts),
-        }),
+        viaLeader(
+          context,
+          page,
+          masterHandler({
+            ...common,
+            // Includes the masters that ZooKeeper lists.
+            peers: () => [
+              ...new Set([...common.peers(), ...page.status().members.map(({ web }) => web)]),
+            ],
+            status: () => page.status(),
+            async health() {
+              await watch.health.refresh(HEALTH_WAIT_MS);
+              return {
+                ...watch.health.report(page.status()),
+                history: watch.health.activity.history,
+              };
+            },
+            files: new WebFiles(
+              { fileSystem: namespace.fileSystem, census: watch.census, quotas: parts.quotas },
+              client,
+            ),
+            elect: (address) => admin.transferTo(address),
+            configCheck: () => configCheckOf(parts),
+          }),
+        ),
       ),
     ),
     onError: (path, error) => telemetry.logger.log("error", "web", "page failed", { path, error }),
