@@ -70,6 +70,7 @@ export function mountOptionsFor(endpoint: string): readonly string[] {
     `s3a.accessKeyId=${ACCESS_KEY}`,
     `s3a.secretKey=${SECRET_KEY}`,
     `alluxio.underfs.s3.endpoint=${endpoint}`,
+    "alluxio.underfs.s3.disable.dns.buckets=true",
   ].flatMap((option) => ["--option", option]);
 }
 
