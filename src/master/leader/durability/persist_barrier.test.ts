@@ -73,6 +73,8 @@ test("outside its tree, a delete waits only for its own client's files, unless t
     await fileSystem.createFile(call, own, { ...CREATE_FILE, isRecursive: true });
     await blockNamespace.commitBlock(await fileSystem.newBlockId(call, own), 1);
     await fileSystem.completeFile(call, own, { ...COMPLETE, isAsyncPersist: true });
+    worker.before = () => Promise.reject(new RockpoolError("UNAVAILABLE", "Away"));
+    await assert.rejects(fileSystem.remove(call, OLD, REMOVE), { status: "UNAVAILABLE" });
     worker.before = async () => {
       if (isStuck || worker.asked.at(-1) !== own)
         throw new RockpoolError("INVALID_ARGUMENT", "Bad");

@@ -69,16 +69,16 @@ export class PersistBarrier {
   }
 
   /**
-   * Waits for the successors of a path that is about to be deleted. Throws like `forFile` for one
-   * in the path's own tree. A file that is stuck elsewhere blocks no delete.
+   * Waits for the successors of a path that is about to be deleted. Throws like `forFile`, but
+   * not for a file outside the path's tree that its store rejects.
    */
   async beforeDelete(call: Call, path: Path): Promise<void> {
     const { state, queue, pause } = this.#parts;
     if (queue.scheduler === null) return;
     const successors = await successorsOf(state, path, pause, () => this.writes.pendingOf(call));
-    for await (const fileId of this.#rejectedAmong(call, successors.elsewhere))
-      this.writes.forget(call, fileId);
-    const failed = await this.#persist(call, successors.inTree);
+    const failed =
+      (await this.#outageAmong(call, successors.elsewhere)) ??
+      (await this.#persist(call, successors.inTree));
     // Only deletes can make space in a full store.
     if (failed === null || isFull(failed.error)) return;
     const successor = state.view.pathOf(failed.fileId);
@@ -98,7 +98,8 @@ export class PersistBarrier {
       await forEachOf(fileIds, WINDOW, (id) => this.#endDelay(id));
       let count = 0;
       try {
-        for await (const _ of this.#rejectedAmong({ givenUp }, fileIds)) count++;
+        for await (const { error } of this.#failuresAmong({ givenUp }, fileIds))
+          if (!mayBeAway(error)) count++;
       } catch (error) {
         if (!isRockpoolError(error, "CANCELLED")) throw error;
       }
@@ -106,14 +107,23 @@ export class PersistBarrier {
     });
   }
 
-  /** Attempts to persist all files, and yields those whose failure is not an outage. */
-  async *#rejectedAmong(call: Waiter, fileIds: readonly InodeId[]): AsyncGenerator<InodeId> {
+  /** Persists a client's own files. Its later deletes do not wait for rejected ones again. */
+  async #outageAmong(call: Call, fileIds: readonly InodeId[]): Promise<FailedAttempt | null> {
+    for await (const failed of this.#failuresAmong(call, fileIds)) {
+      if (mayBeAway(failed.error)) return failed;
+      this.writes.forget(call, failed.fileId);
+    }
+    return null;
+  }
+
+  /** Attempts to persist all files. */
+  async *#failuresAmong(call: Waiter, fileIds: readonly InodeId[]): AsyncGenerator<FailedAttempt> {
     for (let start = 0; start < fileIds.length; start += WINDOW) {
       const left = new Set(fileIds.slice(start, start + WINDOW));
       for (;;) {
         const failed = await this.#persist(call, [...left]);
         if (failed === null) break;
-        if (!mayBeAway(failed.error)) yield failed.fileId;
+        yield failed;
         left.delete(failed.fileId);
       }
     }
