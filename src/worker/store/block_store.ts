@@ -93,7 +93,7 @@ export class BlockStore {
     this.#room = new RoomMaker({
       ...{ ...deps, tiers, name: options.tiers.map(({ alias }) => alias).join(", ") },
       moveAway: (bytes, candidates) => this.#mover.makeRoom(bytes, candidates),
-      dropOverwritten: (blockId) => this.#dropOverwritten(blockId),
+      dropOverwritten: ({ blockId, bytes }) => this.#dropOverwritten(blockId, bytes),
       unfinished: () => this.#reservations.ids(),
     });
     const onListed = (id: BlockId) => this.#tell("added", id);
@@ -644,9 +644,11 @@ export class BlockStore {
     return true;
   }
 
-  async #dropOverwritten(blockId: BlockId): Promise<boolean> {
+  async #dropOverwritten(blockId: BlockId, wantedBytes: number): Promise<boolean> {
     const blockIds = (await this.#deps.overwrittenBy?.(blockId))?.filter((id) => this.has(id));
     if (!blockIds?.length) return false;
+    const oldBytes = blockIds.reduce((sum, id) => sum + (this.lengthOf(id) ?? 0), 0);
+    if (this.capacityBytes - this.usedBytes + oldBytes < wantedBytes) return false;
     this.#deps.onEvent({ kind: "oldVersionDropped", blockId, count: blockIds.length });
     await Promise.all(blockIds.map((id) => this.remove(id)));
     return true;

@@ -4,6 +4,7 @@
  */
 
 import { hasReason, isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import { waitPages } from "../../model/persist_wait_index.ts";
 import { type BlockId, blockIdOf, containerIdOf, type InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { orNull } from "../../../common/or_null.ts";
@@ -356,7 +357,10 @@ function overwrittenBlocks(
   const old = shadowed && writeType !== "through" ? view.inode(view.currentId(shadowed.id)) : null;
   const givesWay =
     old?.kind === "file" && old.persistence === "NOT_PERSISTED" && !isHardLinked(old);
-  return givesWay ? blockIdsOf(old) : [];
+  if (!givesWay) return [];
+  for (const waits of waitPages(view.rows))
+    if (waits.some(({ fileId }) => view.currentId(fileId) === old.id)) return []; // only delayed
+  return blockIdsOf(old);
 }
 
 /** A worker stages a rewrite as its writer's file, which must not reveal more than the old one. */

@@ -82,9 +82,9 @@ export type RoomMakerDeps = {
   readonly moveAway: (bytes: number, candidates: readonly number[]) => Promise<boolean>;
   /**
    * The last resort: removes the version that a block's file overwrites in place. Resolves to
-   * whether any of its blocks was here.
+   * whether that has made the room.
    */
-  readonly dropOverwritten?: (blockId: BlockId) => Promise<boolean>;
+  readonly dropOverwritten?: (wish: RoomWish) => Promise<boolean>;
   /** Blocks that are being written. */
   readonly unfinished: () => Iterable<BlockId>;
 };
@@ -183,8 +183,8 @@ export class RoomMaker {
             endWait ??= this.#writers.add(wish.blockId, wish.openBytes ?? 0, nowMs);
           const outlook = await this.#outlook(wish, beganMs, isWaiting);
           if (outlook !== "wait") {
-            const isWriter = wish.waitSignal !== undefined && this.#canEverHold(wish);
-            if (isWriter && (await this.#deps.dropOverwritten?.(wish.blockId))) continue;
+            const isLastResort = outlook === "none" && wish.waitSignal?.aborted === false;
+            if (isLastResort && this.#canEverHold(wish) && (await this.#deps.dropOverwritten?.(wish))) continue;
             refusedMs = nowMs;
             throw noRoom(wish, this.#deps, { nowMs, outlook, isAnswered: search.isAnswered });
           }
