@@ -197,8 +197,11 @@ function stopOnSignal(daemon: Daemon, { telemetry }: DaemonContext): void {
     );
   };
   let draining: AbortController | null = null;
+  let signalCount = 0;
   const onSignal = (signal: NodeJS.Signals) => {
-    if (isStopping || daemon.drain === undefined) return stop(signal);
+    // The second signal only ends the drain, even if that has just ended by itself.
+    signalCount += 1;
+    if (daemon.drain === undefined || signalCount > 2) return stop(signal);
     if (draining !== null) return draining.abort();
     draining = new AbortController();
     void daemon.drain(draining).finally(() => stop(signal));

@@ -318,6 +318,7 @@ async function open(
   const mounts = new Mounts(leader, deps.ufs, world);
   const peers = new Peers(options.credentials, timers);
   const drain = new Drain({
+    blockCount: () => store.blockCount,
     ...{ calls: leaderCalls, world, counters, confirm, onEvent },
     workerId: () => sync?.workerId ?? null,
     mayHoldOnlyReplicas: () => store.mayHoldOnlyReplicas,

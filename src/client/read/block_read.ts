@@ -161,7 +161,7 @@ export class BlockReader {
   #lastFailure: RockpoolError | null = null;
   /** True when a worker that may have the block failed for a temporary reason. */
   #hasHope = false;
-  /** True while the masters expect a worker with the block to come back. */
+  /** True once the masters have said that a worker for the block is expected back. */
   #isRestarting = false;
   #isWorkerMissing: boolean | null = null;
   /** False after the file of a local block could not be read. */
@@ -325,7 +325,7 @@ export class BlockReader {
     const known = this.#file.blocks.find((block) => block.id === id)?.locations ?? [];
     const now = isRefresh ? await master.blockInfo(id, this.#signal) : null;
     const locations = now?.locations ?? known;
-    this.#isRestarting = now?.isRestarting === true;
+    this.#isRestarting ||= now?.isRestarting === true;
     this.#hasHope ||= this.#isRestarting;
     const isInUfs = this.#ufs !== undefined;
     return readSources(

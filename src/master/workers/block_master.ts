@@ -405,10 +405,16 @@ class BlockMasterOfReports implements SoftBlockMaster {
       );
     }
     const locations = silentLast(this.locationsOf(currentId));
-    const isRestarting = [...this.#stopped.values()].some(({ holding }) =>
-      this.#blocks.has(currentId, holding.holder),
-    );
+    const isRestarting = locations.length === 0 && this.#awaitsWorker(currentId);
     return { blockId, lengthBytes, locations, ...(isRestarting && { isRestarting }) };
+  }
+
+  /** Whether a holder of the block has just stopped, or all workers that could fetch it drain. */
+  #awaitsWorker(blockId: BlockId): boolean {
+    for (const { holding } of this.#stopped.values())
+      if (this.#blocks.has(blockId, holding.holder)) return true;
+    const live = this.workers().filter(({ isLive }) => isLive);
+    return live.length > 0 && live.every(({ isDecommissioned }) => isDecommissioned);
   }
 
   locationsOf(blockId: BlockId): readonly BlockLocation[] {

@@ -24,6 +24,8 @@ import type { DataAccess } from "./data_access.ts";
 const WRITERS_MS = 3000;
 /** Longer than an election, or a restart of the only master. */
 const LEADER_MS = 20_000;
+/** The leader looks at each block of the worker. */
+const LEADER_MS_PER_BLOCK = 0.02;
 const POLL_MS = 100;
 const PROGRESS_MS = 2000;
 const REMEDY =
@@ -35,6 +37,7 @@ export type DrainDeps = {
   readonly world: Pick<World, "clock" | "timers">;
   readonly counters: Pick<WorkerCounters, "writesActive">;
   readonly workerId: () => bigint | null;
+  readonly blockCount: () => number;
   /** False when every block is known to be in an under store. */
   readonly mayHoldOnlyReplicas: () => boolean;
   /** Resolves when all reachable masters have had a heartbeat. */
@@ -99,12 +102,13 @@ export class Drain {
     const { clock, timers } = world;
     const workerId = this.#deps.workerId();
     const closedByMs = clock.monotonicMs() + WRITERS_MS;
+    const limitMs = Math.ceil(LEADER_MS + LEADER_MS_PER_BLOCK * this.#deps.blockCount());
     let reportedMs = -Infinity;
     while (workerId !== null && !signal.aborted) {
       // The first call returns at once, so that even a short drain can name what is left.
       const request = { workerId, persists: this.#left !== null };
       const call = calls.unary(WorkerFarewell.methods.Drain, request, { signal });
-      const left = await orTimeout(timers, LEADER_MS, call);
+      const left = await orTimeout(timers, limitMs, call);
       if (left === null) return;
       this.#left = left;
       const nowMs = clock.monotonicMs();
