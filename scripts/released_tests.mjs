@@ -36,12 +36,9 @@ const SUITES = [
 const git = (...words) => execFileSync("git", words, { maxBuffer: 1024 ** 3 });
 const linesOf = (bytes) => String(bytes).split("\n").filter(Boolean);
 
-/** A file that has only gained lines still makes all of its old assertions in this build's suites. */
 function changedFiles() {
-  return linesOf(git("diff", "--numstat", "--no-renames", release, "--", "test"))
-    .map((line) => line.split("\t"))
-    .filter(([, deleted, path]) => deleted !== "0" && path.endsWith(".test.ts"))
-    .map(([, , path]) => path)
+  return linesOf(git("diff", "--name-only", "--no-renames", "--diff-filter=MD", release, "test"))
+    .filter((path) => path.endsWith(".test.ts"))
     .filter((path) => SUITES.some((prefix) => path.startsWith(prefix)));
 }
 
@@ -91,7 +88,9 @@ function failuresIn(output) {
     const tests = [...report.matchAll(block)]
       .filter(([text]) => !text.includes("'subtestsFailed'"))
       .map(([, , name]) => name);
-    if (tests.length === 0 || report.includes("# Subtest:")) tests.push("(the file as a whole)");
+    // The runner prints the whole output of a file that has ended without its summary.
+    const isCut = report.includes("# Subtest:") && !/^# fail \d+$/m.test(report);
+    if (tests.length === 0 || isCut || outcome === "TIMED OUT") tests.push("(the file as a whole)");
     return tests.map((test) => ({ file, test }));
   });
 }

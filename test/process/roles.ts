@@ -96,6 +96,7 @@ function requestFor(name: string, { path, blockId }: File): unknown {
     RemoveDisabledWorker: { workerHostname: "localhost" },
     GetTransferLeaderMessage: { transferId: "none" },
     Drain: { workerId: 1n, persists: false },
+    GetOverwritten: { fileId },
     GetReceipt: { fileId },
     Leave: { workerId: 1n },
     Load: { options: { tag: "", positionShort: false } },
