@@ -61,6 +61,11 @@ export class StoreQueries {
     return this.#reconciler.observations.now();
   }
 
+  /** Infinity when this master knows of no listing. */
+  listingAgeMs(id: InodeId): number {
+    return this.now() - (this.#listedMs.get(id) ?? CACHED);
+  }
+
   /** Whether a lookup is of no use. A missing root removes no mount point: it may come back. */
   isFresh(inode: Inode | null, sinceMs: number): boolean {
     if (inode === null) return false;

@@ -5,6 +5,7 @@
  * @module
  */
 import type { InodeId } from "../../../common/ids.ts";
+import { DirectoryRenewals } from "./directory_renewals.ts";
 import { nameOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
 import { parseDurationMs } from "../../../common/units.ts";
 import { UserKeys } from "../../../conf/user_keys.ts";
@@ -91,12 +92,14 @@ const NOW = freshnessFor({ syncIntervalMs: 0 });
 export class UfsLoader {
   readonly #parts: SyncParts;
   readonly #queries: StoreQueries;
+  readonly #renewals: DirectoryRenewals;
   readonly #lost: LostStores;
   #toldFailureMs = -Infinity;
 
   constructor(parts: SyncParts) {
     this.#parts = parts;
     this.#queries = new StoreQueries(parts);
+    this.#renewals = new DirectoryRenewals(parts, this.#queries);
     this.#lost = new LostStores(parts);
   }
 
@@ -108,7 +111,25 @@ export class UfsLoader {
     if (sinceMs === CACHED) return load();
     const walk = this.#walk(path);
     const isMissing = walk.missing.length > 0 && lastOf(walk).kind === "directory";
-    return isMissing ? load() : andThen(this.#sync(path, freshness, sinceMs), load);
+    if (isMissing) return andThen(load(), () => this.#renew(path, freshness, sinceMs));
+    const sync = () => andThen(this.#sync(path, freshness, sinceMs), load);
+    return andThen(this.#renew(path, freshness, sinceMs, walk), sync);
+  }
+
+  /** Counts a use of a path, and waits for a listing that saves its lookup. */
+  #renew(path: Path, freshness: Freshness, sinceMs: number, walk = this.#walk(path)): Work {
+    const [parent, inode] = [walk.inodes.at(-2), targetOf(walk)];
+    const intervalMs = this.#intervalAt(path, freshness);
+    if (intervalMs <= 0 || parent?.kind !== "directory" || inode?.isInUfs !== true) return;
+    const renewal = this.#renewals.noteUse(parent, inode.name, intervalMs);
+    if (renewal === undefined || this.#queries.isFresh(inode, sinceMs)) return;
+    return this.#orCached(path, freshness, () => renewal);
+  }
+
+  /** For how much longer the children of a directory need no sync; at most 0 when one is due. */
+  freshForMs({ inode, path }: Listed, freshness: Freshness): number {
+    const intervalMs = this.#intervalAt(path, freshness);
+    return intervalMs < 0 ? Infinity : intervalMs - this.#queries.listingAgeMs(inode.id);
   }
 
   /**
