@@ -42,6 +42,8 @@ export type FileStatus = FileFacts &
     readonly pinnedMedia: readonly string[];
     readonly xattr: ReadonlyMap<string, Uint8Array>;
     readonly blocks: readonly FileBlock[];
+    /** It comes from a directory lease. Workers then fetch the file without asking the leader. */
+    readonly isLeased?: boolean;
   };
 
 /** Where writes store a file's bytes. */

@@ -15,6 +15,7 @@
  */
 
 import { hostname, userInfo } from "node:os";
+import { prefetch } from "./read/prefetch.ts";
 import type { Readable } from "node:stream";
 import { ignoring, isRockpoolError, RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
@@ -243,7 +244,7 @@ export class FileSystem {
       admin: new ClusterAdmin(masterPort, workerPort),
       loadJobs: new LoadJobs(masterPort),
       tokens: new LoginTokens(masterPort),
-      sessions: new Sessions(masterPort),
+      sessions: new Sessions(masterPort, defaults?.syncIntervalMs),
     });
   }
 
@@ -495,6 +496,11 @@ export class FileSystem {
       throw error;
     });
     return loadFile(this.#context, file, options.isLocal ?? false, signalOf(options));
+  }
+
+  /** Hints that small files will be read soon. Workers fetch them if they have capacity to spare. */
+  prefetch(files: readonly FileStatus[]): void {
+    this.#context.inBackground(prefetch(this.#context, files));
   }
 
   /** @throws RockpoolError NOT_FOUND; ALREADY_EXISTS when `to` exists and not `isOverwrite` */

@@ -98,3 +98,6 @@ export const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Open blocks that a session reports each second: about 1 MB. */
 export const OPEN_BLOCKS_MAX = 100_000;
+
+/** A request to a store costs more than the bytes of such a file, so it is prefetched whole. */
+export const SMALL_FILE_BYTES = 1024 * 1024;

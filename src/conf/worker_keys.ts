@@ -119,6 +119,10 @@ export const WorkerKeys = {
     scope: "WORKER",
     doc: "Processes that serve cached reads and TLS; unset: half of the cores, at most 8, and none below 8 cores",
   }),
+  prefetchesFiles: keySpec("rockpool.worker.fetch.prefetch.files", BOOLEAN, "true", {
+    scope: "WORKER",
+    doc: "Whether reading many small files of a directory on a mount has as many others fetched",
+  }),
   fillsBlocks: keySpec("rockpool.worker.fetch.whole.blocks", BOOLEAN, "false", {
     scope: "WORKER",
     doc: "Whether a read of a part of a block has the rest fetched, as in Alluxio",

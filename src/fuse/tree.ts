@@ -44,6 +44,7 @@ export class Tree {
   async lookup(actor: Actor, parent: Node, name: string): Promise<Entry> {
     const view = this.#view;
     const known =
+      (await view.leased(actor, parent, name)) ??
       (await this.#directories.lookAhead(actor, parent, name)) ??
       (await view.lookup(actor, parent, name).catch((error: unknown) => {
         if (isRockpoolError(error, "NOT_FOUND")) parent.children.delete(name);

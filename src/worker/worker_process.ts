@@ -60,6 +60,7 @@ import {
   blockWorkerTable,
   canOpen,
   heldBlocksTable,
+  prefetchTable,
   workerControlTable,
 } from "./streams/data_service.ts";
 import { blockEditsTable } from "./streams/derive_block.ts";
@@ -91,6 +92,8 @@ export type WorkerOptions = {
   readonly fetch: FetchLimits & {
     /** Whether a read of a part of a block has the rest fetched, too. */
     readonly fillsBlocks: boolean;
+    /** Whether clients may have small files prefetched. Default: true. */
+    readonly prefetchesFiles?: boolean;
     /** Whether cold reads of Alluxio's clients are relayed to the owner of their block. */
     readonly isRelayed: boolean;
   };
@@ -380,6 +383,7 @@ async function open(
   );
   server.addService(blockEditsTable({ ...shared, leader, fetcher }));
   server.addService(heldBlocksTable((id) => canOpen(store, id)));
+  if (options.fetch.prefetchesFiles !== false) server.addService(prefetchTable({ access, fetcher }));
   const joiner = new CrcJoiner();
   const standing = new ServiceState(foldersOf(options), timers, confirm);
   const place = () => ({

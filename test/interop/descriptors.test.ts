@@ -161,6 +161,7 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.proto.dataserver.CreateUfsFileOptions 1000 is_encrypted optional bool -",
   "field alluxio.grpc.block.WriteResponse 1001 encryption optional string -",
   "field alluxio.grpc.block.GetBlockInfoPResponse 1000 is_restarting optional bool -",
+  "field alluxio.proto.dataserver.OpenUfsBlockOptions 1000 fingerprint optional string -",
 ]);
 
 describe("our .proto files", { skip: java.kind === "missing" }, () => {

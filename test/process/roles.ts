@@ -65,6 +65,9 @@ function sessionRequestFor(name: string, nodeId: bigint): unknown {
   return {
     sessionId: name.endsWith("/CloseSession") ? 2n : 1n,
     label: "roles",
+    path: "/",
+    startAfter: "",
+    watch: { sessionId: 1n, durationMs: 1 },
     timeoutMs: 60_000,
     term: 0,
     sequence: 0,
@@ -101,6 +104,7 @@ function requestFor(name: string, { path, blockId }: File): unknown {
     Leave: { workerId: 1n },
     Load: { options: { tag: "", positionShort: false } },
     PersistFile: { fileId: 1n, tempUfsPath: "/none", mountId: 1n },
+    Prefetch: { blocks: [{ blockId, ufs: {} }] },
     ReadBlock: { blockId, offset: 0, length: 1 },
     SetAcl: { path, action: fileSystemMaster.SetAclAction.REMOVE_ALL, entries: [] },
     WriteBlock: { command: { id: blockId, type: blockWorker.RequestType.ALLUXIO_BLOCK } },

@@ -137,7 +137,9 @@ export function ufsOptions(
 ): OpenUfsBlockOptionsInit | undefined {
   if (!file.isPersisted && !isBlockStored(range.id, file.storedRevision)) return undefined;
   const index = file.blocks.findIndex((block) => block.id === range.id);
+  const isWholeVersion = file.isLeased === true && file.revision === 0 && file.blocks.length === 1;
   return {
+    ...(isWholeVersion && { fingerprint: file.ufsFingerprint }),
     ufsPath: file.ufsPath,
     offsetInFile: index * file.blockSizeBytes,
     blockSize: range.blockLengthBytes,

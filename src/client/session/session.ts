@@ -39,6 +39,12 @@ export type Watch = {
   readonly stamp: number;
 };
 
+/** A watch of which the leader has granted only a part. */
+export function shortened(watch: Watch, durationMs: number): Watch {
+  const endMs = watch.endMs - (watch.durationMs - durationMs) * USED_SHARE;
+  return { ...watch, durationMs, endMs };
+}
+
 export class Session {
   readonly id: bigint;
   readonly #port: MasterPort;

@@ -8,21 +8,32 @@
  * @module
  */
 import { randomBytes } from "node:crypto";
+import { fileStatusOf } from "../decode.ts";
 import { hostname } from "node:os";
-import { hasReason, isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { ignoring, hasReason, isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type LockRange, TO_END } from "../../common/file_lock.ts";
 import { ClientSessions } from "../../proto/gen/sessions.ts";
 import { lockFromWire, lockToWire } from "../../rpc/wire_lock.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { MasterPort, Signal } from "../ports.ts";
-import { Session, type SessionOptions } from "./session.ts";
+import { shortened, type Watch, Session, type SessionOptions } from "./session.ts";
 
-const { OpenSession, SetLock, TestLock, FindNode } = ClientSessions.methods;
+const { OpenSession, LeaseDirectory, SetLock, TestLock, FindNode } = ClientSessions.methods;
 const TIMEOUT_MS = 30_000;
 
 /** Fields that are left out are those of an exclusive flock(2). */
 export type LockOptions = Partial<LockRange>;
 type File = Pick<FileStatus, "nodeId">;
+
+export type LeasedPage = {
+  /** Of the directory. */
+  readonly nodeId: bigint;
+  /** Only those that the user may read. */
+  readonly children: readonly FileStatus[];
+  /** Null on the last page. */
+  readonly nextAfter: string | null;
+  readonly watch: Watch;
+};
 
 const WHOLE_FILE: LockRange = {
   owner: 0n,
@@ -43,9 +54,12 @@ function requestOf({ id }: Session, { nodeId }: File, options: LockOptions) {
 
 export class Sessions {
   readonly #port: MasterPort;
+  readonly #syncIntervalMs: number | undefined;
   #opened: Session[] = [];
 
-  constructor(port: MasterPort) {
+  /** @param syncIntervalMs that of the client; left out: the masters' */
+  constructor(port: MasterPort, syncIntervalMs?: number) {
+    this.#syncIntervalMs = syncIntervalMs;
     this.#port = port;
   }
 
@@ -124,6 +138,19 @@ export class Sessions {
   ): Promise<LockRange | null> {
     const { conflict } = await this.#port.unary(TestLock, requestOf(session, file, options), null);
     return conflict === undefined ? null : lockFromWire(conflict);
+  }
+
+  /** A page of a directory's children under one watch; null when the masters grant none. */
+  async leasePage(path: string, startAfter: string, watch: Watch): Promise<LeasedPage | null> {
+    const request = { path, startAfter, watch, syncIntervalMs: this.#syncIntervalMs };
+    const page = await this.#port.unary(LeaseDirectory, request, null).catch(ignoring("UNIMPLEMENTED"));
+    if (page?.nodeId === undefined) return null;
+    return {
+      nodeId: page.nodeId,
+      children: page.fileInfos.map((info) => Object.assign(fileStatusOf(info), { isLeased: true })),
+      nextAfter: page.nextAfter ?? null,
+      watch: shortened(watch, page.durationMs),
+    };
   }
 
   /** Where a file or directory is now, in whatever version. @throws RockpoolError NOT_FOUND */

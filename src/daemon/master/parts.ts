@@ -181,6 +181,7 @@ function createNamespace(
       loadedBlockSizeBytes: configuration.get(UserKeys.blockSize),
       syncIntervalMs: () => live.get(UserKeys.metadataSyncInterval),
       localHost: configuration.get(WorkerKeys.hostname) ?? machineName(configuration),
+      leasesDirectories: !configuration.get(MasterKeys.auditLogEnabled),
       skipsClosed: configuration.get(CommonKeys.skipsClosed),
       umask: () => live.get(CommonKeys.umask),
       awaitsRestore: configuration.get(MasterKeys.initFromBackup) !== null,

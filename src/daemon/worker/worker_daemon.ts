@@ -123,6 +123,7 @@ function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOption
       memoryBytes: configuration.get(WorkerKeys.fetchMemory),
       concurrency: configuration.get(WorkerKeys.fetchConcurrency),
       fillsBlocks: configuration.get(WorkerKeys.fillsBlocks),
+      prefetchesFiles: configuration.get(WorkerKeys.prefetchesFiles),
       isRelayed: configuration.get(WorkerKeys.isRelayed),
     },
     masters: masterRpcAddresses(configuration),

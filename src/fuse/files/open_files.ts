@@ -200,6 +200,7 @@ export class OpenFiles {
     const { node, status } = file;
     if (node.openCount > 1 || !status.isPersisted) return;
     const client = await file.clientOf(identity);
+    await this.#view.noteRead(identity, node);
     try {
       await file.readerOf(client).prefetch();
       if (status.lengthBytes > WHOLE_BYTES_MAX && status.blocks[0]?.locations.length === 0)

@@ -7,6 +7,7 @@
  */
 
 import type { FileStatus } from "../../client/file_status.ts";
+import { DirectoryCache } from "../../client/session/directory_cache.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import type { StatusOptions } from "../../client/options.ts";
 import type { Watch } from "../../client/session/session.ts";
@@ -62,6 +63,7 @@ export class View {
   readonly address: Addressing;
   readonly #validMs: number;
   readonly #known = new BoundedMap<Node, Known>(STATUSES_MAX);
+  readonly #leases: DirectoryCache<Identity>;
   readonly #kernel: KernelCache;
   /** Until when the kernel may have cached the attributes of a node, by its id. */
   readonly #shownUntilMs = new BoundedMap<number, number>(STATUSES_MAX);
@@ -80,6 +82,7 @@ export class View {
     this.nodes = nodes;
     this.accounts = accounts;
     this.address = new Addressing(cluster, nodes);
+    this.#leases = new DirectoryCache(cluster);
     this.#validMs = validMs;
   }
 
@@ -153,7 +156,33 @@ export class View {
   }
 
   /** The cached status, if it is current and shows that the caller has these rights. */
-  async current({ identity }: Actor, node: Node, bits: number): Promise<FileStatus | null> {
+  async current(actor: Actor, node: Node, bits: number): Promise<FileStatus | null> {
+    const { parent, name } = node;
+    const mayBeLeased = parent !== null && (bits & ~READ) === 0 && !this.#isAliased(node);
+    const status = mayBeLeased ? (await this.leased(actor, parent, name))?.status : undefined;
+    return status?.nodeId === node.nodeId ? status : this.#watched(actor, node, bits);
+  }
+
+  /** A child from its directory's lease. The caller may read it. */
+  async leased({ identity, isRetry }: Actor, parent: Node, name: string): Promise<Known | null> {
+    if (this.#validMs === 0 || isRetry) return null;
+    const asked = this.asking(identity);
+    const found = await this.#leases.find(identity, parent.path, name);
+    if (found?.parentNodeId !== parent.nodeId) return null;
+    // The masters may have shown a change whose recall is still on its way.
+    const node = parent.children.get(name);
+    const last = node && (node.open ?? this.#known.get(node))?.status;
+    const { status } = found;
+    const agrees = last === undefined || (last.id === status.id && last.revision === status.revision);
+    return agrees ? { status, ...asked } : null;
+  }
+
+  /** A file's bytes are about to be fetched. */
+  async noteRead(identity: Identity, { parent, name }: Node): Promise<void> {
+    if (parent !== null) await this.#leases.noteRead(identity, parent.path, name);
+  }
+
+  async #watched({ identity }: Actor, node: Node, bits: number): Promise<FileStatus | null> {
     const known = this.#known.get(node);
     if (known?.watch === undefined || known.identity.key !== identity.key) return null;
     const { status, watch, accessBits = 0 } = known;

@@ -326,6 +326,16 @@ export type ListPage = {
   readonly directoryId?: InodeId;
 };
 
+export type LeaseOptions = Required<Pick<StatusOptions, "watch">> & { readonly startAfter: string };
+
+/** See `LeaseDirectoryResponse` in sessions.proto. */
+export type DirectoryLease = {
+  readonly fileInfos: readonly FileInfo[];
+  readonly durationMs: number;
+  readonly nodeId?: InodeId;
+  readonly nextAfter?: string | undefined;
+};
+
 export type MountPoint = MountPointFacts & { readonly path: Path };
 
 export type MountOptions = {
@@ -369,6 +379,7 @@ export interface FileSystemMaster {
    */
   listStatus(call: Call, path: Path, options: ListOptions): AsyncIterable<readonly FileInfo[]>;
   listStatusPartial(call: Call, path: Path, options: ListPageOptions): Promise<ListPage>;
+  leaseDirectory(call: Call, path: Path, options: LeaseOptions): Promise<DirectoryLease>;
   createDirectory(call: Call, path: Path, options: CreateDirectoryOptions): Promise<void>;
   createFile(call: Call, path: Path, options: CreateFileOptions): Promise<CreatedFile>;
   newBlockId(call: Call, path: Path): Promise<BlockId>;

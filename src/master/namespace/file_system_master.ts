@@ -9,6 +9,7 @@
  */
 
 import { PersistBarrier } from "../leader/durability/persist_barrier.ts";
+import { DirectoryLeases } from "./directory_leases.ts";
 import { JournaledPersistQueue } from "../leader/durability/persist_queue.ts";
 import type { PersistQueue } from "../leader/durability/persist_scheduler.ts";
 import { PersistWaits } from "../leader/durability/persist_waits.ts";
@@ -52,6 +53,8 @@ export type FileSystemMasterOptions = InitialNamespaceOptions & {
   readonly localHost: string | null;
   /** Whether strict listings, too, only log what they leave out. */
   readonly skipsClosed: boolean;
+  /** False: every open reaches the leader, and so its audit log. */
+  readonly leasesDirectories: boolean;
 };
 
 /**
@@ -70,6 +73,7 @@ export const FILE_SYSTEM_MASTER_DEFAULTS = {
   umask: () => 0o022,
   localHost: null,
   skipsClosed: false,
+  leasesDirectories: true,
   awaitsRestore: false,
 } as const;
 
@@ -148,7 +152,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
       return result;
     },
   };
-  const fileSystem = fileSystemOf(calls, new FileWrites({ ...calls, leases, findReceipt }));
+  const fileSystem = fileSystemOf(calls, new FileWrites({ ...calls, leases, findReceipt }), new DirectoryLeases({ ...calls, sessions, leasesDirectories: options.leasesDirectories }));
 
   const ttl = new TtlChecker({ ...stores, writers: leases });
   const forgotten = new ForgottenIds(leader);
@@ -173,7 +177,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
 }
 
 /** Routes each call to its handler. */
-function fileSystemOf(parts: NamespaceParts, writes: FileWrites): FileSystemMaster {
+function fileSystemOf(parts: NamespaceParts, writes: FileWrites, leases: DirectoryLeases): FileSystemMaster {
   const { state, reader, intents, barrier } = parts;
   const attributes = new AttributeChanger(parts);
   const renames = new Renames(parts);
@@ -191,6 +195,7 @@ function fileSystemOf(parts: NamespaceParts, writes: FileWrites): FileSystemMast
     checkAccess: reader.checkAccess.bind(reader),
     listStatus: reader.listStatus.bind(reader),
     listStatusPartial: reader.listStatusPartial.bind(reader),
+    leaseDirectory: leases.grant.bind(leases),
     getFilePath: reader.getFilePath.bind(reader),
     mountPoints: reader.mountPoints.bind(reader),
     mountedStore: reader.mountedStore.bind(reader),

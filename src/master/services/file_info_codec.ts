@@ -12,9 +12,10 @@ import {
   encodeListStatusPResponse,
   FileInfo as FileInfoMessage,
 } from "../../proto/gen/file_system_master.ts";
+import { encodeLeaseDirectoryResponse } from "../../proto/gen/sessions.ts";
 import { sharedWriter, type WireWriter } from "../../proto/wire_writer.ts";
 import { ENCODED, type MethodShape } from "../../rpc/service.ts";
-import type { FileInfo, ListPage } from "../model/api.ts";
+import type { DirectoryLease, FileInfo, ListPage } from "../model/api.ts";
 import { blocksToWire, fileInfoToWire } from "./wire_codec.ts";
 
 /** Tag of field 1 of the answers, which has one FileInfo or several. */
@@ -82,6 +83,14 @@ export function encodePage(
   sharedWriter.reset();
   encodeListStatusPartialPResponse(sharedWriter, { isTruncated, fileCount, directoryId });
   writeInfos(sharedWriter, fileInfos, facts, hasBlocks);
+  return sharedWriter.take();
+}
+
+export function encodeLease({ fileInfos, ...lease }: DirectoryLease): Uint8Array {
+  const facts = fileInfos.map(factsOf);
+  sharedWriter.reset();
+  encodeLeaseDirectoryResponse(sharedWriter, lease);
+  writeInfos(sharedWriter, fileInfos, facts);
   return sharedWriter.take();
 }
 

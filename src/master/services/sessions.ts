@@ -1,8 +1,10 @@
 /**
- * ClientSessions: sessions, file locks and file identity.
+ * ClientSessions: sessions, directory leases, file locks and file identity.
  * @module
  */
 import { RockpoolError } from "../../common/errors.ts";
+import { parsePath } from "../../common/path.ts";
+import { encodeLease, withEncodedAnswers } from "./file_info_codec.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
 import { OPEN_BLOCKS_MAX } from "../../common/limits.ts";
 import {
@@ -50,6 +52,10 @@ export function sessionsService(ports: MasterServicePorts, sessions: Sessions): 
       leaderUnary(ports, methods.Heartbeat, ({ open, ...beat }) => {
         const openBlocks = (open?.blockIds.slice(0, OPEN_BLOCKS_MAX) ?? null) as BlockId[] | null;
         return sessions.heartbeat({ openBlocks, ...beat });
+      }),
+      leaderUnary(ports, withEncodedAnswers(methods.LeaseDirectory), async (request, context) => {
+        const call = await callOf(ports, context, { syncIntervalMs: request.syncIntervalMs });
+        return encodeLease(await ports.fileSystem.leaseDirectory(call, parsePath(request.path), request));
       }),
       leaderChange(ports, methods.SetLock, async (request, context) => {
         const call = await callOf(ports, context, { operationId: request.operationId });

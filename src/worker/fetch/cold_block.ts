@@ -20,6 +20,8 @@ export type ColdBlock = {
   readonly lengthBytes: number;
   /** Whether fetched pages enter the cache. */
   readonly isCached: boolean;
+  /** The version of a file that is this one block, if its reader has named it. */
+  readonly fingerprint?: string | undefined;
 };
 
 export type FileLayout = { readonly lengthBytes: number; readonly blockBytes: number };
@@ -53,6 +55,7 @@ export function coldBlockOf(id: BlockId, ufs: OpenUfsBlockOptions, endBytes: num
     offsetBytes,
     lengthBytes: blockSize ?? endBytes,
     isCached,
+    fingerprint: ufs.fingerprint || undefined,
   };
 }
 

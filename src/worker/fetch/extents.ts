@@ -42,7 +42,7 @@ export type Extent = Span & {
 export type ExtentsDeps = Pick<World, "clock" | "timers"> & {
   readonly limits: FetchLimits;
   readonly files: StoreReads;
-  readonly cache: (pages: Pages) => Promise<void>;
+  readonly cache: (pages: Pages, block: ColdBlock) => Promise<void>;
 };
 
 /** Requests that disagree about a block share nothing, so that a wrong one fails alone. */
@@ -151,7 +151,7 @@ export class Extents {
       );
     }
     if (!block.isCached) return null;
-    await this.#deps.cache({ blockId, blockBytes, startBytes, bytes, isLoad: purpose === "load" });
+    await this.#deps.cache({ blockId, blockBytes, startBytes, bytes, isLoad: purpose === "load" }, block);
     extent.isSpent = true;
     return null;
   }

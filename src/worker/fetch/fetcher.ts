@@ -5,7 +5,7 @@
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock } from "../../common/ids.ts";
-import { PAGE_BYTES } from "../../common/limits.ts";
+import { SMALL_FILE_BYTES, PAGE_BYTES } from "../../common/limits.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import type { World } from "../../world/ports.ts";
 import type { DataEvent } from "../api/worker_api.ts";
@@ -63,7 +63,7 @@ export class Fetcher {
 
   constructor(deps: FetcherDeps) {
     this.#deps = deps;
-    this.#extents = new Extents({ ...deps, cache: (pages) => this.#cache(pages) });
+    this.#extents = new Extents({ ...deps, cache: (pages, block) => this.#cache(pages, block) });
     this.#rangeBytesMax = Math.min(RANGE_BYTES_MAX, pageEnd(deps.limits.memoryBytes / 16));
   }
 
@@ -124,6 +124,17 @@ export class Fetcher {
   async settled(block: ColdBlock): Promise<void> {
     const arrived = this.#extents.of(block).filter(({ range }) => range !== null);
     await Promise.all(arrived.map(({ settled }) => settled));
+  }
+
+  /** Begins to fetch a small block on probation, if the budget for read-ahead allows it. */
+  prefetch(block: ColdBlock): void {
+    const { lengthBytes, isCached } = block;
+    if (!isCached || lengthBytes <= 0 || lengthBytes > SMALL_FILE_BYTES) return;
+    const isBegun =
+      this.#extents.of(block).length > 0 ||
+      this.cachedEnd(block, { startBytes: 0, endBytes: lengthBytes }) > 0;
+    if (!isBegun && this.#extents.admitsReadAhead(block, lengthBytes))
+      this.#extents.start(block, this.#gapAt(block, 0, lengthBytes), "readAhead");
   }
 
   /** Fetches the missing pages of a block. @throws RockpoolError of the store or the cache */
@@ -258,11 +269,14 @@ export class Fetcher {
     });
   }
 
-  async #cache(pages: Pages): Promise<void> {
+  async #cache(pages: Pages, { fingerprint }: ColdBlock): Promise<void> {
     const { store, onEvent } = this.#deps;
     const { blockId } = pages;
     try {
-      if (await store.cachePages(pages)) await this.#commit(pages);
+      if (!(await store.cachePages(pages))) return;
+      // The store has confirmed a named version and its length, so the next heartbeat will do.
+      if (fingerprint === undefined || pages.isLoad) await this.#commit(pages);
+      else onEvent({ kind: "blockCached", blockId, lengthBytes: pages.blockBytes });
     } catch (error) {
       if (isRockpoolError(error) && error.status !== "ALREADY_EXISTS")
         onEvent({ kind: "blockNotCached", blockId, reason: error.message });

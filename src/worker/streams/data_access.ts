@@ -60,14 +60,15 @@ export class CheckedAccess implements DataAccess {
   /**
    * A client that may read one file must not read another one by its path, nor fill the cache with
    * bytes of another place. So the master's place counts; it differs for an honest client, too,
-   * when the file was renamed since it was opened.
+   * when the file was renamed since it was opened. For the same reason, only the master's version counts.
    */
   async read(
     who: Who,
     blockId: BlockId,
-    ufs: OpenUfsBlockOptions | null,
+    named: OpenUfsBlockOptions | null,
   ): Promise<OpenUfsBlockOptions | null> {
-    if (who.isMember) return ufs;
+    if (who.isMember) return named;
+    const ufs = named?.fingerprint === undefined ? named : { ...named, fingerprint: undefined };
     const file = await this.#mayRead(who, blockId, false);
     if (ufs === null || !ufs.ufsPath || isAt(ufs, placeOf(blockId, file))) return ufs;
     return { ...ufs, ...placeOf(blockId, await this.#mayRead(who, blockId, true)) };

@@ -139,7 +139,7 @@ export class StoreFiles implements StoreReads {
   async #readAt(block: ColdBlock, { mountId, ufsPath }: Place, inBlock: Range): Promise<number> {
     const { ufs, path } = await this.#mounts.locate(mountId, ufsPath, "read");
     const file = { id: fileIdOfBlock(block.id), blockId: block.id, ufsPath: ufsPath ?? path };
-    const remembered = this.#memoOf(block.id);
+    const remembered = this.#memoOf(block.id) ?? this.#rememberNamed(file, block);
     let memo = remembered ?? (await this.#learn(file));
     // Alluxio's client derives the offset from the id, which is wrong for the block of an edit.
     const { offsetBytes } = memo.told.block ?? block;
@@ -184,6 +184,12 @@ export class StoreFiles implements StoreReads {
       .finally(() => this.#asking.delete(file.id));
     this.#asking.set(file.id, asking);
     return asking;
+  }
+
+  /** The masters have told the version to the reader. */
+  #rememberNamed(file: File, { fingerprint, lengthBytes }: ColdBlock): Memo | undefined {
+    if (fingerprint === undefined) return undefined;
+    return this.#remember(file, { fingerprint, lengthBytes, blockBytes: lengthBytes, isInPlace: false });
   }
 
   #remember(file: File, told: Known): Memo {

@@ -6,13 +6,15 @@
  * so far. A change is acknowledged once each of its recalls is confirmed, or the lease that ran at
  * the time has ended. So no client uses a status that an acknowledged change has outdated, and a
  * dead client delays changes once, by one lease.
+ *
+ * One watch can cover all children of a directory. A change of any of them recalls "DIRECTORY/.".
  * @module
  */
 import type { InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { childOf, type Path, ROOT_PATH } from "../../../common/path.ts";
 import type { World } from "../../../world/ports.ts";
-import type { Inode } from "../../model/inode.ts";
+import { type Inode, NO_PARENT } from "../../model/inode.ts";
 import { Waiters } from "./waiters.ts";
 
 /** A new leader assumes that its predecessor granted no longer ones. */
@@ -23,6 +25,9 @@ const RECALLS_MAX = 1000;
 
 type Recall = { readonly sequence: number; readonly path: Path; readonly leaseEndMs: number };
 type Watch = { readonly paths: Path[]; endMs: number };
+
+/** The key of the watch on a directory's children. No inode has a negative id. */
+const childrenOf = (id: InodeId) => ~id as InodeId;
 
 /** The leader's record of one client's cache. */
 export class ClientCache {
@@ -86,21 +91,27 @@ export class CacheLeases {
   /**
    * To be called in the turn in which the inodes were read.
    * @param chain from the root to the cached inode
+   * @param hasChildren whether the children of that inode are cached, too
    */
-  watch(cache: ClientCache, chain: readonly Inode[], durationMs: number): void {
+  watch(cache: ClientCache, chain: readonly Inode[], durationMs: number, hasChildren = false): void {
     if (cache.watches.size >= WATCHES_MAX) this.reset(cache);
     const endMs = this.#clock.monotonicMs() + durationMs;
+    const add = (id: InodeId, inode: Inode, path: Path) => {
+      const watched = this.#watched.get(id) ?? { inode, by: new Set() };
+      this.#watched.set(id, watched);
+      watched.by.add(cache);
+      const watch = cache.watches.get(id) ?? { paths: [], endMs };
+      if (!watch.paths.includes(path)) watch.paths.push(path);
+      watch.endMs = Math.max(watch.endMs, endMs);
+      cache.watches.delete(id);
+      cache.watches.set(id, watch);
+    };
     let path = ROOT_PATH;
     for (const inode of chain) {
       if (inode !== chain[0]) path = childOf(path, inode.name);
-      const watched = this.#watched.get(inode.id) ?? { inode, by: new Set() };
-      this.#watched.set(inode.id, watched);
-      watched.by.add(cache);
-      const watch = cache.watches.get(inode.id) ?? { paths: [], endMs };
-      if (!watch.paths.includes(path)) watch.paths.push(path);
-      watch.endMs = Math.max(watch.endMs, endMs);
-      cache.watches.delete(inode.id);
-      cache.watches.set(inode.id, watch);
+      add(inode.id, inode, path);
+      if (hasChildren && inode === chain.at(-1))
+        add(childrenOf(inode.id), inode, childOf(path, "."));
     }
   }
 
@@ -124,6 +135,10 @@ export class CacheLeases {
   changed(inodes: ReadonlyMap<InodeId, Inode | null>): void {
     for (const [id, inode] of inodes) {
       this.#outdate(id, inode);
+      // A directory's own inode changes when it loses a child.
+      this.#outdate(childrenOf(id), null);
+      if (inode !== null && inode.parentId !== NO_PARENT)
+        this.#outdate(childrenOf(inode.parentId), null);
       // Hard links show the status of their primary.
       for (const other of inode?.extras?.otherNames ?? []) this.#outdate(other, inode);
     }

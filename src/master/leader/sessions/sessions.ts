@@ -181,9 +181,9 @@ export class Sessions {
   }
 
   /** See `CacheLeases.watch`. An ended session gets no lease, and so needs no watch. */
-  watch(sessionId: bigint, chain: readonly Inode[], durationMs: number): void {
+  watch(sessionId: bigint, chain: readonly Inode[], durationMs: number, hasChildren = false): void {
     const session = this.#live.get(sessionId);
-    if (session !== undefined) this.#leases.watch(session.cache, chain, durationMs);
+    if (session !== undefined) this.#leases.watch(session.cache, chain, durationMs, hasChildren);
   }
 
   /** To be awaited before a change is acknowledged; see `CacheLeases.whenCoherent`. */
