@@ -48,6 +48,8 @@ export type ClientContext = {
    * last as long as their readers like.
    */
   readonly readTurns: Semaphores<bigint>;
+  /** The streams to which workers may send ahead of their readers. */
+  readonly sendingAhead: Set<object>;
   /**
    * Limits small files whose streams were ended, and that are being sent and completed. The keys
    * are the mounts to whose stores the files go; null: only to workers.

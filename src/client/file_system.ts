@@ -219,6 +219,7 @@ export class FileSystem {
       user: options.user ?? userInfo().username,
       replayMemory: new ReplayMemory(),
       readTurns: new Semaphores(READS_MAX),
+      sendingAhead: new Set(),
       smallFileTurns: new Semaphores(SMALL_FILES_MAX),
       batchers: {
         create: new Batcher(timers, WRITE_LINGER_MS),

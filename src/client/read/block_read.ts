@@ -27,6 +27,11 @@ import { CHECK_MS } from "../workers/worker_liveness.ts";
 import { HedgedRead } from "./hedged_read.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
+/**
+ * What a worker has sent to a paused reader stays in the connection's window. So many streams cannot
+ * fill it; further ones request one chunk at a time.
+ */
+const SENDING_AHEAD_MAX = 24;
 /** Shorter ranges of local blocks come faster by one stream than by two steps. */
 const LOCAL_BYTES_MIN = 1024 * 1024;
 /** Pauses between two rounds over all workers. The pause doubles up to the maximum. */
@@ -70,6 +75,8 @@ type BlockReadOptions = {
   readonly signal: Signal;
   /** As in {@link ReadRange}. */
   readonly reusesMemory: boolean;
+  /** Whether the reader may stop taking chunks for any time. */
+  readonly mayPause: boolean;
 };
 
 /**
@@ -235,6 +242,7 @@ export class BlockReader {
         }
       }
     } finally {
+      this.#context.sendingAhead.delete(this);
       streams.close();
     }
   }
@@ -246,13 +254,22 @@ export class BlockReader {
     const source = this.#context.liveness.responsive(unused)[0] ?? unused[0];
     if (source === undefined) return false;
     const { startBytes, lengthBytes } = this.#range;
-    const request = this.#request(startBytes + this.#doneBytes, lengthBytes - this.#doneBytes);
-    const isFromDisk = this.#isReadHere(source, request.length);
+    const restBytes = lengthBytes - this.#doneBytes;
+    const isFromDisk = this.#isReadHere(source, restBytes);
+    const takesRest = isFromDisk || restBytes <= CHUNK_BYTES || this.#maySendAhead();
+    const request = this.#request(startBytes + this.#doneBytes, takesRest ? restBytes : CHUNK_BYTES);
     const read = isFromDisk ? readFromDisk : readFromWorker;
     streams.add({ ...source, isFromDisk }, (signal) =>
       read(this.#context, source.address, request, { ...this.#options, signal }),
     );
     return true;
+  }
+
+  #maySendAhead(): boolean {
+    const { sendingAhead } = this.#context;
+    if (!this.#options.mayPause) return true;
+    if (sendingAhead.size < SENDING_AHEAD_MAX) sendingAhead.add(this);
+    return sendingAhead.has(this);
   }
 
   /** Opens one more stream if the open ones are unlikely to deliver soon. */
@@ -482,7 +499,7 @@ export class BlockReader {
 
   /** Passive caching: asks the local worker to copy a block that another host has served. */
   #askToCache(source: ReadSource, sources: readonly ReadSource[]): void {
-    if (this.#readType === "NO_CACHE" || source.isLocal) return;
+    if (!this.#isDone || this.#readType === "NO_CACHE" || source.isLocal) return;
     const target = this.#context.liveness.responsive(sources).find((one) => one.isLocal);
     if (target === undefined || target.isHolder) return;
     const { id, blockLengthBytes } = this.#range;

@@ -115,11 +115,12 @@ export class OpenedFile {
   async *#given(
     { status, start, end }: Bounds,
     range: ReadRange,
+    mayPause = true,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const { signal = null, reusesMemory = false } = range;
     for (let at = start; at < end; ) {
       throwIfAborted(signal);
-      const { reader, lengthBytes } = this.#blockAt(status, at, end, { signal, reusesMemory });
+      const { reader, lengthBytes } = this.#blockAt(status, at, end, { signal, reusesMemory, mayPause });
       for await (const bytes of reader.read()) {
         if (!isSameVersion(status, this.#status)) throw changedMeanwhile(status.path);
         this.#hasGiven = true;
@@ -143,7 +144,7 @@ export class OpenedFile {
     return this.#context.readTurns.of(this.#status.mountId).run(async () => {
       const into = new Uint8Array(Math.max(0, bounds.end - bounds.start));
       let filled = 0;
-      for await (const bytes of this.#given(bounds, range)) {
+      for await (const bytes of this.#given(bounds, range, false)) {
         into.set(bytes, filled);
         filled += bytes.length;
       }
@@ -169,7 +170,7 @@ export class OpenedFile {
     status: FileStatus,
     at: number,
     end: number,
-    how: { readonly signal: Signal; readonly reusesMemory: boolean },
+    how: { readonly signal: Signal; readonly reusesMemory: boolean; readonly mayPause: boolean },
   ) {
     const { path, blockSizeBytes, lengthBytes: fileLengthBytes, blocks } = status;
     const index = Math.floor(at / blockSizeBytes);

@@ -24,6 +24,7 @@ import type { FileRow, Recorder } from "../recovery/rows.ts";
 import { Draft } from "./draft.ts";
 import { MEMORY_BYTES_MAX, type Spool } from "./scratch.ts";
 import type { Upload } from "./upload.ts";
+import type { ReadBudget } from "./read_budget.ts";
 import { VersionReader } from "./version_reader.ts";
 
 /** A file that grows at its end is committed or streamed before more than this is spooled. */
@@ -32,6 +33,7 @@ const SPOOLED_BYTES_MAX = 64 * 1024 * 1024;
 const APPENDED_MS = 1000;
 
 export type OpenFileParts = {
+  readonly readBudget: ReadBudget;
   readonly view: View;
   readonly spool: Spool;
   readonly kernel: KernelCache;
@@ -267,7 +269,7 @@ export class OpenFile implements OpenVersion {
   }
 
   readerOf({ files }: HeldClient): VersionReader {
-    this.#reader ??= new VersionReader(files.openKnown(this.status));
+    this.#reader ??= new VersionReader(files.openKnown(this.status), this.#parts.readBudget);
     return this.#reader;
   }
 

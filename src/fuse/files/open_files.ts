@@ -23,6 +23,7 @@ import { type SavedState, sourceOf } from "../recovery/rows.ts";
 import { type Handle, handleOfRow, reportFailure, rowOfHandle } from "./handle.ts";
 import { Locks } from "./locks.ts";
 import { OpenFile, type OpenFileParts } from "./open_file.ts";
+import { ReadBudget } from "./read_budget.ts";
 import { Upload } from "./upload.ts";
 import { WHOLE_BYTES_MAX } from "./version_reader.ts";
 
@@ -53,11 +54,12 @@ export class OpenFiles {
   #lastHandle = 0;
 
   constructor(
-    parts: Omit<OpenFileParts, "onLost">,
+    parts: Omit<OpenFileParts, "onLost" | "readBudget">,
     external: ExternalWrites,
     onLost: (path: string, error: unknown) => void,
   ) {
     this.#parts = {
+      readBudget: new ReadBudget(),
       onLost: ({ node }, error, isFinal) => {
         for (const handle of this.#handlesOf(node))
           if (handle.change !== "none") {

@@ -9,6 +9,7 @@
 
 import type { OpenedFile } from "../../client/read/opened_file.ts";
 import type { SavedScratch } from "../recovery/rows.ts";
+import { ReadBudget } from "./read_budget.ts";
 import { Scratch, type Spool } from "./scratch.ts";
 
 const MiB = 1024 * 1024;
@@ -18,6 +19,8 @@ export const WHOLE_BYTES_MAX = MiB;
 const AHEAD_BYTES_MAX = 8 * MiB;
 /** Bytes before the last read that a stream keeps. */
 const BEHIND_BYTES = 8 * MiB;
+/** Also counts what the worker has sent ahead. */
+const STREAM_BYTES = BEHIND_BYTES + 4 * MiB;
 
 type Piece = { readonly startBytes: number; readonly bytes: Uint8Array };
 
@@ -82,6 +85,7 @@ class Stream {
 
 export class VersionReader {
   readonly #file: OpenedFile;
+  readonly #budget: ReadBudget;
   #whole: Promise<Uint8Array> | null = null;
   #stream: Stream | null = null;
   /** The bytes of a version that the cluster does not keep. */
@@ -89,7 +93,9 @@ export class VersionReader {
   /** Where the last read without a stream ended. */
   #lastEndBytes = -1;
 
-  constructor(file: OpenedFile) {
+  /** @param budget that of the mount, for a reader that may stay open */
+  constructor(file: OpenedFile, budget = new ReadBudget()) {
+    this.#budget = budget;
     this.#file = file;
   }
 
@@ -130,6 +136,7 @@ export class VersionReader {
   }
 
   #fetchWhole(): Promise<Uint8Array> {
+    if (!this.#budget.use(this, this.lengthBytes)) return this.#file.readAt(0, this.lengthBytes);
     this.#whole ??= this.#file.readAt(0, this.lengthBytes).catch((error: unknown) => {
       this.#whole = null;
       throw error;
@@ -142,11 +149,13 @@ export class VersionReader {
     const endBytes = Math.min(offsetBytes + lengthBytes, this.lengthBytes);
     if (offsetBytes >= endBytes) return [];
     if (this.isKept) return this.#readKept(offsetBytes, lengthBytes);
-    if (this.lengthBytes <= WHOLE_BYTES_MAX)
+    if (this.lengthBytes <= WHOLE_BYTES_MAX && this.#budget.use(this, this.lengthBytes))
       return [(await this.#fetchWhole()).subarray(offsetBytes, endBytes)];
     const continues =
       offsetBytes >= this.#lastEndBytes && offsetBytes <= this.#lastEndBytes + WHOLE_BYTES_MAX;
-    if (this.#stream?.covers(offsetBytes) !== true && this.#lastEndBytes >= 0 && continues) {
+    const isCovered = this.#stream?.covers(offsetBytes) === true;
+    const isSequential = isCovered || (this.#lastEndBytes >= 0 && continues);
+    if (isSequential && this.#budget.use(this, STREAM_BYTES) && !isCovered) {
       this.#stream?.close();
       this.#stream = new Stream(this.#file, offsetBytes);
     }
@@ -174,10 +183,15 @@ export class VersionReader {
     }
   }
 
-  close(): void {
+  dropBuffer(): void {
     this.#stream?.close();
     this.#stream = null;
     this.#whole = null;
+    this.#budget.release(this);
+  }
+
+  close(): void {
+    this.dropBuffer();
     void this.#kept?.close();
     this.#kept = null;
   }

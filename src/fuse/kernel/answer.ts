@@ -70,6 +70,8 @@ const ENTRY_BYTES = 40 + ATTRIBUTE_BYTES;
 const DIRECTORY_ENTRY_BYTES = 24;
 const DIRECTORY_FIRST_BYTES = 8192;
 const PREFERRED_BLOCK_BYTES = TRANSFER_BYTES_MAX;
+/** Python fills a buffer of this size to read a header, and the kernel reads ahead four times that. */
+const LARGE_FILE_BLOCK_BYTES = 128 * 1024;
 const STATISTICS_BLOCK_BYTES = 4096;
 
 /** Requests that the kernel sends ahead, such as readahead, before it waits for answers. */
@@ -127,7 +129,8 @@ function writeAttributes(into: Buffer, at: number, attributes: Attributes): void
   into.writeUInt32LE(attributes.uid, at + 68);
   into.writeUInt32LE(attributes.gid, at + 72);
   into.writeUInt32LE(attributes.device, at + 76);
-  into.writeUInt32LE(PREFERRED_BLOCK_BYTES, at + 80);
+  const isLarge = attributes.sizeBytes > PREFERRED_BLOCK_BYTES;
+  into.writeUInt32LE(isLarge ? LARGE_FILE_BLOCK_BYTES : PREFERRED_BLOCK_BYTES, at + 80);
 }
 
 /** Node, generation, and two times of validity, each with its nanoseconds; then attributes. */

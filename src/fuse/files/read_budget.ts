@@ -1,0 +1,43 @@
+/**
+ * Bounds the memory that all open files of a mount hold for coming reads.
+ *
+ * A reader that gets none reads exactly what the kernel asks for. Only idle buffers are taken away:
+ * with more active readers than fit, each would otherwise discard what another has fetched.
+ * @module
+ */
+
+const BUDGET_BYTES = 192 * 1024 * 1024;
+const IDLE_MS = 2000;
+
+export interface Buffering {
+  /** Must call `release`. */
+  dropBuffer(): void;
+}
+
+export class ReadBudget {
+  /** Least recently used first. */
+  readonly #grants = new Map<Buffering, { readonly bytes: number; readonly usedMs: number }>();
+  #freeBytes: number;
+
+  constructor(budgetBytes = BUDGET_BYTES) {
+    this.#freeBytes = budgetBytes;
+  }
+
+  /** Takes or renews a reader's share. @returns false when active readers have it all */
+  use(reader: Buffering, bytes: number, nowMs = performance.now()): boolean {
+    this.release(reader);
+    for (const [other, { usedMs }] of this.#grants) {
+      if (bytes <= this.#freeBytes || nowMs - usedMs < IDLE_MS) break;
+      other.dropBuffer();
+    }
+    if (bytes > this.#freeBytes) return false;
+    this.#freeBytes -= bytes;
+    this.#grants.set(reader, { bytes, usedMs: nowMs });
+    return true;
+  }
+
+  release(reader: Buffering): void {
+    this.#freeBytes += this.#grants.get(reader)?.bytes ?? 0;
+    this.#grants.delete(reader);
+  }
+}
