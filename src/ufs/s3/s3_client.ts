@@ -10,6 +10,7 @@
  * @module
  */
 import { Readable } from "node:stream";
+import { LeanGets } from "./s3_lean_get.ts";
 import { text } from "node:stream/consumers";
 import type { CopyObjectCommandInput, CreateMultipartUploadCommandInput } from "@aws-sdk/client-s3";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
@@ -116,6 +117,8 @@ export class S3Bucket {
   readonly #options: S3Options;
   readonly #loaded: Promise<Loaded>;
   readonly #secrets: readonly string[];
+  /** Made by the first pinned read, unless the store has a signer of its own. */
+  #leanGets: LeanGets | null = null;
   #knowsCopyConditions = true;
   #knowsRemovalConditions = true;
   /** False once a copy of the same bytes had another etag. */
@@ -176,6 +179,12 @@ export class S3Bucket {
     pin: Pin | null = null,
   ): Promise<Readable> {
     return this.#call(`read ${this.#at(key)}`, async ({ sdk, client }) => {
+      if (pin !== null && range !== null && !this.#options.dialect?.sign) {
+        this.#leanGets ??= new LeanGets(client);
+        const headers = { range: `bytes=${range.first}-${range.last}`, "if-match": `"${etag}"` };
+        const lean = await this.#leanGets.get(key, headers, pin);
+        if (lean !== null) return pinnedBody(lean, { range, etag }, pin, this.#at(key));
+      }
       const command = new sdk.GetObjectCommand({
         ...this.#key(key),
         ...(range === null ? {} : { Range: `bytes=${range.first}-${range.last}` }),

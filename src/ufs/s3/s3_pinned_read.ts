@@ -16,6 +16,8 @@ export type Pin = {
   readonly onRetried: () => void;
 };
 
+export type PinnedAnswer = Pick<GetObjectCommandOutput, "ETag" | "ContentRange" | "ContentLength" | "$metadata"> & { readonly Body?: unknown };
+
 type Asked = {
   readonly range: { readonly first: number; readonly last: number } | null;
   readonly etag: string | null;
@@ -23,7 +25,7 @@ type Asked = {
 
 /** @throws RockpoolError FAILED_PRECONDITION unless etag, range and length are those asked for */
 export function pinnedBody(
-  answer: GetObjectCommandOutput,
+  answer: PinnedAnswer,
   { range, etag }: Asked,
   pin: Pin,
   name: string,
