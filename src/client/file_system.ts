@@ -15,7 +15,6 @@
  */
 
 import { hostname, userInfo } from "node:os";
-import { prefetch } from "./read/prefetch.ts";
 import type { Readable } from "node:stream";
 import { ignoring, isRockpoolError, RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
@@ -72,6 +71,7 @@ import type { MasterPort, Signal, WorkerPort } from "./ports.ts";
 import { Posix } from "./posix.ts";
 import { type LoadOutcome, loadFile } from "./read/load_file.ts";
 import { OpenedFile, type ReadRange } from "./read/opened_file.ts";
+import { prefetch } from "./read/prefetch.ts";
 import type { Guard } from "./session/guard.ts";
 import { Sessions } from "./session/sessions.ts";
 import { WorkerLiveness } from "./workers/worker_liveness.ts";

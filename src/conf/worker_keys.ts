@@ -2,11 +2,12 @@
  * Keys of workers.
  * @module
  */
-import { DURATION,
+import {
   BOOLEAN,
   classOf,
   DATASIZE,
   DATASIZE_LIST,
+  DURATION,
   decimal,
   integer,
   type KeySpec,

@@ -383,7 +383,8 @@ async function open(
   );
   server.addService(blockEditsTable({ ...shared, leader, fetcher }));
   server.addService(heldBlocksTable((id) => canOpen(store, id)));
-  if (options.fetch.prefetchesFiles !== false) server.addService(prefetchTable({ access, fetcher }));
+  if (options.fetch.prefetchesFiles !== false)
+    server.addService(prefetchTable({ access, fetcher }));
   const joiner = new CrcJoiner();
   const standing = new ServiceState(foldersOf(options), timers, confirm);
   const place = () => ({

@@ -257,7 +257,10 @@ export class BlockReader {
     const restBytes = lengthBytes - this.#doneBytes;
     const isFromDisk = this.#isReadHere(source, restBytes);
     const takesRest = isFromDisk || restBytes <= CHUNK_BYTES || this.#maySendAhead();
-    const request = this.#request(startBytes + this.#doneBytes, takesRest ? restBytes : CHUNK_BYTES);
+    const request = this.#request(
+      startBytes + this.#doneBytes,
+      takesRest ? restBytes : CHUNK_BYTES,
+    );
     const read = isFromDisk ? readFromDisk : readFromWorker;
     streams.add({ ...source, isFromDisk }, (signal) =>
       read(this.#context, source.address, request, { ...this.#options, signal }),

@@ -120,7 +120,11 @@ export class OpenedFile {
     const { signal = null, reusesMemory = false } = range;
     for (let at = start; at < end; ) {
       throwIfAborted(signal);
-      const { reader, lengthBytes } = this.#blockAt(status, at, end, { signal, reusesMemory, mayPause });
+      const { reader, lengthBytes } = this.#blockAt(status, at, end, {
+        signal,
+        reusesMemory,
+        mayPause,
+      });
       for await (const bytes of reader.read()) {
         if (!isSameVersion(status, this.#status)) throw changedMeanwhile(status.path);
         this.#hasGiven = true;

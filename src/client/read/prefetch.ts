@@ -63,13 +63,21 @@ export class PrefetchPlan {
 }
 
 /** Names files to the workers that their reads will go to. */
-export async function prefetch(context: ClientContext, files: readonly FileStatus[]): Promise<void> {
+export async function prefetch(
+  context: ClientContext,
+  files: readonly FileStatus[],
+): Promise<void> {
   const workers = (await context.workers.list(null)).filter(({ isLive }) => isLive);
   const batches = new Map<WorkerView, PrefetchedBlockInit[]>();
   for (const file of files.filter(isColdAndSmall))
     for (const { id } of file.blocks) {
       const [owner] = byOwnership(id, workers);
-      const ufs = ufsOptions(file, { id, blockLengthBytes: file.lengthBytes }, "CACHE", context.user);
+      const ufs = ufsOptions(
+        file,
+        { id, blockLengthBytes: file.lengthBytes },
+        "CACHE",
+        context.user,
+      );
       if (owner !== undefined && ufs !== undefined)
         batches.set(owner, [...(batches.get(owner) ?? []), { blockId: id, ufs }]);
     }

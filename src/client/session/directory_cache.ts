@@ -134,7 +134,14 @@ export class DirectoryCache<User extends Keyed> {
 }
 
 function addPage(directory: Directory, { nodeId, watch, children, nextAfter }: LeasedPage): void {
-  directory.lease ??= { nodeId, watch, nextAfter, children: new Map(), plan: new PrefetchPlan(), hits: 0 };
+  directory.lease ??= {
+    nodeId,
+    watch,
+    nextAfter,
+    children: new Map(),
+    plan: new PrefetchPlan(),
+    hits: 0,
+  };
   const { lease } = directory;
   for (const child of children) lease.children.set(child.name, child);
   lease.plan.add(children);

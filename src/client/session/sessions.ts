@@ -8,15 +8,15 @@
  * @module
  */
 import { randomBytes } from "node:crypto";
-import { fileStatusOf } from "../decode.ts";
 import { hostname } from "node:os";
-import { ignoring, hasReason, isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { hasReason, ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type LockRange, TO_END } from "../../common/file_lock.ts";
 import { ClientSessions } from "../../proto/gen/sessions.ts";
 import { lockFromWire, lockToWire } from "../../rpc/wire_lock.ts";
+import { fileStatusOf } from "../decode.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { MasterPort, Signal } from "../ports.ts";
-import { shortened, type Watch, Session, type SessionOptions } from "./session.ts";
+import { Session, type SessionOptions, shortened, type Watch } from "./session.ts";
 
 const { OpenSession, LeaseDirectory, SetLock, TestLock, FindNode } = ClientSessions.methods;
 const TIMEOUT_MS = 30_000;
@@ -143,7 +143,9 @@ export class Sessions {
   /** A page of a directory's children under one watch; null when the masters grant none. */
   async leasePage(path: string, startAfter: string, watch: Watch): Promise<LeasedPage | null> {
     const request = { path, startAfter, watch, syncIntervalMs: this.#syncIntervalMs };
-    const page = await this.#port.unary(LeaseDirectory, request, null).catch(ignoring("UNIMPLEMENTED"));
+    const page = await this.#port
+      .unary(LeaseDirectory, request, null)
+      .catch(ignoring("UNIMPLEMENTED"));
     if (page?.nodeId === undefined) return null;
     return {
       nodeId: page.nodeId,

@@ -22,9 +22,9 @@ import { type Node, type OpenVersion, versionOf } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
 import type { FileRow, Recorder } from "../recovery/rows.ts";
 import { Draft } from "./draft.ts";
+import type { ReadBudget } from "./read_budget.ts";
 import { MEMORY_BYTES_MAX, type Spool } from "./scratch.ts";
 import type { Upload } from "./upload.ts";
-import type { ReadBudget } from "./read_budget.ts";
 import { VersionReader } from "./version_reader.ts";
 
 /** A file that grows at its end is committed or streamed before more than this is spooled. */

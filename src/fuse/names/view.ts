@@ -7,9 +7,9 @@
  */
 
 import type { FileStatus } from "../../client/file_status.ts";
-import { DirectoryCache } from "../../client/session/directory_cache.ts";
 import type { FileSystem } from "../../client/file_system.ts";
 import type { StatusOptions } from "../../client/options.ts";
+import { DirectoryCache } from "../../client/session/directory_cache.ts";
 import type { Watch } from "../../client/session/session.ts";
 import { BoundedMap } from "../../common/bounded_map.ts";
 import type { Path } from "../../common/path.ts";
@@ -173,7 +173,8 @@ export class View {
     const node = parent.children.get(name);
     const last = node && (node.open ?? this.#known.get(node))?.status;
     const { status } = found;
-    const agrees = last === undefined || (last.id === status.id && last.revision === status.revision);
+    const agrees =
+      last === undefined || (last.id === status.id && last.revision === status.revision);
     return agrees ? { status, ...asked } : null;
   }
 

@@ -10,7 +10,7 @@ import type { Call, DirectoryLease, FileInfo, LeaseOptions } from "../model/api.
 import type { Inode } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import { nodeIdOf } from "../model/node_index.ts";
-import { mayTraverse, EXECUTE, mayAccess, READ } from "../model/permissions.ts";
+import { EXECUTE, mayAccess, mayTraverse, READ } from "../model/permissions.ts";
 import type { NamespaceParts } from "./namespace_reader.ts";
 
 const PAGE_CHILDREN = 1000;
@@ -31,7 +31,11 @@ export class DirectoryLeases {
   }
 
   /** Refuses instead of failing: the client's next lookup tells what is wrong. */
-  async grant(call: Call, path: Path, { watch, startAfter }: LeaseOptions): Promise<DirectoryLease> {
+  async grant(
+    call: Call,
+    path: Path,
+    { watch, startAfter }: LeaseOptions,
+  ): Promise<DirectoryLease> {
     const { begin, journal, state, loader, sessions, leasesDirectories } = this.#parts;
     await begin();
     await journal.readBarrier();
@@ -56,10 +60,12 @@ export class DirectoryLeases {
   /** Null for a child that is unreadable, depends on other inodes, or has its own sync interval. */
   #coveredInfo({ principal }: Call, inode: Inode, path: Path): FileInfo | null {
     const { state, infoOf } = this.#parts;
-    if (!mayAccess(principal, inode, READ) || state.view.pathConfigurations().has(path)) return null;
+    if (!mayAccess(principal, inode, READ) || state.view.pathConfigurations().has(path))
+      return null;
     const info = infoOf(inode, path);
     const { type = "file", linkCount = 1 } = info.posix ?? {};
-    const isPlain = info.isDirectory || (type === "file" && linkCount === 1 && info.id === inode.id);
+    const isPlain =
+      info.isDirectory || (type === "file" && linkCount === 1 && info.id === inode.id);
     return isPlain && info.isCompleted && info.blocks.length <= BLOCKS_MAX ? info : null;
   }
 }

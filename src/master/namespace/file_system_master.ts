@@ -9,7 +9,6 @@
  */
 
 import { PersistBarrier } from "../leader/durability/persist_barrier.ts";
-import { DirectoryLeases } from "./directory_leases.ts";
 import { JournaledPersistQueue } from "../leader/durability/persist_queue.ts";
 import type { PersistQueue } from "../leader/durability/persist_scheduler.ts";
 import { PersistWaits } from "../leader/durability/persist_waits.ts";
@@ -34,6 +33,7 @@ import { LeaseKeeper } from "../leader/writes/lease_keeper.ts";
 import { makeDirectoryAt } from "../leader/writes/new_paths.ts";
 import type { BlockNamespace, FileSystemMaster } from "../model/api.ts";
 import { AttributeChanger } from "./attribute_changer.ts";
+import { DirectoryLeases } from "./directory_leases.ts";
 import { freeTree, inconsistentPaths, persistAt } from "./free_and_check.ts";
 import { JournaledBlocks } from "./journaled_blocks.ts";
 import { type NamespaceParts, NamespaceReader } from "./namespace_reader.ts";
@@ -152,7 +152,11 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
       return result;
     },
   };
-  const fileSystem = fileSystemOf(calls, new FileWrites({ ...calls, leases, findReceipt }), new DirectoryLeases({ ...calls, sessions, leasesDirectories: options.leasesDirectories }));
+  const fileSystem = fileSystemOf(
+    calls,
+    new FileWrites({ ...calls, leases, findReceipt }),
+    new DirectoryLeases({ ...calls, sessions, leasesDirectories: options.leasesDirectories }),
+  );
 
   const ttl = new TtlChecker({ ...stores, writers: leases });
   const forgotten = new ForgottenIds(leader);
@@ -177,7 +181,11 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
 }
 
 /** Routes each call to its handler. */
-function fileSystemOf(parts: NamespaceParts, writes: FileWrites, leases: DirectoryLeases): FileSystemMaster {
+function fileSystemOf(
+  parts: NamespaceParts,
+  writes: FileWrites,
+  leases: DirectoryLeases,
+): FileSystemMaster {
   const { state, reader, intents, barrier } = parts;
   const attributes = new AttributeChanger(parts);
   const renames = new Renames(parts);

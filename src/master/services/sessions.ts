@@ -3,10 +3,9 @@
  * @module
  */
 import { RockpoolError } from "../../common/errors.ts";
-import { parsePath } from "../../common/path.ts";
-import { encodeLease, withEncodedAnswers } from "./file_info_codec.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
 import { OPEN_BLOCKS_MAX } from "../../common/limits.ts";
+import { parsePath } from "../../common/path.ts";
 import {
   ClientSessions,
   type LockRequest,
@@ -15,6 +14,7 @@ import {
 import type { ServiceTable } from "../../rpc/service.ts";
 import { lockFromWire, lockToWire } from "../../rpc/wire_lock.ts";
 import type { Sessions } from "../leader/sessions/sessions.ts";
+import { encodeLease, withEncodedAnswers } from "./file_info_codec.ts";
 import { callOf, leaderChange, leaderUnary, type MasterServicePorts } from "./ports.ts";
 
 const TIMEOUT_MS = { min: 3000, max: 3_600_000 };
@@ -55,7 +55,9 @@ export function sessionsService(ports: MasterServicePorts, sessions: Sessions): 
       }),
       leaderUnary(ports, withEncodedAnswers(methods.LeaseDirectory), async (request, context) => {
         const call = await callOf(ports, context, { syncIntervalMs: request.syncIntervalMs });
-        return encodeLease(await ports.fileSystem.leaseDirectory(call, parsePath(request.path), request));
+        return encodeLease(
+          await ports.fileSystem.leaseDirectory(call, parsePath(request.path), request),
+        );
       }),
       leaderChange(ports, methods.SetLock, async (request, context) => {
         const call = await callOf(ports, context, { operationId: request.operationId });

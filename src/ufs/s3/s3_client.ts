@@ -10,7 +10,6 @@
  * @module
  */
 import { Readable } from "node:stream";
-import { LeanGets } from "./s3_lean_get.ts";
 import { text } from "node:stream/consumers";
 import type { CopyObjectCommandInput, CreateMultipartUploadCommandInput } from "@aws-sdk/client-s3";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
@@ -21,6 +20,7 @@ import { etagsIn, type Look, lookAt, notesForCopy, PART_BYTES_MIN } from "./s3_c
 import type { S3Dialect } from "./s3_dialect.ts";
 import { errorOfObject, rangeIgnored, S3Error, s3Error } from "./s3_errors.ts";
 import { asListed, isFolderOnly, nullIfUnlisted } from "./s3_heads.ts";
+import { LeanGets } from "./s3_lean_get.ts";
 import {
   bare,
   isAfter,

@@ -19,7 +19,11 @@ type Response = {
 };
 
 /** The path of `request` ends before the key. */
-type Template = { readonly request: Request; readonly signer: Signer; readonly signingRegion: string };
+type Template = {
+  readonly request: Request;
+  readonly signer: Signer;
+  readonly signingRegion: string;
+};
 
 /** Access points and directory buckets are signed in other ways. */
 const PLAIN_SIGNATURE = /^AWS4-HMAC-SHA256 Credential=\S*\/\d{8}\/([^/]+)\/s3\/aws4_request/;
@@ -91,8 +95,16 @@ export class LeanGets {
   ): Promise<Response> {
     const { requestHandler, systemClockOffset } = this.#config;
     const signed = await signer.sign(
-      { ...request, path: request.path + encodedKey(key), headers: { ...request.headers, ...headers } },
-      { signingRegion, signingService: "s3", signingDate: new Date(Date.now() + systemClockOffset) },
+      {
+        ...request,
+        path: request.path + encodedKey(key),
+        headers: { ...request.headers, ...headers },
+      },
+      {
+        signingRegion,
+        signingService: "s3",
+        signingDate: new Date(Date.now() + systemClockOffset),
+      },
     );
     return (await requestHandler.handle(signed, abortSignal && { abortSignal })).response;
   }

@@ -16,7 +16,10 @@ export type Pin = {
   readonly onRetried: () => void;
 };
 
-export type PinnedAnswer = Pick<GetObjectCommandOutput, "ETag" | "ContentRange" | "ContentLength" | "$metadata"> & { readonly Body?: unknown };
+export type PinnedAnswer = Pick<
+  GetObjectCommandOutput,
+  "ETag" | "ContentRange" | "ContentLength" | "$metadata"
+> & { readonly Body?: unknown };
 
 type Asked = {
   readonly range: { readonly first: number; readonly last: number } | null;

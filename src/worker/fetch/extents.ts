@@ -151,7 +151,10 @@ export class Extents {
       );
     }
     if (!block.isCached) return null;
-    await this.#deps.cache({ blockId, blockBytes, startBytes, bytes, isLoad: purpose === "load" }, block);
+    await this.#deps.cache(
+      { blockId, blockBytes, startBytes, bytes, isLoad: purpose === "load" },
+      block,
+    );
     extent.isSpent = true;
     return null;
   }

@@ -5,7 +5,7 @@
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock } from "../../common/ids.ts";
-import { SMALL_FILE_BYTES, PAGE_BYTES } from "../../common/limits.ts";
+import { PAGE_BYTES, SMALL_FILE_BYTES } from "../../common/limits.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import type { World } from "../../world/ports.ts";
 import type { DataEvent } from "../api/worker_api.ts";

@@ -5,7 +5,6 @@
  */
 
 import { isRockpoolError, messageOf, RockpoolError, STATUS_CODES } from "../../common/errors.ts";
-import { coldBlockOf } from "../fetch/cold_block.ts";
 import type { BlockId } from "../../common/ids.ts";
 import { Semaphore } from "../../common/semaphore.ts";
 import {
@@ -19,6 +18,7 @@ import { BlockPrefetch, HeldBlocks, WorkerControl } from "../../proto/gen/rockpo
 import { readBlockShape } from "../../rpc/read_messages.ts";
 import { bidi, type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
 import { writeBlockShape } from "../../rpc/write_messages.ts";
+import { coldBlockOf } from "../fetch/cold_block.ts";
 import type { ServiceState } from "../masters/service_state.ts";
 import { clearCounters } from "../masters/worker_metrics.ts";
 import type { BlockStore } from "../store/block_store.ts";
@@ -186,7 +186,10 @@ export function heldBlocksTable(isHeld: (id: BlockId) => Promise<boolean>): Serv
   };
 }
 
-export function prefetchTable({ access, fetcher }: Pick<ReadDeps, "access" | "fetcher">): ServiceTable {
+export function prefetchTable({
+  access,
+  fetcher,
+}: Pick<ReadDeps, "access" | "fetcher">): ServiceTable {
   return {
     name: BlockPrefetch.name,
     isAuthenticated: true,

@@ -189,7 +189,12 @@ export class StoreFiles implements StoreReads {
   /** The masters have told the version to the reader. */
   #rememberNamed(file: File, { fingerprint, lengthBytes }: ColdBlock): Memo | undefined {
     if (fingerprint === undefined) return undefined;
-    return this.#remember(file, { fingerprint, lengthBytes, blockBytes: lengthBytes, isInPlace: false });
+    return this.#remember(file, {
+      fingerprint,
+      lengthBytes,
+      blockBytes: lengthBytes,
+      isInPlace: false,
+    });
   }
 
   #remember(file: File, told: Known): Memo {

@@ -93,7 +93,12 @@ export class CacheLeases {
    * @param chain from the root to the cached inode
    * @param hasChildren whether the children of that inode are cached, too
    */
-  watch(cache: ClientCache, chain: readonly Inode[], durationMs: number, hasChildren = false): void {
+  watch(
+    cache: ClientCache,
+    chain: readonly Inode[],
+    durationMs: number,
+    hasChildren = false,
+  ): void {
     if (cache.watches.size >= WATCHES_MAX) this.reset(cache);
     const endMs = this.#clock.monotonicMs() + durationMs;
     const add = (id: InodeId, inode: Inode, path: Path) => {

@@ -5,7 +5,6 @@
  * @module
  */
 import type { InodeId } from "../../../common/ids.ts";
-import { DirectoryRenewals } from "./directory_renewals.ts";
 import { nameOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
 import { parseDurationMs } from "../../../common/units.ts";
 import { UserKeys } from "../../../conf/user_keys.ts";
@@ -18,6 +17,7 @@ import type { Listed, Prepared } from "../../model/listing.ts";
 import { isStoreFailure } from "../leader_error.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { isSettled } from "./difference.ts";
+import { DirectoryRenewals } from "./directory_renewals.ts";
 import { LostStores } from "./lost_stores.ts";
 import { StoreDirectory } from "./store_directory.ts";
 import { CACHED, EVER, StoreQueries } from "./store_queries.ts";

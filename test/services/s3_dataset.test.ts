@@ -1,0 +1,121 @@
+/**
+ * What epochs over many small files cost: requests to a real S3 server, and calls to the leader.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { readdir, readFile, statfs } from "node:fs/promises";
+import { after, before, describe, test } from "node:test";
+import { S3Bucket } from "../../src/ufs/s3/s3_client.ts";
+import { useMount } from "../process/mounted_cluster.ts";
+import { reasonNotToMount } from "../process/this_host.ts";
+import { BUCKET, bucketOptions, bucketSettings, ColdData } from "./cold_data.ts";
+import { DistantStore } from "./distant_store.ts";
+import { S3Server } from "./s3_servers.ts";
+
+const COUNT = 500;
+const CONTENT = randomBytes(1024);
+const SHUFFLED = Array.from({ length: COUNT }, (_, at) => (at * 193) % COUNT);
+/** Heartbeats depend on the time that passes, not on the files that are read. */
+const CALLS =
+  /^Rockpool_Calls\{method="(?:GetStatus|GetFileInfo|GetBlockInfo|CommitBlock|LeaseDirectory|ListStatus\w*)".* (\d+)$/gm;
+
+describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount() }, () => {
+  const mounted = useMount(["-o", "attr_timeout=600"]);
+  let server: S3Server;
+  let store: DistantStore;
+  let fresh: () => string;
+
+  before(async () => {
+    server = await S3Server.start(BUCKET);
+    store = await DistantStore.start(server.port);
+    fresh = await new ColdData(server).copies(CONTENT, COUNT);
+    const settings = Object.entries(bucketSettings(store.endpoint));
+    const properties = new Map(settings.filter(([name]) => !name.endsWith("root.ufs")));
+    fresh();
+    await mounted.files.mount("/data", `s3://${BUCKET}/data`, { properties });
+  });
+  after(async () => {
+    store?.stop();
+    await server?.stop();
+  });
+
+  async function callCount(): Promise<number> {
+    const url = `http://localhost:${mounted.cluster.node("master", 1).webPort}/metrics/prometheus/`;
+    const counts = (await (await fetch(url)).text()).matchAll(CALLS);
+    return [...counts].reduce((sum, [, count]) => sum + Number(count), 0);
+  }
+
+  async function epoch(path: string, names = SHUFFLED) {
+    await readdir(mounted.at(path));
+    await store.takeCounts();
+    const before = await callCount();
+    for (const name of names)
+      assert.deepEqual(await readFile(mounted.at(`${path}/${name}`)), CONTENT);
+    return { calls: (await callCount()) - before, ...(await store.takeCounts()) };
+  }
+  const atMost = (value: number, limit: number) => assert.ok(value <= limit, `${value} > ${limit}`);
+
+  test("an epoch makes one call for 20 files, and fetches each once", async () => {
+    const path = fresh();
+    const cold = await epoch(path);
+    atMost(cold.calls, COUNT / 20);
+    atMost(cold.requests, 1.02 * COUNT); // slow requests are hedged
+    await mounted.mountAgain(0);
+    const cached = await epoch(path);
+    atMost(cached.calls, COUNT / 20);
+    assert.equal(cached.requests, 0);
+  });
+
+  test("a sample has other files prefetched, but no more than it reads", async () => {
+    assert.equal((await epoch(fresh(), [7])).requests, 1);
+    const { requests } = await epoch(fresh(), SHUFFLED.slice(0, 50));
+    assert.ok(requests > 50 && requests <= 100, `${requests} requests`);
+  });
+
+  test("an open sees each change of a leased directory", async () => {
+    const { files, at } = mounted;
+    const changes: Record<string, (path: string) => Promise<unknown>> = {
+      new: (path) => files.writeFile(`${path}/0`, "new", { isOverwrite: true }),
+      oldmore: (path) => files.appendFile(`${path}/0`, "more"),
+      ENOENT: (path) => files.rename(`${path}/0`, "/elsewhere"),
+    };
+    for (const [expected, change] of Object.entries(changes)) {
+      const paths = Array.from({ length: 10 }, (_, name) => `/${expected}/${name}`);
+      for (const path of paths) await files.writeFile(path, "old", { writeType: "MUST_CACHE" });
+      for (const path of [...paths, ...paths]) await readFile(at(path));
+      await change(`/${expected}`);
+      const found = await readFile(at(`/${expected}/0`), "utf8").catch(({ code }) => code);
+      assert.equal(found, expected);
+    }
+  });
+
+  test("once the sync is due, one listing renews all files, and finds a changed one", async () => {
+    const { files, cluster } = mounted;
+    const path = fresh();
+    await readdir(mounted.at(path));
+    await new S3Bucket(bucketOptions(server.endpoint)).put(
+      `${path.slice(1)}/499`,
+      Buffer.from("x"),
+    );
+    // A new leader knows no times of listings.
+    cluster.kill("master", 1, "SIGKILL");
+    await cluster.until("it has ended", () => !cluster.isRunning("master", 1));
+    await cluster.startProcess("master", 1);
+    await files.getStatus(path);
+    await store.takeCounts();
+    let bytes = 0;
+    for (const name of SHUFFLED)
+      bytes += (await files.getStatus(`${path}/${name}`, { syncIntervalMs: 600_000 })).lengthBytes;
+    assert.equal(bytes, (COUNT - 1) * CONTENT.length + 1);
+    // The changed file is confirmed by a lookup.
+    atMost((await store.takeCounts()).requests, COUNT / 100 + 1);
+  });
+
+  test("df does not show the cache's size as the bucket's limit", async () => {
+    await mounted.unmount(0);
+    assert.equal((await mounted.cli("mount", "/data", mounted.at(""))).exit, 0);
+    const { bavail, bsize } = await statfs(mounted.at(""));
+    assert.ok(bavail * bsize > 2 ** 49);
+  });
+});
