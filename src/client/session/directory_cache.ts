@@ -55,6 +55,7 @@ export type LeasedChild = { readonly parentNodeId: bigint; readonly status: File
 export class DirectoryCache<User extends Keyed> {
   readonly #source: CacheSource<User>;
   readonly #directories = new BoundedMap<string, Directory>(DIRECTORIES_MAX);
+  #lastExpiry: NodeJS.Timeout | undefined;
 
   constructor(source: CacheSource<User>) {
     this.#source = source;
@@ -120,6 +121,8 @@ export class DirectoryCache<User extends Keyed> {
     if (directory.lease !== lease) return;
     if (page === null || page.nodeId !== (lease ?? page).nodeId) dropLease(directory);
     else addPage(directory, page);
+    clearTimeout(this.#lastExpiry);
+    this.#lastExpiry = setTimeout(() => this.#sweep(), LEASE_MS).unref();
   }
 
   /** Drops what has expired. @returns the number of children that remain */

@@ -140,12 +140,12 @@ export class Sessions {
     return conflict === undefined ? null : lockFromWire(conflict);
   }
 
-  /** A page of a directory's children under one watch; null when the masters grant none. */
+  /** A page of a directory's children under one watch; null when the masters grant none, or fail. */
   async leasePage(path: string, startAfter: string, watch: Watch): Promise<LeasedPage | null> {
     const request = { path, startAfter, watch, syncIntervalMs: this.#syncIntervalMs };
     const page = await this.#port
       .unary(LeaseDirectory, request, null)
-      .catch(ignoring("UNIMPLEMENTED"));
+      .catch(ignoring());
     if (page?.nodeId === undefined) return null;
     return {
       nodeId: page.nodeId,

@@ -22,7 +22,7 @@ import { type Node, type OpenVersion, versionOf } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
 import type { FileRow, Recorder } from "../recovery/rows.ts";
 import { Draft } from "./draft.ts";
-import type { ReadBudget } from "./read_budget.ts";
+import type { ReadBudgets } from "./read_budget.ts";
 import { MEMORY_BYTES_MAX, type Spool } from "./scratch.ts";
 import type { Upload } from "./upload.ts";
 import { VersionReader } from "./version_reader.ts";
@@ -33,7 +33,7 @@ const SPOOLED_BYTES_MAX = 64 * 1024 * 1024;
 const APPENDED_MS = 1000;
 
 export type OpenFileParts = {
-  readonly readBudget: ReadBudget;
+  readonly readBudgets: ReadBudgets;
   readonly view: View;
   readonly spool: Spool;
   readonly kernel: KernelCache;
@@ -269,7 +269,7 @@ export class OpenFile implements OpenVersion {
   }
 
   readerOf({ files }: HeldClient): VersionReader {
-    this.#reader ??= new VersionReader(files.openKnown(this.status), this.#parts.readBudget);
+    this.#reader ??= new VersionReader(files.openKnown(this.status), this.#parts.readBudgets);
     return this.#reader;
   }
 

@@ -23,7 +23,7 @@ import { type SavedState, sourceOf } from "../recovery/rows.ts";
 import { type Handle, handleOfRow, reportFailure, rowOfHandle } from "./handle.ts";
 import { Locks } from "./locks.ts";
 import { OpenFile, type OpenFileParts } from "./open_file.ts";
-import { ReadBudget } from "./read_budget.ts";
+import { ReadBudgets } from "./read_budget.ts";
 import { Upload } from "./upload.ts";
 import { WHOLE_BYTES_MAX } from "./version_reader.ts";
 
@@ -54,12 +54,12 @@ export class OpenFiles {
   #lastHandle = 0;
 
   constructor(
-    parts: Omit<OpenFileParts, "onLost" | "readBudget">,
+    parts: Omit<OpenFileParts, "onLost" | "readBudgets">,
     external: ExternalWrites,
     onLost: (path: string, error: unknown) => void,
   ) {
     this.#parts = {
-      readBudget: new ReadBudget(),
+      readBudgets: new ReadBudgets(),
       onLost: ({ node }, error, isFinal) => {
         for (const handle of this.#handlesOf(node))
           if (handle.change !== "none") {

@@ -6,10 +6,11 @@
  * @module
  */
 
-const BUDGET_BYTES = 192 * 1024 * 1024;
+const MiB = 1024 * 1024;
 const IDLE_MS = 2000;
 
 export interface Buffering {
+  readonly isReading: boolean;
   /** Must call `release`. */
   dropBuffer(): void;
 }
@@ -19,7 +20,7 @@ export class ReadBudget {
   readonly #grants = new Map<Buffering, { readonly bytes: number; readonly usedMs: number }>();
   #freeBytes: number;
 
-  constructor(budgetBytes = BUDGET_BYTES) {
+  constructor(budgetBytes: number) {
     this.#freeBytes = budgetBytes;
   }
 
@@ -28,7 +29,7 @@ export class ReadBudget {
     this.release(reader);
     for (const [other, { usedMs }] of this.#grants) {
       if (bytes <= this.#freeBytes || nowMs - usedMs < IDLE_MS) break;
-      other.dropBuffer();
+      if (!other.isReading) other.dropBuffer();
     }
     if (bytes > this.#freeBytes) return false;
     this.#freeBytes -= bytes;
@@ -40,4 +41,10 @@ export class ReadBudget {
     this.#freeBytes += this.#grants.get(reader)?.bytes ?? 0;
     this.#grants.delete(reader);
   }
+}
+
+/** Separate, so that streams never cost an open small file its bytes. */
+export class ReadBudgets {
+  readonly streams = new ReadBudget(192 * MiB);
+  readonly smallFiles = new ReadBudget(64 * MiB);
 }

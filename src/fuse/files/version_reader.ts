@@ -9,7 +9,7 @@
 
 import type { OpenedFile } from "../../client/read/opened_file.ts";
 import type { SavedScratch } from "../recovery/rows.ts";
-import { ReadBudget } from "./read_budget.ts";
+import { type ReadBudget, ReadBudgets } from "./read_budget.ts";
 import { Scratch, type Spool } from "./scratch.ts";
 
 const MiB = 1024 * 1024;
@@ -37,6 +37,10 @@ class Stream {
     this.startBytes = startBytes;
     this.#endBytes = startBytes;
     this.#chunks = file.chunks({ startBytes, signal: this.#aborter.signal });
+  }
+
+  get isWaiting(): boolean {
+    return this.#pending !== null;
   }
 
   covers(offsetBytes: number): boolean {
@@ -93,14 +97,18 @@ export class VersionReader {
   /** Where the last read without a stream ended. */
   #lastEndBytes = -1;
 
-  /** @param budget that of the mount, for a reader that may stay open */
-  constructor(file: OpenedFile, budget = new ReadBudget()) {
-    this.#budget = budget;
+  /** @param budgets those of the mount, for a reader that may stay open */
+  constructor(file: OpenedFile, budgets = new ReadBudgets()) {
+    this.#budget = file.lengthBytes <= WHOLE_BYTES_MAX ? budgets.smallFiles : budgets.streams;
     this.#file = file;
   }
 
   get lengthBytes(): number {
     return this.#file.lengthBytes;
+  }
+
+  get isReading(): boolean {
+    return this.#stream?.isWaiting === true;
   }
 
   get isKept(): boolean {

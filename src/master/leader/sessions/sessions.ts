@@ -90,6 +90,9 @@ export class Sessions {
     if (command.kind === "openSession") this.#add(command.sessionId, { isInherited: false });
     else if (command.kind === "endSession") this.#remove(command.sessionId);
     else if (command.kind === "setLock") this.#lockWaiters.wake(command.nodeId);
+    // A directory lease may outlast the new sync interval.
+    else if (command.kind === "setPathConfiguration" || command.kind === "removePathConfiguration")
+      for (const { cache } of this.#live.values()) this.#leases.reset(cache);
   }
 
   #add(id: bigint, { isInherited }: { readonly isInherited: boolean }): void {

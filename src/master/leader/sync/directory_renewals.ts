@@ -6,7 +6,7 @@
  * @module
  */
 import { BoundedMap } from "../../../common/bounded_map.ts";
-import { ignoring, RockpoolError } from "../../../common/errors.ts";
+import { RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import type { Path } from "../../../common/path.ts";
 import type { DirectoryInode } from "../../model/inode.ts";
@@ -25,6 +25,8 @@ const UNLISTED_NAMES_MIN = 32;
 const DUE_SHARE = 0.75;
 /** A lookup is faster than the listing of more children. */
 const AWAITED_CHILDREN_MAX = 5000;
+/** After a listing that was too slow to be of use, none is made for so many times as long. */
+const SLOW_BACKOFF = 20;
 const DIRECTORIES_MAX = 10_000;
 
 const TOO_LARGE = new RockpoolError("CANCELLED", "The directory is too large for a listing");
@@ -32,6 +34,7 @@ const TOO_LARGE = new RockpoolError("CANCELLED", "The directory is too large for
 /** The use of a directory during one interval. */
 type Demand = {
   readonly begunMs: number;
+  endMs: number;
   readonly names: Set<string>;
   /** The number of names that pays for a listing. */
   threshold: number;
@@ -57,7 +60,7 @@ export class DirectoryRenewals {
     const demand = this.#demandOf(directory, intervalMs);
     if (demand.threshold === Infinity) return;
     if (demand.renewal === null && demand.names.add(name).size >= demand.threshold)
-      demand.renewal = this.#renew(directory, demand);
+      demand.renewal = this.#renew(directory, demand, intervalMs);
     const isShort = directory.isListed && directory.childCount <= AWAITED_CHILDREN_MAX;
     return isShort ? (demand.renewal ?? undefined) : undefined;
   }
@@ -65,10 +68,10 @@ export class DirectoryRenewals {
   #demandOf(directory: DirectoryInode, intervalMs: number): Demand {
     const nowMs = this.#queries.now();
     const known = this.#demands.get(directory.id);
-    if (known !== undefined && (known.renewal !== null || nowMs - known.begunMs < intervalMs))
+    if (known !== undefined && (known.renewal !== null || nowMs < known.endMs))
       return known;
     const threshold = this.#thresholdOf(directory);
-    const demand: Demand = { begunMs: nowMs, names: new Set(), threshold, renewal: null };
+    const demand: Demand = { begunMs: nowMs, endMs: nowMs + intervalMs, names: new Set(), threshold, renewal: null };
     this.#demands.set(directory.id, demand);
     return demand;
   }
@@ -82,11 +85,18 @@ export class DirectoryRenewals {
     return Math.max(isListed ? NAMES_MIN : UNLISTED_NAMES_MIN, childCount / KEYS_PER_LOOKUP);
   }
 
-  /** After a failure, lookups go on and report what is wrong. */
-  async #renew(directory: DirectoryInode, demand: Demand): Promise<void> {
-    const listed = await this.#list(directory, demand).catch(ignoring());
-    if (listed !== null) this.#demands.delete(directory.id);
-    demand.threshold *= 2;
+  async #renew(directory: DirectoryInode, demand: Demand, intervalMs: number): Promise<void> {
+    const begunMs = this.#queries.now();
+    try {
+      await this.#list(directory, demand);
+      const tookMs = this.#queries.now() - begunMs;
+      if (tookMs < DUE_SHARE * intervalMs) this.#demands.delete(directory.id);
+      // Otherwise it has taken so long that the next one is due already.
+      demand.threshold = Infinity;
+      demand.endMs = this.#queries.now() + SLOW_BACKOFF * tookMs;
+    } catch {
+      demand.threshold *= 2; // lookups go on, and report what is wrong
+    }
     demand.renewal = null;
   }
 
