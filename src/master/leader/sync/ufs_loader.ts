@@ -5,6 +5,7 @@
  * @module
  */
 import type { InodeId } from "../../../common/ids.ts";
+import { isUfsWithin } from "../../model/mount_table.ts";
 import { nameOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
 import { parseDurationMs } from "../../../common/units.ts";
 import { UserKeys } from "../../../conf/user_keys.ts";
@@ -329,11 +330,17 @@ export class UfsLoader {
     }
   }
 
-  /** Falls back to cached metadata if the store fails or is silent, unless the sync is forced. */
-  #orCached(path: Path, { load }: Freshness, sync: () => Promise<void>): Work {
-    const { state, patience } = this.#parts;
-    if (load === "always") return sync();
-    if (patience.isSilent(state.view.mounts().resolve(path).mount.ufsUri)) return;
+  /**
+   * Falls back to cached metadata if the store fails or is silent, unless the sync is forced. A
+   * periodic sync also skips a path that the cluster is changing there: readers see the old state.
+   */
+  #orCached(path: Path, freshness: Freshness, sync: () => Promise<void>): Work {
+    const { state, patience, intents } = this.#parts;
+    if (freshness.load === "always") return sync();
+    const { mount, ufsPath } = state.view.mounts().resolve(path);
+    if (patience.isSilent(mount.ufsUri)) return;
+    if (this.#intervalAt(path, freshness) > 0)
+      for (const reserved of intents.pendingPaths()) if (isUfsWithin(reserved, ufsPath)) return;
     return sync().catch((error: unknown) => this.#tolerate(path, error));
   }
 
