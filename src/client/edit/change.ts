@@ -20,6 +20,8 @@ export type Patch = {
   readonly writes?: readonly { readonly offsetBytes: number; readonly content: Content }[];
   /** The final length, as for ftruncate(2). Default: as long as old bytes and writes need. */
   readonly lengthBytes?: number | undefined;
+  /** Without `lengthBytes`: a shorter file is extended with zeros, as by fallocate(2). */
+  readonly lengthMinBytes?: number | undefined;
 };
 
 type Write = EditedRange & { readonly source: ContentSource };
@@ -57,12 +59,13 @@ function sourceOf(content: Content): ContentSource {
 }
 
 /** @throws RockpoolError INVALID_ARGUMENT */
-export function patchChange({ truncateBytes, lengthBytes, writes = [], ...rest }: Patch): Change {
+export function patchChange({ truncateBytes, lengthBytes, lengthMinBytes = 0, writes = [], ...rest }: Patch): Change {
   const [unknown] = Object.keys(rest);
   if (unknown !== undefined)
     throw invalid(`A patch has no field ${unknown}`, "Give writes, truncateBytes or lengthBytes");
   checkCount("truncateBytes", truncateBytes ?? 0);
   checkCount("lengthBytes", lengthBytes ?? 0);
+  checkCount("lengthMinBytes", lengthMinBytes);
   const endBytes = lengthBytes ?? Infinity;
   const clipped = writes.map(({ offsetBytes, content }): Write => {
     checkCount("offsetBytes", offsetBytes);
@@ -82,7 +85,7 @@ export function patchChange({ truncateBytes, lengthBytes, writes = [], ...rest }
   const keptBytes = Math.min(truncateBytes ?? Infinity, endBytes);
   return {
     truncateBytes: keptBytes === Infinity ? undefined : keptBytes,
-    lengthMinBytes: lengthBytes ?? 0,
+    lengthMinBytes: lengthBytes ?? lengthMinBytes,
     isFromEnd: false,
     writes: sorted,
   };

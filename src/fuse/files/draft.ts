@@ -113,6 +113,12 @@ export class Draft {
     this.isAppendOnly = false;
   }
 
+  extend(lengthBytes: number): void {
+    this.buffer.extend(lengthBytes);
+    this.isSequential = false;
+    this.isAppendOnly = false;
+  }
+
   async beginStream(): Promise<void> {
     invariant(this.isSequential && this.stream === null, "a stream begins once, and in sequence");
     this.#upload ??= await this.#stage();

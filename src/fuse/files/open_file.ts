@@ -415,7 +415,10 @@ export class OpenFile implements OpenVersion {
   /** Extends the file with zeros. Unlike a truncation, that cuts off nothing that others append. */
   allocate(opener: Opener, endBytes: number): Promise<void> {
     return this.inTurn(async () => {
-      if (endBytes > this.lengthBytes) await this.#write(opener, endBytes - 1, Buffer.of(0), false);
+      if (endBytes <= this.lengthBytes) return;
+      const draft = this.#draftOf(opener);
+      draft.extend(endBytes);
+      this.#commitLater(draft);
     });
   }
 

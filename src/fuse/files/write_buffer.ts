@@ -36,7 +36,7 @@ export class WriteBuffer {
   }
 
   get isEmpty(): boolean {
-    return this.#ranges.length === 0 && this.#truncatedBytes === Number.POSITIVE_INFINITY;
+    return this.endsBy(0);
   }
 
   get replacesAll(): boolean {
@@ -104,7 +104,11 @@ export class WriteBuffer {
       (before?.end ?? -1) < merged.start && merged.end < (after?.start ?? Infinity),
       "written ranges are sorted and apart",
     );
-    this.#lengthMinBytes = Math.max(this.#lengthMinBytes, range.end);
+    this.extend(range.end);
+  }
+
+  extend(lengthBytes: number): void {
+    this.#lengthMinBytes = Math.max(this.#lengthMinBytes, lengthBytes);
   }
 
   truncate(lengthBytes: number): void {
@@ -140,7 +144,7 @@ export class WriteBuffer {
         read: (at: number, lengthBytes: number) => this.read(NO_BASE, start + at, lengthBytes),
       },
     }));
-    if (this.#truncatedBytes === Number.POSITIVE_INFINITY) return { writes };
+    if (this.#truncatedBytes === Number.POSITIVE_INFINITY) return { writes, lengthMinBytes: this.#lengthMinBytes };
     return { writes, truncateBytes: this.#truncatedBytes, lengthBytes: this.#lengthMinBytes };
   }
 
