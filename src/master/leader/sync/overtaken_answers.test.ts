@@ -202,3 +202,20 @@ for (const read of ["lookup", "listing"] as const)
       else journal.propose = () => Promise.reject(new RockpoolError(status, `It ${how}`));
       await Promise.all([refused, answerInOrder()]);
     });
+
+test("a due sync does not make readers wait for a rename of their directory", async () => {
+  const { fileSystem, store, reads } = await listedMaster(1);
+  let finish: (() => void) | undefined;
+  store.after = (call) =>
+    call.startsWith("rename")
+      ? new Promise((resolve) => {
+          finish = resolve;
+        })
+      : undefined;
+  const renamed = fileSystem.rename(root, at("/d"), at("/e"), { isOverwrite: false });
+  await until(() => finish !== undefined);
+  const due = { ...root, syncIntervalMs: Number.MIN_VALUE };
+  assert.deepEqual([await reads.lookup(due), await reads.listing(due)], [1, 1]);
+  finish?.();
+  await renamed;
+});
