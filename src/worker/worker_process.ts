@@ -36,7 +36,6 @@ import { Fetcher } from "./fetch/fetcher.ts";
 import type { FetchLimits } from "./fetch/range_scheduler.ts";
 import { lockFolders } from "./folder_locks.ts";
 import { Committer } from "./masters/committer.ts";
-import { Drain } from "./streams/drain.ts";
 import { FoundBlockCheck } from "./masters/found_block_check.ts";
 import { HomeCluster } from "./masters/home_cluster.ts";
 import { Leader } from "./masters/leader.ts";
@@ -64,6 +63,7 @@ import {
   workerControlTable,
 } from "./streams/data_service.ts";
 import { blockEditsTable } from "./streams/derive_block.ts";
+import { Drain } from "./streams/drain.ts";
 import { LocalWrites } from "./streams/local_writes.ts";
 import { Mounts } from "./streams/mounts.ts";
 import { overflowStores } from "./streams/overflow_stores.ts";

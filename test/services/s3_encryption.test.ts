@@ -9,7 +9,9 @@ import { LocalCluster } from "../process/local_cluster.ts";
 import { S3Proxy } from "../process/s3_proxy.ts";
 import { canRunMinio, mountOptionsFor, startMinio } from "./minio_server.ts";
 
-test("the reply claims encryption exactly if the store has it", { skip: !canRunMinio() }, async (t) => {
+test("the reply claims encryption exactly if the store has it", {
+  skip: !canRunMinio(),
+}, async (t) => {
   const key = `test:${Buffer.alloc(32, 1).toString("base64")}`;
   const minio = await startMinio("box", { MINIO_KMS_SECRET_KEY: key });
   t.after(() => minio.stop());
@@ -21,11 +23,19 @@ test("the reply claims encryption exactly if the store has it", { skip: !canRunM
     await proxy.stop();
     await cluster.stop();
   });
-  const mounted = await cluster.cli("fs", "mount", ...mountOptionsFor(minio.endpoint), "/box", "s3://box/");
+  const mounted = await cluster.cli(
+    "fs",
+    "mount",
+    ...mountOptionsFor(minio.endpoint),
+    "/box",
+    "s3://box/",
+  );
   assert.equal(mounted.exit, 0, mounted.stdout + mounted.stderr);
   for (const ServerSideEncryption of ["AES256", undefined] as const) {
     const object = { Bucket: "box", Key: `${ServerSideEncryption}` };
-    const reply = await s3.send(new PutObjectCommand({ ...object, Body: "x", ServerSideEncryption }));
+    const reply = await s3.send(
+      new PutObjectCommand({ ...object, Body: "x", ServerSideEncryption }),
+    );
     const stored = await minio.client.getObject(object);
     assert.equal(await stored.Body?.transformToString(), "x");
     assert.equal(stored.ServerSideEncryption, ServerSideEncryption);

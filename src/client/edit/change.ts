@@ -59,7 +59,13 @@ function sourceOf(content: Content): ContentSource {
 }
 
 /** @throws RockpoolError INVALID_ARGUMENT */
-export function patchChange({ truncateBytes, lengthBytes, lengthMinBytes = 0, writes = [], ...rest }: Patch): Change {
+export function patchChange({
+  truncateBytes,
+  lengthBytes,
+  lengthMinBytes = 0,
+  writes = [],
+  ...rest
+}: Patch): Change {
   const [unknown] = Object.keys(rest);
   if (unknown !== undefined)
     throw invalid(`A patch has no field ${unknown}`, "Give writes, truncateBytes or lengthBytes");

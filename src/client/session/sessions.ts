@@ -143,9 +143,7 @@ export class Sessions {
   /** A page of a directory's children under one watch; null when the masters grant none, or fail. */
   async leasePage(path: string, startAfter: string, watch: Watch): Promise<LeasedPage | null> {
     const request = { path, startAfter, watch, syncIntervalMs: this.#syncIntervalMs };
-    const page = await this.#port
-      .unary(LeaseDirectory, request, null)
-      .catch(ignoring());
+    const page = await this.#port.unary(LeaseDirectory, request, null).catch(ignoring());
     if (page?.nodeId === undefined) return null;
     return {
       nodeId: page.nodeId,

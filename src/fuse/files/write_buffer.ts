@@ -144,7 +144,8 @@ export class WriteBuffer {
         read: (at: number, lengthBytes: number) => this.read(NO_BASE, start + at, lengthBytes),
       },
     }));
-    if (this.#truncatedBytes === Number.POSITIVE_INFINITY) return { writes, lengthMinBytes: this.#lengthMinBytes };
+    if (this.#truncatedBytes === Number.POSITIVE_INFINITY)
+      return { writes, lengthMinBytes: this.#lengthMinBytes };
     return { writes, truncateBytes: this.#truncatedBytes, lengthBytes: this.#lengthMinBytes };
   }
 

@@ -507,52 +507,51 @@ export class S3Bucket {
     maker: string,
     notes: Partial<CreateMultipartUploadCommandInput> = {},
   ): Promise<string> {
-    return (await this.#begin(key, maker, notes)).uploadId;
+    const { UploadId } = await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
+      client.send(
+        new sdk.CreateMultipartUploadCommand({
+          ...this.#key(key),
+          ...this.#sealed(),
+          ...notes,
+          Metadata: { ...notes.Metadata, [MAKER]: maker },
+        }),
+      ),
+    );
+    if (UploadId !== undefined) return UploadId;
+    throw this.#error(`write ${this.#at(key)}`, new Error("the store gave no upload id"));
   }
 
   /** With the mount's KMS key, or else the store's own. @returns null if it cannot encrypt */
-  async beginEncrypted(key: string, maker: string) {
+  async beginEncrypted(key: string, maker: string): Promise<string | null> {
     try {
-      return await this.#begin(key, maker, { ServerSideEncryption: "AES256", ...this.#sealed() });
+      return await this.begin(key, maker, { ServerSideEncryption: "AES256", ...this.#sealed() });
     } catch (error) {
       if (isUnknownCall(error)) return null;
       throw error;
     }
   }
 
-  async #begin(key: string, maker: string, notes: Partial<CreateMultipartUploadCommandInput>) {
-    const { UploadId, ServerSideEncryption: algorithm } = await this.#call(
-      `write ${this.#at(key)}`,
-      ({ sdk, client }) =>
-        client.send(
-          new sdk.CreateMultipartUploadCommand({
-            ...this.#key(key),
-            ...this.#sealed(),
-            ...notes,
-            Metadata: { ...notes.Metadata, [MAKER]: maker },
-          }),
-        ),
-    );
-    if (UploadId !== undefined) return { uploadId: UploadId, algorithm };
-    throw this.#error(`write ${this.#at(key)}`, new Error("the store gave no upload id"));
-  }
-
+  /** @param onEncrypted gets the store's confirmation, which MinIO gives only for parts */
   async uploadPart(
     key: string,
     part: { readonly uploadId: string; readonly number: number; readonly bytes: Uint8Array },
     signal: AbortSignal,
+    onEncrypted?: (algorithm: string) => void,
   ): Promise<S3Part> {
-    const { ETag = "" } = await this.#call(`write ${this.#at(key)}`, ({ sdk, client }) =>
-      client.send(
-        new sdk.UploadPartCommand({
-          ...this.#key(key),
-          UploadId: part.uploadId,
-          PartNumber: part.number,
-          Body: bodyOf(part.bytes),
-        }),
-        { abortSignal: signal },
-      ),
+    const { ETag = "", ServerSideEncryption: algorithm } = await this.#call(
+      `write ${this.#at(key)}`,
+      ({ sdk, client }) =>
+        client.send(
+          new sdk.UploadPartCommand({
+            ...this.#key(key),
+            UploadId: part.uploadId,
+            PartNumber: part.number,
+            Body: bodyOf(part.bytes),
+          }),
+          { abortSignal: signal },
+        ),
     );
+    if (algorithm !== undefined) onEncrypted?.(algorithm);
     return { number: part.number, etag: ETag };
   }
 

@@ -136,8 +136,7 @@ export class S3Writer implements UfsWriter {
       : `${folderOf(this.#key)}${TEMPORARY_PREFIX}upload.${this.#maker}`;
     const { onEncrypted } = this.#finish;
     const encrypted = onEncrypted && (await this.#bucket.beginEncrypted?.(key, this.#maker));
-    if (encrypted?.algorithm !== undefined) onEncrypted?.(encrypted.algorithm);
-    const uploadId = encrypted?.uploadId ?? (await this.#bucket.begin(key, this.#maker));
+    const uploadId = encrypted ?? (await this.#bucket.begin(key, this.#maker));
     return { key, uploadId, done: new Set() };
   }
 
@@ -160,7 +159,7 @@ export class S3Writer implements UfsWriter {
       bytes: this.#buffer.subarray(0, this.#usedBytes),
     };
     const sent: Promise<void> = this.#bucket
-      .uploadPart(key, part, this.#cut.signal)
+      .uploadPart(key, part, this.#cut.signal, this.#finish.onEncrypted)
       .then(
         (made) => void this.#parts.push(made),
         (error: unknown) => {

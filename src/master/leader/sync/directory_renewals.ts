@@ -68,10 +68,15 @@ export class DirectoryRenewals {
   #demandOf(directory: DirectoryInode, intervalMs: number): Demand {
     const nowMs = this.#queries.now();
     const known = this.#demands.get(directory.id);
-    if (known !== undefined && (known.renewal !== null || nowMs < known.endMs))
-      return known;
+    if (known !== undefined && (known.renewal !== null || nowMs < known.endMs)) return known;
     const threshold = this.#thresholdOf(directory);
-    const demand: Demand = { begunMs: nowMs, endMs: nowMs + intervalMs, names: new Set(), threshold, renewal: null };
+    const demand: Demand = {
+      begunMs: nowMs,
+      endMs: nowMs + intervalMs,
+      names: new Set(),
+      threshold,
+      renewal: null,
+    };
     this.#demands.set(directory.id, demand);
     return demand;
   }

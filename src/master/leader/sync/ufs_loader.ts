@@ -5,7 +5,6 @@
  * @module
  */
 import type { InodeId } from "../../../common/ids.ts";
-import { isUfsWithin } from "../../model/mount_table.ts";
 import { nameOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
 import { parseDurationMs } from "../../../common/units.ts";
 import { UserKeys } from "../../../conf/user_keys.ts";
@@ -15,6 +14,7 @@ import type { DirectoryInode, Inode } from "../../model/inode.ts";
 import { lastOf, targetOf, type Walk } from "../../model/inode_tree.ts";
 import { wasListedBefore, wasOnlyCached } from "../../model/listed_before.ts";
 import type { Listed, Prepared } from "../../model/listing.ts";
+import { isUfsWithin } from "../../model/mount_table.ts";
 import { isStoreFailure } from "../leader_error.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { isSettled } from "./difference.ts";

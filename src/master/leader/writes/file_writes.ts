@@ -4,7 +4,6 @@
  */
 
 import { hasReason, isRockpoolError, RockpoolError } from "../../../common/errors.ts";
-import { waitPages } from "../../model/persist_wait_index.ts";
 import { type BlockId, blockIdOf, containerIdOf, type InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { orNull } from "../../../common/or_null.ts";
@@ -27,6 +26,7 @@ import { blockIdsOf } from "../../model/file_blocks.ts";
 import { type DedupeRow, type Inode, isStored } from "../../model/inode.ts";
 import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
 import { hasLeases, type Lease, leaseOf, openFileOf } from "../../model/lease.ts";
+import { waitPages } from "../../model/persist_wait_index.ts";
 import { isHardLinked } from "../../model/posix/hard_links.ts";
 import type { CallParts } from "../call_parts.ts";
 import { SYSTEM } from "../proposer.ts";

@@ -184,7 +184,12 @@ export class RoomMaker {
           const outlook = await this.#outlook(wish, beganMs, isWaiting);
           if (outlook !== "wait") {
             const isLastResort = outlook === "none" && wish.waitSignal?.aborted === false;
-            if (isLastResort && this.#canEverHold(wish) && (await this.#deps.dropOverwritten?.(wish))) continue;
+            if (
+              isLastResort &&
+              this.#canEverHold(wish) &&
+              (await this.#deps.dropOverwritten?.(wish))
+            )
+              continue;
             refusedMs = nowMs;
             throw noRoom(wish, this.#deps, { nowMs, outlook, isAnswered: search.isAnswered });
           }
