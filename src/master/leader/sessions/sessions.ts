@@ -170,7 +170,8 @@ export class Sessions {
     if (session === undefined) throw sessionEnded();
     const { cache } = session;
     session.silentMs = 0;
-    if (openBlocks !== null) this.#blocks.report(sessionId, openBlocks);
+    // A retried report may be older than removals that this leader has not seen.
+    if (openBlocks !== null && beat.term === term) this.#blocks.report(sessionId, openBlocks);
     if (beat.term === term) this.#leases.confirm(cache, beat.sequence);
     if (wantsLease) this.#leases.grant(cache);
     else if (beat.waits) await this.#leases.nextRecall(cache, POLL_MS);
