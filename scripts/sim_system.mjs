@@ -115,7 +115,7 @@ function bugNamed(name) {
 async function bundle(bug) {
   const outfile = `${folder}/${bug?.name ?? "system"}.mjs`;
   const [first, ...also] = [...(bug === undefined ? [] : [bug, ...(bug.also ?? [])]), ...SCALED];
-  const plugins = [substitutes, plant({ name: bug?.name ?? "SCALED", also, ...first })];
+  const plugins = [substitutes, plant({ name: bug?.name ?? "SCALED", ...first, also })];
   const entryPoints = ["test/sim/system/main.ts"];
   await build({ ...nodeTarget, entryPoints, outfile, plugins, sourcemap: false });
   return outfile;
@@ -255,6 +255,7 @@ async function findBug(bug, cleanScript, seeds) {
     if (result.failure === null) continue;
     for await (const clean of simulate(cleanScript, [result.seed], bug.plot))
       if (clean.failure === null) return result;
+      else console.log(`Seed ${clean.seed} fails without the bug, too: ${clean.failure.kind}`);
   }
   return null;
 }

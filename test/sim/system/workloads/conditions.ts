@@ -40,6 +40,7 @@ export class Conditions implements Workload {
     ],
     outdated: [10, () => this.#seeing((seen) => this.#outdated(seen))],
     outdatedInStore: [3, () => this.#outdatedInStore()],
+    overtaken: [5, () => this.#overtaken()],
     outdatedAttribute: [2, () => this.#seeing((seen) => this.#outdatedAttribute(seen))],
     outdatedNode: [2, () => this.#seeing((seen) => this.#outdatedNode(seen))],
     race: [5, () => this.#seeing((seen) => this.#race(seen))],
@@ -115,8 +116,8 @@ export class Conditions implements Workload {
   }
 
   /** @param seen null: the path must be free */
-  async #publish(path: string, seen: FileStatus | null): Promise<void> {
-    const [content, writeType] = [this.#dice.version([2]), this.#dice.writeType("client1")];
+  async #publish(path: string, seen: FileStatus | null, writeType = this.#dice.writeType("client1")): Promise<void> {
+    const content = this.#dice.version();
     const isStaged = seen !== null || this.#dice.chance(0.6);
     this.#context.note(writeType);
     const out = await this.#files.createFile(path, {
@@ -158,6 +159,27 @@ export class Conditions implements Workload {
     const refused = async (seen: Seen) =>
       assert.match(await outcomeOf(this.#attempt(seen)), REFUSED);
     await this.#seeing((seen) => this.#tree.replaceInStore(path, () => refused(seen)), path);
+    await this.#tree.read(path);
+  }
+
+  /** An external write survives a conditional change that is held up on its way to the store. */
+  async #overtaken(): Promise<void> {
+    const { cluster, note } = this.#context;
+    const [path, content] = [this.#tree.anyName(), this.#dice.version()];
+    const change = this.#dice.pick(["create", "replace", "delete"] as const);
+    await (change === "create" ? this.#tree.unlink(path) : this.#tree.replaceInStore(path));
+    const seen = change === "create" ? null : await this.#files.getStatus(path);
+    // Only the store can stop a request that has been sent.
+    const kind = cluster.store.isConditional && this.#dice.chance(0.7) ? "slowRequest" : "outage";
+    note(path, change, kind);
+    cluster.inject({ kind, on: "change", nth: this.#dice.pick([1, 1, 1, 2]), durationMs: 1000 });
+    const call =
+      change === "delete" ? this.#files.delete(path, { ifUnchanged: seen ?? undefined }) : this.#publish(path, seen, "CACHE_THROUGH");
+    await Promise.all([outcomeOf(call), sleep(900).then(() => cluster.store.set(path, content))]);
+    await cluster.heal();
+    assert.equal(cluster.store.contents().get(path), content, "an external file is lost");
+    await this.#files.getStatus(path, { loadMetadata: "ALWAYS" });
+    this.#tree.names.set(path, { content, isCacheOnly: false });
     await this.#tree.read(path);
   }
 

@@ -94,7 +94,7 @@ export class Leases implements Workload {
     // The writers have their space by then, and so displace no old version.
     fillCaches: [2, () => sleep(150).then(() => this.#context.cluster.fillCaches())],
     wait: [1, () => sleep(1.3 * LEFT_MS)],
-    fault: [2, () => withFault(this.#context, ["killLeader", "resetLeader"])],
+    fault: [4, () => withFault(this.#context, ["killLeader", "resetLeader"])],
   };
 
   constructor(context: Context) {

@@ -8,7 +8,7 @@ import { relative } from "node:path/posix";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { FileSystem } from "../../../../src/client/file_system.ts";
 import { bytesOf, contentOf } from "../contract/content.ts";
-import { FILES } from "../contract/history.ts";
+import { FILES, ROOT } from "../contract/history.ts";
 import { list } from "../front_ends/client.ts";
 import { CHANGES, Tree } from "./tree.ts";
 import { type Context, outcomeOf, type Workload, withFault } from "./workload.ts";
@@ -31,6 +31,18 @@ class SymbolicLinks {
     this.#reader = context.cluster.connect();
   }
 
+  async start(): Promise<void> {
+    const files = this.#context.cluster.auditor;
+    await files.createDirectory(DIRECTORY);
+    await files.posix.symlink(`..${ROOT}`, `${DIRECTORY}/root`);
+  }
+
+  /** The shortest relative path, or a detour through dots and a link to a directory. */
+  #wayTo(path: string): string {
+    const viaLink = `root/${relative(ROOT, path)}`;
+    return this.#context.dice.pick([relative(DIRECTORY, path), `./../${path}`, viaLink]);
+  }
+
   async make(): Promise<void> {
     const {
       cluster: { auditor: files },
@@ -42,9 +54,8 @@ class SymbolicLinks {
       dice.pick([...FILES, ...LINKS]),
       dice.chance(0.15),
     ];
-    const target = isAbsolute ? to : relative(DIRECTORY, to);
+    const target = isAbsolute ? to : this.#wayTo(to);
     note(path, target);
-    await files.createDirectory(DIRECTORY, { allowExists: true });
     if (this.#targets.has(path)) await files.delete(path);
     await files.posix.symlink(target, path, { writeType: "CACHE_THROUGH" });
     this.#targets.set(path, isAbsolute ? "" : to);
@@ -67,9 +78,9 @@ class SymbolicLinks {
 export function links(context: Context): Workload {
   const tree = new Tree(context);
   const symbolic = new SymbolicLinks(context, tree);
-  const change = () => tree.change({ ...CHANGES, link: 12, unlink: 4, renameDirectory: 2 });
+  const change = () => tree.change({ ...CHANGES, link: 12, unlink: 4, renameDirectory: 3 });
   return {
-    start: () => tree.start(),
+    start: () => tree.start().then(() => symbolic.start()),
     steps: {
       change: [24, () => change().then(() => tree.list())],
       changeUnderFault: [

@@ -36,9 +36,10 @@ export class Locks implements Workload {
   #file: File = { content: "", isCacheOnly: true };
 
   readonly steps: Steps = {
-    set: [50, () => this.#set(this.#anyLock())],
+    set: [30, () => this.#set(this.#anyLock())],
+    setSeveral: [12, () => this.#setSeveral()],
     test: [8, () => this.#test(this.#anyLock("exclusive"))],
-    probe: [10, () => this.#probe()],
+    probe: [4, () => this.#probe()],
     close: [8, () => this.#close(this.#anyLock())],
     flush: [4, () => this.#flush(this.#anyLock())],
     race: [4, () => this.#race()],
@@ -95,8 +96,8 @@ export class Locks implements Workload {
         ? dice.pick(held)
         : { host: dice.pick(this.#hostNames), owner: dice.pick([1n, 2n]) };
     if (dice.chance(0.25)) return { host, owner, type, pid: 1, family: "flock", ...WHOLE };
-    const startBytes = dice.below(LOCKED_BYTES);
-    const end = startBytes + dice.pick([1, 1, 2, 4]);
+    const startBytes = dice.below(dice.pick([3, LOCKED_BYTES]));
+    const end = startBytes + dice.pick([1, 1, 2, 4, LOCKED_BYTES]);
     const endBytes = end < LOCKED_BYTES ? end : TO_END;
     return { host, owner, type, pid: 1, family: "posix", startBytes, endBytes };
   }
@@ -119,6 +120,15 @@ export class Locks implements Workload {
     this.#answered(lock, await this.#request(lock));
   }
 
+  /** One owner reshapes its locks, and another looks at the result. */
+  async #setSeveral(): Promise<void> {
+    const own = this.#anyLock();
+    const { host, owner } = own;
+    for (const holder of this.#table.blockersOf({ ...own, ...WHOLE }).slice(0, 2)) await this.#close(holder);
+    for (let count = 0; count < 4; count++) await this.#set({ ...this.#anyLock(), host, owner });
+    await this.#probe({ ...this.#anyLock("exclusive"), owner: 3n });
+  }
+
   async #test(lock: HostLock): Promise<void> {
     const isFree = await this.#host(lock.host).run((locker) => locker.isFree(lock));
     const message = `${lock.family} ${lock.type} at ${lock.startBytes} is ${isFree ? "free" : "held"}`;
@@ -126,8 +136,7 @@ export class Locks implements Workload {
   }
 
   /** Tests each byte. */
-  async #probe(): Promise<void> {
-    const lock = this.#anyLock(this.#dice.pick(["shared", "exclusive"]));
+  async #probe(lock = this.#anyLock(this.#dice.pick(["shared", "exclusive"]))): Promise<void> {
     await this.#test({ ...lock, family: "flock", ...WHOLE });
     await Promise.all(
       Array.from({ length: LOCKED_BYTES }, (_, at) =>

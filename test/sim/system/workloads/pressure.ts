@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { bytesOf } from "../contract/content.ts";
+import { BLOCK_BYTES, bytesOf } from "../contract/content.ts";
 import { CHANGES, Tree } from "./tree.ts";
 import { type Context, eventually, outcomeOf, type Workload, withFault } from "./workload.ts";
 
@@ -28,6 +28,17 @@ export function pressure(context: Context): Workload {
   const isCached = async (path: string) =>
     (await files.getStatus(path)).blocks.every(({ locations }) => locations.length > 0);
 
+  /** Whatever has held them before, the blocks of a stored file give way to a writer. */
+  async function displace(path: string): Promise<void> {
+    await tree.persist(path);
+    // The writer's last piece may need more than a short block frees.
+    const blocks = (await files.getStatus(path)).blocks.filter(({ lengthBytes }) => lengthBytes > BLOCK_BYTES / 2);
+    await eventually(`${path} is evicted`, async () => {
+      await cluster.fillCaches();
+      return blocks.every(({ id }) => cluster.filesOfBlock(id).length === 0);
+    });
+  }
+
   async function pin(path: string): Promise<void> {
     note(path);
     await tree.persist(path);
@@ -44,6 +55,7 @@ export function pressure(context: Context): Workload {
     assert.ok(held() >= heldBefore, "a pinned block was evicted");
     await eventually("a pinned file is cached", () => isCached(path));
     await files.setAttribute(path, { isPinned: false });
+    await displace(path);
   }
 
   /** Whether or not the masters agree, no data may be lost. */
@@ -86,7 +98,8 @@ export function pressure(context: Context): Workload {
       fill: [6, fill],
       fillDuringRead: [2, () => Promise.all([cluster.fillCaches(), tree.readAll()])],
       fillDuringWrite: [2, () => fillDuringWrite(tree.anyName())],
-      fillDuringFault: [1, fillDuringFault],
+      fillDuringFault: [2, fillDuringFault],
+      displace: [2, () => displace(tree.anyName())],
       pin: [1, () => pin(tree.anyName())],
       free: [2, () => free(tree.anyName())],
       wait: [3, () => sleep(dice.skewed(20, 4000))],

@@ -175,11 +175,21 @@ export class Tree {
     if (outcome === "ok") this.move(path, to);
   }
 
+  /** Deletes a tree, or moves it deeper into a trash directory first, as Hadoop does. */
+  async #discard(path: string): Promise<void> {
+    const top = this.#dice.pick([path, `${ROOT}/trash`]);
+    if (top !== path) {
+      await this.#files.createDirectory(`${top}/current`, { writeType: this.#dice.writeType("client1") });
+      await this.#files.rename(path, `${top}/current/tree`);
+    }
+    await this.#files.delete(top, { isRecursive: true, isUnchecked: this.#dice.chance(0.3) });
+  }
+
   async renameDirectory(): Promise<void> {
     const [from = "", to = ""] = this.#dice.shuffled(DIRECTORIES);
     const below = (top: string) => [...this.names.keys()].filter((path) => isWithin(path, top));
     this.#context.note(from, to);
-    await this.#files.delete(to, { isRecursive: true, isUnchecked: this.#dice.chance(0.3) });
+    await this.#discard(to);
     for (const path of below(to)) this.names.delete(path);
     await this.#files.rename(from, to);
     for (const path of below(from)) this.move(path, path.replace(from, to));

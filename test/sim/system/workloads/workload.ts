@@ -64,10 +64,10 @@ export async function withFault(
   work: () => Promise<unknown> = async () => {},
 ): Promise<void> {
   const kind = dice.pick(kinds);
-  const on = /Request|Reply/.test(kind) ? "request" : "ms";
+  const on = /Request|Reply|outage/.test(kind) ? "request" : "ms";
   const nth = 1 + dice.below(on === "ms" ? dice.pick([4, 20]) : 4);
   note(kind);
-  cluster.inject({ kind, on, nth, durationMs: /slow/.test(kind) ? 1500 : 100 });
+  cluster.inject({ kind, on, nth, durationMs: /slow|outage/.test(kind) ? 1500 : 100 });
   await Promise.all([work(), sleep(nth + 1)]);
   await cluster.heal();
 }

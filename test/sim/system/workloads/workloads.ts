@@ -25,7 +25,7 @@ const WORKLOADS: Readonly<Record<string, Kind>> = {
   fetching: { stepCount: 40, create: (context) => new Fetching(context) },
   pressure: { stepCount: 30, create: pressure },
   links: { stepCount: 50, create: links },
-  locks: { stepCount: 70, create: (context) => new Locks(context) },
+  locks: { stepCount: 60, create: (context) => new Locks(context) },
   coherence: { stepCount: 25, create: coherence },
 };
 const STEP_MAX_MS = 200_000;
