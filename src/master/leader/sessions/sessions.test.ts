@@ -161,6 +161,9 @@ test("a removed block is kept until no session reports it, without a journal ent
   const master = first.takeOver();
   assert.ok(master.sessions.mayBeOpen(blockId), "nobody has reported to this leader");
   await beat(master, B);
+  const retried = { term: -1, sequence: 0, wantsLease: false, waits: false, openBlocks: [] };
+  await master.sessions.heartbeat({ sessionId: A, ...retried });
+  assert.ok(master.sessions.mayBeOpen(blockId), "that report may be older than the open");
   const entryCount = master.journal.log.length;
   await passSeconds(master, 6, () => beat(master, A, [blockId]));
   assert.ok(master.sessions.mayBeOpen(blockId));

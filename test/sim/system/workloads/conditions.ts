@@ -116,7 +116,11 @@ export class Conditions implements Workload {
   }
 
   /** @param seen null: the path must be free */
-  async #publish(path: string, seen: FileStatus | null, writeType = this.#dice.writeType("client1")): Promise<void> {
+  async #publish(
+    path: string,
+    seen: FileStatus | null,
+    writeType = this.#dice.writeType("client1"),
+  ): Promise<void> {
     const content = this.#dice.version();
     const isStaged = seen !== null || this.#dice.chance(0.6);
     this.#context.note(writeType);
@@ -174,7 +178,9 @@ export class Conditions implements Workload {
     note(path, change, kind);
     cluster.inject({ kind, on: "change", nth: this.#dice.pick([1, 1, 1, 2]), durationMs: 1000 });
     const call =
-      change === "delete" ? this.#files.delete(path, { ifUnchanged: seen ?? undefined }) : this.#publish(path, seen, "CACHE_THROUGH");
+      change === "delete"
+        ? this.#files.delete(path, { ifUnchanged: seen ?? undefined })
+        : this.#publish(path, seen, "CACHE_THROUGH");
     await Promise.all([outcomeOf(call), sleep(900).then(() => cluster.store.set(path, content))]);
     await cluster.heal();
     assert.equal(cluster.store.contents().get(path), content, "an external file is lost");

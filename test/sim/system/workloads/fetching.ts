@@ -139,7 +139,15 @@ export class Fetching implements Workload {
     const { store } = this.#context.cluster;
     if (store instanceof Bucket) store.brokenBodies = this.#dice.below(3);
     if (this.#dice.chance(0.7)) await this.#context.cluster.fillCaches();
-    const kinds = ["outage", "outage", "killWorker", "resetWorker", "slowReply", "slowRequest", "lostReply"] as const;
+    const kinds = [
+      "outage",
+      "outage",
+      "killWorker",
+      "resetWorker",
+      "slowReply",
+      "slowRequest",
+      "lostReply",
+    ] as const;
     await withFault(this.#context, kinds, () => this.#readAtOnce());
     if (store instanceof Bucket) store.brokenBodies = 0;
     await this.finish();

@@ -124,7 +124,8 @@ export class Locks implements Workload {
   async #setSeveral(): Promise<void> {
     const own = this.#anyLock();
     const { host, owner } = own;
-    for (const holder of this.#table.blockersOf({ ...own, ...WHOLE }).slice(0, 2)) await this.#close(holder);
+    for (const holder of this.#table.blockersOf({ ...own, ...WHOLE }).slice(0, 2))
+      await this.#close(holder);
     for (let count = 0; count < 4; count++) await this.#set({ ...this.#anyLock(), host, owner });
     await this.#probe({ ...this.#anyLock("exclusive"), owner: 3n });
   }
@@ -195,6 +196,7 @@ export class Locks implements Workload {
     const [lock, content] = [await this.#acquire(), this.#dice.version([1])];
     await this.#host(lock.host).run((locker) => locker.write(lock.owner, bytesOf(content)));
     await (this.#dice.chance(0.7) ? this.#set({ ...lock, type: "unlock" }) : this.#close(lock));
+    this.#file.isCacheOnly = true; // perhaps, after a rewrite
     this.#file.content = patched(this.#file.content, { atCell: 0, content, truncates: false });
     await this.#tree.read(this.#anyName());
   }

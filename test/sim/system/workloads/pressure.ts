@@ -32,7 +32,9 @@ export function pressure(context: Context): Workload {
   async function displace(path: string): Promise<void> {
     await tree.persist(path);
     // The writer's last piece may need more than a short block frees.
-    const blocks = (await files.getStatus(path)).blocks.filter(({ lengthBytes }) => lengthBytes > BLOCK_BYTES / 2);
+    const blocks = (await files.getStatus(path)).blocks.filter(
+      ({ lengthBytes }) => lengthBytes > BLOCK_BYTES / 2,
+    );
     await eventually(`${path} is evicted`, async () => {
       await cluster.fillCaches();
       return blocks.every(({ id }) => cluster.filesOfBlock(id).length === 0);

@@ -179,7 +179,9 @@ export class Tree {
   async #discard(path: string): Promise<void> {
     const top = this.#dice.pick([path, `${ROOT}/trash`]);
     if (top !== path) {
-      await this.#files.createDirectory(`${top}/current`, { writeType: this.#dice.writeType("client1") });
+      await this.#files.createDirectory(`${top}/current`, {
+        writeType: this.#dice.writeType("client1"),
+      });
       await this.#files.rename(path, `${top}/current/tree`);
     }
     await this.#files.delete(top, { isRecursive: true, isUnchecked: this.#dice.chance(0.3) });
