@@ -33,6 +33,10 @@ export const S3Keys = {
     scope: "ALL",
     doc: "Names of the service below which the name of a bucket may stand: with s3.example.com, photos.s3.example.com is bucket photos",
   }),
+  s3MountedBuckets: keySpec("rockpool.s3.mounted.buckets.enabled", BOOLEAN, "false", {
+    scope: "ALL",
+    doc: "Serve mounted S3 buckets under their own names and keys, too; new buckets then cannot have those names",
+  }),
   s3Region: unsetKeySpec("rockpool.s3.region", STRING, {
     scope: "ALL",
     doc: "The only region that clients may name; unset: any, and the service calls itself us-east-1",

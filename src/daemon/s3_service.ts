@@ -97,6 +97,7 @@ export async function startS3(
     tls: serverTls(configuration),
     domains: configuration.get(S3Keys.s3Domains),
     anonymousUser,
+    servesMountedBuckets: configuration.get(S3Keys.s3MountedBuckets),
     serviceUser: processUser(configuration),
     checksPermissions:
       configuration.get(CommonKeys.permissionEnabled) &&

@@ -125,6 +125,24 @@ function sudoOwner({ uri }: ServedStore): readonly (readonly [string, string])[]
   return user && !uri.startsWith("/") ? [[UfsKeys.objectOwner.key, user]] : [];
 }
 
+function mountNotes(
+  { uri }: ServedStore,
+  path: string,
+  known: MountRow | undefined,
+): readonly string[] {
+  const { store, names } = canonicalLocation(uri);
+  const notes: string[] = [];
+  if (known?.properties[UfsKeys.s3Anonymous.key] === "true")
+    notes.push(
+      `Its requests are unsigned. To use your keys, repeat this command after: bin/rockpool fs unmount ${path}`,
+    );
+  if (names.length > 0 && store === `s3:/${path}`)
+    notes.push(
+      `By S3, ${path} hides the bucket's own name, so keys lack their prefix. To keep them, serve ${store} instead.`,
+    );
+  return notes;
+}
+
 /** A store that is mounted already keeps its path, cache and protections. */
 async function mountStore(
   run: Run,
@@ -152,7 +170,7 @@ async function mountStore(
   return {
     path,
     isReadOnly: store.isReadOnly || known?.isReadOnly === true,
-    notes: findings?.notes ?? [],
+    notes: [...(findings?.notes ?? []), ...mountNotes(store, path, known)],
   };
 }
 
@@ -180,7 +198,7 @@ async function startProxy(run: Run, cluster: LocalCluster): Promise<string> {
     `unset AWS_PROFILE AWS_SESSION_TOKEN AWS_ENDPOINT_URL_S3\n${lines.join("")}`,
     0o600,
   );
-  await run("process", "start", "-N", "proxy");
+  await run("process", "start", "-N", "proxy", `-D${S3Keys.s3MountedBuckets.key}=true`);
   return file;
 }
 

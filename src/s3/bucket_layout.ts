@@ -8,6 +8,7 @@
  *     s3://lake/warehouse at /warehouse      lake     warehouse/t/f   /warehouse/t/f
  * @module
  */
+import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import { AS_KNOWN, type StatusOptions } from "../client/options.ts";
 import { BoundedMap } from "../common/bounded_map.ts";
@@ -61,15 +62,11 @@ export class BucketLayout {
       if (store !== `s3://${bucket}`) return [];
       const prefix = names.map((name) => `${name}/`).join("");
       const root = path.replace(/\/$/, "");
-      const inner = mounts.filter(
-        (other) => other.path !== path && other.path.startsWith(`${root}/`),
-      );
+      // A key that made a directory of the bucket's name would hide all others.
+      const taken = [...mounts.map((other) => other.path), `/${bucket}`];
+      const inner = taken.filter((other) => other !== path && other.startsWith(`${root}/`));
       return [
-        {
-          prefix,
-          root,
-          hidden: inner.map((other) => `${prefix}${other.path.slice(root.length + 1)}/`),
-        },
+        { prefix, root, hidden: inner.map((other) => `${prefix}${other.slice(root.length + 1)}/`) },
       ];
     });
     sections.sort((a, b) => compareKeys(a.prefix, b.prefix));
@@ -100,7 +97,18 @@ export class BucketLayout {
     };
   }
 
-  /** Whether a key names a mounted prefix or one above it. Those are implied directories. */
+  /** A mounted prefix shows as a directory object, so it exists even while it is empty. */
+  isMountPoint(key: string): boolean {
+    return key !== "" && this.#sections.some(({ prefix }) => prefix === key);
+  }
+
+  /** For comparisons: unchecked, and with the key's final slash. Null outside the mounts. */
+  pathOf(key: string): string | null {
+    const section = this.#sectionOf(key);
+    return section === undefined ? null : `${section.root}/${key.slice(section.prefix.length)}`;
+  }
+
+  /** Whether a key names a mounted prefix or one above it. Those cannot be made or removed. */
   isAboveObjects(key: string): boolean {
     const directory = key.endsWith("/") ? key : `${key}/`;
     return this.#sections.some(({ prefix }) => prefix.startsWith(directory));
@@ -117,6 +125,7 @@ export class BucketLayout {
   async *list(
     query: Omit<ListingQuery, "root">,
     listDirectory: (query: ListingQuery) => Pages,
+    statusOfMount: (prefix: string) => Promise<FileStatus>,
   ): Pages {
     const { prefix: wanted, delimiter } = query;
     const sections = this.#sections.filter(
@@ -132,6 +141,8 @@ export class BucketLayout {
         after = key;
         yield [{ kind: "prefix", key }];
       } else if (after.startsWith(prefix) || compareKeys(after, prefix) < 0) {
+        if (prefix.startsWith(wanted) && compareKeys(prefix, after) > 0)
+          yield [{ kind: "object", key: prefix, status: await statusOfMount(prefix) }];
         const within = (key: string) => (key.startsWith(prefix) ? key.slice(prefix.length) : "");
         for await (const page of listDirectory({
           root,
@@ -169,13 +180,22 @@ export class BucketLayouts {
     const nowMs = performance.now();
     const known = this.#known.get(bucket);
     if (known !== undefined && nowMs < known.untilMs) return known.layout;
-    const layout = await findLayout(files, bucket);
+    const layout = await findLayout(files, bucket, {});
     if (layout !== null) this.#known.set(bucket, { layout, untilMs: nowMs + TTL_MS });
     return layout ?? BucketLayout.ofDirectory(bucket);
   }
+
+  /** Asks no store, and so may miss a directory that was never loaded. */
+  async asKnown(files: FileSystem, bucket: string): Promise<BucketLayout> {
+    return (await findLayout(files, bucket, AS_KNOWN)) ?? BucketLayout.ofDirectory(bucket);
+  }
 }
 
-async function findLayout(files: FileSystem, bucket: string): Promise<BucketLayout | null> {
+async function findLayout(
+  files: FileSystem,
+  bucket: string,
+  freshness: StatusOptions,
+): Promise<BucketLayout | null> {
   const own = BucketLayout.ofDirectory(bucket);
   const exists = async (options: StatusOptions) => {
     const status = await files
@@ -185,5 +205,5 @@ async function findLayout(files: FileSystem, bucket: string): Promise<BucketLayo
   };
   if (bucket.includes(":") || (await exists(AS_KNOWN))) return own;
   const mounted = BucketLayout.ofMounts(bucket, await files.getMountTable({ hasSpace: false }));
-  return mounted !== null && (await exists({})) ? own : mounted;
+  return mounted !== null && (await exists(freshness)) ? own : mounted;
 }

@@ -222,11 +222,13 @@ async function pageOf(
   const prefix = parameter(request, "prefix") ?? "";
   const delimiter = parameter(request, "delimiter") ?? "";
   const layout = await objects.layout(bucket);
-  const keys = layout.list({ prefix, delimiter, after }, (query) =>
-    listKeys(
-      layout.pruned(objects.tree(parentOf(`${query.root}/${query.prefix}`), isContinued)),
-      query,
-    ),
+  const keys = layout.list(
+    { prefix, delimiter, after },
+    (query) => {
+      const tree = objects.tree(parentOf(`${query.root}/${query.prefix}`), isContinued);
+      return listKeys(layout.pruned(tree), query);
+    },
+    (key) => objects.bucket(bucket, key),
   );
   if (limit > 0)
     for await (const page of keys) {

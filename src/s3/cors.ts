@@ -11,6 +11,7 @@ import type { Xattr } from "./attributes.ts";
 import type { BucketLayouts } from "./bucket_layout.ts";
 import { checkOwner, type Handler, NO_CONTENT, type S3Reply, xmlReply } from "./call.ts";
 import { S3Error, s3ErrorOf } from "./errors.ts";
+import { bucketPath } from "./names.ts";
 import { isHeaderName, METHODS, type S3Request } from "./request.ts";
 import { childrenOf, parseXmlAs, textOf, type XmlElement, xmlRoot } from "./xml.ts";
 
@@ -69,11 +70,11 @@ function storedRules(xattr: Xattr): readonly CorsRule[] {
  */
 export async function corsRulesOf(
   files: FileSystem,
-  layouts: BucketLayouts,
+  layouts: BucketLayouts | undefined,
   bucket: string,
 ): Promise<readonly CorsRule[]> {
   try {
-    const directory = (await layouts.of(files, bucket)).directory();
+    const directory = (await layouts?.asKnown(files, bucket))?.directory() ?? bucketPath(bucket);
     return storedRules((await files.getStatus(directory, AS_KNOWN)).xattr);
   } catch (error) {
     if (s3ErrorOf(error).status >= 500) throw error;

@@ -80,6 +80,8 @@ export type S3GatewayOptions = ProtectionRules & {
   /** Whether listings leave out directories that their user may not list. Default: they fail. */
   readonly skipsClosed?: boolean;
   readonly rules: () => Omit<SignatureRules, "nowMs">;
+  /** Whether mounted S3 buckets are served under their own names, too. */
+  readonly servesMountedBuckets?: boolean;
   readonly clients: UserClients;
   /** Computes the hashes of large bodies. */
   readonly hashLarge: OpenHashes;
@@ -137,11 +139,12 @@ export class S3Gateway {
   readonly #smallObjects = new SmallObjects();
   readonly #warned = new BoundedMap<string, true>(WARNINGS_MAX);
   readonly #knownLocks = new KnownLocks();
-  readonly #layouts = new BucketLayouts();
+  readonly #layouts: BucketLayouts | undefined;
   readonly #turns = new Map<string, { readonly lock: Semaphore; users: number }>();
 
   constructor(options: S3GatewayOptions) {
     this.#options = options;
+    this.#layouts = options.servesMountedBuckets === true ? new BucketLayouts() : undefined;
     this.#connections = new Connections(CONNECTIONS_MAX, () => performance.now());
     this.#server = createServer({
       requestTimeout: 0, // an upload may take any time

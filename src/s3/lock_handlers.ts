@@ -61,6 +61,11 @@ export const putBucketLocks: Handler = async (call) => {
   const { body, bucket, objects } = call;
   await checkOwner(call, bucket);
   await objects.bucket(bucket);
+  if ((await objects.layout(bucket)).directories.length > 1)
+    throw new S3Error(
+      "InvalidRequest",
+      "This bucket has several mounts. Configure each under the name of its directory.",
+    );
   await describeBucket(call, { locks: parseBucketLocks(await body.text(DOCUMENT_BYTES_MAX)) });
   await forgottenByAll();
   return { status: 200 };
@@ -81,7 +86,7 @@ export const getBucketLocks: Handler = async ({ objects, bucket }) => {
 
 /** @throws S3Error when locks are off in the bucket, or there is no such object */
 async function lockableObject({ objects, bucket, key }: S3Call): Promise<StoredObject> {
-  const locks = await objects.locksOf(bucket);
+  const locks = await objects.locksOf(bucket, key);
   const object = await objects.get(bucket, key);
   if (locks === null) throw missingLocks();
   return object;
@@ -116,7 +121,7 @@ export const putRetention: Handler = async (call) => {
   await lockableObject(call);
   const retention = mode === null || untilMs === null ? null : { mode, untilMs };
   await describe(call, async ({ lock }) => {
-    await objects.requireRight(call.bucket, changeState(lock, retention, nowMs));
+    await objects.requireRight(call.bucket, call.key, changeState(lock, retention, nowMs));
     return { lock: { ...lock, retention } };
   });
   return { status: 200 };

@@ -130,7 +130,7 @@ export type ObjectsOptions = {
   /** Told how the store has encrypted an object that asked for it; null: not at all. */
   readonly onEncrypted?: (algorithm: string | null) => void;
   /** Those of the gateway; left out: buckets are directories only. */
-  readonly layouts?: BucketLayouts;
+  readonly layouts?: BucketLayouts | undefined;
   /** Fires when the client is gone. Its change would then meet what it has written since. */
   readonly signal?: AbortSignal;
 };
@@ -178,16 +178,20 @@ export class Objects {
   }
 
   /** @throws S3Error AccessDenied when a lock keeps this user from a change */
-  async requireRight(bucket: string, state: ReturnType<typeof lockState>): Promise<void> {
+  async requireRight(
+    bucket: string,
+    key: string,
+    state: ReturnType<typeof lockState>,
+  ): Promise<void> {
     const { user, overridesLocks } = this.#options;
     if (state === "free") return;
     const isAllowed = state === "owner" && overridesLocks;
-    if (isAllowed && (await this.bucket(bucket)).owner === user) return;
+    if (isAllowed && (await this.bucket(bucket, key)).owner === user) return;
     throw new S3Error("AccessDenied", "Access Denied because object protected by object lock.");
   }
 
-  async #requireUnlocked(bucket: string, { xattr }: FileStatus): Promise<void> {
-    await this.requireRight(bucket, lockState(decodeAttributes(xattr).lock, this.#nowMs()));
+  async #requireUnlocked(bucket: string, key: string, { xattr }: FileStatus): Promise<void> {
+    await this.requireRight(bucket, key, lockState(decodeAttributes(xattr).lock, this.#nowMs()));
   }
 
   /** Encodes the attributes of a new object, with the lock that its bucket gives it. */
@@ -208,6 +212,7 @@ export class Objects {
   /** Null: there is no such object. The file of the object is open for reading. */
   async find(bucket: string, key: string, freshness: Freshness = {}): Promise<StoredObject | null> {
     const layout = await this.layout(bucket);
+    if (layout.isMountPoint(key)) return objectOf(key, await this.bucket(bucket, key));
     if (layout.isAboveObjects(key)) return null;
     const { path } = layout.place(key);
     try {
@@ -285,7 +290,7 @@ export class Objects {
     const object = await this.get(bucket, key, COMPARED);
     if (original !== undefined && !isAsSeen(object.status, original)) throw new Overtaken();
     checkWrite(condition, object);
-    await this.#requireUnlocked(bucket, object.status);
+    await this.#requireUnlocked(bucket, key, object.status);
     return object.status;
   }
 
@@ -299,7 +304,7 @@ export class Objects {
   async #unlocked(bucket: string, key: string): Promise<SeenPath | null> {
     const status = await this.placeOf(bucket, key);
     if (status === null) return null;
-    await this.#requireUnlocked(bucket, status);
+    await this.#requireUnlocked(bucket, key, status);
     return seen(status);
   }
 
@@ -352,7 +357,7 @@ export class Objects {
         if (!status.isDirectory) throw new S3Error("ObjectParentIsFile", null, {}, error);
         const object = objectOf(key, status);
         checkWrite(condition, object.attributes.isImplied ? null : object);
-        await this.#requireUnlocked(bucket, status);
+        await this.#requireUnlocked(bucket, key, status);
         return xattr;
       });
     }
@@ -421,7 +426,7 @@ export class Objects {
         if (object.status.isDirectory !== isDirectoryKey(key) || object.attributes.isImplied)
           return;
         check(object);
-        await this.#requireUnlocked(bucket, object.status);
+        await this.#requireUnlocked(bucket, key, object.status);
         await this.#remove(object.status);
         // The store may have the bytes of an incomplete one, which would appear in its place.
         if (object.status.isCompleted || tries === CHANGED_TRIES) break;

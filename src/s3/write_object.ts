@@ -52,10 +52,10 @@ const DELETIONS_AT_ONCE = 16;
 type Headers = S3Request["headers"];
 
 /** The lock that a new object shall have. @throws S3Error when its bucket has no locks */
-async function lockOf({ request, objects, bucket, nowMs }: S3Call): Promise<ObjectLock> {
+async function lockOf({ request, objects, bucket, key, nowMs }: S3Call): Promise<ObjectLock> {
   const lock = lockOfHeaders(request.headers, nowMs);
   const isLocked = lock.retention !== null || lock.isHeld === true;
-  if (isLocked && (await objects.locksOf(bucket)) === null)
+  if (isLocked && (await objects.locksOf(bucket, key)) === null)
     throw new S3Error("InvalidRequest", "Bucket is missing ObjectLockConfiguration");
   return lock;
 }
@@ -150,12 +150,20 @@ export function copySourceOf(headers: Headers): CopySource {
   return { bucket, key };
 }
 
+/** Compares paths, since an object can be named through several buckets. */
+async function isOntoItself(call: S3Call, source: CopySource): Promise<boolean> {
+  const pathOf = async ({ bucket, key }: CopySource) =>
+    (await call.objects.layout(bucket)).pathOf(key);
+  const path = await pathOf(source);
+  return path !== null && path === (await pathOf(call));
+}
+
 /** The object to copy, if its conditions are met. */
 export async function openSource(call: S3Call): Promise<StoredObject & CopySource> {
   const source = copySourceOf(call.request.headers);
   await checkOwner(call, source.bucket, "x-amz-source-expected-bucket-owner");
   // A copy onto itself would put cached bytes over newer ones.
-  const isSame = source.bucket === call.bucket && source.key === call.key;
+  const isSame = await isOntoItself(call, source);
   const object = await call.objects.get(source.bucket, source.key, isSame ? COMPARED : {});
   if (readRefusal(call.request.headers, object, `${SOURCE}-`) !== null)
     throw preconditionFailed("x-amz-copy-source conditions");
@@ -227,13 +235,13 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<Written>> {
   const algorithmName = headers.get("x-amz-checksum-algorithm") ?? "";
   const wanted = algorithmName === "" ? null : requiredAlgorithm(algorithmName);
   const condition = writeCondition(headers);
-  const isSame = (source: CopySource) => source.bucket === bucket && source.key === key;
   const source = await openSource(call);
+  const isSame = await isOntoItself(call, source);
   const replaces =
     directive(headers, "metadata") === "REPLACE" ||
     headers.has("x-amz-website-redirect-location") ||
     (wanted !== null && wanted !== source.attributes.checksum?.algorithm);
-  if (isSame(source) && !replaces)
+  if (isSame && !replaces)
     throw new S3Error(
       "InvalidRequest",
       "This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.",
@@ -245,7 +253,7 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<Written>> {
   const attributes = () => ({ ...described, ...copy.digests() });
   if (isDirectoryKey(key) && source.lengthBytes > 0)
     throw new S3Error("DirectoryObjectContainsData");
-  const original = isSame(source) ? source.status : undefined;
+  const original = isSame ? source.status : undefined;
   // A change of metadata must not open a private object.
   const asksPublic = headers.get("x-amz-acl")?.startsWith("public-") === true;
   const wasPrivate = original !== undefined && isPrivateMode(original.mode);

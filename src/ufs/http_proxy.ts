@@ -4,7 +4,7 @@
  */
 import type { ClientRequest, Agent as HttpAgent } from "node:http";
 import type { AgentOptions } from "node:https";
-import { Socket } from "node:net";
+import { BlockList, isIP, Socket } from "node:net";
 import { Agent, type AgentConnectOpts } from "agent-base";
 import { HttpProxyAgent } from "http-proxy-agent";
 import { HttpsProxyAgent } from "https-proxy-agent";
@@ -29,6 +29,18 @@ function urlOf({ address }: HttpProxy): URL {
   throw new Error("write it as http://HOST:PORT");
 }
 
+/** @param range such as 10.0.0.0/8; any other text has no addresses */
+function isInRange(host: string, range: string): boolean {
+  const [, network = "", bits] = /^(.+)\/(\d+)$/.exec(range) ?? [];
+  const version = isIP(host);
+  if (version === 0 || version !== isIP(network) || Number(bits) > (version === 4 ? 32 : 128))
+    return false;
+  const family = version === 4 ? "ipv4" : "ipv6";
+  const list = new BlockList();
+  list.addSubnet(network, Number(bits), family);
+  return list.check(host, family);
+}
+
 /** By `http_proxy` or `https_proxy`, and `no_proxy`. A proxy cannot reach this host's loopback. */
 export function proxyOfEnvironment(
   scheme: "http" | "https",
@@ -50,6 +62,7 @@ export function proxyOfEnvironment(
     isBypassed: (host, port) =>
       host === "localhost" ||
       isLoopbackAddress(host) ||
+      exempt.some((range) => isInRange(host, range)) ||
       isExempt(host) ||
       isExempt(`${host}:${port}`),
   };

@@ -28,6 +28,7 @@ describe("Hadoop with Rockpool's jar", { skip: !isReady }, () => {
   let minio: Minio;
   let cluster: LocalCluster;
   let shell: HadoopShell;
+  let settings: Record<string, string>;
   let source: string;
 
   async function fs(...words: readonly string[]): Promise<string> {
@@ -66,7 +67,8 @@ describe("Hadoop with Rockpool's jar", { skip: !isReady }, () => {
       ...NO_TIMEOUTS,
       "-Dalluxio.user.short.circuit.enabled=false",
     ]);
-    await shell.configure({ ...hadoop, ...s3aSettings(minio.endpoint, ACCESS_KEY, SECRET_KEY) });
+    settings = { ...hadoop, ...s3aSettings(minio.endpoint, ACCESS_KEY, SECRET_KEY) };
+    await shell.configure(settings);
   });
 
   after(async () => {
@@ -76,7 +78,10 @@ describe("Hadoop with Rockpool's jar", { skip: !isReady }, () => {
   });
 
   test("mounted locations keep their URIs, are cached, and written through", async () => {
-    assert.match(await fs("-ls", "-C", "-R", "s3a://lake/"), /^s3a:\/\/lake\/data\/d\/t=1:0 %41\/a$/m);
+    assert.match(
+      await fs("-ls", "-C", "-R", "s3a://lake/"),
+      /^s3a:\/\/lake\/data\/d\/t=1:0 %41\/a$/m,
+    );
     await fs("-put", source, "s3a://lake/data/new");
     assert.deepEqual(await stored("data/new"), ["data/new"]);
     minio.requests.length = 0;
@@ -93,6 +98,12 @@ describe("Hadoop with Rockpool's jar", { skip: !isReady }, () => {
     assert.match(listed, /data\/b$/m);
     assert.doesNotMatch(listed, /new/);
     await assert.rejects(fs("-mv", "s3a://lake/archive/c", "s3a://lake/c"), /mounted read-only/);
+  });
+
+  test("a bucket of that name on another server is not served from the mount", async (t) => {
+    t.after(() => shell.configure(settings));
+    await shell.configure({ ...settings, "fs.s3a.endpoint": `${minio.endpoint}/other` });
+    await assert.rejects(fs("-cat", "s3a://lake/data/why"), /This bucket is mounted from/);
   });
 
   test("deletes remove what they name, and a mount outlasts that of its directory", async () => {

@@ -101,7 +101,7 @@ describe("existing tables", { skip: !(canRunSpark() && canRunMinio()) }, () => {
 
   test("with the endpoint of the S3 API", async (t) => {
     await mountAt("/second");
-    const proxy = await S3Proxy.start(cluster);
+    const proxy = await S3Proxy.start(cluster, "rockpool.s3.mounted.buckets.enabled=true");
     t.after(() => proxy.stop());
     const settings = s3aSettings(proxy.endpoint, cluster.user, proxy.secret, "spark.hadoop.");
     await withSpark(settings, (sql) => queryAndAppend(sql, 200));

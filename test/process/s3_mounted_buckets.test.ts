@@ -40,7 +40,7 @@ before(async () => {
   cluster = await LocalCluster.start({ masters: 1, workers: 1, definitions });
   for (const name of ["one", "two"])
     assert.equal((await cluster.cli("fs", "mount", `/${name}`, `s3://bucket/a/${name}`)).exit, 0);
-  proxy = await S3Proxy.start(cluster);
+  proxy = await S3Proxy.start(cluster, "rockpool.s3.mounted.buckets.enabled=true");
   const credentials = { accessKeyId: cluster.user, secretAccessKey: proxy.secret };
   s3 = new S3({ endpoint: proxy.endpoint, region: "us-east-1", forcePathStyle: true, credentials });
   for (const Key of KEYS) await s3.putObject({ Bucket, Key, Body: Key });
@@ -60,11 +60,13 @@ test("objects have their keys in the store, and both names here", async () => {
 });
 
 test("listings join the mounts, and show each object once", async () => {
-  assert.deepEqual(await list({}), KEYS);
-  assert.deepEqual(await list({ StartAfter: "a/one/x" }), KEYS.slice(1));
+  const all = [...KEYS, "a/one/", "a/two/", "root/"].sort();
+  assert.deepEqual(await list({}), all);
+  assert.equal(await read(Bucket, "a/one/"), "");
+  assert.deepEqual(await list({ StartAfter: "a/one/x" }), all.slice(2));
   assert.deepEqual(await list({ Delimiter: "/" }), ["a/", "root/"]);
   assert.deepEqual(await list({ Delimiter: "/", Prefix: "a/" }), ["a/one/", "a/two/"]);
-  assert.deepEqual(await list({ Delimiter: "/", Prefix: "root/" }), ["root/top"]);
+  assert.deepEqual(await list({ Delimiter: "/", Prefix: "root/" }), ["root/", "root/top"]);
   assert.deepEqual(await list({ Prefix: "a/one/y" }), ["a/one/y"]);
 });
 
@@ -85,8 +87,11 @@ test("a part is copied from one mount into another", async () => {
   assert.equal(store.objects.has(object.Key), false);
 });
 
+test("a copy onto an object's other name is one onto itself", () =>
+  assert.rejects(s3.copyObject({ Bucket, Key: "a/one/x", CopySource: "one/x" }), /to itself/));
+
 test("keys outside the mounts are refused, and the mounts stay", async () => {
-  for (const Key of ["a/other", "root/one/x"]) {
+  for (const Key of ["a/other", "root/one/x", "root/bucket/x"]) {
     await assert.rejects(read(Bucket, Key), { name: "AccessDenied" });
     await assert.rejects(s3.deleteObject({ Bucket, Key }), { name: "AccessDenied" });
   }

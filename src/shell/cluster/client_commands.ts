@@ -170,9 +170,19 @@ export const setupCommand = (project: string): Command => ({
       signal: console.signal,
     });
     const folder = resolve(console.cwd, given.value("dir") ?? join(homedir(), ".rockpool/client"));
+    // Never this host's own folder, whose key would let jobs act as anybody.
+    const login = dialTls(configuration) === undefined ? null : join(folder, "login");
+    if (login !== null)
+      console.err(
+        `Every host of the engine needs ca.pem in ${login}. With a login for jobs: rockpool login USER --export ${login}\n`,
+      );
+    if (engine !== "java" && mounts.some(({ ufsUri }) => ufsUri.includes("://")))
+      console.err(
+        "Jobs see what others write to a mounted store only if it has a sync interval or event notifications: see docs/guide/under_stores.md\n",
+      );
     const lines = render({
       jar: given.value("jar") ?? (await provideJar(project, folder, console)),
-      jvm: [...(await mastersOf(session, given)), ...jvmSettings(configuration)],
+      jvm: [...(await mastersOf(session, given)), ...jvmSettings(configuration, login)],
       hadoop: hadoopSettings(
         await session.masters(),
         mounts.map(({ ufsUri }) => ufsUri),

@@ -7,7 +7,7 @@ import { canonicalLocation } from "../../common/store_location.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import type { Configuration } from "../../conf/configuration.ts";
 import { CLIENT_ADVICE } from "../../conf/dynamic_keys.ts";
-import { dialTls, SecurityKeys } from "../../conf/security_keys.ts";
+import { SecurityKeys } from "../../conf/security_keys.ts";
 
 export type Setting = readonly [key: string, value: string];
 
@@ -48,7 +48,11 @@ const JVM_FLAGS = [
   "--add-opens=java.base/java.nio=ALL-UNNAMED",
 ];
 
-export function jvmSettings(configuration: Configuration): readonly Setting[] {
+/** @param login the folder of the CA and the login for jobs; null without TLS */
+export function jvmSettings(
+  configuration: Configuration,
+  login: string | null,
+): readonly Setting[] {
   const own = new Set(configuration.setNames());
   const settings = FAILOVER.map(
     ([key, value]): Setting => [key, (own.has(key) ? configuration.text(key) : null) ?? value],
@@ -57,9 +61,8 @@ export function jvmSettings(configuration: Configuration): readonly Setting[] {
     "alluxio.network.tls.ssl.context.provider.classname",
     "rockpool.failover.FailoverProvider",
   ]);
-  const tls = dialTls(configuration);
-  if (tls !== undefined)
-    settings.push([SecurityKeys.tlsEnabled.key, "true"], [SecurityKeys.securityDir.key, tls]);
+  if (login !== null)
+    settings.push([SecurityKeys.tlsEnabled.key, "true"], [SecurityKeys.securityDir.key, login]);
   if (configuration.get(CommonKeys.authenticationType) === "NOSASL")
     settings.push([CommonKeys.authenticationType.key, "NOSASL"]);
   return settings;

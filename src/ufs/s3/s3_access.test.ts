@@ -125,15 +125,23 @@ test("a failing proxy is named, also to requests that waited for a connection", 
   );
 });
 
-test("NO_PROXY exempts domains and ports", () => {
+test("NO_PROXY exempts domains, ports and ranges", () => {
   const proxy = proxyOfEnvironment("https", {
     https_proxy: "p:1",
-    NO_PROXY: ".corp.test, s3:9000",
+    NO_PROXY: ".corp.test, s3:9000,10.0.0.0/8",
   });
-  const hosts = ["corp.test", "a.corp.test", "s3", "127.0.0.1", "acorp.test"];
+  const hosts = [
+    "corp.test",
+    "a.corp.test",
+    "s3",
+    "127.0.0.1",
+    "10.1.2.3",
+    "acorp.test",
+    "192.0.2.1",
+  ];
   assert.deepEqual(
     hosts.filter((host) => !proxy?.isBypassed(host, 9000)),
-    ["acorp.test"],
+    ["acorp.test", "192.0.2.1"],
   );
   assert.equal(proxy?.isBypassed("s3", 443), false);
   assert.equal(proxyOfEnvironment("http", { https_proxy: "p:1" }), null);

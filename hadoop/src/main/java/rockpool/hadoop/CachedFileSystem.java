@@ -7,6 +7,7 @@ import java.net.URI;
 import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
+import java.util.function.Predicate;
 import org.apache.hadoop.conf.Configuration;
 import org.apache.hadoop.fs.BlockLocation;
 import org.apache.hadoop.fs.CreateFlag;
@@ -55,6 +56,7 @@ public class CachedFileSystem extends FileSystem {
 
   private synchronized FileSystem driver() throws IOException {
     if (driver == null) {
+      cluster.requireServerOfDriver(cluster.recentMounts());
       String key = "rockpool.fs." + getScheme() + ".impl";
       Class<?> type = getConf().getClassByNameOrNull(getConf().getTrimmed(key, ""));
       if (type == null || type == getClass()) {
@@ -107,15 +109,17 @@ public class CachedFileSystem extends FileSystem {
 
   @Override
   public FileStatus[] listStatus(Path location) throws IOException {
-    return read(location, (target, path) -> target == cluster ? listMounted(makeQualified(location), path) : target.listStatus(path));
+    return read(location, (target, path) -> target == cluster
+        ? listMounted(makeQualified(location), path, CachedFileSystem::isVisible)
+        : target.listStatus(path));
   }
 
-  private FileStatus[] listMounted(Path location, Path path) throws IOException {
+  private FileStatus[] listMounted(Path location, Path path, Predicate<FileStatus> isWanted) throws IOException {
     Mounts mounts = cluster.recentMounts();
     List<FileStatus> shown = new ArrayList<>();
     for (FileStatus status : cluster.listStatus(path)) {
       Path child = Path.getPathWithoutSchemeAndAuthority(status.getPath());
-      if (isVisible(status) && !mounts.isMountPoint(child)) {
+      if (isWanted.test(status) && !mounts.isMountPoint(child)) {
         // Without "./", a colon in the name would end a scheme.
         status.setPath(child.equals(path) ? location : new Path(location, "./" + child.getName()));
         shown.add(status);
@@ -187,7 +191,7 @@ public class CachedFileSystem extends FileSystem {
     Path location = makeQualified(given);
     Path path = mounts.resolve(location);
     if (path != null) {
-      return mounts.isMountPoint(path) ? empty(location, isRecursive) : cluster.delete(path, isRecursive);
+      return mounts.isMountPoint(path) ? empty(location, path, isRecursive) : cluster.delete(path, isRecursive);
     }
     mounts.requireWritable(location);
     boolean isDeleted = driver().delete(location, isRecursive);
@@ -196,12 +200,12 @@ public class CachedFileSystem extends FileSystem {
   }
 
   /** A job that overwrites a mounted directory deletes it first. The mount stays. */
-  private boolean empty(Path location, boolean isRecursive) throws IOException {
+  private boolean empty(Path location, Path path, boolean isRecursive) throws IOException {
     if (location.isRoot()) {
       return false; // drivers refuse to delete a whole bucket, too
     }
     sync(cluster.recentMounts(), location);
-    for (FileStatus child : listStatus(location)) {
+    for (FileStatus child : listMounted(location, path, any -> true)) {
       if (!isRecursive) {
         throw new PathIsNotEmptyDirectoryException(location.toString());
       }

@@ -46,12 +46,25 @@ final class ClusterFileSystem extends alluxio.hadoop.FileSystem {
   Mounts currentMounts() throws IOException {
     try {
       Mounts current = new Mounts(store, mFileSystem.getMountTable(false));
+      if (!driverEndpoint().isEmpty()) {
+        requireServerOfDriver(current);
+      }
       mountsReadNanos = System.nanoTime();
       mounts = current;
       return current;
     } catch (AlluxioException failure) {
       throw new IOException("Cannot read the mount table of the cluster", failure);
     }
+  }
+
+  void requireServerOfDriver(Mounts current) throws IOException {
+    if (getConf().getBoolean("rockpool.fs.endpoint.check", true)) {
+      current.requireServer(driverEndpoint());
+    }
+  }
+
+  private String driverEndpoint() {
+    return getConf().getTrimmed("fs.s3a.bucket." + store.getAuthority() + ".endpoint", getConf().getTrimmed("fs.s3a.endpoint", ""));
   }
 
   /** Makes a tree show what the store has now. */
@@ -87,7 +100,8 @@ final class ClusterFileSystem extends alluxio.hadoop.FileSystem {
       return super.create(path, permission, overwrite, bufferSize, replication, blockSize, progress);
     } catch (IOException failure) {
       if (failure.getCause() instanceof alluxio.exception.FileAlreadyExistsException) {
-        throw new FileAlreadyExistsException(failure.getCause().getMessage());
+        throw new FileAlreadyExistsException(failure.getCause().getMessage()
+            + " (if it is not listed, its write is unfinished: delete it if its writer has died)");
       }
       throw failure;
     }

@@ -1,6 +1,7 @@
 package rockpool.hadoop;
 
 import alluxio.wire.MountPointInfo;
+import java.io.IOException;
 import java.net.URI;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -8,6 +9,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.apache.hadoop.fs.Path;
@@ -21,6 +23,7 @@ final class Mounts {
   private final Map<String, MountPointInfo> points = new HashMap<>();
   /** The mount point of each mounted directory of this store. */
   private final Map<String, String> pointByDirectory = new HashMap<>();
+  private final List<String> endpoints = new ArrayList<>();
 
   Mounts(URI store, Map<String, MountPointInfo> table) {
     String name = storeName(store.getScheme(), store.getAuthority());
@@ -29,8 +32,24 @@ final class Mounts {
       Matcher location = LOCATION.matcher(mount.getUfsUri());
       if (location.matches() && storeName(location.group(1), location.group(2)).equals(name)) {
         pointByDirectory.put(slashed(location.group(3)), slashed(point));
+        Optional.ofNullable(mount.getProperties().get("alluxio.underfs.s3.endpoint")).ifPresent(endpoints::add);
       }
     });
+  }
+
+  /** A bucket of the same name on another server holds other data. The endpoint "" is Amazon's. */
+  void requireServer(String endpoint) throws IOException {
+    for (String mounted : endpoints) {
+      if (!serverOf(mounted).equals(serverOf(endpoint))) {
+        throw new IOException("This bucket is mounted from " + mounted + ", but S3A's endpoint is \"" + endpoint
+            + "\". Correct fs.s3a.endpoint, or set rockpool.fs.endpoint.check=false if both are one server");
+      }
+    }
+  }
+
+  private static String serverOf(String endpoint) {
+    String server = endpoint.toLowerCase(Locale.ROOT).replaceAll("^https?://|(:80|:443)?/*$", "");
+    return server.endsWith(".amazonaws.com") ? "" : server.replaceFirst("^localhost(?=:|$)", "127.0.0.1");
   }
 
   /** The cluster's path for a location. Null if no mount shows it, or Alluxio's client would misread its name. */
