@@ -368,6 +368,7 @@ both("bidirectional streams answer in the middle and at the end", async () => {
   assert.deepEqual((await call.responses.next()).value, {
     offset: 25_000_000,
     contentHash: "end",
+    encryption: undefined,
     lastBlockWorkerId: undefined,
   });
   assert.equal((await call.responses.next()).done, true);

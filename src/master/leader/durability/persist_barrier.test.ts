@@ -66,21 +66,21 @@ test("the tree of a path is its directory, without partitions", () => {
 });
 
 test("outside its tree, a delete waits only for its own client's files, unless they are stuck", async () => {
-  for (const isStuck of [false, true]) {
+  for (const failure of [null, "INVALID_ARGUMENT", "UNAVAILABLE"] as const) {
     const { fileSystem, blockNamespace, write, worker, isStored } = setUp();
     const [call, own] = [{ ...root, client: { leftMs: null } }, at("/db/t/metadata/v2")];
     await write("/db/t/metadata/of another client");
     await fileSystem.createFile(call, own, { ...CREATE_FILE, isRecursive: true });
     await blockNamespace.commitBlock(await fileSystem.newBlockId(call, own), 1);
     await fileSystem.completeFile(call, own, { ...COMPLETE, isAsyncPersist: true });
-    worker.before = () => Promise.reject(new RockpoolError("UNAVAILABLE", "Away"));
-    await assert.rejects(fileSystem.remove(call, OLD, REMOVE), { status: "UNAVAILABLE" });
     worker.before = async () => {
-      if (isStuck || worker.asked.at(-1) !== own)
-        throw new RockpoolError("INVALID_ARGUMENT", "Bad");
+      if (worker.asked.at(-1) !== own) throw new RockpoolError("INVALID_ARGUMENT", "Bad");
+      if (failure !== null) throw new RockpoolError(failure, "Bad");
     };
-    await fileSystem.remove(call, OLD, REMOVE);
-    assert.deepEqual([worker.asked[0], isStored(own), isStored(OLD)], [own, !isStuck, false]);
+    const isOutage = failure === "UNAVAILABLE";
+    const removal = fileSystem.remove(call, OLD, REMOVE);
+    await (isOutage ? assert.rejects(removal, { status: failure }) : removal);
+    assert.deepEqual([worker.asked[0], isStored(own), isStored(OLD)], [own, !failure, isOutage]);
   }
 });
 

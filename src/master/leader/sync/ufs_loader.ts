@@ -335,13 +335,26 @@ export class UfsLoader {
    * periodic sync also skips a path that the cluster is changing there: readers see the old state.
    */
   #orCached(path: Path, freshness: Freshness, sync: () => Promise<void>): Work {
-    const { state, patience, intents } = this.#parts;
+    const { state, patience } = this.#parts;
     if (freshness.load === "always") return sync();
     const { mount, ufsPath } = state.view.mounts().resolve(path);
     if (patience.isSilent(mount.ufsUri)) return;
-    if (this.#intervalAt(path, freshness) > 0)
-      for (const reserved of intents.pendingPaths()) if (isUfsWithin(reserved, ufsPath)) return;
-    return sync().catch((error: unknown) => this.#tolerate(path, error));
+    const isPeriodic = this.#intervalAt(path, freshness) > 0;
+    const synced = isPeriodic ? this.#untilReserved(ufsPath, sync) : sync();
+    return synced.catch((error: unknown) => this.#tolerate(path, error));
+  }
+
+  /** Waits for a sync only as long as no change has reserved its path, or one above it. */
+  #untilReserved(ufsPath: string, sync: () => Promise<void>): Promise<void> {
+    const { state, intents } = this.#parts;
+    const covers = (reserved: string) => isUfsWithin(reserved, ufsPath);
+    if ([...intents.pendingPaths()].some(covers)) return Promise.resolve();
+    return new Promise((resolve, reject) => {
+      const unsubscribe = state.onStoreChange((change) => {
+        if (change.kind === "reserved" && change.ufsPaths.some(covers)) resolve();
+      });
+      void sync().then(resolve, reject).finally(unsubscribe);
+    });
   }
 
   /** Falls back to what a backup knew while the store is away, but passes refusals on. */
