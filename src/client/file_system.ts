@@ -499,7 +499,7 @@ export class FileSystem {
     return loadFile(this.#context, file, options.isLocal ?? false, signalOf(options));
   }
 
-  /** Hints that small files will be read soon. Workers fetch them if they have capacity to spare. */
+  /** Hints that small files will be read soon. Workers fetch them if they have capacity. */
   prefetch(files: readonly FileStatus[]): void {
     this.#context.inBackground(prefetch(this.#context, files));
   }

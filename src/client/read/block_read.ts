@@ -28,8 +28,8 @@ import { HedgedRead } from "./hedged_read.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
 /**
- * What a worker has sent to a paused reader stays in the connection's window. So many streams cannot
- * fill it; further ones request one chunk at a time.
+ * What a worker has sent to a paused reader stays in the connection's window. So many streams
+ * cannot fill it; further ones request one chunk at a time.
  */
 const SENDING_AHEAD_MAX = 24;
 /** Shorter ranges of local blocks come faster by one stream than by two steps. */

@@ -2,7 +2,7 @@
  * Prefetch across the small files of a directory.
  *
  * Each byte that is read of an uncached file earns the prefetch of one more, so no pattern of reads
- * fetches more than twice its bytes. In a shuffled epoch, 1/e of the reads still wait for the store.
+ * fetches more than twice its bytes. In a shuffled epoch, 1/e of the reads wait for the store.
  * @module
  */
 import { SMALL_FILE_BYTES } from "../../common/limits.ts";

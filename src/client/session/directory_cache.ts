@@ -2,7 +2,7 @@
  * The children of directories that are in heavy use, cached under directory leases.
  *
  * Misses pay for pages: after several, the next page is leased. So a few names in a large directory
- * cost only their lookups. A lease that ends before it was of use makes the next one more expensive.
+ * cost only their lookups. A lease that ends before it was of use makes the next one cost more.
  * @module
  */
 import { BoundedMap } from "../../common/bounded_map.ts";

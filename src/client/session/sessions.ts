@@ -140,7 +140,7 @@ export class Sessions {
     return conflict === undefined ? null : lockFromWire(conflict);
   }
 
-  /** A page of a directory's children under one watch; null when the masters grant none, or fail. */
+  /** A page of a directory's children under one watch; null after a refusal or an error. */
   async leasePage(path: string, startAfter: string, watch: Watch): Promise<LeasedPage | null> {
     const request = { path, startAfter, watch, syncIntervalMs: this.#syncIntervalMs };
     const page = await this.#port.unary(LeaseDirectory, request, null).catch(ignoring());

@@ -70,7 +70,7 @@ const ENTRY_BYTES = 40 + ATTRIBUTE_BYTES;
 const DIRECTORY_ENTRY_BYTES = 24;
 const DIRECTORY_FIRST_BYTES = 8192;
 const PREFERRED_BLOCK_BYTES = TRANSFER_BYTES_MAX;
-/** Python fills a buffer of this size to read a header, and the kernel reads ahead four times that. */
+/** Python fills a buffer of this size to read a header, and the kernel reads four times that. */
 const LARGE_FILE_BLOCK_BYTES = 128 * 1024;
 const STATISTICS_BLOCK_BYTES = 4096;
 

@@ -60,7 +60,7 @@ export class CheckedAccess implements DataAccess {
   /**
    * A client that may read one file must not read another one by its path, nor fill the cache with
    * bytes of another place. So the master's place counts; it differs for an honest client, too,
-   * when the file was renamed since it was opened. For the same reason, only the master's version counts.
+   * when the file was renamed since it was opened. Likewise, only the master's version counts.
    */
   async read(
     who: Who,
