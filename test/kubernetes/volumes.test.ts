@@ -132,7 +132,7 @@ describe("pods on two nodes read, append and hold a lock", () => {
       "rockpool-master-0",
       "rockpool fs mkdir /ann; rockpool fs chown ann /ann; rockpool token add ann",
     );
-    const token = /[\w-]{30,}/.exec(said)?.[0] ?? assert.fail(said);
+    const token = /rpt_\S+/.exec(said)?.[0] ?? assert.fail(said);
     await kubectl(
       "create",
       "secret",
@@ -151,6 +151,17 @@ describe("pods on two nodes read, append and hold a lock", () => {
     await until("the volumes are unmounted", async () => !(await inUse()).includes(DRIVER));
     await run("helm", ["uninstall", "rockpool"]);
     await kubectl("delete", "namespace", NAMESPACE, "--wait=false");
+  });
+
+  test("by the workers of their own nodes", async () => {
+    const nodeOf = (pod: string) => kubectl("get", pod, "-ojsonpath={.spec.nodeName}");
+    const workerNodes = await Promise.all((await podsOf("worker")).map(nodeOf));
+    for (const app of APPS) {
+      const node = await nodeOf(`pod/${app}`);
+      const said = await shell("rockpool-master-0", `rockpool fs location /ann/${app}.pages`);
+      const used = Number(/rockpool-worker-(\d)/.exec(said)?.[1]);
+      if (workerNodes.includes(node)) assert.equal(workerNodes[used], node, said);
+    }
   });
 
   test("while the mounts' processes are killed", async () => {

@@ -22,7 +22,7 @@ for (my $n = 0; !-e "/tmp/stop"; $n++) {
   $bytes eq pack("N", $at) x ($page / 4) or die "wrong bytes in page $at";
   $log or sysopen($log, "log", O_WRONLY | O_APPEND | O_CREAT) or die "open: $!";
   if (syswrite($log, "$name $n\n") && $log->sync) { print "ok $n\n" }
-  elsif ($!{EIO}) { print "lost $n\n"; undef $log }
+  elsif ($!{EIO}) { print "lost $n\n"; close($log); undef $log }
   else { die "append: $!" }
   select(undef, undef, undef, 0.5);
 }

@@ -2,6 +2,7 @@
  * This process's part in a mount that outlives it: the folder, the log and the standby.
  * @module
  */
+import { rmSync } from "node:fs";
 import { PidFile } from "../../processes/pid_file.ts";
 import { readProcess } from "../../processes/process_table.ts";
 import type { SavedState } from "./rows.ts";
@@ -48,10 +49,11 @@ export class Recovery {
     return this.#standby?.isRunning === true && this.log.snapshot();
   }
 
-  /** The mount is about to end. */
+  /** The mount is about to end. No process may resume from the log, which now falls behind. */
   disable(): void {
     this.#standby?.dismiss();
     this.#standby = null;
     this.log.close();
+    rmSync(this.folder.log, { force: true });
   }
 }
