@@ -45,7 +45,7 @@ export class Keeper {
   #isNeeded(hold: Hold, nowMs: number): boolean {
     const { state, child } = hold;
     if (hold.isNoted && state.running("keeper")?.pid !== child.pid) return false; // it has ended
-    if (state.isServed) hold.servedMs = nowMs;
+    if (state.isReady) hold.servedMs = nowMs;
     if (nowMs - hold.servedMs < UNSERVED_MS_MAX) return true;
     this.#onEvent({ kind: "mountGivenUp", state: state.path });
     return false;

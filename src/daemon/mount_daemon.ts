@@ -157,8 +157,11 @@ class MountDaemon implements Daemon {
       await this.#started;
       return { path: this.#path, folder: this.#folder };
     } catch (error) {
-      recovery?.disable();
-      recovery?.folder.remove();
+      // While a keeper holds the mount, a later process may succeed.
+      if (recovery?.folder.running("keeper") === null) {
+        recovery.disable();
+        recovery.folder.remove();
+      }
       throw error;
     }
   }
@@ -203,6 +206,7 @@ class MountDaemon implements Daemon {
         { keepsNames: this.#recovery !== null },
       ),
       kernel: {
+        isAwaited: (unique) => this.#mounted?.device.isAwaited(unique) === true,
         dropAttributes: (node) => this.#mounted?.device.dropAttributes(node),
         dropPages: async (node) => this.#mounted?.device.dropPages(node),
       },

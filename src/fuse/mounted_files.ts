@@ -8,6 +8,7 @@ import type { FileStatus } from "../client/file_status.ts";
 import type { UserClients } from "../client/user_clients.ts";
 import { invariant } from "../common/invariant.ts";
 import { Cluster } from "./cluster.ts";
+import { hasLostWrites, reportFailure } from "./files/handle.ts";
 import { OpenFiles } from "./files/open_files.ts";
 import type { Spool } from "./files/scratch.ts";
 import type { Accounts } from "./host/accounts.ts";
@@ -232,6 +233,7 @@ export class MountedFiles {
         return initAnswer(unique, Math.max(operation.readaheadBytes, READAHEAD_BYTES));
       case "read": {
         const handle = files.get(operation.handle);
+        if (hasLostWrites(handle)) reportFailure(handle);
         return handle.file.read(handle, operation.offsetBytes, operation.lengthBytes);
       }
       case "write":
@@ -281,6 +283,7 @@ export class MountedFiles {
     const actor = {
       identity,
       pid: request.pid,
+      unique: request.unique,
       isRetry: isResent || this.#retries.isRetry(request),
       mayBeRetry: isResent || this.#retries.mayBeRetry(request),
       operationId: this.#operationIdOf(request),
@@ -318,6 +321,7 @@ export class MountedFiles {
       case "lookup":
         return this.#entry(unique, await tree.lookup(actor, node, operation.name));
       case "getAttributes":
+        this.#files.checkLength(operation.handle);
         return this.#attributes(unique, node, await this.#view.recent(actor, node));
       case "setAttributes":
         return this.#attributes(unique, node, await tree.setAttributes(actor, node, operation));
@@ -381,7 +385,8 @@ export class MountedFiles {
 
   async #attributes(unique: number, node: Node, known: Known): Promise<Uint8Array> {
     const { attributes, attributesValidMs } = await this.#view.attributesOf(node, known);
-    return attributesAnswer(unique, attributes, attributesValidMs);
+    const validMs = this.#files.hasLostWrites(node) ? 0 : attributesValidMs;
+    return attributesAnswer(unique, attributes, validMs);
   }
 
   /** Refuses further requests, ends all opens (see `OpenFiles.close`), and releases all locks. */

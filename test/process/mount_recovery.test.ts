@@ -130,12 +130,15 @@ describe("a mount that recovers", { skip }, () => {
       "write(dirty := open('dirty', O_WRONLY | O_TRUNC), b'lost')",
       "write(synced := open('synced', O_WRONLY | O_CREAT | O_APPEND), b'one'), fsync(synced)",
       "(new := open('new', O_WRONLY | O_CREAT, 0o640)), (emptied := open('emptied', O_WRONLY | O_TRUNC))",
+      "write(spill := open('spill', O_RDWR | O_CREAT), b'lost'), unlink('spill')",
       "rmdir(next(listing := scandir('many')))",
     );
     await files.rename("/work", "/moved");
     await replaceBy("SIGKILL");
     assert.equal(await run("read(r, 9), m[:], read(gone, 9)"), "(b'read', b'mapped', b'removed')");
     assert.equal(await run("[int(one.name) for one in listing] == [*range(1, 150)]"), "True");
+    for (const call of ["pread(spill, 2, 0)", "fstat(spill), pread(spill, 9, 0)"])
+      assert.equal(await run(call), "EIO", call);
     for (const call of ["write(dirty, b'more')", "fsync(dirty)", "close(dirty)"])
       assert.equal(await run(call), "EIO", call);
     await run.must(

@@ -76,6 +76,9 @@ csi:
     images:
       provisioner: registry.k8s.io/sig-storage/csi-provisioner:v5.2.0
       resizer: registry.k8s.io/sig-storage/csi-resizer:v1.13.2
+  # For files that `properties` name, in the driver and the controller.
+  extraVolumes: []
+  extraVolumeMounts: []
   kubeletDir: /var/lib/kubelet
   # Of the driver on each node, whose mounts share them.
   resources:

@@ -17,6 +17,8 @@ export type Handle = Opener & {
   readonly isDirect: boolean;
   /** The kernel has released it, and its commit or unlock is under way. */
   isReleased: boolean;
+  /** The request for which the mount itself has opened it: a truncation by path. */
+  request?: number | undefined;
   /** Since its last close or sync. "opened": the open itself has created or emptied the file. */
   change: "none" | "opened" | "mapped" | "written";
   /**
@@ -34,6 +36,7 @@ export function rowOfHandle(handle: Handle): HandleRow {
   };
   return {
     node: file.node.id,
+    request: handle.request,
     identity,
     pid,
     reads,
@@ -54,6 +57,7 @@ export async function handleOfRow(number: number, file: OpenFile, row: HandleRow
   const client = await file.clientOf(identity);
   return {
     number,
+    request: row.request,
     file,
     identity,
     client,
@@ -65,6 +69,11 @@ export async function handleOfRow(number: number, file: OpenFile, row: HandleRow
     isDirect,
     isReleased,
   };
+}
+
+/** Its reads must fail too, or they would silently return what it has overwritten. */
+export function hasLostWrites({ failure }: Handle): boolean {
+  return failure?.isFinal === true && failure.error.code === "EIO";
 }
 
 export function reportFailure(handle: Handle): void {

@@ -173,6 +173,9 @@ export class OpenFile implements OpenVersion {
       void this.inTurn(async () => {
         await this.#endStream().catch(() => undefined); // `onLost` has reported it
         this.#isSuspended = true;
+        // The process may be killed while it waits for other files.
+        this.#touch();
+        this.#parts.recorder.flush();
         await new Promise<void>((resume) => suspended(resume));
         this.#isSuspended = false;
         await this.#resumeDraft().catch(() => undefined); // the same

@@ -20,7 +20,7 @@ import { type Node, versionOf } from "../names/nodes.ts";
 import { checkStorable } from "../names/storable_names.ts";
 import { READ, type View, WRITE } from "../names/view.ts";
 import { type SavedState, sourceOf } from "../recovery/rows.ts";
-import { type Handle, handleOfRow, reportFailure, rowOfHandle } from "./handle.ts";
+import { type Handle, handleOfRow, hasLostWrites, reportFailure, rowOfHandle } from "./handle.ts";
 import { Locks } from "./locks.ts";
 import { OpenFile, type OpenFileParts } from "./open_file.ts";
 import { ReadBudgets } from "./read_budget.ts";
@@ -51,6 +51,8 @@ export class OpenFiles {
   readonly #external: ExternalWrites;
   readonly #byNode = new Map<number, Shared>();
   readonly #handles = new Map<number, Handle>();
+  /** Truncations that the previous process may have made, by their requests. */
+  readonly #interrupted = new Set<number>();
   #lastHandle = 0;
 
   constructor(
@@ -95,7 +97,9 @@ export class OpenFiles {
     for (const [number, row] of handles.rows) {
       const { file } = sharedOf(row.node);
       file.node.openCount += 1;
-      this.#register(await handleOfRow(number, file, row));
+      if (row.request !== undefined) this.#interrupted.add(row.request);
+      const isReleased = row.isReleased || row.request !== undefined;
+      this.#register(await handleOfRow(number, file, { ...row, isReleased }));
     }
     for (const [id, row] of files.rows) await sharedOf(id).file.restore(row);
     await this.#parts.spool.sweep();
@@ -139,6 +143,16 @@ export class OpenFiles {
     return found;
   }
 
+  hasLostWrites(node: Node): boolean {
+    return node.open !== null && this.#handlesOf(node).some(hasLostWrites);
+  }
+
+  /** The kernel answers a read behind the end from the length alone. @throws FuseError EIO */
+  checkLength(number: number | undefined): void {
+    const handle = number === undefined ? undefined : this.#handles.get(number);
+    if (handle !== undefined && hasLostWrites(handle)) reportFailure(handle);
+  }
+
   #handlesOf(node: Node): Handle[] {
     return [...(this.#byNode.get(node.id)?.handles ?? [])];
   }
@@ -149,6 +163,8 @@ export class OpenFiles {
     try {
       const file = await this.#currentFile(actor, node, mode);
       if (mode.reads && !mode.truncates) this.#external.noteRead(file.status);
+      // Nobody waits for this open, and its truncation would hit what has been written since.
+      if (this.#parts.kernel.isAwaited?.(actor.unique) === false) throw new FuseError("EINTR");
       return await this.#addHandle(actor, file, mode, null);
     } catch (error) {
       await this.#leave(node);
@@ -353,7 +369,9 @@ export class OpenFiles {
     lengthBytes: number,
     given: number | null,
   ): Promise<void> {
+    if (this.#interrupted.delete(-actor.unique)) throw new FuseError("EIO");
     const number = given ?? (await this.open(actor, node, OPEN_MODE.WRITE_ONLY)).handle;
+    if (given === null) this.get(number).request = Math.abs(actor.unique);
     try {
       const handle = this.get(number);
       reportFailure(handle);

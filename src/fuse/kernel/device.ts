@@ -63,6 +63,8 @@ export type RequestHandler = {
 };
 
 export type KernelCache = {
+  /** False once a signal has ended the request. Left out: none is ever ended. */
+  isAwaited?(unique: number): boolean;
   dropAttributes(node: number): void;
   /** Also drops the attributes. Waits for the answers to reads and writes of these pages. */
   dropPages(node: number): Promise<void>;
@@ -132,6 +134,10 @@ export class FuseDevice implements KernelCache {
     const buffers = this.#paused ?? [];
     this.#paused = null;
     for (const buffer of buffers) this.#next(buffer);
+  }
+
+  isAwaited(unique: number): boolean {
+    return this.#pending.has(unique);
   }
 
   /** It is paused, and has answered all that it has read. */

@@ -86,6 +86,9 @@ export const OPEN_FLAG = {
   NO_FLUSH: 1 << 5,
 } as const;
 
+/** A GETATTR names the open file for whose read or seek it asks. */
+export const GETATTR_HANDLE = 1;
+
 /** Which fields of a SETATTR count. */
 export const ATTRIBUTE_FLAG = {
   MODE: 1 << 0,

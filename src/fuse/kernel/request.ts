@@ -19,6 +19,7 @@ import type { Instant } from "../../common/posix.ts";
 import { FuseError } from "./errno.ts";
 import {
   ATTRIBUTE_FLAG,
+  GETATTR_HANDLE,
   LOCK_FLOCK,
   LOCK_TYPES,
   OPCODE,
@@ -47,7 +48,7 @@ export type Operation =
   /** The kernel forgets nodes, each after it was told of it `count` times. Has no answer. */
   | { readonly kind: "forget"; readonly nodes: readonly Forgotten[] }
   | { readonly kind: "interrupt"; readonly unique: number }
-  | { readonly kind: "getAttributes" }
+  | { readonly kind: "getAttributes"; readonly handle?: number }
   | {
       readonly kind: "setAttributes";
       readonly change: AttributeChange;
@@ -263,7 +264,8 @@ function operationOf(opcode: number, node: number, body: Buffer): Operation {
     case OPCODE.INTERRUPT:
       return { kind: "interrupt", unique: uniqueAt(body, 0) };
     case OPCODE.GETATTR:
-      return { kind: "getAttributes" };
+      if (((body[0] ?? 0) & GETATTR_HANDLE) === 0) return { kind: "getAttributes" };
+      return { kind: "getAttributes", handle: u64(body, 8) };
     case OPCODE.SETATTR:
       return setAttributes(body);
     case OPCODE.MKDIR:

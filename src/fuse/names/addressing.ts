@@ -25,6 +25,7 @@ export type Actor = {
   readonly pid: number;
   readonly isRetry: boolean;
   readonly mayBeRetry: boolean;
+  readonly unique: number;
   /** For a change that the kernel may resend to the next process. */
   readonly operationId?: OperationId | undefined;
 };

@@ -67,6 +67,7 @@ export type HandleRow = {
   readonly writes: boolean;
   readonly isDirect: boolean;
   readonly isReleased: boolean;
+  readonly request?: number | undefined;
   readonly change: "none" | "opened" | "mapped" | "written";
   readonly failure: { readonly code: ErrnoName; readonly isFinal: boolean } | null;
 };

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RockpoolError } from "../../common/errors.ts";
 import { HANDOVER_SIGNAL, StateFolder } from "../../fuse/recovery/state_folder.ts";
+import { readStateLog } from "../../fuse/recovery/state_log.ts";
 import { type ProcessIdentity, signalProcess } from "../../processes/process_table.ts";
 
 const POLL_MS = 100;
@@ -53,6 +54,7 @@ export async function handOver(
       "This mount would end with its process",
       "Unmount it, and mount it with -o recover",
     );
+  readStateLog(state.log); // this version must be able to resume
   state.setSuccessor(mainScript);
   signalProcess(server, HANDOVER_SIGNAL);
   const deadlineMs = performance.now() + HANDOVER_MS;

@@ -10,11 +10,15 @@ kind: Pod
 metadata:
   name: {{ $name }}-check-properties
   labels: {{- include "rockpool.labels" . | nindent 4 }}
+    {{- range $key, $value := .Values.podLabels }}
+    {{ $key }}: {{ quote $value }}
+    {{- end }}
   annotations:
     helm.sh/hook: pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
     site: {{ toJson $site }}
+    {{- with .Values.podAnnotations }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
   restartPolicy: Never
   {{- include "rockpool.restrictedPod" . | nindent 2 }}

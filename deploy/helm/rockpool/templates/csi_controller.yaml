@@ -81,6 +81,7 @@ spec:
           volumeMounts:
             {{- include "rockpool.confMounts" . | nindent 12 }}
             - {name: socket, mountPath: /csi}
+            {{- with $csi.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
         {{- range $sidecar, $image := $csi.provisioning.images }}
         - name: {{ $sidecar }}
           image: {{ $image }}
@@ -99,4 +100,5 @@ spec:
       volumes:
         {{- include "rockpool.confVolumes" (list . "member") | nindent 8 }}
         - {name: socket, emptyDir: {}}
+        {{- with $csi.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
 {{- end }}

@@ -56,9 +56,11 @@ spec:
           volumeMounts:
             {{- include "rockpool.confMounts" $ | nindent 12 }}
             - {name: kubelet, mountPath: {{ $csi.kubeletDir }}, mountPropagation: Bidirectional}
+            {{- with $csi.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         {{- include "rockpool.confVolumes" (list $ "client") | nindent 8 }}
         - {name: kubelet, hostPath: {path: {{ $csi.kubeletDir }}, type: Directory}}
+        {{- with $csi.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
       {{- else }}
           args: [csi-keeper, -Drockpool.csi.state.path=/state]
           resources: {requests: {cpu: 10m, memory: 96Mi}}
