@@ -205,7 +205,7 @@ function rename({ path, to, overwrites }: Call<"rename">): Step {
 }
 
 /** Forgets a tree, which is then loaded again as the store has it. */
-function evict(top: string, id: string): Step {
+function evict(top: string, id: string, discardsMetadata = false): Step {
   const reload = (path: string) =>
     on(path, (state, file) => {
       const isNeeded = treeOf(state, path).length > 1;
@@ -216,7 +216,7 @@ function evict(top: string, id: string): Step {
     });
   return (state) => {
     const paths = treeOf(state, top).reverse();
-    return paths.some((path) => state[path]?.hasMetadata)
+    return !discardsMetadata && paths.some((path) => state[path]?.hasMetadata)
       ? []
       : atomically(...paths.map(reload))(state);
   };
@@ -271,7 +271,7 @@ function stepOf(call: Call): Step {
       return set({ ttl: call.action });
     case "evict":
     case "remount":
-      return evict(path, idOf(call));
+      return evict(path, idOf(call), call.kind === "remount");
     case "lock":
       return setLock(path, call.actor, call.isShared);
     case "unlock":

@@ -6,6 +6,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { FileStatus, FileSystem } from "../../../../src/client/file_system.ts";
+import { closed } from "../../../../src/client/write/closed.ts";
 import { bytesOf, CELL_BYTES, contentOf, sliceOf } from "../contract/content.ts";
 import { FILES } from "../contract/history.ts";
 import { S3_PORT } from "../daemons.ts";
@@ -130,7 +131,9 @@ export class Conditions implements Workload {
       isOverwrite: seen !== null,
     });
     out.on("error", () => {}).write(bytesOf(content));
-    await out.publish(seen === null ? {} : { ifUnchanged: [seen] }).finally(() => out.destroy());
+    await out
+      .publish(seen === null ? {} : { ifUnchanged: [seen] })
+      .finally(() => closed(out.destroy()));
     this.#tree.names.set(path, { content, isCacheOnly: writeType === "MUST_CACHE" });
   }
 
