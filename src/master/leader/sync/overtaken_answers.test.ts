@@ -204,18 +204,14 @@ for (const read of ["lookup", "listing"] as const)
     });
 
 test("a due sync does not make readers wait for a rename of their directory", async () => {
-  const { fileSystem, store, reads } = await listedMaster(1);
-  let finish: (() => void) | undefined;
-  store.after = (call) =>
-    call.startsWith("rename")
-      ? new Promise((resolve) => {
-          finish = resolve;
-        })
-      : undefined;
-  const renamed = fileSystem.rename(root, at("/d"), at("/e"), { isOverwrite: false });
-  await until(() => finish !== undefined);
+  const { fileSystem, store, reads, answers, answerInOrder } = await listedMaster(1);
   const due = { ...root, syncIntervalMs: Number.MIN_VALUE };
-  assert.deepEqual([await reads.lookup(due), await reads.listing(due)], [1, 1]);
-  finish?.();
-  await renamed;
+  const earlier = reads.lookup(due);
+  await until(() => answers.length === 1);
+  store.after = () => {};
+  store.rename = () => new Promise((resolve) => void answers.push(resolve));
+  const renamed = fileSystem.rename(root, at("/d"), at("/e"), { isOverwrite: false });
+  await until(() => answers.length === 2);
+  assert.deepEqual([await earlier, await reads.lookup(due), await reads.listing(due)], [1, 1, 1]);
+  await Promise.all([renamed, answerInOrder()]);
 });
