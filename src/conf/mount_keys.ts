@@ -42,6 +42,10 @@ export const MountKeys = {
     scope: "CLIENT",
     doc: "A mount outlives a crash or an upgrade of its process, with its open files and locks",
   }),
+  isConfined: keySpec("rockpool.mount.confined", BOOLEAN, "false", {
+    scope: "CLIENT",
+    doc: "An open directory that others move out of the mounted one counts as removed",
+  }),
   squashesUsers: keySpec("rockpool.mount.squash.users", BOOLEAN, "false", {
     scope: "CLIENT",
     doc: "All programs act as the user of the mount, whichever account runs them",

@@ -82,6 +82,7 @@ class NodeVolumes {
       ...requireFileSystem(capability).flatMap(this.#parts.definitionsOf),
       ...(isForReaders(capability) ? [`${MountKeys.isReadOnly.key}=true`] : []),
       ...login.definitions,
+      `${MountKeys.isConfined.key}=true`,
       `${MountKeys.mountedPath.key}=${pathOfVolume(volumeId, attributes)}`,
       `${MountKeys.mountPoint.key}=${folder}`,
     ];

@@ -196,6 +196,7 @@ class MountDaemon implements Daemon {
       recorder: this.#recovery?.log,
       clients: this.#clients,
       ownUser: user,
+      isConfined: configuration.get(MountKeys.isConfined),
       squashesUsers: configuration.get(MountKeys.squashesUsers),
       accounts: new Accounts(
         this.#login === null ? null : { name: user, id: process.getuid?.() ?? 0 },

@@ -65,6 +65,8 @@ export type MountParts = {
   readonly ownUser: string;
   /** All programs act as that user. */
   readonly squashesUsers?: boolean;
+  /** Open directories are not followed out of the mounted one. */
+  readonly isConfined?: boolean;
   readonly accounts: Accounts;
   readonly spool: Spool;
   readonly kernel: KernelCache;
@@ -139,7 +141,7 @@ export class MountedFiles {
       },
       recorder,
     );
-    const view = new View(cluster, new Nodes(root, recorder), accounts, kernel, parts.validMs);
+    const view = new View(cluster, new Nodes(root, recorder), accounts, kernel, parts);
     const external = new ExternalWrites(view);
     this.#view = view;
     this.#files = new OpenFiles(

@@ -166,6 +166,16 @@ describe("the CSI driver", { skip: reasonNotToMount() }, () => {
     assert.deepEqual(usage, [{ total: 3 * MiB, used: 2 * MiB, available: MiB, unit: 1 }]);
   });
 
+  test("a pod does not follow an open directory out of its volume", async (t) => {
+    await files.createDirectory("/inside/d");
+    const publish = await stage(t, "confined", { attributes: mapOf({ path: "/inside" }) });
+    const directory = await open(`${await publish()}/d`);
+    await files.rename("/inside/d", "/outside");
+    await files.writeFile("/outside/secret", "x");
+    const read = readFile(`/proc/self/fd/${directory.fd}/secret`).finally(() => directory.close());
+    await assert.rejects(read, { code: "ENOENT" });
+  });
+
   test("only what the driver has provisioned is reused or deleted", async () => {
     const [own, replaced] = [await create("own"), await create("replaced")];
     await files.rename("/volumes/replaced", "/volumes/renamed");

@@ -10,7 +10,7 @@ import type { OperationId } from "../../client/session/guard.ts";
 import { hasReason } from "../../common/errors.ts";
 import { NAME_BYTES_MAX } from "../../common/limits.ts";
 import { orNull } from "../../common/or_null.ts";
-import { childOf, type Path, parsePath } from "../../common/path.ts";
+import { childOf, isWithin, type Path, parsePath } from "../../common/path.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Identity } from "../host/identities.ts";
 import { FuseError } from "../kernel/errno.ts";
@@ -61,8 +61,10 @@ function isReloadOf(known: FileStatus, now: FileStatus): boolean {
 export class Addressing {
   readonly #cluster: Cluster;
   readonly #nodes: Nodes;
+  readonly #isConfined: boolean;
 
-  constructor(cluster: Cluster, nodes: Nodes) {
+  constructor(cluster: Cluster, nodes: Nodes, isConfined: boolean) {
+    this.#isConfined = isConfined;
     this.#cluster = cluster;
     this.#nodes = nodes;
   }
@@ -135,13 +137,19 @@ export class Addressing {
     return this.byName(actor, [node], (files) => call(files, node.path));
   }
 
+  /** An open file leads to nothing else, so it is followed anywhere. */
+  #ifReachable({ type }: Node, path: Path): Path | null {
+    const isOutside = type === "directory" && !isWithin(this.#nodes.root.path, path);
+    return this.#isConfined && isOutside ? null : path;
+  }
+
   /** Null for a removed node. */
   async #locate(identity: Identity, node: Node): Promise<Path | null> {
     if (node === this.#nodes.root) return node.path;
     // The masters tell a path only to users who may list its directory.
     for (const asking of [identity, this.#cluster.own]) {
       const path = await orNull(this.#cluster.as(asking, (files) => files.sessions.pathOf(node)));
-      if (path !== null) return parsePath(path);
+      if (path !== null) return this.#ifReachable(node, parsePath(path));
     }
     if (node.isUnlinked) return null;
     const path = node.foundAt ?? node.path;

@@ -75,13 +75,13 @@ export class View {
     nodes: Nodes,
     accounts: Accounts,
     kernel: KernelCache,
-    validMs: number,
+    { validMs, isConfined = false }: { readonly validMs: number; readonly isConfined?: boolean },
   ) {
     this.#kernel = kernel;
     this.cluster = cluster;
     this.nodes = nodes;
     this.accounts = accounts;
-    this.address = new Addressing(cluster, nodes);
+    this.address = new Addressing(cluster, nodes, isConfined);
     this.#leases = new DirectoryCache(cluster);
     this.#validMs = validMs;
   }
