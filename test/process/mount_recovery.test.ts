@@ -139,6 +139,7 @@ describe("a mount that recovers", { skip }, () => {
     assert.equal(await run("[int(one.name) for one in listing] == [*range(1, 150)]"), "True");
     for (const call of ["pread(spill, 2, 0)", "fstat(spill), pread(spill, 9, 0)"])
       assert.equal(await run(call), "EIO", call);
+    assert.equal(await run("fsync(open('dirty', O_RDONLY))"), "EIO");
     for (const call of ["write(dirty, b'more')", "fsync(dirty)", "close(dirty)"])
       assert.equal(await run(call), "EIO", call);
     await run.must(

@@ -429,6 +429,8 @@ export class OpenFiles {
     const handle = this.get(number);
     await handle.file.commit();
     reportFailure(handle);
+    // A descriptor that has written nothing syncs the writes of others.
+    if (!handle.writes && this.hasLostWrites(handle.file.node)) throw new FuseError("EIO");
     await this.#persist(handle);
   }
 
