@@ -85,9 +85,7 @@ export type StartOnHosts = {
 /** Prints the warnings of a restore once, since all masters read the same backup. */
 async function sayWarnings(session: Session, outcomes: readonly HostOutcome[]): Promise<void> {
   const lines = outcomes.flatMap(({ isOk, result }) => (isOk ? result.stdout.split("\n") : []));
-  const warnings = lines.filter((line) =>
-    /^Warning: (left behind|the restored|worker: )/.test(line),
-  );
+  const warnings = lines.filter((line) => /^Warning: (left behind|the restored)/.test(line));
   for (const line of new Set(warnings)) await say(session.console, line);
 }
 
@@ -135,7 +133,8 @@ export async function stopOnHosts(
     const own = group.kind === "master" ? ["--whole-cluster"] : [];
     const found = await runGroup(session, runner, group, ["stop", ...own, ...flags]);
     outcomes.push(...found);
-    if (group.kind === "worker") await sayWarnings(session, found);
+    for (const line of found.flatMap(({ result }) => result.stderr.split("\n")))
+      if (line.startsWith("Warning: worker: ")) sayError(session.console, line);
   }
   const ended = outcomes.filter(({ result }) => /killed 1 process/.test(result.stdout)).length;
   return conclude(session, outcomes, `Successfully killed ${ended} process(es)`);

@@ -30,7 +30,7 @@ import { isRunning, type ProcessIdentity, signalProcess } from "../../processes/
 import { spawnDaemon } from "../../processes/spawn_daemon.ts";
 import { lockFolderAt } from "../../world/folder_lock.ts";
 import { makeFolder } from "../../world/folders.ts";
-import { type Console, say } from "../core/console.ts";
+import { type Console, say, sayError } from "../core/console.ts";
 import { credentialsFor } from "../core/credentials.ts";
 import type { Session } from "../core/session.ts";
 import type { Kind } from "./process_words.ts";
@@ -330,7 +330,7 @@ export class HostDaemon {
       silenceMaxMs: STOP_WITHIN_MS,
       signal: this.#console.signal,
       onReport: (text, isFinal) =>
-        say(this.#console, `${isFinal ? "Warning: " : ""}worker: ${text}`),
+        sayError(this.#console, `${isFinal ? "Warning: " : ""}worker: ${text}`),
     });
     if (!hasEnded && isSoft)
       throw new RockpoolError(
