@@ -2,7 +2,7 @@
  * Runs the black-box tests of the last release, unchanged, against this build: a copy of the
  * checkout gets that release's `test/`. Only the tests in test/released_differences.json may fail.
  *
- *   npm run test:released                       all suites that CI runs with real processes
+ *   npm run test:released                       the suites with real processes
  *   npm run test:released -- test/process/s3    the files whose path begins so
  *   npm run test:released -- --changed          the files that were edited or deleted since
  *

@@ -161,7 +161,8 @@ describe("two hosts", { skip: reasonNotToMount() }, () => {
   test("a file that a silent program has emptied keeps what the other appends", async () => {
     await writeFile(here("/silent"), "old");
     const silent = await open(here("/silent"), "w");
-    await mounted.cluster.until("it is empty", async () => (await read(there("/silent"))) === "");
+    await silent.sync();
+    assert.equal(await read(there("/silent")), "");
     await appendFile(there("/silent"), "theirs");
     assert.equal(await read(here("/silent")), "theirs");
     await silent.close();
