@@ -28,7 +28,7 @@ import { HedgedRead } from "./hedged_read.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
 /**
- * What a worker has sent to a paused reader stays in the connection's window. So many streams
+ * Chunks that were sent to a paused reader stay in the connection's window. This many streams
  * cannot fill it; further ones request one chunk at a time.
  */
 const SENDING_AHEAD_MAX = 24;

@@ -26,7 +26,7 @@ export type LockOptions = Partial<LockRange>;
 type File = Pick<FileStatus, "nodeId">;
 
 export type LeasedPage = {
-  /** Of the directory. */
+  /** The directory's identity. */
   readonly nodeId: bigint;
   /** Only those that the user may read. */
   readonly children: readonly FileStatus[];

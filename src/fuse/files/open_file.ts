@@ -142,7 +142,7 @@ export class OpenFile implements OpenVersion {
     );
   }
 
-  /** Of a series of writes, only the first changes the row. */
+  /** Only the first write of a series changes the row. */
   #record(): void {
     if (!(this.#isRecordedVolatile && this.#isVolatile)) this.#touch();
   }

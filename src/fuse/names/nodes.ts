@@ -125,7 +125,7 @@ export class Nodes {
   restore({ rows, lastKey }: SavedTable<NodeRow>, aliasedUntilMs: number): void {
     this.#lastId = Math.max(ROOT_NODE, lastKey);
     this.#recorder.touch("nodes", lastKey);
-    // Of several nodes of one file, the newest counts.
+    // The newest node counts if a file has several.
     const sorted = [...rows].filter(([id]) => id !== ROOT_NODE).sort(([a], [b]) => a - b);
     for (const [id, row] of sorted) {
       const { lookups, name, anchor, isUnlinked } = row;

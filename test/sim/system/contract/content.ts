@@ -36,7 +36,7 @@ export function halvesOf(content: Content): [Content, Content] {
 
 export type CellRange = { readonly fromCell?: number; readonly cellCount?: number };
 
-/** What a read of a range sees. */
+/** The content that a read of a range sees. */
 export function sliceOf(
   content: Content,
   { fromCell = 0, cellCount = Infinity }: CellRange,

@@ -67,7 +67,7 @@ function* retained(history: History): Iterable<Finding> {
   }
 }
 
-/** What the store must have held for a call. With rivals, any moment of the call counts. */
+/** The store's required state for a call. With rivals, any moment of the call counts. */
 function storedFor(history: History, call: Call): Content[] {
   const { path, startMs, endMs, storeBefore, storeAfter } = call;
   if (!changesOf(history, path).some(rivals(call))) return [storedAt(storeAfter, path)];
