@@ -4,8 +4,8 @@
  */
 import type { FileStatus } from "../client/file_status.ts";
 import { STAYS } from "../client/options.ts";
+import { uriEncode } from "../common/uri_encode.ts";
 import { decodeAttributes, encodeAttributes, NO_ATTRIBUTES } from "./attributes.ts";
-import { uriEncode } from "./auth/signature.ts";
 import {
   checkOwner,
   describeBucket,

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { uriEncode } from "./auth/signature.ts";
+import { uriEncode } from "../common/uri_encode.ts";
 import { invalidArgument } from "./errors.ts";
 
 const UNSAFE = /[\p{C}\s]/u;

@@ -3,6 +3,8 @@
  * becomes the PutObject request that it stands for.
  * @module
  */
+
+import { uriEncode } from "../common/uri_encode.ts";
 import { KEPT_HEADERS } from "./attributes.ts";
 import { checkPolicy, withinRange } from "./auth/form_policy.ts";
 import {
@@ -11,7 +13,6 @@ import {
   requireKey,
   type SignatureRules,
   signPolicy,
-  uriEncode,
   wrongSignature,
 } from "./auth/signature.ts";
 import { signV2 } from "./auth/signature_v2.ts";

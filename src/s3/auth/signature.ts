@@ -7,6 +7,7 @@
  * @module
  */
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
+import { uriEncode } from "../../common/uri_encode.ts";
 import { invalidArgument, S3Error, type S3ErrorCode } from "../errors.ts";
 import { parameter, type S3Request } from "../request.ts";
 import { checkPayloadHash, UNSIGNED_PAYLOAD } from "./payload_hash.ts";
@@ -76,14 +77,6 @@ export const sha256Hex = (bytes: string | Uint8Array) =>
   createHash("sha256").update(bytes).digest("hex");
 const hmac = (key: string | Uint8Array, text: string) =>
   createHmac("sha256", key).update(text).digest();
-
-/** Percent-encodes all bytes but A-Z, a-z, 0-9, `-`, `.`, `_` and `~`. */
-export function uriEncode(text: string): string {
-  return encodeURIComponent(text).replace(
-    /[!'()*]/g,
-    (one) => `%${one.charCodeAt(0).toString(16).toUpperCase()}`,
-  );
-}
 
 /** The path in the one encoding that is signed, however the client has encoded it. */
 function canonicalPath(signedPath: string): string {

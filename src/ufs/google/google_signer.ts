@@ -3,6 +3,7 @@
  * @module
  */
 import { createHash, createHmac } from "node:crypto";
+import { uriEncode } from "../../common/uri_encode.ts";
 import { cachedTokens } from "../access_tokens.ts";
 import type { StoreRequest } from "../s3/s3_dialect.ts";
 import { googleLogin } from "./google_login.ts";
@@ -36,16 +37,11 @@ export function googleSigner(
 const hmac = (key: string | Uint8Array, text: string) =>
   createHmac("sha256", key).update(text).digest();
 
-/** Percent-encodes all bytes but A-Z, a-z, 0-9, `-`, `.`, `_` and `~`. */
-const encoded = (text: string) =>
-  encodeURIComponent(text).replace(
-    /[!'()*]/g,
-    (one) => `%${one.charCodeAt(0).toString(16).toUpperCase()}`,
-  );
-
 function canonicalQuery(query: StoreRequest["query"] = {}): string {
   return Object.entries(query)
-    .flatMap(([name, value]) => [value ?? ""].flat().map((one) => [encoded(name), encoded(one)]))
+    .flatMap(([name, value]) =>
+      [value ?? ""].flat().map((one) => [uriEncode(name), uriEncode(one)]),
+    )
     .map(([name, value]) => `${name}=${value}`)
     .sort()
     .join("&");

@@ -8,6 +8,7 @@
  */
 import type { Readable } from "node:stream";
 import type { S3Client } from "@aws-sdk/client-s3";
+import { uriEncode } from "../../common/uri_encode.ts";
 import type { PinnedAnswer } from "./s3_pinned_read.ts";
 
 type Signer = Awaited<ReturnType<S3Client["config"]["signer"]>>;
@@ -31,9 +32,7 @@ const CONSTANT_HEADER = /^(host|user-agent|x-amz-request-payer)$/i;
 const THROTTLED = [429, 503];
 
 function encodedKey(key: string): string {
-  return encodeURIComponent(key)
-    .replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`)
-    .replaceAll("%2F", "/");
+  return uriEncode(key).replaceAll("%2F", "/");
 }
 
 export class LeanGets {
