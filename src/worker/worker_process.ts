@@ -27,7 +27,6 @@ import { SaslAuthentication, trustingAuthenticator } from "../rpc/sasl.ts";
 import type { RpcServer } from "../rpc/service.ts";
 import type { ServerTls } from "../tls/door.ts";
 import type { MountedUfs } from "../ufs/ufs_uri.ts";
-import { Batcher, WRITE_LINGER_MS } from "../world/batcher.ts";
 import type { World } from "../world/ports.ts";
 import { ReadMeter } from "./api/read_meter.ts";
 import type { WorkerEvent } from "./api/worker_api.ts";
@@ -335,7 +334,6 @@ async function open(
   const reads = new ReadMeter(counters, world);
   const shared = {
     ...{ access, store, slots, mounts, storeFiles, peers, committer, counters, onEvent },
-    commitBatcher: new Batcher(timers, WRITE_LINGER_MS),
     leaderCalls,
     clock,
     reads,
@@ -353,7 +351,7 @@ async function open(
     commit: (blockId, lengthBytes) => committer.commitCached(blockId, lengthBytes),
   });
   const jobs = new CacheJobs({ ...shared, fetcher, fillsBlocks: options.fetch.fillsBlocks });
-  const persister = new Persister({ ...shared, leader, fetcher, files, timers });
+  const persister = new Persister({ ...shared, leader, fetcher, files });
   const isOwn = (other: { readonly host: string; readonly port: number }) =>
     other.port === address.dataPort &&
     (other.host === address.host || other.host === address.containerHost);

@@ -1,13 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
-import { Batcher, WRITE_LINGER_MS } from "../../world/batcher.ts";
-import { FakeTime } from "../../world/time_fixture.ts";
 import type { ClientContext } from "../context.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { CompleteFileOptions } from "../master_options.ts";
 import { FileWriter } from "./file_writer.ts";
-import { openForWriting } from "./open_for_writing.ts";
 import { CHUNK_BYTES } from "./replay_memory.ts";
 import { contextWith, streamTo } from "./write_fixture.ts";
 
@@ -50,37 +47,3 @@ for (const refusedId of [1, 3])
   test(`a writer that gets no id ${refusedId} asks for no more, and completes its file`, async () => {
     assert.deepEqual(await writeUncached(refusedId), { askedCount: refusedId, lastBlocks: [null] });
   });
-
-test("small files send their bytes together and complete together, though replies trickle in", async () => {
-  const time = new FakeTime();
-  const [sentMs, completedMs] = [new Set<number>(), new Set<number>()];
-  let replyCount = 0;
-  const reply = (send: () => void) => time.after(replyCount++ % WRITE_LINGER_MS, send);
-  const status = { id: 1n, path: "/f", blockSizeBytes: CHUNK_BYTES, replicationMin: 0 };
-  const created = { status, lease: "named", firstBlockId: 0n, roomBytes: Infinity };
-  const context = {
-    ...contextWith(async () => {
-      sentMs.add(time.nowMs);
-      const stream = streamTo(false);
-      return { ...stream, end: () => void reply(stream.end) };
-    }),
-    master: {
-      createFile: () => new Promise((resolve) => reply(() => resolve(created))),
-      completeFile: async () => completedMs.add(time.nowMs),
-    },
-    batchers: {
-      create: new Batcher(time, WRITE_LINGER_MS),
-      data: new Batcher(time, WRITE_LINGER_MS),
-    },
-  } as unknown as ClientContext;
-  const write = async () => {
-    const file = await openForWriting(context, "/f", {} as never, null);
-    const writer = new FileWriter(context, file, { writeType: "MUST_CACHE", persistWaitMs: 0 });
-    await writer.write(Buffer.alloc(4096));
-    await writer.sendRest();
-    await writer.seal();
-    await writer.complete({});
-  };
-  await Promise.all([...Array.from({ length: 16 }, write), time.pass(100)]);
-  assert.deepEqual([replyCount, sentMs.size, completedMs.size], [32, 1, 1]);
-});

@@ -212,10 +212,7 @@ export class FileWriter {
 
   /** Ends the streams to workers, after `sendRest`. No bytes may follow. */
   seal(): Promise<void> {
-    this.#sealed ??=
-      this.#lengthBytes < CHUNK_BYTES
-        ? this.#context.batchers.data.run(() => this.#seal())
-        : this.#seal();
+    this.#sealed ??= this.#seal();
     return this.#sealed;
   }
 

@@ -9,14 +9,12 @@ import type { CreatedFile, CreateFileOptions } from "../master_options.ts";
 import type { Signal } from "../ports.ts";
 
 export async function openForWriting(
-  { master, patience, batchers }: ClientContext,
+  { master, patience }: ClientContext,
   path: string,
   options: CreateFileOptions,
   signal: Signal,
 ): Promise<CreatedFile> {
-  const creation = batchers.create.run(() =>
-    master.createFile(path, options, signal, patience.settleMs),
-  );
+  const creation = master.createFile(path, options, signal, patience.settleMs);
   if (!options.isStaged) return creation;
   const created = await creation.catch((error: unknown) => {
     const metFile = isRockpoolError(error, "ALREADY_EXISTS") && !hasReason(error, "IS_DIRECTORY");

@@ -10,8 +10,6 @@ import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
 import type { PersistFileRequest, PersistFileResponse } from "../../proto/gen/rockpool_internal.ts";
 import { StoreError } from "../../ufs/store_error.ts";
-import { Batcher } from "../../world/batcher.ts";
-import type { Timers } from "../../world/ports.ts";
 import type { FileStates } from "../store/eviction/file_states.ts";
 import { BlockCopier, type CopierDeps } from "./block_copier.ts";
 import type { Mounts } from "./mounts.ts";
@@ -21,14 +19,11 @@ import type { Mounts } from "./mounts.ts";
  * asks for fewer.
  */
 const RUNNING_MAX = 32;
-/** Files that are answered together share the journal entries and syncs that name them. */
-const LINGER_MS = 25;
 const MODE_DEFAULT = 0o644;
 
 export type PersistDeps = CopierDeps & {
   readonly mounts: Mounts;
   readonly files: FileStates;
-  readonly timers: Timers;
 };
 
 /**
@@ -46,11 +41,9 @@ export class Persister {
   readonly #running = new Map<string, Promise<PersistFileResponse>>();
   /** Number of running requests by mount, since a store may hang. */
   readonly #counts = new Map<bigint, number>();
-  readonly #batcher: Batcher;
 
   constructor(deps: PersistDeps) {
     this.#deps = deps;
-    this.#batcher = new Batcher(deps.timers, LINGER_MS);
   }
 
   /**
@@ -74,8 +67,7 @@ export class Persister {
     const { counters } = this.#deps;
     counters.persistsActive++;
     this.#counts.set(mountId, count + 1);
-    const run = this.#batcher
-      .run(() => this.#persist(request))
+    const run = this.#persist(request)
       .catch(withoutBlame)
       .finally(() => {
         counters.persistsActive--;

@@ -24,7 +24,6 @@ import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/blo
 import { RequestType } from "../../proto/gen/block_worker.ts";
 import type { BidiHandler, CallContext } from "../../rpc/service.ts";
 import type { WriteMessage } from "../../rpc/write_messages.ts";
-import type { Batcher } from "../../world/batcher.ts";
 import type { Clock } from "../../world/ports.ts";
 import type { DataEvent, LeaderCalls, WorkerCounters } from "../api/worker_api.ts";
 import type { Committer } from "../masters/committer.ts";
@@ -46,8 +45,6 @@ export type WriteDeps = {
   readonly leaderCalls: Pick<LeaderCalls, "unary">;
   readonly clock: Clock;
   readonly committer: Pick<Committer, "commitWritten" | "isInDoubt">;
-  /** Lets the blocks of concurrent writers be reported together. */
-  readonly commitBatcher: Batcher;
   /** The id by which the masters know this worker. */
   readonly workerId: () => Promise<bigint>;
   readonly counters: WorkerCounters;
@@ -308,7 +305,7 @@ async function openBlockSink(
     },
     flush: () => writer.flush(),
     commit: async (isWithFile) => {
-      const lengthBytes = await deps.commitBatcher.run(() => writer.commit());
+      const lengthBytes = await writer.commit();
       await deps.committer.commitWritten(writer.blockId, lengthBytes, isWithFile);
       return null;
     },

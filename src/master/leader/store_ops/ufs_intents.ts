@@ -15,7 +15,6 @@ import { backoffMs } from "../../../common/backoff.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
-import { Batcher, WRITE_LINGER_MS } from "../../../world/batcher.ts";
 import type { Timer } from "../../../world/ports.ts";
 import type { Call } from "../../model/api.ts";
 import type { ApplyValue } from "../../model/inode.ts";
@@ -104,14 +103,11 @@ export class UfsIntents {
   readonly #ended = new Map<Pending, StoreOutcome>();
   /** Number of running attempts by mount. */
   readonly #running = new Map<number | null, number>();
-  /** Lets new files share the entry with their outcomes. */
-  readonly #newFiles: Batcher;
   #isJournaling = false;
   readonly #leadership = new LeadershipSignal();
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.#newFiles = new Batcher(parts.world.timers, WRITE_LINGER_MS);
     parts.state.onChanges(({ newIntents, committed }) => {
       if (newIntents.length > 0 && this.#leadership.isHeld) this.#take(newIntents);
       for (const [id, value] of committed) {
@@ -371,13 +367,11 @@ export class UfsIntents {
   /** Never rejects. */
   async #run(pending: Pending, isNew: boolean): Promise<void> {
     const { signal } = this.#leadership;
-    const { mountId, action, drops } = pending;
+    const { mountId, drops } = pending;
     invariant(pending.outcome === null, "an intent with an outcome is not executed again");
     pending.state = "running";
     this.#running.set(mountId, (this.#running.get(mountId) ?? 0) + 1);
-    const attempt = () => this.#attempt(pending, isNew).catch((failure: unknown) => ({ failure }));
-    const isNewFile = action.kind === "publish" || action.kind === "commitFile";
-    const result = await (isNewFile ? this.#newFiles.run(attempt) : attempt());
+    const result = await this.#attempt(pending, isNew).catch((failure: unknown) => ({ failure }));
     if (signal.aborted) return;
     const runningCount = this.#running.get(mountId) ?? 0;
     invariant(runningCount > 0, "an attempt is counted while it runs");
