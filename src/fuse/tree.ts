@@ -144,7 +144,6 @@ export class Tree {
     const node = nodes.child(parent, name);
     const replaced = nodes.child(toParent, toName);
     const to = () => childPath(toParent.path, toName);
-    this.#directories.moved.renamingInto(actor.pid, toParent.path);
     await checkStorable(this.#view, actor, toParent, toName);
     // POSIX asks for this since ".." changes. Other clients do not need it.
     if (node?.type === "directory" && toParent !== parent) await this.access(actor, node, WRITE);

@@ -5,8 +5,7 @@
  */
 
 import assert from "node:assert/strict";
-import { execFile, spawn } from "node:child_process";
-import { once } from "node:events";
+import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { appendFile, mkdir, readFile, rename, rm, unlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -72,29 +71,6 @@ describe("a cached file that others change in the store", { skip: reasonNotToMou
     await sh("mv tree trees/");
     assert.equal(await sh("cat trees/tree/sub/*"), "theirs\nunseen\n");
     assert.equal(existsSync(inStore("tree")), false);
-  });
-
-  test("mv out of the mount leaves a file that a sync finds after the copy has begun", async () => {
-    // `mv -v` prints long paths, so it stalls within the copy until its output is read.
-    const deep = `left/${`${"d".repeat(250)}/`.repeat(12)}`;
-    for (let at = 0; at < 100; at++)
-      await mounted.files.writeFile(`/${deep}${at}`, "", { writeType: "MUST_CACHE" });
-    await cache("left/known");
-    await writeFile(inStore("left/unseen"), "unseen\n");
-    const outside = join(mounted.cluster.dir, "outside");
-    const mv = spawn("mv", ["-v", mounted.at("/left"), outside]);
-    const exited = once(mv, "exit");
-    try {
-      await mounted.cluster.until("the copy has begun", async () =>
-        existsSync(join(outside, "d".repeat(250))),
-      );
-      await mounted.files.getStatus("/left/unseen");
-    } finally {
-      mv.stdout.resume();
-    }
-    assert.deepEqual(await exited, [1, null]);
-    assert.equal(await sh("cat left/*"), "unseen\n");
-    assert.equal(await readFile(join(outside, "known"), "utf8"), "old\n");
   });
 
   test("mv sees the numbered backups that it has made", async () => {

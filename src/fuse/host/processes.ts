@@ -3,7 +3,6 @@
  * @module
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { startOfRunning } from "../../world/folder_lock.ts";
 
 function fieldOf(path: string, name: string): string | null {
   try {
@@ -34,15 +33,5 @@ export function writesFile(pid: number, inode: number): boolean {
     return readdirSync(folder).some((name) => writes(`${folder}/${name}`));
   } catch {
     return false;
-  }
-}
-
-/** The start time of a process that runs `mv`, which tells it from a later one; else null. */
-export function startOfMove(pid: number): string | null {
-  try {
-    if (readFileSync(`/proc/${pid}/comm`, "latin1") !== "mv\n") return null;
-    return startOfRunning(readFileSync(`/proc/${pid}/stat`, "latin1"));
-  } catch {
-    return null;
   }
 }

@@ -13,7 +13,6 @@ import { FILE_TYPE } from "../kernel/protocol.ts";
 import type { OperationOf } from "../kernel/request.ts";
 import { type Cursor, type Recorder, type SavedState, sourceOf } from "../recovery/rows.ts";
 import type { Actor } from "./addressing.ts";
-import { MovedTrees, type NameFilter } from "./moved_trees.ts";
 import { inodeOf, type Node } from "./nodes.ts";
 import { type Asked, type Known, READ, type View } from "./view.ts";
 
@@ -34,7 +33,6 @@ type Listing = {
   cursor: Cursor;
   /** The name after which the next page begins; null at the end. */
   after: string | null;
-  shows?: NameFilter;
 };
 type Scan = {
   readonly parent: Node;
@@ -70,7 +68,6 @@ async function firstPage(
 }
 
 export class Directories {
-  readonly moved = new MovedTrees();
   readonly #view: View;
   readonly #recorder: Recorder;
   readonly #open = new Map<number, Listing>();
@@ -142,10 +139,9 @@ export class Directories {
   }
 
   async #extend(actor: Actor, listing: Listing, after: string): Promise<void> {
-    listing.shows ??= this.moved.filterFor(actor.pid, listing.node.path);
     try {
       const page = await this.#page(actor, listing.node, after);
-      for (const child of page) if (listing.shows(child.status.name)) listing.children.push(child);
+      listing.children.push(...page);
       listing.after = page.length < PAGE_NAMES ? null : (page.at(-1)?.status.name ?? null);
     } catch (error) {
       // readdir(3) takes ENOENT for the end, which is right only before the first name.
