@@ -210,6 +210,33 @@ export const MasterKeys = {
     "1s",
     { scope: "MASTER", doc: "Pace at which files wait to be sent to the under store" },
   ),
+  persistenceBlacklist: keySpec(
+    "alluxio.master.persistence.blacklist",
+    LIST,
+    "/_temporary/,/.spark-staging-,/.hive-staging",
+    {
+      scope: "MASTER",
+      doc: "A new file whose path contains one of these strings is persisted only when it is moved elsewhere, or on demand",
+    },
+  ),
+  persistenceBlacklistMaxDelay: keySpec(
+    "rockpool.master.persistence.blacklist.max.delay",
+    DURATION,
+    "1h",
+    {
+      scope: "MASTER",
+      doc: "Time after which a file on the blacklist is persisted where it is",
+    },
+  ),
+  persistenceSuccessMarkers: keySpec(
+    "rockpool.master.persistence.success.markers",
+    LIST,
+    "_SUCCESS",
+    {
+      scope: "MASTER",
+      doc: "A file with one of these names is written only once its directory is persisted",
+    },
+  ),
   replicationCheckInterval: keySpec(
     "alluxio.master.replication.check.interval",
     POSITIVE_DURATION,

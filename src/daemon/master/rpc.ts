@@ -137,7 +137,12 @@ function servicePorts(
     },
     setWorkerStanding: (worker, standing) => parts.control.setStanding(worker, standing),
     persistFirst: (fileIds) => parts.namespace.barrier.hurry(fileIds),
-    onlyCopiesAt: (workerId) => findOnlyCopies(workerId, { blocks, view: state.view, world }),
+    noteEviction: (fileId) => parts.namespace.staging.noteEviction(fileId),
+    async onlyCopiesAt(workerId) {
+      const found = await findOnlyCopies(workerId, { blocks, view: state.view, world });
+      parts.namespace.staging.release(found.waitingIds);
+      return found;
+    },
     nowMs: () => world.clock.wallMs(),
   };
 }

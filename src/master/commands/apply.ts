@@ -200,6 +200,10 @@ const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
   openSession: unchecked(openSession),
   partlyDeleted: unchecked(partlyDeleted),
   persistLater: unchecked(persistLater),
+  publishDeferred: planned(
+    (context, { change }) => checkPublishFile(context, change),
+    (context, plan, { change }) => publishFile(context, plan, change, true),
+  ),
   publishFile: planned(checkPublishFile, publishFile),
   putLoadJob: unchecked(putLoadJob),
   reclaim: unchecked(reclaim),

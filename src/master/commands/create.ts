@@ -391,6 +391,7 @@ export function completeFile(
   context: ChangeContext,
   { file, completion: { keepsId, ...blocks } }: FileCompletion,
   command: CommandOf<"completeFile">,
+  isDeferred = false,
 ): Outcome {
   const { editor, timeMs } = context;
   const isInUfs = command.ufsLengthBytes !== null;
@@ -411,7 +412,7 @@ export function completeFile(
     editor.reissue(file, completed);
   }
   if (isInUfs) ensureInUfs(context, editor.view.chainOf(file.parentId) ?? [], false);
-  else if (command.isAsyncPersist) toBePersisted(context, completed);
+  else if (command.isAsyncPersist) toBePersisted(context, completed, isDeferred);
   return NOTHING;
 }
 
@@ -451,21 +452,21 @@ export function newTemporary({ editor, timeMs }: ChangeContext, fileId: InodeId)
 
 /**
  * Queues a complete file to be persisted by a worker. The leader itself creates empty files in the
- * under store.
+ * under store at once, unless they are deferred.
  */
-export function toBePersisted(context: ChangeContext, file: FileInode): void {
+export function toBePersisted(context: ChangeContext, file: FileInode, isDeferred = false): void {
   if (isMetadataOnly(file)) return;
-  enqueue(context, file);
+  enqueue(context, file, isDeferred);
   for (const name of siblingsOf(context.editor.view, file))
     if (name.persistence === "NOT_PERSISTED") enqueue(context, name);
 }
 
-function enqueue(context: ChangeContext, file: FileInode): void {
+function enqueue(context: ChangeContext, file: FileInode, isDeferred = false): void {
   const { editor } = context;
   const tempUfsPath = newTemporary(context, file.id);
   if (tempUfsPath === null) return;
   // Another name of the file may be reserved, and so must wait for its intent.
-  const isEmpty = file.lengthBytes === 0 && !isHardLinked(file);
+  const isEmpty = file.lengthBytes === 0 && !isHardLinked(file) && !isDeferred;
   editor.put({ ...file, persistence: "TO_BE_PERSISTED", isInUfs: isEmpty });
   editor.putPersist(file.id, { tempUfsPath, state: isEmpty ? "committing" : "waiting" });
   if (isEmpty) bringToUfs(context, file, null);

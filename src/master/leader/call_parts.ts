@@ -8,6 +8,8 @@ import type { Call, FileInfo } from "../model/api.ts";
 import type { Command } from "../model/command.ts";
 import type { DedupeRow, Inode } from "../model/inode.ts";
 import type { PersistBarrier } from "./durability/persist_barrier.ts";
+import type { StagingDirectories } from "./durability/staging_directories.ts";
+import type { SuccessMarkers } from "./durability/success_markers.ts";
 import type { LeaderParts } from "./leader_parts.ts";
 import type { Prepare } from "./proposer.ts";
 import type { Reclaimer } from "./reclaimer.ts";
@@ -20,6 +22,8 @@ export type CallParts = LeaderParts & {
   readonly loader: UfsLoader;
   readonly unseen: UnseenFiles;
   readonly barrier: PersistBarrier;
+  readonly staging: StagingDirectories;
+  readonly markers: SuccessMarkers;
   readonly reclaimer: Reclaimer;
   readonly umask: () => number;
   readonly infoOf: (inode: Inode, path: Path) => FileInfo;

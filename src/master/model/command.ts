@@ -183,6 +183,37 @@ const xattrChange = struct({
   xattr,
 });
 
+const opening = struct({
+  file: newFile,
+  parentMode: uint,
+  placement,
+  writeType,
+  holder,
+  takesBlock: bool,
+  stagingKey: text,
+});
+
+const publication = struct({
+  fileId: inodeId,
+  path,
+  /** Null: the path of its lease. */
+  place: nullable(struct({ path, isOverwrite: bool })),
+  /** Conditions, as in `ifUnchanged`. */
+  seen: list(struct({ path, id: inodeId, xattr })),
+  lastBlock: nullable(struct({ blockId, lengthBytes: uint })),
+  /** The length that the file must have. */
+  writtenBytes: nullable(uint),
+  ufsLengthBytes: nullable(uint),
+  staged: nullable(stagedReference),
+  /** For staged bytes, the outcome of their intent supplies it. */
+  contentHash: text,
+  /** Negative: the file is not queued to be persisted. */
+  persistWaitMs: int,
+  xattr,
+  mode: nullable(uint),
+  ttlMs: nullable(int),
+});
+
 /** New limits of a quota: null keeps the old one, a null `max` removes it. */
 const limit = nullable(struct({ max: nullable(uint) }));
 const limits = { bytes: limit, files: limit };
@@ -432,46 +463,15 @@ const command = union({
     }),
   ],
   /** Creates a file with its write lease (lease.ts). A shadow without a complete file is named. */
-  openFile: [
-    60,
-    struct({
-      file: newFile,
-      parentMode: uint,
-      placement,
-      writeType,
-      holder,
-      takesBlock: bool,
-      stagingKey: text,
-    }),
-  ],
+  openFile: [60, opening],
   /** Here and in the next two, `path` serves only messages and watchers. */
   addBlock: [61, struct({ fileId: inodeId, path })],
   /** See commands/writes/publish.ts. */
-  publishFile: [
-    62,
-    struct({
-      fileId: inodeId,
-      path,
-      /** Null: the path of its lease. */
-      place: nullable(struct({ path, isOverwrite: bool })),
-      /** Conditions, as in `ifUnchanged`. */
-      seen: list(struct({ path, id: inodeId, xattr })),
-      lastBlock: nullable(struct({ blockId, lengthBytes: uint })),
-      /** The length that the file must have. */
-      writtenBytes: nullable(uint),
-      ufsLengthBytes: nullable(uint),
-      staged: nullable(stagedReference),
-      /** For staged bytes, the outcome of their intent supplies it. */
-      contentHash: text,
-      /** Negative: the file is not queued to be persisted. */
-      persistWaitMs: int,
-      xattr,
-      mode: nullable(uint),
-      ttlMs: nullable(int),
-    }),
-  ],
+  publishFile: [62, publication],
   /** Deletes an unpublished file. `keepsRow`: its holder may still call. */
   revokeLease: [63, struct({ fileId: inodeId, path, keepsRow: bool })],
+  /** Publishes a file in a staging directory. Even an empty one waits in the persist queue. */
+  publishDeferred: [64, struct({ change: union({ publishFile: [62, publication] }) })],
   /** Limits the bytes, and the files and directories, below a directory (quota.ts). */
   setFolderQuota: [52, struct({ path, ...limits })],
   /** Limits what a user may own. */
@@ -512,8 +512,7 @@ export type CommandOf<K extends Command["kind"]> = Extract<Command, { kind: K }>
 /** The change itself, without its conditions. */
 export function innerOf(command: Command): Command {
   if (command.kind === "createWithParents") return command.creation;
-  const isInner = command.kind === "byWriter" || command.kind === "ifUnchanged";
-  return isInner ? command.change : command;
+  return "change" in command ? command.change : command;
 }
 
 const entry = struct({

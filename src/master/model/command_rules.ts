@@ -74,6 +74,8 @@ const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
   fileStaged: 12,
   partlyDeleted: 12,
   filesCopied: 12,
+
+  publishDeferred: 13,
 };
 
 export function minimumRules(command: Command): number {

@@ -12,6 +12,11 @@ import { PersistBarrier } from "../leader/durability/persist_barrier.ts";
 import { JournaledPersistQueue } from "../leader/durability/persist_queue.ts";
 import type { PersistQueue } from "../leader/durability/persist_scheduler.ts";
 import { PersistWaits } from "../leader/durability/persist_waits.ts";
+import {
+  StagingDirectories,
+  type StagingOptions,
+} from "../leader/durability/staging_directories.ts";
+import { SuccessMarkers } from "../leader/durability/success_markers.ts";
 import { FileEdits } from "../leader/edits/file_edits.ts";
 import { ForgottenIds } from "../leader/forgotten_ids.ts";
 import { type InitialNamespaceOptions, LeaderDuties } from "../leader/leader_duties.ts";
@@ -42,20 +47,23 @@ import { removeChecked } from "./removal_check.ts";
 import { Renames } from "./renames.ts";
 
 /** Settings of the namespace, which the master's daemon takes from the configuration. */
-export type FileSystemMasterOptions = InitialNamespaceOptions & {
-  /** Block size for files that are loaded from the under store. */
-  readonly loadedBlockSizeBytes: number;
-  /** Current value of `alluxio.user.file.metadata.sync.interval`. */
-  readonly syncIntervalMs: () => number;
-  /** `alluxio.security.authorization.permission.umask`, for missing parents. */
-  readonly umask: () => number;
-  /** Host name of this machine, as its worker reports it. */
-  readonly localHost: string | null;
-  /** Whether strict listings, too, only log what they leave out. */
-  readonly skipsClosed: boolean;
-  /** False: every open reaches the leader, and so its audit log. */
-  readonly leasesDirectories: boolean;
-};
+export type FileSystemMasterOptions = InitialNamespaceOptions &
+  StagingOptions & {
+    /** Names of the files by which jobs report success. */
+    readonly successMarkers: readonly string[];
+    /** Block size for files that are loaded from the under store. */
+    readonly loadedBlockSizeBytes: number;
+    /** Current value of `alluxio.user.file.metadata.sync.interval`. */
+    readonly syncIntervalMs: () => number;
+    /** `alluxio.security.authorization.permission.umask`, for missing parents. */
+    readonly umask: () => number;
+    /** Host name of this machine, as its worker reports it. */
+    readonly localHost: string | null;
+    /** Whether strict listings, too, only log what they leave out. */
+    readonly skipsClosed: boolean;
+    /** False: every open reaches the leader, and so its audit log. */
+    readonly leasesDirectories: boolean;
+  };
 
 /**
  * Clients and mounts that outlive a format still have ids of the former cluster. They would read
@@ -75,6 +83,9 @@ export const FILE_SYSTEM_MASTER_DEFAULTS = {
   skipsClosed: false,
   leasesDirectories: true,
   awaitsRestore: false,
+  stagingPatterns: [],
+  stagingDelayMaxMs: 0,
+  successMarkers: [],
 } as const;
 
 type Given = "journal" | "state" | "openUfs" | "blocks" | "world" | "onEvent";
@@ -91,6 +102,7 @@ export type NamespaceServices = {
   readonly blockNamespace: BlockNamespace;
   readonly persistQueue: PersistQueue;
   readonly barrier: PersistBarrier;
+  readonly staging: StagingDirectories;
   readonly edits: FileEdits;
   /** Changes that under stores have not made yet. */
   readonly storeChanges: StoreChanges;
@@ -124,13 +136,14 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   const leases = new LeaseKeeper(leader);
   const sessions = new Sessions(leader);
   const waits = new PersistWaits(leader);
+  const staging = new StagingDirectories(leader, options);
   const intents: UfsIntents = new UfsIntents({
     ...leader,
     inlineOf: (fileId) => leases.inlineOf(fileId),
     onJournaled: () => reclaimer.wake(),
   });
 
-  const stores = { ...leader, intents, reclaimer, waits, blockSizeBytes, syncIntervalMs };
+  const stores = { ...leader, intents, reclaimer, waits, staging, blockSizeBytes, syncIntervalMs };
   const loader = new UfsLoader(stores);
   const persistQueue = new JournaledPersistQueue(stores);
   const barrier = new PersistBarrier({ ...leader, queue: persistQueue });
@@ -143,6 +156,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     barrier,
     reader,
     umask,
+    markers: new SuccessMarkers({ ...stores, barrier }, options.successMarkers),
     unseen: new UnseenFiles(stores),
     infoOf: (inode, path) => reader.infoOf(inode, path),
     async change(call, command, prepare = () => {}) {
@@ -167,6 +181,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     sessions,
     persistQueue,
     barrier,
+    staging,
     ttl,
     posix: new PosixCalls(calls),
     edits: new FileEdits(calls),

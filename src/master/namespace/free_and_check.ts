@@ -19,7 +19,7 @@ import {
 import { targetOf } from "../model/inode_tree.ts";
 import { type Listed, subtree } from "../model/listing.ts";
 import { checkAccessTo, EXECUTE, READ } from "../model/permissions.ts";
-import { primaryOf } from "../model/posix/hard_links.ts";
+import { primaryOf, siblingsOf } from "../model/posix/hard_links.ts";
 import { isHeld } from "../model/replication_index.ts";
 import type { NamespaceParts } from "./namespace_reader.ts";
 
@@ -93,7 +93,7 @@ function isFreeable(inode: Inode, isForced: boolean): inode is FileInode {
 
 /** @param waitMs delay before a file is persisted */
 export async function persistAt(
-  { journal, state: { view }, proposer, loader, waits, begin, change }: NamespaceParts,
+  { journal, state: { view }, proposer, loader, waits, staging, begin, change }: NamespaceParts,
   call: Call,
   path: Path,
   waitMs = 0,
@@ -101,11 +101,14 @@ export async function persistAt(
   const command = { kind: "schedulePersist", path } as const;
   await begin();
   await loader.ensureLoaded(path, freshnessFor(call));
-  const target = waitMs > 0 && view.rules() >= 1 ? targetOf(view.walk(path)) : null;
-  if (target?.kind !== "file") return void (await change(call, command));
-  await journal.readBarrier();
-  proposer.check(call.principal, command);
-  await waits.begin(target.id, waitMs);
+  const target = targetOf(view.walk(path));
+  if (target?.kind === "file" && waitMs > 0 && view.rules() >= 1) {
+    await journal.readBarrier();
+    proposer.check(call.principal, command);
+    await waits.begin(target.id, waitMs);
+  } else await change(call, command);
+  const file = target && view.inode(target.id);
+  if (file?.kind === "file") staging.release([file, ...siblingsOf(view, file)].map(({ id }) => id));
 }
 
 /** Number of paths in the under store that are queried concurrently. */

@@ -28,7 +28,7 @@ export class Renames {
     dstPath: Path,
     { isOverwrite, persists = false, replacesDirectory = false }: RenameOptions,
   ): Promise<void> {
-    const { state, loader, unseen, change } = this.#parts;
+    const { state, loader, unseen, markers, change } = this.#parts;
     const { view } = state;
     const reach = replacesDirectory && view.rules() >= 12 ? { replacesDirectory } : {};
     const commandFor = (kind: "rename" | "renameToPersist") =>
@@ -37,6 +37,7 @@ export class Renames {
     const prepare = async () => {
       await loader.ensureLoaded(path, freshnessFor(call));
       const moved = targetOf(view.walk(path));
+      if (moved?.kind === "file") await markers.before(call, dstPath, command);
       const isInUfs = moved?.isInUfs === true;
       await (moved?.kind === "directory" && !isInUfs
         ? loader.ensureLoadedForWrite(dstPath, freshnessFor(call), "directory")
@@ -69,7 +70,7 @@ export class Renames {
   }
 
   async #persistAt(path: Path): Promise<void> {
-    const { state, proposer, waits, pause } = this.#parts;
+    const { state, proposer, waits, staging, pause } = this.#parts;
     const { view } = state;
     const inode = targetOf(view.walk(path));
     // Moved or removed since, or queued together with the rename.
@@ -80,8 +81,9 @@ export class Renames {
       const isCached = file.kind === "file" && file.persistence === "NOT_PERSISTED";
       const now = isCached && file.isCompleted ? view.pathOf(file.id) : null;
       // It may be moved or removed meanwhile.
-      if (now !== null)
-        await orNull(proposer.propose(SYSTEM, { kind: "schedulePersist", path: now }));
+      if (now === null) return;
+      await orNull(proposer.propose(SYSTEM, { kind: "schedulePersist", path: now }));
+      staging.defer(file.id);
     };
     for await (const batch of subtree({ view, pause }, path))
       await Promise.all(batch.map(schedule));

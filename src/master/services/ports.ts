@@ -125,7 +125,9 @@ export type MasterServicePorts = {
     worker: WorkerNetAddress,
     standing: { readonly isDecommissioned: boolean; readonly isKept: boolean },
   ) => Promise<void>;
-  /** Files that would be lost with a worker. */
+  /** Called when a worker asks whether it may evict a file. */
+  readonly noteEviction?: (fileId: InodeId) => void;
+  /** Files that would be lost with a worker, which is about to leave. */
   readonly onlyCopiesAt: (workerId: WorkerId) => Promise<OnlyCopies>;
   /** See `PersistBarrier.hurry`. */
   readonly persistFirst: (fileIds: readonly InodeId[]) => Promise<number>;

@@ -52,6 +52,7 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "createWithParents":
       return footprintOf(view, command.creation);
     case "byWriter":
+    case "publishDeferred":
       return footprintOf(view, command.change);
     case "ifUnchanged": {
       const { paths, hasTrees } = footprintOf(view, command.change);

@@ -166,7 +166,12 @@ function keepsStored({ writeType }: Lease, { persistWaitMs }: Publish): boolean 
   return writeType === "async" || persistWaitMs >= 0;
 }
 
-export function publishFile(context: ChangeContext, plan: PublishPlan, command: Publish): Outcome {
+export function publishFile(
+  context: ChangeContext,
+  plan: PublishPlan,
+  command: Publish,
+  isDeferred = false,
+): Outcome {
   const { editor, timeMs } = context;
   const { lease, to, replaced, completion } = plan;
   const rewritten = lease.placement === "rewrite" ? replaced : null;
@@ -188,6 +193,7 @@ export function publishFile(context: ChangeContext, plan: PublishPlan, command: 
     context,
     { file, completion },
     { kind: "completeFile", path, ufsLengthBytes, contentHash, isAsyncPersist },
+    isDeferred,
   );
   if (otherNames.length > 0) renewNames(context, editor.view.currentId(file.id), otherNames);
   if (persistWaitMs > 0) {

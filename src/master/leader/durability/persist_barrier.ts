@@ -62,7 +62,7 @@ export class PersistBarrier {
     const file = state.view.inode(fileId);
     const path = file?.kind === "file" ? await pendingPersistWithin(state, file, pause) : null;
     if (path === null) return;
-    const failed = await this.#persist(call, [fileId]);
+    const failed = await this.persist(call, [fileId]);
     if (failed === null) return;
     const remedy = "It is tried again; see `rockpool fsadmin report changes`";
     throw errorOf(failed, `Cannot persist ${path}`, remedy);
@@ -78,7 +78,7 @@ export class PersistBarrier {
     const successors = await successorsOf(state, path, pause, () => this.writes.pendingOf(call));
     const failed =
       (await this.#outageAmong(call, successors.elsewhere)) ??
-      (await this.#persist(call, successors.inTree));
+      (await this.persist(call, successors.inTree));
     // Only deletes can make space in a full store.
     if (failed === null || isFull(failed.error)) return;
     const successor = state.view.pathOf(failed.fileId);
@@ -121,7 +121,7 @@ export class PersistBarrier {
     for (let start = 0; start < fileIds.length; start += WINDOW) {
       const left = new Set(fileIds.slice(start, start + WINDOW));
       for (;;) {
-        const failed = await this.#persist(call, [...left]);
+        const failed = await this.persist(call, [...left]);
         if (failed === null) break;
         yield failed;
         left.delete(failed.fileId);
@@ -130,7 +130,7 @@ export class PersistBarrier {
   }
 
   /** @returns null when each file is persisted or removed */
-  async #persist({ givenUp }: Waiter, fileIds: readonly InodeId[]): Promise<FailedAttempt | null> {
+  async persist({ givenUp }: Waiter, fileIds: readonly InodeId[]): Promise<FailedAttempt | null> {
     const { scheduler } = this.#parts.queue;
     const failures = new Map<InodeId, number>();
     for (let start = 0; scheduler !== null && start < fileIds.length; start += WINDOW) {
@@ -183,7 +183,7 @@ export class PersistBarrier {
 const isFull = (error: unknown) => isRockpoolError(error, "RESOURCE_EXHAUSTED");
 
 /** The store's own status, such as NOT_FOUND, would be taken for that of the caller's path. */
-function errorOf({ error }: FailedAttempt, what: string, remedy: string): RockpoolError {
+export function errorOf({ error }: FailedAttempt, what: string, remedy: string): RockpoolError {
   const final = isFull(error) ? "RESOURCE_EXHAUSTED" : "FAILED_PRECONDITION";
   const status = mayBeAway(error) ? "UNAVAILABLE" : final;
   // Clients receive no separate remedy for errors of the masters.

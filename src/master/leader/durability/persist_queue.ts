@@ -5,6 +5,7 @@
  * (temporary_places.ts). When a worker reports the end, the file is renamed to its current path.
  * @module
  */
+
 import { BoundedMap } from "../../../common/bounded_map.ts";
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { type InodeId, ROOT_INODE_ID } from "../../../common/ids.ts";
@@ -23,6 +24,7 @@ import {
   type PersistTask,
   type WaitingFile,
 } from "./persist_scheduler.ts";
+import type { StagingDirectories } from "./staging_directories.ts";
 import { isOfPlace, TemporaryPlaces } from "./temporary_places.ts";
 
 /** Files whose worker did not answer; the first ones are forgotten for later ones. */
@@ -30,7 +32,7 @@ const UNANSWERED_MAX = 10_000;
 /** Rows read at once: few at first, since the scheduler often needs only one. */
 const PAGE = { min: 8, max: 256 };
 
-type Parts = LeaderParts & { readonly intents: UfsIntents };
+type Parts = LeaderParts & { readonly intents: UfsIntents; readonly staging: StagingDirectories };
 
 export class JournaledPersistQueue implements PersistQueue {
   readonly #parts: Parts;
@@ -62,7 +64,8 @@ export class JournaledPersistQueue implements PersistQueue {
         const { tempUfsPath } = row;
         const mount = mounts.holding(tempUfsPath);
         const mountId = mount === null ? null : BigInt(mount.mountId);
-        yield { fileId, mountId, read: () => this.#taskOf(fileId, tempUfsPath) };
+        const isDeferred = this.#parts.staging.isDeferred(fileId);
+        yield { fileId, mountId, isDeferred, read: () => this.#taskOf(fileId, tempUfsPath) };
       }
       if (rows.length < limit) return;
     }

@@ -51,6 +51,8 @@ export type WaitingFile = {
   readonly fileId: InodeId;
   /** Null when its store was unmounted. */
   readonly mountId: bigint | null;
+  /** It is in a staging directory, and starts only when it is expedited. */
+  readonly isDeferred?: boolean;
   /** Reads its task, which costs much more than finding the file; null when it was removed. */
   readonly read: () => PersistTask | null;
 };
@@ -137,7 +139,10 @@ const REASON_MAX = 1000;
 /** A store counts as away when it has not taken a file for so long, although it was given some. */
 const SILENCE_MAX_MS = 10_000;
 
-const NO_HOLDER = new RockpoolError("UNAVAILABLE", "No reachable worker has one of its blocks");
+export const NO_HOLDER = new RockpoolError(
+  "UNAVAILABLE",
+  "No reachable worker has one of its blocks",
+);
 const NOT_RENAMED = new RockpoolError(
   "UNAVAILABLE",
   "The under store has yet to move it into place",
@@ -334,12 +339,12 @@ export class PersistScheduler {
   #scan(live: ReadonlyMap<WorkerId, WorkerNetAddress>, free: FreeSlots): boolean {
     if (free.there <= 0) return false;
     let left = SCAN_MAX;
-    for (const { fileId, mountId, read } of this.#parts.queue.waiting(this.#cursor)) {
+    for (const { fileId, mountId, isDeferred, read } of this.#parts.queue.waiting(this.#cursor)) {
       if (free.there <= 0 || left <= 0) return false;
       this.#cursor = fileId;
       left -= 1;
       const state = this.#stateOf(mountId);
-      if (!this.#isDue(fileId) || free[state] <= 0) continue;
+      if (!this.#isDue(fileId) || isDeferred || free[state] <= 0) continue;
       left -= READ_COST;
       const task = read();
       if (task !== null && this.#start(task, live)) free[state] -= 1;

@@ -80,7 +80,7 @@ async function oldestStoredMs({ view }: State, path: Path, pause: Pause): Promis
  * Yields a superset of the tree's pending files, some of them twice. The queue and the tree
  * each contain all queued ones and either can be huge, so both are read in step until one ends.
  */
-async function* candidates(
+export async function* candidates(
   state: State,
   top: Path,
   pause: Pause,

@@ -106,7 +106,7 @@ export class UfsLoader {
 
   /** Syncs a path if that is due, and loads the parts of it that only the store has. */
   ensureLoaded(path: Path, freshness: Freshness = ONCE): Work {
-    if (isBarred(freshness)) return;
+    if (isBarred(freshness) || this.#isStaging(path, freshness)) return;
     const sinceMs = this.#sinceMs(path, freshness);
     const load = () => this.#load(path, sinceMs, null);
     if (sinceMs === CACHED) return load();
@@ -139,6 +139,7 @@ export class UfsLoader {
    * a file that has replaced it would keep the new one from being persisted.
    */
   ensureLoadedForWrite(path: Path, freshness: Freshness, made: Inode["kind"]): Work {
+    if (this.#isStaging(path, freshness)) return;
     const sinceMs = this.#sinceMs(path, freshness);
     if (sinceMs === CACHED) return this.#load(path, sinceMs, made);
     return andThen(this.#sync(path, freshness, sinceMs), () => this.#load(path, sinceMs, null));
@@ -289,6 +290,7 @@ export class UfsLoader {
     const directory = view.inode(id);
     const path = view.pathOf(id);
     if (isBarred(freshness) || directory?.kind !== "directory" || path === null) return;
+    if (this.#isStaging(path, freshness)) return;
     // A first listing may take longer than the interval, and is followed all the same.
     const isSynced = directory.isListed || this.#intervalAt(path, freshness) === 0;
     const sinceMs = isSynced ? this.#sinceMs(path, freshness) : CACHED;
@@ -310,6 +312,11 @@ export class UfsLoader {
     if (walk !== null || client === undefined) return walk;
     const intervalMs = this.#intervalAt(path, freshness);
     return intervalMs < 0 || intervalMs >= WINDOW_TTL_MS ? { detectFor: client } : null;
+  }
+
+  /** Only a call that insists on a sync looks in the store for a job's own staging directory. */
+  #isStaging(path: Path, freshness: Freshness): boolean {
+    return this.#parts.staging.isUnstored(path) && this.#intervalAt(path, freshness) !== 0;
   }
 
   #sinceMs(path: Path, freshness: Freshness): number {

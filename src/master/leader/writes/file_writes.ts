@@ -113,12 +113,15 @@ export class FileWrites {
     };
   }
 
-  async #lookBeforeOpen({ principal }: Call, open: Open): Promise<void> {
-    const { state, proposer, unseen, leases } = this.#parts;
+  async #lookBeforeOpen(call: Call, open: Open): Promise<void> {
+    const { state, proposer, unseen, leases, markers } = this.#parts;
+    const { principal } = call;
     const { path, isOverwrite } = open.file;
     if (open.writeType !== "async") await unseen.checkDisk(path);
     if (open.writeType === "through") await this.#storeParents(principal, open);
     if (isStaged(open)) return;
+    // Programs that wait for a marker would take an incomplete one for success.
+    if (open.writeType !== "cache") await markers.before(call, path, open);
     if (isOverwrite) return this.#parts.loader.syncReplaced(path);
     // An abandoned file gives way, unless it hides a stored one.
     const there = targetOf(state.view.walk(path));
@@ -205,6 +208,7 @@ export class FileWrites {
     await this.#parts.begin();
     const published = await this.#complete(call, path, options);
     if (published === null) return undefined;
+    await this.#parts.markers.after(call, options.place?.path ?? path, published);
     const { view } = this.#parts.state;
     const id = view.inode(published)?.id ?? view.currentId(published);
     const now = view.pathOf(id);
@@ -256,8 +260,9 @@ export class FileWrites {
     } catch (error) {
       // Alluxio's client never aborts, and no user could delete what it has staged.
       const hasStaged = lease.staging !== null || lease.placement !== "named";
+      const isHarmful = hasStaged || this.#parts.markers.isMarker(path);
       const isFinal = isRockpoolError(error) && error.status !== "UNAVAILABLE";
-      if (lease.holder.isPathOnly && hasStaged && isFinal && renewal !== null)
+      if (lease.holder.isPathOnly && isHarmful && isFinal && renewal !== null)
         await this.#revoke(call, lease, true).catch(() => undefined); // else it expires
       throw error;
     }
@@ -282,9 +287,10 @@ export class FileWrites {
   }
 
   async #publish(call: Call, lease: Lease, command: Publish): Promise<DedupeRow> {
-    const { state, intents, loader, unseen, change } = this.#parts;
+    const { state, intents, loader, unseen, markers, change } = this.#parts;
     const { place, staged } = command;
     const prepare = async () => {
+      if (lease.writeType !== "cache") await markers.before(call, (place ?? command).path, command);
       for (const seen of command.seen) await unseen.checkClosed({ ...call, seen });
       // For a write-through file, the store itself checks the precondition.
       if (place === null || staged !== null) return;
@@ -294,7 +300,7 @@ export class FileWrites {
     };
     for (let attempt = 1; ; attempt++)
       try {
-        return await change(call, command, prepare);
+        return await change(call, this.#deferring(command), prepare);
       } catch (error) {
         const isStale = hasReason(error, "STALE_VERSION") && attempt < STALE_ATTEMPTS_MAX;
         if (!isStale || place?.isOverwrite !== true) throw error;
@@ -302,6 +308,13 @@ export class FileWrites {
         await intents.whenClear([state.view.mounts().resolve(place.path).ufsPath]);
         await loader.ensureLoaded(place.path, { load: "always", syncIntervalMs: 0 });
       }
+  }
+
+  #deferring(change: Publish): Command {
+    const { state, staging } = this.#parts;
+    const isQueued = change.persistWaitMs === 0 && change.ufsLengthBytes === null;
+    const defers = isQueued && staging.matches((change.place ?? change).path);
+    return defers && state.view.rules() >= 13 ? { kind: "publishDeferred", change } : change;
   }
 
   /** Also answers retries, and reports why a file has no lease any more. */

@@ -1,0 +1,104 @@
+/**
+ * Makes a job durable before it reports success.
+ *
+ * Invariant: a success marker gets its name only after the under store has the files of its
+ * directory tree. The wait precedes the journal entry, so a retry after a failover waits again.
+ * @module
+ */
+import { backoffMs } from "../../../common/backoff.ts";
+import { RockpoolError } from "../../../common/errors.ts";
+import type { InodeId } from "../../../common/ids.ts";
+import { isWithin, nameOf, type Path, parentOf } from "../../../common/path.ts";
+import { sleep } from "../../../world/waiting.ts";
+import type { Call } from "../../model/api.ts";
+import type { Command } from "../../model/command.ts";
+import type { LeaderParts } from "../leader_parts.ts";
+import { errorOf, type PersistBarrier } from "./persist_barrier.ts";
+import { type FailedAttempt, mayBeAway, NO_HOLDER } from "./persist_scheduler.ts";
+import type { StagingDirectories } from "./staging_directories.ts";
+import { candidates } from "./successors.ts";
+
+/**
+ * How long a worker or store may be unavailable. The leader retries by itself, since the clients'
+ * time for retries counts from the start of their call, and a large job's upload uses it up.
+ */
+export const OUTAGE_MAX_MS = 60_000;
+const RETRY = { minMs: 20, maxMs: 1000 };
+
+type Parts = LeaderParts & {
+  readonly barrier: PersistBarrier;
+  readonly staging: StagingDirectories;
+};
+
+export class SuccessMarkers {
+  readonly #parts: Parts;
+  readonly #names: readonly string[];
+
+  constructor(parts: Parts, names: readonly string[]) {
+    this.#parts = parts;
+    this.#names = names;
+  }
+
+  isMarker(path: Path): boolean {
+    return this.#names.includes(nameOf(path));
+  }
+
+  /**
+   * Waits before a command that puts a file at `path`, unless it is going to be refused.
+   * @throws RockpoolError DATA_LOSS when no worker has a file; otherwise as `PersistBarrier.forFile`
+   */
+  async before(call: Call, path: Path, command: Command): Promise<void> {
+    if (!this.isMarker(path) || !this.#parts.proposer.isValid(call.principal, command)) return;
+    await this.#persist(call, path, await this.#pendingBeside(path));
+  }
+
+  /** Waits for the marker itself, once it is complete. */
+  async after(call: Call, path: Path, fileId: InodeId): Promise<void> {
+    if (this.isMarker(path) && this.#parts.state.view.persistRow(fileId) !== null)
+      await this.#persist(call, path, [fileId]);
+  }
+
+  /** Staging directories further down belong to other jobs, or to attempts that have failed. */
+  async #pendingBeside(marker: Path): Promise<InodeId[]> {
+    const { state, staging, pause } = this.#parts;
+    const top = parentOf(marker);
+    const mountOf = (path: Path) => state.view.mounts().resolve(path).mount.mountId;
+    const isOutput = (path: Path) =>
+      path !== marker &&
+      isWithin(top, path) &&
+      mountOf(path) === mountOf(marker) &&
+      !staging.matches(`${parentOf(path)}/`.slice(marker.lastIndexOf("/")));
+    const found = new Set<InodeId>();
+    for await (const files of candidates(state, top, pause))
+      for (const { id } of files) {
+        const path = state.view.pathOf(id);
+        if (path !== null && isOutput(path)) found.add(id);
+      }
+    return [...found];
+  }
+
+  async #persist(call: Call, marker: Path, fileIds: readonly InodeId[]): Promise<void> {
+    const { barrier, staging, world } = this.#parts;
+    staging.release(fileIds);
+    const failingSinceMs = new Map<InodeId, number>();
+    for (let attempt = 1; ; attempt++) {
+      const failed = await barrier.persist(call, fileIds);
+      if (failed === null) return;
+      const nowMs = world.clock.monotonicMs();
+      const sinceMs = failingSinceMs.get(failed.fileId) ?? nowMs;
+      failingSinceMs.set(failed.fileId, sinceMs);
+      if (!mayBeAway(failed.error) || nowMs - sinceMs >= OUTAGE_MAX_MS)
+        throw this.#errorOf(marker, failed);
+      await sleep(world.timers, backoffMs(attempt, RETRY));
+    }
+  }
+
+  #errorOf(marker: Path, failed: FailedAttempt): RockpoolError {
+    const file = this.#parts.state.view.pathOf(failed.fileId);
+    const what = `Cannot write ${marker} before ${file} is persisted`;
+    if (failed.error !== NO_HOLDER)
+      return errorOf(failed, what, "See `rockpool fsadmin report changes`");
+    const remedy = "Start the worker that had it, or remove the output and run the job again";
+    return new RockpoolError("DATA_LOSS", `${what}: no worker has its data. ${remedy}`, remedy);
+  }
+}
