@@ -10,8 +10,7 @@
  */
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { S3UnderFileSystem } from "../src/ufs/s3/s3_ufs.ts";
 import {
@@ -24,22 +23,12 @@ import {
 } from "../test/services/cold_data.ts";
 import { DistantStore, FAR, NEAR } from "../test/services/distant_store.ts";
 import { S3Server } from "../test/services/s3_servers.ts";
-import { python, READS, type Site, SYSTEMS } from "./cold/systems.ts";
+import { python, READS, SYSTEMS, withCleanUp } from "./cold/systems.ts";
 import { machineFacts, numberFlag, percentile, textFlag } from "./harness.ts";
 
 const ROUNDS = numberFlag("rounds", 3);
 const OF_PYTHON = ["parquet", "safetensors"];
 const isSelected = (flag: string, name: string) => textFlag(flag, name).split(",").includes(name);
-
-async function withCleanUp<T>(work: (folder: string, defer: Site["defer"]) => Promise<T>) {
-  const folder = mkdtempSync(join(tmpdir(), "rockpool-cold-"));
-  const deferred: (() => unknown)[] = [() => rmSync(folder, { recursive: true, maxRetries: 5 })];
-  try {
-    return await work(folder, (cleanUp) => deferred.unshift(cleanUp));
-  } finally {
-    for (const cleanUp of deferred) await cleanUp();
-  }
-}
 
 async function workloadsOf(data: ColdData, folder: string): Promise<Record<string, Workload>> {
   const sums = execFileSync(python(), [READS, "--make", folder], { encoding: "utf8" }).split(" ");

@@ -3,7 +3,8 @@
  * @module
  */
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { freePortOffset } from "../../src/local/free_ports.ts";
 import { fetchJars, isRunnable, javaToolchain } from "../../test/interop/java_client.ts";
@@ -24,6 +25,16 @@ export type Site = {
   readonly defer: (work: () => unknown) => void;
 };
 
+export async function withCleanUp<T>(work: (folder: string, defer: Site["defer"]) => Promise<T>) {
+  const folder = mkdtempSync(join(tmpdir(), "rockpool-cold-"));
+  const deferred: (() => unknown)[] = [() => rmSync(folder, { recursive: true, maxRetries: 5 })];
+  try {
+    return await work(folder, (cleanUp) => deferred.unshift(cleanUp));
+  } finally {
+    for (const cleanUp of deferred) await cleanUp();
+  }
+}
+
 export function python(): string {
   const venv = join(CACHE, "python");
   if (!existsSync(join(venv, "installed"))) {
@@ -34,12 +45,36 @@ export function python(): string {
   return join(venv, "bin/python");
 }
 
-function rclone(): string {
-  if (isRunnable("rclone", "version")) return "rclone";
-  const prefix = join(CACHE, "rclone");
+/** Installs packages once. @returns the folder of their programs */
+export function fromConda(name: string, packages: readonly string[]): string {
+  const prefix = join(CACHE, name);
   if (!existsSync(prefix))
-    execFileSync("micromamba", ["create", "-qy", "-p", prefix, "-c", "conda-forge", "rclone"]);
-  return join(prefix, "bin/rclone");
+    execFileSync("micromamba", ["create", "-qy", "-p", prefix, "-c", "conda-forge", ...packages]);
+  return join(prefix, "bin");
+}
+
+function rclone(): string {
+  return isRunnable("rclone", "version")
+    ? "rclone"
+    : join(fromConda("rclone", ["rclone"]), "rclone");
+}
+
+export function mountRclone({ endpoint, folder }: Site, point: string, more: object): void {
+  const flags = Object.entries({
+    config: "",
+    "s3-provider": "Other",
+    "s3-endpoint": endpoint,
+    "s3-access-key-id": ACCESS_KEY,
+    "s3-secret-access-key": SECRET_KEY,
+    "use-server-modtime": true,
+    "cache-dir": join(folder, "cache"),
+    "vfs-cache-mode": "full",
+    "vfs-cache-max-size": "2G",
+    ...more,
+  }).map(([name, value]) => `--${name}=${value}`);
+  execFileSync(rclone(), ["mount", "--daemon", ...flags, `:s3:${BUCKET}`, point], {
+    stdio: "inherit",
+  });
 }
 
 function javaReader(masters: string): Reader {
@@ -48,13 +83,16 @@ function javaReader(masters: string): Reader {
   return Reader.java(java.classpath, masters);
 }
 
-async function startRockpool({ endpoint, defer }: Site): Promise<LocalCluster> {
+export async function startRockpool(
+  { endpoint, defer }: Site,
+  more: readonly string[] = [],
+): Promise<LocalCluster> {
   const definitions = Object.entries(bucketSettings(endpoint)).map((pair) => pair.join("="));
   const cluster = await LocalCluster.start({
     masters: 3,
     workers: 1,
     workerBytes: 2 ** 31,
-    definitions,
+    definitions: [...definitions, ...more],
   });
   defer(() => cluster.stop());
   return cluster;
@@ -92,25 +130,10 @@ export const SYSTEMS: Readonly<Record<string, (site: Site) => Promise<Reader>>> 
     return new Reader(python(), [READS, point]);
   },
 
-  async "rclone-mount"({ folder, endpoint, defer }) {
-    const point = mountPointIn(folder);
-    const flags = Object.entries({
-      config: "",
-      "s3-provider": "Other",
-      "s3-endpoint": endpoint,
-      "s3-access-key-id": ACCESS_KEY,
-      "s3-secret-access-key": SECRET_KEY,
-      "use-server-modtime": true,
-      "cache-dir": join(folder, "cache"),
-      "vfs-cache-mode": "full",
-      "vfs-cache-max-size": "2G",
-      "vfs-read-chunk-streams": 16,
-      "vfs-read-chunk-size": "4M",
-    }).map(([name, value]) => `--${name}=${value}`);
-    execFileSync(rclone(), ["mount", "--daemon", ...flags, `:s3:${BUCKET}`, point], {
-      stdio: "inherit",
-    });
-    defer(() => execFileSync("umount", ["--lazy", point]));
+  async "rclone-mount"(site) {
+    const point = mountPointIn(site.folder);
+    mountRclone(site, point, { "vfs-read-chunk-streams": 16, "vfs-read-chunk-size": "4M" });
+    site.defer(() => execFileSync("umount", ["--lazy", point]));
     return new Reader(python(), [READS, point]);
   },
 

@@ -65,9 +65,9 @@ export class ColdData {
     return (count) => ({ work: "same", count, expected: count * crc, bytes, fresh });
   }
 
-  async smallFiles(count: number): Promise<Workload> {
+  async smallFiles(count: number, nameOf?: (n: number) => string): Promise<Workload> {
     const content = randomBytes(100 * 1024);
-    const fresh = await this.copies(content, count);
+    const fresh = await this.copies(content, count, nameOf);
     return {
       work: "each",
       count,
