@@ -260,6 +260,11 @@ export class FileSystem {
     return (await this.#defaultsAt(path, signalOf(options))).writeType;
   }
 
+  /** The default read type at a path. */
+  async readTypeAt(path: string, options: CallOptions = {}): Promise<ReadType> {
+    return (await this.#defaultsAt(path, signalOf(options))).readType;
+  }
+
   /** @throws RockpoolError NOT_FOUND; PERMISSION_DENIED */
   async getStatus(path: string, options: StatusOptions = {}): Promise<FileStatus> {
     const asked = { ...options, loadMetadata: options.loadMetadata ?? "ONCE" };
@@ -433,7 +438,7 @@ export class FileSystem {
    */
   async openFile(path: string, options: OpenOptions = {}): Promise<OpenedFile> {
     const status = await this.#readableFile(path, options);
-    const readType = options.readType ?? (await this.#defaultsAt(path, signalOf(options))).readType;
+    const readType = options.readType ?? (await this.readTypeAt(path, options));
     return new OpenedFile(this.#context, status, readType, (signal) =>
       this.#readableFile(path, signal === null ? {} : { signal }),
     );
@@ -501,7 +506,7 @@ export class FileSystem {
 
   /** Hints that small files will be read soon. Workers fetch them if they have capacity. */
   prefetch(files: readonly FileStatus[]): void {
-    this.#context.inBackground(prefetch(this.#context, files));
+    if (files.length > 0) this.#context.inBackground(prefetch(this.#context, files));
   }
 
   /** @throws RockpoolError NOT_FOUND; ALREADY_EXISTS when `to` exists and not `isOverwrite` */

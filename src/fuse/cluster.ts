@@ -7,6 +7,7 @@
  */
 
 import type { FileSystem } from "../client/file_system.ts";
+import { CurrentSession } from "../client/session/current_session.ts";
 import type { Guard } from "../client/session/guard.ts";
 import type { Session, SessionOptions } from "../client/session/session.ts";
 import type { HeldClient, UserClients } from "../client/user_clients.ts";
@@ -23,41 +24,32 @@ export class Cluster {
   readonly lockHolders = new Set<LockHolder>();
   readonly #clients: UserClients;
   readonly #options: SessionOptions;
-  readonly #recorder: Recorder;
-  #session: Session | null = null;
-  #opening: Promise<Session> | null = null;
+  readonly #session: CurrentSession;
 
   constructor(clients: UserClients, ownUser: string, options: SessionOptions, recorder: Recorder) {
     this.own = { uid: -1, user: ownUser, groups: [], key: ownUser };
     this.#clients = clients;
     this.#options = options;
-    this.#recorder = recorder;
+    this.#session = new CurrentSession(
+      // The client is held for as long as the mount runs.
+      async () => (await this.hold(this.own)).files.sessions.open(options),
+      () => recorder.touch("session", ONLY),
+    );
     recorder.register(
       "session",
-      singleRow(() => this.#session?.id),
+      singleRow(() => this.#session.last?.id),
     );
   }
 
   session(): Session | Promise<Session> {
-    if (this.#session?.hasEnded === false) return this.#session;
-    this.#opening ??= this.#openSession().finally(() => {
-      this.#opening = null;
-    });
-    return this.#opening;
-  }
-
-  async #openSession(): Promise<Session> {
-    const { files } = await this.hold(this.own); // for as long as the mount runs
-    this.#session = await files.sessions.open(this.#options);
-    this.#recorder.touch("session", ONLY);
-    return this.#session;
+    return this.#session.get();
   }
 
   /** Continues the session of the previous process. @returns a way to find that, or an older one */
   async resume(sessionId: bigint): Promise<(id: bigint) => Session> {
     const { sessions } = (await this.hold(this.own)).files;
     const current = sessions.resume(sessionId, this.#options);
-    this.#session = current;
+    this.#session.last = current;
     return (id) => (id === sessionId ? current : sessions.resume(id));
   }
 
@@ -95,6 +87,6 @@ export class Cluster {
   }
 
   async close(): Promise<void> {
-    await this.#session?.close();
+    await this.#session.last?.close();
   }
 }

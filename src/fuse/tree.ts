@@ -45,7 +45,6 @@ export class Tree {
     const view = this.#view;
     const known =
       (await view.leased(actor, parent, name)) ??
-      (await this.#directories.lookAhead(actor, parent, name)) ??
       (await view.lookup(actor, parent, name).catch((error: unknown) => {
         if (isRockpoolError(error, "NOT_FOUND")) parent.children.delete(name);
         throw error;

@@ -28,6 +28,7 @@ import { corsHeaders, corsRulesOf, preflight } from "./cors.ts";
 import { S3Error, s3ErrorOf } from "./errors.ts";
 import { readForm } from "./form_data.ts";
 import { KnownLocks } from "./known_locks.ts";
+import { LeasedFiles } from "./leased_files.ts";
 import { Objects } from "./objects.ts";
 import { handlerOf } from "./operations.ts";
 import { authenticateForm, isFormUpload } from "./post_object.ts";
@@ -139,11 +140,13 @@ export class S3Gateway {
   readonly #smallObjects = new SmallObjects();
   readonly #warned = new BoundedMap<string, true>(WARNINGS_MAX);
   readonly #knownLocks = new KnownLocks();
+  readonly #leases: LeasedFiles;
   readonly #layouts: BucketLayouts | undefined;
   readonly #turns = new Map<string, { readonly lock: Semaphore; users: number }>();
 
   constructor(options: S3GatewayOptions) {
     this.#options = options;
+    this.#leases = new LeasedFiles(options.clients, options.serviceUser);
     this.#layouts = options.servesMountedBuckets === true ? new BucketLayouts() : undefined;
     this.#connections = new Connections(CONNECTIONS_MAX, () => performance.now());
     this.#server = createServer({
@@ -288,6 +291,7 @@ export class S3Gateway {
           this.#warn(request, ENCRYPTION_HEADER);
       },
       layouts: this.#layouts,
+      leases: this.#leases,
     });
     const reply = await handler({
       request,

@@ -26,6 +26,7 @@ import { checkWrite, type Version, type WriteCondition } from "./conditions.ts";
 import { S3Error } from "./errors.ts";
 import type { Tree } from "./key_order.ts";
 import type { KnownLocks } from "./known_locks.ts";
+import type { LeasedFiles } from "./leased_files.ts";
 import { type BucketLocks, lockState, newLock, ttlOutlasting } from "./locks.ts";
 import { HIDDEN, isDirectoryKey } from "./names.ts";
 import {
@@ -49,7 +50,10 @@ const LEFT_AFTER_MS = 3_600_000;
 const STORE_TRIES = 5;
 
 /** How fresh the masters' knowledge of the under store must be. */
-type Freshness = Pick<StatusOptions, "loadMetadata">;
+type Freshness = Pick<StatusOptions, "loadMetadata"> & {
+  /** A directory lease may answer; the value says what the caller goes on to read. */
+  readonly leasedFor?: "status" | "bytes";
+};
 /**
  * For the look before a change that depends on what the object is, since other programs may have
  * written another one into the under store. It fails when the store does not answer.
@@ -131,6 +135,8 @@ export type ObjectsOptions = {
   readonly onEncrypted?: (algorithm: string | null) => void;
   /** Those of the gateway; left out: buckets are directories only. */
   readonly layouts?: BucketLayouts | undefined;
+  /** Those of the gateway; left out: each read asks the masters. */
+  readonly leases?: LeasedFiles;
   /** Fires when the client is gone. Its change would then meet what it has written since. */
   readonly signal?: AbortSignal;
 };
@@ -217,7 +223,8 @@ export class Objects {
     const { path } = layout.place(key);
     try {
       if (!isDirectoryKey(key)) {
-        const file = await this.files.openFile(path, freshness);
+        const file =
+          (await this.#leased(path, freshness)) ?? (await this.files.openFile(path, freshness));
         return objectOf(key, file.status, file);
       }
       const object = objectOf(key, await this.files.getStatus(path, freshness));
@@ -227,6 +234,11 @@ export class Objects {
       if (isMissing(error) || isRockpoolError(error, "FAILED_PRECONDITION")) return null;
       throw error;
     }
+  }
+
+  #leased(path: string, { leasedFor }: Freshness): Promise<OpenedFile | null> | undefined {
+    const { leases, user } = this.#options;
+    return leasedFor && leases?.open({ key: user, files: this.files }, path, leasedFor === "bytes");
   }
 
   /**

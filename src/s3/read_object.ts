@@ -171,7 +171,7 @@ const REPLACED_PAUSE = { minMs: 1, maxMs: 250 };
 async function read(call: S3Call, isHead: boolean): Promise<S3Reply> {
   for (let tries = 1; ; tries++)
     try {
-      return await readVersion(call, isHead);
+      return await readVersion(call, isHead, tries === 1);
     } catch (error) {
       // Its bytes went with it before the first one was read.
       if (!isRockpoolError(error, "OUT_OF_RANGE") || tries === CHANGED_TRIES) throw error;
@@ -179,7 +179,7 @@ async function read(call: S3Call, isHead: boolean): Promise<S3Reply> {
     }
 }
 
-async function readVersion(call: S3Call, isHead: boolean): Promise<S3Reply> {
+async function readVersion(call: S3Call, isHead: boolean, mayBeLeased: boolean): Promise<S3Reply> {
   const { request, objects, bucket, key, signal } = call;
   const numberText = parameter(request, "partNumber");
   if (numberText !== null) partNumberOf(numberText);
@@ -188,7 +188,8 @@ async function readVersion(call: S3Call, isHead: boolean): Promise<S3Reply> {
       "InvalidRequest",
       "Cannot specify both Range header and partNumber query parameter",
     );
-  const object = await objects.get(bucket, key);
+  const leasedFor = isHead ? "status" : "bytes";
+  const object = await objects.get(bucket, key, mayBeLeased ? { leasedFor } : {});
   const refusal = readRefusal(request.headers, object);
   if (refusal === "failed") throw preconditionFailed("If-Match");
   if (refusal === "notModified") return { status: 304, headers: versionHeaders(object) };

@@ -1,9 +1,9 @@
 /**
- * Keeps small objects in memory that were read lately, so that many reads of few objects cost one
- * question to the masters each, and none to a worker.
+ * Keeps small objects in memory that were read lately, so that many reads of few objects cost no
+ * call to a worker.
  *
- * The masters are asked for the object before, every time: who may read it, and which version is
- * there. Bytes of a version never change.
+ * The masters, or a lease of theirs, tell before each read who may read the object, and which
+ * version is there. Bytes of a version never change.
  * @module
  */
 import type { OpenedFile } from "../client/read/opened_file.ts";

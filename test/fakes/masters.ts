@@ -217,7 +217,7 @@ function fakeMasters(
       "listStatusPartial",
       Promise.resolve({ fileInfos: [FILE], isTruncated: true, fileCount: 5 }),
     ),
-    leaseDirectory: note("leaseDirectory", Promise.resolve({ fileInfos: [], durationMs: 0 })),
+    leaseDirectory: note("leaseDirectory", Promise.resolve({ children: [], durationMs: 0 })),
     createDirectory: note("createDirectory", Promise.resolve()),
     createFile: note("createFile", Promise.resolve(FILE)),
     newBlockId: note("newBlockId", Promise.resolve(0x200_0000n as BlockId)),

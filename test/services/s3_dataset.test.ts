@@ -5,9 +5,15 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readdir, readFile, statfs } from "node:fs/promises";
+import { basename } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { GetObjectCommand, ListObjectsV2Command } from "@aws-sdk/client-s3";
+import { FileSystem } from "../../src/client/file_system.ts";
+import { DirectoryCache } from "../../src/client/session/directory_cache.ts";
+import { parsePath } from "../../src/common/path.ts";
 import { S3Bucket } from "../../src/ufs/s3/s3_client.ts";
 import { useMount } from "../process/mounted_cluster.ts";
+import { S3Proxy } from "../process/s3_proxy.ts";
 import { reasonNotToMount } from "../process/this_host.ts";
 import { BUCKET, bucketOptions, bucketSettings, ColdData } from "./cold_data.ts";
 import { DistantStore } from "./distant_store.ts";
@@ -48,10 +54,13 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
 
   async function epoch(path: string, names = SHUFFLED) {
     await readdir(mounted.at(path));
+    return counted(names, (name) => readFile(mounted.at(`${path}/${name}`)));
+  }
+
+  async function counted(names: readonly number[], read: (name: number) => Promise<Buffer>) {
     await store.takeCounts();
     const before = await callCount();
-    for (const name of names)
-      assert.deepEqual(await readFile(mounted.at(`${path}/${name}`)), CONTENT);
+    for (const name of names) assert.deepEqual(await read(name), CONTENT);
     return { calls: (await callCount()) - before, ...(await store.takeCounts()) };
   }
   const atMost = (value: number, limit: number) => assert.ok(value <= limit, `${value} > ${limit}`);
@@ -65,6 +74,69 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     const cached = await epoch(path);
     atMost(cached.calls, COUNT / 20);
     assert.equal(cached.requests, 0);
+  });
+
+  test("an epoch through the S3 API does the same, and a GET sees a change", async (t) => {
+    const proxy = await S3Proxy.start(mounted.cluster);
+    const client = proxy.connect();
+    t.after(() => proxy.stop().finally(() => client.destroy()));
+    const path = fresh();
+    const Prefix = `${basename(path)}/`;
+    const get = async (name: number) => {
+      const { Body } = await client.send(
+        new GetObjectCommand({ Bucket: "data", Key: Prefix + name }),
+      );
+      return Buffer.from((await Body?.transformToByteArray()) ?? []);
+    };
+    await client.send(new ListObjectsV2Command({ Bucket: "data", Prefix }));
+    const cold = await counted(SHUFFLED, get);
+    atMost(cold.calls, COUNT / 20);
+    atMost(cold.requests, 1.02 * COUNT);
+    await mounted.files.writeFile(`${path}/7`, "new", { isOverwrite: true, writeType: "THROUGH" });
+    assert.equal(String(await get(7)), "new");
+  });
+
+  test("a leased page equals a listing, in a fraction of its memory", async (t) => {
+    const { files } = mounted;
+    const path = fresh();
+    await files.setAttribute(`${path}/1`, { mode: 0o640 });
+    await files.setAttribute(`${path}/2`, { ttlMs: 2 ** 45, xattr: new Map([["a", CONTENT]]) });
+    for (const name of ["\uff5e", "\u{1f41a}"])
+      await files.writeFile(`${path}/${name}`, name, { writeType: "MUST_CACHE" });
+    const session = await files.sessions.open();
+    t.after(() => session.close());
+    const page = await files.sessions.leasePage(path, "", session.watch(60_000), "LISTING");
+    assert.equal(page?.length, COUNT + 2);
+    for await (const status of files.listStatus(path))
+      assert.deepEqual(page.at(page.positionOf(status.name)), { ...status, isLeased: true });
+    atMost(page.memoryBytes, 250 * COUNT);
+  });
+
+  test("a lease is renewed without its children, and ends when the sync finds a change", async (t) => {
+    const defaults = { syncIntervalMs: 2000 };
+    const files = await FileSystem.connect({ masters: mounted.cluster.masters, defaults });
+    t.after(() => files.close());
+    const session = await files.sessions.open();
+    const leases = new DirectoryCache({ session: () => session, as: (_, call) => call(files) });
+    const [path, user] = [parsePath(fresh()), { key: "" }];
+    let step = 0;
+    const find = (name = step++ % COUNT) => leases.find(user, path, String(name));
+    const until = mounted.cluster.until.bind(mounted.cluster);
+    const requests = t.mock.method(files.sessions, "leasePage");
+    const last = () => requests.mock.calls.at(-1);
+    await until("it is leased", async () =>
+      Boolean((await leases.list(user, path, "")) && (await find())),
+    );
+    await until(
+      "it is renewed",
+      async () => (await find()) !== null && last()?.arguments[3] === "RENEWAL",
+    );
+    assert.equal((await last()?.result)?.length, 0);
+    await new S3Bucket(bucketOptions(server.endpoint)).put(`${path.slice(1)}/9`, Buffer.from("x"));
+    await until("the change shows", async () => {
+      if ((await find()) === null) await files.getStatus(`${path}/${step % COUNT}`);
+      return (await find(9))?.status.lengthBytes === 1;
+    });
   });
 
   test("a sample has other files prefetched, but no more than it reads", async () => {

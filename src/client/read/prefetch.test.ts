@@ -7,6 +7,7 @@ const COUNT = 1000;
 const FILES = Array.from({ length: COUNT }, (_, at) => ({
   name: String(at),
   isPersisted: true,
+  isLeased: true,
   lengthBytes: 1000 + ((at * 7919) % 1000),
   blocks: [{ locations: [] }],
 })) as unknown as FileStatus[];
@@ -16,8 +17,7 @@ for (const [order, stride, missesMax] of [
   ["scattered", 383, COUNT / 2],
 ] as const)
   test(`in a ${order} epoch, most files are prefetched, each once and within the bytes read`, () => {
-    const plan = new PrefetchPlan();
-    plan.add(FILES);
+    const plan = new PrefetchPlan(FILES);
     const fetched = new Set<FileStatus>();
     let [creditBytes, misses] = [0, 0];
     for (let step = 0; step < COUNT; step++) {
@@ -25,7 +25,7 @@ for (const [order, stride, missesMax] of [
       if (!fetched.has(file)) misses++;
       fetched.add(file);
       creditBytes += file.lengthBytes;
-      for (const other of [...plan.noteRead(file.name), ...plan.noteRead(file.name)]) {
+      for (const other of [1, 2].flatMap(() => plan.noteRead(Number(file.name)))) {
         creditBytes -= other.lengthBytes;
         assert.ok(creditBytes >= 0 && !fetched.has(other));
         fetched.add(other);

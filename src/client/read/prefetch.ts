@@ -14,8 +14,8 @@ import type { WorkerView } from "../workers/block_policy.ts";
 import { ufsOptions } from "./block_read.ts";
 
 const BATCH_READS = 8;
-/** How far past a read file the next ones are sought. */
-const SCAN_MAX = 1000;
+/** `done`: it was read, or needs no prefetch. */
+const STATE = { untouched: 0, prefetched: 1, done: 2 } as const;
 const CALL_MS = 5000;
 
 function isColdAndSmall({ isPersisted, lengthBytes, blocks }: FileStatus): boolean {
@@ -23,40 +23,49 @@ function isColdAndSmall({ isPersisted, lengthBytes, blocks }: FileStatus): boole
   return isCold && lengthBytes <= SMALL_FILE_BYTES;
 }
 
+/** In the order of their names. */
+type Files = { readonly length: number; at(position: number): FileStatus | undefined };
+
 /** Chooses the files to prefetch. Pure. */
 export class PrefetchPlan {
-  /** In the order of their names. */
-  readonly #files: { readonly status: FileStatus; isFetched: boolean }[] = [];
-  /** Positions in `#files`, by name. */
-  readonly #unread = new Map<string, number>();
+  readonly #files: Files;
+  readonly #states: Uint8Array;
   #creditBytes = 0;
   #readCount = 0;
 
-  add(children: readonly FileStatus[]): void {
-    for (const status of children.filter(isColdAndSmall))
-      this.#unread.set(status.name, this.#files.push({ status, isFetched: false }) - 1);
+  constructor(files: Files) {
+    this.#files = files;
+    this.#states = new Uint8Array(files.length).fill(STATE.untouched);
   }
 
   /** @returns the files to prefetch now; they follow the one that is read */
-  noteRead(name: string): FileStatus[] {
-    const at = this.#unread.get(name) ?? -1;
-    const file = this.#files[at];
-    if (file === undefined) return [];
-    this.#unread.delete(name);
-    file.isFetched = true;
-    this.#creditBytes += file.status.lengthBytes;
-    return ++this.#readCount % BATCH_READS === 0 ? this.#spendAfter(at) : [];
+  noteRead(position: number): FileStatus[] {
+    if ((this.#states[position] ?? STATE.done) === STATE.done) return [];
+    this.#states[position] = STATE.done;
+    const file = this.#candidateAt(position);
+    if (file === null) return [];
+    this.#creditBytes += file.lengthBytes;
+    return ++this.#readCount % BATCH_READS === 0 ? this.#spendAfter(position) : [];
   }
 
-  #spendAfter(at: number): FileStatus[] {
+  #candidateAt(position: number): FileStatus | null {
+    const file = this.#files.at(position);
+    return file?.isLeased === true && isColdAndSmall(file) ? file : null;
+  }
+
+  #spendAfter(read: number): FileStatus[] {
     const batch: FileStatus[] = [];
-    const count = this.#files.length;
-    for (let step = 1; step < Math.min(count, SCAN_MAX) && batch.length < BATCH_READS; step++) {
-      const file = this.#files[(at + step) % count];
-      if (file?.isFetched !== false || file.status.lengthBytes > this.#creditBytes) continue;
-      file.isFetched = true;
-      this.#creditBytes -= file.status.lengthBytes;
-      batch.push(file.status);
+    const { length } = this.#files;
+    for (let step = 1, tries = 0; step < length && tries < BATCH_READS; step++) {
+      const position = (read + step) % length;
+      if (this.#states[position] !== STATE.untouched) continue;
+      const file = this.#candidateAt(position);
+      if (file === null) this.#states[position] = STATE.done;
+      else tries += 1;
+      if (file === null || file.lengthBytes > this.#creditBytes) continue;
+      this.#states[position] = STATE.prefetched;
+      this.#creditBytes -= file.lengthBytes;
+      batch.push(file);
     }
     return batch;
   }

@@ -1,44 +1,44 @@
 /**
- * The children of directories that are in heavy use, cached under directory leases.
+ * The children of directories, cached under directory leases.
  *
- * Misses pay for pages: after several, the next page is leased. So a few names in a large directory
- * cost only their lookups. A lease that ends before it was of use makes the next one cost more.
+ * A listing brings its lease along. Otherwise misses pay for pages: after several, the next page is
+ * leased, so a few names in a large directory cost only their lookups. A lease that ends before it
+ * was of use makes the next one cost more.
  * @module
  */
-import { BoundedMap } from "../../common/bounded_map.ts";
+import { ignoring } from "../../common/errors.ts";
 import { childOf, type Path } from "../../common/path.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { FileSystem } from "../file_system.ts";
-import { PrefetchPlan } from "../read/prefetch.ts";
-import type { Session, Watch } from "./session.ts";
-import type { LeasedPage } from "./sessions.ts";
+import { DirectoryLease } from "./directory_lease.ts";
+import type { LeasedPage } from "./leased_page.ts";
+import type { Session } from "./session.ts";
+import type { Purpose } from "./sessions.ts";
 
-const FIRST_PAGE_MISSES = 8;
+const MISSED_NAMES_MIN = 6;
 const NEXT_PAGE_MISSES = 32;
 const BACKOFF = 4;
-/** Also bounds the age of block locations, and of the user's groups. */
-const LEASE_MS = 60_000;
-/** About 200 MB. Further files are looked up one by one. */
-const CHILDREN_MAX = 150_000;
-const DIRECTORIES_MAX = 10_000;
-
-type Lease = {
-  readonly nodeId: bigint;
-  /** That of the first page, which ends first. */
-  readonly watch: Watch;
-  readonly children: Map<string, FileStatus>;
-  readonly plan: PrefetchPlan;
-  nextAfter: string | null;
-  hits: number;
-};
+/** An unused lease can be renewed for this long. */
+const WATCH_MS = 300_000;
+/** Misses and backoff count for this long. */
+const MISSES_MS = 60_000;
+/** A lookup is faster than the sync of more children. */
+const AWAITED_CHILDREN_MAX = 5000;
+/** Beyond these limits, files are looked up one by one until other leases have ended. */
+const MEMORY_BYTES_MAX = 256 * 1024 * 1024;
+const DIRECTORIES_MAX = 50_000;
 
 type Directory = {
   readonly path: Path;
-  /** Different names that were missed since the last page. */
-  readonly misses: Set<string>;
+  /** Since the last page. */
+  readonly missedNames: Set<string>;
+  missCount: number;
+  /** The misses that pay for a first page. */
   threshold: number;
-  endMs: number;
-  lease: Lease | null;
+  /** Without a lease, it is forgotten then. */
+  readonly endMs: number;
+  lease: DirectoryLease | null;
+  /** A page for lookups, or a renewal. */
   fetching: Promise<void> | null;
 };
 
@@ -54,106 +54,159 @@ export type LeasedChild = { readonly parentNodeId: bigint; readonly status: File
 
 export class DirectoryCache<User extends Keyed> {
   readonly #source: CacheSource<User>;
-  readonly #directories = new BoundedMap<string, Directory>(DIRECTORIES_MAX);
-  #lastExpiry: NodeJS.Timeout | undefined;
+  readonly #directories = new Map<string, Directory>();
+  #memoryBytes = 0;
+  #sweeper: NodeJS.Timeout | null = null;
 
   constructor(source: CacheSource<User>) {
     this.#source = source;
   }
 
-  /** A readable child that no acknowledged change has outdated. Null: ask the masters. */
+  /** A readable child that no visible change has outdated. Null: ask the masters. */
   async find(user: User, path: Path, name: string): Promise<LeasedChild | null> {
     const directory = this.#directoryAt(user, path);
-    if (directory.lease?.children.has(name) !== true) await this.#miss(user, directory, name);
+    if (directory === null) return null;
+    const fetching = this.#noteUse(user, directory, name);
+    if (fetching !== null) await fetching;
     const { lease } = directory;
-    const status = lease?.children.get(name);
-    if (lease === null || status === undefined) return null;
-    const session = await this.#source.session();
-    if (await session.isCurrent(childOf(path, "."), lease.watch)) {
-      lease.hits += 1;
-      return { parentNodeId: lease.nodeId, status };
-    }
-    if (directory.lease === lease) dropLease(directory);
-    return null;
+    const page = lease?.pageOf(name);
+    if (lease === null || page === undefined) return null;
+    if (!(await this.#isCurrent(directory, lease))) return null;
+    const position = page.positionOf(name);
+    const status = position < 0 ? null : page.at(position);
+    if (status?.isLeased !== true) return null;
+    lease.hitCount += 1;
+    return { parentNodeId: page.nodeId, status };
   }
 
-  /** Notes that a child is read, which may earn the prefetch of others. */
-  async noteRead(user: User, path: Path, name: string): Promise<void> {
-    const batch = this.#directoryAt(user, path).lease?.plan.noteRead(name) ?? [];
-    if (batch.length > 0) await this.#source.as(user, async (files) => files.prefetch(batch));
+  /** A page of a listing. Null: ask the masters for a plain one. */
+  async list(user: User, path: Path, startAfter: string): Promise<LeasedPage | null> {
+    const directory = this.#directoryAt(user, path);
+    if (directory === null) return null;
+    const { lease } = directory;
+    const cached = lease?.first.isListed === true ? lease.pageAfter(startAfter) : undefined;
+    if (lease && cached && (await this.#isCurrent(directory, lease))) return cached;
+    const page = await this.#request(user, path, startAfter, "LISTING");
+    if (page !== null) this.#keep(directory, page);
+    return page;
   }
 
-  #directoryAt(user: User, path: Path): Directory {
+  /** Notes that a child is read. @returns the others whose prefetch that has earned */
+  noteRead(user: User, path: Path, name: string): FileStatus[] {
+    const page = this.#directoryAt(user, path)?.lease?.pageOf(name);
+    return page?.plan.noteRead(page.positionOf(name)) ?? [];
+  }
+
+  #directoryAt(user: User, path: Path): Directory | null {
     const key = `${user.key}\0${path}`;
-    const nowMs = performance.now();
     const known = this.#directories.get(key);
-    if (known !== undefined && nowMs < known.endMs) return known;
+    if (known !== undefined || this.#directories.size >= DIRECTORIES_MAX) return known ?? null;
     const directory: Directory = {
       path,
-      misses: new Set(),
-      threshold: FIRST_PAGE_MISSES,
-      endMs: nowMs + LEASE_MS,
+      missedNames: new Set(),
+      missCount: 0,
+      threshold: MISSED_NAMES_MIN,
+      endMs: performance.now() + MISSES_MS,
       lease: null,
       fetching: null,
     };
     this.#directories.set(key, directory);
+    this.#sweepLater();
     return directory;
   }
 
-  #miss(user: User, directory: Directory, name: string): Promise<void> | null {
-    const { lease, misses, threshold, fetching } = directory;
-    if (fetching !== null || lease?.nextAfter === null) return fetching;
-    if (misses.add(name).size < (lease === null ? threshold : NEXT_PAGE_MISSES)) return null;
-    misses.clear();
-    if (this.#sweep() >= CHILDREN_MAX) return null;
-    directory.fetching = this.#fetch(user, directory).finally(() => {
-      directory.fetching = null;
-    });
-    return directory.fetching;
+  /** An expired lease stays for its renewal; a recalled one is dropped. */
+  async #isCurrent(directory: Directory, lease: DirectoryLease): Promise<boolean> {
+    if (performance.now() >= lease.watch.endMs) return false;
+    const session = await this.#source.session();
+    if (await session.isCurrent(childOf(directory.path, "."), lease.watch)) return true;
+    const isLost = !session.isWatching(childOf(directory.path, "."), lease.watch);
+    if (isLost && directory.lease === lease) this.#drop(directory);
+    return false;
   }
 
-  async #fetch(user: User, directory: Directory): Promise<void> {
-    const { path, lease } = directory;
-    const watch = (await this.#source.session()).watch(LEASE_MS);
-    const page = await this.#source.as(user, ({ sessions }) =>
-      sessions.leasePage(path, lease?.nextAfter ?? "", watch),
-    );
-    if (directory.lease !== lease) return;
-    if (page === null || page.nodeId !== (lease ?? page).nodeId) dropLease(directory);
-    else addPage(directory, page);
-    clearTimeout(this.#lastExpiry);
-    this.#lastExpiry = setTimeout(() => this.#sweep(), LEASE_MS).unref();
-  }
-
-  /** Drops what has expired. @returns the number of children that remain */
-  #sweep(): number {
+  /** @returns a request that is worth waiting for */
+  #noteUse(user: User, directory: Directory, name: string): Promise<void> | null {
+    const { lease } = directory;
     const nowMs = performance.now();
-    let count = 0;
-    for (const [key, { endMs, lease }] of this.#directories.entries())
-      if (endMs <= nowMs) this.#directories.delete(key);
-      else count += lease?.children.size ?? 0;
-    return count;
+    const isMiss = lease?.pageOf(name) === undefined;
+    if (lease?.noteUse(name, nowMs) === true) this.#fetch(user, directory, "RENEWAL");
+    else if (isMiss && this.#isPaid(directory, name)) this.#fetch(user, directory, "LOOKUPS");
+    if (lease === null) return directory.fetching;
+    const isLacking = isMiss || nowMs >= lease.watch.endMs;
+    return isLacking && lease.childCount <= AWAITED_CHILDREN_MAX ? directory.fetching : null;
   }
-}
 
-function addPage(directory: Directory, { nodeId, watch, children, nextAfter }: LeasedPage): void {
-  directory.lease ??= {
-    nodeId,
-    watch,
-    nextAfter,
-    children: new Map(),
-    plan: new PrefetchPlan(),
-    hits: 0,
-  };
-  const { lease } = directory;
-  for (const child of children) lease.children.set(child.name, child);
-  lease.plan.add(children);
-  lease.nextAfter = nextAfter;
-  directory.endMs = lease.watch.endMs;
-}
+  /** Counts a miss. @returns whether the misses have paid for a page */
+  #isPaid(directory: Directory, name: string): boolean {
+    const { lease, missedNames, threshold } = directory;
+    if (missedNames.size < MISSED_NAMES_MIN) missedNames.add(name);
+    const isDue = ++directory.missCount >= (lease === null ? threshold : NEXT_PAGE_MISSES);
+    return isDue && missedNames.size === MISSED_NAMES_MIN && this.#memoryBytes < MEMORY_BYTES_MAX;
+  }
 
-function dropLease(directory: Directory): void {
-  const wasOfUse = (directory.lease?.hits ?? 0) >= NEXT_PAGE_MISSES;
-  directory.threshold = wasOfUse ? FIRST_PAGE_MISSES : directory.threshold * BACKOFF;
-  directory.lease = null;
+  /** Errors are left to the lookups that follow. */
+  #fetch(user: User, directory: Directory, purpose: "LOOKUPS" | "RENEWAL"): void {
+    const { path, lease } = directory;
+    const fetch = async () => {
+      const page = await this.#request(user, path, lease?.nextAfter ?? "", purpose).catch(
+        ignoring(),
+      );
+      const nowMs = performance.now();
+      if (directory.lease !== lease) return;
+      if (page === null || lease?.isContinuedBy(page, nowMs) === false) this.#drop(directory);
+      else if (purpose === "RENEWAL") lease?.renew(page, nowMs);
+      else this.#keep(directory, page);
+    };
+    directory.fetching ??= fetch().finally(() => {
+      directory.fetching = null;
+      directory.missCount = 0;
+      directory.missedNames.clear();
+    });
+  }
+
+  async #request(user: User, path: Path, startAfter: string, purpose: Purpose) {
+    const watch = (await this.#source.session()).watch(WATCH_MS);
+    return this.#source.as(user, ({ sessions }) =>
+      sessions.leasePage(path, startAfter, watch, purpose),
+    );
+  }
+
+  #keep(directory: Directory, page: LeasedPage): void {
+    const nowMs = performance.now();
+    if (page.startAfter === "") this.#release(directory);
+    if (this.#memoryBytes >= MEMORY_BYTES_MAX) return;
+    const { lease } = directory;
+    if (page.startAfter === "" && nowMs < page.watch.endMs)
+      directory.lease = new DirectoryLease(page, nowMs);
+    else if (lease?.nextAfter === page.startAfter && lease.isContinuedBy(page, nowMs))
+      lease.append(page, nowMs);
+    else return;
+    this.#memoryBytes += page.memoryBytes;
+  }
+
+  #drop(directory: Directory): void {
+    const wasOfUse = (directory.lease?.hitCount ?? 0) >= NEXT_PAGE_MISSES;
+    directory.threshold = wasOfUse ? MISSED_NAMES_MIN : directory.threshold * BACKOFF;
+    this.#release(directory);
+  }
+
+  #release(directory: Directory): void {
+    this.#memoryBytes -= directory.lease?.memoryBytes ?? 0;
+    directory.lease = null;
+  }
+
+  #sweepLater(): void {
+    this.#sweeper ??= setTimeout(() => this.#sweep(), MISSES_MS).unref();
+  }
+
+  #sweep(): void {
+    const nowMs = performance.now();
+    this.#sweeper = null;
+    this.#memoryBytes = 0;
+    for (const [key, { endMs, lease }] of this.#directories)
+      if (nowMs >= (lease?.watchedUntilMs ?? endMs)) this.#directories.delete(key);
+      else this.#memoryBytes += lease?.memoryBytes ?? 0;
+    if (this.#directories.size > 0) this.#sweepLater();
+  }
 }

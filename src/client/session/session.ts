@@ -14,7 +14,7 @@ import type { MasterPort } from "../ports.ts";
 
 const { Heartbeat, CloseSession } = ClientSessions.methods;
 /** The share of a lease or watch that is used, since clocks run at different rates. */
-const USED_SHARE = 0.95;
+export const USED_SHARE = 0.95;
 const HEARTBEAT_MS = 1000;
 const CLOSE_MS = 1000;
 const RECALLS_MAX = 10_000;
@@ -26,6 +26,8 @@ export type SessionOptions = {
   readonly timeoutMs?: number;
   /** Files whose cached blocks are kept if others replace or remove them. Asked every second. */
   readonly openFiles?: () => Iterable<FileStatus>;
+  /** False: it has no open files, so removed blocks are freed without waiting for its report. */
+  readonly keepsBlocks?: boolean;
   /** Called when the session turns out to have expired. */
   readonly onExpired?: () => void;
 };
@@ -38,12 +40,6 @@ export type Watch = {
   /** The number of recalls before the request. */
   readonly stamp: number;
 };
-
-/** A watch of which the leader has granted only a part. */
-export function shortened(watch: Watch, durationMs: number): Watch {
-  const endMs = watch.endMs - (watch.durationMs - durationMs) * USED_SHARE;
-  return { ...watch, durationMs, endMs };
-}
 
 export class Session {
   readonly id: bigint;
@@ -79,8 +75,13 @@ export class Session {
   async isCurrent(path: string, watch: Watch): Promise<boolean> {
     const askedMs = performance.now();
     if (watch.sessionId !== this.id || askedMs >= watch.endMs) return false;
-    if (askedMs >= this.#leaseEndMs && !this.#isRecalled(path, watch)) await this.#renew();
+    if (askedMs >= this.#leaseEndMs && !this.#isRecalled(path, watch)) await this.renew();
     return askedMs < this.#leaseEndMs && !this.hasEnded && !this.#isRecalled(path, watch);
+  }
+
+  /** False once a watch is known to be recalled, or if it is of another session. */
+  isWatching(path: string, watch: Watch): boolean {
+    return watch.sessionId === this.id && !this.#isRecalled(path, watch);
   }
 
   #isRecalled(path: string, { stamp }: Watch): boolean {
@@ -91,7 +92,8 @@ export class Session {
     }
   }
 
-  #renew(): Promise<void> {
+  /** Takes a lease, and with it all recalls so far. */
+  renew(): Promise<void> {
     this.#renewal ??= this.#beat("renew").finally(() => {
       this.#renewal = null;
       if (!this.#isListening) void this.#listen();
@@ -124,9 +126,18 @@ export class Session {
   }
 
   async #beat(purpose: "report" | "renew" | "listen"): Promise<void> {
-    const open = purpose === "report" ? { blockIds: this.#openBlocks() } : undefined;
+    const keepsNoBlocks = this.#options.keepsBlocks === false;
+    const open =
+      purpose === "report" && !keepsNoBlocks ? { blockIds: this.#openBlocks() } : undefined;
     const [wantsLease, waits] = [purpose === "renew", purpose === "listen"];
-    const request = { sessionId: this.id, wantsLease, waits, open, ...this.#confirmed };
+    const request = {
+      sessionId: this.id,
+      wantsLease,
+      waits,
+      open,
+      keepsNoBlocks,
+      ...this.#confirmed,
+    };
     const sentMs = performance.now();
     try {
       const answer = await this.#port.unary(Heartbeat, request, this.#ended.signal);

@@ -11,29 +11,27 @@ import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { hasReason, ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type LockRange, TO_END } from "../../common/file_lock.ts";
-import { ClientSessions } from "../../proto/gen/sessions.ts";
+import { ClientSessions, LeasePurpose } from "../../proto/gen/sessions.ts";
 import { lockFromWire, lockToWire } from "../../rpc/wire_lock.ts";
-import { fileStatusOf } from "../decode.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { MasterPort, Signal } from "../ports.ts";
-import { Session, type SessionOptions, shortened, type Watch } from "./session.ts";
+import { LeasedPage } from "./leased_page.ts";
+import { Session, type SessionOptions, type Watch } from "./session.ts";
 
 const { OpenSession, LeaseDirectory, SetLock, TestLock, FindNode } = ClientSessions.methods;
 const TIMEOUT_MS = 30_000;
+const nullIfRefused = ignoring(
+  "UNIMPLEMENTED",
+  "NOT_FOUND",
+  "INVALID_ARGUMENT",
+  "PERMISSION_DENIED",
+);
+
+export type Purpose = keyof typeof LeasePurpose;
 
 /** Fields that are left out are those of an exclusive flock(2). */
 export type LockOptions = Partial<LockRange>;
 type File = Pick<FileStatus, "nodeId">;
-
-export type LeasedPage = {
-  /** The directory's identity. */
-  readonly nodeId: bigint;
-  /** Only those that the user may read. */
-  readonly children: readonly FileStatus[];
-  /** Null on the last page. */
-  readonly nextAfter: string | null;
-  readonly watch: Watch;
-};
 
 const WHOLE_FILE: LockRange = {
   owner: 0n,
@@ -140,17 +138,18 @@ export class Sessions {
     return conflict === undefined ? null : lockFromWire(conflict);
   }
 
-  /** A page of a directory's children under one watch; null after a refusal or an error. */
-  async leasePage(path: string, startAfter: string, watch: Watch): Promise<LeasedPage | null> {
-    const request = { path, startAfter, watch, syncIntervalMs: this.#syncIntervalMs };
-    const page = await this.#port.unary(LeaseDirectory, request, null).catch(ignoring());
-    if (page?.nodeId === undefined) return null;
-    return {
-      nodeId: page.nodeId,
-      children: page.fileInfos.map((info) => Object.assign(fileStatusOf(info), { isLeased: true })),
-      nextAfter: page.nextAfter ?? null,
-      watch: shortened(watch, page.durationMs),
-    };
+  /** A page of a directory's children under one watch; null after a refusal. */
+  async leasePage(
+    path: string,
+    startAfter: string,
+    watch: Watch,
+    purpose: Purpose = "LOOKUPS",
+  ): Promise<LeasedPage | null> {
+    const syncIntervalMs = this.#syncIntervalMs;
+    const request = { path, startAfter, watch, syncIntervalMs, purpose: LeasePurpose[purpose] };
+    const sentMs = performance.now();
+    const answer = await this.#port.unary(LeaseDirectory, request, null).catch(nullIfRefused);
+    return answer?.rights === undefined ? null : new LeasedPage(request, answer, sentMs);
   }
 
   /** Where a file or directory is now, in whatever version. @throws RockpoolError NOT_FOUND */

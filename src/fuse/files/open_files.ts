@@ -8,6 +8,7 @@ import { AS_KNOWN } from "../../client/options.ts";
 import type { Session } from "../../client/session/session.ts";
 import { isRockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
+import { SMALL_FILE_BYTES } from "../../common/limits.ts";
 import { SETGID, SETUID } from "../../common/posix.ts";
 import { isSameProcess, writesFile } from "../host/processes.ts";
 import type { Entry } from "../kernel/answer.ts";
@@ -25,7 +26,6 @@ import { Locks } from "./locks.ts";
 import { OpenFile, type OpenFileParts } from "./open_file.ts";
 import { ReadBudgets } from "./read_budget.ts";
 import { Upload } from "./upload.ts";
-import { WHOLE_BYTES_MAX } from "./version_reader.ts";
 
 const PERSISTED = { awaitsPersist: true, ...AS_KNOWN } as const;
 
@@ -208,7 +208,7 @@ export class OpenFiles {
     }
     // An empty file may have grown in its store, and a large one is worth fresh block locations.
     const cached = await this.#view.current(actor, node, READ);
-    if (cached !== null && cached.lengthBytes > 0 && cached.lengthBytes <= WHOLE_BYTES_MAX)
+    if (cached !== null && cached.lengthBytes > 0 && cached.lengthBytes <= SMALL_FILE_BYTES)
       return cached;
     return this.#view.confirm(actor, node, { accessBits: READ });
   }
@@ -218,10 +218,10 @@ export class OpenFiles {
     const { node, status } = file;
     if (node.openCount > 1 || !status.isPersisted) return;
     const client = await file.clientOf(identity);
-    await this.#view.noteRead(identity, node);
+    client.files.prefetch(this.#view.noteRead(identity, node));
     try {
       await file.readerOf(client).prefetch();
-      if (status.lengthBytes > WHOLE_BYTES_MAX && status.blocks[0]?.locations.length === 0)
+      if (status.lengthBytes > SMALL_FILE_BYTES && status.blocks[0]?.locations.length === 0)
         await client.files.openKnown(status, "NO_CACHE").readAt(0, 1);
     } catch {
       const now = await this.#view.refresh(identity, node);

@@ -2,12 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import type { OpenedFile } from "../../client/read/opened_file.ts";
-import { VersionReader, WHOLE_BYTES_MAX } from "./version_reader.ts";
+import { SMALL_FILE_BYTES } from "../../common/limits.ts";
+import { VersionReader } from "./version_reader.ts";
 
 test("close() ends a stream that waits for the next read", async () => {
   let openCount = 0;
   const file = {
-    lengthBytes: 2 * WHOLE_BYTES_MAX,
+    lengthBytes: 2 * SMALL_FILE_BYTES,
     readAt: async () => new Uint8Array(1),
     async *chunks() {
       openCount += 1;

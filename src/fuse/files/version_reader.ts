@@ -8,13 +8,12 @@
  */
 
 import type { OpenedFile } from "../../client/read/opened_file.ts";
+import { SMALL_FILE_BYTES } from "../../common/limits.ts";
 import type { SavedScratch } from "../recovery/rows.ts";
 import { type ReadBudget, ReadBudgets } from "./read_budget.ts";
 import { Scratch, type Spool } from "./scratch.ts";
 
 const MiB = 1024 * 1024;
-/** Fetched whole, because the request costs more than the bytes. */
-export const WHOLE_BYTES_MAX = MiB;
 /** A read this far behind the stream's end waits for it, instead of asking a worker itself. */
 const AHEAD_BYTES_MAX = 8 * MiB;
 /** Bytes before the last read that a stream keeps. */
@@ -99,7 +98,7 @@ export class VersionReader {
 
   /** @param budgets those of the mount, for a reader that may stay open */
   constructor(file: OpenedFile, budgets = new ReadBudgets()) {
-    this.#budget = file.lengthBytes <= WHOLE_BYTES_MAX ? budgets.smallFiles : budgets.streams;
+    this.#budget = file.lengthBytes <= SMALL_FILE_BYTES ? budgets.smallFiles : budgets.streams;
     this.#file = file;
   }
 
@@ -140,7 +139,7 @@ export class VersionReader {
 
   /** Fetches a small file before the first read asks for it. */
   async prefetch(): Promise<void> {
-    if (this.lengthBytes > 0 && this.lengthBytes <= WHOLE_BYTES_MAX) await this.#fetchWhole();
+    if (this.lengthBytes > 0 && this.lengthBytes <= SMALL_FILE_BYTES) await this.#fetchWhole();
   }
 
   #fetchWhole(): Promise<Uint8Array> {
@@ -157,10 +156,10 @@ export class VersionReader {
     const endBytes = Math.min(offsetBytes + lengthBytes, this.lengthBytes);
     if (offsetBytes >= endBytes) return [];
     if (this.isKept) return this.#readKept(offsetBytes, lengthBytes);
-    if (this.lengthBytes <= WHOLE_BYTES_MAX && this.#budget.use(this, this.lengthBytes))
+    if (this.lengthBytes <= SMALL_FILE_BYTES && this.#budget.use(this, this.lengthBytes))
       return [(await this.#fetchWhole()).subarray(offsetBytes, endBytes)];
     const continues =
-      offsetBytes >= this.#lastEndBytes && offsetBytes <= this.#lastEndBytes + WHOLE_BYTES_MAX;
+      offsetBytes >= this.#lastEndBytes && offsetBytes <= this.#lastEndBytes + SMALL_FILE_BYTES;
     const isCovered = this.#stream?.covers(offsetBytes) === true;
     const isSequential = isCovered || (this.#lastEndBytes >= 0 && continues);
     if (isSequential && this.#budget.use(this, STREAM_BYTES) && !isCovered) {

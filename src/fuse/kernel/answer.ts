@@ -92,7 +92,7 @@ function writeI64(into: Buffer, value: number, at: number): void {
 
 /** An answer without its body's length; `headerOf` fills it in when the body is elsewhere. */
 function message(unique: number, bodyBytes: number): Buffer {
-  const into = Buffer.alloc(HEADER_BYTES + bodyBytes);
+  const into = Buffer.allocUnsafe(HEADER_BYTES + bodyBytes).fill(0); // from the pool
   into.writeUInt32LE(into.length, 0);
   writeU64(into, Math.abs(unique), 8);
   if (unique < 0) into.writeUInt8(RESENT_BIT, 15);

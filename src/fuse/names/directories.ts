@@ -5,7 +5,6 @@
 
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
-import { BoundedMap } from "../../common/bounded_map.ts";
 import { childOf, type Path } from "../../common/path.ts";
 import { DirectoryAnswer } from "../kernel/answer.ts";
 import { FuseError, hasCode } from "../kernel/errno.ts";
@@ -14,16 +13,15 @@ import type { OperationOf } from "../kernel/request.ts";
 import { type Cursor, type Recorder, type SavedState, sourceOf } from "../recovery/rows.ts";
 import type { Actor } from "./addressing.ts";
 import { inodeOf, type Node } from "./nodes.ts";
-import { type Asked, type Known, READ, type View } from "./view.ts";
+import { type Known, type Page, READ, type View } from "./view.ts";
 
 /** The kernel continues a listing at a position: 0 is ".", 1 is "..", and 2 the first child. */
 const FIRST_CHILD = 2;
 const PAGE_NAMES = 1000;
 /** With more nodes, a listing tells only names, or `find` would fill the memory. */
 const LISTED_NODES_MAX = 200_000;
-/** Names that a thread looks up in their order until a page is fetched for the next ones. */
-const LOOKUPS_IN_A_ROW = 8;
-const THREADS_MAX = 64;
+/** A listing forgets the children that were read once it holds so many. */
+const HELD_CHILDREN_MAX = 20_000;
 
 type Listing = {
   readonly node: Node;
@@ -33,13 +31,6 @@ type Listing = {
   cursor: Cursor;
   /** The name after which the next page begins; null at the end. */
   after: string | null;
-};
-type Scan = {
-  readonly parent: Node;
-  last: string;
-  count: number;
-  begun: Asked;
-  ahead: Map<string, Known>;
 };
 
 const BEGINNING: Cursor = { first: 0, names: [] };
@@ -57,6 +48,11 @@ function restart(listing: Listing, index: number): void {
   listing.after = listing.start.after;
 }
 
+function forgetRead(listing: Listing, after: string): void {
+  listing.start = { index: listing.start.index + listing.children.length, after };
+  listing.children = [];
+}
+
 async function firstPage(
   files: FileSystem,
   path: Path,
@@ -71,7 +67,6 @@ export class Directories {
   readonly #view: View;
   readonly #recorder: Recorder;
   readonly #open = new Map<number, Listing>();
-  readonly #scans = new BoundedMap<number, Scan>(THREADS_MAX);
   /**
    * By thread: a directory whose listing has failed. BusyBox's `mv` takes that for the end, and
    * then opens it again to remove all of it. So that open fails, too.
@@ -130,19 +125,22 @@ export class Directories {
     });
   }
 
-  async #page({ identity }: Actor, node: Node, after: string): Promise<Known[]> {
+  async #page({ identity }: Actor, node: Node, after: string): Promise<Page> {
+    const leased = await this.#view.leasedPage(identity, node, after);
+    if (leased !== null) return leased;
     const asked = this.#view.asking(identity);
     const page = await this.#view.address.byIdentity(identity, node, (files, path) =>
       firstPage(files, path, after),
     );
-    return page.map((status) => ({ status, ...asked }));
+    const children = page.map((status) => ({ status, ...asked }));
+    return { children, nextAfter: page[PAGE_NAMES - 1]?.name ?? null };
   }
 
   async #extend(actor: Actor, listing: Listing, after: string): Promise<void> {
     try {
       const page = await this.#page(actor, listing.node, after);
-      listing.children.push(...page);
-      listing.after = page.length < PAGE_NAMES ? null : (page.at(-1)?.status.name ?? null);
+      listing.children.push(...page.children);
+      listing.after = page.nextAfter;
     } catch (error) {
       // readdir(3) takes ENOENT for the end, which is right only before the first name.
       if (hasCode(error, "ESTALE") && after === "") throw new FuseError("ENOENT");
@@ -161,9 +159,11 @@ export class Directories {
     const first = Math.max(0, offset - FIRST_CHILD);
     if (offset === 0 || listing.after === "" || first < listing.start.index)
       restart(listing, first);
-    const from = first - listing.start.index;
-    while (from >= listing.children.length && listing.after !== null)
+    while (first >= listing.start.index + listing.children.length && listing.after !== null) {
+      if (listing.children.length >= HELD_CHILDREN_MAX) forgetRead(listing, listing.after);
       await this.#extend(actor, listing, listing.after);
+    }
+    const from = first - listing.start.index;
     const { node, children } = listing;
     const answer = new DirectoryAnswer(unique, lengthBytes, isPlus);
     const type = FILE_TYPE.directory;
@@ -214,41 +214,6 @@ export class Directories {
       view.remainingMs(node, child) > 0 &&
       (node === parent || (view.lastKnown(node)?.askedAt ?? 0) <= child.askedAt)
     );
-  }
-
-  /**
-   * Programs such as `ls -l` look up one known name after the other, long after they have listed
-   * the directory. Then a page of the listing answers the next lookups, each once.
-   */
-  async lookAhead(actor: Actor, parent: Node, name: string): Promise<Known | null> {
-    if (actor.isRetry || parent.children.get(name)?.type !== "file") return null;
-    const scan = this.#scans.get(actor.pid);
-    if (scan?.parent !== parent || name <= scan.last) {
-      this.#scans.set(actor.pid, {
-        parent,
-        last: name,
-        count: 0,
-        begun: this.#view.asking(actor.identity),
-        ahead: new Map(),
-      });
-      return null;
-    }
-    const found = () => {
-      const child = scan.ahead.get(name);
-      return child?.identity.key === actor.identity.key && this.#isRecent(parent, child)
-        ? child
-        : null;
-    };
-    // A page is of no use to a program that is slow, or changes the directory.
-    const isStill = this.#view.remainingMs(parent, scan.begun) > 0;
-    if (found() === null && ++scan.count >= LOOKUPS_IN_A_ROW) {
-      const page = isStill ? await this.#page(actor, parent, scan.last).catch(() => []) : [];
-      scan.ahead = new Map(page.map((child) => [child.status.name, child]));
-      scan.count = 0;
-      scan.begun = this.#view.asking(actor.identity);
-    }
-    scan.last = name;
-    return found();
   }
 
   release(handle: number): void {

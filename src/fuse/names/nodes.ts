@@ -31,7 +31,7 @@ export function inodeOf(clusterId: bigint): number {
 
 /** Equal for statuses with equal bytes. */
 export function versionOf({ id, revision, lengthBytes }: FileStatus): string {
-  return `${id}:${revision}:${lengthBytes}`;
+  return [id, revision, lengthBytes].join();
 }
 
 /** A file as the programs see it that have it open. */
@@ -45,6 +45,12 @@ export interface OpenVersion {
   observe(status: FileStatus, askedAt: number): boolean;
 }
 
+type Name = { readonly parent: Node; readonly name: string };
+
+/** Shared, since the kernel may hold millions of nodes. */
+const NO_NAMES: readonly Name[] = [];
+const NO_CHILDREN = new Map<string, Node>();
+
 export class Node {
   readonly id: number;
   readonly inode: number;
@@ -54,13 +60,13 @@ export class Node {
   parent: Node | null = null;
   name = "";
   anchor = ROOT_PATH;
-  /** All names under which directories have it as a child. */
-  names: readonly { readonly parent: Node; readonly name: string }[] = [];
-  readonly children = new Map<string, Node>();
+  /** Earlier names, which may still lead to it. */
+  otherNames = NO_NAMES;
+  readonly children: Map<string, Node>;
   /** Where it was found after others had moved it. */
   foundAt: Path | null = null;
   /** Until then, the kernel may also reach it by another name. */
-  aliasedUntilMs = Number.NEGATIVE_INFINITY;
+  aliasedUntilMs = 0;
   /** How often the kernel was told of it. */
   lookups = 0;
   openCount = 0;
@@ -78,6 +84,23 @@ export class Node {
     this.inode = inode;
     this.nodeId = nodeId;
     this.type = type;
+    this.children = type === "directory" ? new Map() : NO_CHILDREN;
+  }
+
+  /** All names under which directories have it as a child. */
+  get names(): Name[] {
+    const { parent, name, otherNames } = this;
+    const all = parent === null ? otherNames : [...otherNames, { parent, name }];
+    return all.filter((one) => one.parent.children.get(one.name) === this);
+  }
+
+  /** Makes a name the last one. Without a parent, it goes by its anchor. */
+  goBy(parent: Node | null, name: string): void {
+    if (parent === this.parent && name === this.name) return;
+    const others = this.names.filter((one) => one.parent !== parent || one.name !== name);
+    this.otherNames = others.length === 0 ? NO_NAMES : others;
+    this.parent = parent;
+    this.name = name;
   }
 
   /** Where the kernel believes it to be. */
@@ -88,9 +111,7 @@ export class Node {
 
 function rowOf(node: Node): NodeRow {
   const { inode, nodeId, type, lookups, name, anchor, isUnlinked } = node;
-  const names = node.names
-    .filter((one) => one.parent.children.get(one.name) === node)
-    .map((one) => [one.parent.id, one.name] as const);
+  const names = node.names.map((one) => [one.parent.id, one.name] as const);
   return {
     inode,
     nodeId,
@@ -144,12 +165,12 @@ export class Nodes {
 
   /** A node whose directory the kernel has forgotten is found by its identity. */
   #restoreNames(node: Node, row: NodeRow): void {
-    node.parent = row.parent === null ? null : (this.#byId.get(row.parent) ?? null);
-    node.names = row.names.flatMap(([id, name]) => {
-      const parent = this.#byId.get(id);
+    for (const [id, name] of row.names) {
+      const parent = this.#byId.get(id) ?? null;
+      node.goBy(parent, name);
       parent?.children.set(name, node);
-      return parent === undefined ? [] : [{ parent, name }];
-    });
+    }
+    node.goBy(row.parent === null ? null : (this.#byId.get(row.parent) ?? null), row.name);
   }
 
   #touch(node: Node | undefined): void {
@@ -198,16 +219,11 @@ export class Nodes {
   }
 
   name(node: Node, parent: Node, name: string): void {
+    invariant(parent.type === "directory", "only a directory has children");
     this.#touch(node);
     this.#touch(parent.children.get(name));
     if (node.type === "directory") this.#unname(node);
-    if (parent.children.get(name) !== node)
-      node.names = [
-        ...node.names.filter((one) => one.parent.children.get(one.name) === node),
-        { parent, name },
-      ];
-    node.parent = parent;
-    node.name = name;
+    node.goBy(parent, name);
     node.foundAt = null;
     node.isUnlinked = false;
     parent.children.set(name, node);
@@ -236,8 +252,7 @@ export class Nodes {
   }
 
   #unname(node: Node): void {
-    for (const { parent, name } of node.names)
-      if (parent.children.get(name) === node) parent.children.delete(name);
+    for (const { parent, name } of node.names) parent.children.delete(name);
   }
 
   forget(id: number, count: number): void {

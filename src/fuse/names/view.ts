@@ -46,6 +46,9 @@ export type Known = Asked & {
   readonly accessBits?: number | undefined;
 };
 
+/** `nextAfter` is null on the last page of a listing. */
+export type Page = { readonly children: readonly Known[]; readonly nextAfter: string | null };
+
 /** Whether the mode alone gives a user these rights, whatever groups the user is in. */
 export function isAllowedByMode(
   { owner, mode, acl }: FileStatus,
@@ -157,30 +160,41 @@ export class View {
 
   /** The cached status, if it is current and shows that the caller has these rights. */
   async current(actor: Actor, node: Node, bits: number): Promise<FileStatus | null> {
-    const { parent, name } = node;
-    const mayBeLeased = parent !== null && (bits & ~READ) === 0 && !this.#isAliased(node);
-    const status = mayBeLeased ? (await this.leased(actor, parent, name))?.status : undefined;
-    return status?.nodeId === node.nodeId ? status : this.#watched(actor, node, bits);
+    const leased = (bits & ~READ) === 0 ? await this.#leasedNode(actor, node) : null;
+    return leased?.status ?? this.#watched(actor, node, bits);
+  }
+
+  async #leasedNode(actor: Actor, node: Node): Promise<Known | null> {
+    if (node.parent === null || this.#isAliased(node)) return null;
+    const known = await this.leased(actor, node.parent, node.name);
+    return known?.status.nodeId === node.nodeId ? known : null;
   }
 
   /** A child from its directory's lease. The caller may read it. */
   async leased({ identity, isRetry }: Actor, parent: Node, name: string): Promise<Known | null> {
     if (this.#validMs === 0 || isRetry) return null;
-    const asked = this.asking(identity);
+    const { askedAt, askedMs } = this.asking(identity);
     const found = await this.#leases.find(identity, parent.path, name);
     if (found?.parentNodeId !== parent.nodeId) return null;
-    // The masters may have shown a change whose recall is still on its way.
-    const node = parent.children.get(name);
-    const last = node && (node.open ?? this.#known.get(node))?.status;
-    const { status } = found;
-    const agrees =
-      last === undefined || (last.id === status.id && last.revision === status.revision);
-    return agrees ? { status, ...asked } : null;
+    return { status: found.status, identity, askedAt, askedMs };
   }
 
-  /** A file's bytes are about to be fetched. */
-  async noteRead(identity: Identity, { parent, name }: Node): Promise<void> {
-    if (parent !== null) await this.#leases.noteRead(identity, parent.path, name);
+  /** A page of a listing, under its directory's lease; null if there is none. */
+  async leasedPage(identity: Identity, node: Node, after: string): Promise<Page | null> {
+    if (this.#validMs === 0) return null;
+    const { askedAt, askedMs } = this.asking(identity);
+    const page = await this.#leases.list(identity, node.path, after);
+    if (page?.nodeId !== node.nodeId) return null;
+    const children = page.all().map((status) => {
+      const isCurrent = status.isLeased === true || page.sentMs >= askedMs;
+      return { status, identity, askedAt, askedMs: isCurrent ? askedMs : -Infinity };
+    });
+    return { children, nextAfter: page.nextAfter };
+  }
+
+  /** A file's bytes are about to be fetched. @returns the files to prefetch with it */
+  noteRead(identity: Identity, { parent, name }: Node): FileStatus[] {
+    return parent === null ? [] : this.#leases.noteRead(identity, parent.path, name);
   }
 
   async #watched({ identity }: Actor, node: Node, bits: number): Promise<FileStatus | null> {
@@ -238,6 +252,11 @@ export class View {
   async recent(actor: Actor, node: Node): Promise<Known> {
     const known = this.#known.get(node);
     if (known !== undefined && this.#attributesValidMs(node, known) > 0) return known;
+    const leased = await this.#leasedNode(actor, node);
+    if (leased !== null) {
+      node.open?.observe(leased.status, leased.askedAt);
+      return this.learn(node, leased);
+    }
     const asked = this.asking(actor.identity);
     if (node.openCount === 0 && !node.isUnlinked) {
       const status = await this.address.byName(actor, [node], (files) =>
@@ -294,7 +313,7 @@ export class View {
       node.type !== "directory" &&
       (node.parent !== parent || node.name !== name)
     )
-      node.aliasedUntilMs = performance.now() + this.#validMs + NAME_LATE_MS;
+      node.aliasedUntilMs = Math.ceil(performance.now() + this.#validMs + NAME_LATE_MS);
     this.nodes.name(node, parent, name);
     this.learn(node, known);
     node.lookups += 1;

@@ -14,6 +14,7 @@ import type {
 import type { BlockId, InodeId, WorkerId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
 import type { PosixFacts } from "../../common/posix.ts";
+import type { FileInode } from "./inode.ts";
 import type { Guard } from "./session.ts";
 
 /**
@@ -326,13 +327,22 @@ export type ListPage = {
   readonly directoryId?: InodeId;
 };
 
-export type LeaseOptions = Required<Pick<StatusOptions, "watch">> & { readonly startAfter: string };
+/** See sessions.proto for this type and the next two. */
+export type LeaseOptions = Required<Pick<StatusOptions, "watch">> & {
+  readonly startAfter: string;
+  readonly purpose: "lookups" | "listing" | "renewal";
+};
 
-/** See `LeaseDirectoryResponse` in sessions.proto. */
+export type LeasedChild =
+  | { readonly info: FileInfo; readonly isCovered: boolean }
+  | { readonly similar: FileInode; readonly template: number };
+
 export type DirectoryLease = {
-  readonly fileInfos: readonly FileInfo[];
+  readonly children: readonly LeasedChild[];
   readonly durationMs: number;
   readonly nodeId?: InodeId;
+  readonly rights?: string;
+  readonly isListed?: boolean;
   readonly nextAfter?: string | undefined;
 };
 

@@ -1,25 +1,26 @@
 /**
  * Grants directory leases: a page of children with all that opening them needs, which holds until
- * it is recalled (leader/sessions/cache_leases.ts) or a sync is due. No store is asked for it.
+ * it is recalled (leader/sessions/cache_leases.ts) or a sync is due.
  * @module
  */
 import { childOf, type Path } from "../../common/path.ts";
 import type { Sessions } from "../leader/sessions/sessions.ts";
 import { freshnessFor } from "../leader/sync/ufs_loader.ts";
-import type { Call, DirectoryLease, FileInfo, LeaseOptions } from "../model/api.ts";
-import type { Inode } from "../model/inode.ts";
+import type { Call, DirectoryLease, LeaseOptions } from "../model/api.ts";
+import type { DirectoryInode } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import { nodeIdOf } from "../model/node_index.ts";
 import { EXECUTE, mayAccess, mayTraverse, READ } from "../model/permissions.ts";
+import { leasedChildren } from "./leased_children.ts";
 import type { NamespaceParts } from "./namespace_reader.ts";
 
 const PAGE_CHILDREN = 1000;
-/** Bounds the size of a page. Opening such a file costs little beside reading it. */
-const BLOCKS_MAX = 4;
-const REFUSED: DirectoryLease = { fileInfos: [], durationMs: 0 };
+/** Bounds the age of the caller's groups. */
+const LEASE_MS = 60_000;
+const REFUSED: DirectoryLease = { children: [], durationMs: 0 };
 
 type Parts = NamespaceParts & {
-  readonly sessions: Pick<Sessions, "watch">;
+  readonly sessions: Pick<Sessions, "watch" | "whenVisible">;
   readonly leasesDirectories: boolean;
 };
 
@@ -30,42 +31,64 @@ export class DirectoryLeases {
     this.#parts = parts;
   }
 
-  /** Refuses instead of failing: the client's next lookup tells what is wrong. */
-  async grant(
-    call: Call,
-    path: Path,
-    { watch, startAfter }: LeaseOptions,
-  ): Promise<DirectoryLease> {
-    const { begin, journal, state, loader, sessions, leasesDirectories } = this.#parts;
-    await begin();
-    await journal.readBarrier();
-    const { view } = state;
-    const walk = view.walk(path);
-    const inode = targetOf(walk);
-    if (!leasesDirectories || inode?.kind !== "directory") return REFUSED;
-    const { principal } = call;
-    const mayList = mayTraverse(principal, walk) && mayAccess(principal, inode, READ | EXECUTE);
-    const freshMs = loader.freshForMs({ inode, path }, freshnessFor(call));
-    const durationMs = Math.floor(Math.min(watch.durationMs, freshMs));
-    if (!mayList || durationMs <= 0) return REFUSED;
-    sessions.watch(watch.sessionId, walk.inodes, durationMs, true);
-    const children = view.children(inode.id, startAfter || null, PAGE_CHILDREN);
-    const fileInfos = children.flatMap(
-      ({ id, name }) => this.#coveredInfo(call, view.existing(id), childOf(path, name)) ?? [],
-    );
-    const nextAfter = children[PAGE_CHILDREN - 1]?.name;
-    return { fileInfos, durationMs, nodeId: nodeIdOf(inode), nextAfter };
+  /** After a refusal, the client's next lookup or listing tells what is wrong. */
+  async grant(call: Call, path: Path, options: LeaseOptions): Promise<DirectoryLease> {
+    const { world, loader, sessions, leasesDirectories } = this.#parts;
+    if (!leasesDirectories) return REFUSED;
+    const calledMs = world.clock.monotonicMs();
+    await this.#sync(call, path, options);
+    const found = this.#listable(call, path);
+    if (found === null) return REFUSED;
+    const { inode, chain } = found;
+    const freshMs = Math.min(LEASE_MS, loader.freshForMs(found, freshnessFor(call)));
+    if (freshMs <= 0 && options.purpose === "lookups") return REFUSED;
+    const durationMs = Math.max(0, Math.floor(freshMs + world.clock.monotonicMs() - calledMs));
+    sessions.watch(options.watch.sessionId, chain, options.watch.durationMs, true);
+    const { entries, isTruncated, directoryId } = await this.#page(call, path, inode, options);
+    if (directoryId !== inode.id) return REFUSED;
+    const children = leasedChildren(this.#parts, call, entries);
+    // The caller must hear of what the sync has found before it extends its lease.
+    await sessions.whenVisible(path);
+    return {
+      children,
+      durationMs,
+      nodeId: nodeIdOf(inode),
+      rights: [call.principal.isSuperuser, ...call.principal.groups].join(),
+      isListed: inode.isListed && inode.isInUfs,
+      nextAfter: isTruncated ? entries.at(-1)?.inode.name : undefined,
+    };
   }
 
-  /** Null for a child that is unreadable, depends on other inodes, or has its own sync interval. */
-  #coveredInfo({ principal }: Call, inode: Inode, path: Path): FileInfo | null {
-    const { state, infoOf } = this.#parts;
-    if (!mayAccess(principal, inode, READ) || state.view.pathConfigurations().has(path))
-      return null;
-    const info = infoOf(inode, path);
-    const { type = "file", linkCount = 1 } = info.posix ?? {};
-    const isPlain =
-      info.isDirectory || (type === "file" && linkCount === 1 && info.id === inode.id);
-    return isPlain && info.isCompleted && info.blocks.length <= BLOCKS_MAX ? info : null;
+  #listable({ principal }: Call, path: Path) {
+    const walk = this.#parts.state.view.walk(path);
+    const inode = targetOf(walk);
+    if (inode?.kind !== "directory" || !mayTraverse(principal, walk)) return null;
+    return mayAccess(principal, inode, READ | EXECUTE) ? { inode, path, chain: walk.inodes } : null;
+  }
+
+  /** Precedes the watch, which the children that it loads would recall. */
+  async #sync(call: Call, path: Path, { purpose, startAfter }: LeaseOptions): Promise<void> {
+    const { begin, journal, reader, loader } = this.#parts;
+    if (purpose === "listing" && startAfter === "") {
+      await loader.follow((await reader.beginListing(call, path, "once")).id, freshnessFor(call));
+      return;
+    }
+    await begin();
+    await journal.readBarrier();
+    const renewed = purpose === "renewal" ? this.#listable(call, path) : null;
+    if (renewed !== null) await loader.listAhead(renewed, freshnessFor(call), LEASE_MS);
+  }
+
+  #page(call: Call, path: Path, directory: DirectoryInode, { purpose, startAfter }: LeaseOptions) {
+    const { state, reader } = this.#parts;
+    const directoryId = directory.id;
+    if (purpose === "renewal") return { entries: [], isTruncated: false, directoryId };
+    if (purpose === "listing") return reader.entriesAfter(call, path, startAfter, PAGE_CHILDREN);
+    const children = state.view.children(directoryId, startAfter || null, PAGE_CHILDREN + 1);
+    const entries = children.slice(0, PAGE_CHILDREN).map(({ id, name }) => ({
+      inode: state.view.existing(id),
+      path: childOf(path, name),
+    }));
+    return { entries, isTruncated: children.length > entries.length, directoryId };
   }
 }

@@ -38,6 +38,7 @@ import { LeaseKeeper } from "../leader/writes/lease_keeper.ts";
 import { makeDirectoryAt } from "../leader/writes/new_paths.ts";
 import type { BlockNamespace, FileSystemMaster } from "../model/api.ts";
 import { AttributeChanger } from "./attribute_changer.ts";
+import { withCoherentReads } from "./coherent_reads.ts";
 import { DirectoryLeases } from "./directory_leases.ts";
 import { freeTree, inconsistentPaths, persistAt } from "./free_and_check.ts";
 import { JournaledBlocks } from "./journaled_blocks.ts";
@@ -161,9 +162,8 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     infoOf: (inode, path) => reader.infoOf(inode, path),
     async change(call, command, prepare = () => {}) {
       await duties.begin();
-      const result = await changes.run(call, command, prepare);
-      await sessions.whenCoherent();
-      return result;
+      // A refusal, too, may show another caller's change.
+      return changes.run(call, command, prepare).finally(() => sessions.whenCoherent());
     },
   };
   const fileSystem = fileSystemOf(
@@ -177,7 +177,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   const background = [sessions, intents, reclaimer, ttl];
   const duties = new LeaderDuties({ ...leader, background, options });
   return {
-    fileSystem,
+    fileSystem: withCoherentReads(fileSystem, sessions),
     sessions,
     persistQueue,
     barrier,

@@ -78,6 +78,8 @@ type NamespaceReaderParts = LeaderParts & {
   readonly skipsClosed: boolean;
 };
 
+type EntryPage = Omit<ListPage, "fileInfos"> & { readonly entries: readonly Listed[] };
+
 export type NamespaceParts = CallParts & {
   readonly reader: NamespaceReader;
   readonly waits: PersistWaits;
@@ -272,7 +274,31 @@ export class NamespaceReader {
     };
   }
 
-  listStatusPartial(call: Call, path: Path, options: ListPageOptions): Promise<ListPage> {
+  async listStatusPartial(call: Call, path: Path, options: ListPageOptions): Promise<ListPage> {
+    const { entries, ...page } = await this.#entries(call, path, options);
+    if (page.directoryId === undefined)
+      return { fileInfos: await this.#infosOf(call, entries), ...page };
+    const infos =
+      options.hasPlaces === false
+        ? await this.#infosOf(call, entries, NOWHERE)
+        : await this.#places.addTo(await this.#infosOf(call, entries));
+    const fileInfos = options.hasEntryIds === true ? withEntryIds(infos, entries) : infos;
+    return { fileInfos, ...page };
+  }
+
+  /** A page of a listing whose sync has begun. */
+  entriesAfter(call: Call, path: Path, name: string, batchSize: number): Promise<EntryPage> {
+    return this.#entries(call, path, {
+      offset: { kind: "afterName", name },
+      batchSize,
+      prefix: "",
+      isRecursive: false,
+      loadMetadata: "once",
+      withoutCount: true,
+    });
+  }
+
+  #entries(call: Call, path: Path, options: ListPageOptions): Promise<EntryPage> {
     const evictions = this.#evictionsIn(call, path, options.loadMetadata);
     return this.#page(call, path, options, evictions).finally(evictions.end);
   }
@@ -282,7 +308,7 @@ export class NamespaceReader {
     path: Path,
     options: ListPageOptions,
     { reload }: Evictions,
-  ): Promise<ListPage> {
+  ): Promise<EntryPage> {
     const { isRecursive, prefix } = options;
     // The first page synchronizes metadata as the caller requests; later pages use the result.
     const isFirst = options.offset.kind === "start";
@@ -291,11 +317,7 @@ export class NamespaceReader {
     const loadMetadata = isAskedAgain ? "once" : options.loadMetadata;
     const inode = await this.beginListing(call, path, loadMetadata);
     if (inode.kind === "file")
-      return {
-        fileInfos: await this.#infosOf(call, [{ inode, path }]),
-        isTruncated: false,
-        fileCount: 1,
-      };
+      return { entries: [{ inode, path }], isTruncated: false, fileCount: 1 };
     const walk = isRecursive ? recursiveWalk(path) : undefined;
     const freshness = freshnessFor(call, loadMetadata, walk);
     // A position in a tree is looked up in the directory, which must be complete for that.
@@ -345,14 +367,9 @@ export class NamespaceReader {
     const incomplete = gaps.errorOf(path);
     if (incomplete !== null) this.#logGaps(call, incomplete);
     const now = this.#parts.state.view.inode(inode.id);
-    const page = found.slice(0, batchSize);
     const isKnown = now?.kind === "directory" && (loading === undefined || now.isListed);
-    const infos =
-      options.hasPlaces === false
-        ? await this.#infosOf(call, page, NOWHERE)
-        : await this.#places.addTo(await this.#infosOf(call, page));
     return {
-      fileInfos: options.hasEntryIds === true ? withEntryIds(infos, page) : infos,
+      entries: found.slice(0, batchSize),
       isTruncated: found.length > batchSize,
       fileCount: isKnown && !isRecursive ? now.childCount : -1,
       directoryId: inode.id,

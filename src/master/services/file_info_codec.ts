@@ -12,10 +12,10 @@ import {
   encodeListStatusPResponse,
   FileInfo as FileInfoMessage,
 } from "../../proto/gen/file_system_master.ts";
-import { encodeLeaseDirectoryResponse } from "../../proto/gen/sessions.ts";
+import { ChildRow, type LeaseDirectoryResponseInit } from "../../proto/gen/sessions.ts";
 import { sharedWriter, type WireWriter } from "../../proto/wire_writer.ts";
 import { ENCODED, type MethodShape } from "../../rpc/service.ts";
-import type { DirectoryLease, FileInfo, ListPage } from "../model/api.ts";
+import type { DirectoryLease, FileInfo, LeasedChild, ListPage } from "../model/api.ts";
 import { blocksToWire, fileInfoToWire } from "./wire_codec.ts";
 
 /** Tag of field 1 of the answers, which has one FileInfo or several. */
@@ -86,12 +86,21 @@ export function encodePage(
   return sharedWriter.take();
 }
 
-export function encodeLease({ fileInfos, ...lease }: DirectoryLease): Uint8Array {
-  const facts = fileInfos.map(factsOf);
-  sharedWriter.reset();
-  encodeLeaseDirectoryResponse(sharedWriter, lease);
-  writeInfos(sharedWriter, fileInfos, facts);
-  return sharedWriter.take();
+function encodeChild(child: LeasedChild): Uint8Array {
+  if ("info" in child) {
+    const info = FileInfoMessage.encode(fileInfoToWire(child.info));
+    return ChildRow.encode({ info, isCovered: child.isCovered });
+  }
+  const { template } = child;
+  const { id, lengthBytes, createdMs, modifiedMs, accessedMs, ufsFingerprint } = child.similar;
+  return ChildRow.encode({
+    similar: { template, id, lengthBytes, createdMs, modifiedMs, accessedMs, ufsFingerprint },
+  });
+}
+
+export function leaseToWire({ children, ...lease }: DirectoryLease): LeaseDirectoryResponseInit {
+  const names = children.map((child) => ("info" in child ? child.info : child.similar).name);
+  return { names, rows: children.map(encodeChild), ...lease };
 }
 
 /** The same method with answers that its handler has encoded. */

@@ -14,11 +14,13 @@ import {
 import type { ServiceTable } from "../../rpc/service.ts";
 import { lockFromWire, lockToWire } from "../../rpc/wire_lock.ts";
 import type { Sessions } from "../leader/sessions/sessions.ts";
-import { encodeLease, withEncodedAnswers } from "./file_info_codec.ts";
+import { leaseToWire } from "./file_info_codec.ts";
 import { callOf, leaderChange, leaderUnary, type MasterServicePorts } from "./ports.ts";
 
 const TIMEOUT_MS = { min: 3000, max: 3_600_000 };
 const LABEL_CHARS_MAX = 200;
+/** By their numbers in `LeasePurpose`. */
+const PURPOSES = ["lookups", "listing", "renewal"] as const;
 
 function sessionFromWire({ sessionId, label, timeoutMs }: OpenSessionRequest) {
   if (sessionId <= 0n || !(timeoutMs >= TIMEOUT_MS.min && timeoutMs <= TIMEOUT_MS.max))
@@ -53,11 +55,11 @@ export function sessionsService(ports: MasterServicePorts, sessions: Sessions): 
         const openBlocks = (open?.blockIds.slice(0, OPEN_BLOCKS_MAX) ?? null) as BlockId[] | null;
         return sessions.heartbeat({ openBlocks, ...beat });
       }),
-      leaderUnary(ports, withEncodedAnswers(methods.LeaseDirectory), async (request, context) => {
-        const call = await callOf(ports, context, { syncIntervalMs: request.syncIntervalMs });
-        return encodeLease(
-          await ports.fileSystem.leaseDirectory(call, parsePath(request.path), request),
-        );
+      leaderUnary(ports, methods.LeaseDirectory, async (request, context) => {
+        const { path, watch, startAfter, syncIntervalMs } = request;
+        const call = await callOf(ports, context, { syncIntervalMs });
+        const options = { watch, startAfter, purpose: PURPOSES[request.purpose ?? 0] ?? "lookups" };
+        return leaseToWire(await ports.fileSystem.leaseDirectory(call, parsePath(path), options));
       }),
       leaderChange(ports, methods.SetLock, async (request, context) => {
         const call = await callOf(ports, context, { operationId: request.operationId });

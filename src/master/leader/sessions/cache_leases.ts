@@ -12,7 +12,7 @@
  */
 import type { InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
-import { childOf, type Path, ROOT_PATH } from "../../../common/path.ts";
+import { childOf, isWithin, nameOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
 import type { World } from "../../../world/ports.ts";
 import { type Inode, NO_PARENT } from "../../model/inode.ts";
 import { Waiters } from "./waiters.ts";
@@ -54,6 +54,11 @@ function isSameWay(before: Inode, after: Inode | null): boolean {
   );
 }
 
+function concerns(recall: Recall, path: Path): boolean {
+  const top = nameOf(recall.path) === "." ? parentOf(recall.path) : recall.path;
+  return isWithin(top, path) || isWithin(path, top);
+}
+
 export class CacheLeases {
   readonly #clock: World["clock"];
   readonly #watched = new Map<InodeId, { readonly inode: Inode; readonly by: Set<ClientCache> }>();
@@ -61,6 +66,7 @@ export class CacheLeases {
   readonly #outdated = new Set<ClientCache>();
   readonly #recalls: Waiters<ClientCache>;
   readonly #confirmations: Waiters<ClientCache>;
+  #changedMs = Number.NEGATIVE_INFINITY;
 
   constructor({ clock, timers }: Pick<World, "clock" | "timers">) {
     this.#clock = clock;
@@ -138,6 +144,8 @@ export class CacheLeases {
 
   /** @param inodes of one commit; null for deleted ones */
   changed(inodes: ReadonlyMap<InodeId, Inode | null>): void {
+    if (inodes.size > 0) this.#changedMs = this.#clock.monotonicMs();
+    if (this.#watched.size === 0) return;
     for (const [id, inode] of inodes) {
       this.#outdate(id, inode);
       // A directory's own inode changes when it loses a child.
@@ -182,6 +190,19 @@ export class CacheLeases {
   whenCoherent(): Promise<unknown> | null {
     if (this.#outdated.size === 0) return null;
     return Promise.all([...this.#outdated].map((cache) => this.#whenDropped(cache)));
+  }
+
+  /** The same for the recalls that concern a path, or what is below it. */
+  whenVisible(path: Path): Promise<unknown> | null {
+    if (this.#outdated.size === 0) return null;
+    const nowMs = this.#clock.monotonicMs();
+    // Every lease that runs was granted after the last change, also by an earlier leader.
+    if (nowMs >= this.#changedMs + CACHE_LEASE_MS) return null;
+    const isDue = (recall: Recall) => nowMs < recall.leaseEndMs && concerns(recall, path);
+    const caches = [...this.#outdated].filter(
+      ({ leaseEndMs, recalls }) => nowMs < leaseEndMs && recalls.some(isDue),
+    );
+    return Promise.all(caches.map((cache) => this.#whenDropped(cache)));
   }
 
   async #whenDropped(cache: ClientCache): Promise<void> {

@@ -24,12 +24,13 @@ export class OpenBlocks {
   }
 
   forget(sessionId: bigint): void {
-    this.#reports.delete(sessionId);
+    if (!this.#reports.delete(sessionId)) return;
     this.#open = null;
     if (this.#reports.size === 0) this.#removed = [new Set()];
   }
 
   removed(blockIds: readonly BlockId[]): void {
+    if (this.#reports.size === 0) return;
     for (const id of blockIds) this.#removed[0]?.add(id);
   }
 

@@ -40,6 +40,7 @@ export type Heartbeat = {
   readonly waits: boolean;
   /** Null: as last reported. */
   readonly openBlocks: readonly BlockId[] | null;
+  readonly keepsNoBlocks?: boolean | undefined;
 };
 
 export type HeartbeatAnswer = Pick<Heartbeat, "term" | "sequence"> & {
@@ -65,7 +66,6 @@ export class Sessions {
     this.#leases = new CacheLeases(parts.world);
     this.#lockWaiters = new Waiters(parts.world.timers);
     parts.state.onChanges(({ inodes, removedBlocks }) => {
-      if (this.#live.size === 0) return;
       this.#leases.changed(inodes);
       this.#blocks.removed(removedBlocks);
     });
@@ -170,6 +170,7 @@ export class Sessions {
     if (session === undefined) throw sessionEnded();
     const { cache } = session;
     session.silentMs = 0;
+    if (beat.keepsNoBlocks === true) this.#blocks.forget(sessionId);
     // A retried report may be older than removals that this leader has not seen.
     if (openBlocks !== null && beat.term === term) this.#blocks.report(sessionId, openBlocks);
     if (beat.term === term) this.#leases.confirm(cache, beat.sequence);
@@ -193,6 +194,11 @@ export class Sessions {
   /** To be awaited before a change is acknowledged; see `CacheLeases.whenCoherent`. */
   whenCoherent(): Promise<unknown> | null {
     return this.#leases.whenCoherent();
+  }
+
+  /** To be awaited before a read is answered; see `CacheLeases.whenVisible`. */
+  whenVisible(path: Path): Promise<unknown> | null {
+    return this.#leases.whenVisible(path);
   }
 
   mayBeOpen(blockId: BlockId): boolean {

@@ -8,6 +8,7 @@
 import { BoundedMap } from "../../../common/bounded_map.ts";
 import { RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
+import { KEYS_PER_LOOKUP } from "../../../common/limits.ts";
 import type { Path } from "../../../common/path.ts";
 import type { DirectoryInode } from "../../model/inode.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
@@ -16,8 +17,6 @@ import type { StoreQueries } from "./store_queries.ts";
 import type { SyncParts } from "./sync_parts.ts";
 import { OF_OBJECTS } from "./ufs_facts.ts";
 
-/** A page of 1000 keys is billed like about ten lookups. */
-const KEYS_PER_LOOKUP = 125;
 const NAMES_MIN = 4;
 /** The size of a directory that was never listed is unknown. */
 const UNLISTED_NAMES_MIN = 32;

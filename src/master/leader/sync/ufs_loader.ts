@@ -130,7 +130,15 @@ export class UfsLoader {
   /** For how much longer the children of a directory need no sync; at most 0 when one is due. */
   freshForMs({ inode, path }: Listed, freshness: Freshness): number {
     const intervalMs = this.#intervalAt(path, freshness);
-    return intervalMs < 0 ? Infinity : intervalMs - this.#queries.listingAgeMs(inode.id);
+    if (intervalMs < 0) return Infinity;
+    return inode.isInUfs ? intervalMs - this.#queries.listingAgeMs(inode.id) : intervalMs;
+  }
+
+  /** Lists a directory whose sync is due within `aheadMs`, or within half of its interval. */
+  listAhead({ inode, path }: Listed, freshness: Freshness, aheadMs: number): Work {
+    const intervalMs = this.#intervalAt(path, freshness);
+    const syncIntervalMs = Math.max(intervalMs / 2, intervalMs - aheadMs);
+    if (intervalMs > 0) return this.ensureListed(inode.id, freshnessFor({ syncIntervalMs }));
   }
 
   /**

@@ -6,6 +6,9 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { FileStatus } from "../../../../src/client/file_system.ts";
+import { DirectoryCache } from "../../../../src/client/session/directory_cache.ts";
+import { orNull } from "../../../../src/common/or_null.ts";
+import { nameOf, parentOf, parsePath } from "../../../../src/common/path.ts";
 import { ABSENT, bytesOf, contentOf } from "../contract/content.ts";
 import { ROOT } from "../contract/history.ts";
 import { CHANGES, Tree } from "./tree.ts";
@@ -15,6 +18,12 @@ import { type Context, Remote, type Workload, withFault } from "./workload.ts";
 const REMOVAL_MS = 7000;
 /** A sync is a read, whose answer does not wait for recalls. */
 const ACKNOWLEDGED = { ...CHANGES, replaceInStore: 0 };
+/** Changes during which a file does not return to its first state. */
+const ONE_WAY = { ...CHANGES, persist: 0, evict: 0 };
+const USER = { key: "sim" };
+
+const summaryOf = (status: FileStatus | null) =>
+  String(status && [status.id, status.revision, status.mode, status.linkCount]);
 
 export function coherence(context: Context): Workload {
   const { cluster, dice, note } = context;
@@ -25,7 +34,9 @@ export function coherence(context: Context): Workload {
       new Remote(host, async () => {
         const files = await cluster.connect();
         const openFiles = () => (host === "watcher1" ? open : []);
-        return { files, session: await files.sessions.open({ label: host, openFiles }) };
+        const session = await files.sessions.open({ label: host, openFiles });
+        const leases = new DirectoryCache({ session: () => session, as: (_, call) => call(files) });
+        return { files, session, leases };
       }),
   );
 
@@ -58,6 +69,32 @@ export function coherence(context: Context): Workload {
       await tree.change(ACKNOWLEDGED);
       await Promise.all(checks.map((check) => check()));
     }
+  }
+
+  /** Leases the directory of a file. @returns the file's status, for as long as that is current */
+  async function lease(watcher: (typeof watchers)[number], path: string) {
+    const [directory, name] = [parentOf(parsePath(path)), nameOf(parsePath(path))];
+    await watcher.run(async ({ session, leases }) => {
+      await session.isCurrent(path, session.watch(1000));
+      await leases.list(USER, directory, "");
+    });
+    return async () =>
+      (await watcher.run(({ leases }) => leases.find(USER, directory, name)))?.status;
+  }
+
+  /** Neither the answer to a change, nor a read that shows it, may overtake its recall. */
+  async function changeLeased(path: string): Promise<void> {
+    const look = async () => summaryOf(await orNull(cluster.auditor.getStatus(path)));
+    const leased = await lease(dice.pick(watchers), path);
+    const before = await look();
+    const check = async () => {
+      if ((await look()) === before) return;
+      const status = await leased();
+      assert.ok(!status || summaryOf(status) !== before, `a lease shows an outdated ${path}`);
+    };
+    if (dice.chance(0.7)) isolate();
+    await Promise.all([tree.change(ONE_WAY, path), sleep(dice.below(40)).then(check)]);
+    await check();
   }
 
   function isolate(): undefined {
@@ -93,6 +130,7 @@ export function coherence(context: Context): Workload {
     steps: {
       changeWatched: [10, () => changeWatched(() => sleep(dice.skewed(0, 1500)))],
       changeIsolated: [16, () => changeWatched(isolate)],
+      changeLeased: [10, () => changeLeased(tree.anyName())],
       changeAfterFault: [1, () => changeWatched(() => withFault(context, ["killLeader"]))],
       changeMounted: [12, () => changeMounted(tree.anyName())],
       outliveName: [1, outliveName],

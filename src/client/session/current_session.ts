@@ -1,0 +1,32 @@
+/**
+ * A session that is opened on demand, and again after it has expired.
+ * @module
+ */
+import type { Session } from "./session.ts";
+
+export class CurrentSession {
+  /** It may have ended. */
+  last: Session | null = null;
+  readonly #open: () => Promise<Session>;
+  readonly #onOpened: () => void;
+  #opening: Promise<Session> | null = null;
+
+  constructor(open: () => Promise<Session>, onOpened = () => {}) {
+    this.#open = open;
+    this.#onOpened = onOpened;
+  }
+
+  get(): Session | Promise<Session> {
+    if (this.last?.hasEnded === false) return this.last;
+    this.#opening ??= this.#replace().finally(() => {
+      this.#opening = null;
+    });
+    return this.#opening;
+  }
+
+  async #replace(): Promise<Session> {
+    this.last = await this.#open();
+    this.#onOpened();
+    return this.last;
+  }
+}

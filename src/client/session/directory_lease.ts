@@ -1,0 +1,94 @@
+/**
+ * The leased pages of one directory, and when their lease is worth a renewal. Pure.
+ * @module
+ */
+import { KEYS_PER_LOOKUP } from "../../common/limits.ts";
+import { isBefore, type LeasedPage, partitionPoint } from "./leased_page.ts";
+import type { Watch } from "./session.ts";
+
+const USED_NAMES_MIN = 4;
+/** A renewal begins when this share of the lease is left, or earlier if the last one was slow. */
+const AHEAD_SHARE = 0.1;
+const AHEAD_ROUND_TRIPS = 1.5;
+/** After a renewal that was of no use, none is tried for so many times as long. */
+const SLOW_BACKOFF = 20;
+const BACKOFF_MS_MIN = 5000;
+
+export class DirectoryLease {
+  /** Its stamp is that of the first page, so any recall since then ends the lease. */
+  watch: Watch;
+  watchedUntilMs: number;
+  childCount = 0;
+  memoryBytes = 0;
+  hitCount = 0;
+  readonly first: LeasedPage;
+  readonly #pages: LeasedPage[] = [];
+  /** Since the last renewal; no more than pay for the next one. */
+  readonly #usedNames = new Set<string>();
+  #renewAtMs = 0;
+
+  constructor(first: LeasedPage, nowMs: number) {
+    this.first = first;
+    this.watch = first.watch;
+    this.watchedUntilMs = first.watchedUntilMs;
+    this.append(first, nowMs);
+  }
+
+  /** Null when it has all pages. */
+  get nextAfter(): string | null {
+    return this.#pages.at(-1)?.nextAfter ?? null;
+  }
+
+  /** Whether a later answer is about the same directory, which was watched all the time. */
+  isContinuedBy({ nodeId, rights, watch }: LeasedPage, nowMs: number): boolean {
+    const { first } = this;
+    const isSame = nodeId === first.nodeId && rights === first.rights;
+    return isSame && watch.sessionId === this.watch.sessionId && nowMs < this.watchedUntilMs;
+  }
+
+  append(page: LeasedPage, nowMs: number): void {
+    this.#pages.push(page);
+    this.childCount += page.length;
+    this.memoryBytes += page.memoryBytes;
+    this.#extend(page, nowMs);
+  }
+
+  renew(answer: LeasedPage, nowMs: number): void {
+    const hasGrown = answer.watch.endMs > Math.max(nowMs, this.watch.endMs);
+    this.#usedNames.clear();
+    this.#extend(answer, nowMs);
+    if (!hasGrown)
+      this.#renewAtMs = nowMs + Math.max(BACKOFF_MS_MIN, SLOW_BACKOFF * (nowMs - answer.sentMs));
+  }
+
+  #extend({ sentMs, watch: { endMs }, watchedUntilMs }: LeasedPage, nowMs: number): void {
+    this.watch = { ...this.watch, endMs };
+    this.watchedUntilMs = watchedUntilMs;
+    this.#renewAtMs =
+      endMs - Math.max(AHEAD_SHARE * (endMs - sentMs), AHEAD_ROUND_TRIPS * (nowMs - sentMs));
+  }
+
+  /** A renewal may cost a listing in the store. @returns whether enough names have made one due */
+  noteUse(name: string, nowMs: number): boolean {
+    const isPaid =
+      this.#usedNames.size >= Math.max(USED_NAMES_MIN, this.childCount / KEYS_PER_LOOKUP);
+    if (!isPaid) this.#usedNames.add(name);
+    return isPaid && nowMs >= this.#renewAtMs;
+  }
+
+  pageAfter(name: string): LeasedPage | undefined {
+    const page = this.#pages[this.#countBefore(name)];
+    return page?.startAfter === name ? page : undefined;
+  }
+
+  /** The page whose range includes a name. */
+  pageOf(name: string): LeasedPage | undefined {
+    const { nextAfter } = this;
+    if (nextAfter !== null && isBefore(nextAfter, name)) return undefined;
+    return this.#pages[this.#countBefore(name) - 1];
+  }
+
+  #countBefore(name: string): number {
+    return partitionPoint(this.#pages, ({ startAfter }) => isBefore(startAfter, name));
+  }
+}

@@ -1,0 +1,144 @@
+/**
+ * A page of a leased directory. Its rows stay encoded, outside the heap, and a status is built when
+ * it is needed. So a file of a dataset takes about 150 bytes.
+ * @module
+ */
+import { blockIdOf, containerIdOf, type InodeId } from "../../common/ids.ts";
+import { invariant } from "../../common/invariant.ts";
+import { plainFacts } from "../../common/posix.ts";
+import { FileInfo } from "../../proto/gen/file_system_master.ts";
+import {
+  ChildRow,
+  type LeaseDirectoryResponse,
+  type SimilarFile,
+} from "../../proto/gen/sessions.ts";
+import { fileStatusOf } from "../decode.ts";
+import type { FileStatus } from "../file_status.ts";
+import { PrefetchPlan } from "../read/prefetch.ts";
+import { USED_SHARE, type Watch } from "./session.ts";
+
+/** Estimates of the memory beside the rows. */
+const PAGE_BYTES = 4096;
+const NAME_BYTES = 56;
+
+/** The masters sort by UTF-8 bytes, which is the order of code points. */
+export function isBefore(one: string, other: string): boolean {
+  let at = 0;
+  while (one.charCodeAt(at) === other.charCodeAt(at)) at++;
+  return (one.codePointAt(at) ?? -1) < (other.codePointAt(at) ?? -1);
+}
+
+/** The number of items for which `holds` is true; they must precede all others. */
+export function partitionPoint<T>(items: readonly T[], holds: (item: T) => boolean): number {
+  let low = 0;
+  for (let high = items.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if (holds(items[middle] as T)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+function statusLike(template: FileStatus, name: string, file: SimilarFile): FileStatus {
+  const { id, lengthBytes, createdMs, modifiedMs, accessedMs, ufsFingerprint } = file;
+  const { atime, mtime, ctime } = plainFacts(false, modifiedMs, accessedMs);
+  const beside = (path: string) => path.slice(0, -template.name.length) + name;
+  const blockId = blockIdOf(containerIdOf(id as InodeId), 0);
+  const locations = template.blocks[0]?.locations ?? [];
+  return {
+    ...template,
+    id,
+    nodeId: id,
+    name,
+    path: beside(template.path),
+    ufsPath: beside(template.ufsPath),
+    ufsFingerprint,
+    lengthBytes,
+    createdMs,
+    modifiedMs,
+    accessedMs,
+    atime,
+    mtime,
+    ctime,
+    blocks: [{ id: blockId, offsetBytes: 0, lengthBytes, locations }],
+  };
+}
+
+export class LeasedPage {
+  /** The directory's identity. */
+  readonly nodeId: bigint;
+  /** See `LeaseDirectoryResponse` for these two. */
+  readonly rights: string;
+  readonly isListed: boolean;
+  readonly startAfter: string;
+  /** Null on the last page. */
+  readonly nextAfter: string | null;
+  readonly names: readonly string[];
+  readonly sentMs: number;
+  /** Ends with the lease. */
+  readonly watch: Watch;
+  /** The leader watches the directory for longer, and the lease can be extended meanwhile. */
+  readonly watchedUntilMs: number;
+  readonly plan: PrefetchPlan;
+  readonly #rows: Buffer;
+  readonly #offsets: Uint32Array;
+  readonly #templates = new Map<number, FileStatus>();
+
+  constructor(
+    { startAfter, watch }: { readonly startAfter: string; readonly watch: Watch },
+    answer: LeaseDirectoryResponse,
+    sentMs: number,
+  ) {
+    const { names, rows, durationMs } = answer;
+    invariant(names.length === rows.length, "each leased child has a row");
+    this.nodeId = answer.nodeId ?? -1n;
+    this.rights = answer.rights ?? "";
+    this.isListed = answer.isListed ?? false;
+    this.startAfter = startAfter;
+    this.nextAfter = answer.nextAfter ?? null;
+    this.names = names;
+    this.sentMs = sentMs;
+    this.watch = { ...watch, endMs: Math.min(watch.endMs, sentMs + durationMs * USED_SHARE) };
+    this.watchedUntilMs = watch.endMs;
+    this.#rows = Buffer.concat(rows);
+    this.#offsets = new Uint32Array(rows.length + 1);
+    for (const [at, { length }] of rows.entries())
+      this.#offsets[at + 1] = (this.#offsets[at] ?? 0) + length;
+    this.plan = new PrefetchPlan(this);
+  }
+
+  get length(): number {
+    return this.names.length;
+  }
+
+  get memoryBytes(): number {
+    return PAGE_BYTES + this.#rows.length + this.length * NAME_BYTES;
+  }
+
+  /** The children that the lease covers. */
+  get children(): FileStatus[] {
+    return this.all().filter(({ isLeased }) => isLeased);
+  }
+
+  all(): FileStatus[] {
+    return this.names.map((_, position) => this.at(position));
+  }
+
+  /** -1 for a missing name. */
+  positionOf(name: string): number {
+    const position = partitionPoint(this.names, (other) => isBefore(other, name));
+    return this.names[position] === name ? position : -1;
+  }
+
+  /** Without `isLeased`, the status is only as recent as the page, and may be unreadable. */
+  at(position: number): FileStatus {
+    const row = this.#rows.subarray(this.#offsets[position], this.#offsets[position + 1]);
+    const { info, isCovered = false, similar } = ChildRow.decode(row);
+    if (info !== undefined)
+      return Object.assign(fileStatusOf(FileInfo.decode(info)), { isLeased: isCovered });
+    invariant(similar !== undefined && similar.template < position, "a template comes first");
+    const template = this.#templates.get(similar.template) ?? this.at(similar.template);
+    this.#templates.set(similar.template, template);
+    return statusLike(template, this.names[position] as string, similar);
+  }
+}
