@@ -24,6 +24,12 @@ function nameInCluster(name: string): string {
   return own;
 }
 
+/** The masters would not recognize a change that the previous process may have made. */
+function refuseResent({ unique }: Actor): void {
+  if (unique < 0)
+    throw new FuseError("EIO", new Error("The mount's process ended during the call"));
+}
+
 export class Xattrs {
   readonly #view: View;
 
@@ -60,6 +66,7 @@ export class Xattrs {
     { name, value, flags }: OperationOf<"setXattr">,
   ): Promise<void> {
     const own = nameInCluster(name);
+    refuseResent(actor);
     const xattr = new Map([[own, value]]);
     if (flags !== 0) {
       const isThere = (await this.#all(actor, node)).has(own);
@@ -72,6 +79,7 @@ export class Xattrs {
   /** @throws FuseError ENODATA */
   async remove(actor: Actor, node: Node, name: string): Promise<void> {
     const own = nameInCluster(name);
+    refuseResent(actor);
     if (!(await this.#all(actor, node)).has(own)) throw new FuseError("ENODATA");
     await this.#change(actor, node, { removedXattr: [own] });
   }
