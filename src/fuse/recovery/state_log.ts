@@ -6,7 +6,7 @@
  *
  *     frame:   | length, 4 bytes | [table, key, row or undefined][] in V8's serialization format |
  *
- * The first frame is a snapshot. A torn last frame is ignored, since nothing has relied on it.
+ * The first frames are a snapshot. A torn last frame is ignored, since nothing has relied on it.
  * @module
  */
 import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -20,6 +20,8 @@ const LENGTH_BYTES = 4;
 export const SLACK_BYTES = 8 * 1024 * 1024;
 /** After a failed write, a snapshot is tried again after so many flushes. */
 const RETRY_FLUSHES = 1000;
+/** Bounds the memory that a snapshot needs. */
+const FRAME_ROWS = 2000;
 
 type Change = readonly [table: TableName, key: number, row: unknown];
 type Table = {
@@ -33,6 +35,19 @@ function frameOf(changes: readonly Change[]): Buffer {
   const frame = Buffer.allocUnsafe(LENGTH_BYTES + body.length);
   body.copy(frame, frame.writeUInt32LE(body.length));
   return frame;
+}
+
+function* framesOf(changes: Iterable<Change>): Generator<Buffer> {
+  const batch: Change[] = [];
+  for (const change of changes)
+    if (batch.push(change) === FRAME_ROWS) yield frameOf(batch.splice(0));
+  yield frameOf(batch);
+}
+
+/** Includes the last key, which is never given out again. */
+function* allKeysOf({ source, lastKey }: Table): Generator<number> {
+  yield* source.keys();
+  if (source.rowOf(lastKey) === undefined) yield lastKey;
 }
 
 function* changesIn(log: Buffer): Generator<Change> {
@@ -105,7 +120,7 @@ export class StateLog implements Recorder {
 
   flush(): void {
     if (!this.#isTouched) return;
-    const changes = this.#collect(({ touched }) => touched);
+    const changes = [...this.#collect(({ touched }) => touched)];
     if (this.#descriptor === null) {
       if (--this.#flushesUntilRetry <= 0) this.snapshot();
       return;
@@ -122,15 +137,16 @@ export class StateLog implements Recorder {
 
   /** Replaces the log by all current rows. @returns whether that has succeeded */
   snapshot(): boolean {
-    const frame = frameOf(
-      this.#collect(({ source, lastKey }) => new Set([...source.keys(), lastKey])),
-    );
     try {
       this.close();
       this.#descriptor = openSync(`${this.#path}.new`, "w", 0o600);
-      for (const part of [HEADER, frame]) writeFileSync(this.#descriptor, part);
+      writeFileSync(this.#descriptor, HEADER);
+      this.#remainingBytes = SLACK_BYTES;
+      for (const frame of framesOf(this.#collect(allKeysOf))) {
+        writeFileSync(this.#descriptor, frame);
+        this.#remainingBytes += frame.length;
+      }
       renameSync(`${this.#path}.new`, this.#path);
-      this.#remainingBytes = frame.length + SLACK_BYTES;
       return true;
     } catch (error) {
       this.#fail(error);
@@ -138,14 +154,12 @@ export class StateLog implements Recorder {
     }
   }
 
-  #collect(keysOf: (table: Table) => Iterable<number>): Change[] {
-    const changes: Change[] = [];
+  *#collect(keysOf: (table: Table) => Iterable<number>): Generator<Change> {
     for (const [name, table] of this.#tables) {
-      for (const key of keysOf(table)) changes.push([name, key, table.source.rowOf(key)]);
+      for (const key of keysOf(table)) yield [name, key, table.source.rowOf(key)];
       if (table.touched.size > 0) table.touched.clear();
     }
     this.#isTouched = false;
-    return changes;
   }
 
   #fail(error: unknown): void {
