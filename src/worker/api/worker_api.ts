@@ -141,7 +141,9 @@ export type BlockStoreEvent =
   /** The same, but the file could not be moved. */
   | { readonly kind: "foundBlockStays"; readonly path: string; readonly reason: string };
 
-export type BlockChange = { readonly kind: "added" | "removed"; readonly blockId: BlockId };
+export type BlockChange = { readonly kind: "added" | "removed"; readonly blockId: BlockId;
+/** The next regular heartbeat is soon enough to report it. */
+readonly mayWait?: true };
 
 export type DataEvent =
   | { readonly kind: "blockCached"; readonly blockId: BlockId; readonly lengthBytes: number }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { readdirSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -253,3 +253,16 @@ test("with failing ranges, little memory and eviction, bytes are right and no sp
     },
     { quotaBytes: 7 * MiB, fetch: { memoryBytes: 4 * MiB } },
   ));
+
+test("any part of a small file brings all of it by one request, and it can be read locally", () =>
+  withStore(async ({ read, store, fixture, requestOf }) => {
+    const blockSize = 5 * PAGE_BYTES + 1;
+    const small = { openUfsBlockOptions: { ...requestOf({}).openUfsBlockOptions, blockSize } };
+    for (const offset of [3 * PAGE_BYTES, 0]) await read({ offset, length: 8 }, small);
+    assert.deepEqual(store.ranges, [{ start: 0, end: blockSize }]);
+    const local = await fixture.channel.bidi(methods.OpenLocalBlock);
+    local.send(requestOf({}));
+    const { value } = await local.responses.next();
+    assert.ok(FILE.subarray(0, blockSize).equals(readFileSync(value?.path ?? "")));
+    local.end();
+  }));

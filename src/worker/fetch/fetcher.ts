@@ -88,8 +88,7 @@ export class Fetcher {
     // Pages that the plan has counted on were evicted, or their range has failed.
     if (planned === undefined) run.plannedBytes = position;
     const extent =
-      planned ??
-      this.#extents.start(block, this.#gapAt(block, startBytes, demand.endBytes), "demand");
+      planned ?? this.#extents.start(block, this.#rangeFor(block, demand), "demand");
     // One request for a part of a block, however long, does not show that its reader will go on.
     const isPart = demand.promisedBytes > 0 && demand.promisedBytes < block.lengthBytes;
     const shownBytes = isPart ? block.offsetBytes + demand.firstBytes : position;
@@ -130,10 +129,7 @@ export class Fetcher {
   prefetch(block: ColdBlock): void {
     const { lengthBytes, isCached } = block;
     if (!isCached || lengthBytes <= 0 || lengthBytes > SMALL_FILE_BYTES) return;
-    const isBegun =
-      this.#extents.of(block).length > 0 ||
-      this.cachedEnd(block, { startBytes: 0, endBytes: lengthBytes }) > 0;
-    if (!isBegun && this.#extents.admitsReadAhead(block, lengthBytes))
+    if (!this.#isBegun(block) && this.#extents.admitsReadAhead(block, lengthBytes))
       this.#extents.start(block, this.#gapAt(block, 0, lengthBytes), "readAhead");
   }
 
@@ -197,6 +193,25 @@ export class Fetcher {
     return this.#extents
       .of(block)
       .find(({ startBytes, endBytes }) => startBytes <= at && at < endBytes);
+  }
+
+  /** A small file is fetched whole, whichever part of it is read. */
+  #rangeFor(block: ColdBlock, { startBytes, endBytes }: Span): Span {
+    const { lengthBytes, offsetBytes, isCached } = block;
+    const isSmall = lengthBytes <= Math.min(SMALL_FILE_BYTES, this.#rangeBytesMax);
+    return isCached && isSmall && offsetBytes === 0 && !this.#isBegun(block)
+      ? { startBytes: 0, endBytes: lengthBytes }
+      : this.#gapAt(block, startBytes, endBytes);
+  }
+
+  /** Whether any page of a block is cached or on its way. */
+  #isBegun(block: ColdBlock): boolean {
+    const { store } = this.#deps;
+    return (
+      store.has(block.id) ||
+      this.#extents.of(block).length > 0 ||
+      store.partial.pagesOf(block.id, block.lengthBytes) !== null
+    );
   }
 
   /** The range to request for a position: its page, and further ones that nobody has or fetches. */

@@ -105,8 +105,8 @@ export class MasterLink {
    */
   #removing: Promise<void> = Promise.resolve();
   readonly #unsubscribe: () => void;
-  /** When the oldest unsent change was recorded. */
-  #changedMs = 0;
+  /** When the oldest unsent change was recorded that may not wait for the next heartbeat. */
+  #changedMs = Infinity;
 
   constructor(deps: {
     readonly channel: RpcChannel;
@@ -198,9 +198,10 @@ export class MasterLink {
     await this.#removing;
   }
 
-  #record({ kind, blockId }: BlockChange): void {
+  #record({ kind, blockId, mayWait }: BlockChange): void {
     if (!this.#hasSnapshot) return; // The next registration reports all blocks.
-    if (this.#changeCount() === 0) {
+    if (this.#changeCount() === 0) this.#changedMs = Infinity;
+    if (this.#changedMs === Infinity && mayWait !== true) {
       this.#changedMs = this.#world.clock.monotonicMs();
       this.#pauses.wake(); // The loop computes anew when its next turn is due.
     }

@@ -70,7 +70,7 @@ async function openGranted(
   const cache = new PageCache(clock, () => 0);
   if (grant.isInMemory) cache.assumeAll();
   const checksums = { blockId, lengthBytes: grant.lengthBytes, crcs };
-  const open = { file, checksums, cached: cache.pagesOf(0) };
+  const open = { file, checksums, offsetBytes: grant.offsetBytes, cached: cache.pagesOf(0) };
   const host = { damaged: async () => {}, closed: () => file.close() };
   return new BlockReader({ open, blockId, kernels, host });
 }

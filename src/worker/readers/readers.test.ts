@@ -74,6 +74,26 @@ describe("a worker with reader processes", () => {
   });
   after(() => rmSync(folder, { recursive: true }));
 
+  test("a reader sends a packed block from its place in the pack", () =>
+    withReaders(
+      async (fixture) => {
+        const length = 500_000;
+        const read = async (n: number) => {
+          const ufsPath = `file://${fixture.ufsFolder}/f`;
+          const openUfsBlockOptions = { ufsPath, mountId: 1n, offsetInFile: n, blockSize: length };
+          const request = { blockId: blockIdOf(BigInt(n), 0), length, openUfsBlockOptions };
+          const bytes = await readBlock(fixture.channel, request);
+          assert.ok(content.subarray(n, n + length).equals(bytes));
+        };
+        writeFileSync(join(fixture.ufsFolder, "f"), content);
+        for (const n of [1, 2]) await read(n);
+        const earlier = writtenBy(process.pid);
+        await read(2);
+        assert.ok(writtenBy(process.pid) - earlier < length);
+      },
+      { readers },
+    ));
+
   test("divides connections among them, sends no cached byte itself, and counts all", () =>
     withReaders(
       async (fixture) => {

@@ -6,6 +6,7 @@
  *       <block id>          the block's bytes exactly as written: client processes read this file themselves
  *       checksums/<id>      its side file (page_checksums.ts)
  *       partial/<id>        some pages of a block; its side file is a page table (partial_files.ts)
+ *       packs/              small blocks of under stores, many in a file (packs/pack_index.ts)
  *       temp/               blocks and side files being written; emptied at start-up
  *       spare/              files of freed blocks, to be written over: their pages are warm; emptied at start-up
  *       adopted/            marks of Alluxio's blocks without checksums (adopted_files.ts)
@@ -29,6 +30,7 @@ import type { Kernels } from "../../kernels/kernels.ts";
 import { AdoptedFiles } from "./adopted_files.ts";
 import { sortedIds } from "./block_names.ts";
 import { type Disk, type DiskFile, unlessOfDisk } from "./disk.ts";
+import { Packs } from "./packs/packs.ts";
 import type { PageChecksums } from "./page_checksums.ts";
 import {
   decodePageChecksums,
@@ -76,6 +78,7 @@ type Spare = { readonly path: string; readonly lengthBytes: number };
 export class BlockDirectory {
   readonly root: string;
   readonly promised: PromisedRoom;
+  readonly packs: Packs;
   readonly #prefix: string;
   readonly #disk: Disk;
   readonly #kernels: Kernels;
@@ -99,6 +102,7 @@ export class BlockDirectory {
     this.root = options.path;
     this.#prefix = join(options.path, "/");
     this.promised = new PromisedRoom(options.disk);
+    this.packs = new Packs(join(options.path, "packs"), options);
     this.#disk = options.disk;
     this.#kernels = options.kernels;
     this.#isSynced = options.isSynced;
@@ -114,9 +118,9 @@ export class BlockDirectory {
     this.#adopted.addUnmarked(id);
   }
 
-  /** Bytes that spare files take on disk. They belong to no block. */
+  /** Bytes that spare files and holes in packs take on disk. They belong to no block. */
   get spareBytes(): number {
-    return this.#spareBytes;
+    return this.#spareBytes + this.packs.holeBytes;
   }
 
   dataPath(id: BlockId): string {
@@ -143,7 +147,7 @@ export class BlockDirectory {
       (await disk.modifiedMsOf(join(this.root, "temp"))) === null;
     if (isOfAlluxio) await this.#adopted.begin([...(await this.wholeIds())]);
     await this.#adopted.load();
-    for (const folder of ["checksums", "partial", "temp", "spare", "quarantine"])
+    for (const folder of ["checksums", "packs", "partial", "temp", "spare", "quarantine"])
       await disk.makeDirectory(join(this.root, folder), folder === "temp" ? 0o755 : 0o700);
     for (const folder of ["temp", "spare"])
       for (const name of await disk.files(join(this.root, folder)))
@@ -290,6 +294,16 @@ export class BlockDirectory {
   /** Length of the block's file; null when there is none. */
   lengthOf(id: BlockId): Promise<number | null> {
     return this.#disk.lengthOf(this.dataPath(id));
+  }
+
+  /** The file that has a block's bytes: its pack, or its own. */
+  pathOf(block: Pick<RecoveredBlock, "id" | "lengthBytes">): string {
+    return this.packs.find(block)?.path ?? this.dataPath(block.id);
+  }
+
+  async hasFileOf(block: Pick<RecoveredBlock, "id" | "lengthBytes">): Promise<boolean> {
+    const path = this.pathOf(block);
+    return (await this.#disk.lengthOf(path)) !== null || path !== this.pathOf(block);
   }
 
   /** When the block's file was written; null when there is none. */
@@ -441,10 +455,12 @@ export class BlockDirectory {
   }
 
   /**
-   * Removes a block's files, or keeps the data file as a spare one.
+   * Removes a block from its pack, or removes its files. The data file may become a spare one.
    * @param isReusable whether nobody has the data file open or mapped, or will open it
    */
   async retire(id: BlockId, lengthBytes: number, isReusable: boolean): Promise<void> {
+    const pack = this.packs.find({ id, lengthBytes });
+    if (pack !== null) return pack.remove(id);
     await this.#adopted.forget(id);
     if (isReusable && this.#spares.length < SPARES_MAX && lengthBytes > 0) {
       const path = this.#newPath("spare", id);
@@ -455,14 +471,15 @@ export class BlockDirectory {
     await this.#disk.remove(this.#sidePath(id));
   }
 
-  /** Deletes spare files until they take at most that much. */
+  /** Deletes spare files and compacts packs, until `spareBytes` is at most that much. */
   async trimSpares(allowedBytes: number): Promise<void> {
-    while (this.#spareBytes > allowedBytes) {
+    while (this.spareBytes > allowedBytes) {
       const spare = this.#spares.shift();
-      if (spare === undefined) return;
+      if (spare === undefined) break;
       this.#spareBytes -= spare.lengthBytes;
       await this.#disk.remove(spare.path);
     }
+    await this.packs.trim(allowedBytes);
   }
 
   /** Moves a damaged block's data to the folder `quarantine`. @returns the new path */

@@ -14,6 +14,7 @@ import type { FileStatePort } from "./eviction/file_states.ts";
 import type { Folder } from "./store_fixture.ts";
 import {
   allSafe,
+  cache,
   id,
   inFolder,
   kernels,
@@ -323,4 +324,18 @@ test("a store that syncs makes room on a later disk when the first is too small"
       ["SSD", "HDD", "HDD"],
     );
     assert.deepEqual(await read(store, id(1)), pattern(BLOCK_BYTES, 1));
+  }));
+
+test("a packed block moves into a pack of the other tier", () =>
+  inFolder(async (folder) => {
+    const store = await openTiers(folder);
+    await cache(store, id(1), pattern(1024, 1));
+    assert.equal(await store.moveTo(id(1), "SSD"), true);
+    await store.close();
+    const packs = ["MEM", "SSD"].map((alias) => readdirSync(join(folder.path, alias, "packs")));
+    assert.deepEqual(packs, [[], ["1024", "1024.index"]]);
+    const again = await openTiers(folder);
+    await again.recovery.done;
+    assert.deepEqual(await read(again, id(1)), pattern(1024, 1));
+    await again.close();
   }));

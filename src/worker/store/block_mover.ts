@@ -1,5 +1,5 @@
 /**
- * Moves blocks between directories, one at a time.
+ * Moves blocks between directories, and out of packs, one at a time.
  *
  * The bytes are compared with their checksums on the way. The copy is complete and on the device
  * before the old files are removed, so after kill -9 or a power cut the block is there, perhaps
@@ -15,12 +15,12 @@ import type { SlotPool } from "../../kernels/slot_pool.ts";
 import type { Clock, Timers } from "../../world/ports.ts";
 import { Pauses } from "../../world/waiting.ts";
 import type { BlockEntry, Placement } from "./block_entry.ts";
+import type { BlockDirectory } from "./block_meta.ts";
 import { BlockReader } from "./block_reader.ts";
 import type { Directories } from "./directories.ts";
 import type { RoomMaker } from "./eviction/make_room.ts";
 import type { FileRemovals } from "./file_removals.ts";
 import type { OpenBlocks } from "./open_blocks.ts";
-import type { PageChecksums } from "./page_checksums.ts";
 import type { StorageTiers } from "./storage_tiers.ts";
 import type { Move, TierMoves } from "./tier_moves.ts";
 
@@ -170,14 +170,10 @@ export class BlockMover {
     const { tiers, directories, removals, onMoved } = this.#parts;
     const { id, lengthBytes, directory: from } = entry;
     const target = directories.at(to);
-    const copy = await this.#copy(entry, to);
-    if (copy === null) return false;
-    try {
-      await target.publish(id, copy.path, copy.checksums, true);
-    } catch (error) {
-      await target.dropTemp(copy.path);
-      throw error;
-    }
+    const isPacked = directories.packOf(entry) !== null;
+    const write = (reader: BlockReader) =>
+      isPacked ? this.#writePacked(reader, target) : this.#writeFile(reader, target, true);
+    if (!(await this.#copy(entry, write))) return false;
     // The old files must not go for a directory that has failed meanwhile.
     const isWanted = () => entry.isListed && !tiers.quotas.isClosed(to);
     // No `await` after the last check: nobody opens the old files until the block has moved.
@@ -209,46 +205,67 @@ export class BlockMover {
     return !this.#isClosed;
   }
 
-  /** Copies the block into a temp file. Null when its bytes are damaged. */
-  async #copy(
-    entry: BlockEntry,
-    to: number,
-  ): Promise<{ readonly path: string; readonly checksums: PageChecksums } | null> {
-    const { open, kernels, directories, onDamaged } = this.#parts;
-    const { id, lengthBytes } = entry;
-    const target = directories.at(to);
-    const source = await open.acquire(entry);
-    let damage: string | null = null;
-    const reader = new BlockReader({
-      ...{ open: source.open, blockId: id, kernels },
-      host: {
-        damaged: async (reason) => {
-          damage = reason;
-        },
-        closed: () => open.release(source.handle),
-      },
+  /** Gives a packed block its own file. @returns false when it is gone or damaged */
+  unpack(entry: BlockEntry, isSynced: boolean): Promise<boolean> {
+    const { directories, removals } = this.#parts;
+    return this.whileStill(entry.id, async () => {
+      const pack = directories.packOf(entry);
+      if (pack === null || !entry.isListed) return entry.isListed;
+      const files = directories.at(entry.directory);
+      if (!(await this.#copy(entry, (reader) => this.#writeFile(reader, files, isSynced))))
+        return false;
+      await pack.remove(entry.id);
+      if (!entry.isListed) await removals.run([entry], ({ id }) => files.retire(id, 0, false));
+      return entry.isListed;
     });
+  }
+
+  /** Reads a block without counting that as a use. @returns false when its bytes are damaged */
+  async #copy(entry: BlockEntry, write: (reader: BlockReader) => Promise<void>): Promise<boolean> {
+    const { open: files, kernels, directories, onDamaged } = this.#parts;
+    const packed = directories.openPacked(entry);
+    const { open, handle } = packed ? { open: packed, handle: null } : await files.acquire(entry);
+    let isDamaged = false;
+    const host = {
+      damaged: async () => {
+        isDamaged = true;
+      },
+      closed: () => (handle === null ? open.file.close() : files.release(handle)),
+    };
+    const reader = new BlockReader({ open, blockId: entry.id, kernels, host });
     try {
-      const temp = await target.createTemp(id, lengthBytes);
-      try {
-        try {
-          await this.#copyBytes(reader, temp.file);
-          if (temp.staleBytes > lengthBytes) await temp.file.truncate(lengthBytes);
-          await temp.file.sync();
-        } finally {
-          await temp.file.close();
-        }
-        return { path: temp.path, checksums: source.open.checksums };
-      } catch (error) {
-        await target.dropTemp(temp.path);
-        throw error;
-      }
+      await write(reader);
+      return true;
     } catch (error) {
-      if (damage === null) throw error;
+      if (!isDamaged) throw error;
       await onDamaged(entry, messageOf(error));
-      return null;
+      return false;
     } finally {
       await reader.close();
+    }
+  }
+
+  /** A packed block fits into one slot, and so is one write. */
+  #writePacked(reader: BlockReader, { packs }: BlockDirectory): Promise<void> {
+    const pack = packs.forLength(reader.lengthBytes);
+    return this.#copyBytes(reader, { write: (bytes) => pack.add(reader.blockId, bytes) });
+  }
+
+  async #writeFile(reader: BlockReader, target: BlockDirectory, isSynced: boolean): Promise<void> {
+    const { blockId, lengthBytes, checksums } = reader;
+    const temp = await target.createTemp(blockId, lengthBytes);
+    try {
+      try {
+        await this.#copyBytes(reader, temp.file);
+        if (temp.staleBytes > lengthBytes) await temp.file.truncate(lengthBytes);
+        if (isSynced) await temp.file.sync();
+      } finally {
+        await temp.file.close();
+      }
+      await target.publish(blockId, temp.path, checksums, isSynced);
+    } catch (error) {
+      await target.dropTemp(temp.path);
+      throw error;
     }
   }
 

@@ -23,6 +23,8 @@ export type OpenBlock = {
     fetch?(positionBytes: number): Promise<unknown>;
   };
   readonly checksums: PageChecksums;
+  /** Where the block begins in its file. Left out: 0. */
+  readonly offsetBytes?: number | undefined;
   /** Left out: nobody knows which pages are in memory. */
   readonly cached?: CachedPages | undefined;
 };
@@ -133,6 +135,11 @@ export class BlockReader {
     this.#servedBytes += lengthBytes;
   }
 
+  /** Where the block begins in its file. */
+  get offsetBytes(): number {
+    return this.#open.offsetBytes ?? 0;
+  }
+
   get checksums(): PageChecksums {
     return this.#open.checksums;
   }
@@ -145,7 +152,7 @@ export class BlockReader {
   }
 
   async #readPages(slot: Slot, start: number, lengthBytes: number): Promise<number> {
-    const { file, cached } = this.#open;
+    const { file, cached, offsetBytes = 0 } = this.#open;
     const into = slot.bytes.subarray(0, lengthBytes);
     const page = start / PAGE_BYTES;
     const count = Math.ceil(lengthBytes / PAGE_BYTES);
@@ -155,11 +162,11 @@ export class BlockReader {
         lengthBytes <= NOW_BYTES_MAX &&
         cached?.holds(page, count)
       ) {
-        const got = cached.cache.read(() => file.readNow?.(into, start) ?? 0);
+        const got = cached.cache.read(() => file.readNow?.(into, offsetBytes + start) ?? 0);
         cached.use(page, count, 0);
         return got;
       }
-      const got = await file.read(into, start);
+      const got = await file.read(into, offsetBytes + start);
       cached?.use(page, count, got);
       return got;
     } catch (error) {

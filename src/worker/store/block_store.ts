@@ -16,7 +16,7 @@ import type { BlockChange } from "../api/worker_api.ts";
 import type { BlockEntry } from "./block_entry.ts";
 import type { BlockDirectory } from "./block_meta.ts";
 import { BlockMover } from "./block_mover.ts";
-import { BlockReader } from "./block_reader.ts";
+import { BlockReader, type OpenBlock } from "./block_reader.ts";
 import type { BlockStoreDeps, BlockStoreOptions, TierStatus } from "./block_store_options.ts";
 import { NO_WATERMARKS, PROMOTION } from "./block_store_options.ts";
 import { BlockWriter, type WriterOptions } from "./block_writer.ts";
@@ -33,6 +33,7 @@ import { addMissingChecksums } from "./missing_checksums.ts";
 import { moveToMedium } from "./move_to_medium.ts";
 import { OpenBlocks } from "./open_blocks.ts";
 import { OVERFLOW_PLACE, OverflowBlocks } from "./overflow/overflow_blocks.ts";
+import { isPackable } from "./packs/packs.ts";
 import { PageChecksumBuilder } from "./page_checksums.ts";
 import { type Pages, PartialBlocks } from "./partial_blocks.ts";
 import { Recovery } from "./recovery.ts";
@@ -184,6 +185,7 @@ export class BlockStore {
     await this.#mover.close();
     await this.#open.close();
     await this.#removals.close();
+    for (const [, { packs }] of this.#directories.entries()) await packs.close();
   }
 
   get usedBytes(): number {
@@ -245,7 +247,11 @@ export class BlockStore {
     this.#tiers.remove(entry);
     this.#tell("removed", entry.id);
     if (entry.users === 0) this.#tiers.quotas.release(entry.directory, entry.lengthBytes);
-    await this.#open.drop(entry.id);
+    const pack = this.#directories.packOf(entry);
+    if (pack === null || this.#tiers.quotas.isClosed(entry.directory))
+      return this.#open.drop(entry.id);
+    await this.#removals.run([entry], ({ id }) => pack.remove(id));
+    await this.#trim(entry.directory);
   }
 
   /** Paths of directories that were taken out of their tiers because they failed, by tier. */
@@ -264,6 +270,13 @@ export class BlockStore {
 
   #tell(kind: "added" | "removed", blockId: BlockId): void {
     for (const listener of this.#listeners) listener({ kind, blockId });
+  }
+
+  /** Readers find a packed block by its owner, so the masters need not learn of it at once. */
+  #tellOfCaching(kind: "added" | "removed", entry: BlockEntry): void {
+    const blockId = entry.id;
+    if (this.#directories.packOf(entry) === null) this.#tell(kind, blockId);
+    else for (const listener of this.#listeners) listener({ kind, blockId, mayWait: true });
   }
 
   #find(id: BlockId): ReturnType<OverflowBlocks["get"]> {
@@ -336,6 +349,8 @@ export class BlockStore {
     const entry = this.#tiers.get(blockId);
     if (entry === undefined) return this.overflow.openReader(blockId);
     this.#tiers.use(entry);
+    const packed = this.#directories.openPacked(entry);
+    if (packed !== null) return this.#readerOfPacked(entry, packed);
     let opened: Awaited<ReturnType<OpenBlocks["acquire"]>>;
     try {
       opened = await this.#open.acquire(entry);
@@ -371,15 +386,28 @@ export class BlockStore {
     });
   }
 
+  #readerOfPacked(entry: BlockEntry, open: OpenBlock): BlockReader {
+    const host = {
+      damaged: (reason: string) => this.#quarantine(entry, reason),
+      closed: (servedBytes: number) => {
+        entry.noteServed(servedBytes);
+        if (servedBytes >= entry.lengthBytes) this.#directories.noteRead(entry);
+        this.#leave(entry);
+        return open.file.close();
+      },
+    };
+    return new BlockReader({ open, blockId: entry.id, kernels: this.#deps.kernels, host });
+  }
+
   #leave(entry: BlockEntry): void {
     if (this.#tiers.leave(entry)) this.#tiers.quotas.release(entry.directory, entry.lengthBytes);
     else this.#nudge();
   }
 
-  /** The file of a block; null when it is in no tier. */
+  /** The file or pack of a block; null when it is in no tier. */
   pathOf(id: BlockId): string | null {
     const entry = this.#tiers.get(id);
-    return entry === undefined ? null : this.#directoryOf(entry.directory).dataPath(id);
+    return entry === undefined ? null : this.#directoryOf(entry.directory).pathOf(entry);
   }
 
   /** Keeps a block from being evicted until `release`. Null when it is in no tier. */
@@ -402,7 +430,17 @@ export class BlockStore {
   async lockLocal(blockId: BlockId, signal: AbortSignal): Promise<BlockHold | null> {
     if (isPartialId(blockId)) return null;
     await this.recovery.inspect(blockId);
+    for (let entry = this.#packed(blockId); entry !== null; entry = this.#packed(blockId)) {
+      const unpacking = this.#mover.unpack(entry, this.#deps.options.isSynced);
+      if (!(await unpacking.catch(unlessOfDisk))) return null;
+      await this.#trim(entry.directory);
+    }
     return lend({ store: this, tiers: this.#tiers, slots: this.#deps.slots }, blockId, signal);
+  }
+
+  #packed(id: BlockId): BlockEntry | null {
+    const entry = this.#tiers.get(id);
+    return entry !== undefined && this.#directories.packOf(entry) !== null ? entry : null;
   }
 
   /** Counts bytes of a block that a reader got from memory, while they were being cached. */
@@ -426,6 +464,7 @@ export class BlockStore {
    * @returns null when the caller must copy the base instead
    */
   async createExtension({ id, lengthBytes, isFull, base }: Extension): Promise<BlockWriter | null> {
+    if (this.#packed(base.id) !== null) return null;
     const reader = await this.openReader(base.id).catch(unlessOfDisk);
     try {
       const entry = this.#tiers.get(base.id);
@@ -493,14 +532,34 @@ export class BlockStore {
       isInUfs: true,
       isOnProbation: !isLoad,
     };
-    const writer = await this.createWriter(blockId, options);
+    const reservation = await this.#reserve(blockId, options);
+    if (isPackable(blockBytes)) await this.#cachePacked(reservation, bytes);
+    else await this.#cacheFile(await this.#writerFor(reservation, options, null), bytes);
+    return true;
+  }
+
+  async #cachePacked(reservation: Reservation, bytes: Uint8Array): Promise<void> {
+    const { blockId, directory } = reservation;
+    const files = this.#directoryOf(directory);
+    const pack = files.packs.forLength(bytes.length);
+    try {
+      await this.#reservations.fit(reservation, bytes.length, () => pack.add(blockId, bytes));
+    } catch (error) {
+      this.#reservations.cancel(reservation);
+      throw error;
+    }
+    this.#commit(reservation, bytes.length);
+    await this.partial.drop(blockId);
+    if (files.spareBytes > 0) await this.#trim(directory);
+  }
+
+  async #cacheFile(writer: BlockWriter, bytes: Uint8Array): Promise<void> {
     try {
       await writer.append(bytes);
       await writer.commit();
     } finally {
       await writer.abort();
     }
-    return true;
   }
 
   async #reserve(blockId: BlockId, options: WriterOptions): Promise<Reservation> {
@@ -577,7 +636,7 @@ export class BlockStore {
     if (!reservation.isInUfs) this.#room.noteChange();
     const entry = this.#reservations.commit(reservation, lengthBytes);
     this.#directories.noteWritten(entry);
-    this.#tell("added", reservation.blockId);
+    this.#tellOfCaching("added", entry);
     this.#nudge();
     return entry;
   }
@@ -678,7 +737,7 @@ export class BlockStore {
     const gone = this.#removals.run(victims, ({ id, directory, lengthBytes, isReusable }) =>
       this.#directoryOf(directory).retire(id, lengthBytes, isReusable),
     );
-    for (const victim of victims) this.#tell("removed", victim.id);
+    for (const victim of victims) this.#tellOfCaching("removed", victim);
     this.#deps.onEvent({ kind: "blocksEvicted", blockIds: victims.map(({ id }) => id) });
     await gone;
   }
@@ -704,13 +763,13 @@ export class BlockStore {
     this.#tell("removed", entry.id);
     await this.#removals.run([entry], async () => {
       const directory = this.#directoryOf(entry.directory);
-      if (isPartialId(entry.id)) {
+      if (isPartialId(entry.id) || directory.packs.find(entry) !== null) {
         this.#deps.onEvent({
           kind: "blockFileDropped",
-          path: directory.dataPath(entry.id),
+          path: directory.pathOf(entry),
           reason,
         });
-        return directory.retire(entry.id, 0, false);
+        return directory.retire(entry.id, entry.lengthBytes, false);
       }
       // The quarantine keeps only the newest blocks. What may be the only copy is never deleted.
       const [state] = await this.#deps.files.ask([entry.id]);

@@ -3,7 +3,7 @@
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { type BlockId, isPartialId } from "../../common/ids.ts";
+import { isPartialId } from "../../common/ids.ts";
 import { invariant } from "../../common/invariant.ts";
 import type { Kernels } from "../../kernels/kernels.ts";
 import type { Clock } from "../../world/ports.ts";
@@ -14,6 +14,7 @@ import type { BlockStoreOptions, TierStatus } from "./block_store_options.ts";
 import type { DirectoryQuotas, DirectorySpec } from "./directory_quotas.ts";
 import { type Disk, unlessOfDisk } from "./disk.ts";
 import { FaultWindow, UNWRITABLE, watchedDisk } from "./disk_watch.ts";
+import type { Pack } from "./packs/pack.ts";
 import { PageCache } from "./page_cache.ts";
 
 /** Where blocks lie, as the masters know it. */
@@ -79,6 +80,27 @@ export class Directories {
     entry.cacheMark = this.#caches[entry.directory]?.pass(entry.lengthBytes);
   }
 
+  /** Null for a block that has its own file. */
+  packOf(entry: BlockEntry): Pack | null {
+    return this.at(entry.directory).packs.find(entry);
+  }
+
+  /** Opens a packed block, which takes no I/O. Null for any other. */
+  openPacked(entry: BlockEntry): OpenBlock | null {
+    const open = this.packOf(entry)?.open(entry.id);
+    if (!open) return null;
+    const { file, checksums, offsetBytes } = open;
+    const cached = this.#caches[entry.directory]?.pagesOf(checksums.crcs.length, entry.cacheMark);
+    return { file, checksums, offsetBytes, cached };
+  }
+
+  /** Notes that all of a block was read, and so is in the system's page cache. */
+  noteRead(entry: BlockEntry): void {
+    const cache = this.#caches[entry.directory];
+    const wasCached = entry.cacheMark !== undefined && cache?.holds(entry.cacheMark);
+    entry.cacheMark = cache?.pass(wasCached ? 0 : entry.lengthBytes);
+  }
+
   /** @throws RockpoolError DATA_LOSS when its checksums are not those of the block */
   async open({ id, directory: index, lengthBytes, cacheMark }: BlockEntry): Promise<OpenBlock> {
     const directory = this.at(index);
@@ -125,11 +147,8 @@ export class Directories {
   }
 
   /** Whether the system says that a block's file does not exist. */
-  async isGone(index: number, id: BlockId): Promise<boolean> {
-    const isGone = this.at(index)
-      .lengthOf(id)
-      .then((lengthBytes) => lengthBytes === null);
-    return (await isGone.catch(unlessOfDisk)) === true;
+  async isGone(entry: BlockEntry): Promise<boolean> {
+    return (await this.at(entry.directory).hasFileOf(entry).catch(unlessOfDisk)) === false;
   }
 
   /** Paths of directories that were taken out of their tiers because they failed, by tier. */

@@ -75,8 +75,8 @@ export class MissingBlocks {
 
   /** False when the disk fails, which `Directories` notes. */
   async #isGone(entry: BlockEntry): Promise<boolean> {
-    const { id, directory } = entry;
-    const isGone = await this.#parts.directories.isGone(directory, id);
+    const { directory } = entry;
+    const isGone = await this.#parts.directories.isGone(entry);
     return isGone && entry.directory === directory;
   }
 

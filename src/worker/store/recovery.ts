@@ -1,13 +1,13 @@
 /**
  * Takes over the blocks on disk at start-up, while the worker already serves.
  *
- * 1. Listing: one `stat` for each block. Writers and the registration wait for its end, since they
- *    need the use of each quota.
+ * 1. Listing: one `stat` for each block file, and the indexes of the packs. Writers and the
+ *    registration wait for its end, since they need the use of each quota.
  * 2. Inspection: each block is compared with its side file. One that fails goes to `FoundBlocks`.
  *
  * Invariant: a block is inspected before it is read or moved. A reader does not wait for either
- * phase, but has its block inspected at once. No index is kept, so a start after kill -9 is the
- * same as any other.
+ * phase, but has its block inspected at once; a packed one that is not listed yet is read from its
+ * under store. Nothing is saved at a stop, so a start after kill -9 is the same as any other.
  * @module
  */
 import type { RockpoolError } from "../../common/errors.ts";
@@ -134,13 +134,15 @@ export class Recovery {
     const { all } = tiers.quotas;
     // Blocks of lower tiers come first, since they are the colder ones.
     for (const index of all.toReversed()) await this.#tolerating(index, () => this.#list(index));
+    for (const index of all) await this.#tolerating(index, () => this.#listPacked(index));
     for (const index of all) await this.#tolerating(index, () => this.#listPartial(index));
     this.#phase = "inspecting";
     const forget = (id: BlockId) => () => void this.#inspections.delete(id);
     for (const [id, inspection] of this.#inspections) inspection.then(forget(id), forget(id));
     this.#listed.open();
     // After an error, such as too many open files, the first reader of a block inspects it.
-    await this.#each([...tiers.ids()], (id) => this.inspect(id).catch(unlessOfDisk));
+    const uninspected = [...tiers.entries()].flatMap((one) => (one.isInspected ? [] : one.id));
+    await this.#each(uninspected, (id) => this.inspect(id).catch(unlessOfDisk));
     for (const index of all) await this.#dropOrphans(index).catch(unlessOfDisk);
     if (this.#isClosed) return;
     this.#phase = "done";
@@ -191,6 +193,20 @@ export class Recovery {
     return true;
   }
 
+  /** A crash during a move leaves a block twice. Then its own file wins, or else the first copy. */
+  async #listPacked(directory: number): Promise<void> {
+    const { tiers, directories, found } = this.#parts;
+    if (tiers.quotas.isClosed(directory) || this.#isClosed) return;
+    await directories.at(directory).packs.recover({
+      pause: () => this.#pauses.wait(0),
+      adopt(id, lengthBytes) {
+        if (tiers.get(id) !== undefined || found.has(id)) return false;
+        tiers.adopt({ id, directory, lengthBytes }).isExpendable = true;
+        return true;
+      },
+    });
+  }
+
   async #listPartial(directory: number): Promise<void> {
     const { tiers, directories, partial } = this.#parts;
     if (tiers.quotas.isClosed(directory)) return;
@@ -224,6 +240,7 @@ export class Recovery {
       await unlist(entry);
     }
     if (best === undefined) return;
+    if (tiers.get(id) !== undefined) return this.#discard(best); // listed from a pack meanwhile
     if (best.without !== null) return found.add({ ...best, without: best.without });
     tiers.adopt(best).isGrowing = best.isGrowing === true;
     onListed(id);

@@ -1,0 +1,244 @@
+/**
+ * One pack: the blocks of one cell size in one directory (pack_index.ts).
+ *
+ * A record is written after its block's bytes, and cleared before its cell is reused. So kill -9
+ * leaves no record without its bytes; after a power cut, the check of each read finds such a one.
+ * Compaction moves the last blocks into holes and truncates the files, so it needs no free space.
+ * It excludes other writes, but never readers, which keep their cell.
+ * @module
+ */
+import type { BlockId } from "../../../common/ids.ts";
+import { invariant } from "../../../common/invariant.ts";
+import type { Kernels } from "../../../kernels/kernels.ts";
+import type { OpenBlock } from "../block_reader.ts";
+import { type Disk, type DiskFile, type OpenMode, unlessOfDisk } from "../disk.ts";
+import { Cells } from "./cells.ts";
+import { PACK_MAGIC, PackIndex } from "./pack_index.ts";
+
+export type PackDeps = {
+  readonly disk: Disk;
+  readonly kernels: Kernels;
+  readonly isSynced: boolean;
+};
+
+/** Takes over the blocks that are found at start-up. */
+export interface PackAdopter {
+  /** @returns false for a block that is to be dropped */
+  adopt(id: BlockId, lengthBytes: number): boolean;
+  /** Lets other work run. */
+  pause(): Promise<void>;
+}
+
+/** About 10 ms. */
+const RECOVERED_PER_TURN = 4096;
+
+type Files = { readonly data: DiskFile; readonly index: DiskFile };
+
+export class Pack {
+  readonly path: string;
+  readonly #cellBytes: number;
+  readonly #deps: PackDeps;
+  readonly #index: PackIndex;
+  readonly #cells = new Cells();
+  readonly #cellOf = new Map<BlockId, number>();
+  /** Null while the pack has no cells. */
+  #files: Files | null = null;
+  readonly #writes = new Set<Promise<void>>();
+  /** Never rejects. */
+  #exclusive: Promise<unknown> | null = null;
+
+  constructor(path: string, cellBytes: number, deps: PackDeps) {
+    this.path = path;
+    this.#cellBytes = cellBytes;
+    this.#deps = deps;
+    this.#index = new PackIndex(cellBytes, deps.kernels);
+  }
+
+  get sizeBytes(): number {
+    return this.#cells.count * this.#cellBytes;
+  }
+
+  get holeBytes(): number {
+    return this.#cells.holeCount * this.#cellBytes;
+  }
+
+  has(id: BlockId): boolean {
+    return this.#cellOf.has(id);
+  }
+
+  /** The block stays readable until its file is closed. Null when it is not here. */
+  open(id: BlockId): OpenBlock | null {
+    const cell = this.#cellOf.get(id);
+    if (cell === undefined) return null;
+    this.#cells.retain(cell);
+    return {
+      file: sharing(this.#opened.data, async () => this.#cells.release(cell)),
+      checksums: this.#index.checksumsOf(cell, id),
+      offsetBytes: cell * this.#cellBytes,
+    };
+  }
+
+  async add(id: BlockId, bytes: Uint8Array): Promise<void> {
+    invariant(!this.has(id), "a pack has a block once");
+    while (this.#exclusive !== null || this.#files === null)
+      await (this.#exclusive ?? this.#exclusively(() => this.#openFiles("create")));
+    const cell = this.#cells.allocate();
+    this.#index.set(cell, id, bytes);
+    try {
+      await this.#tracked(this.#fill(cell, id, bytes));
+    } catch (error) {
+      // On a full disk, the new cell must not count as a hole whose space could be freed.
+      await this.compact(() => false).catch(unlessOfDisk);
+      throw error;
+    }
+  }
+
+  async remove(id: BlockId): Promise<void> {
+    while (this.#exclusive !== null) await this.#exclusive;
+    const cell = this.#cellOf.get(id);
+    if (cell === undefined) return;
+    this.#cellOf.delete(id);
+    await this.#tracked(this.#vacate(cell));
+  }
+
+  /** Gives the space of holes back to the file system, for as long as that is wanted. */
+  compact(isWanted: () => boolean): Promise<void> {
+    return this.#exclusively(async () => {
+      if (this.#files === null) return;
+      const { count } = this.#cells;
+      try {
+        do this.#cells.shrink();
+        while (this.holeBytes > 0 && isWanted() && (await this.#moveLast()));
+      } finally {
+        if (this.#cells.count < count) await this.#truncate();
+      }
+    });
+  }
+
+  /** Opens the files of an earlier process, or removes them if they are of no use. */
+  recover(adopter: PackAdopter): Promise<void> {
+    return this.#exclusively(async () => {
+      const { disk } = this.#deps;
+      const hasIndex = (await disk.lengthOf(this.#indexPath)) !== null;
+      const count = Math.min(
+        hasIndex ? this.#index.load(await disk.readAll(this.#indexPath)) : 0,
+        Math.ceil(((await disk.lengthOf(this.path)) ?? 0) / this.#cellBytes),
+      );
+      if (count > 0) await this.#openFiles("reuse");
+      while (this.#cells.count < count) {
+        const cell = this.#cells.append();
+        const id = this.#index.idOf(cell);
+        if (!this.#index.isValid(cell)) this.#cells.release(cell);
+        else if (adopter.adopt(id, this.#index.lengthOf(cell))) this.#cellOf.set(id, cell);
+        else await this.#vacate(cell);
+        if (this.#cells.count % RECOVERED_PER_TURN === 0) await adopter.pause();
+      }
+      this.#cells.shrink();
+      await this.#truncate();
+    });
+  }
+
+  /** Leaves the files open if a reader remains, which only a process that is ending does. */
+  close(): Promise<void> {
+    return this.#exclusively(async () => {
+      if (this.#cells.referenceCount === this.#cellOf.size) await this.#closeFiles();
+    });
+  }
+
+  get #indexPath(): string {
+    return `${this.path}.index`;
+  }
+
+  get #opened(): Files {
+    invariant(this.#files !== null, "a pack with cells has open files");
+    return this.#files;
+  }
+
+  /** Writes an allocated cell, and then its record. */
+  async #fill(cell: number, id: BlockId, bytes: Uint8Array): Promise<void> {
+    const { data, index } = this.#opened;
+    try {
+      await data.write(bytes, cell * this.#cellBytes);
+      await index.write(this.#index.recordOf(cell), this.#index.positionOf(cell));
+      if (this.#deps.isSynced) for (const file of [data, index]) await file.sync();
+    } catch (error) {
+      await this.#vacate(cell).catch(unlessOfDisk);
+      throw error;
+    }
+    this.#cellOf.set(id, cell);
+  }
+
+  async #vacate(cell: number): Promise<void> {
+    const cleared = this.#index.recordOf(cell).fill(0);
+    try {
+      await this.#opened.index.write(cleared, this.#index.positionOf(cell));
+    } finally {
+      this.#cells.release(cell);
+    }
+  }
+
+  /** The checksums move unchanged. @returns false when only readers keep the last cell */
+  async #moveLast(): Promise<boolean> {
+    const last = this.#cells.count - 1;
+    const id = this.#index.idOf(last);
+    if (this.#cellOf.get(id) !== last) return false;
+    const bytes = Buffer.alloc(this.#index.lengthOf(last));
+    await this.#opened.data.read(bytes, last * this.#cellBytes);
+    const hole = this.#cells.allocate();
+    this.#index.recordOf(hole).set(this.#index.recordOf(last));
+    await this.#fill(hole, id, bytes);
+    await this.#vacate(last);
+    return true;
+  }
+
+  async #truncate(): Promise<void> {
+    if (this.#cells.count > 0) {
+      await this.#opened.index.truncate(this.#index.positionOf(this.#cells.count));
+      return this.#opened.data.truncate(this.sizeBytes);
+    }
+    await this.#closeFiles();
+    for (const path of [this.#indexPath, this.path]) await this.#deps.disk.remove(path);
+  }
+
+  async #openFiles(mode: OpenMode): Promise<void> {
+    const index = await this.#deps.disk.open(this.#indexPath, mode);
+    try {
+      if (mode === "create") await index.write(PACK_MAGIC, 0);
+      this.#files = { index, data: await this.#deps.disk.open(this.path, mode) };
+    } catch (error) {
+      await index.close();
+      throw error;
+    }
+  }
+
+  async #closeFiles(): Promise<void> {
+    const files = this.#files;
+    this.#files = null;
+    await Promise.all([files?.data.close(), files?.index.close()]);
+  }
+
+  async #tracked(write: Promise<void>): Promise<void> {
+    this.#writes.add(write);
+    try {
+      await write;
+    } finally {
+      this.#writes.delete(write);
+    }
+  }
+
+  async #exclusively(work: () => Promise<void>): Promise<void> {
+    while (this.#exclusive !== null) await this.#exclusive;
+    const running = Promise.allSettled(this.#writes)
+      .then(work)
+      .finally(() => {
+        this.#exclusive = null;
+      });
+    this.#exclusive = Promise.allSettled([running]);
+    return running;
+  }
+}
+
+function sharing(file: DiskFile, close: () => Promise<void>): OpenBlock["file"] {
+  const read = file.read.bind(file);
+  return file.readNow ? { read, close, readNow: file.readNow.bind(file) } : { read, close };
+}
