@@ -53,6 +53,11 @@ export type HealthReport = {
   /** Errors first. */
   readonly problems: readonly Problem[];
   readonly cache: CacheUse;
+  /**
+   * Requests to stores beyond one for each miss: listings, lookups, prefetches and loads. Older
+   * masters leave it out.
+   */
+  readonly addedRequests?: number;
   readonly backlog: Backlog;
   readonly stores: readonly StoreHealth[];
   /** Hottest first. Estimated from a sample. */

@@ -15,12 +15,14 @@ import { MetricType } from "../proto/gen/common.ts";
 import type { Clock } from "../world/ports.ts";
 import { isFinal } from "./store_error.ts";
 import { type MountedUfs, pathWithinStore } from "./ufs_uri.ts";
-import type { UfsReader, UfsWriter, UnderFileSystem } from "./under_file_system.ts";
+import type { UfsReader, UfsTree, UfsWriter, UnderFileSystem } from "./under_file_system.ts";
 
 /** A look-up or read without an answer counts as one error for each such period. */
 export const STALL_MS = 10_000;
 const PROBE_EVERY_MS = 10_000;
 const STORES_MAX = 1024;
+/** The usual page of a listing. Drivers do not tell their number of requests. */
+const PAGE_ENTRIES = 1000;
 const REASON_CHARS_MAX = 300;
 /** Drivers of buckets may answer for the root itself without a request. */
 const PROBED_NAME = ".rockpool-probe";
@@ -38,9 +40,6 @@ const NEXT_READ: Measure = { isRequest: false, isTimed: true };
 const WRITE: Measure = { isRequest: false, isTimed: false };
 
 const BULK_METHODS: readonly (keyof UnderFileSystem)[] = [
-  "list",
-  "listInPieces",
-  "listTree",
   "createDirectory",
   "rename",
   "remove",
@@ -54,7 +53,13 @@ function isStoreFailure(error: unknown): boolean {
 
 class StoreMeter {
   readonly #clock: Pick<Clock, "monotonicMs">;
-  readonly #counts = { StoreRequests: 0, StoreErrors: 0, StoreTimedRequests: 0, StoreTimedMs: 0 };
+  readonly #counts = {
+    StoreRequests: 0,
+    StoreErrors: 0,
+    StoreTimedRequests: 0,
+    StoreTimedMs: 0,
+    StoreListedPages: 0,
+  };
   /** The reason why the latest request failed; empty when it got an answer. */
   #failure = "";
   readonly #pending = new Set<{ readonly begunMs: number; stallsMs: number }>();
@@ -88,6 +93,12 @@ class StoreMeter {
       },
     );
     return call;
+  }
+
+  async measureListing<T>(call: Promise<T>, entryCountOf: (result: T) => number): Promise<T> {
+    const result = await this.measure(call, BULK);
+    this.#counts.StoreListedPages += Math.max(1, Math.ceil(entryCountOf(result) / PAGE_ENTRIES));
+    return result;
   }
 
   read() {
@@ -158,6 +169,27 @@ function meteredStaging(writer: StagingWriter, meter: StoreMeter): StagingWriter
   });
 }
 
+function meteredListings(store: UnderFileSystem, meter: StoreMeter): Partial<UnderFileSystem> {
+  const listInPieces = store.listInPieces?.bind(store);
+  const listTree = store.listTree?.bind(store);
+  const sizeOf = (tree: UfsTree) =>
+    [...tree.values()].reduce((sum, children) => sum + (children?.length ?? 0), 0);
+  return {
+    list: (...args) => meter.measureListing(store.list(...args), (all) => all?.length ?? 0),
+    ...(listTree && { listTree: (...args) => meter.measureListing(listTree(...args), sizeOf) }),
+    ...(listInPieces && {
+      listInPieces(path, take, ...rest) {
+        let count = 0;
+        const counting: typeof take = (children, ...more) => {
+          count += children.length;
+          return take(children, ...more);
+        };
+        return meter.measureListing(listInPieces(path, counting, ...rest), () => count);
+      },
+    }),
+  };
+}
+
 function meteredStore(store: UnderFileSystem, meter: StoreMeter): UnderFileSystem {
   const bulk =
     (name: string) =>
@@ -172,6 +204,7 @@ function meteredStore(store: UnderFileSystem, meter: StoreMeter): UnderFileSyste
       openVersion: async (...args) => meteredReader(await openVersion(...args), meter),
     }),
     ...Object.fromEntries(BULK_METHODS.map((name) => [name, bulk(name)])),
+    ...meteredListings(store, meter),
     status: (...args) => meter.measure(store.status(...args), LOOKUP),
     open: async (...args) => meteredReader(await meter.measure(store.open(...args), LOOKUP), meter),
     create: async (...args) =>

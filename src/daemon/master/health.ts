@@ -150,6 +150,7 @@ export class MasterHealth {
     return {
       problems,
       cache: this.activity.cacheUse(),
+      addedRequests: this.activity.addedRequests(),
       backlog,
       stores,
       hotDirectories: this.hotDirectories(),

@@ -65,3 +65,11 @@ test("a store is down until any process reaches it, and degraded for a minute", 
   pass(60_000);
   assert.deepEqual(activity.stateOf(store), { state: "up", failure: null });
 });
+
+test("requests count as added unless a reader would have sent them, too", () => {
+  const { activity, report } = setUp();
+  const store = { store: "s3://b" };
+  report("master", metric("StoreListedPages", 3, store), metric("StoreTimedRequests", 2, store));
+  report("worker", metric("StoreTimedRequests", 100, store), metric("ReadsMissed", 40));
+  assert.equal(activity.addedRequests(), 3 + 2 + 60);
+});

@@ -35,6 +35,13 @@ const STORE_COUNTERS: ReadonlyMap<string, keyof StoreCounts> = new Map([
   ["StoreTimedMs", "timedMs"],
 ]);
 
+/** All lookups, reads and listings, less the one request that each miss would take anyway. */
+const ADDED_REQUESTS: ReadonlyMap<string, 1 | -1> = new Map([
+  ["StoreTimedRequests", 1],
+  ["StoreListedPages", 1],
+  ["ReadsMissed", -1],
+]);
+
 export class StoreCounts {
   requests = 0;
   errors = 0;
@@ -43,6 +50,7 @@ export class StoreCounts {
 }
 
 class Interval {
+  addedRequests = 0;
   readonly cache = { hitBytes: 0, missBytes: 0, savedRequests: 0 };
   readonly stores = new Map<string, StoreCounts>();
   readonly bytesByDirectory = new Map<InodeId, number>();
@@ -147,6 +155,12 @@ export class Activity {
     };
   }
 
+  /** See `HealthReport`. */
+  addedRequests(): number {
+    const sum = this.#intervals.reduce((total, { addedRequests }) => total + addedRequests, 0);
+    return Math.max(0, sum);
+  }
+
   /** Directories with the bytes read of their files, hottest first. */
   hottest(): readonly (readonly [InodeId, number])[] {
     if (this.#hottest !== null) return this.#hottest;
@@ -193,6 +207,7 @@ export class Activity {
   }
 
   #book(name: string, tags: Reported["tags"], increase: number): void {
+    this.#current.addedRequests += increase * (ADDED_REQUESTS.get(name) ?? 0);
     const ofCache = CACHE_COUNTERS.get(name);
     if (ofCache !== undefined) this.#current.cache[ofCache] += increase;
     const [field, uri] = [STORE_COUNTERS.get(name), tags.get("store")];

@@ -59,7 +59,7 @@ export function Problems({ problems }: Pick<HealthReport, "problems">) {
   );
 }
 
-function Benefit({ cache, backlog }: HealthReport) {
+function Benefit({ cache, addedRequests = 0, backlog }: HealthReport) {
   const hitRate = hitRateOf(cache);
   return (
     <div class="tiles">
@@ -71,8 +71,8 @@ function Benefit({ cache, backlog }: HealthReport) {
       <Tile name="Bytes saved" value={size(cache.hitBytes)} note="read from the cache" />
       <Tile
         name="Requests saved"
-        value={count(cache.savedRequests)}
-        note="reads that needed no store"
+        value={count(cache.savedRequests - addedRequests)}
+        note={`${count(cache.savedRequests)} hits, less ${count(addedRequests)} listings, lookups and prefetches`}
       />
       <Tile
         name="Persist backlog"

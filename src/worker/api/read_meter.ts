@@ -36,7 +36,7 @@ export class ReadMeter {
 
   /** @param isHit whether the read needed no under store */
   record(blockId: BlockId, lengthBytes: number, isHit: boolean): void {
-    if (isHit && lengthBytes > 0) this.#counters.readsCached++;
+    if (lengthBytes > 0) this.#counters[isHit ? "readsCached" : "readsMissed"]++;
     this.#heat.add(fileIdOfBlock(blockId), lengthBytes);
   }
 

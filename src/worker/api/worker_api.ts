@@ -141,9 +141,12 @@ export type BlockStoreEvent =
   /** The same, but the file could not be moved. */
   | { readonly kind: "foundBlockStays"; readonly path: string; readonly reason: string };
 
-export type BlockChange = { readonly kind: "added" | "removed"; readonly blockId: BlockId;
-/** The next regular heartbeat is soon enough to report it. */
-readonly mayWait?: true };
+export type BlockChange = {
+  readonly kind: "added" | "removed";
+  readonly blockId: BlockId;
+  /** The next regular heartbeat is soon enough to report it. */
+  readonly mayWait?: true;
+};
 
 export type DataEvent =
   | { readonly kind: "blockCached"; readonly blockId: BlockId; readonly lengthBytes: number }
@@ -194,6 +197,7 @@ export class WorkerCounters {
   bytesReadShortCircuit = 0;
   /** Reads of blocks that needed no under store. */
   readsCached = 0;
+  readsMissed = 0;
   /**
    * Sent over the network to clients and other workers, from local blocks and from under stores.
    */

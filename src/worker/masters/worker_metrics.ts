@@ -15,6 +15,7 @@ export function workerMetrics(
     ["BytesReadCache", counters.bytesReadLocal],
     ["BytesReadLocal", counters.bytesReadShortCircuit],
     ["ReadsCached", counters.readsCached],
+    ["ReadsMissed", counters.readsMissed],
     ["BytesReadRemote", counters.bytesSent],
     ["BytesReadUfsAll", counters.bytesReadUfs],
     ["BytesWrittenLocal", counters.bytesWrittenLocal],
