@@ -64,7 +64,10 @@ function leaseHandler(deps: LeaseDeps): BidiHandler<Uint8Array, Uint8Array> {
 }
 
 /** Null for a block whose checksums the worker is still learning. */
-function grantOf({ checksums, offsetBytes, isInMemory }: BlockReader, path: string | null): Grant | null {
+function grantOf(
+  { checksums, offsetBytes, isInMemory }: BlockReader,
+  path: string | null,
+): Grant | null {
   const { lengthBytes, crcs, known } = checksums;
   if (path === null || known?.includes(0) === true) return null;
   const bytes = new Uint8Array(crcs.buffer, crcs.byteOffset, crcs.byteLength);

@@ -73,7 +73,13 @@ export const LEASE: MethodShape<Uint8Array, Uint8Array> = {
   response: ENCODED,
 };
 
-export const GRANT = struct({ path: text, offsetBytes: uint, lengthBytes: uint, crcs: bytes, isInMemory: bool });
+export const GRANT = struct({
+  path: text,
+  offsetBytes: uint,
+  lengthBytes: uint,
+  crcs: bytes,
+  isInMemory: bool,
+});
 export type Grant = ValueOf<typeof GRANT>;
 
 export const SERVED_READS = list(struct({ startBytes: uint, lengthBytes: uint, tookUs: uint }));

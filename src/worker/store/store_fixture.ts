@@ -100,7 +100,13 @@ export async function write(
 
 /** Caches a whole block, as if it came from an under store. */
 export function cache(store: BlockStore, blockId: BlockId, bytes: Uint8Array): Promise<boolean> {
-  return store.cachePages({ blockId, blockBytes: bytes.length, startBytes: 0, bytes, isLoad: false });
+  return store.cachePages({
+    blockId,
+    blockBytes: bytes.length,
+    startBytes: 0,
+    bytes,
+    isLoad: false,
+  });
 }
 
 export async function read(

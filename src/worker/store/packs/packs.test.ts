@@ -7,7 +7,18 @@ import { ignoring } from "../../../common/errors.ts";
 import type { BlockStore } from "../block_store.ts";
 import { nodeDisk } from "../disk.ts";
 import type { Folder } from "../store_fixture.ts";
-import { cache, id, inFolder, killedAfter, listing, open, pattern, read, slots, write } from "../store_fixture.ts";
+import {
+  cache,
+  id,
+  inFolder,
+  killedAfter,
+  listing,
+  open,
+  pattern,
+  read,
+  slots,
+  write,
+} from "../store_fixture.ts";
 import { cellBytesOf } from "./pack_index.ts";
 
 const SIZE = 100 * 1024;
@@ -36,7 +47,10 @@ test("small blocks share two files, and a restart brings back all but the remove
     await store.close();
     assert.deepEqual(listing(folder, "packs"), [`${SIZE}`, `${SIZE}.index`]);
     assert.deepEqual(listing(folder, "checksums"), []);
-    writeFileSync("test/fixtures/worker/pack_index_v1.bin", readFileSync(inPacks(folder, `${SIZE}.index`))); //FIX
+    writeFileSync(
+      "test/fixtures/worker/pack_index_v1.bin",
+      readFileSync(inPacks(folder, `${SIZE}.index`)),
+    ); //FIX
     const again = await open(folder);
     await assertHas(again, [1, 3]);
     assert.deepEqual(await read(again, id(3), 70_000, 70_010), bytesOf(3).subarray(70_000, 70_010));
@@ -136,7 +150,8 @@ test("concurrent caching, reads, short circuits and removals keep bytes and spac
     },
     async lend(store: BlockStore, n: number) {
       const hold = await store.lockLocal(id(n), signal);
-      if (hold !== null && store.has(id(n))) assert.deepEqual(readFileSync(hold.path), contentOf(n));
+      if (hold !== null && store.has(id(n)))
+        assert.deepEqual(readFileSync(hold.path), contentOf(n));
       hold?.release();
     },
   };
@@ -157,7 +172,10 @@ test("concurrent caching, reads, short circuits and removals keep bytes and spac
       await again.close();
     }),
   );
-  return fc.assert(property, { numRuns: Number(process.env["ROCKPOOL_PACK_RUNS"] ?? 10), endOnFailure: true });
+  return fc.assert(property, {
+    numRuns: Number(process.env["ROCKPOOL_PACK_RUNS"] ?? 10),
+    endOnFailure: true,
+  });
 });
 
 test("a cell wastes less than 256 bytes or a sixteenth", () =>
