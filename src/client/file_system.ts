@@ -69,6 +69,7 @@ import type {
 } from "./options.ts";
 import type { MasterPort, Signal, WorkerPort } from "./ports.ts";
 import { Posix } from "./posix.ts";
+import { BatchLoader } from "./read/load_batch.ts";
 import { type LoadOutcome, loadFile } from "./read/load_file.ts";
 import { OpenedFile, type ReadRange } from "./read/opened_file.ts";
 import { prefetch } from "./read/prefetch.ts";
@@ -496,12 +497,22 @@ export class FileSystem {
     path: string,
     options: CallOptions & { readonly isLocal?: boolean } = {},
   ): Promise<LoadOutcome> {
-    const file = await this.#readable(path, options).catch((error: unknown) => {
-      // A special file cannot be opened, and has no blocks to load.
-      if (isRockpoolError(error, "FAILED_PRECONDITION")) return this.getStatus(path, options);
-      throw error;
-    });
+    const seen = await this.getStatus(path, options);
+    // A link shows the blocks of the file behind it. Other special files have none.
+    const hasContent = seen.type === "file" || seen.isDirectory || seen.blocks.length > 0;
+    const file = hasContent ? await this.#readable(path, options) : seen;
     return loadFile(this.#context, file, options.isLocal ?? false, signalOf(options));
+  }
+
+  /** Like `load`, for many files that the caller has listed. */
+  batchLoader(options: CallOptions & { readonly isLocal?: boolean } = {}): BatchLoader {
+    return new BatchLoader({
+      context: this.#context,
+      isLocal: options.isLocal ?? false,
+      signal: signalOf(options),
+      readable: (path) => this.#readable(path, options),
+      loadOne: (path) => this.load(path, options),
+    });
   }
 
   /** Hints that small files will be read soon. Workers fetch them if they have capacity. */

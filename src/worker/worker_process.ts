@@ -58,7 +58,6 @@ import {
   blockWorkerTable,
   canOpen,
   heldBlocksTable,
-  prefetchTable,
   workerControlTable,
 } from "./streams/data_service.ts";
 import { blockEditsTable } from "./streams/derive_block.ts";
@@ -68,6 +67,7 @@ import { Mounts } from "./streams/mounts.ts";
 import { overflowStores } from "./streams/overflow_stores.ts";
 import { Peers } from "./streams/peers.ts";
 import { Persister } from "./streams/persist_file.ts";
+import { prefetchTable } from "./streams/prefetch_service.ts";
 import { newReceipts } from "./streams/receipts.ts";
 import { StoreFiles } from "./streams/store_files.ts";
 
@@ -381,8 +381,8 @@ async function open(
   );
   server.addService(blockEditsTable({ ...shared, leader, fetcher }));
   server.addService(heldBlocksTable((id) => canOpen(store, id)));
-  if (options.fetch.prefetchesFiles !== false)
-    server.addService(prefetchTable({ access, fetcher }));
+  const takesHints = options.fetch.prefetchesFiles !== false;
+  server.addService(prefetchTable({ access, fetcher, takesHints, report: confirm }));
   const joiner = new CrcJoiner();
   const standing = new ServiceState(foldersOf(options), timers, confirm);
   const place = () => ({

@@ -26,7 +26,7 @@ const BLOCKS_AT_ONCE = 8;
 /** An under store slower than this counts as stuck. */
 const BYTES_PER_MS_MIN = 1000;
 /** Minimum time limit for a block, since it may wait for many others. */
-const BLOCK_MS_MIN = 10 * 60_000;
+export const BLOCK_MS_MIN = 10 * 60_000;
 /** How many workers are tried for one block, one after another. */
 const WORKERS_PER_BLOCK = 3;
 
@@ -122,7 +122,7 @@ function sourceAt(address: WorkerNetAddress) {
 }
 
 /** Settles like `work`, or with CANCELLED when the signal fires. The worker goes on. */
-async function orAborted<T>(work: Promise<T>, signal: Signal): Promise<T> {
+export async function orAborted<T>(work: Promise<T>, signal: Signal): Promise<T> {
   if (signal === null) return work;
   let giveUp = () => {};
   const aborted = new Promise<never>((_, reject) => {

@@ -1,5 +1,5 @@
 /**
- * Shows the progress of a copy in a line on the terminal, after the first second.
+ * Shows the progress of a copy or load in a line on the terminal, after the first second.
  * @module
  */
 import { formatSize } from "../../common/units.ts";
@@ -46,12 +46,24 @@ export class Progress {
     const now = performance.now();
     const elapsedMs = now - this.#startedMs;
     if (elapsedMs < SHOW_AFTER_MS || now - this.#drawnMs < REDRAW_MS) return;
+    this.#draw(now);
+  }
+
+  /** Writes whole lines to standard output, and keeps the progress below them. */
+  async printAbove(text: string | Uint8Array): Promise<void> {
+    const wasDrawn = this.#isDrawn;
+    this.clear();
+    await this.#console.out(text);
+    if (wasDrawn) this.#draw(performance.now());
+  }
+
+  #draw(now: number): void {
     this.#drawnMs = now;
     this.#isDrawn = true;
     const line = progressLine({
       doneBytes: this.#doneBytes,
       totalBytes: this.#totalBytes,
-      elapsedMs,
+      elapsedMs: now - this.#startedMs,
     });
     this.#console.err(`\r\u001b[K${line}`);
   }

@@ -3,7 +3,11 @@
  * of Alluxio 2.9.4.
  * @module
  */
+
+import type { FileStatus } from "../../client/file_status.ts";
 import type { FileSystem } from "../../client/file_system.ts";
+import type { BatchLoader, PlannedLoad } from "../../client/read/load_batch.ts";
+import type { LoadOutcome } from "../../client/read/load_file.ts";
 import { isRockpoolError } from "../../common/errors.ts";
 import { parseSizeBytes } from "../../common/units.ts";
 import { visible } from "../../common/visible.ts";
@@ -17,14 +21,12 @@ import {
 } from "../core/command.ts";
 import { type Console, EXIT_OK, say, sayNames } from "../core/console.ts";
 import { expand, statusOf, type Target } from "../core/paths.ts";
+import { Progress } from "../core/progress.ts";
 import type { Session } from "../core/session.ts";
 import { Omissions } from "./omissions.ts";
 
-/**
- * Number of files that are loaded at the same time, so that small ones do not need a round trip
- * each. Lines are printed in order of the names.
- */
-const FILES_AT_ONCE = 16;
+/** Lines are printed in order of the names, however the loads overlap. */
+const BATCH = { files: 64, atOnce: 3 };
 /** Maximum number of failures that are listed. */
 const FAILURES_SHOWN_MAX = 100;
 /** Alluxio's -2. */
@@ -36,32 +38,48 @@ const DEEDS = {
   progress: ["format", "verbose"],
 };
 
-type Entry = { readonly path: string; readonly isDirectory: boolean };
+type Step = { readonly directory: string } | { readonly batch: readonly PlannedLoad[] };
+
+type Walk = {
+  readonly files: FileSystem;
+  readonly loader: BatchLoader;
+  readonly signal: AbortSignal;
+  readonly omissions: Omissions;
+  readonly progress: Progress;
+};
 
 /**
- * All entries at and below a path; each directory comes after its content. Keeps the names of one
- * directory for each level in memory.
+ * The files among and below some entries, in batches; each directory comes after its content. Keeps
+ * one directory for each level in memory.
  */
-async function* entriesOf(
-  files: FileSystem,
-  entry: Entry,
-  signal: AbortSignal,
-  omissions: Omissions,
-): AsyncGenerator<Entry> {
-  if (entry.isDirectory) {
-    // The directory is listed completely first: loading is slow, and a listing does not survive a
-    // change of leaders.
-    const children: Entry[] = [];
-    const listing = files.listStatus(entry.path, { isStrict: true, signal });
-    for await (const { path, isDirectory } of omissions.of(listing))
-      children.push({ path, isDirectory });
-    for (const child of children) yield* entriesOf(files, child, signal, omissions);
+async function* stepsOf(
+  entries: AsyncIterable<FileStatus> | Iterable<FileStatus>,
+  walk: Walk,
+): AsyncGenerator<Step> {
+  const { files, loader, signal, omissions, progress } = walk;
+  // A directory is listed completely first: loading is slow, and a listing does not survive a
+  // change of leaders.
+  const steps: Step[] = [];
+  let batch: PlannedLoad[] = [];
+  for await (const entry of entries) {
+    if (entry.isDirectory || batch.length === BATCH.files) batch = [];
+    if (entry.isDirectory) steps.push({ directory: entry.path });
+    else {
+      progress.expect(entry.lengthBytes);
+      if (batch.push(await loader.plan(entry)) === 1) steps.push({ batch });
+    }
   }
-  yield entry;
+  for (const step of steps) {
+    if ("directory" in step)
+      yield* stepsOf(
+        omissions.of(files.listStatus(step.directory, { isStrict: true, signal })),
+        walk,
+      );
+    yield step;
+  }
 }
 
-async function lineOf(files: FileSystem, path: string, isLocal: boolean, signal: AbortSignal) {
-  const outcome = await files.load(path, { isLocal, signal });
+function lineOf(path: string, outcome: LoadOutcome, isLocal: boolean): string {
   if (outcome === "incomplete") return `Ignored load because: ${path} is in incomplete status`;
   return outcome === "cached" && !isLocal ? `${path} already in Alluxio fully` : `${path} loaded`;
 }
@@ -113,21 +131,33 @@ class OrderedOutput {
 export async function loadTree(console: Console, target: Target, isLocal: boolean): Promise<void> {
   const { files, path } = target;
   const { signal } = console;
-  const { isDirectory } = await statusOf(target);
-  const teller = new OrderedOutput(console);
+  const top = { ...(await statusOf(target)), path };
+  const progress = new Progress(console);
+  const teller = new OrderedOutput({ ...console, out: (text) => progress.printAbove(text) });
   const omissions = new Omissions();
+  const loader = files.batchLoader({ isLocal, signal });
+  const begin = (batch: readonly PlannedLoad[]) => {
+    const complete = loader.begin(batch);
+    return batch.map((file) => {
+      const line = complete(file).then((outcome) => {
+        progress.add(file.lengthBytes);
+        return lineOf(file.path, outcome, isLocal);
+      });
+      line.catch(() => {}); // reported in its turn
+      return () => teller.file(file.path, line);
+    });
+  };
   const underWay: (() => Promise<void>)[] = [];
-  for await (const entry of entriesOf(files, { path, isDirectory }, signal, omissions)) {
-    if (underWay.length >= FILES_AT_ONCE) await underWay.shift()?.();
-    if (entry.isDirectory) {
-      underWay.push(() => teller.directory(entry.path));
-      continue;
+  try {
+    for await (const step of stepsOf([top], { files, loader, signal, omissions, progress })) {
+      if ("batch" in step) underWay.push(...begin(step.batch));
+      else underWay.push(() => teller.directory(step.directory));
+      while (underWay.length > (BATCH.atOnce - 1) * BATCH.files) await underWay.shift()?.();
     }
-    const line = lineOf(files, entry.path, isLocal, signal);
-    line.catch(() => {}); // reported in its turn
-    underWay.push(() => teller.file(entry.path, line));
+    for (const tell of underWay) await tell();
+  } finally {
+    progress.clear();
   }
-  for (const tell of underWay) await tell();
   teller.end();
   omissions.requireNone();
 }
@@ -156,7 +186,7 @@ async function stop({ console }: Session, { files, path }: Target) {
   await sayNames(console, isStopped ? `Load '${path}' is successfully stopped.` : none);
 }
 
-async function progress({ console }: Session, { files, path }: Target, given: ParsedArguments) {
+async function jobProgress({ console }: Session, { files, path }: Target, given: ParsedArguments) {
   const format = given.value("format")?.toUpperCase() ?? "TEXT";
   if (format !== "TEXT" && format !== "JSON")
     throw new UsageError(`--format ${format} is neither TEXT nor JSON`);
@@ -221,7 +251,7 @@ const load: Command = {
       throw new UsageError(`A load job has one path, and ${visible(path)} matches several`);
     if (deed === "submit") await submit(session, target, given);
     else if (deed === "stop") await stop(session, target);
-    else return progress(session, target, given);
+    else return jobProgress(session, target, given);
     return EXIT_OK;
   },
 };

@@ -87,8 +87,7 @@ export class Fetcher {
     const planned = this.#extentAt(block, startBytes);
     // Pages that the plan has counted on were evicted, or their range has failed.
     if (planned === undefined) run.plannedBytes = position;
-    const extent =
-      planned ?? this.#extents.start(block, this.#rangeFor(block, demand), "demand");
+    const extent = planned ?? this.#extents.start(block, this.#rangeFor(block, demand), "demand");
     // One request for a part of a block, however long, does not show that its reader will go on.
     const isPart = demand.promisedBytes > 0 && demand.promisedBytes < block.lengthBytes;
     const shownBytes = isPart ? block.offsetBytes + demand.firstBytes : position;
@@ -290,7 +289,7 @@ export class Fetcher {
     try {
       if (!(await store.cachePages(pages))) return;
       // The store has confirmed a named version and its length, so the next heartbeat will do.
-      if (fingerprint === undefined || pages.isLoad) await this.#commit(pages);
+      if (fingerprint === undefined) await this.#commit(pages);
       else onEvent({ kind: "blockCached", blockId, lengthBytes: pages.blockBytes });
     } catch (error) {
       if (isRockpoolError(error) && error.status !== "ALREADY_EXISTS")

@@ -1,6 +1,6 @@
 /**
- * The worker's RPC services: Alluxio's BlockWorker and Rockpool's HeldBlocks and BlockPrefetch for
- * clients, and Rockpool's WorkerControl for masters.
+ * The worker's RPC services: Alluxio's BlockWorker and Rockpool's HeldBlocks for clients, and
+ * Rockpool's WorkerControl for masters.
  * @module
  */
 
@@ -14,16 +14,15 @@ import {
   type LoadRequest,
   TaskStatus,
 } from "../../proto/gen/block_worker.ts";
-import { BlockPrefetch, HeldBlocks, WorkerControl } from "../../proto/gen/rockpool_internal.ts";
+import { HeldBlocks, WorkerControl } from "../../proto/gen/rockpool_internal.ts";
 import { readBlockShape } from "../../rpc/read_messages.ts";
 import { bidi, type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
 import { writeBlockShape } from "../../rpc/write_messages.ts";
-import { coldBlockOf } from "../fetch/cold_block.ts";
 import type { ServiceState } from "../masters/service_state.ts";
 import { clearCounters } from "../masters/worker_metrics.ts";
 import type { BlockStore } from "../store/block_store.ts";
 import type { ReadDeps } from "./block_source.ts";
-import { type CacheWish, isInUfs } from "./cache_jobs.ts";
+import type { CacheWish } from "./cache_jobs.ts";
 import { dropCopy, type SpareCopyDeps } from "./drop_extra_copy.ts";
 import { createLocalBlockHandler, openLocalBlockHandler, requiredBlockId } from "./local_block.ts";
 import type { Persister } from "./persist_file.ts";
@@ -181,26 +180,6 @@ export function heldBlocksTable(isHeld: (id: BlockId) => Promise<boolean>): Serv
         const ask = (id: bigint) => turns.run(() => isHeld(requiredBlockId(id)));
         const held = await Promise.all(request.blockIds.map(ask));
         return { blockIds: request.blockIds.filter((_, at) => !held[at]) };
-      }),
-    ],
-  };
-}
-
-export function prefetchTable({
-  access,
-  fetcher,
-}: Pick<ReadDeps, "access" | "fetcher">): ServiceTable {
-  return {
-    name: BlockPrefetch.name,
-    isAuthenticated: true,
-    methods: [
-      unary(BlockPrefetch.methods.Prefetch, async ({ blocks }, context) => {
-        for (const block of blocks) {
-          const id = requiredBlockId(block.blockId);
-          const ufs = await access.read(context, id, block.ufs);
-          if (isInUfs(ufs)) fetcher.prefetch(coldBlockOf(id, ufs, 0));
-        }
-        return {};
       }),
     ],
   };

@@ -1,0 +1,60 @@
+/**
+ * BlockPrefetch: fetches small files in batches, as a hint or as a load.
+ * @module
+ */
+import { ignoring, RockpoolError } from "../../common/errors.ts";
+import { SMALL_FILE_BYTES } from "../../common/limits.ts";
+import { BlockPrefetch, type PrefetchedBlock } from "../../proto/gen/rockpool_internal.ts";
+import { within } from "../../rpc/call_runner.ts";
+import { type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
+import { coldBlockOf } from "../fetch/cold_block.ts";
+import type { ReadDeps } from "./block_source.ts";
+import { isInUfs } from "./cache_jobs.ts";
+import { requiredBlockId } from "./local_block.ts";
+
+/** Bounds the ranges that one call queues. */
+const LOADED_MAX = 256;
+/** A master that hangs delays a batch by this much. */
+const REPORT_WAIT_MS = 1000;
+
+export type PrefetchDeps = Pick<ReadDeps, "access" | "fetcher"> & {
+  readonly takesHints: boolean;
+  /** Resolves when the masters know this worker's blocks. */
+  readonly report: () => Promise<void>;
+};
+
+export function prefetchTable(deps: PrefetchDeps): ServiceTable {
+  const prefetch = unary(BlockPrefetch.methods.Prefetch, async ({ blocks, isLoad }, context) => {
+    if (isLoad === true) return { loadedIds: await load(blocks, context, deps) };
+    for (const named of deps.takesHints ? blocks : []) {
+      const block = await allowed(named, context, deps);
+      if (block !== null) deps.fetcher.prefetch(block);
+    }
+    return {};
+  });
+  return { name: BlockPrefetch.name, isAuthenticated: true, methods: [prefetch] };
+}
+
+async function allowed(named: PrefetchedBlock, context: CallContext, { access }: PrefetchDeps) {
+  const id = requiredBlockId(named.blockId);
+  const ufs = await access.read(context, id, named.ufs);
+  const block = isInUfs(ufs) ? coldBlockOf(id, ufs, 0) : null;
+  return block !== null && block.lengthBytes <= SMALL_FILE_BYTES ? block : null;
+}
+
+async function load(blocks: readonly PrefetchedBlock[], context: CallContext, deps: PrefetchDeps) {
+  if (blocks.length > LOADED_MAX)
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      `Cannot load ${blocks.length} blocks by one call`,
+      `Name at most ${LOADED_MAX}`,
+    );
+  const loadOne = async (named: PrefetchedBlock) => {
+    const block = await allowed(named, context, deps);
+    if (block !== null) await deps.fetcher.load(block);
+    return block?.id;
+  };
+  const ids = await Promise.all(blocks.map((named) => loadOne(named).catch(ignoring())));
+  await within(REPORT_WAIT_MS, deps.report());
+  return ids.flatMap((id) => id ?? []);
+}
