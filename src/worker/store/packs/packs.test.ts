@@ -47,10 +47,6 @@ test("small blocks share two files, and a restart brings back all but the remove
     await store.close();
     assert.deepEqual(listing(folder, "packs"), [`${SIZE}`, `${SIZE}.index`]);
     assert.deepEqual(listing(folder, "checksums"), []);
-    writeFileSync(
-      "test/fixtures/worker/pack_index_v1.bin",
-      readFileSync(inPacks(folder, `${SIZE}.index`)),
-    ); //FIX
     const again = await open(folder);
     await assertHas(again, [1, 3]);
     assert.deepEqual(await read(again, id(3), 70_000, 70_010), bytesOf(3).subarray(70_000, 70_010));
