@@ -8,10 +8,13 @@
 import { invariant } from "../../common/invariant.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
 import { chunkHeaderBytes, putChunkHeader } from "../../kernels/chunk_header.ts";
-import type { SlotPool } from "../../kernels/slot_pool.ts";
+import { SLOT_HEADROOM_BYTES, type SlotPool } from "../../kernels/slot_pool.ts";
 
 /** Messages kept for reuse, 16 MiB in all: as many as a few streams send at a time. */
 const FREE_FRAMES_MAX = 16;
+
+/** New memory for shorter messages is cheap. */
+const SLOT_DATA_MIN = 16 * 1024;
 
 export type Frame = { readonly message: Buffer; readonly data: Buffer };
 
@@ -54,6 +57,15 @@ export class FramePool {
    * the memory is not from the pool.
    */
   framed(data: Uint8Array): { readonly message: Buffer; readonly release: (() => void) | null } {
+    const isWorthSlot = data.length >= SLOT_DATA_MIN && data.length < SLOT_BYTES;
+    const slot = isWorthSlot && this.mayKeepSlot ? this.#slots?.take() : null;
+    if (slot) {
+      const start = SLOT_HEADROOM_BYTES - chunkHeaderBytes(data.length);
+      const message = slot.withHeadroom.subarray(start, SLOT_HEADROOM_BYTES + data.length);
+      putChunkHeader(message, 0, data.length);
+      slot.bytes.set(data);
+      return { message, release: () => this.#slots?.release(slot) };
+    }
     if (data.length !== SLOT_BYTES) return { message: framed(data), release: null };
     const { data: into, message, release } = this.empty(SLOT_BYTES);
     into.set(data);
