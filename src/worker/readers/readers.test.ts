@@ -85,6 +85,7 @@ describe("a worker with reader processes", () => {
           const bytes = await readBlock(fixture.channel, request);
           assert.ok(content.subarray(n, n + length).equals(bytes));
         };
+        mkdirSync(fixture.ufsFolder, { recursive: true });
         writeFileSync(join(fixture.ufsFolder, "f"), content);
         for (const n of [1, 2]) await read(n);
         const earlier = writtenBy(process.pid);
