@@ -20,7 +20,6 @@ import { etagsIn, type Look, lookAt, notesForCopy, PART_BYTES_MIN } from "./s3_c
 import type { S3Dialect } from "./s3_dialect.ts";
 import { errorOfObject, rangeIgnored, S3Error, s3Error } from "./s3_errors.ts";
 import { asListed, isFolderOnly, nullIfUnlisted } from "./s3_heads.ts";
-import { LeanGets } from "./s3_lean_get.ts";
 import {
   bare,
   isAfter,
@@ -117,8 +116,6 @@ export class S3Bucket {
   readonly #options: S3Options;
   readonly #loaded: Promise<Loaded>;
   readonly #secrets: readonly string[];
-  /** Made by the first pinned read, unless the store has a signer of its own. */
-  #leanGets: LeanGets | null = null;
   #knowsCopyConditions = true;
   #knowsRemovalConditions = true;
   /** False once a copy of the same bytes had another etag. */
@@ -147,14 +144,14 @@ export class S3Bucket {
   /** Data of an object. Null when the object or the bucket is missing: S3 does not say which. */
   async head(key: string): Promise<S3Object | null> {
     const head = this.#call(`look at ${this.#at(key)}`, async (loaded) => {
-      const askedMs = Date.now();
-      const { found, nowMs } = await lookAt(loaded, this.#key(key));
+      const found = (await loaded.lean?.head(key)) ?? (await lookAt(loaded, this.#key(key))).found;
+      if (found === "missing") return null;
       const mayBeFolder = found.VersionId === "null" && found.ContentLength === 0;
       if (mayBeFolder && !key.endsWith("/") && (await isFolderOnly(this, key))) return null;
       return {
         lengthBytes: found.ContentLength ?? 0,
         lastModifiedMs: found.LastModified?.getTime() ?? 0,
-        aheadMs: Math.max(0, nowMs - askedMs),
+        aheadMs: Math.max(0, loaded.clock.offsetMs ?? 0),
         etag: bare(found.ETag),
         maker: found.Metadata?.[MAKER] ?? null,
         isRecoded: found.ContentLength === undefined,
@@ -178,12 +175,11 @@ export class S3Bucket {
     etag: string | null = null,
     pin: Pin | null = null,
   ): Promise<Readable> {
-    return this.#call(`read ${this.#at(key)}`, async ({ sdk, client }) => {
-      if (pin !== null && range !== null && !this.#options.dialect?.sign) {
-        this.#leanGets ??= new LeanGets(client);
+    return this.#call(`read ${this.#at(key)}`, async ({ sdk, client, lean }) => {
+      if (pin !== null && range !== null && lean !== null) {
         const headers = { range: `bytes=${range.first}-${range.last}`, "if-match": `"${etag}"` };
-        const lean = await this.#leanGets.get(key, headers, pin);
-        if (lean !== null) return pinnedBody(lean, { range, etag }, pin, this.#at(key));
+        const sent = await lean.get(key, headers, pin);
+        if (sent !== null) return pinnedBody(sent, { range, etag }, pin, this.#at(key));
       }
       const command = new sdk.GetObjectCommand({
         ...this.#key(key),
@@ -466,16 +462,14 @@ export class S3Bucket {
     /** Key after which to go on, for stores that know only the first version of this call. */
     let marker: string | null = null;
     for (;;) {
-      const page: Listed = await this.#call(`list ${this.#at(prefix)}`, ({ sdk, client }) =>
-        marker === null
-          ? client.send(
-              new sdk.ListObjectsV2Command({
-                ...asked,
-                ...(after === "" ? {} : { StartAfter: after }),
-                ...(token === undefined ? {} : { ContinuationToken: token }),
-              }),
-            )
-          : client.send(new sdk.ListObjectsCommand({ ...asked, Marker: marker })),
+      const page: Listed = await this.#call(
+        `list ${this.#at(prefix)}`,
+        async ({ sdk, client, lean }) => {
+          if (marker !== null)
+            return client.send(new sdk.ListObjectsCommand({ ...asked, Marker: marker }));
+          const input = { ...asked, StartAfter: after || undefined, ContinuationToken: token };
+          return (await lean?.list(input)) ?? client.send(new sdk.ListObjectsV2Command(input));
+        },
       );
       const { objects, prefixes } = pageOf(page);
       // Such stores also ignore StartAfter.

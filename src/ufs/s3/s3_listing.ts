@@ -92,6 +92,7 @@ export function bare(etag: string | undefined): string {
 }
 
 function decoded(text: string): string {
+  if (!/[%+]/.test(text)) return text;
   const plain = text.replaceAll("+", "%20");
   try {
     return decodeURIComponent(plain);

@@ -2,14 +2,17 @@
  * Loads the AWS SDK, and sets up its clients and commands.
  * @module
  */
+
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import type { S3ClientConfig } from "@aws-sdk/client-s3";
+import { StoreClock } from "../store_clock.ts";
 import type { Confirm } from "../under_file_system.ts";
 import { accessConfig, hideNodeWarning } from "./s3_access.ts";
 import type { S3Options } from "./s3_client.ts";
 import { type StoreRequest, speak } from "./s3_dialect.ts";
 import { errorOfAnswer } from "./s3_errors.ts";
+import { LeanReads } from "./s3_lean_reads.ts";
 import { BucketRegion, DEFAULT_REGION } from "./s3_region.ts";
 import type { s3 } from "./s3_sdk.ts";
 import { widenListings } from "./s3_short_listings.ts";
@@ -18,7 +21,14 @@ import { retryWhileThrottled } from "./s3_throttling.ts";
 type Sdk = typeof s3;
 type Client = InstanceType<Sdk["S3Client"]>;
 /** `client` repeats failed calls, and `once` does not. */
-export type Loaded = { readonly sdk: Sdk; readonly client: Client; readonly once: Client };
+export type Loaded = {
+  readonly sdk: Sdk;
+  readonly client: Client;
+  readonly once: Client;
+  /** Null where the store has a signer of its own. */
+  readonly lean: LeanReads | null;
+  readonly clock: StoreClock;
+};
 
 type Command = {
   readonly middlewareStack: {
@@ -70,7 +80,21 @@ export async function load(options: S3Options): Promise<Loaded> {
   }
   widenListings(client);
   if (attemptsMax > 1) retryWhileThrottled(client);
-  return { sdk, client, once };
+  const clock = new StoreClock();
+  readDates(client, clock);
+  return { sdk, client, once, clock, lean: dialect?.sign ? null : new LeanReads(client, clock) };
+}
+
+function readDates(client: Client, clock: StoreClock): void {
+  client.middlewareStack.add(
+    (next) => async (args) => {
+      const askedMs = Date.now();
+      const result = await next(args);
+      clock.note(Date.parse((result.response as Answer).headers["date"] ?? ""), askedMs);
+      return result;
+    },
+    { step: "deserialize", name: "dateReader" },
+  );
 }
 
 /** By the AWS chain: variables, the profile, the machine. */

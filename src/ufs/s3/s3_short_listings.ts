@@ -11,6 +11,11 @@ const WIDE_KEYS = 10_000;
 /** Calls for so few keys only ask whether there are any. */
 const PROBE_KEYS = 2;
 
+export function endsListingsEarly(response: unknown): boolean {
+  const { headers } = response as { headers: Record<string, string> }; // as in Node
+  return headers["server"]?.startsWith("SeaweedFS") === true;
+}
+
 export function widenListings(client: S3Client): void {
   let isSeaweed = false;
   client.middlewareStack.add(
@@ -21,8 +26,7 @@ export function widenListings(client: S3Client): void {
         const isProbe = (input.MaxKeys ?? 0) <= PROBE_KEYS;
         if (isProbe || !isSeaweed) {
           const result = await next(args);
-          const { headers } = result.response as { headers: Record<string, string> }; // as in Node
-          isSeaweed ||= headers["server"]?.startsWith("SeaweedFS") === true;
+          isSeaweed ||= endsListingsEarly(result.response);
           const hasMore = "IsTruncated" in result.output && result.output.IsTruncated === true;
           if (!isSeaweed || (isProbe && hasMore)) return result;
         }

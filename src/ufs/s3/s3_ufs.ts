@@ -152,11 +152,15 @@ export class S3UnderFileSystem implements UnderFileSystem {
 
   #fileStatus(key: string, object: S3ListedObject): UfsStatus {
     const { lengthBytes, lastModifiedMs, etag } = object;
+    const { owner = "", group = "", mode = MODE } = this.#options;
     return {
-      ...this.#directoryStatus(key),
+      name: nameOf(key),
       isDirectory: false,
       lengthBytes,
       lastModifiedMs,
+      owner,
+      group,
+      mode,
       fingerprint: etag,
     };
   }

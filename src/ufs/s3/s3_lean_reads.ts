@@ -1,0 +1,196 @@
+/**
+ * Sends GETs, HEADs and listings past the SDK's middleware, which costs more CPU than a small
+ * object's transfer.
+ *
+ * The SDK still decides everything: a read that it has completed is the template for the next ones,
+ * which use its address, credentials and connections. Any unexpected answer drops the template, so
+ * the SDK repeats that request, and does all retrying and error handling.
+ * @module
+ */
+import {
+  type Agent,
+  request as httpRequest,
+  type IncomingMessage,
+  type RequestOptions,
+} from "node:http";
+import { request as httpsRequest } from "node:https";
+import type {
+  HeadObjectCommandOutput,
+  ListObjectsV2CommandInput,
+  S3Client,
+} from "@aws-sdk/client-s3";
+import { uriEncode } from "../../common/uri_encode.ts";
+import type { StoreClock } from "../store_clock.ts";
+import type { Listed } from "./s3_listing.ts";
+import { parseListing } from "./s3_listing_xml.ts";
+import type { Pin, PinnedAnswer } from "./s3_pinned_read.ts";
+import { type ReadRequest, ReadSigner } from "./s3_read_signer.ts";
+import { endsListingsEarly } from "./s3_short_listings.ts";
+
+type Headers = Readonly<Record<string, string>>;
+type Sent = Parameters<Awaited<ReturnType<S3Client["config"]["signer"]>>["sign"]>[0];
+type NodeHandler = {
+  httpHandlerConfigs(): { httpAgent?: Agent; httpsAgent?: Agent; socketTimeout?: number };
+};
+type Template = {
+  readonly connection: RequestOptions;
+  /** Ends before the key. */
+  readonly path: string;
+  readonly headers: Headers;
+  /** Null for a public bucket. */
+  readonly signer: ReadSigner | null;
+};
+type Read = Pick<ReadRequest, "method" | "query"> & {
+  readonly key: string;
+  readonly headers?: Headers;
+  readonly signal?: AbortSignal | undefined;
+};
+
+const READ_COMMAND = /^(GetObject|HeadObject|ListObjectsV2)Command$/;
+/** Access points and directory buckets are signed in other ways. */
+const PLAIN_SIGNATURE = /^AWS4-HMAC-SHA256 Credential=\S*\/\d{8}\/([^/]+)\/s3\/aws4_request/;
+const CONSTANT_HEADER = /^(host|user-agent|x-amz-request-payer)$/;
+const METADATA = "x-amz-meta-";
+const THROTTLED = [429, 503];
+
+function encodedKey(key: string): string {
+  return uriEncode(key).replaceAll("%2F", "/");
+}
+
+/** Each read resolves to null when the SDK must send the request. */
+export class LeanReads {
+  readonly #config: S3Client["config"];
+  readonly #clock: StoreClock;
+  #template: Template | null = null;
+  #lists = true;
+
+  constructor(client: S3Client, clock: StoreClock) {
+    this.#config = client.config;
+    this.#clock = clock;
+    client.middlewareStack.add(
+      (next, { commandName = "" }) =>
+        async (args) => {
+          const result = await next(args);
+          if (endsListingsEarly(result.response)) this.#lists = false;
+          if (READ_COMMAND.test(commandName))
+            this.#template ??= this.#templateOf(
+              args.request as Sent,
+              args.input as { Key?: string },
+            );
+          return result;
+        },
+      { step: "deserialize", name: "templateLearner", priority: "high" },
+    );
+  }
+
+  #templateOf({ protocol, hostname, port, path, headers }: Sent, { Key = "" }): Template | null {
+    const { authorization } = headers;
+    const region = PLAIN_SIGNATURE.exec(authorization ?? "")?.[1];
+    const suffix = encodedKey(Key);
+    if ((authorization !== undefined && region === undefined) || !path.endsWith(`/${suffix}`))
+      return null;
+    const handler = this.#config.requestHandler as unknown as NodeHandler; // as in Node
+    const { httpAgent, httpsAgent, socketTimeout: timeout } = handler.httpHandlerConfigs();
+    const agent = protocol === "https:" ? httpsAgent : httpAgent;
+    if (agent === undefined) return null;
+    return {
+      connection: { protocol, host: hostname.replace(/^\[|\]$/g, ""), port, agent, timeout },
+      path: path.slice(0, path.length - suffix.length),
+      headers: Object.fromEntries(
+        Object.entries(headers).filter(([name]) => CONSTANT_HEADER.test(name)),
+      ),
+      signer: region === undefined ? null : new ReadSigner(region),
+    };
+  }
+
+  get(key: string, headers: Headers, { signal, onRetried }: Pin): Promise<PinnedAnswer | null> {
+    return this.#read({ method: "GET", key, query: "x-id=GetObject", headers, signal }, (Body) => {
+      if (THROTTLED.includes(Body.statusCode ?? 0)) onRetried();
+      if (Body.statusCode !== 206) return null;
+      const { etag: ETag, "content-range": ContentRange, "content-length": length } = Body.headers;
+      return { Body, ETag, ContentRange, ContentLength: Number(length), $metadata: {} };
+    });
+  }
+
+  head(key: string): Promise<HeadObjectCommandOutput | "missing" | null> {
+    return this.#read({ method: "HEAD", key, query: "" }, (response) =>
+      response.resume().statusCode === 404 ? "missing" : objectOf(response),
+    );
+  }
+
+  async list(input: ListObjectsV2CommandInput): Promise<Listed | null> {
+    if (!this.#lists) return null;
+    return this.#read({ method: "GET", key: "", query: queryOf(input) }, async (response) => {
+      if (response.statusCode !== 200 || endsListingsEarly(response)) return null;
+      return parseListing(Buffer.concat(await response.toArray()).toString());
+    });
+  }
+
+  async #read<T>(
+    read: Read,
+    interpret: (response: IncomingMessage) => Promise<T | null> | T | null,
+  ): Promise<T | null> {
+    if (this.#template === null) return null;
+    const askedMs = Date.now();
+    try {
+      const response = await this.#send(this.#template, read);
+      this.#clock.note(Date.parse(response.headers.date ?? ""), askedMs);
+      const answer = await interpret(response);
+      if (answer !== null) return answer;
+      response.destroy();
+    } catch {
+      // The SDK's own attempt reports what is wrong.
+    }
+    if (read.signal?.aborted !== true) this.#template = null;
+    return null;
+  }
+
+  async #send(template: Template, read: Read): Promise<IncomingMessage> {
+    const { connection, signer } = template;
+    const { method, query, signal } = read;
+    const path = template.path + encodedKey(read.key);
+    const headers = { ...template.headers, ...read.headers };
+    signer?.sign(
+      { method, path, query, headers },
+      await this.#config.credentials(),
+      Date.now() + this.#config.systemClockOffset,
+    );
+    const send = connection.protocol === "https:" ? httpsRequest : httpRequest;
+    const target = query === "" ? path : `${path}?${query}`;
+    return new Promise((resolve, reject) => {
+      const request = send({ ...connection, method, path: target, headers, signal }, resolve);
+      request
+        .on("error", reject)
+        .on("timeout", () => request.destroy())
+        .end();
+    });
+  }
+}
+
+/** In the order of the names, as a signature needs it. */
+function queryOf(input: ListObjectsV2CommandInput): string {
+  return Object.entries({
+    "continuation-token": input.ContinuationToken,
+    delimiter: input.Delimiter,
+    "encoding-type": input.EncodingType,
+    "list-type": 2,
+    "max-keys": input.MaxKeys,
+    prefix: input.Prefix,
+    "start-after": input.StartAfter,
+  })
+    .flatMap(([name, value]) => (value === undefined ? [] : `${name}=${uriEncode(String(value))}`))
+    .join("&");
+}
+
+/** Null for an answer that does not describe an object, such as the page of a proxy. */
+function objectOf({ statusCode, headers }: IncomingMessage): HeadObjectCommandOutput | null {
+  const { etag: ETag, "content-length": length, "last-modified": modified = "" } = headers;
+  const LastModified = new Date(modified);
+  if (statusCode !== 200 || Number.isNaN(LastModified.getTime())) return null;
+  const Metadata: Record<string, string> = {};
+  for (const [name, value] of Object.entries(headers))
+    if (name.startsWith(METADATA)) Metadata[name.slice(METADATA.length)] = String(value);
+  const ContentLength = length === undefined ? undefined : Number(length);
+  const VersionId = headers["x-amz-version-id"]?.toString();
+  return { ETag, ContentLength, LastModified, VersionId, Metadata, $metadata: {} };
+}

@@ -1,0 +1,71 @@
+/**
+ * Reads the usual answer to ListObjectsV2 without building a document tree. It declines any other
+ * form of XML, which the SDK then parses. Pure.
+ * @module
+ */
+import type { Listed } from "./s3_listing.ts";
+
+const ENVELOPE = /^\s*(?:<\?xml[^>]*\?>\s*)?<ListBucketResult(?: [^>]*)?>/;
+const END = "</ListBucketResult>";
+/** Comments, CDATA, and tags with attributes or a namespace. */
+const UNUSUAL = /<(?!\/?\w+(?: ?\/)?>)/;
+const ENTITY = /&(?:#(\d{1,6})|#x([0-9a-fA-F]{1,5})|(amp|lt|gt|quot|apos));/g;
+const NAMED: Readonly<Record<string, string>> = {
+  amp: "&",
+  lt: "<",
+  gt: ">",
+  quot: '"',
+  apos: "'",
+};
+const QUOTES = /&quot;|&#34;/g;
+
+function unescaped(text: string): string {
+  if (!text.includes("&")) return text;
+  return text.replace(
+    ENTITY,
+    (_, decimal?: string, hex?: string, name = "") =>
+      NAMED[name] ?? String.fromCodePoint(Number(decimal ?? `0x${hex}`)),
+  );
+}
+
+/** The raw text after the first such tag; "" when there is none. */
+function textAfter(tag: string, xml: string): string {
+  const at = xml.indexOf(tag);
+  return at < 0 ? "" : xml.slice(at + tag.length, xml.indexOf("<", at + tag.length));
+}
+
+function objectOf(xml: string) {
+  const modified = textAfter("<LastModified>", xml);
+  return {
+    Key: unescaped(textAfter("<Key>", xml)),
+    Size: Number(textAfter("<Size>", xml)),
+    LastModified: new Date(modified.endsWith("Z") ? modified : Number.NaN),
+    ETag: unescaped(textAfter("<ETag>", xml).replace(QUOTES, "")),
+  };
+}
+
+function isValid({ Key, Size, LastModified }: ReturnType<typeof objectOf>): boolean {
+  return Key !== "" && Number.isSafeInteger(Size) && !Number.isNaN(LastModified.getTime());
+}
+
+/** @returns null unless the text is a whole listing in the usual form */
+export function parseListing(text: string): Listed | null {
+  const envelope = ENVELOPE.exec(text);
+  if (envelope === null || !text.trimEnd().endsWith(END)) return null;
+  const xml = text.slice(envelope[0].length);
+  const truncated = textAfter("<IsTruncated>", xml);
+  if (UNUSUAL.test(xml) || (truncated !== "true" && truncated !== "false")) return null;
+  const Contents = xml.split("<Contents>").slice(1).map(objectOf);
+  if (!Contents.every(isValid)) return null;
+  return {
+    Contents,
+    CommonPrefixes: xml
+      .split("<CommonPrefixes>")
+      .slice(1)
+      .map((element) => ({ Prefix: unescaped(textAfter("<Prefix>", element)) })),
+    IsTruncated: truncated === "true",
+    NextContinuationToken: unescaped(textAfter("<NextContinuationToken>", xml)) || undefined,
+    EncodingType: textAfter("<EncodingType>", xml) === "url" ? "url" : undefined,
+    $metadata: {},
+  };
+}
