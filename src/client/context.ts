@@ -9,7 +9,6 @@ import type { WorkerNetAddress } from "../common/file_facts.ts";
 import { TIMER_MS_MAX } from "../common/limits.ts";
 import type { Semaphores } from "../common/semaphore.ts";
 import type { RetryListener } from "../rpc/master_channel.ts";
-import type { Batcher } from "../world/batcher.ts";
 import type { Random } from "../world/ports.ts";
 import type { Quotas } from "./admin/quotas.ts";
 import type { MasterClient } from "./master_client.ts";
@@ -55,8 +54,6 @@ export type ClientContext = {
    * are the mounts to whose stores the files go; null: only to workers.
    */
   readonly smallFileTurns: Semaphores<bigint | null>;
-  /** Keep small files together, so that they share each round trip and commit. */
-  readonly batchers: { readonly create: Batcher; readonly data: Batcher };
   /** The user for reads of the under store. */
   readonly user: string;
   /** Called when all workers have failed a read or a write, and are tried again. */

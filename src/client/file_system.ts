@@ -22,7 +22,6 @@ import { READS_MAX, SMALL_FILES_MAX, WHOLE_WRITES_MAX } from "../common/limits.t
 import { parsePath } from "../common/path.ts";
 import { Semaphore, Semaphores } from "../common/semaphore.ts";
 import type { Credentials } from "../rpc/channel.ts";
-import { Batcher, WRITE_LINGER_MS } from "../world/batcher.ts";
 import { nodeWorld } from "../world/node_world.ts";
 import { ClusterAdmin } from "./admin/cluster_admin.ts";
 import { LoadJobs } from "./admin/load_jobs.ts";
@@ -205,7 +204,7 @@ export class FileSystem {
     const master = new MasterClient(masterPort, defaults?.syncIntervalMs, comparesWithStore);
     const background = new Set<Promise<unknown>>();
     const here = new Set([options.hostName ?? hostname(), "localhost", "127.0.0.1"]);
-    const { random, timers } = nodeWorld();
+    const { random } = nodeWorld();
     const context: ClientContext = {
       master,
       quotas: new Quotas(masterPort),
@@ -222,10 +221,6 @@ export class FileSystem {
       readTurns: new Semaphores(READS_MAX),
       sendingAhead: new Set(),
       smallFileTurns: new Semaphores(SMALL_FILES_MAX),
-      batchers: {
-        create: new Batcher(timers, WRITE_LINGER_MS),
-        data: new Batcher(timers, WRITE_LINGER_MS),
-      },
       inBackground(work) {
         // A failed caching request is no failure of the read that caused it.
         const settled = work.catch(() => undefined);

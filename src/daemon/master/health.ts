@@ -190,7 +190,8 @@ export class MasterHealth {
 
   #countBacklog(): Promise<void> {
     const pause = () => delay(COUNT_PAUSE_MS).then(() => this.#timer !== null);
-    this.#counting ??= countBacklog(this.#parts.state.view, pause)
+    const { state, namespace } = this.#parts;
+    this.#counting ??= countBacklog(state.view, pause, (id) => namespace.staging.isDeferred(id))
       .then((count) => {
         this.#backlog = count;
       })

@@ -17,10 +17,14 @@ export class BacklogCount {
   readonly byMount = new Map<string, number>();
 }
 
-/** @param pause lets other work run between two slices; false ends the count */
+/**
+ * @param pause lets other work run between two slices; false ends the count
+ * @param isDeferred whether a file waits on purpose, so that its age is no problem
+ */
 export async function countBacklog(
   view: Pick<NamespaceView, "persistRows" | "inode" | "mounts">,
   pause: () => Promise<boolean>,
+  isDeferred: (fileId: InodeId) => boolean,
 ): Promise<BacklogCount> {
   const count = new BacklogCount();
   for (let after: InodeId | null = null; ; ) {
@@ -32,7 +36,8 @@ export async function countBacklog(
       count.fileCount++;
       count.bytes += file.lengthBytes;
       // A copy that keeps its original's time seems modified before it was created.
-      count.oldestMs = Math.min(count.oldestMs, Math.max(file.createdMs, file.modifiedMs));
+      if (!isDeferred(fileId))
+        count.oldestMs = Math.min(count.oldestMs, Math.max(file.createdMs, file.modifiedMs));
       const path = view.mounts().holding(row.tempUfsPath)?.path;
       if (path !== undefined) count.byMount.set(path, (count.byMount.get(path) ?? 0) + 1);
     }
