@@ -50,8 +50,8 @@ export const PLANTED_BUGS = [
     name: "nothingEnds",
     shows: ["I8"],
     file: "src/master/namespace/file_system_master.ts",
-    find: "reclaimer, ttl]",
-    replace: "reclaimer]",
+    find: "reclaimer, ttl, lazy]",
+    replace: "reclaimer, lazy]",
   },
   {
     name: "reusedReadId",

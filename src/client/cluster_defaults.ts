@@ -22,6 +22,8 @@ const AGE_MAX_MS = 60_000;
 
 const NONE: MasterDefaults = { cluster: new Map(), byPath: new Map() };
 
+type Lookup = Pick<Properties, "get">;
+
 function isWithin(ancestor: string, path: string): boolean {
   return ancestor === "/" || path === ancestor || path.startsWith(`${ancestor}/`);
 }
@@ -30,11 +32,16 @@ function isWithin(ancestor: string, path: string): boolean {
  * The properties at a path: those of the innermost path that sets a property, then those of the
  * cluster.
  */
-export function propertiesAt({ cluster, byPath }: MasterDefaults, path: string): Properties {
-  const outermostFirst = [...byPath]
+export function propertiesAt(defaults: MasterDefaults, path: string): Properties {
+  return new Map(layersAt(defaults, path).flatMap((properties) => [...properties]));
+}
+
+/** Outermost first. */
+function layersAt({ cluster, byPath }: MasterDefaults, path: string): Properties[] {
+  const ofPaths = [...byPath]
     .filter(([ancestor]) => isWithin(ancestor, path))
     .sort(([one], [other]) => one.length - other.length);
-  return new Map([...cluster, ...outermostFirst.flatMap(([, properties]) => [...properties])]);
+  return [cluster, ...ofPaths.map(([, properties]) => properties)];
 }
 
 const integerOf = (text: string) => (/^-?\d{1,9}$/.test(text) ? Number(text) : null);
@@ -46,7 +53,7 @@ const sizeOf = (text: string) => {
 };
 
 /** Parses the properties that clients know. */
-export function typedDefaults(properties: Properties): DefaultsAtPath {
+export function typedDefaults(properties: Lookup): DefaultsAtPath {
   const read = <T>(key: string, parse: (text: string) => T | null | undefined): T | undefined => {
     const text = properties.get(key)?.trim();
     return text === undefined ? undefined : (parse(text) ?? undefined);
@@ -107,8 +114,11 @@ export class ClusterDefaults {
     return propertiesAt(await untilAborted(this.#current(), signal), path);
   }
 
+  /** Runs for each file, so it does not copy the cluster's hundreds of properties. */
   async at(path: string, signal: Signal): Promise<DefaultsAtPath> {
-    return typedDefaults(await this.properties(path, signal));
+    throwIfAborted(signal);
+    const layers = layersAt(await untilAborted(this.#current(), signal), path);
+    return typedDefaults({ get: (key) => layers.findLast((one) => one.has(key))?.get(key) });
   }
 
   /**

@@ -80,6 +80,7 @@ import { closed, mayBeThere } from "./write/closed.ts";
 import { FileOutStream, writeContent } from "./write/file_out_stream.ts";
 import { openForWriting } from "./write/open_for_writing.ts";
 import { ReplayMemory } from "./write/replay_memory.ts";
+import type { LeaseOptions } from "./write/small_files.ts";
 
 export type { AclEntry } from "../common/acl.ts";
 // biome-ignore lint/performance/noBarrelFile: this file is the package's entry, users import these words from it
@@ -334,13 +335,15 @@ export class FileSystem {
     const isStaged = Boolean(
       options.isStaged || isRewrite || (isOverwrite && options.replacesAtEnd),
     );
+    const blockSizeBytes = options.blockSizeBytes ?? defaults.blockSizeBytes;
     const wanted = {
+      isReplayable: (options.replayableBytes ?? Infinity) < blockSizeBytes,
       isOverwrite,
       isStaged,
       isRewrite,
       isRecursive: options.isRecursive ?? true,
       mode: options.mode ?? 0o666 & ~defaults.umask,
-      blockSizeBytes: options.blockSizeBytes ?? defaults.blockSizeBytes,
+      blockSizeBytes,
       writeType,
       replicationMin: options.replicationMin ?? defaults.replicationMin,
       replicationMax: options.replicationMax ?? defaults.replicationMax,
@@ -378,7 +381,7 @@ export class FileSystem {
     options: CreateFileOptions = {},
   ): Promise<void> {
     const { signal } = options;
-    const create = () => this.createFile(path, options);
+    const create = (lease: LeaseOptions) => this.createFile(path, { ...options, ...lease });
     return this.#wholeWrites.run(() => writeContent(create, content, signal), signal);
   }
 

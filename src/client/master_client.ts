@@ -11,6 +11,7 @@ import type { AclAction, AclEntry } from "../common/acl.ts";
 import { RockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import { REVISION_ATTRIBUTE, revisionAttributeOf } from "../common/revisions.ts";
+import { parseStagingPath } from "../common/staging.ts";
 import type { NodeConfiguration } from "../conf/consistency.ts";
 import { BlockMasterClientService } from "../proto/gen/block_master.ts";
 import { TtlAction as WireTtlAction } from "../proto/gen/common.ts";
@@ -307,6 +308,7 @@ export class MasterClient {
           keepsOld: true,
           isStaged: options.isStaged,
           isRewrite: options.isRewrite,
+          isReplayable: options.isReplayable,
           mode: modeToWire(options.mode),
           writeType: WritePType[options.writeType],
           replicationMin: options.replicationMin,
@@ -420,9 +422,19 @@ export class MasterClient {
   }
 
   /** @throws RockpoolError NOT_FOUND for another file; ALREADY_EXISTS when it is complete */
-  async removeIncomplete({ path, id: writtenFileId }: WrittenFile, signal: Signal): Promise<void> {
+  async removeIncomplete(
+    { path, id: writtenFileId, ufsPath = "" }: WrittenFile,
+    signal: Signal,
+  ): Promise<void> {
     const commonOptions = { ...this.#commonOptions(), writtenFileId };
-    const options = { recursive: false, alluxioOnly: true, unchecked: true, commonOptions };
+    const stagingPath = parseStagingPath(ufsPath) === null ? undefined : ufsPath;
+    const options = {
+      recursive: false,
+      alluxioOnly: true,
+      unchecked: true,
+      stagingPath,
+      commonOptions,
+    };
     await this.#port.unary(FILES.Remove, { path, options }, signal);
   }
 

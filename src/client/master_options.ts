@@ -23,6 +23,7 @@ export type CreateFileOptions = {
   readonly isOverwrite: boolean;
   readonly isStaged?: boolean;
   readonly isRewrite?: boolean;
+  readonly isReplayable?: boolean;
   readonly mode: number;
   readonly blockSizeBytes: number;
   readonly writeType: WriteType;
@@ -89,7 +90,11 @@ export type CompleteFileOptions = {
  * An incomplete file. With its id, the call fails when another client has replaced the file at its
  * path.
  */
-export type WrittenFile = { readonly path: string; readonly id?: bigint };
+export type WrittenFile = {
+  readonly path: string;
+  readonly id?: bigint;
+  readonly ufsPath?: string;
+};
 
 /** A path as a client has seen it. */
 export type SeenPath = {

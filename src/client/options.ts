@@ -135,6 +135,11 @@ export type CreateFileOptions = CallOptions & {
    * write the file, not its directory.
    */
   readonly isRewrite?: boolean;
+  /**
+   * The length of a small file that the caller writes again, without this option, after NOT_FOUND.
+   * The file then takes one journal entry, and may not be listed before its end.
+   */
+  readonly replayableBytes?: number;
   /** With `isOverwrite`: the same as `isStaged`. */
   readonly replacesAtEnd?: boolean;
   readonly mode?: number;

@@ -248,7 +248,7 @@ export class Objects {
   async put(
     bucket: string,
     key: string,
-    object: Pick<Publication, "source" | "signal" | "isPrivate" | "isEncrypted"> & {
+    object: Pick<Publication, "source" | "lengthBytes" | "signal" | "isPrivate" | "isEncrypted"> & {
       readonly attributes: NewAttributes;
       readonly condition: WriteCondition;
       /** The object of this key that the new one is made from. No other one is replaced. */
@@ -274,6 +274,7 @@ export class Objects {
       const { encryption } = await publish(this.files, {
         isEncrypted,
         source,
+        lengthBytes: object.lengthBytes,
         signal,
         path,
         root,

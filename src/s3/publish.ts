@@ -11,7 +11,9 @@ import type { FileSystem, SeenPath } from "../client/file_system.ts";
 import { AS_KNOWN, STAYS } from "../client/options.ts";
 import { closed } from "../client/write/closed.ts";
 import type { FileOutStream } from "../client/write/file_out_stream.ts";
+import { isSmallFile, type LeaseOptions, writeReplayable } from "../client/write/small_files.ts";
 import { hasReason, ignoring, isRockpoolError } from "../common/errors.ts";
+import { invariant } from "../common/invariant.ts";
 import { orNull } from "../common/or_null.ts";
 import { ATTRIBUTE, decodeAttributes, encodeAttributes, type Xattr } from "./attributes.ts";
 import { preconditionFailed } from "./conditions.ts";
@@ -38,6 +40,8 @@ export type Publication = {
    * next one is asked for.
    */
   readonly source: AsyncIterable<Uint8Array>;
+  /** The length that the source has announced, if any. */
+  readonly lengthBytes?: number | null | undefined;
   /** Called after the last byte. */
   readonly xattr: () => Xattr | Promise<Xattr>;
   /** Left out: the default time to live. */
@@ -140,12 +144,36 @@ async function swapIn(files: FileSystem, out: FileOutStream, publication: Public
   }
 }
 
+async function collect(source: AsyncIterable<Uint8Array>, lengthBytes: number): Promise<Buffer> {
+  const content = Buffer.allocUnsafe(lengthBytes);
+  let at = 0;
+  for await (const bytes of source) {
+    if (at + bytes.length <= lengthBytes) content.set(bytes, at);
+    at += bytes.length;
+  }
+  invariant(at === lengthBytes, "a source fails unless it has the announced length");
+  return content;
+}
+
 /** @throws S3Error PreconditionFailed, ObjectParentIsFile, ExistingObjectIsDirectory */
 export async function publish(
   files: FileSystem,
   publication: Publication,
 ): Promise<Pick<FileOutStream, "encryption">> {
-  const { path, root, source, life, isPrivate, isEncrypted = false, signal } = publication;
+  const { source, lengthBytes = null } = publication;
+  if (lengthBytes === null || !isSmallFile(lengthBytes))
+    return write(files, publication, source, {});
+  const content = await collect(source, lengthBytes);
+  return writeReplayable(content.length, (lease) => write(files, publication, [content], lease));
+}
+
+async function write(
+  files: FileSystem,
+  publication: Publication,
+  source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  lease: LeaseOptions,
+): Promise<FileOutStream> {
+  const { path, root, life, isPrivate, isEncrypted = false, signal } = publication;
   const options = {
     isStaged: true,
     isEncrypted,
@@ -153,6 +181,7 @@ export async function publish(
     persistWaitMs: 0,
     signal,
     ...life,
+    ...lease,
     ...fileMode(isPrivate),
   };
   const open = async () => {

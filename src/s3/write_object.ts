@@ -98,6 +98,7 @@ export const putObject: Handler = async (call) => {
     if (condition.kind !== "none") checkWrite(condition, await objects.find(bucket, key));
     await objects.put(bucket, key, {
       source: body.chunks(),
+      lengthBytes: body.lengthBytes,
       attributes,
       condition,
       isPrivate,

@@ -121,6 +121,8 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.file.CreateFilePOptions 1020 keeps_old optional bool -",
   "field alluxio.grpc.file.CreateFilePOptions 1021 is_staged optional bool -",
   "field alluxio.grpc.file.CreateFilePOptions 1022 is_rewrite optional bool -",
+  "field alluxio.grpc.file.CreateFilePOptions 1023 is_replayable optional bool -",
+  "field alluxio.grpc.file.DeletePOptions 1020 staging_path optional string -",
   "field alluxio.grpc.file.CreateFilePResponse 1020 is_named optional bool -",
   "field alluxio.grpc.file.CompleteFilePOptions 1020 seen repeated alluxio.grpc.file.SeenPath -",
   "field alluxio.grpc.file.CompleteFilePOptions 1021 xattr repeated map<string,bytes> -",

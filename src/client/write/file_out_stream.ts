@@ -21,6 +21,7 @@ import { AS_KNOWN } from "../options.ts";
 import type { Signal } from "../ports.ts";
 import { closed, mayBeThere } from "./closed.ts";
 import { FileWriter, type WriteOptions } from "./file_writer.ts";
+import { type LeaseOptions, writeReplayable } from "./small_files.ts";
 
 /** Far less than the ten minutes after which a lease can expire. */
 const RENEW_MS = 2 * 60_000;
@@ -262,7 +263,7 @@ export class FileOutStream extends Writable {
  * @throws RockpoolError INVALID_ARGUMENT before the file is created, when the content is none
  */
 export async function writeContent(
-  create: () => Promise<FileOutStream>,
+  create: (lease: LeaseOptions) => Promise<FileOutStream>,
   content: string | Uint8Array,
   signal: AbortSignal | undefined,
 ): Promise<void> {
@@ -273,7 +274,16 @@ export async function writeContent(
       "The content of a file must be a string or a Uint8Array",
       "Wrap an ArrayBuffer in a Uint8Array; write a stream with createFile",
     );
-  const out = await create();
+  await writeReplayable(Buffer.byteLength(content), async (lease) =>
+    endWith(await create(lease), content, signal),
+  );
+}
+
+async function endWith(
+  out: FileOutStream,
+  content: string | Uint8Array,
+  signal: AbortSignal | undefined,
+): Promise<void> {
   out.end(content);
   try {
     await finished(out);

@@ -85,6 +85,7 @@ function allChanges(command: Command, view: NamespaceView): readonly EdgeChange[
       return allChanges(command.creation, view);
     case "byWriter":
     case "ifUnchanged":
+    case "openReserved":
     case "publishDeferred":
       return allChanges(command.change, view);
     case "finishFile": {

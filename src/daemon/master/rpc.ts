@@ -139,6 +139,7 @@ function servicePorts(
     persistFirst: (fileIds) => parts.namespace.barrier.hurry(fileIds),
     noteEviction: (fileId) => parts.namespace.staging.noteEviction(fileId),
     async onlyCopiesAt(workerId) {
+      await parts.namespace.lazyLeases.revokeAll();
       const found = await findOnlyCopies(workerId, { blocks, view: state.view, world });
       parts.namespace.staging.release(found.waitingIds);
       return found;

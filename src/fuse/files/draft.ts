@@ -16,6 +16,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { FileStatus } from "../../client/file_status.ts";
 import type { EditOptions, FileSystem } from "../../client/file_system.ts";
 import type { HeldClient } from "../../client/user_clients.ts";
+import { type LeaseOptions, writeReplayable } from "../../client/write/small_files.ts";
 import { hasReason, isRockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { instantOf } from "../../common/posix.ts";
@@ -127,11 +128,11 @@ export class Draft {
     this.buffer = new WriteBuffer(this.#spool);
   }
 
-  #stage(): Promise<Upload> {
+  #stage(lease: LeaseOptions = {}): Promise<Upload> {
     const { cluster, address } = this.#view;
     return cluster.asOpener(this.author, (identity) =>
       address.byIdentity(identity, this.#node, (files, path) =>
-        Upload.begin(files, path, { isRewrite: true }),
+        Upload.begin(files, path, { isRewrite: true, ...lease }),
       ),
     );
   }
@@ -196,9 +197,16 @@ export class Draft {
   }
 
   async #commitWhole(base: Base, replaced?: FileStatus): Promise<Committed> {
-    this.#upload ??= await this.#stage();
-    await this.#upload.fill(this.buffer, base);
-    return { status: await this.#publish(this.#upload, replaced), isMerged: false };
+    const send = async (upload: Upload) => {
+      this.#upload = upload;
+      await upload.fill(this.buffer, base);
+      return { status: await this.#publish(upload, replaced), isMerged: false };
+    };
+    if (this.#upload !== null) return send(this.#upload);
+    return writeReplayable(this.buffer.lengthOver(base.lengthBytes), async (lease) => {
+      await this.#dropUpload();
+      return send(await this.#stage(lease));
+    });
   }
 
   #edit(target: FileStatus, options: EditOptions): Promise<Committed> {

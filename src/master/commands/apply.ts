@@ -103,8 +103,10 @@ import {
 import {
   checkLease,
   checkOpenFile,
+  checkOpenReserved,
   checkRevokeLease,
   openFile,
+  reserveIds,
   revokeLease,
 } from "./writes/open.ts";
 import { checkPublishFile, publishFile } from "./writes/publish.ts";
@@ -197,6 +199,9 @@ const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
   mount: planned(checkMount, mount),
   newBlock: planned(checkNewBlock, newBlock),
   openFile: planned(checkOpenFile, openFile),
+  openReserved: planned(checkOpenReserved, (context, walk, { change, fileId }) =>
+    openFile(context, walk, change, fileId),
+  ),
   openSession: unchecked(openSession),
   partlyDeleted: unchecked(partlyDeleted),
   persistLater: unchecked(persistLater),
@@ -215,6 +220,7 @@ const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
   rename: planned(checkRename, (change, plan) => rename(change, plan)),
   renameToPersist: planned(checkRename, (change, plan) => rename(change, plan, true)),
   replaceFile: planned(checkCreateFile, createFile),
+  reserveIds: unchecked(reserveIds),
   restoreBegin: checked(checkRestoreBegin, restoreBegin),
   restoreEnd: checked(checkRestoreEnd, restoreEnd),
   restoreRows: planned(checkRestoreRows, restoreRows),

@@ -226,14 +226,29 @@ export function newFileInode(
   parentId: InodeId,
   name: string,
   command: Omit<FileCreation, "kind">,
+  id = fileIdOf(context.editor.takeContainerId()),
 ): FileInode {
-  const { editor, principal, timeMs } = context;
-  const parent = editor.directory(parentId);
+  const parent = context.editor.directory(parentId);
+  return withNewBits(
+    context,
+    parent,
+    fileInodeIn(context, parent, { id, name }, command),
+    command.mode,
+  );
+}
+
+/** A new file, without special bits. */
+export function fileInodeIn(
+  { principal, timeMs }: Omit<ChangeContext, "editor">,
+  parent: DirectoryInode,
+  { id, name }: Pick<Inode, "id" | "name">,
+  command: Omit<FileCreation, "kind">,
+): FileInode {
   const { mode, acl } = listOf(parent, command.mode);
-  const file: FileInode = {
+  return {
     kind: "file",
-    id: fileIdOf(editor.takeContainerId()),
-    parentId,
+    id,
+    parentId: parent.id,
     name,
     createdMs: timeMs,
     modifiedMs: timeMs,
@@ -260,7 +275,6 @@ export function newFileInode(
     formerId: null,
     replaces: NO_VERSIONS,
   };
-  return withNewBits(context, parent, file, command.mode);
 }
 
 export function linkFile({ editor, timeMs }: ChangeContext, file: FileInode): void {

@@ -134,7 +134,7 @@ export class Proposer {
       command = (await prepare()) ?? wanted;
     }
     try {
-      this.check(principal, command);
+      if (call.isPipelined !== true) this.check(principal, command);
     } catch {
       // The check may have used old state: only its result after the barrier is reported.
       await this.#journal.readBarrier();

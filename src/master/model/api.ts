@@ -82,6 +82,8 @@ export type Call = {
    * path may have newer files.
    */
   readonly givenUp?: AbortSignal | undefined;
+  /** The command needs one that is not applied yet, so only the state machine checks it. */
+  readonly isPipelined?: boolean;
   /**
    * Sums of the time spent in the journal and the under store; left out when they are not measured.
    */
@@ -173,6 +175,8 @@ export type CreateFileOptions = {
   readonly firstBlock?: "given" | "kept";
   /** The client says regularly that it still writes the file. */
   readonly tellsOfWriting?: boolean;
+  /** The client starts over if its lease is lost; see leader/writes/lazy_leases.ts. */
+  readonly isReplayable?: boolean;
   /** See write_commands.ts. Default: "named". */
   readonly placement?: "named" | "shadow" | "staged" | "rewrite";
 };
@@ -247,6 +251,8 @@ export type RemoveOptions = {
    * Without it, a path that has some is refused.
    */
   readonly unmounts?: boolean;
+  /** For a writer that gives up: where it was told to stage its bytes. */
+  readonly stagingUfsPath?: string;
 };
 
 export type RenameOptions = {

@@ -472,6 +472,21 @@ const command = union({
   revokeLease: [63, struct({ fileId: inodeId, path, keepsRow: bool })],
   /** Publishes a file in a staging directory. Even an empty one waits in the persist queue. */
   publishDeferred: [64, struct({ change: union({ publishFile: [62, publication] }) })],
+  /** Sets ids aside for `openReserved`. The result is the first one. */
+  reserveIds: [65, struct({ count: uint })],
+  /**
+   * Creates a file under a reserved id, which its writer has used already. Refused unless its
+   * directory is as the leader saw it then; see leader/writes/lazy_leases.ts.
+   */
+  openReserved: [
+    66,
+    struct({
+      fileId: inodeId,
+      parentId: inodeId,
+      childVersion: uint,
+      change: union({ openFile: [60, opening] }),
+    }),
+  ],
   /** Limits the bytes, and the files and directories, below a directory (quota.ts). */
   setFolderQuota: [52, struct({ path, ...limits })],
   /** Limits what a user may own. */

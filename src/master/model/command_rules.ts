@@ -76,6 +76,8 @@ const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
   filesCopied: 12,
 
   publishDeferred: 13,
+  reserveIds: 13,
+  openReserved: 13,
 };
 
 export function minimumRules(command: Command): number {

@@ -65,53 +65,61 @@ keeps(
   },
   "0114ffffff0f02022f66017501016501022f73022f660003016f0167a0030500",
 );
-keepsCommand(
-  {
-    kind: "openFile",
-    file: {
-      path,
-      isRecursive: true,
-      isOverwrite: false,
-      blockSizeBytes: 9,
-      mode: 0o640,
-      replicationMin: 0,
-      replicationMax: -1,
-      ttlMs: -1,
-      ttlAction: "FREE",
-      xattr: {},
-    },
-    parentMode: 0o755,
-    placement: "rewrite",
-    writeType: "async",
-    holder,
-    takesBlock: true,
-    stagingKey: "ab",
-  },
-  "010500017500003c022f66010009a0030001010000ed03030103683a3103312e320101026162",
-);
-keepsCommand({ kind: "addBlock", fileId, path }, "010500017500003dffffff0f022f66");
-keepsCommand(
-  {
-    kind: "publishFile",
-    fileId,
+const open = {
+  kind: "openFile",
+  file: {
     path,
-    place: { path, isOverwrite: true },
-    seen: [{ path, id: fileId, xattr: {} }],
-    lastBlock: null,
-    writtenBytes: 3,
-    ufsLengthBytes: 3,
-    staged: { kind: "inline" },
-    contentHash: "",
-    persistWaitMs: -1,
+    isRecursive: true,
+    isOverwrite: false,
+    blockSizeBytes: 9,
+    mode: 0o640,
+    replicationMin: 0,
+    replicationMax: -1,
+    ttlMs: -1,
+    ttlAction: "FREE",
     xattr: {},
-    mode: 0o600,
-    ttlMs: 7,
   },
+  parentMode: 0o755,
+  placement: "rewrite",
+  writeType: "async",
+  holder,
+  takesBlock: true,
+  stagingKey: "ab",
+} as const;
+keepsCommand(open, "010500017500003c022f66010009a0030001010000ed03030103683a3103312e320101026162");
+keepsCommand({ kind: "addBlock", fileId, path }, "010500017500003dffffff0f022f66");
+const publish = {
+  kind: "publishFile",
+  fileId,
+  path,
+  place: { path, isOverwrite: true },
+  seen: [{ path, id: fileId, xattr: {} }],
+  lastBlock: null,
+  writtenBytes: 3,
+  ufsLengthBytes: 3,
+  staged: { kind: "inline" },
+  contentHash: "",
+  persistWaitMs: -1,
+  xattr: {},
+  mode: 0o600,
+  ttlMs: 7,
+} as const;
+keepsCommand(
+  publish,
   "010500017500003effffff0f022f6601022f660101022f66ffffff0f0000010301030103000100018003010e",
 );
 keepsCommand(
   { kind: "revokeLease", fileId, path, keepsRow: true },
   "010500017500003fffffff0f022f6601",
+);
+keepsCommand(
+  { kind: "publishDeferred", change: publish },
+  "01050001750000403effffff0f022f6601022f660101022f66ffffff0f0000010301030103000100018003010e",
+);
+keepsCommand({ kind: "reserveIds", count: 9 }, "010500017500004109");
+keepsCommand(
+  { kind: "openReserved", fileId, parentId: fileId, childVersion: 2, change: open },
+  "0105000175000042ffffff0fffffff0f023c022f66010009a0030001010000ed03030103683a3103312e320101026162",
 );
 
 test("a receipt keeps its text, and a damaged one is refused", () => {

@@ -74,7 +74,10 @@ function targetPathOf(view: NamespaceView, lease: Lease): Path | null {
  * Where a staged file may be, most likely first. Its directory may have been renamed after the
  * worker opened the file, or before, which sends the worker to the mount's root.
  */
-export function stagingPathsOf(view: NamespaceView, { fileId, staging }: Lease): string[] {
+export function stagingPathsOf(
+  view: NamespaceView,
+  { fileId, staging }: Pick<Lease, "fileId" | "staging">,
+): string[] {
   const mounts = view.mounts();
   const mount = staging && mounts.holding(staging.ufsPath);
   if (!staging || !mount) return [];

@@ -34,6 +34,7 @@ import { StorePatience } from "../leader/sync/store_patience.ts";
 import { UfsLoader } from "../leader/sync/ufs_loader.ts";
 import { TtlChecker } from "../leader/ttl_checker.ts";
 import { FileWrites, type FindReceipt } from "../leader/writes/file_writes.ts";
+import { LazyLeases } from "../leader/writes/lazy_leases.ts";
 import { LeaseKeeper } from "../leader/writes/lease_keeper.ts";
 import { makeDirectoryAt } from "../leader/writes/new_paths.ts";
 import type { BlockNamespace, FileSystemMaster } from "../model/api.ts";
@@ -104,6 +105,7 @@ export type NamespaceServices = {
   readonly persistQueue: PersistQueue;
   readonly barrier: PersistBarrier;
   readonly staging: StagingDirectories;
+  readonly lazyLeases: Pick<LazyLeases, "revokeAll">;
   readonly edits: FileEdits;
   /** Changes that under stores have not made yet. */
   readonly storeChanges: StoreChanges;
@@ -135,6 +137,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   };
   const reclaimer = new Reclaimer(leader);
   const leases = new LeaseKeeper(leader);
+  const lazy = new LazyLeases({ ...leader, leases });
   const sessions = new Sessions(leader);
   const waits = new PersistWaits(leader);
   const staging = new StagingDirectories(leader, options);
@@ -168,13 +171,13 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   };
   const fileSystem = fileSystemOf(
     calls,
-    new FileWrites({ ...calls, leases, findReceipt }),
+    new FileWrites({ ...calls, leases, lazy, findReceipt }),
     new DirectoryLeases({ ...calls, sessions, leasesDirectories: options.leasesDirectories }),
   );
 
   const ttl = new TtlChecker({ ...stores, writers: leases });
   const forgotten = new ForgottenIds(leader);
-  const background = [sessions, intents, reclaimer, ttl];
+  const background = [sessions, intents, reclaimer, ttl, lazy];
   const duties = new LeaderDuties({ ...leader, background, options });
   return {
     fileSystem: withCoherentReads(fileSystem, sessions),
@@ -182,12 +185,14 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     persistQueue,
     barrier,
     staging,
+    lazyLeases: lazy,
     ttl,
     posix: new PosixCalls(calls),
     edits: new FileEdits(calls),
     storeChanges: new StoreChanges(stores),
     blockNamespace: new JournaledBlocks({
       ...leader,
+      lazy,
       noteNewest: (blockId) => forgotten.note(blockId),
       mayBeOpen: (blockId) => sessions.mayBeOpen(blockId),
     }),
@@ -231,7 +236,8 @@ function fileSystemOf(
     leasedFile: writes.leasedFile.bind(writes),
     async remove(call, path, options) {
       await parts.begin();
-      if (call.writtenFileId !== undefined) await writes.abort(call, path, call.writtenFileId);
+      if (call.writtenFileId !== undefined)
+        await writes.abort(call, path, call.writtenFileId, options.stagingUfsPath);
       else await removeChecked(parts, { call, path, options });
     },
     rename: renames.rename.bind(renames),

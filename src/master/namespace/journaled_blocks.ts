@@ -2,16 +2,19 @@
  * What the namespace knows of blocks: which file has one, and how long it is.
  * @module
  */
+
 import { ignoring, isRockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock } from "../../common/ids.ts";
 import { checkCommitBlock } from "../commands/create.ts";
 import type { LeaderParts } from "../leader/leader_parts.ts";
 import { SYSTEM } from "../leader/proposer.ts";
+import type { LazyLeases } from "../leader/writes/lazy_leases.ts";
 import type { BlockNamespace } from "../model/api.ts";
 import { heldBlock, holdsBlock, successorOf } from "../model/edits/revisions.ts";
 import { type FileInode, isSetAside } from "../model/inode.ts";
 
 export type JournaledBlocksParts = LeaderParts & {
+  readonly lazy: Pick<LazyLeases, "get">;
   readonly noteNewest: (blockId: BlockId) => void;
   readonly mayBeOpen: (blockId: BlockId) => boolean;
 };
@@ -29,6 +32,7 @@ export class JournaledBlocks implements BlockNamespace {
 
   async commitBlock(blockId: BlockId, lengthBytes: number, isWithFile = false): Promise<void> {
     await this.#parts.begin();
+    if (isWithFile && this.#isLazy(blockId)) return;
     const { view } = this.#parts.state;
     try {
       // Nothing to journal for a complete file, or a block that is already committed.
@@ -48,7 +52,12 @@ export class JournaledBlocks implements BlockNamespace {
 
   mayHave(blockId: BlockId): boolean {
     const file = this.#fileOf(blockId);
-    return file !== null && holdsBlock(file, blockId);
+    return file === null ? this.#isLazy(blockId) : holdsBlock(file, blockId);
+  }
+
+  #isLazy(blockId: BlockId): boolean {
+    const open = this.#parts.lazy.get(fileIdOfBlock(blockId));
+    return open !== null && holdsBlock(open.file, blockId);
   }
 
   blockLength(blockId: BlockId): number | null {

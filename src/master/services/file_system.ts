@@ -344,6 +344,7 @@ function creations(ports: MasterServicePorts) {
           : {}),
         // Alluxio's clients do not know this option.
         ...(options?.takesBlock === undefined ? {} : { tellsOfWriting: true }),
+        ...(options?.isReplayable === true && { isReplayable: true }),
         ...placementOf(options),
       });
       const { firstBlockId: blockId, roomBytes, isNamed } = info;
@@ -395,6 +396,7 @@ function changes(ports: MasterServicePorts) {
         isAlluxioOnly: options?.alluxioOnly ?? false,
         isUnchecked: options?.unchecked ?? false,
         unmounts: options?.deleteMountPoint === true && options.recursive === true,
+        ...(options?.stagingPath !== undefined && { stagingUfsPath: options.stagingPath }),
       });
       return {};
     }),

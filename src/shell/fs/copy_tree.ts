@@ -10,6 +10,7 @@
  * counts as copied.
  * @module
  */
+
 import { once } from "node:events";
 import { createReadStream } from "node:fs";
 import { dirname } from "node:path";
@@ -18,6 +19,7 @@ import { pipeline } from "node:stream/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { copyLink } from "../../client/special_files.ts";
 import type { FileOutStream } from "../../client/write/file_out_stream.ts";
+import { type LeaseOptions, writeReplayable } from "../../client/write/small_files.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
 import { makeFolder } from "../../world/folders.ts";
@@ -478,9 +480,13 @@ export class TreeCopy {
   async #copyOnce({ from, to, entry }: Job): Promise<void> {
     const { signal } = this.#console;
     signal.throwIfAborted();
-    const source = await this.#source(from, entry);
-    source.on("error", () => {}); // it may fail before its pipeline begins, which then reports it
-    if (to.kind === "cluster") return this.#upload(source, { from, to, entry });
+    // It may fail before its pipeline begins, which then reports it.
+    const open = async () => (await this.#source(from, entry)).on("error", () => {});
+    if (to.kind === "cluster")
+      return writeReplayable(entry.isStream ? Infinity : entry.sizeBytes, async (lease) =>
+        this.#upload(await open(), { from, to, entry }, lease),
+      );
+    const source = await open();
     if (to.kind === "standard") return this.#print(from, source);
     const fill = (sink: Writable) => pipeline(source, this.#counted(from, entry), sink, { signal });
     try {
@@ -503,6 +509,7 @@ export class TreeCopy {
   async #upload(
     source: Readable,
     { from, to, entry }: Job & { readonly to: ClusterPlace },
+    lease: LeaseOptions,
   ): Promise<void> {
     const isOverwrite = this.#options.isOverwriting;
     const replaced = isOverwrite ? await this.#entryOf(to) : null;
@@ -516,7 +523,7 @@ export class TreeCopy {
       // A private file stays private when it is written anew.
       const mode = this.#options.isPreserving ? entry.mode : replaced?.mode;
       const options = { isOverwrite, signal, ...(mode === undefined ? {} : { mode }) };
-      sink = await to.files.createFile(to.path, { ...options, replacesAtEnd: true });
+      sink = await to.files.createFile(to.path, { ...options, ...lease, replacesAtEnd: true });
     } catch (error) {
       source.destroy();
       if (signal.aborted && isLeftBehind(error)) throw leftBehind(to, error);

@@ -52,6 +52,7 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "createWithParents":
       return footprintOf(view, command.creation);
     case "byWriter":
+    case "openReserved":
     case "publishDeferred":
       return footprintOf(view, command.change);
     case "ifUnchanged": {
@@ -139,6 +140,7 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "reclaim":
     case "removePathConfiguration":
     case "removeTokens":
+    case "reserveIds":
     case "restoreBegin":
     case "restoreEnd":
     case "restoreRows":

@@ -54,6 +54,24 @@ export function checkOpenFile(context: CheckContext, { file, placement }: Open):
   return checkTarget(context, file, placement);
 }
 
+export function checkOpenReserved(
+  context: CheckContext,
+  { fileId, parentId, childVersion, change }: CommandOf<"openReserved">,
+): Walk {
+  const walk = checkOpenFile(context, change);
+  const parent = walk.inodes[walk.names.length - 1];
+  const isAsSeen =
+    parent?.kind === "directory" && parent.id === parentId && parent.childVersion === childVersion;
+  if (!isAsSeen || context.view.inode(fileId) !== null) throw notTheWrittenFile(walk.path);
+  return walk;
+}
+
+export function reserveIds({ editor }: ChangeContext, { count }: CommandOf<"reserveIds">): Outcome {
+  const first = editor.takeContainerId();
+  editor.setIds({ ...editor.ids(), nextContainerId: Number(first) + count });
+  return { value: { kind: "inode", id: first as InodeId }, intentIds: [] };
+}
+
 /** Checks that the principal may put a file at a path. */
 export function checkTarget(
   context: CheckContext,
@@ -71,7 +89,12 @@ export function checkTarget(
   return walk;
 }
 
-export function openFile(context: ChangeContext, walk: Walk, command: Open): Outcome {
+export function openFile(
+  context: ChangeContext,
+  walk: Walk,
+  command: Open,
+  reservedId?: InodeId,
+): Outcome {
   const { editor, principal } = context;
   const { holder, writeType, stagingKey } = command;
   const old = targetOf(walk);
@@ -80,7 +103,7 @@ export function openFile(context: ChangeContext, walk: Walk, command: Open): Out
   const shadowed = placement === "shadow" ? old : null;
   const parentId = old?.parentId ?? addParents(context, walk, command.parentMode);
   const file = {
-    ...newFileInode(context, parentId, nameOf(walk.path), command.file),
+    ...newFileInode(context, parentId, nameOf(walk.path), command.file, reservedId),
     blockCount: command.takesBlock ? 1 : 0,
   };
   if (shadowed !== null)

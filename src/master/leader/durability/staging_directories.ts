@@ -73,8 +73,8 @@ export class StagingDirectories {
   }
 
   /**
-   * Called when a worker wants to evict a file. Queued files are pinned, so it asks about a deferred
-   * one only when nothing else can make room.
+   * Called when a worker wants to evict a file. Queued files are pinned, so it asks about a
+   * deferred one only when nothing else can make room.
    */
   noteEviction(fileId: InodeId): void {
     if (this.isDeferred(fileId)) this.release(this.#untilMs.keys());

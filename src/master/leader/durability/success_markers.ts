@@ -45,7 +45,7 @@ export class SuccessMarkers {
 
   /**
    * Waits before a command that puts a file at `path`, unless it is going to be refused.
-   * @throws RockpoolError DATA_LOSS when no worker has a file; otherwise as `PersistBarrier.forFile`
+   * @throws RockpoolError DATA_LOSS when no worker has a file; else as `PersistBarrier.forFile`
    */
   async before(call: Call, path: Path, command: Command): Promise<void> {
     if (!this.isMarker(path) || !this.#parts.proposer.isValid(call.principal, command)) return;

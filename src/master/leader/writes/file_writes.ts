@@ -8,8 +8,18 @@ import { type BlockId, blockIdOf, containerIdOf, type InodeId } from "../../../c
 import { invariant } from "../../../common/invariant.ts";
 import { orNull } from "../../../common/or_null.ts";
 import { nameOf, type Path, parentOf } from "../../../common/path.ts";
-import { decodeReceipt, type Receipt } from "../../../common/staging.ts";
-import { needsLeases, notStaged, removedOnceCreated } from "../../../common/written_file_error.ts";
+import {
+  decodeReceipt,
+  parseStagingPath,
+  type Receipt,
+  stagingPathIn,
+} from "../../../common/staging.ts";
+import {
+  needsLeases,
+  notStaged,
+  notTheWrittenFile,
+  removedOnceCreated,
+} from "../../../common/written_file_error.ts";
 import { firstResult } from "../../commands/first_results.ts";
 import { storedParents } from "../../commands/writes/open.ts";
 import type {
@@ -24,8 +34,8 @@ import type {
 import type { Command, CommandOf } from "../../model/command.ts";
 import { blockIdsOf } from "../../model/file_blocks.ts";
 import { type DedupeRow, type Inode, isStored } from "../../model/inode.ts";
-import { type NamespaceView, targetOf } from "../../model/inode_tree.ts";
-import { hasLeases, type Lease, leaseOf, openFileOf } from "../../model/lease.ts";
+import { lastOf, type NamespaceView, targetOf } from "../../model/inode_tree.ts";
+import { hasLeases, type Lease, leaseOf, type OpenFile, openFileOf } from "../../model/lease.ts";
 import { waitPages } from "../../model/persist_wait_index.ts";
 import { isHardLinked } from "../../model/posix/hard_links.ts";
 import type { CallParts } from "../call_parts.ts";
@@ -33,6 +43,7 @@ import { SYSTEM } from "../proposer.ts";
 import { roomFor } from "../quotas/quota_claims.ts";
 import { LINE_MAX } from "../sync/ufs_facts.ts";
 import { freshnessFor } from "../sync/ufs_loader.ts";
+import type { LazyLeases } from "./lazy_leases.ts";
 import type { LeaseKeeper } from "./lease_keeper.ts";
 import { prepareToMake } from "./new_paths.ts";
 import { fileOfCaller, operationText } from "./path_only.ts";
@@ -46,6 +57,7 @@ export type FindReceipt = (fileId: InodeId) => Promise<string>;
 
 type Parts = CallParts & {
   readonly leases: LeaseKeeper;
+  readonly lazy: LazyLeases;
   readonly findReceipt: FindReceipt | undefined;
 };
 
@@ -63,16 +75,22 @@ export class FileWrites {
   }
 
   async open(call: Call, path: Path, options: CreateFileOptions): Promise<CreatedFile> {
-    const { state, intents, change, isReady, begin } = this.#parts;
+    const { state, intents, lazy, markers, change, isReady, begin } = this.#parts;
     if (!isReady()) await begin();
     const { view } = state;
     const open = this.#openCommand(call, path, options);
     if (!hasLeases(view) && isStaged(open)) throw needsLeases(path, "UNAVAILABLE");
     const command = hasLeases(view) ? open : unleasedCreation(view, open);
+    const prepare = () =>
+      prepareToMake(this.#parts, call, path, "file", () => this.#lookBeforeOpen(call, open));
+    const mayBeLazy = options.isReplayable === true && !markers.isMarker(path);
+    const granted = mayBeLazy ? await lazy.grant(call, open, prepare) : null;
+    if (granted !== null)
+      return this.#created(call, path, granted.file.id, options.firstBlock, granted);
     let isRetry = true;
     const { value } = await change(call, command, () => {
       isRetry = false;
-      return prepareToMake(this.#parts, call, path, "file", () => this.#lookBeforeOpen(call, open));
+      return prepare();
     });
     invariant(value.kind === "inode", "a created file has an id");
     if (open.writeType === "through") {
@@ -93,6 +111,7 @@ export class FileWrites {
       isAsyncPersist,
       isThrough,
       tellsOfWriting,
+      isReplayable: _,
       placement = "named",
       ...file
     } = options;
@@ -148,13 +167,13 @@ export class FileWrites {
     path: Path,
     id: InodeId,
     firstBlock: CreateFileOptions["firstBlock"],
+    open = this.#openFile(id),
   ): CreatedFile {
     const { state, leases, infoOf } = this.#parts;
     const { view } = state;
-    const open = openFileOf(view, id);
     const now = open?.path ?? view.pathOf(id);
     if (now === null) throw removedOnceCreated(path);
-    const file = view.existing(id);
+    const file = open?.file ?? view.existing(id);
     const hasBlock = open?.file.blockCount === 1;
     const renewal = open && leases.renew(call, open.lease);
     if (renewal !== null && firstBlock === "kept") renewal.hasSpareBlock = hasBlock;
@@ -171,9 +190,14 @@ export class FileWrites {
     });
   }
 
+  #openFile(id: InodeId): OpenFile | null {
+    return openFileOf(this.#parts.state.view, id) ?? this.#parts.lazy.get(id);
+  }
+
   /** @returns the lease of a file, valid or revoked */
   renew(call: Call, fileId: InodeId | null) {
-    const lease = fileId === null ? null : leaseOf(this.#parts.state.view, fileId);
+    if (fileId === null) return null;
+    const lease = this.#parts.lazy.get(fileId)?.lease ?? leaseOf(this.#parts.state.view, fileId);
     return lease && { lease, renewal: this.#parts.leases.renew(call, lease) };
   }
 
@@ -220,7 +244,7 @@ export class FileWrites {
 
   async leasedFile(id: InodeId): Promise<LeasedFile | null> {
     await this.#parts.begin();
-    const open = openFileOf(this.#parts.state.view, id);
+    const open = this.#openFile(id);
     if (open === null) return null;
     const { user, staging } = open.lease;
     return {
@@ -249,7 +273,7 @@ export class FileWrites {
       : forwarded;
     if (renewal !== null) renewal.staged = receipt?.staged ?? null;
     try {
-      const now = openFileOf(state.view, lease.fileId)?.path ?? path;
+      const now = this.#openFile(lease.fileId)?.path ?? path;
       const command = publishCommand(lease, now, options, receipt);
       const { value } = await this.#publish(call, lease, command);
       if (command.persistWaitMs >= 0) this.#parts.barrier.writes.add(call, lease.fileId);
@@ -287,7 +311,7 @@ export class FileWrites {
   }
 
   async #publish(call: Call, lease: Lease, command: Publish): Promise<DedupeRow> {
-    const { state, intents, loader, unseen, markers, change } = this.#parts;
+    const { state, intents, loader, unseen, markers, lazy, change } = this.#parts;
     const { place, staged } = command;
     const prepare = async () => {
       if (lease.writeType !== "cache") await markers.before(call, (place ?? command).path, command);
@@ -300,6 +324,8 @@ export class FileWrites {
     };
     for (let attempt = 1; ; attempt++)
       try {
+        if (lazy.get(lease.fileId) !== null)
+          return await this.#openAndPublish(call, lease, command, prepare);
         return await change(call, this.#deferring(command), prepare);
       } catch (error) {
         const isStale = hasReason(error, "STALE_VERSION") && attempt < STALE_ATTEMPTS_MAX;
@@ -308,6 +334,30 @@ export class FileWrites {
         await intents.whenClear([state.view.mounts().resolve(place.path).ufsPath]);
         await loader.ensureLoaded(place.path, { load: "always", syncIntervalMs: 0 });
       }
+  }
+
+  /** Journals a lazy lease and its publication in one group commit, or else one after the other. */
+  async #openAndPublish(
+    call: Call,
+    lease: Lease,
+    publish: Publish,
+    prepare: () => Promise<void>,
+  ): Promise<DedupeRow> {
+    const { lazy, change } = this.#parts;
+    if (call.principal.user !== lease.user) throw notTheWrittenFile(publish.path);
+    const command = this.#deferring(publish);
+    if (lazy.mayPipeline(publish))
+      try {
+        return await change({ ...call, isPipelined: true }, command, async () => {
+          await prepare();
+          void lazy.journal(lease.fileId);
+        });
+      } catch (error) {
+        // The lease was refused, or waits for a reservation.
+        if (!isRockpoolError(error, "NOT_FOUND")) throw error;
+      }
+    await lazy.journal(lease.fileId);
+    return change(call, command, prepare);
   }
 
   #deferring(change: Publish): Command {
@@ -335,9 +385,10 @@ export class FileWrites {
   }
 
   /** @throws RockpoolError ALREADY_EXISTS when the file is complete; NOT_FOUND when it is gone */
-  async abort(call: Call, path: Path, fileId: InodeId): Promise<void> {
-    const { state, change } = this.#parts;
+  async abort(call: Call, path: Path, fileId: InodeId, stagingUfsPath = ""): Promise<void> {
+    const { state, lazy, change } = this.#parts;
     const { view } = state;
+    if (lazy.get(fileId)?.lease.user === call.principal.user && (await lazy.revoke(fileId))) return;
     const lease = leaseOf(view, fileId);
     if (lease !== null) return this.#revoke(call, lease, lease.holder.isPathOnly);
     const writtenFileId = view.currentId(fileId);
@@ -347,7 +398,27 @@ export class FileWrites {
       isRecursive: false,
       isAlluxioOnly: true,
     } as const;
-    await change(call, byWriter(view, { ...call, writtenFileId }, removal));
+    try {
+      await change(call, byWriter(view, { ...call, writtenFileId }, removal));
+    } catch (error) {
+      if (isRockpoolError(error, "NOT_FOUND")) this.#discardUnleased(path, fileId, stagingUfsPath);
+      throw error;
+    }
+  }
+
+  /** Only its writer remembers what it has staged under a lazy lease that is lost. */
+  #discardUnleased(path: Path, fileId: InodeId, ufsPath: string): void {
+    const {
+      state: { view },
+      leases,
+    } = this.#parts;
+    const key = parseStagingPath(ufsPath)?.key;
+    if (key === undefined || this.#openFile(fileId) !== null) return;
+    const directory = parentOf(path);
+    const place = view.mounts().resolve(directory);
+    if (place.mount.isReadOnly || ufsPath !== stagingPathIn(place.ufsPath, key, fileId)) return;
+    const directoryId = lastOf(view.walk(directory)).id;
+    void leases.discardStaged({ fileId, staging: { key, directoryId, ufsPath } });
   }
 
   async #revoke({ principal, operationId }: Call, lease: Lease, keepsRow: boolean): Promise<void> {

@@ -163,7 +163,7 @@ export class LeaseKeeper {
   }
 
   /** Deletes what was staged under a revoked lease. If the store fails, it stays there, hidden. */
-  async discardStaged(lease: Lease): Promise<void> {
+  async discardStaged(lease: Pick<Lease, "fileId" | "staging">): Promise<void> {
     const { state, ufs, onEvent } = this.#parts;
     const staged = this.#renewals.get(lease.fileId)?.staged;
     const paths = stagingPathsOf(state.view, lease);
