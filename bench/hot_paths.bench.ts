@@ -4,7 +4,8 @@
  * docs/performance.md. Needs JDK 17, Maven and FUSE.
  *
  * `node scripts/bench.mjs hot_paths [--node=PATH] [--warm-up=360] [--rounds=5] [--size=1]
- * [--beside=alluxio,release,js,readers] [--only=metadata,io,client,s3,mount]`. The warm-up is Alluxio's, in
+ * [--beside=alluxio,release,js,readers] [--only=metadata,io,client,s3,mount] [--releases=46ce0a8]
+ * [--result=hot_paths]`. The warm-up is Alluxio's, in
  * seconds; each other system gets an eighth of it. `size` scales the work of a round.
  * @module
  */
@@ -24,7 +25,7 @@ import {
   withCleanUp,
 } from "./hot_paths/systems.ts";
 
-const RELEASE = "46ce0a8";
+const RELEASES = textFlag("releases", "46ce0a8").split(",");
 const OURS = "this build";
 const ROUNDS = numberFlag("rounds", 5);
 const WARM_UP_MS = 1000 * numberFlag("warm-up", 360);
@@ -61,7 +62,8 @@ function builds(): Build[] {
   const ours = { name: OURS, folder: resolve("."), node: process.execPath, definitions: [] };
   const all: Build[] = [ours];
   if (beside.includes("release"))
-    all.push({ ...ours, name: RELEASE, folder: resolve(buildRelease(RELEASE), "../..") });
+    for (const name of RELEASES)
+      all.push({ ...ours, name, folder: resolve(buildRelease(name), "../..") });
   if (beside.includes("js"))
     all.push({ ...ours, name: "`js` core", definitions: ["rockpool.core=js"] });
   if (beside.includes("readers"))
@@ -130,7 +132,7 @@ async function compareSmallFiles(rockpools: readonly Rockpool[]): Promise<void> 
     if (!parts.includes(way)) continue;
     const writers = [];
     for (const system of rockpools) {
-      if (at > 0 && system.name !== OURS && system.name !== RELEASE) continue;
+      if (at > 0 && system.name !== OURS && !RELEASES.includes(system.name)) continue;
       const write = await system.open[way]();
       await writeSmallFiles(system, write, sized(4 * count), concurrency, folders);
       writers.push({ write, ...system });
@@ -172,5 +174,5 @@ try {
 } finally {
   printResults("operations or MB a second", "speed");
   printResults("CPU of masters and worker, µs for an operation or MB", "cpu");
-  saveResults("hot_paths", { warmUps, results });
+  saveResults(textFlag("result", "hot_paths"), { warmUps, results });
 }

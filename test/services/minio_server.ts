@@ -112,6 +112,8 @@ export async function startMinio(bucket: string, variables: NodeJS.ProcessEnv = 
   const client = s3At(own);
   return {
     endpoint: `http://127.0.0.1:${proxyPort}`,
+    /** Of the server itself. */
+    port,
     requests,
     client,
     async stop() {

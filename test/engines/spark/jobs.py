@@ -121,11 +121,21 @@ def stream(spark, base, files, meetings, folder, settings):
     return [told(spark.read.parquet(f"{base}/batches/*")), told(spark.read.parquet(f"{base}/sink"))]
 
 
+def partitioned(spark, path, tasks, settings):
+    """Each task writes ten Parquet files of 110 kB, one to each partition."""
+    session = spark.newSession()
+    for key, value in settings.items():
+        session.conf.set(key, value)
+    key, text = F.col("id") % 10, F.md5(F.col("id").cast("string"))
+    frame = session.range(0, 30_000 * tasks, 1, tasks).select("id", key.alias("k"), text.alias("v"))
+    frame.write.mode("overwrite").partitionBy("k").parquet(path)
+
+
 def sql(spark, statement):
     return [list(row) for row in spark.sql(statement).collect()]
 
 
-JOBS = {job.__name__: job for job in [formats, committers, table, words, interrupted, stream, sql]}
+JOBS = {job.__name__: job for job in [formats, committers, table, words, interrupted, stream, partitioned, sql]}
 
 
 def main():
