@@ -1,7 +1,7 @@
 /**
  * Simulates whole clusters and checks them against docs/semantics.md.
  *
- *   node scripts/sim_system.mjs [--seeds 140] [--from 1] [--jobs 2]
+ *   node scripts/sim_system.mjs [--seeds 150] [--from 1] [--jobs 2]
  *   node scripts/sim_system.mjs --seed 42 [--trace] [--shrink]    several: --seed 7,42
  *   node scripts/sim_system.mjs --planted all|NAME,NAME           reverts fixes, one at a time
  *   node scripts/sim_system.mjs --planted blind                   scores the seeds on unaimed bugs
@@ -52,7 +52,7 @@ const text = { type: "string" };
 const flag = { type: "boolean", default: false };
 const { values: options } = parseArgs({
   options: {
-    seeds: { ...text, default: "140" },
+    seeds: { ...text, default: "150" },
     from: { ...text, default: "1" },
     jobs: { ...text, default: "2" },
     seed: text,
@@ -92,6 +92,7 @@ const SCALED = [
   ["src/client/write/file_out_stream.ts", "RENEW_MS", 2000],
   ["src/master/leader/writes/lease_keeper.ts", "LEFT_MS", 10_000],
   ["src/master/leader/writes/lease_keeper.ts", "SWEEP_MS", 2000],
+  ["src/master/leader/durability/success_markers.ts", "OUTAGE_MAX_MS", 8000],
 ].map(([file, name, value]) => ({
   file,
   find: new RegExp(`const ${name} = .*;`),

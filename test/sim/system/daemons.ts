@@ -26,6 +26,7 @@ import { SEGMENT_BYTES } from "./substitutes/thread_port.ts";
 
 export const TIERS = ["MEM", "SSD"];
 export const S3_PORT = 39999;
+export const STAGING_DELAY_MS = 10_000;
 /** Prometheus's collectors would keep real timers. */
 const NO_METRICS = new Proxy({} as Metrics, { get: () => () => 0 });
 
@@ -68,6 +69,7 @@ function configure(host: string, { folder, masters, rootUri, setup }: Site): Con
     "alluxio.underfs.s3.endpoint": "http://127.0.0.1",
     "alluxio.user.block.size.bytes.default": String(BLOCK_BYTES),
     ...cacheProperties(`${folder}/${host}`, setup),
+    "rockpool.master.persistence.blacklist.max.delay": String(STAGING_DELAY_MS),
     "rockpool.s3.port": String(S3_PORT),
     "rockpool.worker.reader.processes": "0",
     "s3a.accessKeyId": "-",

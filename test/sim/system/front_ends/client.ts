@@ -56,12 +56,15 @@ async function write(
 ): Promise<Result> {
   const { path, content, writeType, mode, openMs, aborts, waitMs = 0 } = operation;
   const [head, tail] = halvesOf(content);
-  const out = await files.createFile(path, {
+  const options = {
     writeType,
     isOverwrite: mode !== "create",
     isStaged: mode === "staged",
     persistWaitMs: waitMs,
-  });
+  };
+  if (mode === "staged" && !openMs && !aborts && seen === undefined)
+    return files.writeFile(path, bytesOf(content), options).then(() => ({ outcome: "ok" }));
+  const out = await files.createFile(path, options);
   const ended = finished(out).then(
     () => null,
     (error: Error) => error,

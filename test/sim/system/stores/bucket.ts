@@ -63,10 +63,10 @@ export class Bucket implements Store {
     this.isConditional = setup.isConditional;
   }
 
-  contents(): Stored {
+  contents(paths = FILES): Stored {
     const contents = new Map<string, Content>();
     for (const [key, { content }] of this.#objects)
-      if (FILES.includes(`/${key}`)) contents.set(`/${key}`, content);
+      if (paths.includes(`/${key}`)) contents.set(`/${key}`, content);
     return contents;
   }
 

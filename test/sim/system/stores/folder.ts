@@ -27,9 +27,9 @@ export class Folder implements Store {
     mkdirSync(root, { recursive: true });
   }
 
-  contents(): Stored {
+  contents(paths = FILES): Stored {
     const contents = new Map<string, Content>();
-    for (const path of FILES.filter((one) => existsSync(this.#root + one)))
+    for (const path of paths.filter((one) => existsSync(this.#root + one)))
       try {
         contents.set(path, storedContentOf(readFileSync(this.#root + path)));
       } catch (error) {

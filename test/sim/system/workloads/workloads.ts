@@ -2,6 +2,7 @@
  * Assigns workloads to seeds, and plays them.
  * @module
  */
+
 import assert from "node:assert/strict";
 import type { SimulatedCluster } from "../cluster.ts";
 import { Dice } from "../dice.ts";
@@ -10,6 +11,7 @@ import { AMPLE_CACHE_BYTES, type Scenario } from "../scenario.ts";
 import { coherence } from "./coherence.ts";
 import { Conditions } from "./conditions.ts";
 import { Fetching } from "./fetching.ts";
+import { Jobs } from "./jobs.ts";
 import { Leases } from "./leases.ts";
 import { links } from "./links.ts";
 import { Locks } from "./locks.ts";
@@ -27,15 +29,22 @@ const WORKLOADS: Readonly<Record<string, Kind>> = {
   links: { stepCount: 50, create: links },
   locks: { stepCount: 60, create: (context) => new Locks(context) },
   coherence: { stepCount: 25, create: coherence },
+  jobs: { stepCount: 8, create: (context) => new Jobs(context) },
 };
 const STEP_MAX_MS = 200_000;
 const SHOWN_STEPS = 12;
 
-/** Even seeds take the workloads in turn. @returns null for a seed or a plot of rounds */
+/** The last ten of every 150 seeds run jobs. Other even seeds take the remaining workloads in turn. */
+function nameOf(seed: number): string | undefined {
+  if ((seed - 1) % 150 >= 140) return "jobs";
+  const names = Object.keys(WORKLOADS).filter((name) => name !== "jobs");
+  return seed % 2 === 0 ? names[(seed / 2) % names.length] : undefined;
+}
+
+/** @returns null for a seed or a plot of rounds */
 export function workloadOf(seed: number, plot?: string): Scenario | null {
-  const names = Object.keys(WORKLOADS);
-  const workload = plot ?? (seed % 2 === 0 ? names[(seed / 2) % names.length] : undefined);
-  if (workload === undefined || !names.includes(workload)) return null;
+  const workload = plot ?? nameOf(seed);
+  if (workload === undefined || !(workload in WORKLOADS)) return null;
   const { setup } = new Dice(seed, { cacheBytes: AMPLE_CACHE_BYTES });
   return { seed, setup, workload, rounds: [] };
 }

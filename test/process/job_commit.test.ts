@@ -1,0 +1,111 @@
+/**
+ * Jobs commit in the namespace and are durable at `_SUCCESS`, and small files take one journal entry.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { FileSystem } from "../../src/client/file_system.ts";
+import { LocalCluster } from "./local_cluster.ts";
+
+const NAMES = Array.from({ length: 10 }, (_, at) => `part-${at}`);
+let cluster: LocalCluster;
+let files: FileSystem;
+
+before(async () => {
+  cluster = await LocalCluster.start({ masters: 3, workers: 1 });
+  files = await FileSystem.connect({ masters: cluster.masters });
+});
+after(async () => {
+  await files?.close();
+  await cluster?.stop();
+});
+
+const inStore = (path: string) => join(cluster.dir, "underFSStorage", path);
+const contentOf = (name: string) => (name === "part-0" ? "" : name);
+
+/** Runs and commits a task. @returns its directory */
+async function stage(output: string): Promise<string> {
+  const [attempt, task] = [
+    `${output}/_temporary/0/_temporary/attempt`,
+    `${output}/_temporary/0/task`,
+  ];
+  for (const name of NAMES) await files.writeFile(`${attempt}/${name}`, contentOf(name));
+  await files.rename(attempt, task);
+  return task;
+}
+
+function assertStored(directory: string): void {
+  for (const name of NAMES)
+    assert.equal(readFileSync(inStore(`${directory}/${name}`), "utf8"), contentOf(name));
+}
+
+test("a small file takes one journal entry, and a write-through one more for its outcome", async () => {
+  const { webPort } = cluster.node("master", await cluster.leader());
+  const lastIndex = async () => {
+    const metrics = await (await fetch(`http://localhost:${webPort}/metrics/prometheus/`)).text();
+    return Number(/^Master_EmbeddedJournalLastAppliedIndex\S* (\d+)/m.exec(metrics)?.[1]);
+  };
+  for (const [writeType, entries] of [
+    ["MUST_CACHE", 1],
+    ["CACHE_THROUGH", 2],
+  ] as const) {
+    const write = (name: string) => files.writeFile(`/${writeType}/${name}`, name, { writeType });
+    for (const name of ["makes the directory", "reserves ids"]) await write(name);
+    const before = await lastIndex();
+    for (const name of NAMES) await write(name);
+    assert.equal((await lastIndex()) - before, entries * NAMES.length, writeType);
+  }
+});
+
+test("a job stays out of the store until its commit, beside another that goes on", async () => {
+  const task = await stage("/plain");
+  await files.writeFile("/plain/.hive-staging_1/other", "other");
+  await files.writeFile("/later", "later");
+  await cluster.until("the queue has passed the job", () => existsSync(inStore("/later")));
+  assert.equal(existsSync(inStore("/plain")), false);
+  await files.rename(task, "/plain/k=1");
+  await files.writeFile("/plain/_SUCCESS", "");
+  assertStored("/plain/k=1");
+  assert.deepEqual(readdirSync(inStore("/plain")).sort(), ["_SUCCESS", "k=1"]);
+});
+
+test("a file that the store rejects fails the job, and leaves no marker", async () => {
+  await files.writeFile("/rejected/part", "ours", { persistWaitMs: 3_600_000 });
+  mkdirSync(inStore("/rejected"));
+  writeFileSync(inStore("/rejected/part"), "external");
+  await assert.rejects(
+    files.writeFile("/rejected/_SUCCESS", ""),
+    /before \/rejected\/part is persisted/,
+  );
+  assert.equal(await files.exists("/rejected/_SUCCESS"), false);
+  await files.delete("/rejected/part");
+});
+
+test("a job is durable although the worker and the leader are killed during its commit", async () => {
+  const task = await stage("/killed");
+  for (const name of NAMES) {
+    if (name === "part-5") cluster.kill("worker", 1, "SIGKILL");
+    await files.rename(`${task}/${name}`, `/killed/${name}`);
+  }
+  await files.delete("/killed/_temporary", { isRecursive: true });
+  const leader = await cluster.leader();
+  const logged = cluster.log("master", leader).length;
+  const success = files.writeFile("/killed/_SUCCESS", "");
+  await cluster.until("the commit waits", () =>
+    cluster.log("master", leader).includes("persistFailed", logged),
+  );
+  cluster.kill("master", leader, "SIGKILL");
+  assert.equal(await files.exists("/killed/_SUCCESS"), false);
+  await Promise.all([
+    cluster.startProcess("worker", 1),
+    success.then(() => assertStored("/killed")),
+  ]);
+});
+
+test("a worker that stops persists staged files", async () => {
+  await files.writeFile("/stopped/_temporary/part", "staged");
+  await cluster.cli("local", "stop", "worker", "1", "--dir", cluster.dir);
+  assert.equal(readFileSync(inStore("/stopped/_temporary/part"), "utf8"), "staged");
+});
