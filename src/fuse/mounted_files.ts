@@ -4,6 +4,7 @@
  */
 
 import { randomBytes } from "node:crypto";
+import { constants } from "node:os";
 import type { FileStatus } from "../client/file_status.ts";
 import type { UserClients } from "../client/user_clients.ts";
 import { invariant } from "../common/invariant.ts";
@@ -258,6 +259,9 @@ export class MountedFiles {
         return void (await this.#setLock(unique, operation));
       case "releaseDirectory":
         return void this.#directories.release(operation.handle);
+      case "unknown":
+        // Python sends an ioctl with each open, and an error costs more than that open.
+        return statusAnswer(unique, constants.errno.ENOSYS);
       case "destroy":
       case "syncDirectory":
         return undefined;
