@@ -15,6 +15,7 @@ import {
   type FileInode,
   type Inode,
   isSetAside,
+  type NewInode,
   NO_PARENT,
 } from "../model/inode.ts";
 import { type NamespaceView, targetOf } from "../model/inode_tree.ts";
@@ -151,11 +152,12 @@ function loadChild(
   // Under stores have no ACLs, so a new version of the file keeps its ACL if the owner is the same.
   const isListKept = former?.kind === "file" && former.acl !== null && former.owner === found.owner;
   const { mode, acl } = isListKept ? former : found;
-  const child = { ...found, isPinned, media, replicationMin, replicationMax, mode, acl };
+  const inherited = { isPinned, media, replicationMin, replicationMax, mode, acl };
+  const child: NewInode = Object.assign(found, inherited);
   const isVersion = former?.kind === "file" && child.kind === "file" && editor.view.rules() >= 12;
   if (isVersion) child.extras = { ...succeeding(former, child).extras, externalId: child.id };
   if (keepsTime && !fact.isDirectory)
-    child.extras = { ...child.extras, storedMs: fact.lastModifiedMs };
+    child.extras = Object.assign({}, child.extras, { storedMs: fact.lastModifiedMs });
   editor.link(parentId, child, null);
   if (child.isPinned) editor.notePin(child);
   if (asksForCopies(child)) editor.noteCopies(child);

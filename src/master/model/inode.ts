@@ -277,19 +277,22 @@ function readInode(r: ByteReader): Inode {
   throw new DecodeError(`Inode of kind ${kind}`);
 }
 
+/**
+ * An inode that nothing else refers to yet. It is completed in place: V8 gives each object that a
+ * spread has extended a class of its own, which slows all code that reads inodes.
+ */
+export type NewInode<T = Inode> = { -readonly [Field in keyof T]: T[Field] };
+
 /** Reads the fields that rows of later versions have behind the others. */
-function withMore(r: ByteReader, plain: Inode, version: number): Inode {
-  const acl = extendedAclOrNone.read(r);
-  const listed: Inode =
-    plain.kind === "directory"
-      ? { ...plain, acl, defaultAcl: accessListOrNone.read(r) }
-      : { ...plain, acl };
-  const inode = version >= VERSION_WITH_MEDIA ? { ...listed, media: mediaNames.read(r) } : listed;
-  if (version < VERSION_WITH_REPLACED) return inode;
-  if (inode.kind === "directory" && version === VERSION_WITH_REPLACED)
+function readMore(r: ByteReader, inode: NewInode, version: number): void {
+  inode.acl = extendedAclOrNone.read(r);
+  if (inode.kind === "directory") inode.defaultAcl = accessListOrNone.read(r);
+  if (version >= VERSION_WITH_MEDIA) inode.media = mediaNames.read(r);
+  if (version < VERSION_WITH_REPLACED) return;
+  if (inode.kind === "file") inode.replaces = storeVersions.read(r);
+  else if (version === VERSION_WITH_REPLACED)
     throw new DecodeError("A directory that replaces files");
-  const replacing = inode.kind === "file" ? { ...inode, replaces: storeVersions.read(r) } : inode;
-  return version < VERSION_WITH_EXTRAS ? replacing : { ...replacing, extras: inodeExtras.read(r) };
+  if (version >= VERSION_WITH_EXTRAS) inode.extras = inodeExtras.read(r);
 }
 
 const scratch = new ByteWriter(512);
@@ -303,8 +306,8 @@ export const inodeRow = {
     const version = reader.u8();
     if (version < VERSION || version > VERSION_WITH_EXTRAS)
       throw new DecodeError(`Inode row of version ${version}`);
-    const plain = readInode(reader);
-    const inode = version === VERSION ? plain : withMore(reader, plain, version);
+    const inode = readInode(reader);
+    if (version > VERSION) readMore(reader, inode, version);
     reader.end();
     return inode;
   },

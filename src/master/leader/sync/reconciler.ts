@@ -121,6 +121,8 @@ export class Reconciler {
 
   /** Takes a second look before an inode is removed. @returns the findings that remain */
   async #confirm(observed: Observed, findings: readonly Finding[]): Promise<readonly Finding[]> {
+    if (findings.every((finding) => this.#differenceOf(observed, finding) === NONE))
+      return findings;
     const removedBy = (finding: Finding) =>
       finding.onlyAdds === true ? undefined : this.#differenceOf(observed, finding).remove;
     const confirmed: Finding[] = [];

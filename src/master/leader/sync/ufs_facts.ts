@@ -4,7 +4,7 @@
  */
 import { RockpoolError } from "../../../common/errors.ts";
 import { FILE_BLOCKS_MAX, NAME_BYTES_MAX } from "../../../common/limits.ts";
-import { childOf, type Path } from "../../../common/path.ts";
+import { byteLengthOf, childOf, type Path } from "../../../common/path.ts";
 import { TEMPORARY_PREFIX, type UfsStatus } from "../../../ufs/under_file_system.ts";
 import type { UfsFact } from "../../model/command.ts";
 import type { MountRow } from "../../model/inode.ts";
@@ -29,13 +29,11 @@ export const LINE_MAX = 256;
 /** The latest time that a `Date` can have. */
 const TIME_MS_MAX = 8.64e15;
 
-const utf8 = new TextEncoder();
-
 export function isUsableName(name: string): boolean {
   if (name === "" || name === "." || name === ".." || name.startsWith(TEMPORARY_PREFIX))
     return false;
   if (/[/\0]/.test(name)) return false;
-  return utf8.encode(name).length <= NAME_BYTES_MAX;
+  return byteLengthOf(name) <= NAME_BYTES_MAX;
 }
 
 /**
