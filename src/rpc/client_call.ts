@@ -127,8 +127,8 @@ export class ClientCall implements StreamHandler, MessageSource, MessageSink {
 
   end(): void {
     this.#finish(this.#failure());
-    // The server does not read the rest of the request.
-    if (!this.#isHalfClosed) this.#stream.reset();
+    // The server does not read the rest of the request. Its own reset mostly follows at once.
+    if (!this.#isHalfClosed) queueMicrotask(() => this.#stream.reset());
   }
 
   #failure(): RockpoolError | null {

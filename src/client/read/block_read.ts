@@ -262,7 +262,7 @@ export class BlockReader {
       takesRest ? restBytes : CHUNK_BYTES,
     );
     const read = isFromDisk ? readFromDisk : readFromWorker;
-    streams.add({ ...source, isFromDisk }, (signal) =>
+    streams.add({ isFromDisk, ...source }, (signal) =>
       read(this.#context, source.address, request, { ...this.#options, signal }),
     );
     return true;

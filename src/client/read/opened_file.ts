@@ -143,7 +143,11 @@ export class OpenedFile {
     lengthBytes: number,
     options: { readonly signal?: AbortSignal } = {},
   ): Promise<Uint8Array> {
-    const range = { ...options, startBytes: positionBytes, lengthBytes, reusesMemory: true };
+    const range = Object.assign({}, options, {
+      startBytes: positionBytes,
+      lengthBytes,
+      reusesMemory: true,
+    });
     const bounds = this.#bounds(range);
     return this.#context.readTurns.of(this.#status.mountId).run(async () => {
       const into = new Uint8Array(Math.max(0, bounds.end - bounds.start));
@@ -155,6 +159,15 @@ export class OpenedFile {
       invariant(filled === into.length, "a read returns all bytes of its range, or fails");
       return into;
     }, options.signal);
+  }
+
+  /** All bytes of a small file. Unlike `readAt`, it mostly returns a part of the worker's message. */
+  readWhole(): Promise<Uint8Array> {
+    return this.#context.readTurns.of(this.#status.mountId).run(async () => {
+      const chunks: Uint8Array[] = [];
+      for await (const bytes of this.#given(this.#bounds({}), {}, false)) chunks.push(bytes);
+      return chunks.length === 1 ? (chunks[0] as Uint8Array) : Buffer.concat(chunks);
+    });
   }
 
   #bounds(range: ReadRange): Bounds {

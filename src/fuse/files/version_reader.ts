@@ -143,8 +143,8 @@ export class VersionReader {
   }
 
   #fetchWhole(): Promise<Uint8Array> {
-    if (!this.#budget.use(this, this.lengthBytes)) return this.#file.readAt(0, this.lengthBytes);
-    this.#whole ??= this.#file.readAt(0, this.lengthBytes).catch((error: unknown) => {
+    if (!this.#budget.use(this, this.lengthBytes)) return this.#file.readWhole();
+    this.#whole ??= this.#file.readWhole().catch((error: unknown) => {
       this.#whole = null;
       throw error;
     });
