@@ -7,6 +7,7 @@
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { setFlagsFromString } from "node:v8";
 import { ownDefaults } from "../client/cluster_defaults.ts";
 import { UserClients } from "../client/user_clients.ts";
 import { EXIT, RockpoolError } from "../common/errors.ts";
@@ -21,7 +22,7 @@ import { dialTls } from "../conf/security_keys.ts";
 import { UserKeys } from "../conf/user_keys.ts";
 import { Spool } from "../fuse/files/scratch.ts";
 import { Accounts } from "../fuse/host/accounts.ts";
-import { FuseDevice, READERS, type RequestHandler } from "../fuse/kernel/device.ts";
+import { FuseDevice, type RequestHandler } from "../fuse/kernel/device.ts";
 import { DESCRIPTOR_VARIABLE } from "../fuse/kernel/fusermount.ts";
 import {
   abort,
@@ -29,7 +30,6 @@ import {
   mount,
   mountAt,
   prepareFolder,
-  provokeRequests,
   readFurtherAhead,
   realFolder,
   unmount,
@@ -241,7 +241,6 @@ class MountDaemon implements Daemon {
     const { files, device } = this.#mounted;
     this.#isHandingOver = true;
     device.pause();
-    provokeRequests(this.#folder, READERS);
     const deadlineMs = performance.now() + DRAIN_MS;
     while (!device.isDrained && performance.now() < deadlineMs) await sleep(DRAIN_POLL_MS);
     const suspended = await files.suspend();
@@ -303,5 +302,7 @@ class MountDaemon implements Daemon {
 }
 
 export function createMountDaemon(context: DaemonContext): Daemon {
+  // The kernel may hold millions of nodes. By default, V8 lets garbage grow to three times those.
+  setFlagsFromString("--heap-growing-percent=30");
   return new MountDaemon(context);
 }

@@ -1,32 +1,32 @@
 import assert from "node:assert/strict";
-import fs from "node:fs";
-import { syncBuiltinESMExports } from "node:module";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
+import { Socket } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { FuseDevice } from "./device.ts";
 import { OPCODE } from "./protocol.ts";
 
-type Done = (error: Error | null, lengthBytes: number) => void;
-
-function mockReads(t: TestContext, read: (into: Buffer, done: Done) => void): void {
-  t.mock.method(fs, "read", (...parts: unknown[]) =>
-    read(parts[1] as Buffer, parts.at(-1) as Done),
-  );
-  syncBuiltinESMExports();
-  t.after(() => {
-    t.mock.reset();
-    syncBuiltinESMExports();
-  });
-}
-
-/** A device whose first read fails so, and whose other reads find the mount ended. */
+/** A device on a FIFO, whose read fails with a code after one request. */
 function failingWith(t: TestContext, code: string): FuseDevice {
-  const codes = [code];
-  mockReads(t, (_, done) => {
-    setImmediate(done, Object.assign(new Error("read"), { code: codes.shift() ?? "ENODEV" }), 0);
+  const folder = mkdtempSync(join(tmpdir(), "rockpool-device-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  execFileSync("mkfifo", [join(folder, "fifo")]);
+  const descriptor = openSync(join(folder, "fifo"), "r+");
+  const { mock } = t.mock.method(Socket.prototype, "resume");
+  const device = new FuseDevice(descriptor, {
+    take({ operation }) {
+      assert.equal(operation.kind, "statistics");
+      (mock.calls[0]?.this as Socket | undefined)?.destroy(Object.assign(new Error(), { code }));
+    },
+    interrupt: () => assert.fail("no signal"),
   });
-  const never = () => assert.fail("no request");
-  const device = new FuseDevice(fs.openSync("/dev/null", "r"), { take: never, interrupt: never });
   device.start();
+  const request = Buffer.alloc(40);
+  request.writeUInt32LE(request.length, 0);
+  request.writeUInt32LE(OPCODE.STATFS, 4);
+  writeSync(descriptor, request);
   return device;
 }
 
@@ -37,31 +37,4 @@ test("a mount that ends while a request is read has ended like any other", async
 
 test("a device that cannot be read is reported", async (t) => {
   await assert.rejects(failingWith(t, "EIO").ended, { code: "EIO" });
-});
-
-function message(opcode: number, unique: number, argument = 0): Buffer {
-  const bytes = Buffer.alloc(48);
-  bytes.writeUInt32LE(bytes.length, 0);
-  bytes.writeUInt32LE(opcode, 4);
-  bytes.writeUInt32LE(unique, 8);
-  bytes.writeUInt32LE(argument, 40);
-  return bytes;
-}
-
-test("an interrupt that overtakes its request ends it all the same", (t) => {
-  const messages = [message(OPCODE.INTERRUPT, 3, 2), message(OPCODE.STATFS, 2)];
-  const descriptor = fs.openSync("/dev/null", "w");
-  t.after(() => fs.closeSync(descriptor));
-  t.mock.timers.enable({ apis: ["setTimeout"] });
-  mockReads(t, (into, done) => {
-    const next = messages.shift();
-    if (next !== undefined) done(null, next.copy(into));
-  });
-  const send = t.mock.method(FuseDevice.prototype, "send");
-  new FuseDevice(descriptor, { take() {}, interrupt() {} }).start();
-  t.mock.timers.runAll();
-  assert.deepEqual(
-    send.mock.calls.map((call) => call.arguments[0]),
-    [2],
-  );
 });

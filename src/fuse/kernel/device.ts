@@ -1,26 +1,21 @@
 /**
  * The kernel's end of a mount: reads requests from /dev/fuse, and writes answers to it.
  *
- * A read of the device waits for a request, in a thread of Node's pool for files. Several reads
- * wait at once, so that the next request is there when one has been taken. Each read returns one
- * whole request, and each write is one whole answer.
+ * Each read returns one whole request, and each write is one whole answer.
  * @module
  */
 
-import { close, read, write, writeSync, writevSync } from "node:fs";
+import { write, writeSync, writevSync } from "node:fs";
+import type { Socket } from "node:net";
 import { constants } from "node:os";
 import { codeOf } from "../../common/errors.ts";
 import { isAskedToEnd, isKilled } from "../host/signals.ts";
 import { NO_RECORDER, ONLY, type Recorder, type RequestsRow, singleRow } from "../recovery/rows.ts";
 import { invalidation, resendNotification, statusAnswer } from "./answer.ts";
+import { readDevice } from "./device_reads.ts";
 import { fuseErrorOf } from "./errno.ts";
-import { REQUEST_BYTES_MAX } from "./protocol.ts";
 import { decodeRequest, type FuseRequest, uniqueOf } from "./request.ts";
 
-/** Reads that wait at once. Each has a thread and a buffer of a good MiB. */
-export const READERS = 4;
-/** The request was interrupted before it could be taken, or the call was. */
-const AGAIN = new Set(["ENOENT", "EINTR", "EAGAIN"]);
 /** The mount has ended: before a read, or while that was taking a request. */
 const ENDED = new Set(["ENODEV", "ECONNABORTED"]);
 /** The program no longer waits for the answer, or the folder is no longer mounted. */
@@ -74,11 +69,9 @@ export class FuseDevice implements KernelCache {
   readonly #descriptor: number;
   readonly #handler: RequestHandler;
   readonly #ended: PromiseWithEnd = promiseWithEnd();
-  #readers = 0;
+  #reads: Socket | null = null;
   readonly #recorder: Recorder;
   #recordedUnique = 0;
-  /** The buffers of readers that have stopped for a handover; null unless paused. */
-  #paused: Buffer[] | null = null;
   #killWatch: NodeJS.Timeout | undefined;
   /** Requests without an answer. */
   readonly #pending = new Map<number, FuseRequest>();
@@ -99,9 +92,14 @@ export class FuseDevice implements KernelCache {
     return this.#ended.promise;
   }
 
+  /** After the end of the mount, the descriptor may be another file's. */
+  get #isOpen(): boolean {
+    return this.#reads?.destroyed === false;
+  }
+
   start(): void {
-    for (; this.#readers < READERS; this.#readers += 1)
-      this.#next(Buffer.allocUnsafeSlow(REQUEST_BYTES_MAX));
+    this.#reads = readDevice(this.#descriptor, (message) => this.#take(message));
+    this.#reads.on("error", (error) => this.#leave(error));
     this.#watchKilled();
   }
 
@@ -125,24 +123,22 @@ export class FuseDevice implements KernelCache {
     return "failed";
   }
 
-  /** Leaves further requests in the kernel. A read cannot be cancelled, so each takes one more. */
+  /** Leaves further requests in the kernel. */
   pause(): void {
-    this.#paused ??= [];
+    this.#reads?.pause();
   }
 
   unpause(): void {
-    const buffers = this.#paused ?? [];
-    this.#paused = null;
-    for (const buffer of buffers) this.#next(buffer);
+    this.#reads?.resume();
   }
 
   isAwaited(unique: number): boolean {
     return this.#pending.has(unique);
   }
 
-  /** It is paused, and has answered all that it has read. */
+  /** It has answered all that it has read. */
   get isDrained(): boolean {
-    return this.#paused?.length === this.#readers && this.#pending.size === 0;
+    return this.#pending.size === 0;
   }
 
   /**
@@ -157,15 +153,6 @@ export class FuseDevice implements KernelCache {
           this.send(unique, statusAnswer(unique, constants.errno.EINTR));
       earlier = [...this.#pending.values()];
     }, GIVE_UP_AFTER_MS).unref();
-  }
-
-  #next(buffer: Buffer): void {
-    read(this.#descriptor, buffer, 0, buffer.length, null, (error, lengthBytes) => {
-      if (error !== null && !AGAIN.has(codeOf(error))) return this.#leave(error);
-      if (error === null) this.#take(buffer.subarray(0, lengthBytes));
-      if (this.#paused === null) this.#next(buffer);
-      else this.#paused.push(buffer);
-    });
   }
 
   #take(message: Buffer): void {
@@ -189,14 +176,10 @@ export class FuseDevice implements KernelCache {
     else this.#handler.take(request);
   }
 
-  /**
-   * Ctrl-C ends a program that waits for a cluster without a leader, or for a store. The request is
-   * looked up only after the delay: its interrupt may have overtaken it on another reader.
-   */
+  /** Ctrl-C ends a program that waits for a cluster without a leader, or for a store. */
   #interrupt(unique: number): void {
     this.#handler.interrupt(unique);
     setTimeout(() => {
-      this.#handler.interrupt(unique);
       const waiting = this.#pending.get(unique);
       if (waiting === undefined) return;
       const errno = GIVEN_UP_TO_END.get(waiting.operation.kind);
@@ -209,7 +192,7 @@ export class FuseDevice implements KernelCache {
 
   dropAttributes(node: number): void {
     try {
-      if (this.#readers > 0) this.#write(invalidation(node, false));
+      if (this.#isOpen) this.#write(invalidation(node, false));
     } catch (error) {
       // A kernel that is ending the mount rejects notifications.
       if (codeOf(error) !== "EINVAL") throw error;
@@ -218,17 +201,16 @@ export class FuseDevice implements KernelCache {
 
   /** Fails only for a node or a mount that the kernel no longer has. */
   dropPages(node: number): Promise<void> {
-    if (this.#readers === 0) return Promise.resolve();
+    if (!this.#isOpen) return Promise.resolve();
     return new Promise((resolve) =>
       write(this.#descriptor, invalidation(node, true), () => resolve()),
     );
   }
 
   #leave(error: Error): void {
-    this.#readers -= 1;
     clearInterval(this.#killWatch);
-    if (!ENDED.has(codeOf(error))) this.#ended.reject(error);
-    if (this.#readers === 0) close(this.#descriptor, () => this.#ended.resolve());
+    if (ENDED.has(codeOf(error))) this.#ended.resolve();
+    else this.#ended.reject(error);
   }
 
   /**
@@ -238,8 +220,7 @@ export class FuseDevice implements KernelCache {
    */
   send(unique: number, header: Uint8Array, pieces: readonly Uint8Array[] = []): boolean {
     this.#pending.delete(unique);
-    // The descriptor may be another file's by now.
-    if (this.#readers === 0) return false;
+    if (!this.#isOpen) return false;
     this.#recorder.flush();
     return this.#write(header, pieces);
   }

@@ -198,12 +198,6 @@ export async function bind(
   }
 }
 
-/** Makes the kernel send some harmless requests, which end as many reads of the device. */
-export function provokeRequests(folder: string, count: number): void {
-  const words = ["-f", ...Array<string>(count).fill(folder)];
-  spawn("stat", words, { stdio: "ignore" }).on("error", () => undefined);
-}
-
 /** Lets the kernel read further ahead than its default of 128 KiB. Without it reads are slower. */
 export async function readFurtherAhead(folder: string): Promise<void> {
   const device = mountAt(folder)?.device;

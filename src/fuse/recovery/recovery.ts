@@ -40,7 +40,7 @@ export class Recovery {
     this.log.snapshot();
     this.folder.noteDevice(device);
     this.#standby = new Standby(this.folder, descriptor, this.#onFailure);
-    // After a fatal error, Node's exit would wait for the threads that read the device.
+    // After a fatal error, Node's exit would wait for the threads that drop pages.
     process.once("exit", () => this.#standby !== null && process.kill(process.pid, "SIGKILL"));
   }
 
