@@ -14,7 +14,7 @@ import { RockpoolError } from "./errors.ts";
 import type { InodeId } from "./ids.ts";
 
 /** Objects up to this size travel in their receipt, and cost the store a single PUT. */
-export const INLINE_BYTES_MAX = 64 * 1024;
+export const INLINE_BYTES_MAX = 1024 * 1024;
 
 /** A complete file under the staging name. */
 const file = struct({ fingerprint: text });

@@ -118,6 +118,10 @@ export const UfsKeys = {
     scope: "SERVER",
     doc: "Remove up to 1000 objects in one call",
   }),
+  probesConditions: keySpec("rockpool.underfs.object.conditions.probe.enabled", BOOLEAN, "true", {
+    scope: "SERVER",
+    doc: "Skip the checks before a change where a bucket proves to enforce its condition",
+  }),
   s3MaxErrorRetry: unsetKeySpec(`${S3}.max.error.retry`, integer({ min: 0, max: 20 }), {
     scope: "SERVER",
     doc: "How often a call that failed is made again; unset: 3 times. Unless it is 0, throttled calls are repeated for 12 s",

@@ -46,6 +46,10 @@ export const UserKeys = {
     scope: "CLIENT",
     doc: "Ask the under store again after this long; -1 never, 0 always",
   }),
+  negativeCache: keySpec("rockpool.user.metadata.negative.cache", BOOLEAN, "false", {
+    scope: "CLIENT",
+    doc: "A name that the under store was found to lack counts as missing for the sync interval",
+  }),
   metadataLoadType: keySpec(
     "alluxio.user.file.metadata.load.type",
     oneOf(["ONCE", "ALWAYS", "NEVER"]),

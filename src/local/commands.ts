@@ -88,6 +88,7 @@ Options
   --no-sign-request  read a public bucket without your keys
   --readonly         refuse changes to that store
   --refresh T        how soon changes of others in that store show (${DEFAULT_REFRESH}); -1: never
+  --negative-cache   their new files may take as long, which saves a lookup for each of yours
   --mount FOLDER     run, start: show that store, or else the cluster, in a folder
   --dir D            folder of the cluster (./data)
   --masters N        for a new cluster (3)

@@ -166,8 +166,10 @@ async function mountStore(
         : ["updateMount", ...options, path]),
     );
   const interval = `${UserKeys.metadataSyncInterval.key}=${store.refresh}`;
-  await run("fsadmin", "pathConf", "add", "--property", interval, path);
-  return {
+  const { cachesAbsence = false } = store;
+const absence = cachesAbsence || known !== undefined ? ["--property", `${UserKeys.negativeCache.key}=${cachesAbsence}`] : [];
+await run("fsadmin", "pathConf", "add", "--property", interval, ...absence, path);
+return {
     path,
     isReadOnly: store.isReadOnly || known?.isReadOnly === true,
     notes: [...(findings?.notes ?? []), ...mountNotes(store, path, known)],

@@ -16,6 +16,7 @@ export const SERVING_OPTIONS = {
   "no-sign-request": { type: "boolean" },
   readonly: { type: "boolean" },
   refresh: { type: "string" },
+  "negative-cache": { type: "boolean" },
   mount: { type: "string" },
 } as const;
 
@@ -25,6 +26,7 @@ type Given = {
   readonly "no-sign-request"?: boolean | undefined;
   readonly readonly?: boolean | undefined;
   readonly refresh?: string | undefined;
+  readonly "negative-cache"?: boolean | undefined;
   readonly mount?: string | undefined;
 };
 
@@ -36,6 +38,8 @@ export type ServedStore = {
   readonly isReadOnly: boolean;
   /** The sync interval, as the value of a property. */
   readonly refresh: string;
+  /** Whether new files of others, too, show only after that interval. Default: false. */
+  readonly cachesAbsence?: boolean;
 };
 
 /** The result of trying a store. */
@@ -92,7 +96,13 @@ export function planServing(given: Given, place: Place): ServingPlan | null {
 function storeOf(given: Given, { cwd, variables }: Place): ServedStore | null {
   const { store, refresh = DEFAULT_REFRESH } = given;
   if (store === undefined) {
-    for (const option of ["endpoint", "no-sign-request", "readonly", "refresh"] as const)
+    for (const option of [
+      "endpoint",
+      "no-sign-request",
+      "readonly",
+      "refresh",
+      "negative-cache",
+    ] as const)
       if (given[option] !== undefined) throw invalid(`--${option} needs --store`);
     return null;
   }
@@ -110,6 +120,7 @@ function storeOf(given: Given, { cwd, variables }: Place): ServedStore | null {
     properties,
     isReadOnly: given.readonly === true,
     refresh,
+    ...(given["negative-cache"] === true && { cachesAbsence: true }),
   };
 }
 

@@ -37,3 +37,9 @@ export async function forEachOf<T>(
   const done = await Promise.allSettled(Array.from({ length: atOnce }, workNext));
   for (const one of done) if (one.status === "rejected") throw one.reason;
 }
+
+/** For a request that is sent before it is known to be needed: it fails only those who await it. */
+export function ahead<T>(request: Promise<T>): Promise<T> {
+  request.catch(() => {});
+  return request;
+}

@@ -9,8 +9,10 @@
  * Memory depends on the widest directories of the tree, not on its size.
  * @module
  */
+
 import { setImmediate as pause } from "node:timers/promises";
-import { isDisposable, type UfsConfirming, type UfsVersion } from "./under_file_system.ts";
+import { isDisposable, type UfsConfirming } from "./under_file_system.ts";
+import type { DeleteCondition } from "./version.ts";
 
 /**
  * The content of a store's directory that the namespace knows. `confirm` is called of the topmost
@@ -19,8 +21,8 @@ import { isDisposable, type UfsConfirming, type UfsVersion } from "./under_file_
 export interface KnownDirectory extends UfsConfirming {
   /** The known child of this name; null when there is none. */
   child(name: string): KnownDirectory | "file" | null;
-  /** Whether a known file is of this version. Left out: every version is known. */
-  readonly isMeant?: ((name: string, version: UfsVersion) => boolean) | undefined;
+  /** For the delete of a known file. Left out: every version is known. */
+  readonly conditionOf?: ((name: string) => DeleteCondition) | undefined;
 }
 
 export type TreeEntry = {
@@ -37,10 +39,10 @@ export interface TreeStore {
   entries(path: string): Promise<readonly TreeEntry[] | null>;
   /**
    * Removes a file. No error when it is gone already.
-   * @param isMeant left out: any file of that name is removed
+   * @param condition left out: any file of that name is removed
    * @returns false when there is another file, which stays
    */
-  removeFile(path: string, isMeant?: (version: UfsVersion) => boolean): Promise<boolean>;
+  removeFile(path: string, condition?: DeleteCondition): Promise<boolean>;
   /** Removes a directory that is empty. @returns false when it is not */
   removeEmpty(path: string): Promise<boolean>;
 }
@@ -148,12 +150,11 @@ class Sweep {
 
   #removeFrom(folder: Folder, name: string): void {
     const path = `${folder.path}/${name}`;
-    const { isMeant } = folder.known;
     folder.unfinishedCount += 1;
     this.#tasks.push(async () => {
       await this.#top.confirm?.();
-      const ofFile = isMeant && ((version: UfsVersion) => isMeant(name, version));
-      if (!(await this.#store.removeFile(path, ofFile))) this.#keep(folder, path);
+      const condition = folder.known.conditionOf?.(name);
+      if (!(await this.#store.removeFile(path, condition))) this.#keep(folder, path);
       await this.#finish(folder);
     });
   }

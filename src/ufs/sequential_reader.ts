@@ -13,7 +13,7 @@ import { open, rm } from "node:fs/promises";
 import type { Readable } from "node:stream";
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import { pauseAfter } from "./attempts.ts";
-import type { UfsReader, UfsVersion } from "./under_file_system.ts";
+import type { UfsReader } from "./under_file_system.ts";
 
 const ATTEMPTS_MAX = 4;
 const PAUSE_MIN_MS = 20;
@@ -65,10 +65,12 @@ export class SequentialReader implements UfsReader {
     this.#source = source;
   }
 
-  get version(): UfsVersion {
+  get version(): UfsReader["version"] {
     const { fingerprint, formerFingerprints = [], lengthBytes, lastModifiedMs } = this.#source;
     return {
-      ...{ fingerprint, formerFingerprints, stem: fingerprint, lengthBytes },
+      fingerprint,
+      formerFingerprints,
+      lengthBytes,
       ...(lastModifiedMs !== undefined && { lastModifiedMs }),
     };
   }

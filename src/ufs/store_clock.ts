@@ -2,6 +2,7 @@
  * Measures the clock of a store, so that its timestamps are compared only with its own time.
  * @module
  */
+import type { UnderFileSystem } from "./under_file_system.ts";
 
 /** HTTP dates are whole seconds. */
 const DATE_PRECISION_MS = 1000;
@@ -19,4 +20,9 @@ export class StoreClock {
     const [leastMs, mostMs] = [storeMs - Date.now(), storeMs + DATE_PRECISION_MS - askedMs];
     this.offsetMs = Math.min(Math.max(0, leastMs), mostMs);
   }
+}
+
+/** What to add to a time of this host before it is compared with the store's timestamps. */
+export async function clockOffsetOf(store: UnderFileSystem): Promise<number> {
+  return (await store.clockOffsetMs?.()) ?? 0;
 }

@@ -9,6 +9,7 @@
 import { RockpoolError } from "../common/errors.ts";
 import type { StagedObject, StagedUpload, StagingWriter } from "../common/staging.ts";
 import type { KnownDirectory } from "./known_tree.ts";
+import type { DeleteCondition, FoundFile, Precondition, StoreVersion } from "./version.ts";
 
 export type UfsStatus = {
   /** Last component of the path. */
@@ -87,11 +88,16 @@ export type UfsStaging = {
   readonly onEncrypted?: ((algorithm: string) => void) | undefined;
 };
 
-export type UfsPublishing = Pick<UfsStaging, "key"> & {
-  /** Whether an existing object may be replaced. */
-  readonly isMeant: (version: UfsVersion) => boolean;
-  readonly confirm: Confirm;
-};
+/** The first bytes of the object at a staging's target, with which the new one begins. */
+export type UfsPrefix = { readonly version: StoreVersion; readonly lengthBytes: number };
+
+export interface UfsStagingWriter extends StagingWriter {
+  /** Copies them within the store, before the first write. @returns false when it cannot */
+  reuse?(prefix: UfsPrefix): Promise<boolean>;
+}
+
+export type UfsPublishing = UfsChange &
+  Pick<UfsStaging, "key"> & { readonly replaces: Precondition };
 
 /**
  * Looking at what is there may take long. So this is called right before a store is changed; when
@@ -100,44 +106,38 @@ export type UfsPublishing = Pick<UfsStaging, "key"> & {
 export type Confirm = () => Promise<void> | void;
 export type UfsConfirming = { readonly confirm?: Confirm | undefined };
 
-/** `mayBeDone`: an earlier call may have made the directory, without its owner and mode. */
-export type UfsMaking = UfsCreateOptions & UfsConfirming & { readonly mayBeDone?: boolean };
-
-/** The version that a rename has moved by a copy, and the fingerprint that the copy got. */
-export type UfsCopy = { readonly original: UfsVersion; readonly fingerprint: string };
-
-export type UfsMoving = UfsReplacing &
-  UfsConfirming & {
-    /** Called when a file was moved by a copy, if the store has named the copy's version. */
-    readonly onCopied?: ((copy: UfsCopy) => void) | undefined;
-    /** The same for each file of a moved directory, by its path within that. */
-    readonly onCopiedBelow?: ((path: string, copy: UfsCopy) => void) | undefined;
-    /**
-     * The kind that is meant. A directory in the place of a file is refused, and in a bucket an
-     * object of a directory's name stays. Left out: whatever has the old name is moved.
-     */
-    readonly kind?: "file" | "directory";
-    /** True: no earlier attempt has left anything at the new name. Default: false. */
-    readonly isFirst?: boolean | undefined;
-    /** True: after any failure, the partial copy of a directory is deleted. Default: false. */
-    readonly isLast?: boolean | undefined;
-    /**
-     * True: `confirm` compares what is replaced, so a copy must replace no later version.
-     * Default: false.
-     */
-    readonly isExact?: boolean | undefined;
-    /** With `isExact`: a bucket replaces only such a version. */
-    readonly isMeant?: UfsRemoval["isMeant"];
-    /** Called right before each further change, if a file is moved in several steps. */
-    readonly confirmStep?: Confirm | undefined;
-  };
-
-export type UfsRemoval = UfsConfirming & {
-  /** Whether that version is also meant while others hold it open. Default: false. */
-  readonly takesOpen?: boolean;
-  /** Whether a file is the one to remove. Left out: any file of that name is. */
-  readonly isMeant?: ((version: UfsVersion) => boolean) | undefined;
+/** The circumstances of a change, which let a driver save requests. */
+export type UfsChange = UfsConfirming & {
+  /** Whether this is the first attempt at it. Left out: unknown. */
+  readonly isFirst?: boolean | undefined;
+  /** Whether the caller knows its parent as a directory, and has looked for its name there. */
+  readonly isPlaceKnown?: boolean | undefined;
 };
+
+export type UfsMaking = UfsCreateOptions & UfsChange;
+
+/** The file that a rename has moved by a copy, and the fingerprint that the copy got. */
+export type UfsCopy = { readonly original: FoundFile; readonly fingerprint: string };
+
+export type UfsMoving = UfsChange & {
+  /**
+   * A directory, or a file with its known versions; another version is moved, too. A directory in
+   * the place of a file is refused, and an object of a directory's name stays. Left out: either.
+   */
+  readonly source?: "directory" | readonly StoreVersion[];
+  /** Default: false. */
+  readonly replaces?: Precondition;
+  /** Whether any failure deletes the partial copy of a directory. Default: false. */
+  readonly rollsBack?: boolean | undefined;
+  /** Gets each file that was moved by a copy, by its path within the source; "" for that itself. */
+  readonly onCopiedBelow?: ((path: string, copy: UfsCopy) => void) | undefined;
+};
+
+export type UfsRemoval = UfsChange &
+  DeleteCondition & {
+    /** Whether such a version is also deleted while others hold it open. Default: false. */
+    readonly takesOpen?: boolean;
+  };
 
 /**
  * A file being written. Nothing is visible under its name before `commit`, which is atomic and
@@ -154,26 +154,6 @@ export interface UfsWriter {
   /** Gives the file up, and removes all traces of it. */
   abort(): Promise<void>;
 }
-
-/** The version of a file that a reader gives. */
-export type UfsVersion = {
-  /** Same as in the file's status. */
-  readonly fingerprint: string;
-  /** Fingerprints that the same bytes had under earlier names, before they were moved. */
-  readonly formerFingerprints: readonly string[];
-  /**
-   * The part of the fingerprint that is equal on all machines. They may see different inode numbers
-   * for the same file of a shared folder.
-   */
-  readonly stem: string;
-  readonly lengthBytes: number;
-  /** Left out when the fingerprint does not depend on it. */
-  readonly lastModifiedMs?: number;
-  /** How far the store's clock is ahead of this host's, if its answer tells. */
-  readonly aheadMs?: number;
-};
-
-export type PinnedVersion = Pick<UfsVersion, "fingerprint" | "lengthBytes">;
 
 /**
  * The error for a removal that met a file which others have put there.
@@ -211,7 +191,7 @@ export function nameTaken(path: string, what = "exists in the under store"): Roc
 
 /** Reads one version of a file. Once the file has changed, reads fail with FAILED_PRECONDITION. */
 export interface UfsReader {
-  readonly version: UfsVersion;
+  readonly version: FoundFile & { readonly formerFingerprints: readonly string[] };
   /**
    * Reads at a position, until `into` is full or the file ends.
    * @returns bytes read; fewer than asked only at the end of the file
@@ -267,8 +247,11 @@ export type UfsSyncing = {
 export interface UnderFileSystem {
   /** Alluxio's name for the kind of store: "local", "hdfs", "s3", "gcs" … */
   readonly type: string;
-  /** Status of a file or directory; null when there is none. */
-  status(path: string): Promise<UfsStatus | null>;
+  /**
+   * Status of a file or directory; null when there is none.
+   * @param expectsFile false: a store that needs a request for each kind sends both at once
+   */
+  status(path: string, expectsFile?: boolean): Promise<UfsStatus | null>;
   /**
    * Direct children in byte order of their names; null when the path is not a directory. Temporary
    * files are not shown.
@@ -313,7 +296,7 @@ export interface UnderFileSystem {
    * Stages an object so that `publish` need not copy it. These three methods are missing in stores
    * with a native rename, where a file under the staging name serves.
    */
-  stage?(stagingPath: string, options: UfsStaging): StagingWriter;
+  stage?(stagingPath: string, options: UfsStaging): UfsStagingWriter;
   /**
    * Gives staged bytes their name. Can be repeated.
    * @param staged null: only looks whether an earlier call has done it
@@ -332,7 +315,7 @@ export interface UnderFileSystem {
    * the answer confirms it. Missing in stores without conditional reads.
    * @param onThrottled called when the store asks for fewer requests
    */
-  openVersion?(path: string, version: PinnedVersion, onThrottled: () => void): Promise<UfsReader>;
+  openVersion?(path: string, version: StoreVersion, onThrottled: () => void): Promise<UfsReader>;
   /**
    * Renames a file or directory, and makes the parents of `to`. A file appears at `to` in one step.
    * Fails with ALREADY_EXISTS when `to` exists; with `replaces` a file may replace a file. A rename
@@ -398,8 +381,8 @@ export interface UnderFileSystem {
   realRoot?(): Promise<string | null>;
   /** Whether a path below the root is a symbolic link. Missing in stores without links. */
   isLink?(path: string): Promise<boolean>;
-  /** Whether all masters see the same inode number for a file, so that `stem` is not enough. */
-  hasStableInodes?(path: string): Promise<boolean>;
+  /** How far the store's clock is ahead of this host's. Missing in stores without a clock. */
+  clockOffsetMs?(): Promise<number>;
   /** Space as `df` counts it; null when the store does not tell. */
   space(): Promise<UfsSpace | null>;
 }

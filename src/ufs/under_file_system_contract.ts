@@ -2,6 +2,7 @@
  * Tests that every under file system must pass. Each implementation's test file runs them.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isRockpoolError, RockpoolError, type StatusName } from "../common/errors.ts";
@@ -11,9 +12,9 @@ import {
   overflowName,
   TEMPORARY_PREFIX,
   type UfsReplacing,
-  type UfsVersion,
   type UnderFileSystem,
 } from "./under_file_system.ts";
+import { versionOfFile } from "./version.ts";
 
 const OWNER = { owner: "", group: "", mode: 0o644 };
 
@@ -100,7 +101,7 @@ export function testUnderFileSystem(
 
   check("a directory is not moved in the place of a file", async (ufs, root) => {
     await put(ufs, `${root}/name/theirs`, "theirs");
-    const renamed = ufs.rename(`${root}/name`, `${root}/new`, { kind: "file" });
+    const renamed = ufs.rename(`${root}/name`, `${root}/new`, { source: [] });
     await assert.rejects(renamed, hasStatus("FAILED_PRECONDITION"));
     assert.deepEqual(await names(ufs, root), ["name"]);
   });
@@ -351,18 +352,20 @@ export function testUnderFileSystem(
   });
 
   check("a file of another version than the one that is meant stays", async (ufs, root) => {
-    const { fingerprint } = await put(ufs, `${root}/d/f`, "x");
+    const version = versionOfFile(await put(ufs, `${root}/d/f`, "x"));
     const known = knowing({ f: "file" });
-    const isOther = (version: UfsVersion) => version.fingerprint !== fingerprint;
-    const removal = ufs.remove(`${root}/d/f`, false, { isMeant: isOther });
-    await assert.rejects(removal, hasStatus("FAILED_PRECONDITION"));
-    const left = await ufs.removeKnown(`${root}/d`, {
-      ...{ ...known, isMeant: (name, version) => name !== "f" || isOther(version) },
+    const other = { versions: [{ ...version, ufsFingerprint: "other" }] };
+    const removal = ufs.remove(`${root}/d/f`, false, {
+      ...other,
+      isFirst: true,
+      isPlaceKnown: true,
     });
+    await assert.rejects(removal, hasStatus("FAILED_PRECONDITION"));
+    const left = await ufs.removeKnown(`${root}/d`, { ...known, conditionOf: () => other });
     assert.match(left ?? "", /\/d\/f$/);
     assert.equal(await get(ufs, `${root}/d/f`), "x");
-    const isMeant = (_: string, version: UfsVersion) => !isOther(version);
-    assert.equal(await ufs.removeKnown(`${root}/d`, { ...known, isMeant }), null);
+    const conditionOf = () => ({ versions: [version] });
+    assert.equal(await ufs.removeKnown(`${root}/d`, { ...known, conditionOf }), null);
     assert.equal(await ufs.status(`${root}/d`), null);
   });
 
@@ -386,8 +389,14 @@ export function testUnderFileSystem(
 
   check("an exact rename replaces the file that stays as it is", async (ufs, root) => {
     await put(ufs, `${root}/from`, "new");
-    await put(ufs, `${root}/to`, "old");
-    await ufs.rename(`${root}/from`, `${root}/to`, { replaces: true, isExact: true });
+    const old = versionOfFile(await put(ufs, `${root}/to`, "old"));
+    const renameOver = (version: typeof old) =>
+      ufs.rename(`${root}/from`, `${root}/to`, { replaces: [version] });
+    await assert.rejects(
+      renameOver({ ...old, ufsFingerprint: "other" }),
+      hasStatus("ALREADY_EXISTS"),
+    );
+    await renameOver(old);
     assert.equal(await get(ufs, `${root}/to`), "new");
     assert.deepEqual(await names(ufs, root), ["to"]);
   });

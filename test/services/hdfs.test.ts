@@ -228,13 +228,18 @@ describe("HDFS with one name node", { skip }, () => {
     const ufs = ufsOf(servers);
     await put(ufs, "/held/ours", pattern(10));
     const close = await hold(servers, "/held/log");
-    const isMeant = () => true;
-    await assert.rejects(ufs.remove("/held/log", false, { isMeant }), /others put there/);
-    assert.equal(await ufs.removeKnown("/held", { child: () => "file", isMeant }), "/held/log");
+    const known = {
+      versions: [0, 6, 10].map((lengthBytes) => ({ ufsFingerprint: "", lengthBytes })),
+    };
+    await assert.rejects(ufs.remove("/held/log", false, known), /others put there/);
+    assert.equal(
+      await ufs.removeKnown("/held", { child: () => "file", conditionOf: () => known }),
+      "/held/log",
+    );
     assert.equal(await ufs.status("/held/ours"), null);
     await close();
     assert.equal(String(await get(ufs, "/held/log")), "theirs");
-    assert.equal(await ufs.remove("/held/log", false, { isMeant }), true);
+    assert.equal(await ufs.remove("/held/log", false, known), true);
   });
 
   test("a file that others hold open is not replaced", async () => {
@@ -255,7 +260,10 @@ describe("HDFS with one name node", { skip }, () => {
     const ufs = ufsOf(servers, "ann");
     for (const replaces of [false, true])
       await (await ufs.create("/blind/f", { ...OWNER, mode: 0o200, replaces })).commit();
-    assert.equal(await ufs.remove("/blind/f", false, { isMeant: () => true }), true);
+    assert.equal(
+      await ufs.remove("/blind/f", false, { versions: [{ ufsFingerprint: "", lengthBytes: 0 }] }),
+      true,
+    );
   });
 
   test("a read fails when others have truncated the file and appended to it", async () => {

@@ -109,7 +109,7 @@ describe("a folder of HDFS that is away", {
     const confirm = () => Promise.reject(new Error("no longer leads"));
     for (const one of [store, others]) {
       await assert.rejects(one.createDirectory("/deposed/d", { ...OWNER, confirm }), /no longer/);
-      const options = { confirmStep: confirm };
+      const options = { confirm };
       await assert.rejects(one.rename("/deposed/a", "/deposed/d/a", options), /no longer/);
     }
     await assert.rejects(store.create("/deposed/d/b", { ...OWNER, confirm }), /no longer/);

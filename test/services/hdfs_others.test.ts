@@ -59,7 +59,9 @@ describe("others in HDFS", { skip: why === null ? false : `NOT RUN: ${why}` }, (
     const meanwhile = () => append(hdfs, "/expired", OURS);
     proxy.holdNext({ call: /^DELETE /, meanwhile, isLost: true });
     await assert.rejects(
-      held.remove("/expired", false, { isMeant: ({ lengthBytes }) => lengthBytes === OURS.length }),
+      held.remove("/expired", false, {
+        versions: [{ ufsFingerprint: "", lengthBytes: OURS.length }],
+      }),
     );
     assert.equal((await store.status("/expired"))?.lengthBytes, 2 * OURS.length);
   });

@@ -3,11 +3,13 @@
  * time. The store may be unavailable for a while, but its changes are permanent.
  * @module
  */
+
 import { RockpoolError } from "../../src/common/errors.ts";
 import type { KnownDirectory } from "../../src/ufs/known_tree.ts";
 import {
   othersStay,
   type UfsCreateOptions,
+  type UfsMoving,
   type UfsReader,
   type UfsRemoval,
   type UfsReplacing,
@@ -15,6 +17,7 @@ import {
   type UfsWriter,
   type UnderFileSystem,
 } from "../../src/ufs/under_file_system.ts";
+import { type Precondition, permits } from "../../src/ufs/version.ts";
 import type { SimRandom } from "./random.ts";
 import type { Scheduler } from "./scheduler.ts";
 
@@ -138,12 +141,15 @@ export class VirtualUfs implements UnderFileSystem {
     return Promise.reject(new RockpoolError("NOT_FOUND", `${path} has no bytes`, ""));
   }
 
-  rename(from: string, to: string, { replaces = false }: UfsReplacing = {}): Promise<void> {
+  rename(from: string, to: string, { replaces = false }: UfsMoving = {}): Promise<void> {
     return this.#call("ufs.rename", () => {
       const entry = this.entries.get(from);
       if (entry === undefined) throw new RockpoolError("NOT_FOUND", `${from} is not there`, "");
       const target = this.entries.get(to);
-      if (target !== undefined && (!replaces || target.isDirectory || entry.isDirectory))
+      if (
+        target !== undefined &&
+        (this.#isOther(to, replaces) || target.isDirectory || entry.isDirectory)
+      )
         throw new RockpoolError("ALREADY_EXISTS", `${to} is there`, "");
       this.#put(to, entry.isDirectory);
       this.entries.set(to, entry); // a renamed file keeps its version
@@ -155,18 +161,16 @@ export class VirtualUfs implements UnderFileSystem {
     });
   }
 
-  #isOther(path: string, isMeant: UfsRemoval["isMeant"]): boolean {
+  #isOther(path: string, versions: Precondition = true): boolean {
     const entry = this.entries.get(path);
-    if (entry === undefined || entry.isDirectory || isMeant === undefined) return false;
-    const fingerprint = `v${entry.version}`;
-    const version = { fingerprint, stem: fingerprint, formerFingerprints: [], lengthBytes: 0 };
-    return !isMeant(version);
+    if (entry === undefined || entry.isDirectory) return false;
+    return !permits(versions, { fingerprint: `v${entry.version}`, lengthBytes: 0 });
   }
 
-  remove(path: string, isRecursive: boolean, { isMeant }: UfsRemoval = {}): Promise<boolean> {
+  remove(path: string, isRecursive: boolean, { versions }: UfsRemoval = {}): Promise<boolean> {
     return this.#call("ufs.remove", () => {
       if (!this.entries.has(path)) return false;
-      if (this.#isOther(path, isMeant)) throw othersStay(path);
+      if (this.#isOther(path, versions)) throw othersStay(path);
       const below = this.#below(path);
       if (below.length > 0 && !isRecursive)
         throw new RockpoolError("FAILED_PRECONDITION", `${path} is not empty`, "");

@@ -3,6 +3,7 @@
  * paths in the journaled state, and the reports of the other processes.
  * @module
  */
+import { UserKeys } from "../../conf/user_keys.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import type { Path } from "../../common/path.ts";
 import { masterRpcAddresses } from "../../conf/cluster.ts";
@@ -36,7 +37,8 @@ function checkPathProperty({ name, value }: PathProperty): void {
     throw refuse(`Unknown property ${name}${hint}`, "`conf get` lists all");
   }
   const key = keyOf(name)?.key ?? name;
-  if (!isHandedToClients(key) || !key.startsWith("alluxio.user."))
+  const isOfClients = isHandedToClients(key) && key.startsWith("alluxio.user.");
+  if (!isOfClients && key !== UserKeys.negativeCache.key)
     throw refuse(
       `${name} cannot be set for a path: only properties that begin with alluxio.user. can`,
       "Set it in the site file",

@@ -180,6 +180,7 @@ function createNamespace(
       firstIdChoices: FIRST_ID_CHOICES,
       loadedBlockSizeBytes: configuration.get(UserKeys.blockSize),
       syncIntervalMs: () => live.get(UserKeys.metadataSyncInterval),
+      cachesAbsence: () => live.get(UserKeys.negativeCache),
       localHost: configuration.get(WorkerKeys.hostname) ?? machineName(configuration),
       leasesDirectories: !configuration.get(MasterKeys.auditLogEnabled),
       stagingPatterns: configuration.get(MasterKeys.persistenceBlacklist),

@@ -2,8 +2,10 @@
  * Opens containers of Azure Blob Storage, with the properties of Hadoop and Alluxio.
  * @module
  */
+
 import { userInfo } from "node:os";
 import { ObjectStoreKeys as Keys } from "../../conf/object_store_keys.ts";
+import { UfsKeys } from "../../conf/ufs_keys.ts";
 import { AzureBucket } from "../../ufs/azure/azure_bucket.ts";
 import type { AzureCredentials } from "../../ufs/azure/azure_client.ts";
 import type { AzureIdentity } from "../../ufs/azure/azure_login.ts";
@@ -56,7 +58,11 @@ export function openAzure(
     dfsEndpoint,
     credentials,
   });
-  return new S3UnderFileSystem(path, { bucket: container, owner, uploads }, { type, bucket });
+  return new S3UnderFileSystem(
+    path,
+    { bucket: container, owner, uploads, probesConditions: get(UfsKeys.probesConditions) },
+    { type, bucket },
+  );
 }
 
 const misconfigured = (message: string, remedy: string) =>

@@ -166,6 +166,7 @@ function s3Options(get: <T>(spec: KeySpec<T>) => T, owner: string): Omit<S3UfsOp
     kmsKeyId,
     paysRequests: get(UfsKeys.s3RequesterPays),
     listsFlat: get(UfsKeys.s3FlatListing),
+    probesConditions: get(UfsKeys.probesConditions),
     removesInBulk: get(UfsKeys.s3BulkDelete),
     attemptsMax: (get(UfsKeys.s3MaxErrorRetry) ?? S3_RETRIES) + 1,
     socketsMax: get(UfsKeys.s3ThreadsMax),
@@ -209,8 +210,13 @@ function objectStoreOptionsOf(
   { settings, s3, uploads }: UnderStoreOptions,
 ): S3UfsOptions {
   const bucket = store.slice(`${kind}://`.length);
-  const { owner = userInfo().username } = s3 ?? {};
-  return { owner, uploads, ...objectStoreOptions(kind, bucket, settings ?? defaultOf) };
+  const { owner = userInfo().username, probesConditions } = s3 ?? {};
+  return {
+    owner,
+    probesConditions,
+    uploads,
+    ...objectStoreOptions(kind, bucket, settings ?? defaultOf),
+  };
 }
 
 /** The default of a property, where there is no configuration. */

@@ -136,6 +136,7 @@ export function addDirectory(
     ...extra,
   };
   editor.link(parentId, withNewBits(context, parent, directory, mode), timeMs);
+  editor.changes.newDirectories.push(directory.id);
   return editor.directory(directory.id);
 }
 

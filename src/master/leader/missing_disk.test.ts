@@ -64,7 +64,7 @@ test("a rename waits for a folder that is moved away in the middle of it", async
   const rename = ufs.rename.bind(ufs);
   ufs.rename = (from, to, options) => {
     ufs.rename = rename;
-    return rename(from, to, { ...options, confirmStep: () => renameSync(folder, away) });
+    return rename(from, to, { ...options, confirm: () => renameSync(folder, away) });
   };
   const options = { isOverwrite: true, persists: false };
   const renamed = master.fileSystem.rename(root, at("/new"), at("/old"), options);

@@ -3,6 +3,7 @@
  * effect and when it is answered.
  * @module
  */
+
 import { posix } from "node:path";
 import { RockpoolError } from "../../common/errors.ts";
 import {
@@ -14,6 +15,7 @@ import {
   type UfsStatus,
   type UnderFileSystem,
 } from "../../ufs/under_file_system.ts";
+import { mayDelete, permits } from "../../ufs/version.ts";
 
 /** A file has no bytes, and its length is its version. */
 export function fingerprintOf(lengthBytes: number): string {
@@ -69,23 +71,23 @@ export class SlowStore implements UnderFileSystem {
     });
   }
 
-  async rename(from: string, to: string, { replaces, confirm }: UfsMoving = {}) {
+  async rename(from: string, to: string, { replaces = false, confirm }: UfsMoving = {}) {
     await confirm?.();
     return this.#run(`rename ${from} ${to}`, () => {
       const lengthBytes = this.files.get(from);
       if (lengthBytes === undefined) throw new RockpoolError("NOT_FOUND", `${from} is not there`);
-      if (this.files.has(to) && replaces !== true) throw nameTaken(to);
+      const there = this.#statusOf(to);
+      if (there !== null && !permits(replaces, there)) throw nameTaken(to);
       this.files.delete(from);
       this.files.set(to, lengthBytes);
     });
   }
 
-  async remove(path: string, _isRecursive: boolean, { isMeant, confirm }: UfsRemoval = {}) {
+  async remove(path: string, _isRecursive: boolean, { confirm, ...condition }: UfsRemoval = {}) {
     await confirm?.();
     return this.#run(`remove ${path}`, () => {
       const status = this.#statusOf(path);
-      const version = status && { ...status, stem: "", formerFingerprints: [] };
-      if (version !== null && isMeant?.(version) === false) throw othersStay(path);
+      if (status !== null && !mayDelete(condition, status)) throw othersStay(path);
       return this.files.delete(path);
     });
   }

@@ -85,6 +85,8 @@ export type StoreChange =
 export class Changes {
   /** Null for deleted ones. */
   readonly inodes = new Map<InodeId, Inode | null>();
+  /** Directories that the cluster has created, as opposed to loaded. */
+  readonly newDirectories: InodeId[] = [];
   readonly removedBlocks: BlockId[] = [];
   readonly newIntents: number[] = [];
   readonly storeChanges: StoreChange[] = [];

@@ -30,16 +30,18 @@ export function noteStored(editor: NamespaceEditor, ufsPath: string, timeMs: num
   if (inode !== null) editor.put(withExtras(inode, { storedMs }));
 }
 
-/** Whether an object is newer than the file that the namespace has for it. */
-export function isRewritten(
+/**
+ * The time on the store's clock after which an object is newer than its file in the namespace.
+ * @param offsetMs how far that clock is ahead of the journal's
+ */
+export function storedUntilMs(
   view: NamespaceView,
   file: Inode | null,
-  {
-    lastModifiedMs = 0,
-    aheadMs = 0,
-  }: { readonly lastModifiedMs?: number; readonly aheadMs?: number },
-): boolean {
-  if (file?.extras?.storedMs === undefined || file.persistence !== "PERSISTED") return false;
-  const writtenMs = lastModifiedMs - aheadMs - PRECISION_MS;
-  return view.chainOf(file.id)?.every(({ extras }) => (extras?.storedMs ?? 0) < writtenMs) === true;
+  offsetMs: number,
+): number | undefined {
+  if (file?.extras?.storedMs === undefined || file.persistence !== "PERSISTED") return undefined;
+  const times = view.chainOf(file.id)?.map(({ extras }) => (extras?.storedMs ?? 0) + offsetMs);
+  // A file that is as it was loaded has the store's own time.
+  const loadedMs = file.extras.storedMs === file.createdMs ? file.createdMs : 0;
+  return times && Math.max(loadedMs, ...times) + PRECISION_MS;
 }

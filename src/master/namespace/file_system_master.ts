@@ -57,6 +57,8 @@ export type FileSystemMasterOptions = InitialNamespaceOptions &
     readonly loadedBlockSizeBytes: number;
     /** Current value of `alluxio.user.file.metadata.sync.interval`. */
     readonly syncIntervalMs: () => number;
+    /** Current value of `rockpool.user.metadata.negative.cache`. */
+    readonly cachesAbsence: () => boolean;
     /** `alluxio.security.authorization.permission.umask`, for missing parents. */
     readonly umask: () => number;
     /** Host name of this machine, as its worker reports it. */
@@ -80,6 +82,7 @@ export const FILE_SYSTEM_MASTER_DEFAULTS = {
   firstIdChoices: 0,
   loadedBlockSizeBytes: 64 * 1024 * 1024,
   syncIntervalMs: () => -1,
+  cachesAbsence: () => false,
   umask: () => 0o022,
   localHost: null,
   skipsClosed: false,
@@ -143,13 +146,16 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   const staging = new StagingDirectories(leader, options);
   const intents: UfsIntents = new UfsIntents({
     ...leader,
-    inlineOf: (fileId) => leases.inlineOf(fileId),
+    stagedOf: (action) =>
+      action.kind === "publish"
+        ? leases.inlineOf(action.fileId)
+        : persistQueue.staged.get(action.tempUfsPath),
     onJournaled: () => reclaimer.wake(),
   });
 
   const stores = { ...leader, intents, reclaimer, waits, staging, blockSizeBytes, syncIntervalMs };
-  const loader = new UfsLoader(stores);
-  const persistQueue = new JournaledPersistQueue(stores);
+  const loader = new UfsLoader({ ...stores, cachesAbsence: options.cachesAbsence });
+  const persistQueue: JournaledPersistQueue = new JournaledPersistQueue(stores);
   const barrier = new PersistBarrier({ ...leader, queue: persistQueue });
   const changes = new UserChanges({ ...stores, loader, persist: barrier.forFile.bind(barrier) });
   const reader = new NamespaceReader({ ...leader, loader, sessions, localHost, skipsClosed });

@@ -8,10 +8,15 @@
 
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
+import { decodeReceipt } from "../../common/staging.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import { WorkerControl as WorkerControlService } from "../../proto/gen/rockpool_internal.ts";
 import { type Credentials, openChannel, type RpcChannel } from "../../rpc/channel.ts";
-import type { PersistTask, WorkerControl } from "../leader/durability/persist_scheduler.ts";
+import type {
+  PersistResult,
+  PersistTask,
+  WorkerControl,
+} from "../leader/durability/persist_scheduler.ts";
 import type { CopyControl, CopyTask } from "../leader/replication/replication_keeper.ts";
 
 /** An under store that is slower than this counts as stuck. */
@@ -59,7 +64,7 @@ export class WorkerControlClient implements WorkerControl, CopyControl {
     worker: WorkerNetAddress,
     task: PersistTask,
     signal: AbortSignal,
-  ): Promise<{ readonly lengthBytes: number; readonly ufsFingerprint: string }> {
+  ): Promise<PersistResult> {
     const { blocks, ...file } = task;
     const lengthBytes = blocks.reduce((sum, block) => sum + block.lengthBytes, 0);
     const request = {
@@ -71,7 +76,9 @@ export class WorkerControlClient implements WorkerControl, CopyControl {
     const answer = await this.#call(worker, ({ channel }) =>
       channel.unary(methods.PersistFile, request, { deadlineMs, signal }),
     );
-    return { lengthBytes: answer.length, ufsFingerprint: answer.ufsFingerprint ?? "" };
+    const result = { lengthBytes: answer.length, ufsFingerprint: answer.ufsFingerprint ?? "" };
+    const staged = decodeReceipt(answer.receipt ?? "")?.staged;
+    return staged === undefined || staged.kind === "file" ? result : { ...result, staged };
   }
 
   /** Asks workers for the receipt of a staged file. @returns "" when none that answers has it */

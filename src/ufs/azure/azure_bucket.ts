@@ -36,6 +36,8 @@ import { exists, folderOf, IN_THE_WAY } from "../s3/s3_keys.ts";
 import { bare, isAfter, type ListedKey, type S3Page } from "../s3/s3_listing.ts";
 import { removeOneVersion } from "../s3/s3_removal.ts";
 import { requireOriginal } from "../s3/s3_repeats.ts";
+import { type BucketTraits, TRAITS } from "../s3/s3_traits.ts";
+import { StoreClock } from "../store_clock.ts";
 import type { Confirm } from "../under_file_system.ts";
 import { type AzureAccount, AzureClient, type Retry } from "./azure_client.ts";
 
@@ -113,8 +115,8 @@ function requireValidName(what: string, name: string): void {
 
 export class AzureBucket implements ObjectBucket {
   readonly uri: string;
-  /** Blocks of one name belong to all who write it, and whoever ends first removes the rest. */
-  readonly joinsWithConditions = false;
+  readonly traits: BucketTraits = TRAITS.azure;
+  readonly #clock = new StoreClock();
   readonly #client: AzureClient;
 
   constructor(options: AzureOptions) {
@@ -140,11 +142,17 @@ export class AzureBucket implements ObjectBucket {
     return this.#client.call(what, (container) => send(container.getBlockBlobClient(name)), retry);
   }
 
+  async clockOffsetMs(): Promise<number | null> {
+    return this.#clock.offsetMs;
+  }
+
   async #look(name: string): Promise<Seen | null> {
+    const askedMs = Date.now();
     const properties = await orNull(
       this.#call(`look at ${this.#at(name)}`, name, (blob) => blob.getProperties()),
     );
     if (properties === null) return null;
+    this.#clock.note(Number(properties.date), askedMs);
     const object = {
       lengthBytes: properties.contentLength ?? 0,
       lastModifiedMs: properties.lastModified?.getTime() || 0,
@@ -165,7 +173,7 @@ export class AzureBucket implements ObjectBucket {
     const status = found?.properties.copyStatus;
     if (found !== null && isCutCopy(status, found.properties.metadata?.[FORMER] !== undefined)) {
       // Without the right to remove it, it is not a file either.
-      await this.#removeOnce(name, found.object.etag).catch(() => {});
+      await this.removeOnce(name, found.object.etag).catch(() => {});
       return null;
     }
     if (status !== "pending") return found;
@@ -347,10 +355,10 @@ export class AzureBucket implements ObjectBucket {
   }
 
   removeSeen(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
-    return removeOneVersion(this, key, etag, () => this.#removeOnce(key, etag, confirm), confirm);
+    return removeOneVersion(this, key, etag, () => this.removeOnce(key, etag, confirm), confirm);
   }
 
-  async #removeOnce(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
+  async removeOnce(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
     const name = key.replace(/\/$/, "");
     const send = (blob: BlockBlobClient) => blob.delete({ conditions: conditionOf({ etag }) });
     try {

@@ -2,7 +2,7 @@
  * Reads the `FileStatus` of WebHDFS.
  * @module
  */
-import type { UfsStatus, UfsVersion } from "../under_file_system.ts";
+import type { UfsStatus } from "../under_file_system.ts";
 import { objectOf } from "./webhdfs_client.ts";
 
 export type HdfsStatus = UfsStatus & { readonly fileId: number; readonly stickyBit: number };
@@ -27,9 +27,4 @@ export function statusOf(name: string, value: unknown): HdfsStatus {
     fingerprint: isDirectory ? "" : `${fileId}-${lastModifiedMs}-${lengthBytes}`,
     fileId,
   };
-}
-
-export function versionOf({ fingerprint, lengthBytes, lastModifiedMs }: HdfsStatus): UfsVersion {
-  const version = { fingerprint, formerFingerprints: [], stem: fingerprint };
-  return { ...version, lengthBytes, lastModifiedMs };
 }

@@ -241,7 +241,7 @@ test("a rename that a gateway does not carry out fails", async () => {
   await assert.rejects(ufs.rename("/a/from", "/a/free", { confirm }), { status: "NOT_FOUND" });
 });
 
-const EXACT = { isMeant: () => true };
+const EXACT = { versions: [0, 1, 100].map((lengthBytes) => ({ ufsFingerprint: "", lengthBytes })) };
 
 test("remove() leaves a file that its writer closes with more bytes while it is looked at", async () => {
   const { hdfs, ufs } = await start();

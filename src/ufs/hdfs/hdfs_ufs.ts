@@ -12,10 +12,12 @@
  *   (`hdfs_folder.ts`, `hdfs_directories.ts`).
  * @module
  */
+
 import { randomBytes } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { pauseAfter } from "../attempts.ts";
+import { checkedReplace } from "../checked_replace.ts";
 import {
   findUnknownIn,
   type KnownDirectory,
@@ -43,17 +45,17 @@ import {
   type UfsReplacing,
   type UfsSpace,
   type UfsStatus,
-  type UfsVersion,
   type UfsWriter,
   type UnderFileSystem,
 } from "../under_file_system.ts";
+import { type DeleteCondition, mayDelete, permits } from "../version.ts";
 import { HdfsDirectories } from "./hdfs_directories.ts";
 import { HdfsFolder } from "./hdfs_folder.ts";
 import { isWrittenByOthers } from "./hdfs_open_files.ts";
 import { HdfsPages, limitAfter } from "./hdfs_pages.ts";
 import { hdfsReader } from "./hdfs_reader.ts";
 import { renameOnce } from "./hdfs_rename.ts";
-import { type HdfsStatus, statusOf, versionOf } from "./hdfs_status.ts";
+import { type HdfsStatus, statusOf } from "./hdfs_status.ts";
 import { HdfsWriter } from "./hdfs_writer.ts";
 import {
   objectOf,
@@ -146,6 +148,11 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
   async beginAnew(): Promise<void> {
     if (await this.#folder.isAway())
       await this.#client.call("PUT", this.#root, "MKDIRS", { permission: "755" });
+  }
+
+  async clockOffsetMs(): Promise<number> {
+    if (this.#client.clock.offsetMs === null) await this.status(this.#root);
+    return this.#client.clock.offsetMs ?? 0;
   }
 
   /** A tree is deleted atomically, so only others change the times of its directories. */
@@ -351,20 +358,20 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
     return hdfsReader(this.#client, clean, status, () => this.status(clean));
   }
 
-  async rename(
-    from: string,
-    to: string,
-    { replaces = false, kind, confirm, confirmStep }: UfsMoving = {},
-  ): Promise<void> {
+  async rename(from: string, to: string, options: UfsMoving = {}): Promise<void> {
     const source = this.#check(from);
     const target = this.#check(to);
     const status = await this.#find(source);
     if (status === null)
       throw new RockpoolError("NOT_FOUND", `${from} does not exist in the under store`, "");
-    if (kind === "file" && status.isDirectory) throw directoryStays(from);
+    if (Array.isArray(options.source) && status.isDirectory) throw directoryStays(from);
     if (await this.#lacksParent(target))
-      await this.#directories.make(parentOf(target), 0o755, confirmStep);
-    await this.#rename(status, { source, target, replaces, confirm });
+      await this.#directories.make(parentOf(target), 0o755, options.confirm);
+    const { replaces, recheck } = await checkedReplace(to, options, async (versions) => {
+      const there = await this.status(target);
+      return there && !there.isDirectory && permits(versions, there);
+    });
+    await this.#rename(status, { source, target, replaces, confirm: recheck });
   }
 
   async #requireClosed(path: string): Promise<void> {
@@ -420,16 +427,16 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
   async remove(
     path: string,
     isRecursive: boolean,
-    { isMeant, takesOpen = false, confirm }: UfsRemoval = {},
+    { takesOpen = false, confirm, ...condition }: UfsRemoval = {},
   ): Promise<boolean> {
     const clean = this.#check(path);
     if (clean === this.#root) throw rootStays(path);
     const before = await this.#find(clean);
     if (before === null) return false;
-    const isExact = isMeant !== undefined && !before.isDirectory;
+    const isExact = condition.versions !== undefined && !before.isDirectory;
     if (
       isExact &&
-      !(takesOpen ? isMeant(versionOf(before)) : await this.#isMeant(clean, before, isMeant))
+      !(takesOpen ? mayDelete(condition, before) : await this.#mayDelete(clean, before, condition))
     )
       throw othersStay(path);
     // An exact removal is not repeated here: others may have appended to the file by then.
@@ -440,12 +447,8 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
   }
 
   /** Whether a file is of the version to remove, and has no bytes that its status does not show. */
-  async #isMeant(
-    path: string,
-    found: HdfsStatus,
-    isMeant: (version: UfsVersion) => boolean,
-  ): Promise<boolean> {
-    if (!isMeant(versionOf(found))) return false;
+  async #mayDelete(path: string, found: HdfsStatus, condition: DeleteCondition): Promise<boolean> {
+    if (!mayDelete(condition, found)) return false;
     return !(await isWrittenByOthers(this.#client, path, found.lengthBytes));
   }
 
@@ -500,15 +503,15 @@ export class HdfsUnderFileSystem implements UnderFileSystem {
       });
       return isThere ? found : null;
     },
-    removeFile: async (path, isMeant) => {
-      if (isMeant === undefined) {
+    removeFile: async (path, condition) => {
+      if (condition === undefined) {
         if (await this.isBeingWritten(path)) return false;
         await this.#remove(path, false, null, confirm);
         return true;
       }
       const found = await this.status(path);
       if (found === null) return true;
-      if (found.isDirectory || !(await this.#isMeant(path, found, isMeant))) return false;
+      if (found.isDirectory || !(await this.#mayDelete(path, found, condition))) return false;
       await this.#remove(path, false, null, confirm);
       return true;
     },

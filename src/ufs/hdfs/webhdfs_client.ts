@@ -15,6 +15,7 @@
  *   for an error if it was not requested.
  * @module
  */
+
 import { readFileSync } from "node:fs";
 import {
   Agent,
@@ -29,6 +30,7 @@ import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../.
 import { storeQuotaExceeded } from "../../common/quota_error.ts";
 import { systemCas } from "../../tls/system_cas.ts";
 import { pauseAfter } from "../attempts.ts";
+import { StoreClock } from "../store_clock.ts";
 import { originOf } from "./hadoop_site.ts";
 import { limitChange, ROUTER_BEAN } from "./hdfs_late_calls.ts";
 import { HdfsLogin, type KerberosLogin } from "./hdfs_login.ts";
@@ -125,6 +127,7 @@ type Answer =
   | { readonly kind: "refused" | "lost"; readonly why: string };
 
 export class WebHdfsClient {
+  readonly clock = new StoreClock();
   readonly #options: WebHdfsOptions;
   readonly #agent = new Agent({ keepAlive: true, maxSockets: SOCKETS_MAX });
   readonly #secureAgent = new HttpsAgent({ keepAlive: true, maxSockets: SOCKETS_MAX });
@@ -293,7 +296,9 @@ export class WebHdfsClient {
         else isSent = true;
       });
       asked.end();
+      const askedMs = Date.now();
       const response = await answerTo(asked);
+      this.clock.note(Date.parse(response.headers.date ?? ""), askedMs);
       const text = await textOf(response);
       const value = parsed(text);
       const status = response.statusCode ?? 0;

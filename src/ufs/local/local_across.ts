@@ -6,16 +6,17 @@
  * the original.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+
+import { hasReason, RockpoolError } from "../../common/errors.ts";
 import {
   nameTaken,
   type UfsCopy,
   type UfsMoving,
   type UfsReader,
   type UfsStatus,
-  type UfsVersion,
   type UnderFileSystem,
 } from "../under_file_system.ts";
+import { type StoreVersion, versionOfFile } from "../version.ts";
 import type { StepCheck } from "./lost_calls.ts";
 
 const PIECE_BYTES = 1024 * 1024;
@@ -23,7 +24,7 @@ const PIECE_BYTES = 1024 * 1024;
 const MOVES_MAX = 5;
 
 /** `confirm` is called before a copy gets its name, and before the original is removed. */
-type Move = Pick<UfsMoving, "confirm" | "onCopied" | "isFirst"> & {
+type Move = Pick<UfsMoving, "confirm" | "onCopiedBelow" | "isFirst"> & {
   readonly replaces: boolean;
   readonly check: StepCheck;
 };
@@ -34,7 +35,7 @@ export async function moveAcross(
   store: Store,
   from: string,
   to: string,
-  { replaces, check, confirm, onCopied, isFirst = false }: Move,
+  { replaces, check, confirm, onCopiedBelow, isFirst = false }: Move,
 ): Promise<void> {
   /** The only version of `to` that may be replaced; null: none. */
   let ours: string | null = null;
@@ -45,7 +46,7 @@ export async function moveAcross(
     if (isTaken && (isFirst || !(await haveSameBytes(store, [from, file], [to, there]))))
       throw nameTaken(to);
     const moved: UfsCopy = isTaken
-      ? { original: { ...file, formerFingerprints: [], stem: "" }, fingerprint: there.fingerprint }
+      ? { original: file, fingerprint: there.fingerprint }
       : await copy(
           store,
           from,
@@ -54,10 +55,10 @@ export async function moveAcross(
           check,
         );
     ours = moved.fingerprint;
-    const version = moved.original.fingerprint;
-    if ((await store.status(from))?.fingerprint !== version) continue;
+    const version = versionOfFile(moved.original);
+    if ((await store.status(from))?.fingerprint !== version.ufsFingerprint) continue;
     if (!(await removeVersion(store, from, version, { check, confirm }))) continue;
-    return onCopied?.(moved);
+    return onCopiedBelow?.("", moved);
   }
   throw new RockpoolError("UNAVAILABLE", `${from} is written all the time while it is moved`);
 }
@@ -66,22 +67,20 @@ export async function moveAcross(
 async function removeVersion(
   store: Store,
   path: string,
-  version: string,
+  version: StoreVersion,
   { check, confirm }: Omit<Move, "replaces">,
 ): Promise<boolean> {
-  let isSame = true;
-  const isMeant = ({ fingerprint }: UfsVersion) => {
-    isSame = fingerprint === version;
-    return isSame;
-  };
   const confirmBoth = async () => {
     await confirm?.();
     check();
   };
-  await store.remove(path, false, { confirm: confirmBoth, isMeant }).catch((error: unknown) => {
-    if (isSame) throw error;
-  });
-  return isSame;
+  try {
+    await store.remove(path, false, { confirm: confirmBoth, versions: [version] });
+    return true;
+  } catch (error) {
+    if (hasReason(error, "EXTERNAL_CHANGE")) return false;
+    throw error;
+  }
 }
 
 async function copy(

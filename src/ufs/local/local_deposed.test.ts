@@ -84,7 +84,7 @@ const MAKINGS = {
   "a directory": (path: string, confirm: () => void) =>
     store.createDirectory(path, { ...OWNER, confirm }),
   "a file": (path: string, confirm: () => void) => store.create(path, { ...OWNER, confirm }),
-  "a rename": (path: string, confirmStep: () => void) => store.rename(from, path, { confirmStep }),
+  "a rename": (path: string, confirm: () => void) => store.rename(from, path, { confirm }),
 };
 
 for (const [name, make] of Object.entries(MAKINGS))
@@ -106,7 +106,7 @@ test("a directory whose making was cut off is finished, and one of others is not
   const theirs = statSync(from);
 
   const next = new LocalUnderFileSystem(root);
-  for (const path of [to, from]) await next.createDirectory(path, { ...options, mayBeDone: true });
+  for (const path of [to, from]) await next.createDirectory(path, { ...options, isFirst: false });
   assert.equal(statSync(to).mode & 0o7777, 0o770);
   if (isRoot) assert.equal((await next.status(to))?.owner, "nobody");
   assert.deepEqual(statSync(from), theirs);
@@ -137,8 +137,8 @@ test("a directory is made by a process that may change the mode only of its own"
 
 test("the old name of a file stays once the new one is linked", async () => {
   writeFileSync(from, "ours");
-  const confirmStep = deposedWhen(() => existsSync(to));
-  await assert.rejects(store.rename(from, to, { confirmStep }), /deposed/);
+  const confirm = deposedWhen(() => existsSync(to));
+  await assert.rejects(store.rename(from, to, { confirm }), /deposed/);
   assert.ok(existsSync(from));
 });
 
@@ -150,7 +150,7 @@ type Change = {
 };
 
 const makeFile = () => writeFileSync(from, "ours");
-const renameIt = (confirm: () => void) => store.rename(from, to, { confirm, confirmStep: confirm });
+const renameIt = (confirm: () => void) => store.rename(from, to, { confirm });
 const CHANGES: Record<string, Change> = {
   "a rename of a folder": { prepare: () => mkdirSync(from), make: renameIt },
   "a rename of a file": { prepare: makeFile, make: renameIt },
@@ -158,7 +158,7 @@ const CHANGES: Record<string, Change> = {
   "a rename on a full disk": { prepare: makeFile, make: renameIt, refuses: ["rename", "ENOSPC"] },
   "a rename that replaces": {
     prepare: makeFile,
-    make: (confirm) => store.rename(from, to, { replaces: true, confirm, confirmStep: confirm }),
+    make: (confirm) => store.rename(from, to, { replaces: true, confirm }),
   },
   "a removal of a file": {
     prepare: makeFile,

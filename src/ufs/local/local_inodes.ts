@@ -3,9 +3,10 @@
  * at each mount, so there a version is only a length and a time.
  * @module
  */
+
 import type { PathLike, Stats } from "node:fs";
 import { statfs } from "node:fs/promises";
-import type { UfsVersion } from "../under_file_system.ts";
+import { type DeleteCondition, mayDelete } from "../version.ts";
 import { versionOf } from "./local_reader.ts";
 
 /** By their magic numbers in statfs(2). */
@@ -25,12 +26,13 @@ export async function hasStableInodes(path: PathLike): Promise<boolean> {
   return STABLE_TYPES.includes((await statfs(path)).type);
 }
 
-/** Whether a file is the one to delete. Its inode number counts wherever that is stable. */
-export async function isMeantFile(
+/** Whether a file may be deleted or replaced. Its inode number counts wherever that is stable. */
+export async function meetsCondition(
   path: PathLike,
   stats: Stats,
-  isMeant: (version: UfsVersion) => boolean = () => true,
+  condition: DeleteCondition,
 ): Promise<boolean> {
-  const version = versionOf(stats);
-  return isMeant({ ...version, stem: "" }) || (isMeant(version) && !(await hasStableInodes(path)));
+  const found = versionOf(stats);
+  if (mayDelete(condition, { ...found, portablePrefix: "" })) return true;
+  return mayDelete(condition, found) && !(await hasStableInodes(path));
 }

@@ -41,7 +41,7 @@ const contents = () =>
 
 /** Runs `others` while the file has both names. */
 function renameWhile(others: () => void): Promise<void> {
-  return store.rename(from, to, { confirmStep: () => (existsSync(to) ? others() : undefined) });
+  return store.rename(from, to, { confirm: () => (existsSync(to) ? others() : undefined) });
 }
 
 test("a file that others put at the old name during a rename stays", async () => {
@@ -138,8 +138,8 @@ test("a retry that fails removes the claim of an earlier attempt", async () => {
 
 test("a deposed leader leaves a claim to the next one", async () => {
   await claim(from, to);
-  const confirmStep = () => Promise.reject(new Error("deposed"));
-  await assert.rejects(store.rename(from, to, { isFirst: false, confirmStep }), /deposed/);
+  const confirm = () => Promise.reject(new Error("deposed"));
+  await assert.rejects(store.rename(from, to, { isFirst: false, confirm }), /deposed/);
   assert.deepEqual(contents(), { from: "moved", to: "" });
 });
 

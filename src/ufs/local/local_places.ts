@@ -24,7 +24,7 @@ import type { TreeEntry, TreeStore } from "../known_tree.ts";
 import { type Confirm, nameTaken, TEMPORARY_PREFIX, type UfsMoving } from "../under_file_system.ts";
 import { type HeldNames, holdFolder, O_PATH, synced } from "./held_folder.ts";
 import { leadsNowhere, nullIfNowhere, translated } from "./local_errors.ts";
-import { isMeantFile } from "./local_inodes.ts";
+import { meetsCondition } from "./local_inodes.ts";
 import { dropHiddenName, dropOldName, exactStats, isSameFile } from "./local_old_name.ts";
 import type { StepCheck, Steps } from "./lost_calls.ts";
 
@@ -320,12 +320,12 @@ export const localTree = (names: HeldNames, check: StepCheck, confirm?: Confirm)
       throw error;
     }
   },
-  async removeFile(path, isMeant) {
+  async removeFile(path, condition) {
     const isGone = await names.at(Buffer.from(path), async (held) => {
-      if (isMeant !== undefined) {
+      if (condition !== undefined) {
         const stats = await lstat(held).catch(nullIfNowhere);
         // A link has no bytes to lose.
-        if (stats?.isFile() && !(await isMeantFile(held, stats, isMeant))) return false;
+        if (stats?.isFile() && !(await meetsCondition(held, stats, condition))) return false;
       }
       await confirm?.();
       check();

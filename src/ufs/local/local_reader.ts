@@ -5,7 +5,7 @@
 import { constants, type Stats } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { codeOf, RockpoolError } from "../../common/errors.ts";
-import type { UfsReader, UfsVersion } from "../under_file_system.ts";
+import type { UfsReader } from "../under_file_system.ts";
 import { told } from "./local_errors.ts";
 import type { StoreLanes } from "./store_lanes.ts";
 
@@ -15,11 +15,11 @@ const WRITE_MAX_MS = 10 * 60_000;
 const SHORT_BYTES = 64 * 1024;
 
 /** The version of a file, by its time of change, length and inode. */
-export function versionOf({ mtimeMs, size, ino }: Stats): UfsVersion {
-  const stem = `${mtimeMs}-${size}-`;
+export function versionOf({ mtimeMs, size, ino }: Stats): UfsReader["version"] {
+  const portablePrefix = `${mtimeMs}-${size}-`;
   const lastModifiedMs = Math.trunc(mtimeMs);
-  const fingerprint = `${stem}${ino}`;
-  return { fingerprint, formerFingerprints: [], stem, lengthBytes: size, lastModifiedMs };
+  const fingerprint = `${portablePrefix}${ino}`;
+  return { fingerprint, formerFingerprints: [], portablePrefix, lengthBytes: size, lastModifiedMs };
 }
 
 /**
@@ -79,7 +79,10 @@ export class LocalReaders {
     }
   }
 
-  #written({ handle, stats }: OpenFile, { fingerprint }: UfsVersion): Promise<void> | undefined {
+  #written(
+    { handle, stats }: OpenFile,
+    { fingerprint }: UfsReader["version"],
+  ): Promise<void> | undefined {
     if (stats.size <= SHORT_BYTES || Date.now() - stats.ctimeMs > WRITE_MAX_MS) return;
     const key = `${stats.dev}-${fingerprint}`;
     const wait =
@@ -93,9 +96,9 @@ export class LocalReaders {
 class LocalReader implements UfsReader {
   readonly #handle: FileHandle;
   readonly #path: string;
-  readonly version: UfsVersion;
+  readonly version: UfsReader["version"];
 
-  constructor(handle: FileHandle, path: string, version: UfsVersion) {
+  constructor(handle: FileHandle, path: string, version: UfsReader["version"]) {
     this.#handle = handle;
     this.#path = path;
     this.version = version;

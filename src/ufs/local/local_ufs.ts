@@ -15,11 +15,13 @@
  * - A call whose folder is unmounted fails, and takes no further step (`lost_calls.ts`).
  * @module
  */
+
 import type { Stats } from "node:fs";
 import { chown, lstat, realpath, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import { codeOf, RockpoolError } from "../../common/errors.ts";
 import { SharedCalls } from "../../world/shared_calls.ts";
+import { checkedReplace } from "../checked_replace.ts";
 import { ExactFolders } from "../exact_folders.ts";
 import {
   findUnknownIn,
@@ -27,6 +29,7 @@ import {
   removeKnownIn,
   type TreeStore,
 } from "../known_tree.ts";
+import { StoreClock } from "../store_clock.ts";
 import type { TemporaryNotes } from "../temporary_files.ts";
 import {
   directoryStays,
@@ -49,11 +52,13 @@ import {
   type UfsWriter,
   type UnderFileSystem,
 } from "../under_file_system.ts";
+import type { StoreVersion } from "../version.ts";
 import { Accounts } from "./accounts.ts";
 import { type HeldFolder, HeldNames, holdFolder, holdTogether } from "./held_folder.ts";
 import type { KnownDisks } from "./known_disks.ts";
 import { moveAcross } from "./local_across.ts";
 import { findArrived } from "./local_arrivals.ts";
+import { readClock } from "./local_clock.ts";
 import { describeFile, describeFolder, makeTemporary, setRights } from "./local_creation.ts";
 import { leadsNowhere, nullIfNowhere, told, translated } from "./local_errors.ts";
 import {
@@ -63,7 +68,7 @@ import {
   removeTree,
   UNFINISHED_MODE,
 } from "./local_folders.ts";
-import { hasStableInodes, isMeantFile } from "./local_inodes.ts";
+import { meetsCondition } from "./local_inodes.ts";
 import { type ListedStore, listFolder } from "./local_listing.ts";
 import {
   changeInside,
@@ -102,6 +107,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
   readonly #lanes: StoreLanes;
   readonly #readers: LocalReaders;
   readonly #exact = new ExactFolders();
+  readonly #clock = new StoreClock();
   /** Many files of one folder are often written at once. */
   readonly #realFolders = new SharedCalls((path) => realpath(path));
   readonly #heldFolders = new SharedCalls(holdTogether);
@@ -174,7 +180,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       );
     return {
       entries: (path) => inTurn(path, (tree) => tree.entries(path)),
-      removeFile: (path, isMeant) => inTurn(path, (tree) => tree.removeFile(path, isMeant)),
+      removeFile: (path, condition) => inTurn(path, (tree) => tree.removeFile(path, condition)),
       removeEmpty: (path) => inTurn(path, (tree) => tree.removeEmpty(path)),
     };
   }
@@ -376,7 +382,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     await this.#inTurn("create directory", path, async (check) => {
       const clean = await this.#locateToChange(path);
       const before = await this.#stats(clean);
-      if (before?.isDirectory() && !(options.mayBeDone === true && isUnfinished(before))) return;
+      if (before?.isDirectory() && !(options.isFirst === false && isUnfinished(before))) return;
       await this.#makeFolders(clean, check, { confirm: options.confirm, mode: UNFINISHED_MODE });
       await describeFolder(this.#root, clean, options, this.#accounts, check);
     });
@@ -459,13 +465,13 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return await this.#readers.of(file, path);
   }
 
-  async rename(
-    from: string,
-    to: string,
-    { replaces = false, kind, confirm, confirmStep, onCopied, isFirst }: UfsMoving = {},
-  ): Promise<void> {
+  async rename(from: string, to: string, options: UfsMoving = {}): Promise<void> {
+    const { confirm, onCopiedBelow, isFirst } = options;
     await this.#atOnce("rename", [from, to], async (check) => {
-      const move = { replaces, check, confirm: confirmStep, onCopied, isFirst };
+      const { replaces, recheck } = await checkedReplace(to, options, (versions) =>
+        this.#hasAnyOf(to, versions),
+      );
+      const move = { replaces, check, confirm, onCopiedBelow, isFirst };
       const source = await this.#locate(from);
       const folder = await this.#holdToChange(source);
       let targetFolder: HeldFolder | null = null;
@@ -477,19 +483,19 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         if (isBeside) await this.#disks?.require(this.#root, target);
         else targetFolder = await this.#holdToChange(target);
         const stats = await lstat(source); // fails before parents of the target are made
-        if (kind === "file" && stats.isDirectory()) throw directoryStays(from);
+        if (Array.isArray(options.source) && stats.isDirectory()) throw directoryStays(from);
         const there = await this.#stats(target);
         if (there?.isDirectory())
           throw nameTaken(to, "exists in the under store and is a directory");
-        await confirm?.();
+        await recheck?.();
         if (!isBeside && targetFolder === null)
-          await this.#makeFolders(dirname(target), check, { confirm: confirmStep });
+          await this.#makeFolders(dirname(target), check, { confirm });
         const isElsewhere = there?.isFile() === true && there.dev !== stats.dev;
         if (isElsewhere && stats.isFile() && !replaces)
           return moveAcross(this, source, target, move);
         // In the place of its own target, a link would lead to itself, and the bytes would be gone.
         const isAlias = replaces && stats.isSymbolicLink() && (await leadsTo(source, target));
-        await confirmStep?.();
+        await confirm?.();
         check();
         try {
           if (isAlias) await unlink(source);
@@ -512,17 +518,27 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     });
   }
 
+  async #hasAnyOf(path: string, versions: readonly StoreVersion[]): Promise<boolean | null> {
+    const clean = await this.#locate(path);
+    // A client of a network file system trusts for a while that a name is missing.
+    const stats =
+      (await this.#stats(clean)) ?? (await lookAnew(dirname(clean)).then(() => this.#stats(clean)));
+    if (stats === null) return null;
+    return stats.isFile() && meetsCondition(clean, stats, { versions });
+  }
+
   async remove(
     path: string,
     isRecursive: boolean,
-    { isMeant, confirm }: UfsRemoval = {},
+    { confirm, ...condition }: UfsRemoval = {},
   ): Promise<boolean> {
     return this.#atOnce("remove", [path], async (check) => {
       const clean = await this.#locateToChange(path);
       if (clean === this.#root) throw rootStays(path);
       try {
         const stats = await lstat(clean);
-        if (stats.isFile() && !(await isMeantFile(clean, stats, isMeant))) throw othersStay(path);
+        if (stats.isFile() && !(await meetsCondition(clean, stats, condition)))
+          throw othersStay(path);
         await confirm?.();
         check();
         if (!stats.isDirectory()) await unlink(clean);
@@ -604,8 +620,11 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     return this.#accounts.give(give, to.owner, to.group);
   }
 
-  hasStableInodes(path: string): Promise<boolean> {
-    return this.#atOnce("measure", [path], () => hasStableInodes(dirname(path)));
+  clockOffsetMs(): Promise<number> {
+    return this.#inTurn("look at", this.#root, async () => {
+      if (!(await this.#exact.has(this.#root))) await readClock(this.#root, this.#clock);
+      return this.#clock.offsetMs ?? 0;
+    });
   }
 
   async space(): Promise<UfsSpace | null> {

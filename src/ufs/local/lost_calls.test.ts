@@ -98,7 +98,10 @@ test("a call that has an automounter mount its folder is not lost by that", asyn
 const CHANGING = ["link", "unlink", "rename", "rm", "rmdir", "mkdir", "chmod"] as const;
 const LOOKING = ["lstat", "stat", "realpath", "readdir", "readlink", "open"] as const;
 const OWNER = { owner: "", group: "", mode: 0o700 };
-const ALL: KnownDirectory = { child: (name) => (name === "f" ? "file" : ALL), isMeant: () => true };
+const ALL: KnownDirectory = {
+  child: (name) => (name === "f" ? "file" : ALL),
+  conditionOf: () => ({}),
+};
 
 const CHANGES: Record<string, (ufs: LocalUnderFileSystem, root: string) => Promise<unknown>> = {
   "rename of a file": (ufs, root) => ufs.rename(`${root}/d/f`, `${root}/new/below/f`),

@@ -69,7 +69,7 @@ test("files are closed and given up at last although their store did not answer 
   const begun = NUMBERS.slice(0, FIRST_LANES).map((number) => store.call(number));
   const freed: string[] = [];
   const free = (what: string) => async () => void freed.push(what);
-  const version = { fingerprint: "", formerFingerprints: [], stem: "", lengthBytes: 0 };
+  const version = { fingerprint: "", formerFingerprints: [], lengthBytes: 0 };
   const reader = store.lanes.reader({ version, read: async () => 0, close: free("reader") });
   const never = () => Promise.reject(new Error("The store does not answer"));
   const writer = store.lanes.writer({ write: never, commit: never, abort: free("writer") });

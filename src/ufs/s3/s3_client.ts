@@ -9,6 +9,7 @@
  * - Failures are RockpoolErrors (s3_errors.ts) that name the location and never a credential.
  * @module
  */
+
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import type { CopyObjectCommandInput, CreateMultipartUploadCommandInput } from "@aws-sdk/client-s3";
@@ -34,6 +35,7 @@ import { type Pin, pinnedBody } from "./s3_pinned_read.ts";
 import { withReason } from "./s3_reason.ts";
 import { removeOneVersion } from "./s3_removal.ts";
 import { confirmOfCopy, copyOfVersion, requireOriginal, requireVersion } from "./s3_repeats.ts";
+import { type BucketTraits, traitsOf } from "./s3_traits.ts";
 
 export type S3Options = {
   readonly bucket: string;
@@ -76,8 +78,6 @@ export type S3Object = S3ListedObject & {
   readonly formerEtags: readonly string[];
   /** Also those that a later write may have outdated. Only for a rename to find its own copies. */
   readonly notedEtags: readonly string[];
-  /** See UfsVersion. */
-  readonly aheadMs?: number;
   /** The hold that forbids its removal, if the store tells it: "a lease", for example. */
   readonly heldBy?: string | undefined;
   /** Whether reads give other bytes than those that are stored, such as unpacked ones. */
@@ -100,7 +100,7 @@ export type ObjectBucket = Omit<
   S3Bucket,
   "beginCopy" | "copyPart" | "attemptsMax" | "beginEncrypted"
 > &
-  Partial<Pick<S3Bucket, "attemptsMax" | "beginEncrypted">>;
+  Partial<Pick<S3Bucket, "attemptsMax" | "copyPart" | "beginEncrypted">>;
 
 /** An object to remove: in any version when `etag` is null; "" when it was listed without one. */
 export type Removal = { readonly key: string; readonly etag: string | null };
@@ -113,6 +113,7 @@ const LISTED_AT_ONCE = 1000;
 
 export class S3Bucket {
   readonly uri: string;
+  readonly traits: BucketTraits;
   readonly #options: S3Options;
   readonly #loaded: Promise<Loaded>;
   readonly #secrets: readonly string[];
@@ -123,6 +124,7 @@ export class S3Bucket {
 
   constructor(options: S3Options) {
     this.#options = options;
+    this.traits = traitsOf(options.dialect?.scheme ?? "s3", options.endpoint ?? "");
     this.uri = `${options.dialect?.scheme ?? "s3"}://${options.bucket}`;
     const { accessKeyId = "", secretAccessKey = "" } = options.credentials ?? {};
     // Only tests have shorter ones. Masking those would make messages unreadable.
@@ -136,9 +138,9 @@ export class S3Bucket {
     return this.#options.attemptsMax;
   }
 
-  /** Whether an upload in parts can be kept from replacing an object. */
-  get joinsWithConditions(): boolean {
-    return this.#options.dialect?.joinsWithConditions ?? true;
+  /** See `StoreClock.offsetMs`. */
+  async clockOffsetMs(): Promise<number | null> {
+    return (await this.#loaded).clock.offsetMs;
   }
 
   /** Data of an object. Null when the object or the bucket is missing: S3 does not say which. */
@@ -151,7 +153,6 @@ export class S3Bucket {
       return {
         lengthBytes: found.ContentLength ?? 0,
         lastModifiedMs: found.LastModified?.getTime() ?? 0,
-        aheadMs: Math.max(0, loaded.clock.offsetMs ?? 0),
         etag: bare(found.ETag),
         maker: found.Metadata?.[MAKER] ?? null,
         isRecoded: found.ContentLength === undefined,
@@ -347,6 +348,8 @@ export class S3Bucket {
       readonly number: number;
       readonly first: number;
       readonly last: number;
+      /** Of the source. Left out: any version is copied. */
+      readonly etag?: string;
     },
   ): Promise<string> {
     const { CopyPartResult } = await this.#call(
@@ -358,6 +361,7 @@ export class S3Bucket {
             UploadId: part.uploadId,
             PartNumber: part.number,
             CopySource: this.#source(from),
+            CopySourceIfMatch: part.etag && `"${part.etag}"`,
             CopySourceRange: `bytes=${part.first}-${part.last}`,
           }),
         ),
@@ -391,10 +395,11 @@ export class S3Bucket {
 
   /** As `removeVersion`, for an object that the caller has just looked at. */
   removeSeen(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
-    return removeOneVersion(this, key, etag, () => this.#removeOnce(key, etag, confirm), confirm);
+    return removeOneVersion(this, key, etag, () => this.removeOnce(key, etag, confirm), confirm);
   }
 
-  async #removeOnce(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
+  /** As `removeSeen`, by one request that is not repeated. */
+  async removeOnce(key: string, etag: string, confirm?: Confirm): Promise<boolean> {
     const ask = (condition: { readonly IfMatch?: string }) =>
       orNull(
         this.#call(`remove ${this.#at(key)}`, ({ sdk, once }) =>

@@ -8,18 +8,23 @@
  *   the next attempt can cancel the upload of a killed process.
  * @module
  */
+
 import { createHash } from "node:crypto";
 import { buffer } from "node:stream/consumers";
 import { RockpoolError } from "../../common/errors.ts";
-import { type Confirm, TEMPORARY_PREFIX } from "../under_file_system.ts";
+import { isFinal } from "../store_error.ts";
+import { type Confirm, TEMPORARY_PREFIX, type UfsPrefix } from "../under_file_system.ts";
+import { compareVersion } from "../version.ts";
 import {
   isUnknownCall,
+  type ObjectBucket,
   type Original,
   type Replaces,
   type S3Bucket,
   type S3Object,
   type S3Part,
 } from "./s3_client.ts";
+import { fileOf } from "./s3_known.ts";
 import { OriginalChanged, requireOriginal } from "./s3_repeats.ts";
 
 /**
@@ -210,4 +215,39 @@ export async function readRange(
   });
   if (bytes.length === last - first + 1) return bytes;
   throw bucket.readError(key, new Error(`${bytes.length} bytes from ${first} to ${last}`));
+}
+
+/**
+ * Copies the first bytes of an object into an upload that will replace it.
+ * @returns no parts when the store cannot do that, or has another version
+ */
+export async function copyPrefix(
+  bucket: ObjectBucket,
+  { key, uploadId }: { readonly key: string; readonly uploadId: string },
+  { version, lengthBytes }: UfsPrefix,
+): Promise<readonly S3Part[]> {
+  if (bucket.traits.equalPartBytes !== null || isMisread(key)) return [];
+  // Of equal size, since none of them may be small.
+  const ranges = rangesOf(
+    lengthBytes,
+    Math.ceil(lengthBytes / Math.ceil(lengthBytes / PART_BYTES)),
+  );
+  const parts: S3Part[] = [];
+  try {
+    for (const range of ranges) {
+      const etag = await bucket.copyPart?.(key, key, {
+        uploadId,
+        ...range,
+        etag: version.ufsFingerprint,
+      });
+      if (!etag || etag.includes(EMPTY_ETAG)) return [];
+      parts.push({ number: range.number, etag });
+    }
+    // Some stores ignore the condition of a part.
+    const source = await bucket.head(key);
+    return source !== null && compareVersion(version, fileOf(source)) === "same" ? parts : [];
+  } catch (error) {
+    if (isFinal(error)) return [];
+    throw error;
+  }
 }

@@ -35,8 +35,6 @@ export type S3Dialect = {
   readonly newOnly: readonly [name: string, value: string];
   /** The header of a call that may only replace or remove this version; null: there is none. */
   readonly onlyVersion: string | null;
-  /** False: the call that joins the parts of an upload always replaces. */
-  readonly joinsWithConditions: boolean;
   /** What the store's own headers begin with, if it does not take Amazon's. */
   readonly prefix: string;
   /** Signs a request in the store's own way; null: as Amazon's. */
@@ -50,7 +48,6 @@ const AMAZON = "x-amz-";
 /** Alibaba Cloud's, Tencent Cloud's and Huawei Cloud's stores, which take Amazon's signatures. */
 const AMAZON_LIKE = {
   onlyVersion: null,
-  joinsWithConditions: true,
   prefix: AMAZON,
   sign: null,
 } as const;
@@ -91,7 +88,6 @@ export function googleDialect(sign: NonNullable<S3Dialect["sign"]>): S3Dialect {
     type: "gcs",
     newOnly: ["x-goog-if-generation-match", "0"],
     onlyVersion: "x-goog-if-generation-match",
-    joinsWithConditions: false,
     prefix: "x-goog-",
     sign,
     settings: {

@@ -300,7 +300,7 @@ test("a rename replaces its copy of an unmarked object that another cluster has 
 
 test("a new leader that may not look at a half moved directory does not give its rename up", async (t) => {
   const attempt = (isFirst: boolean) =>
-    new S3UnderFileSystem("/", s3.options).rename("/from", "/to", { kind: "directory", isFirst });
+    new S3UnderFileSystem("/", s3.options).rename("/from", "/to", { source: "directory", isFirst });
   const revoke = () =>
     t.mock.method(S3Bucket.prototype, "head", async () => {
       throw s3Error("look", { name: "AccessDenied", $metadata: { httpStatusCode: 403 } }, []);

@@ -15,14 +15,17 @@
  *   its creation to this process.
  * @module
  */
+
 import { createHash, randomBytes } from "node:crypto";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { forEachOf } from "../attempts.ts";
 import { isFinal } from "../store_error.ts";
 import { TEMPORARY_PREFIX, type UfsConfirming, type UfsMoving } from "../under_file_system.ts";
 import type { ObjectBucket, S3Object } from "./s3_client.ts";
+import type { S3Conditions } from "./s3_conditions.ts";
+import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import { exists, folderOf, IN_THE_WAY, nameOf, prefixOf, requireFitting } from "./s3_keys.ts";
-import { versionOf } from "./s3_known.ts";
+import { fileOf } from "./s3_known.ts";
 import { isAfter, type ListedKey, OrderedKeys } from "./s3_listing.ts";
 import { lacksMarkOf, MOVES_MAX, type S3Mover } from "./s3_move.ts";
 import type { S3Remover } from "./s3_remover.ts";
@@ -37,11 +40,14 @@ import {
 } from "./s3_versions.ts";
 
 const COPIES_AT_ONCE = 16;
+/** Small objects that are copied at once, after one check of their new names. */
+const BATCH_MAX = 120;
 
 type Parts = Pick<UfsMoving, "confirm" | "onCopiedBelow"> & {
   readonly bucket: ObjectBucket;
   readonly mover: S3Mover;
   readonly remover: S3Remover;
+  readonly conditions: S3Conditions;
   /** Notes of the renames that this process knows to be half done. */
   readonly halfDone: Set<string>;
   /** The copies that this process has created for unfinished renames, by their notes. */
@@ -54,6 +60,7 @@ export class S3DirectoryRename {
   readonly #bucket: ObjectBucket;
   readonly #mover: S3Mover;
   readonly #remover: S3Remover;
+  readonly #conditions: S3Conditions;
   readonly #halfDone: Set<string>;
   readonly #created: Map<string, Versions>;
   /** Called before each copy and removal: others may have new files at the old names by then. */
@@ -69,6 +76,8 @@ export class S3DirectoryRename {
   readonly #lastCopied = new LastVersions();
   /** Versions that earlier attempts may have copied. */
   #noted: Promise<Versions> | null = null;
+  /** The last key, in the order of listings, that has a copy. */
+  #lastKey = "";
   #isBegun = false;
   /** The note that tells of the rename, as it is without a mark. */
   #firstNote = "";
@@ -83,7 +92,7 @@ export class S3DirectoryRename {
 
   /** @param from key of the directory, as `to` */
   constructor(
-    { bucket, mover, remover, halfDone, created, confirm, onCopiedBelow }: Parts,
+    { bucket, mover, remover, conditions, halfDone, created, confirm, onCopiedBelow }: Parts,
     from: string,
     to: string,
   ) {
@@ -91,6 +100,7 @@ export class S3DirectoryRename {
     this.#bucket = bucket;
     this.#mover = mover;
     this.#remover = remover;
+    this.#conditions = conditions;
     this.#halfDone = halfDone;
     this.#created = created;
     this.#confirm = confirm ?? (() => {});
@@ -138,7 +148,7 @@ export class S3DirectoryRename {
    * writes into the new directory: all files have their old names then; UNAVAILABLE when some have
    * not
    */
-  async run(isNew: boolean, isLast: boolean): Promise<void> {
+  async run(isNew: boolean, rollsBack: boolean): Promise<void> {
     if (isNew && this.#isMarked) await this.#disownCopies();
     if (isNew || !this.#isBegun || !this.#created.has(this.#note))
       this.#created.set(this.#note, new Versions());
@@ -150,7 +160,7 @@ export class S3DirectoryRename {
       await this.#removeCopied();
     } catch (error) {
       // The copies must stay if a delete of originals may still be on its way.
-      const givesUp = isLast && !isCopied && !this.#isMarked && isRockpoolError(error);
+      const givesUp = rollsBack && !isCopied && !this.#isMarked && isRockpoolError(error);
       if (isRefusal(error) || givesUp) await this.#undo(error, isCopied);
       throw error;
     }
@@ -321,9 +331,10 @@ export class S3DirectoryRename {
 
   /** @param fingerprint of its copy; "" when that is unknown */
   #add(object: ListedKey, fingerprint: string): void {
-    const copy = { original: versionOf({ ...object, formerEtags: [] }), fingerprint };
+    const copy = { original: fileOf(object), fingerprint };
     if (fingerprint !== "") this.#onCopied?.(object.key.slice(this.#from.length), copy);
     this.#copied.add(object);
+    if (isAfter(object.key, this.#lastKey)) this.#lastKey = object.key;
     this.#lastCopied.set(object);
   }
 
@@ -333,11 +344,11 @@ export class S3DirectoryRename {
     if (attempts > MOVES_MAX) throw this.#mover.busy(this.#from);
     await this.#noteCopies(sources);
     const rewritten: Source[] = [];
-    await forEachOf(sources, COPIES_AT_ONCE, async (source) => {
+    await this.#inBatches(sources, async (source, isFree) => {
       const { key } = source.object;
       await this.#confirm();
       try {
-        this.#add(source.object, await this.#copy(source));
+        this.#add(source.object, await this.#copy(source, isFree));
       } catch (error) {
         const isChanged = error instanceof OriginalChanged;
         if (!isChanged && !isRockpoolError(error, "NOT_FOUND")) throw error;
@@ -351,8 +362,35 @@ export class S3DirectoryRename {
     await this.#copyAll(rewritten, attempts + 1);
   }
 
+  /** @param copy learns whether the new name needs no check of its own */
+  async #inBatches(
+    sources: readonly Source[],
+    copy: (source: Source, isFree: boolean) => Promise<void>,
+  ): Promise<void> {
+    const isEnforced = await this.#conditions.enforces("version");
+    const isQuick = ({ object }: Source) => object.lengthBytes <= PART_BYTES_MIN;
+    const size = isEnforced ? sources.length : BATCH_MAX;
+    for (let at = 0; at < sources.length; at += size) {
+      const batch = sources.slice(at, at + size);
+      const [quick, slow] = [batch.filter(isQuick), batch.filter((one) => !isQuick(one))];
+      const areFree = isEnforced || (quick.length > COPIES_AT_ONCE && (await this.#areFree(quick)));
+      await forEachOf(quick, areFree ? BATCH_MAX : COPIES_AT_ONCE, (one) => copy(one, areFree));
+      await forEachOf(slow, COPIES_AT_ONCE, (one) => copy(one, false));
+    }
+  }
+
+  /** Whether one listing shows that all these objects come after those in the new directory. */
+  async #areFree(sources: readonly Source[]): Promise<boolean> {
+    if (!this.#isSorted || this.#isBegun) return false;
+    if (!sources.every(({ object }) => isAfter(object.key, this.#lastKey))) return false;
+    const after = this.#lastKey && this.#newKeyOf(this.#lastKey);
+    for await (const { objects } of this.#bucket.list(this.#to, { after, isFlat: true }))
+      if (objects.length > 0) return false;
+    return true;
+  }
+
   /** @returns the etag of the copy, or "" */
-  async #copy({ object, mayHaveCopy }: Source): Promise<string> {
+  async #copy({ object, mayHaveCopy }: Source, isFree: boolean): Promise<string> {
     const to = this.#newKeyOf(object.key);
     // Some stores take longer keys, which could not be read here afterwards.
     if (Buffer.byteLength(to) > Buffer.byteLength(object.key)) requireFitting(to, this.#bucket.uri);
@@ -371,9 +409,10 @@ export class S3DirectoryRename {
     if (there !== null && !(await this.#isOlderCopy(there, object.key)))
       throw exists(`/${to}`, IN_THE_WAY);
     const replaces = there === null ? "nothing" : { etag: there.etag };
-    const { etag, isOwn } = mayHaveCopy
-      ? await this.#mover.copy(object.key, to, object, replaces, this.#confirm)
-      : await this.#mover.copyToFree(object.key, to, object, this.#confirm);
+    const { etag, isOwn } =
+      mayHaveCopy || isFree
+        ? await this.#mover.copy(object.key, to, object, replaces, this.#confirm)
+        : await this.#mover.copyToFree(object.key, to, object, this.#confirm);
     if (isOwn && (there === null || this.#hasCreated(to, there)))
       this.#created.get(this.#note)?.add({ ...object, key: to, etag });
     return etag;

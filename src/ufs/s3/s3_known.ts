@@ -5,26 +5,19 @@
  * One flat listing covers the whole tree, a page of keys at a time.
  * @module
  */
+
 import type { KnownDirectory } from "../known_tree.ts";
-import { isDisposable, type UfsVersion } from "../under_file_system.ts";
+import { isDisposable } from "../under_file_system.ts";
+import { type DeleteCondition, type FoundFile, mayDelete } from "../version.ts";
 import type { ObjectBucket, S3Object } from "./s3_client.ts";
 import { folderOf } from "./s3_keys.ts";
-import type { ListedKey } from "./s3_listing.ts";
+import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
 import type { S3Remover } from "./s3_remover.ts";
 
-/** The version of an object, as readers tell it. */
-export function versionOf({
-  etag,
-  formerEtags,
-  lengthBytes,
-  lastModifiedMs,
-  aheadMs = 0,
-}: Pick<
-  S3Object,
-  "etag" | "formerEtags" | "lengthBytes" | "lastModifiedMs" | "aheadMs"
->): UfsVersion {
-  const version = { fingerprint: etag, formerFingerprints: formerEtags, stem: etag };
-  return { ...version, lengthBytes, lastModifiedMs, aheadMs };
+/** Listings do not tell the etags that an object had before it was moved. */
+export function fileOf(object: S3ListedObject & Partial<Pick<S3Object, "formerEtags">>): FoundFile {
+  const { etag, formerEtags = [], lengthBytes, lastModifiedMs } = object;
+  return { fingerprint: etag, formerFingerprints: formerEtags, lengthBytes, lastModifiedMs };
 }
 
 /** "directory": the empty object that stands for a directory. Null: not known. */
@@ -51,16 +44,17 @@ function kindOf(path: string, known: KnownDirectory): Kind {
   return directory.child(name) === "file" ? "file" : null;
 }
 
-/** The object in the version that is meant; null when there is another one. */
-async function meant(
+/** The object, if it meets the condition; otherwise null. */
+async function deletable(
   bucket: ObjectBucket,
   object: ListedKey,
-  isMeant: (version: UfsVersion) => boolean,
+  condition: DeleteCondition = {},
 ): Promise<ListedKey | null> {
-  if (isMeant(versionOf({ ...object, formerEtags: [] }))) return object;
-  // Listings do not tell the etags that it had before it was moved.
+  if (mayDelete(condition, fileOf(object))) return object;
   const found = await bucket.head(object.key);
-  return found !== null && isMeant(versionOf(found)) ? { ...found, key: object.key } : null;
+  return found !== null && mayDelete(condition, fileOf(found))
+    ? { ...found, key: object.key }
+    : null;
 }
 
 /** @param prefix ends in "/" @returns an unknown key; null when all are known */
@@ -101,11 +95,8 @@ export async function removeKnownBelow(
       if (kind === null) keep(key);
       else if (kind !== "file") last.push(key);
       else {
-        const [{ isMeant }, name] = placeOf(key.slice(prefix.length), known) ?? [known, ""];
-        const file =
-          isMeant === undefined
-            ? object
-            : await meant(bucket, object, (version) => isMeant(name, version));
+        const [{ conditionOf }, name] = placeOf(key.slice(prefix.length), known) ?? [known, ""];
+        const file = await deletable(bucket, object, conditionOf?.(name));
         if (file === null) keep(key);
         else files.push(file);
       }

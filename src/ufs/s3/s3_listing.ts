@@ -45,6 +45,8 @@ export function pageOf(page: Listed): S3Page {
 
 /** Whether a key comes after another one in a listing. */
 export function isAfter(key: string, other: string): boolean {
+  // Below the surrogates, UTF-16 has the order of UTF-8.
+  if (!/[\ud800-\uffff]/.test(key)) return key > other;
   return Buffer.compare(Buffer.from(key), Buffer.from(other)) > 0;
 }
 

@@ -9,11 +9,13 @@
  * same word.
  * @module
  */
+
 import { randomBytes } from "node:crypto";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { pauseAfter } from "../attempts.ts";
-import type { ObjectBucket } from "./s3_client.ts";
+import type { ObjectBucket, Replaces } from "./s3_client.ts";
 import { isThrottling, S3Error } from "./s3_errors.ts";
+import { requireVersion } from "./s3_repeats.ts";
 
 /** Even a bucket without retries needs some attempts to settle a lost answer. */
 const ATTEMPTS_MIN = 4;
@@ -59,6 +61,21 @@ export async function makeOnce(
       if (isPassing && !isLast) await pauseAfter(attempt, PAUSE_MIN_MS, PAUSE_MAX_MS);
       else throw unknown ?? error;
     }
+  }
+}
+
+/** Sends a write that must replace nothing. Where the store refuses that condition, checks first. */
+export async function ifAbsent<T>(
+  bucket: ObjectBucket,
+  key: string,
+  send: (replaces: Replaces) => Promise<T>,
+): Promise<T> {
+  try {
+    return await send("nothing");
+  } catch (error) {
+    if (!isRockpoolError(error, "UNIMPLEMENTED")) throw error;
+    await requireVersion(bucket, key, undefined);
+    return send("anything");
   }
 }
 

@@ -15,7 +15,9 @@ test("a first copy whose answer was lost is recognized where etags are no digest
     if (replaces) s3.put("to", "old");
     s3.fates = ["doneAndLost"];
     const ufs = new S3UnderFileSystem("/", { ...s3.options, attemptsMax: 2 });
-    await ufs.rename("/from", "/to", { replaces, isExact: true });
+    await ufs.rename("/from", "/to", {
+      replaces: replaces && [{ ufsFingerprint: "", lengthBytes: 3 }],
+    });
     assert.deepEqual(s3.texts, { to: "ours" });
   }
 });

@@ -21,10 +21,12 @@ export const MOVES_MAX = 5;
 const COMPARED_BYTES = 8 * 1024 * 1024;
 
 /** `confirm` is called before each copy and removal: the call before may have taken long. */
-type Move = UfsConfirming & {
+export type Move = UfsConfirming & {
   /** The etag of the copy, if an earlier attempt was cut off before the removal. */
   readonly copy: string | null;
   readonly replaces: Replaces;
+  /** Whether the store enforces the condition of the delete. Default: false. */
+  readonly isEnforced?: boolean;
 };
 
 export type Copy = {
@@ -78,8 +80,9 @@ export class S3Mover {
     from: string,
     to: string,
     object: S3Object,
-    { copy, replaces, confirm }: Move,
+    how: Move,
   ): Promise<{ readonly moved: S3Object; readonly made: string }> {
+    const { copy, replaces, confirm } = how;
     let moved = object;
     let place = replaces;
     for (let attempts = 0; attempts < MOVES_MAX; attempts++) {
@@ -91,7 +94,7 @@ export class S3Mover {
         moved = (await this.#bucket.head(from)) ?? moved;
         continue;
       }
-      if (await this.#removeOriginal(from, moved, confirm)) return { moved, made };
+      if (await this.#removeOriginal(from, moved, how)) return { moved, made };
       const there = replaces === "anything" ? null : await this.#bucket.head(to);
       if (there !== null) {
         const isOwn = made === "" ? seemsCopyOf(there, moved) : there.etag === made;
@@ -106,8 +109,13 @@ export class S3Mover {
   }
 
   /** A temporary object is hidden, so its file has moved even if the store refuses to remove it. */
-  async #removeOriginal(key: string, { etag }: S3Object, confirm?: Confirm): Promise<boolean> {
+  async #removeOriginal(
+    key: string,
+    { etag }: S3Object,
+    { confirm, isEnforced }: Move,
+  ): Promise<boolean> {
     try {
+      if (isEnforced === true) return await this.#bucket.removeSeen(key, etag, confirm);
       return await this.#bucket.removeVersion(key, etag, confirm);
     } catch (error) {
       const isHidden = key.startsWith(TEMPORARY_PREFIX, key.lastIndexOf("/") + 1);

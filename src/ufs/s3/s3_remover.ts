@@ -60,7 +60,9 @@ export class S3Remover {
   }
 
   async #removeSome(objects: readonly Removal[], confirm?: Confirm): Promise<readonly string[]> {
-    if (this.#worksInBulk && objects.length > 1)
+    const versions = objects.filter(({ etag }) => etag !== null);
+    const keepsConditions = versions.length === 0 || this.#bucket.traits.deletesVersionsInBulk;
+    if (this.#worksInBulk && keepsConditions && objects.length > 1)
       try {
         return await this.#repeatInBulk(objects, confirm);
       } catch (error) {
@@ -69,9 +71,11 @@ export class S3Remover {
         this.#worksInBulk = false;
       }
     const replaced: string[] = [];
-    for (const { key, etag } of objects)
-      if (etag === null) await this.#bucket.remove(key, confirm);
-      else if (!(await this.#removeOne(key, etag, confirm))) replaced.push(key);
+    await forEachOf(versions, LOOKS_AT_ONCE, async ({ key, etag }) => {
+      if (!(await this.#removeOne(key, etag ?? "", confirm))) replaced.push(key);
+    });
+    // In order: some stores keep real directories.
+    for (const { key, etag } of objects) if (etag === null) await this.#bucket.remove(key, confirm);
     return replaced;
   }
 

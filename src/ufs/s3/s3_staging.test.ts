@@ -16,7 +16,7 @@ describe("staged objects", () => {
     await writer.write(Buffer.alloc(lengthBytes, "n"));
     const staged = await writer.finish();
     assert.ok(staged.kind !== "file");
-    const options = (replaces: boolean) => ({ key: "ab", isMeant: () => replaces, confirm() {} });
+    const options = (replaces: boolean) => ({ key: "ab", replaces, confirm() {} });
     const publish = (path: string, replaces = false) =>
       ufs.publish(staged, path, options(replaces));
     return { publish, find: () => ufs.publish(null, "/f", options(false)) };

@@ -3,29 +3,43 @@
  * with one conditional request (common/staging.ts).
  * @module
  */
-import type { Staged, StagedObject, StagingWriter } from "../../common/staging.ts";
-import type { UfsPublishing } from "../under_file_system.ts";
+
+import { createHash } from "node:crypto";
+import type { Staged, StagedObject } from "../../common/staging.ts";
+import type { UfsPrefix, UfsPublishing, UfsStagingWriter } from "../under_file_system.ts";
+import { type Precondition, permits, soleVersionOf } from "../version.ts";
 import { isUnknownCall, type ObjectBucket, type Replaces, type S3Object } from "./s3_client.ts";
+import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import { S3Error } from "./s3_errors.ts";
 import { exists, IN_THE_WAY } from "./s3_keys.ts";
-import { versionOf } from "./s3_known.ts";
+import { fileOf } from "./s3_known.ts";
+import { bare } from "./s3_listing.ts";
+import { ifAbsent } from "./s3_making.ts";
+import type { Support } from "./s3_traits.ts";
 
 /** Keeps a small object in memory, and passes a larger one to another writer. */
-export class InlineWriter implements StagingWriter {
+export class InlineWriter implements UfsStagingWriter {
   readonly #bytesMax: number;
-  readonly #open: () => Promise<StagingWriter>;
+  readonly #open: () => Promise<UfsStagingWriter>;
   readonly #pieces: Uint8Array[] = [];
   #lengthBytes = 0;
-  #large: StagingWriter | null = null;
+  #large: UfsStagingWriter | null = null;
 
-  constructor(bytesMax: number, open: () => Promise<StagingWriter>) {
+  constructor(bytesMax: number, open: () => Promise<UfsStagingWriter>) {
     this.#bytesMax = bytesMax;
     this.#open = open;
   }
 
+  async reuse(prefix: UfsPrefix): Promise<boolean> {
+    if (prefix.lengthBytes < PART_BYTES_MIN) return false;
+    this.#large = await this.#open();
+    return (await this.#large.reuse?.(prefix)) ?? false;
+  }
+
   async write(bytes: Uint8Array): Promise<void> {
     this.#lengthBytes += bytes.length;
-    if (this.#lengthBytes <= this.#bytesMax) return void this.#pieces.push(Buffer.from(bytes));
+    if (this.#large === null && this.#lengthBytes <= this.#bytesMax)
+      return void this.#pieces.push(Buffer.from(bytes));
     this.#large ??= await this.#open();
     for (const piece of [...this.#pieces.splice(0), bytes]) await this.#large.write(piece);
   }
@@ -39,36 +53,86 @@ export class InlineWriter implements StagingWriter {
   }
 }
 
-/**
- * @param there the object that has just been seen at the key
- * @returns the new object's etag
- */
-export async function publishObject(
-  bucket: ObjectBucket,
-  staged: StagedObject,
-  { key, there }: { readonly key: string; readonly there: S3Object | null },
-  { key: maker, isMeant, confirm }: UfsPublishing,
-): Promise<string> {
-  if (there?.maker === maker) return there.etag;
-  if (there !== null && !isMeant(versionOf(there))) throw exists(`/${key}`, IN_THE_WAY);
-  const request = (replaces: Replaces) => {
-    if (staged.kind === "inline") return bucket.putNew(key, staged.bytes, maker, replaces);
-    const parts = staged.etags.map((etag, at) => ({ number: at + 1, etag }));
-    return bucket.complete(key, { uploadId: staged.uploadId, parts, maker, replaces }, confirm);
-  };
-  const send = async (replaces: Replaces) => {
-    await confirm();
-    return (await request(replaces)) || ((await bucket.head(key))?.etag ?? "");
-  };
-  try {
-    return await send(there === null ? "nothing" : { etag: there.etag });
-  } catch (error) {
-    const isUnmet = error instanceof S3Error && error.http === 412;
-    if (!isUnmet && (there === null || !isUnknownCall(error))) throw error;
-    const now = await bucket.head(key);
-    if (now?.maker === maker) return now.etag;
-    if (now === null) return send("nothing");
-    if (now.etag !== there?.etag) throw exists(`/${key}`, IN_THE_WAY);
-    return send("anything"); // some stores refuse a condition that holds
+/** The condition that states a precondition without a look at the key; null when none does. */
+export function conditionFor(precondition: Precondition): Replaces | null {
+  if (precondition === true) return "anything";
+  if (precondition === false || precondition.length === 0) return "nothing";
+  const version = soleVersionOf(precondition);
+  return version && { etag: version.ufsFingerprint };
+}
+
+/** One attempt to give staged bytes their key. */
+export class Publication {
+  readonly #bucket: ObjectBucket;
+  readonly #staged: StagedObject;
+  readonly #key: string;
+  readonly #options: UfsPublishing;
+
+  constructor(bucket: ObjectBucket, staged: StagedObject, key: string, options: UfsPublishing) {
+    this.#bucket = bucket;
+    this.#staged = staged;
+    this.#key = key;
+    this.#options = options;
   }
+
+  /**
+   * @param there the object that has just been seen at the key
+   * @returns the new object's etag
+   */
+  async over(there: S3Object | null, support: Support): Promise<string> {
+    if (there?.maker === this.#options.key) return there.etag;
+    const condition = this.#conditionOver(there);
+    return support === "refused" ? this.#send("anything") : this.under(condition);
+  }
+
+  /** Looks at the key only if the condition fails. @returns the new object's etag */
+  async under(condition: Replaces): Promise<string> {
+    try {
+      return await this.#send(condition);
+    } catch (error) {
+      const expected = typeof condition === "object" ? condition.etag : null;
+      const isUnmet =
+        error instanceof S3Error && (error.http === 412 || error.code === "NoSuchKey");
+      if (!isUnmet && (expected === null || !isUnknownCall(error))) throw error;
+      const now = await this.#bucket.head(this.#key);
+      if (now?.maker === this.#options.key) return now.etag;
+      const next = this.#conditionOver(now);
+      // Some stores refuse a condition that holds.
+      return this.#send(now?.etag === expected ? "anything" : next);
+    }
+  }
+
+  #conditionOver(there: S3Object | null): Replaces {
+    if (there === null) return "nothing";
+    if (permits(this.#options.replaces, fileOf(there))) return { etag: there.etag };
+    throw exists(`/${this.#key}`, IN_THE_WAY);
+  }
+
+  async #send(condition: Replaces): Promise<string> {
+    const etag = await (condition === "nothing"
+      ? ifAbsent(this.#bucket, this.#key, (replaces) => this.#request(replaces))
+      : this.#request(condition));
+    return etag || ((await this.#bucket.head(this.#key))?.etag ?? "");
+  }
+
+  async #request(replaces: Replaces): Promise<string> {
+    const { key: maker, confirm } = this.#options;
+    const staged = this.#staged;
+    await confirm?.();
+    if (staged.kind === "inline")
+      return this.#bucket.putNew(this.#key, staged.bytes, maker, replaces);
+    const parts = staged.etags.map((etag, at) => ({ number: at + 1, etag }));
+    return this.#bucket.complete(
+      this.#key,
+      { uploadId: staged.uploadId, parts, maker, replaces },
+      confirm,
+    );
+  }
+}
+
+/** The etag that a staged object will have if the store derives it from the bytes. */
+export function expectedEtagOf(staged: StagedObject): string {
+  const md5 = (bytes: Uint8Array) => createHash("md5").update(bytes).digest("hex");
+  if (staged.kind === "inline") return md5(staged.bytes);
+  return `${md5(Buffer.from(staged.etags.map(bare).join(""), "hex"))}-${staged.etags.length}`;
 }

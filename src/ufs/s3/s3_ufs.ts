@@ -13,8 +13,9 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { StagedObject, StagedUpload, StagingWriter } from "../../common/staging.ts";
+import type { StagedObject, StagedUpload } from "../../common/staging.ts";
 import { INLINE_BYTES_MAX } from "../../common/staging.ts";
+import { ahead } from "../attempts.ts";
 import type { KnownDirectory } from "../known_tree.ts";
 import { SequentialReader } from "../sequential_reader.ts";
 import { isFinal } from "../store_error.ts";
@@ -23,23 +24,26 @@ import {
   isDisposable,
   joinPieces,
   othersStay,
-  type PinnedVersion,
   rootStays,
   type TakePiece,
   TEMPORARY_PREFIX,
+  type UfsChange,
   type UfsConfirming,
   type UfsCreateOptions,
+  type UfsMaking,
   type UfsMoving,
   type UfsPublishing,
   type UfsReader,
   type UfsRemoval,
   type UfsReplacing,
   type UfsStaging,
+  type UfsStagingWriter,
   type UfsStatus,
   type UfsTree,
   type UfsWriter,
   type UnderFileSystem,
 } from "../under_file_system.ts";
+import { mayDelete, permits, type StoreVersion, soleVersionOf } from "../version.ts";
 import {
   isUnknownCall,
   type ObjectBucket,
@@ -48,7 +52,9 @@ import {
   type S3Object,
   type S3Options,
 } from "./s3_client.ts";
+import { S3Conditions } from "./s3_conditions.ts";
 import { S3Copier } from "./s3_copy.ts";
+import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import { S3DirectoryRename } from "./s3_directory_rename.ts";
 import { isThrottling } from "./s3_errors.ts";
 import {
@@ -60,13 +66,14 @@ import {
   prefixOf,
   requireFitting,
 } from "./s3_keys.ts";
-import { findUnknownBelow, removeKnownBelow, versionOf } from "./s3_known.ts";
+import { fileOf, findUnknownBelow, removeKnownBelow } from "./s3_known.ts";
 import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
-import { S3Mover } from "./s3_move.ts";
+import { type Move, S3Mover } from "./s3_move.ts";
 import { NameOrder } from "./s3_name_order.ts";
 import { S3Parents } from "./s3_parents.ts";
 import { S3Remover } from "./s3_remover.ts";
-import { InlineWriter, publishObject } from "./s3_staging.ts";
+import { conditionFor, InlineWriter, Publication } from "./s3_staging.ts";
+import type { ConditionKind } from "./s3_traits.ts";
 import { type Children, S3TreeLister } from "./s3_tree_listing.ts";
 import { type Finish, S3Writer } from "./s3_upload.ts";
 import type { Versions } from "./s3_versions.ts";
@@ -80,6 +87,8 @@ export type S3UfsOptions = S3Options & {
   readonly uploads?: UploadBudget | undefined;
   /** False for gateways whose empty folders have no key, so that flat listings miss them. */
   readonly listsFlat?: boolean;
+  /** Whether to probe for conditions that can replace checks. Default: false. */
+  readonly probesConditions?: boolean | undefined;
 };
 
 /** A store of objects that speaks another protocol, and copies objects of any size. */
@@ -92,6 +101,8 @@ type RenamingBucket = ObjectBucket & {
 
 /** Default mode, as in Alluxio. */
 const MODE = 0o700;
+/** The metadata of an object that no HEAD has shown. */
+const UNSEEN = { lastModifiedMs: 0, maker: null, formerEtags: [], notedEtags: [] };
 /** Comes last in the order of keys. */
 const LAST_CHARACTER = "\u{10fffd}";
 
@@ -101,6 +112,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
   readonly #mover: S3Mover;
   readonly #remover: S3Remover;
   readonly #parents: S3Parents;
+  readonly #conditions: S3Conditions;
   readonly #trees: S3TreeLister;
   readonly #uploads: UploadBudget;
   readonly #root: string;
@@ -129,6 +141,10 @@ export class S3UnderFileSystem implements UnderFileSystem {
     this.#remover = new S3Remover(this.#bucket, options.removesInBulk);
     this.#root = keyOf(root);
     this.#parents = new S3Parents(this.#bucket, this.#root);
+    this.#conditions = new S3Conditions(
+      this.#bucket,
+      options.probesConditions ? prefixOf(this.#root) : null,
+    );
     this.#trees = new S3TreeLister(this.#bucket);
     this.#uploads = options.uploads ?? new UploadBudget();
   }
@@ -179,14 +195,20 @@ export class S3UnderFileSystem implements UnderFileSystem {
     };
   }
 
-  async status(path: string): Promise<UfsStatus | null> {
+  async status(path: string, expectsFile = true): Promise<UfsStatus | null> {
     const key = this.#check(path);
     const isRoot = key === this.#root;
     if (isRoot && (await this.#hasAny(prefixOf(key), "", () => false)))
       return this.#directoryStatus(key);
+    const listed = expectsFile || isRoot ? null : ahead(this.#isDirectory(key));
     const object = await this.#objectAt(key);
     if (object !== null) return this.#fileStatus(key, object);
-    return isRoot || (await this.#isDirectory(key)) ? this.#directoryStatus(key) : null;
+    return isRoot || (await (listed ?? this.#isDirectory(key))) ? this.#directoryStatus(key) : null;
+  }
+
+  async clockOffsetMs(): Promise<number> {
+    if ((await this.#bucket.clockOffsetMs()) === null) await this.isEmpty();
+    return (await this.#bucket.clockOffsetMs()) ?? 0;
   }
 
   async isEmpty(): Promise<boolean> {
@@ -245,11 +267,12 @@ export class S3UnderFileSystem implements UnderFileSystem {
   async listInPieces(path: string, take: TakePiece): Promise<boolean> {
     const key = this.#check(path);
     // A file hides a directory of the same name, as in `status`.
-    if (key !== this.#root && (await this.#bucket.head(key)) !== null) return false;
+    const file = key === this.#root ? null : ahead(this.#bucket.head(key));
     const prefix = prefixOf(key);
     let isThere = key === this.#root;
     const order = new NameOrder(prefix, (name) => this.#isListed(prefix + name));
     for await (const page of this.#bucket.list(prefix)) {
+      if ((await file) !== null) return false;
       const { objects, prefixes } = page;
       const { directories, before } = await order.take(page);
       isThere ||= objects.length > 0 || prefixes.length > 0;
@@ -296,15 +319,13 @@ export class S3UnderFileSystem implements UnderFileSystem {
     return done !== true && value.prefixes.includes(prefix);
   }
 
-  async createDirectory(
-    path: string,
-    { confirm }: UfsCreateOptions & UfsConfirming,
-  ): Promise<void> {
+  async createDirectory(path: string, { confirm, isPlaceKnown }: UfsMaking): Promise<void> {
     const key = this.#check(path);
     if (key === "") return;
+    const marker = ahead(this.#bucket.head(`${key}/`));
     if ((await this.#objectAt(key)) !== null) throw exists(path, "is a file");
-    if ((await this.#bucket.head(`${key}/`)) !== null) return;
-    await this.#parents.requireNoFileAbove(key);
+    if ((await marker) !== null) return;
+    if (isPlaceKnown !== true) await this.#parents.requireNoFileAbove(key);
     await confirm?.();
     await this.#bucket.put(`${key}/`, new Uint8Array());
   }
@@ -342,9 +363,9 @@ export class S3UnderFileSystem implements UnderFileSystem {
     };
   }
 
-  stage(stagingPath: string, { key: maker, target, onEncrypted }: UfsStaging): StagingWriter {
+  stage(stagingPath: string, { key: maker, target, onEncrypted }: UfsStaging): UfsStagingWriter {
     // An upload that cannot be completed under a condition becomes a temporary object.
-    const isDirect = this.#bucket.joinsWithConditions;
+    const isDirect = this.#bucket.traits.completesInPlace;
     // Encryption is set when an upload begins. A receipt's bytes, or a copy, would go without.
     const encrypts = isDirect && onEncrypted !== undefined;
     return new InlineWriter(encrypts ? 0 : INLINE_BYTES_MAX, async () => {
@@ -352,6 +373,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
       const finish = { ...this.#finishAt(path, true), ...(encrypts && { onEncrypted }) };
       const writer = new S3Writer(this.#bucket, this.#check(path), this.#uploads, finish, maker);
       return {
+        reuse: async (prefix) => isDirect && writer.reuse(prefix),
         write: (bytes) => writer.write(bytes),
         finish: async () =>
           isDirect
@@ -368,25 +390,56 @@ export class S3UnderFileSystem implements UnderFileSystem {
     options: UfsPublishing,
   ): Promise<string | null> {
     const key = this.#check(path);
-    const [there] = await Promise.all([this.#bucket.head(key), this.#requirePlace(path, key)]);
+    if (staged !== null && (staged.kind === "inline" || staged.path === path))
+      return this.#publishAt(key, staged, options);
+    const there = await this.#lookBefore(key, options);
     if (staged === null) return there?.maker === options.key ? there.etag : null;
-    if (staged.kind === "inline" || staged.path === path)
-      return publishObject(this.#bucket, staged, { key, there }, options);
     if (there?.maker !== options.key) {
-      if (there !== null && !options.isMeant(versionOf(there))) throw exists(path, IN_THE_WAY);
+      if (there !== null && !permits(options.replaces, fileOf(there)))
+        throw exists(path, IN_THE_WAY);
       return this.#publishRenamed(staged, path, options);
     }
     await this.#removeOwn(staged.path, options);
     return there.etag;
   }
 
+  async #publishAt(key: string, staged: StagedObject, options: UfsPublishing): Promise<string> {
+    const publication = new Publication(this.#bucket, staged, key, options);
+    const kind = staged.kind === "inline" ? "create" : "completion";
+    const condition = conditionFor(options.replaces);
+    const needed: ConditionKind[] = condition === "nothing" ? [kind] : [kind, "version"];
+    if (condition !== null && (await this.#needsNoCheck(options, ...needed)))
+      return publication.under(condition);
+    const support = await this.#conditions.support("create");
+    return publication.over(await this.#lookBefore(key, options), support);
+  }
+
+  /** A retry always checks, since it must find out what the earlier attempt has done. */
+  async #needsNoCheck(
+    { isFirst, isPlaceKnown }: UfsChange,
+    ...kinds: ConditionKind[]
+  ): Promise<boolean> {
+    if (isFirst !== true || isPlaceKnown !== true) return false;
+    for (const kind of kinds) if (!(await this.#conditions.enforces(kind))) return false;
+    return true;
+  }
+
+  /** The object at a key that a file is about to get. */
+  async #lookBefore(key: string, { isPlaceKnown }: UfsChange): Promise<S3Object | null> {
+    const isTrusted = isPlaceKnown === true && this.#options.probesConditions === true;
+    const [there] = await Promise.all([
+      this.#bucket.head(key),
+      isTrusted || this.#requirePlace(`/${key}`, key),
+    ]);
+    return there;
+  }
+
   /** An upload can only be completed where it began, so a file that was renamed since is moved. */
   async #publishRenamed(upload: StagedUpload, path: string, options: UfsPublishing) {
-    const { isMeant, confirm } = options;
-    await this.publish(upload, upload.path, { ...options, isMeant: () => false });
+    const { replaces, confirm } = options;
+    await this.publish(upload, upload.path, { ...options, replaces: false, isPlaceKnown: false });
     try {
-      const how = { replaces: true, isExact: true, isMeant, confirm, confirmStep: confirm };
-      await this.rename(upload.path, path, { ...how, kind: "file" });
+      await this.rename(upload.path, path, { source: [], replaces, confirm });
     } catch (error) {
       if (isFinal(error)) await this.#removeOwn(upload.path, options);
       throw error;
@@ -409,10 +462,10 @@ export class S3UnderFileSystem implements UnderFileSystem {
   }
 
   /** Refuses a new name that is a directory, or lies below a file. */
-  async #requirePlace(path: string, key: string): Promise<void> {
+  async #requirePlace(path: string, key: string, isParentKnown = false): Promise<void> {
     const [isDirectory] = await Promise.all([
       this.#isDirectory(key),
-      this.#parents.requireNoFileAbove(key),
+      isParentKnown || this.#parents.requireNoFileAbove(key),
     ]);
     if (isDirectory) throw exists(path, "is a directory");
   }
@@ -447,7 +500,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
 
   async openVersion(
     path: string,
-    { fingerprint, lengthBytes }: PinnedVersion,
+    { ufsFingerprint: fingerprint, lengthBytes }: StoreVersion,
     onThrottled: () => void,
   ): Promise<UfsReader> {
     const key = this.#check(path);
@@ -468,11 +521,20 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const source = this.#check(from);
     const target = this.#check(to);
     if (source === target) return;
+    if (await this.#renameUnchecked(source, target, options)) return;
     const { confirm, onCopiedBelow } = options;
     const [bucket, mover, remover] = [this.#bucket, this.#mover, this.#remover];
-    const parts = { bucket, mover, remover, ...this.#renames, confirm, onCopiedBelow };
+    const parts = {
+      bucket,
+      mover,
+      remover,
+      conditions: this.#conditions,
+      ...this.#renames,
+      confirm,
+      onCopiedBelow,
+    };
     const directory = new S3DirectoryRename(parts, source, target);
-    const isRepeated = options.kind === "directory" && options.isFirst === false;
+    const isRepeated = options.source === "directory" && options.isFirst === false;
     await directory.attempt(() => this.#rename(source, target, options, directory), isRepeated);
   }
 
@@ -482,9 +544,17 @@ export class S3UnderFileSystem implements UnderFileSystem {
     options: UfsMoving,
     directory: S3DirectoryRename,
   ): Promise<void> {
-    const { kind } = options;
+    const kind = typeof options.source === "object" ? "file" : options.source;
+    const there = kind === "file" ? ahead(this.#lookBefore(target, options)) : null;
     const file = source === "" || kind === "directory" ? null : await this.#bucket.head(source);
-    if (file !== null) return this.#renameFile(source, target, file, options);
+    if (file !== null)
+      return this.#renameFile(
+        source,
+        target,
+        file,
+        await (there ?? this.#lookBefore(target, options)),
+        options,
+      );
     if (kind === "file" && (await this.#isDirectory(source))) throw directoryStays(`/${source}`);
     if (isWithin(source, target))
       throw new RockpoolError(
@@ -495,41 +565,69 @@ export class S3UnderFileSystem implements UnderFileSystem {
     await this.#renameDirectory(source, target, directory, options);
   }
 
+  /** Moves a file whose version is known. @returns false when both names must be checked first */
+  async #renameUnchecked(from: string, to: string, options: UfsMoving): Promise<boolean> {
+    const { source } = options;
+    const version = typeof source === "object" ? soleVersionOf(source) : null;
+    const replaces = conditionFor(options.replaces ?? false);
+    if (version === null || replaces === null || version.lengthBytes > PART_BYTES_MIN) return false;
+    if (!(await this.#needsNoCheck(options, "version"))) return false;
+    const file = { ...UNSEEN, etag: version.ufsFingerprint, lengthBytes: version.lengthBytes };
+    try {
+      await this.#move([from, to], file, { copy: null, replaces, isEnforced: true }, options);
+      return true;
+    } catch (error) {
+      // The target may be gone, or be the expected version under another etag.
+      if (isRockpoolError(error, "ALREADY_EXISTS") || isRockpoolError(error, "NOT_FOUND"))
+        return false;
+      throw error;
+    }
+  }
+
   async #renameFile(
     source: string,
     target: string,
     file: S3Object,
-    { replaces = false, isFirst = false, isExact = false, ...calls }: UfsMoving,
+    there: S3Object | null,
+    options: UfsMoving,
   ): Promise<void> {
-    const replacesAny = replaces && !isExact;
-    const [there] = await Promise.all([
-      replacesAny ? null : this.#bucket.head(target),
-      this.#requirePlace(`/${target}`, target),
-    ]);
+    const { replaces = false, isFirst = false } = options;
     // An earlier attempt may have been cut off after the copy, before the removal.
-    const isReplaced = replaces && there !== null && calls.isMeant?.(versionOf(there)) !== false;
-    const copy = isReplaced ? null : there;
+    const copy = there === null || permits(replaces, fileOf(there)) ? null : there;
     const isOwn = async (one: S3Object) =>
       !isFirst && this.#mover.isCopyOf({ ...one, key: target }, { ...file, key: source });
     if (copy !== null && !(await isOwn(copy))) throw exists(`/${target}`, IN_THE_WAY);
-    await calls.confirm?.();
     const seen = there === null ? "nothing" : { etag: there.etag };
-    const { moved, made } = await this.#mover.move(source, target, file, {
-      copy: copy?.etag ?? null,
-      replaces: replacesAny ? "anything" : seen,
-      confirm: calls.confirmStep,
-    });
-    if (made !== "") calls.onCopied?.({ original: versionOf(moved), fingerprint: made });
+    await this.#move(
+      [source, target],
+      file,
+      { copy: copy?.etag ?? null, replaces: replaces === true ? "anything" : seen },
+      options,
+    );
+  }
+
+  async #move(
+    [from, to]: [string, string],
+    file: S3Object,
+    how: Move,
+    { confirm, onCopiedBelow }: UfsMoving,
+  ): Promise<void> {
+    await confirm?.();
+    const { moved, made } = await this.#mover.move(from, to, file, { ...how, confirm });
+    if (made !== "") onCopiedBelow?.("", { original: fileOf(moved), fingerprint: made });
   }
 
   async #renameDirectory(
     from: string,
     to: string,
     rename: S3DirectoryRename,
-    { isFirst = false, isLast = false, confirm }: UfsMoving,
+    { isFirst = false, rollsBack = false, isPlaceKnown, confirm }: UfsMoving,
   ): Promise<void> {
+    const hasSource = ahead(this.#isDirectory(from));
+    const hasNoFile = ahead(this.#requireNoFile(`/${to}`, to));
+    const hasPlace = ahead(this.#requirePlace(`/${to}`, to, isPlaceKnown));
     const isBegun = await rename.isBegun();
-    if (!(await this.#isDirectory(from))) {
+    if (!(await hasSource)) {
       if (isBegun) return rename.forget();
       throw new RockpoolError(
         "NOT_FOUND",
@@ -537,11 +635,11 @@ export class S3UnderFileSystem implements UnderFileSystem {
         "",
       );
     }
-    await this.#requireNoFile(`/${to}`, to);
-    if (!isBegun) await this.#requirePlace(`/${to}`, to);
+    await hasNoFile;
+    if (!isBegun) await hasPlace;
     if (!isBegun && (await this.#bucket.renameDirectory?.(from, to, confirm))) return;
     // A rename that removes its originals has made the new directory.
-    await rename.run(isFirst || (isBegun && !(await this.#isDirectory(to))), isLast);
+    await rename.run(isFirst || (isBegun && !(await this.#isDirectory(to))), rollsBack);
   }
 
   /**
@@ -569,16 +667,14 @@ export class S3UnderFileSystem implements UnderFileSystem {
     await this.#remover.removeKeys(folders.reverse(), confirm);
   }
 
-  async remove(
-    path: string,
-    isRecursive: boolean,
-    { isMeant, confirm }: UfsRemoval = {},
-  ): Promise<boolean> {
+  async remove(path: string, isRecursive: boolean, removal: UfsRemoval = {}): Promise<boolean> {
     const key = this.#check(path);
     if (key === this.#root) throw rootStays(path);
+    const { confirm } = removal;
+    if (!isRecursive && (await this.#removeExpected(key, removal))) return true;
     const object = await this.#bucket.head(key);
     if (object !== null) {
-      if (isMeant?.(versionOf(object)) === false) throw othersStay(path);
+      if (!mayDelete(removal, fileOf(object))) throw othersStay(path);
       // One that takes its place at this moment belongs to somebody else, and stays.
       await this.#bucket.removeSeen(key, object.etag, confirm);
       return true;
@@ -593,6 +689,27 @@ export class S3UnderFileSystem implements UnderFileSystem {
       );
     await this.#removeBelow(prefix, !isRecursive, confirm);
     return true;
+  }
+
+  /** Deletes a known version, or an empty directory. @returns false when it must be examined */
+  async #removeExpected(key: string, removal: UfsRemoval): Promise<boolean> {
+    const { versions, unmodifiedSinceMs, isPlaceKnown, confirm } = removal;
+    if (versions?.length === 0)
+      return isPlaceKnown === true && this.#removeMarker(prefixOf(key), confirm);
+    const version = unmodifiedSinceMs === undefined ? soleVersionOf(versions ?? true) : null;
+    if (version === null || !(await this.#needsNoCheck(removal, "version"))) return false;
+    return this.#bucket.removeOnce(key, version.ufsFingerprint, confirm);
+  }
+
+  /** @returns false unless a directory consists of its marker alone */
+  async #removeMarker(prefix: string, confirm: UfsConfirming["confirm"]): Promise<boolean> {
+    let hasMarker = false;
+    for await (const { objects } of this.#bucket.list(prefix, { isFlat: true, atOnce: 2 })) {
+      if (objects.some(({ key }) => key !== prefix)) return false;
+      hasMarker ||= objects.length > 0;
+    }
+    if (hasMarker) await this.#bucket.remove(prefix, confirm);
+    return hasMarker;
   }
 
   async findUnknown(path: string, known: KnownDirectory): Promise<string | null> {

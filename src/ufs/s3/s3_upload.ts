@@ -16,14 +16,16 @@ import { StoreError } from "../store_error.ts";
 import {
   TEMPORARY_PREFIX,
   type UfsConfirming,
+  type UfsPrefix,
   type UfsStaging,
   type UfsStatus,
   type UfsWriter,
 } from "../under_file_system.ts";
 import type { ObjectBucket, Original, S3Part } from "./s3_client.ts";
+import { copyPrefix } from "./s3_copy.ts";
 import { S3Error } from "./s3_errors.ts";
 import { folderOf } from "./s3_keys.ts";
-import { makeOnce, newMaker } from "./s3_making.ts";
+import { ifAbsent, makeOnce, newMaker } from "./s3_making.ts";
 import type { UploadBudget } from "./upload_budget.ts";
 
 /** Size of the first parts; S3's minimum is 5 MiB. */
@@ -102,7 +104,16 @@ export class S3Writer implements UfsWriter {
   }
 
   get #partBytes(): number {
-    return partBytesAt(this.#partCount);
+    return this.#bucket.traits.equalPartBytes ?? partBytesAt(this.#partCount);
+  }
+
+  /** See `UfsStagingWriter.reuse`. After a failure, the written parts replace the copied ones. */
+  async reuse(prefix: UfsPrefix): Promise<boolean> {
+    invariant(this.#upload === null && this.#usedBytes === 0, "a prefix comes first");
+    this.#upload = await this.#begin();
+    this.#parts.push(...(await copyPrefix(this.#bucket, this.#upload, prefix)));
+    this.#partCount = this.#parts.length;
+    return this.#partCount > 0;
   }
 
   async write(bytes: Uint8Array): Promise<void> {
@@ -130,7 +141,7 @@ export class S3Writer implements UfsWriter {
    * a temporary name, and the object is then copied under the condition that its name is free.
    */
   async #begin(): Promise<Running> {
-    const isDirect = this.#finish.replaces || this.#bucket.joinsWithConditions;
+    const isDirect = this.#finish.replaces || this.#bucket.traits.completesInPlace;
     const key = isDirect
       ? this.#key
       : `${folderOf(this.#key)}${TEMPORARY_PREFIX}upload.${this.#maker}`;
@@ -149,7 +160,7 @@ export class S3Writer implements UfsWriter {
     if (this.#partCount === PARTS_MAX)
       throw new RockpoolError(
         "RESOURCE_EXHAUSTED",
-        `${this.#bucket.uri}/${this.#key} would have more than 3.9 TiB, the most that is sent to S3`,
+        `${this.#bucket.uri}/${this.#key} would have more than ${PARTS_MAX} parts, the most that S3 takes`,
         "Write it in several files",
       );
     this.#partCount += 1;
@@ -198,7 +209,9 @@ export class S3Writer implements UfsWriter {
     if (replaces) return this.#bucket.put(this.#key, bytes, confirm);
     await confirm?.();
     await this.#makeNew(async () => {
-      this.#etag = await this.#bucket.putNew(this.#key, bytes, this.#maker);
+      this.#etag = await ifAbsent(this.#bucket, this.#key, (over) =>
+        this.#bucket.putNew(this.#key, bytes, this.#maker, over),
+      );
     });
   }
 
@@ -231,7 +244,9 @@ export class S3Writer implements UfsWriter {
     let isVoid = false;
     await this.#makeNew(async () => {
       try {
-        this.#etag = await this.#bucket.complete(this.#key, { ...upload, replaces: "nothing" });
+        this.#etag = await ifAbsent(this.#bucket, this.#key, (replaces) =>
+          this.#bucket.complete(this.#key, { ...upload, replaces }),
+        );
       } catch (error) {
         isVoid = error instanceof S3Error && error.code === "ConditionalRequestConflict";
         if (!isVoid) throw error;

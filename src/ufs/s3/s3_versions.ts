@@ -11,14 +11,14 @@
 import { createHash } from "node:crypto";
 import type { ListedKey } from "./s3_listing.ts";
 
-export type Version = Pick<ListedKey, "key" | "etag" | "lengthBytes">;
+type Noted = Pick<ListedKey, "key" | "etag" | "lengthBytes">;
 
 const FORMAT = "1";
 const DIGITS = 12;
 /** Ends a note whose rename removes its originals. */
 export const REMOVING = "r";
 
-function numberOf({ key, etag, lengthBytes }: Version): number {
+function numberOf({ key, etag, lengthBytes }: Noted): number {
   const digest = createHash("sha256").update(`${key}\0${etag}\0${lengthBytes}`).digest("hex");
   return Number.parseInt(digest.slice(0, DIGITS), 16);
 }
@@ -32,11 +32,11 @@ export function tellsOfRemoval(note: string): boolean {
 export class Versions {
   readonly #numbers = new Set<number>();
 
-  add(version: Version): void {
+  add(version: Noted): void {
     this.#numbers.add(numberOf(version));
   }
 
-  has(version: Version): boolean {
+  has(version: Noted): boolean {
     return this.#numbers.has(numberOf(version));
   }
 
@@ -52,7 +52,7 @@ export class Versions {
 export class LastVersions {
   readonly #numbers = new Map<number, number>();
 
-  set(version: Version): void {
+  set(version: Noted): void {
     this.#numbers.set(numberOf(anyVersionOf(version.key)), numberOf(version));
   }
 
@@ -60,17 +60,17 @@ export class LastVersions {
     return this.#numbers.has(numberOf(anyVersionOf(key)));
   }
 
-  has(version: Version): boolean {
+  has(version: Noted): boolean {
     return this.#numbers.get(numberOf(anyVersionOf(version.key))) === numberOf(version);
   }
 }
 
 /** Stands for a key in a set of versions. */
-export function anyVersionOf(key: string): Version {
+export function anyVersionOf(key: string): Noted {
   return { key, etag: "", lengthBytes: -1 };
 }
 
-export function noteFor(versions: readonly Version[]): string {
+export function noteFor(versions: readonly Noted[]): string {
   const digits = versions.map((one) => numberOf(one).toString(16).padStart(DIGITS, "0"));
   return FORMAT + digits.join("");
 }

@@ -32,7 +32,6 @@ class CountingStore extends LocalUnderFileSystem {
     return {
       version: {
         fingerprint: this.fingerprint,
-        stem: "v",
         formerFingerprints: [],
         lengthBytes: FILE.length,
       },

@@ -1,15 +1,19 @@
 /**
- * PersistFile: writes a file's blocks, in order, into one file of the under store.
+ * PersistFile: stages a file's blocks, in order, for the leader to publish (common/staging.ts).
  *
  * Every byte is compared with its checksum first. Blocks that are not on this worker are read from
  * other workers, or from the file's stored revision. The master, or a new leader, may repeat a
  * request: it then shares the run that is under way, or writes the same file again.
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
+import { encodeReceipt, type Staged } from "../../common/staging.ts";
 import type { PersistFileRequest, PersistFileResponse } from "../../proto/gen/rockpool_internal.ts";
+import { expectedEtagOf } from "../../ufs/s3/s3_staging.ts";
 import { StoreError } from "../../ufs/store_error.ts";
+import type { UfsStagingWriter } from "../../ufs/under_file_system.ts";
 import type { FileStates } from "../store/eviction/file_states.ts";
 import { BlockCopier, type CopierDeps } from "./block_copier.ts";
 import type { Mounts } from "./mounts.ts";
@@ -85,43 +89,79 @@ export class Persister {
   }
 
   async #persist(request: PersistFileRequest): Promise<PersistFileResponse> {
-    const { fileId, mountId, tempUfsPath, blocks } = request;
+    const { fileId, tempUfsPath, blocks, content } = request;
+    const length = content?.length ?? lengthOf(blocks);
+    const writer = await this.#open(request, length);
+    const staged = await this.#write(writer, request).catch(async (error: unknown) => {
+      await writer.abort();
+      throw error;
+    });
+    for (const { blockId } of blocks) this.#deps.store.notePersisted(blockId as BlockId); // ids of the master
+    this.#deps.files.forget(fileId as InodeId); // an id of the master
+    this.#deps.counters.bytesPersisted += length;
+    this.#deps.onEvent({
+      kind: "filePersisted",
+      fileId,
+      ufsPath: tempUfsPath,
+      lengthBytes: length,
+    });
+    if (staged.kind === "file") return { length, ufsFingerprint: staged.fingerprint };
+    // A leader of an older build that takes over recognizes the object only by its fingerprint.
+    const receipt = encodeReceipt({ fileId, lengthBytes: length, staged });
+    return { length, ufsFingerprint: expectedEtagOf(staged), receipt };
+  }
+
+  async #open(request: PersistFileRequest, lengthBytes: number): Promise<UfsStagingWriter> {
+    const { mountId, tempUfsPath, object, owner = "", group = "", mode = MODE_DEFAULT } = request;
     const { ufs, path } = await this.#deps.mounts.locate(mountId, tempUfsPath, "persist");
+    if (object !== undefined && ufs.stage !== undefined)
+      return ufs.stage(path, {
+        key: object.key,
+        target: () => this.#targetOf(mountId, object.ufsPath),
+      });
+    // An earlier attempt may have left a file under this temporary name.
     const writer = await ufs.create(path, {
-      owner: request.owner ?? "",
-      group: request.group ?? "",
-      mode: request.mode ?? MODE_DEFAULT,
-      replaces: true, // an earlier attempt may have left a file under this temporary name
+      owner,
+      group,
+      mode,
+      replaces: true,
       makesParents: false,
     });
-    let isCommitted = false;
-    try {
-      if (request.content !== undefined) await writer.write(request.content);
-      let lengthBytes = request.content?.length ?? 0;
-      for (const { blockId, length } of blocks) {
-        // Ids that the master gave out are block ids.
-        const copier = new BlockCopier(this.#deps, blockId as BlockId, length);
-        for await (const piece of copier.pieces()) {
-          await writer.write(piece);
-          this.#deps.store.notePersisting();
-        }
-        lengthBytes += length;
-      }
-      const status = await writer.commit();
-      isCommitted = true;
-      if (status.lengthBytes !== lengthBytes)
-        throw new RockpoolError(
-          "DATA_LOSS",
-          `The under store has ${status.lengthBytes} of ${lengthBytes} bytes of ${tempUfsPath}`,
-          "The file is persisted anew",
-        );
-      for (const { blockId } of blocks) this.#deps.store.notePersisted(blockId as BlockId); // ids of the master
-      this.#deps.files.forget(fileId as InodeId); // an id of the master
-      this.#deps.counters.bytesPersisted += lengthBytes;
-      this.#deps.onEvent({ kind: "filePersisted", fileId, ufsPath: tempUfsPath, lengthBytes });
-      return { length: lengthBytes, ufsFingerprint: status.fingerprint };
-    } finally {
-      if (!isCommitted) await writer.abort();
-    }
+    const finish = async (): Promise<Staged> => {
+      const { fingerprint, lengthBytes: storedBytes } = await writer.commit();
+      if (storedBytes === lengthBytes) return { kind: "file", fingerprint };
+      throw new RockpoolError(
+        "DATA_LOSS",
+        `The under store has ${storedBytes} of ${lengthBytes} bytes of ${tempUfsPath}`,
+        "The file is persisted anew",
+      );
+    };
+    return { write: (bytes) => writer.write(bytes), finish, abort: () => writer.abort() };
   }
+
+  async #targetOf(mountId: bigint, ufsPath: string): Promise<string> {
+    return (await this.#deps.mounts.locate(mountId, ufsPath, "persist")).path;
+  }
+
+  async #write(
+    writer: UfsStagingWriter,
+    { blocks, content, object }: PersistFileRequest,
+  ): Promise<Staged> {
+    if (content !== undefined) await writer.write(content);
+    const version = object?.prefix;
+    const stored = blocks.slice(0, version?.blockCount ?? 0);
+    const isReused = version && (await writer.reuse?.({ version, lengthBytes: lengthOf(stored) }));
+    for (const { blockId, length } of blocks.slice(isReused ? stored.length : 0)) {
+      // Ids that the master gave out are block ids.
+      for await (const piece of new BlockCopier(this.#deps, blockId as BlockId, length).pieces()) {
+        await writer.write(piece);
+        this.#deps.store.notePersisting();
+      }
+    }
+    return writer.finish();
+  }
+}
+
+function lengthOf(blocks: PersistFileRequest["blocks"]): number {
+  return blocks.reduce((sum, { length }) => sum + length, 0);
 }

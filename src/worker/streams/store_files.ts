@@ -13,15 +13,21 @@
  * each of its blocks: at which offset it is, and which stored versions have it.
  * @module
  */
+
 import { BoundedMap } from "../../common/bounded_map.ts";
-import { isOfDate } from "../../common/dated_version.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
 import { isBlockStored, serialOf, storedRevisionIn } from "../../common/revisions.ts";
 import { FileSystemMasterWorkerService } from "../../proto/gen/file_system_master.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import { isFinal } from "../../ufs/store_error.ts";
-import type { PinnedVersion, UfsReader, UfsVersion } from "../../ufs/under_file_system.ts";
+import type { UfsReader } from "../../ufs/under_file_system.ts";
+import {
+  compareVersion,
+  type FoundFile,
+  type StoreVersion,
+  versionOfFile,
+} from "../../ufs/version.ts";
 import type { LeaderCalls } from "../api/worker_api.ts";
 import type {
   ColdBlock,
@@ -35,12 +41,8 @@ import type { Mounts } from "./mounts.ts";
 /** Remembered fingerprints. Only bounds memory: for a forgotten one the masters are asked again. */
 const KNOWN_MAX = 10_000;
 
-/**
- * The version of a file that the masters know. `fingerprint` is "" when they know only the length.
- */
-type Known = {
-  readonly fingerprint: string;
-  readonly lengthBytes: number | undefined;
+/** What the masters know of a file. */
+type FileFacts = StoreVersion & {
   readonly blockBytes: number;
   /** Whether the file still has the path that was opened. */
   readonly isInPlace: boolean;
@@ -58,13 +60,13 @@ export type Located = {
 /** Facts about the original version of a file, or about one block of an edited file. */
 type Memo = {
   /** The first answer of the masters, and the path about which they were asked. */
-  readonly told: Known;
+  readonly told: FileFacts;
   readonly toldPath: string;
   readonly layout: FileLayout | null;
   /** The condition of reads; null: each needs the file's status. */
-  pinned: PinnedVersion | null;
+  pinned: StoreVersion | null;
   /** Length and fingerprint, as this machine sees them, that match the masters' version. */
-  verified: PinnedVersion | null;
+  verified: StoreVersion | null;
 };
 
 type Range = {
@@ -162,14 +164,15 @@ export class StoreFiles implements StoreReads {
         memo.toldPath === file.ufsPath &&
         isVersion(memo.told, reader.version);
       if (!isJustTold) memo = await this.#check(file, memo, reader.version, open);
-      memo.verified = reader.version;
+      memo.verified = versionOfFile(reader.version);
     } catch (error) {
       await reader.close();
       throw error;
     }
     const count = await this.#honest(file, () => readAndClose(reader, range));
     // A store that has refused the right version is not asked in that way again.
-    if (pinned !== null) memo.pinned = isSame(pinned, reader.version) ? null : reader.version;
+    if (pinned !== null)
+      memo.pinned = isSame(pinned, reader.version) ? null : versionOfFile(reader.version);
     return count;
   }
 
@@ -190,19 +193,17 @@ export class StoreFiles implements StoreReads {
   #rememberNamed(file: File, { fingerprint, lengthBytes }: ColdBlock): Memo | undefined {
     if (fingerprint === undefined) return undefined;
     return this.#remember(file, {
-      fingerprint,
+      ufsFingerprint: fingerprint,
       lengthBytes,
       blockBytes: lengthBytes,
       isInPlace: false,
     });
   }
 
-  #remember(file: File, told: Known): Memo {
-    const { fingerprint, lengthBytes, blockBytes, block } = told;
-    const hasLength = lengthBytes !== undefined;
-    const hasLayout = hasLength && blockBytes > 0 && block === undefined;
-    const layout = hasLayout ? { lengthBytes, blockBytes } : null;
-    const pinned = hasLength && fingerprint !== "" ? { fingerprint, lengthBytes } : null;
+  #remember(file: File, told: FileFacts): Memo {
+    const { ufsFingerprint, lengthBytes, blockBytes, block } = told;
+    const layout = blockBytes > 0 && block === undefined ? { lengthBytes, blockBytes } : null;
+    const pinned = ufsFingerprint === "" ? null : told;
     const memo = { told, toldPath: file.ufsPath, layout, pinned, verified: pinned };
     this.#known.set(block?.id ?? file.id, memo);
     return memo;
@@ -212,17 +213,17 @@ export class StoreFiles implements StoreReads {
   async #check(
     file: File,
     memo: Memo,
-    version: UfsVersion,
+    version: FoundFile,
     open: () => Promise<UfsReader>,
   ): Promise<Memo> {
     if (memo.verified !== null && isSame(memo.verified, version)) return memo;
     let known = await this.#ask(file, false, version);
     // Where the masters know only the length, the version that was read first counts.
     if (
-      known.fingerprint === "" &&
+      known.ufsFingerprint === "" &&
       known.lengthBytes === version.lengthBytes &&
       memo.verified !== null &&
-      !version.formerFingerprints.includes(memo.verified.fingerprint)
+      compareVersion(memo.verified, version) !== "same"
     )
       throw changedUnnoticed(file.ufsPath);
     if (!isVersion(known, version)) {
@@ -253,19 +254,24 @@ export class StoreFiles implements StoreReads {
   async #ask(
     { id, blockId, ufsPath }: File,
     isCompared: boolean,
-    found?: UfsVersion,
-  ): Promise<Known> {
+    found?: FoundFile,
+  ): Promise<FileFacts> {
     try {
       const { fileInfo: info, editedBlock } = await this.#infoOf(blockId, isCompared);
       const known = {
-        fingerprint: info?.ufsFingerprint ?? "",
-        lengthBytes: info?.length,
+        ufsFingerprint: info?.ufsFingerprint ?? "",
+        lengthBytes: info?.length ?? found?.lengthBytes ?? 0,
         blockBytes: info?.blockSizeBytes ?? 0,
         isInPlace: (info?.ufsPath ?? ufsPath) === ufsPath,
       };
       if (editedBlock === undefined) return known;
       const block = { id: blockId, offsetBytes: editedBlock.index * known.blockBytes };
-      const versions = editedBlock.versions.map((version) => ({ ...known, ...version, block }));
+      const versions = editedBlock.versions.map(({ fingerprint, lengthBytes }) => ({
+        ...known,
+        ufsFingerprint: fingerprint,
+        lengthBytes,
+        block,
+      }));
       const best = versions.find((version) => found && isVersion(version, found)) ?? versions[0];
       if (best === undefined) throw versionGone(ufsPath, null);
       return best;
@@ -293,8 +299,8 @@ export class StoreFiles implements StoreReads {
 
 type File = { readonly id: InodeId; readonly blockId: BlockId; readonly ufsPath: string };
 
-const isSame = (a: PinnedVersion, b: PinnedVersion) =>
-  a.fingerprint === b.fingerprint && a.lengthBytes === b.lengthBytes;
+const isSame = (a: StoreVersion, b: FoundFile) =>
+  a.ufsFingerprint === b.fingerprint && a.lengthBytes === b.lengthBytes;
 
 async function readAndClose(reader: UfsReader, { into, positionBytes, attempt }: Range) {
   try {
@@ -320,36 +326,23 @@ function versionGone(name: string, cause: unknown): RockpoolError {
   );
 }
 
-/** A gateway keeps the etag of a file that others change in its folder. */
-function hasLength(known: Known, { lengthBytes }: UfsVersion): boolean {
-  return known.lengthBytes === undefined || known.lengthBytes === lengthBytes;
-}
-
 /** Length and time count only at the file's present path: another file may have the same. */
-function isVersion(known: Known, found: UfsVersion): boolean {
-  const { fingerprint } = known;
-  const { lengthBytes, lastModifiedMs = 0 } = found;
-  if (!hasLength(known, found)) return false;
-  if (fingerprint !== "" && [found.fingerprint, ...found.formerFingerprints].includes(fingerprint))
-    return true;
-  return (
-    known.isInPlace &&
-    (fingerprint === "" || isOfDate(fingerprint, { lastModifiedMs, lengthBytes }))
-  );
+function isVersion(known: FileFacts, found: FoundFile): boolean {
+  const match = compareVersion(known, found);
+  return match === "same" || (match === "presumed" && known.isInPlace);
 }
 
 /**
- * A fingerprint may contain a file number that differs between machines. The rest (`stem`) is
+ * A fingerprint may contain a file number that differs between machines. The rest is
  * enough if the masters have just found the file unchanged at this path, and the opened one is
  * still there.
  */
 async function isSameButNumber(
-  compared: Known,
-  found: UfsVersion,
+  compared: FileFacts,
+  found: FoundFile,
   open: () => Promise<UfsReader>,
 ): Promise<boolean> {
-  const isAlike = hasLength(compared, found) && compared.fingerprint.startsWith(found.stem);
-  if (!compared.isInPlace || !isAlike) return false;
+  if (!compared.isInPlace || compareVersion(compared, found) !== "otherInode") return false;
   const now = await open();
   await now.close();
   return now.version.fingerprint === found.fingerprint;

@@ -1,8 +1,9 @@
 /**
  * The queue of files that workers are to persist.
  *
- * The queue is journaled, so a new leader continues it. Workers write to a temporary path
- * (temporary_places.ts). When a worker reports the end, the file is renamed to its current path.
+ * The queue is journaled, so a new leader continues it. Workers stage an object
+ * (staged_persists.ts), or a temporary file (temporary_places.ts). When a worker reports the end,
+ * the leader publishes that under the file's current path.
  * @module
  */
 
@@ -10,8 +11,10 @@ import { BoundedMap } from "../../../common/bounded_map.ts";
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { type InodeId, ROOT_INODE_ID } from "../../../common/ids.ts";
 import { isBlockStored } from "../../../common/revisions.ts";
+import { soleVersionOf } from "../../../ufs/version.ts";
 import { sourceOf, storedRevisionOf } from "../../model/edits/revisions.ts";
 import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
+import type { FileInode } from "../../model/inode.ts";
 import { primaryOf } from "../../model/posix/hard_links.ts";
 import { encodeLinkFile } from "../../model/posix/link_file.ts";
 import type { LeaderParts } from "../leader_parts.ts";
@@ -24,6 +27,7 @@ import {
   type PersistTask,
   type WaitingFile,
 } from "./persist_scheduler.ts";
+import { contentKeyOf, StagedPersists } from "./staged_persists.ts";
 import type { StagingDirectories } from "./staging_directories.ts";
 import { isOfPlace, TemporaryPlaces } from "./temporary_places.ts";
 
@@ -35,6 +39,7 @@ const PAGE = { min: 8, max: 256 };
 type Parts = LeaderParts & { readonly intents: UfsIntents; readonly staging: StagingDirectories };
 
 export class JournaledPersistQueue implements PersistQueue {
+  readonly staged: StagedPersists;
   readonly #parts: Parts;
   readonly #places: TemporaryPlaces;
   /** Temporary files that a worker may have written although its answer was lost. */
@@ -44,6 +49,7 @@ export class JournaledPersistQueue implements PersistQueue {
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.staged = new StagedPersists(parts);
     this.#places = new TemporaryPlaces(parts.state.view);
   }
 
@@ -86,8 +92,19 @@ export class JournaledPersistQueue implements PersistQueue {
     }));
     const { owner, group, mode } = file;
     const tempUfsPath = this.#places.pathFor(fileId, givenUfsPath);
-    const mountId = BigInt(view.mounts().resolve(path).mount.mountId);
-    const task = { fileId, tempUfsPath, blocks, owner, group, mode, mountId };
+    const { mount, ufsPath } = view.mounts().resolve(path);
+    const prefix = primary.id === fileId ? storedPrefixOf(file, blocks) : undefined;
+    const object = { ufsPath, key: contentKeyOf(view, fileId), prefix };
+    const task = {
+      fileId,
+      tempUfsPath,
+      object,
+      blocks,
+      owner,
+      group,
+      mode,
+      mountId: BigInt(mount.mountId),
+    };
     const special = file.extras?.special;
     const link = special?.kind === "symlink" && { content: encodeLinkFile(special.target) };
     return link ? { ...task, ...link } : task;
@@ -95,17 +112,18 @@ export class JournaledPersistQueue implements PersistQueue {
 
   async persisted(
     fileId: InodeId,
-    result: Parameters<PersistQueue["persisted"]>[1],
+    { staged, ...result }: Parameters<PersistQueue["persisted"]>[1],
   ): Promise<void> {
     this.#unanswered.delete(fileId);
-    const { value, intentIds } = await this.#parts.proposer.propose(SYSTEM, {
-      kind: "filePersisted",
-      fileId,
-      ...result,
-    });
+    const report = () =>
+      this.#parts.proposer.propose(SYSTEM, { kind: "filePersisted", fileId, ...result });
+    const { value, intentIds } = await (staged
+      ? this.staged.hold(result.tempUfsPath, staged, report)
+      : report());
     try {
       await this.#parts.intents.wait(intentIds);
     } catch (error) {
+      if (staged !== undefined) throw error;
       const { tempUfsPath } = result;
       const isElsewhere = isOfPlace(error) && this.#places.refuse(fileId, tempUfsPath);
       // Since rules 4 the refusal itself removes it.
@@ -144,4 +162,14 @@ export class JournaledPersistQueue implements PersistQueue {
     const nothing = { fileId: ROOT_INODE_ID, lengthBytes: 0, ufsFingerprint: "" };
     await this.#parts.proposer.propose(SYSTEM, { kind: "filePersisted", ...nothing, tempUfsPath });
   }
+}
+
+/** The whole blocks at the start of an edited file that its stored version has, too. */
+function storedPrefixOf({ replaces, blockSizeBytes }: FileInode, blocks: PersistTask["blocks"]) {
+  const version = soleVersionOf(replaces);
+  const end = blocks.findIndex(
+    ({ isStored, lengthBytes }) => !isStored || lengthBytes < blockSizeBytes,
+  );
+  const blockCount = end < 0 ? blocks.length : end;
+  return version === null || blockCount === 0 ? undefined : { ...version, blockCount };
 }

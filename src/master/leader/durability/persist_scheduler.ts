@@ -1,8 +1,7 @@
 /**
  * Persists files in the background (ASYNC_THROUGH, `fs persist`): the leader's loop over the
- * journaled queue. The worker that holds most of a file writes it to a temporary path of the under
- * store, with the blocks that it lacks from other workers (clients spread blocks); the namespace
- * then moves it into place and journals it.
+ * journaled queue. The worker that holds most of a file stages it for the under store, with the
+ * blocks that it lacks from other workers (clients spread blocks); the leader then publishes it.
  *
  * The queue is part of the namespace, so a new leader continues it. This class keeps only state
  * that may be lost: which worker does which task, and when a failed task is retried (1 s after the
@@ -16,11 +15,14 @@
  * that did not notice the abort, and one that the new leader asked. Workers must handle that.
  * @module
  */
+
 import { backoffMs } from "../../../common/backoff.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
 import type { WorkerNetAddress } from "../../../common/file_facts.ts";
 import type { BlockId, InodeId, WorkerId } from "../../../common/ids.ts";
 import { InvariantError, invariant } from "../../../common/invariant.ts";
+import type { StagedObject } from "../../../common/staging.ts";
+import type { StoreVersion } from "../../../ufs/version.ts";
 import type { Timer, World } from "../../../world/ports.ts";
 import type { BlockMaster } from "../../model/api.ts";
 import { preferResponsive } from "../../model/offered_locations.ts";
@@ -30,8 +32,14 @@ import { LeadershipSignal } from "../leadership_signal.ts";
 /** Instructions for the worker that writes a file to the under store. */
 export type PersistTask = {
   readonly fileId: InodeId;
-  /** Temporary path to write to; the namespace then renames it. */
+  /** Temporary path to write to, unless the store takes staged objects. */
   readonly tempUfsPath: string;
+  /** See `ObjectStaging` in rockpool_internal.proto. */
+  readonly object?: {
+    readonly ufsPath: string;
+    readonly key: string;
+    readonly prefix: (StoreVersion & { readonly blockCount: number }) | undefined;
+  };
   readonly blocks: readonly {
     readonly blockId: BlockId;
     readonly lengthBytes: number;
@@ -44,6 +52,14 @@ export type PersistTask = {
   readonly group: string;
   readonly mode: number;
   readonly mountId: bigint;
+};
+
+/** A worker's answer to a task. */
+export type PersistResult = {
+  readonly lengthBytes: number;
+  readonly ufsFingerprint: string;
+  /** Left out: the bytes are at the temporary path. */
+  readonly staged?: StagedObject | undefined;
 };
 
 /** A file in the queue. */
@@ -62,18 +78,13 @@ export interface PersistQueue {
   /** The files in order of their ids, those after `afterFileId` (null: from the first). */
   waiting(afterFileId: InodeId | null): Iterable<WaitingFile>;
   /**
-   * Called when the data is at `tempUfsPath`: renames it to the final path and journals the end of
-   * the task.
+   * Called when the data is staged: publishes it, and journals the end of the task.
    * @throws RockpoolError NOT_FOUND when the file was removed; its task and the temporary file are
    * then removed too
    */
   persisted(
     fileId: InodeId,
-    result: {
-      readonly lengthBytes: number;
-      readonly ufsFingerprint: string;
-      readonly tempUfsPath: string;
-    },
+    result: PersistResult & { readonly tempUfsPath: string },
   ): Promise<void>;
   /** Called when a worker could not write the file, which may then get another temporary path. */
   notWritten?(task: PersistTask, error: unknown): void;
@@ -98,7 +109,7 @@ export interface WorkerControl {
     worker: WorkerNetAddress,
     task: PersistTask,
     signal: AbortSignal,
-  ): Promise<{ readonly lengthBytes: number; readonly ufsFingerprint: string }>;
+  ): Promise<PersistResult>;
 }
 
 export type PersistEvent =

@@ -8,49 +8,57 @@ import { isRockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
 import type { KnownDirectory } from "../../../ufs/known_tree.ts";
+import { clockOffsetOf } from "../../../ufs/store_clock.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
-import { othersStay, type UfsVersion } from "../../../ufs/under_file_system.ts";
+import { othersStay } from "../../../ufs/under_file_system.ts";
 import type { CommandOf } from "../../model/command.ts";
+import type { Inode } from "../../model/inode.ts";
 import type { ActionOf } from "../../model/intent.ts";
 import { isTemporary } from "../../model/mount_table.ts";
 import { inodeAt } from "../../model/store_paths.ts";
-import { isRewritten } from "../../model/stored_times.ts";
+import { hasDigests, storedUntilMs } from "../../model/stored_times.ts";
 import { knownIn } from "./known_files.ts";
-import { isOneOf } from "./known_version.ts";
-import type { Attempt } from "./store_attempt.ts";
+import { type Attempt, changeOf } from "./store_attempt.ts";
 
 type Delete = ActionOf<"remove" | "removeKnown" | "removeVersions">;
 
 /** A file with the name of a directory is an external one. A bucket may have both. */
-const noFile = () => false;
+const NO_FILE = { versions: [] };
 
 export async function deleteFrom(attempt: Attempt, action: Delete): Promise<void> {
-  const { store, view, confirm, isExpiry = false } = attempt;
+  const { store, view, confirm } = attempt;
+  const untilMsOf = await expiryLimits(attempt, action);
   const path = pathWithinStore(action.ufsPath);
   if (action.kind === "removeVersions") {
     const file = () => inodeAt(view, action.ufsPath);
     const takesOpen = attempt.isByUser === true && file()?.isInUfs === true;
-    const isKnown = isOneOf(action.versions);
-    const isMeant = (found: UfsVersion) =>
-      isKnown(found) && !(isExpiry && isRewritten(view, file(), found));
-    await store.remove(path, false, { confirm, isMeant, takesOpen });
+    const condition = { versions: action.versions, unmodifiedSinceMs: untilMsOf?.(file()) };
+    await store.remove(path, false, { ...changeOf(attempt), ...condition, takesOpen });
   } else if (action.kind === "removeKnown") {
-    const known = knownIn(view, action.directoryId, { isExact: true, isExpiry });
+    const known = knownIn(view, action.directoryId, { isExact: true, untilMsOf });
     const left = await store.removeKnown(path, { ...known, confirm });
     if (left !== null) throw othersStay(left, `the rest of ${path} is removed`);
   } else if (action.isRecursive) {
     const newer = attempt.mayBeDone ? await findNewer(attempt, path) : null;
     if (newer !== null) throw othersStay(newer);
-    await store.remove(path, true, { confirm, isMeant: noFile });
+    await store.remove(path, true, { confirm, ...NO_FILE });
   } else if (isTemporary(path)) await store.remove(path, false, { confirm });
   else await deleteEmpty(attempt, path);
 }
 
+/** A TTL spares objects that others have written again with the same bytes. */
+async function expiryLimits({ store, view, isExpiry }: Attempt, { ufsPath }: Delete) {
+  if (isExpiry !== true || !hasDigests(ufsPath)) return undefined;
+  const offsetMs = await clockOffsetOf(store);
+  return (file: Inode | null) => storedUntilMs(view, file, offsetMs);
+}
+
 /** Deletes a directory that is empty, but for temporary files that writers have left. */
-async function deleteEmpty({ store, confirm }: Attempt, path: string): Promise<void> {
+async function deleteEmpty(attempt: Attempt, path: string): Promise<void> {
+  const { store, confirm } = attempt;
   try {
-    await store.remove(path, false, { confirm, isMeant: noFile });
+    await store.remove(path, false, { ...changeOf(attempt), ...NO_FILE });
   } catch (error) {
     if (!isRockpoolError(error, "FAILED_PRECONDITION")) throw error;
     if ((await store.status(path))?.isDirectory !== true) throw error;
@@ -64,13 +72,14 @@ async function deleteEmpty({ store, confirm }: Attempt, path: string): Promise<v
 
 /** A file below a path that was changed or has arrived since the intent; null for none. */
 async function findNewer({ store, madeMs }: Attempt, path: string): Promise<string | null> {
+  const sinceMs = madeMs + (await clockOffsetOf(store));
   const directories = [path];
   for (let at = directories.pop(); at !== undefined; at = directories.pop())
     for (const { name, isDirectory, lastModifiedMs } of (await store.list(at)) ?? []) {
       if (isDirectory) directories.push(`${at}/${name}`);
-      else if (lastModifiedMs > madeMs) return `${at}/${name}`;
+      else if (lastModifiedMs > sinceMs) return `${at}/${name}`;
     }
-  return (await store.findArrived?.(path, madeMs)) ?? null;
+  return (await store.findArrived?.(path, sinceMs)) ?? null;
 }
 
 /** The inodes that a tree lost before the store refused the rest of its delete, children first. */

@@ -5,19 +5,16 @@
 
 import type { InodeId } from "../../../common/ids.ts";
 import type { KnownDirectory } from "../../../ufs/known_tree.ts";
-import type { UfsVersion } from "../../../ufs/under_file_system.ts";
-import { type FileInode, versionsInStore } from "../../model/inode.ts";
+import { type FileInode, type Inode, versionsInStore } from "../../model/inode.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
-import { isRewritten } from "../../model/stored_times.ts";
-import { isVersionOf } from "./known_version.ts";
 
 type KnownOptions = {
   /** Directories that are mount points of other stores. */
   readonly mounted?: ReadonlySet<InodeId>;
   /** Others may have new files of the known names: only the known versions count. */
   readonly isExact?: boolean;
-  /** With `isExact`: nor do objects that were written again with the same bytes. */
-  readonly isExpiry?: boolean;
+  /** With `isExact`: see `DeleteCondition.unmodifiedSinceMs`. */
+  readonly untilMsOf?: ((file: Inode | null) => number | undefined) | undefined;
   /** Gets the files that are to replace a stored version, which others may have rewritten. */
   readonly onUnsure?: (file: FileInode) => void;
 };
@@ -31,10 +28,12 @@ export function knownIn(
   directoryId: InodeId,
   options: KnownOptions,
 ): KnownDirectory {
-  const isMeant = (name: string, version: UfsVersion) => {
+  const conditionOf = (name: string) => {
     const inode = view.child(directoryId, name);
-    if (options.isExpiry === true && isRewritten(view, inode, version)) return false;
-    return inode !== null && versionsInStore(inode).some((known) => isVersionOf(known, version));
+    return {
+      versions: inode === null ? [] : versionsInStore(inode),
+      unmodifiedSinceMs: options.untilMsOf?.(inode),
+    };
   };
   return {
     child(name) {
@@ -45,6 +44,6 @@ export function knownIn(
       if (isUnsure) options.onUnsure?.(inode);
       return isUnsure || inode.isInUfs ? "file" : null;
     },
-    isMeant: options.isExact ? isMeant : undefined,
+    conditionOf: options.isExact ? conditionOf : undefined,
   };
 }

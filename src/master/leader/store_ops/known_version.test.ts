@@ -3,13 +3,13 @@ import { test } from "node:test";
 import { isVersionOf } from "./known_version.ts";
 
 test("a former fingerprint counts only with the known length", () => {
-  const found = { fingerprint: "new", formerFingerprints: ["old"], stem: "new", lengthBytes: 5 };
+  const found = { fingerprint: "new", formerFingerprints: ["old"], lengthBytes: 5 };
   assert.equal(isVersionOf({ ufsFingerprint: "old", lengthBytes: 5 }, found), true);
   assert.equal(isVersionOf({ ufsFingerprint: "old", lengthBytes: 3 }, found), false);
 });
 
 test("the same fingerprint counts only with the known length", () => {
-  const found = { fingerprint: "kept", formerFingerprints: [], stem: "kept", lengthBytes: 5 };
+  const found = { fingerprint: "kept", formerFingerprints: [], lengthBytes: 5 };
   assert.equal(isVersionOf({ ufsFingerprint: "kept", lengthBytes: 5 }, found), true);
   assert.equal(isVersionOf({ ufsFingerprint: "kept", lengthBytes: 3 }, found), false);
 });

@@ -10,8 +10,8 @@ import { LIST_BATCH } from "../../../common/limits.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import { nameTaken } from "../../../ufs/under_file_system.ts";
+import { permits } from "../../../ufs/version.ts";
 import type { ActionOf } from "../../model/intent.ts";
-import { isOneOf } from "./known_version.ts";
 import {
   type Attempt,
   GIVEN_UP,
@@ -79,11 +79,11 @@ async function moveFile(attempt: Attempt, action: Move): Promise<string> {
   // A copy has another time, by which a dated version cannot be recognized any more.
   const isDated = isBucket(attempt) && source.some((one) => dateOf(one.ufsFingerprint) !== null);
   const isKnown = isDated && (await hasAnyOf(attempt, source, fromUfsPath));
-  const moved = await renameOver(attempt, action, "file");
+  const moved = await renameOver(attempt, action, source);
   if (moved === null && !isSuperseded && !(await hasArrived(attempt, action)))
     throw sourceGone(action);
   if (moved?.copy === undefined) return copyOf(attempt, action, isKnown);
-  return isOneOf(source)(moved.copy.original) ? moved.copy.fingerprint : "";
+  return permits(source, moved.copy.original) ? moved.copy.fingerprint : "";
 }
 
 /** Whether a file has its new name already, while the old one is free or has an external file. */

@@ -1,5 +1,9 @@
 /**
  * Gives a persisted file its name in the under store, in place of the versions that it replaces.
+ *
+ * As with write-through, a worker has staged either an object, which one conditional request
+ * publishes, or a hidden file, which is renamed. The journal has only the name of such a file. So a
+ * new leader looks for the published object, then for that file, and else has it staged again.
  * @module
  */
 
@@ -13,10 +17,11 @@ import type { ActionOf } from "../../model/intent.ts";
 import { ufsParentOf } from "../../model/mount_table.ts";
 import { reserves } from "../../model/rules.ts";
 import { hasDigests } from "../../model/stored_times.ts";
-import { isOneOf } from "./known_version.ts";
+import { contentKeyOf } from "../durability/staged_persists.ts";
 import {
   type Attempt,
   applyAttributes,
+  changeOf,
   hasAnyOf,
   isAnyOf,
   isBucket,
@@ -31,11 +36,39 @@ import {
 type Commit = ActionOf<"commitFile">;
 
 /** @returns the file's fingerprint */
-export function commitFile(attempt: Attempt, action: Commit, journal: Journal): Promise<string> {
+export async function commitFile(
+  attempt: Attempt,
+  action: Commit,
+  journal: Journal,
+): Promise<string> {
   const { fileId, tempUfsPath } = action;
   if (tempUfsPath === null) return commitEmpty(attempt, action, journal);
+  const published = await publishObject(attempt, action);
+  if (published !== null) return published;
   const ufsFingerprint = attempt.view.inode(fileId)?.ufsFingerprint ?? "";
   return giveName(attempt, { ...action, tempUfsPath }, ufsFingerprint);
+}
+
+/** @returns the fingerprint; null when there is no such object */
+async function publishObject(attempt: Attempt, action: Commit): Promise<string | null> {
+  const { store, view, mayBeDone } = attempt;
+  const staged = attempt.stagedOf?.(action) ?? null;
+  if (store.publish === undefined || (staged === null && !mayBeDone)) return null;
+  const path = pathWithinStore(action.ufsPath);
+  // An upload is bound to its key, which is not reserved for this file any more.
+  if (staged?.kind === "upload" && staged.path !== path)
+    throw new RockpoolError(
+      "ABORTED",
+      `${action.ufsPath} was renamed during its upload`,
+      "It is uploaded again",
+      { reason: "RESEND" },
+    );
+  const key = contentKeyOf(view, action.fileId);
+  return store.publish(staged, path, {
+    ...changeOf(attempt),
+    key,
+    replaces: replacedBy(attempt, action),
+  });
 }
 
 function replacedBy({ view }: Attempt, { fileId }: Commit): Versions {
@@ -85,7 +118,7 @@ async function commitEmpty(attempt: Attempt, action: Commit, journal: Journal): 
   const { fileId, ufsPath, owner, group, mode } = action;
   const key = `${madeMs}-${fileId}`;
   if (store.publish !== undefined) {
-    const options = { key, isMeant: isOneOf(replacedBy(attempt, action)), confirm };
+    const options = { ...changeOf(attempt), key, replaces: replacedBy(attempt, action) };
     const empty = { kind: "inline", bytes: new Uint8Array() } as const;
     return (await store.publish(empty, pathWithinStore(ufsPath), options)) ?? "";
   }

@@ -8,10 +8,10 @@ import { notStaged } from "../../../common/written_file_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus } from "../../../ufs/under_file_system.ts";
 import type { ActionOf } from "../../model/intent.ts";
-import { isOneOf } from "./known_version.ts";
 import {
   type Attempt,
   applyAttributes,
+  changeOf,
   isAnyOf,
   nameHidden,
   requireStore,
@@ -22,24 +22,21 @@ type Publish = ActionOf<"publish">;
 
 /** @returns the file's fingerprint */
 export function publishStaged(attempt: Attempt, action: Publish): Promise<string> {
-  const { staged, fileId } = action;
+  const { staged } = action;
   if (staged.kind === "file") return publishFile(attempt, action, staged.fingerprint);
   return publishObject(
     attempt,
     action,
-    staged.kind === "upload" ? staged : (attempt.inlineOf?.(fileId) ?? null),
+    staged.kind === "upload" ? staged : (attempt.stagedOf?.(action) ?? null),
   );
 }
 
-async function publishObject(
-  { store, confirm }: Attempt,
-  action: Publish,
-  staged: StagedObject | null,
-) {
+async function publishObject(attempt: Attempt, action: Publish, staged: StagedObject | null) {
+  const { store } = attempt;
   const { stagingPaths, ufsPath, target, lengthBytes } = action;
   const key = parseStagingPath(stagingPaths[0] ?? "")?.key;
   if (store.publish === undefined || key === undefined) throw notStaged(ufsPath, lengthBytes);
-  const options = { key, isMeant: isOneOf(target), confirm };
+  const options = { ...changeOf(attempt), key, replaces: target };
   const fingerprint = await store.publish(staged, pathWithinStore(ufsPath), options);
   if (fingerprint !== null) return fingerprint;
   throw new RockpoolError(

@@ -4,12 +4,12 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
 import type { StagedObject } from "../../../common/staging.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type {
   Confirm,
+  UfsChange,
   UfsCopy,
   UfsMoving,
   UfsStatus,
@@ -20,7 +20,7 @@ import type { NamespaceView } from "../../model/inode_tree.ts";
 import type { ActionOf } from "../../model/intent.ts";
 import type { StoreVersion } from "../../model/store_version.ts";
 import { OF_OBJECTS } from "../sync/ufs_facts.ts";
-import { isOneOf, isVersionAt } from "./known_version.ts";
+import { isVersionAt } from "./known_version.ts";
 
 export const GIVEN_UP = new RockpoolError(
   "FAILED_PRECONDITION",
@@ -52,9 +52,14 @@ export type Attempt = {
   /** When the intent was journaled. */
   readonly madeMs: number;
   readonly onCopiedBelow?: UfsMoving["onCopiedBelow"];
-  /** The bytes of a small object, if its writer has sent them to this leader. */
-  readonly inlineOf?: (fileId: InodeId) => StagedObject | null;
+  readonly isPlaceKnown?: UfsChange["isPlaceKnown"];
+  /** What was staged for a file and is not in the journal, if this leader has received it. */
+  readonly stagedOf?: (action: ActionOf<"publish" | "commitFile">) => StagedObject | null;
 };
+
+export function changeOf({ confirm, mayBeDone, isPlaceKnown }: Attempt): UfsChange {
+  return { confirm, isFirst: !mayBeDone, isPlaceKnown };
+}
 
 export const isBucket = ({ store }: Attempt): boolean => OF_OBJECTS.test(store.type);
 
@@ -80,42 +85,6 @@ export async function hasAnyOf(attempt: Attempt, versions: Versions, ufsPath: st
   return isAnyOf(attempt, versions, ufsPath, await statusAt(attempt, ufsPath));
 }
 
-/** Stricter than `isAnyOf`, which also accepts the inode number that a worker has seen. */
-async function isReplaceable(
-  attempt: Attempt,
-  versions: Versions,
-  ufsPath: string,
-  found: UfsStatus | null,
-) {
-  if (found === null || !(await isAnyOf(attempt, versions, ufsPath, found))) return false;
-  if (isOneOf(versions)({ formerFingerprints: [], stem: "", ...found })) return true;
-  return (await attempt.store.hasStableInodes?.(pathWithinStore(ufsPath))) !== true;
-}
-
-/** Options that replace one of these versions and no other, by a check right before the change. */
-async function inPlaceOf(
-  attempt: Attempt,
-  versions: Versions,
-  ufsPath: string,
-): Promise<UfsMoving & { readonly replaces: boolean }> {
-  const { confirm } = attempt;
-  const first = versions.length === 0 ? null : await statusAt(attempt, ufsPath);
-  if (!(await isReplaceable(attempt, versions, ufsPath, first)))
-    return { replaces: false, confirm };
-  const confirmVersion = async () => {
-    await confirm();
-    const found = await statusAt(attempt, ufsPath);
-    if (found !== null && !(await isReplaceable(attempt, versions, ufsPath, found)))
-      throw new RockpoolError(
-        "ALREADY_EXISTS",
-        `Others have just written ${ufsPath}, which stays as it is`,
-        "Move one of the two files away",
-      );
-    await confirm();
-  };
-  return { replaces: true, confirm: confirmVersion, isExact: true };
-}
-
 type Rename = Pick<ActionOf<"move">, "fromUfsPath" | "toUfsPath" | "target">;
 
 /**
@@ -125,31 +94,26 @@ type Rename = Pick<ActionOf<"move">, "fromUfsPath" | "toUfsPath" | "target">;
 export async function renameOver(
   attempt: Attempt,
   { fromUfsPath, toUfsPath, target }: Rename,
-  kind: "file" | "directory",
+  source: NonNullable<UfsMoving["source"]>,
 ): Promise<{ readonly copy?: UfsCopy } | null> {
-  const { store, confirm, mayBeDone, onCopiedBelow } = attempt;
-  // A bucket's driver checks the version with a request that it makes anyway.
-  const condition = isBucket(attempt)
-    ? { replaces: target.length > 0, isExact: true, isMeant: isOneOf(target), confirm }
-    : await inPlaceOf(attempt, target, toUfsPath);
+  const { store, isDropped } = attempt;
   let moved = {};
-  const onCopied = (copy: UfsCopy) => {
-    moved = { copy };
+  const onCopiedBelow = (path: string, copy: UfsCopy) => {
+    if (source === "directory") attempt.onCopiedBelow?.(path, copy);
+    else moved = { copy };
   };
   const options = {
-    ...condition,
-    confirmStep: confirm,
-    kind,
-    isFirst: !mayBeDone,
-    isLast: attempt.isDropped,
-    onCopied,
+    ...changeOf(attempt),
+    source,
+    replaces: target,
+    rollsBack: isDropped,
     onCopiedBelow,
   };
   try {
     await store.rename(pathWithinStore(fromUfsPath), pathWithinStore(toUfsPath), options);
     return moved;
   } catch (error) {
-    const lacksDirectory = kind === "directory" && isRockpoolError(error, "NOT_FOUND");
+    const lacksDirectory = source === "directory" && isRockpoolError(error, "NOT_FOUND");
     if (lacksDirectory && (await statusAt(attempt, fromUfsPath))?.isDirectory === false)
       return null;
     const mayLackSource = MAY_LACK_SOURCE.some((status) => isRockpoolError(error, status));
@@ -164,7 +128,7 @@ export async function renameOver(
  */
 export async function nameHidden(attempt: Attempt, rename: Rename, own: StoreVersion) {
   try {
-    return await renameOver(attempt, rename, "file");
+    return await renameOver(attempt, rename, []);
   } catch (error) {
     if (!isFinal(error) || own.ufsFingerprint === "") throw error;
     // Equal bytes have equal ETags, so only a bucket's driver can tell whose object is in the way.
@@ -202,11 +166,11 @@ export function retryIfMissing(error: unknown): never {
 }
 
 export async function makeDirectory(
-  { store, confirm, mayBeDone }: Attempt,
+  attempt: Attempt,
   { ufsPath, owner, group, mode }: Omit<ActionOf<"makeDirectory">, "kind">,
 ): Promise<void> {
-  const options = { owner, group, mode, confirm, mayBeDone };
-  await store.createDirectory(pathWithinStore(ufsPath), options).catch(retryIfMissing);
+  const options = { owner, group, mode, ...changeOf(attempt) };
+  await attempt.store.createDirectory(pathWithinStore(ufsPath), options).catch(retryIfMissing);
 }
 
 /** Ignores refusals: the namespace keeps owner, group and mode in any case. */

@@ -3,8 +3,10 @@
  * earlier leader may have carried it out.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { unreachable } from "../../../common/invariant.ts";
+import { clockOffsetOf } from "../../../ufs/store_clock.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import { currentAction } from "../../commands/replay/old_actions.ts";
@@ -73,8 +75,10 @@ export async function execute(
       throw inDoubt(refusal);
     const isConflict = refusal.status === "ALREADY_EXISTS" || refusal.reason === "EXTERNAL_CHANGE";
     const conflict = !isConflict ? null : mayBeDone ? "uncertain" : "stale";
-    // Only buckets name a file in several steps.
-    const mayBePartial = !isConflict && (mayBeDone || (hasLooked && isBucket(attempt)));
+    // Only the rename of a temporary object takes several steps.
+    const isStaged = action.kind === "commitFile" && attempt.stagedOf?.(action) != null;
+    const mayBePartial =
+      !isConflict && (mayBeDone || (hasLooked && isBucket(attempt) && !isStaged));
     if (action.kind === "commitFile" && mayBePartial && (await mayBeNamed(attempt, action))) {
       if (hasDigests(action.ufsPath)) throw inDoubt(refusal);
       return { refusal, conflict, ufsFingerprint: identityOf(view, action) };
@@ -155,6 +159,10 @@ async function setAttributes(attempt: Attempt, action: ActionOf<"setAttributes">
 async function olderAt(attempt: Attempt, ufsPath: string) {
   const found = await statusAt(attempt, ufsPath);
   if (found === null || found.isDirectory) return [];
-  if (attempt.mayBeDone && found.lastModifiedMs > attempt.madeMs) return [];
+  if (
+    attempt.mayBeDone &&
+    found.lastModifiedMs > attempt.madeMs + (await clockOffsetOf(attempt.store))
+  )
+    return [];
   return [{ ufsFingerprint: found.fingerprint, lengthBytes: found.lengthBytes }];
 }

@@ -13,15 +13,17 @@
 
 import { backoffMs } from "../../../common/backoff.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
+import type { InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import type { Timer } from "../../../world/ports.ts";
 import type { Call } from "../../model/api.ts";
 import type { ApplyValue } from "../../model/inode.ts";
-import { type IntentAction, type IntentRow, ufsPathsOf } from "../../model/intent.ts";
-import { isUfsWithin } from "../../model/mount_table.ts";
+import { type IntentAction, type IntentRow, isMove, ufsPathsOf } from "../../model/intent.ts";
+import { isUfsWithin, ufsParentOf } from "../../model/mount_table.ts";
 import { pastRefusal } from "../../model/past_refusals.ts";
 import { reserves } from "../../model/rules.ts";
+import { inodeAt } from "../../model/store_paths.ts";
 import { LEADS_NO_MORE } from "../leader_error.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { LeadershipSignal } from "../leadership_signal.ts";
@@ -46,10 +48,12 @@ const SILENCES_MAX = 4;
 const OUTCOMES_MAX = 1000;
 
 type Parts = LeaderParts & {
-  readonly inlineOf: NonNullable<Attempt["inlineOf"]>;
+  readonly stagedOf: NonNullable<Attempt["stagedOf"]>;
   /** Called when outcomes were journaled, after which removed trees may be deleted. */
   readonly onJournaled: () => void;
 };
+
+type Confirmed = (fileId: InodeId, sinceMs: number) => void;
 
 /** An intent whose outcome is not committed yet. */
 type Pending = {
@@ -58,6 +62,8 @@ type Pending = {
   readonly ufsPaths: readonly string[];
   /** Null when its store was unmounted. */
   readonly mountId: number | null;
+  /** On the monotonic clock. */
+  readonly addedMs: number;
   /** Called when it stops being pending. */
   readonly waiters: Set<() => void>;
   state: "queued" | "running" | "backoff" | "ended";
@@ -103,6 +109,7 @@ export class UfsIntents {
   readonly #ended = new Map<Pending, StoreOutcome>();
   /** Number of running attempts by mount. */
   readonly #running = new Map<number | null, number>();
+  readonly #confirmed: Confirmed[] = [];
   #isJournaling = false;
   readonly #leadership = new LeadershipSignal();
 
@@ -202,6 +209,38 @@ export class UfsIntents {
   ended(id: number): Promise<void> {
     const pending = this.#pending.get(id);
     return new Promise((resolve) => (pending ? pending.waiters.add(resolve) : resolve()));
+  }
+
+  /** Like `ended`. @returns false also when its outcome is unknown */
+  async succeeds(id: number): Promise<boolean> {
+    const pending = this.#pending.get(id);
+    await this.ended(id);
+    return pending?.outcome?.refusal === null;
+  }
+
+  /** Whether the oldest intent of a store has failed, or is overdue. */
+  isTroubled(mountId: number | null): boolean {
+    const [oldest] = this.#stores.get(mountId) ?? [];
+    if (oldest === undefined) return false;
+    // A directory's rename may take minutes.
+    const ageMs =
+      oldest.action.kind === "commitFile"
+        ? this.#parts.world.clock.monotonicMs() - oldest.addedMs
+        : 0;
+    return oldest.failure !== null || ageMs >= INTENT_WAIT_MS;
+  }
+
+  /** Tells of each file whose version a bucket's reply has confirmed, no earlier than `sinceMs`. */
+  onConfirmed(listener: Confirmed): void {
+    this.#confirmed.push(listener);
+  }
+
+  #tellConfirmed({ action, attempts, addedMs, ufsPaths }: Pending, outcome: StoreOutcome): void {
+    const id = "fileId" in action ? action.fileId : isMove(action) ? action.inodeId : null;
+    if (id === null || attempts > 0 || outcome.refusal !== null || outcome.ufsFingerprint === "")
+      return;
+    if (storeIfUsable(this.#parts.ufs, ufsPaths[0] ?? "")?.publish === undefined) return;
+    for (const listener of this.#confirmed) listener(id, addedMs);
   }
 
   /**
@@ -323,6 +362,7 @@ export class UfsIntents {
       action: row.action,
       ufsPaths,
       mountId,
+      addedMs: this.#parts.world.clock.monotonicMs(),
       waiters: new Set(),
       state: "queued",
       outcome: null,
@@ -386,7 +426,7 @@ export class UfsIntents {
   }
 
   async #attempt(pending: Pending, isNew: boolean): Promise<StoreOutcome> {
-    const { proposer, state, ufs, inlineOf } = this.#parts;
+    const { proposer, state, ufs, stagedOf } = this.#parts;
     const { signal } = this.#leadership;
     const { id, mayBeDone } = pending;
     const row = state.view.intent(id);
@@ -409,10 +449,18 @@ export class UfsIntents {
       isInDoubt: row.held !== undefined && !pending.isWithdrawable,
       isByUser: row.held?.isExpiry === false,
       isExpiry: row.held?.isExpiry === true,
+      isPlaceKnown: this.#isPlaceKnown(pending),
       isDropped: pending.drops > 0,
-      inlineOf,
+      stagedOf,
     };
     return execute(attempt, { ...row, id }, (command) => proposer.propose(SYSTEM, command));
+  }
+
+  /** During an outage changes look first, so that they can be withdrawn. */
+  #isPlaceKnown({ action, mountId }: Pending): boolean {
+    if (this.isTroubled(mountId)) return false;
+    const parent = ufsParentOf(isMove(action) ? action.toUfsPath : action.ufsPath);
+    return inodeAt(this.#parts.state.view, parent)?.persistence === "PERSISTED";
   }
 
   #failed(pending: Pending, failure: unknown): void {
@@ -442,6 +490,7 @@ export class UfsIntents {
     pending.state = "ended";
     pending.outcome = outcome;
     this.#ended.set(pending, outcome);
+    this.#tellConfirmed(pending, outcome);
     if (outcome.refusal !== null && outcome.conflict !== "withdrawn") {
       const { message } = outcome.refusal;
       const what = describe(pending.action);

@@ -6,10 +6,12 @@
  * store had when the call began, and its own conditions are checked against that version.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
 import { childOf, type Path } from "../../../common/path.ts";
+import { clockOffsetOf } from "../../../ufs/store_clock.ts";
 import { firstResult } from "../../commands/first_results.ts";
 import { ifUnchanged } from "../../commands/if_unchanged.ts";
 import { handoversBefore } from "../../commands/posix/handover.ts";
@@ -92,7 +94,7 @@ export class UserChanges {
    * @returns whether to repeat it: files were rewritten before the call, and nothing else differs
    */
   async #sync(command: Command, isStale: boolean, begunMs: number): Promise<boolean> {
-    const { state, loader, world } = this.#parts;
+    const { state, loader } = this.#parts;
     const { view } = state;
     const { paths } = footprintOf(view, command);
     // All that is left of a deleted tree is in conflict.
@@ -108,13 +110,21 @@ export class UserChanges {
         if (!isStoreFailure(error)) throw error;
       }
       const after = targetOf(view.walk(path));
-      hasNewVersion ||= after?.id !== before?.id;
-      // A time in the future says nothing about when a file was written.
-      const writtenMs = after === null || after.id === before?.id ? 0 : after.modifiedMs;
-      isSpared ||=
-        after?.kind !== before?.kind || (writtenMs > begunMs && writtenMs <= world.clock.wallMs());
+      const isNew = after?.id !== before?.id;
+      hasNewVersion ||= isNew;
+      isSpared ||= after?.kind !== before?.kind;
+      if (isStale && isNew && after !== null)
+        isSpared ||= await this.#isSince(begunMs, path, after.modifiedMs);
     }
     return isStale && hasNewVersion && !isSpared;
+  }
+
+  /** Whether a timestamp of a path's store lies between a time of this host and now. */
+  async #isSince(begunMs: number, path: Path, storeMs: number): Promise<boolean> {
+    const { state, ufs, world } = this.#parts;
+    const offsetMs = await clockOffsetOf(ufs(state.view.mounts().resolve(path).ufsPath));
+    // A time in the future says nothing about when a file was written.
+    return storeMs > begunMs + offsetMs && storeMs <= world.clock.wallMs() + offsetMs;
   }
 }
 

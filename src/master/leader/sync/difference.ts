@@ -2,11 +2,11 @@
  * The difference between the namespace and an under store at one name. Pure.
  * @module
  */
+import { permits } from "../../../ufs/version.ts";
 import type { UfsFact } from "../../model/command.ts";
 import { isRestoredAhead } from "../../model/edits/revisions.ts";
 import type { Inode } from "../../model/inode.ts";
 import type { NamespaceView } from "../../model/inode_tree.ts";
-import { isOneOf } from "../store_ops/known_version.ts";
 
 /** The answer of a store for one name. */
 export type Finding = {
@@ -43,8 +43,8 @@ export function differenceOf(
   if (onlyAdds || !isSettled(view, inode)) return NONE;
   if (fact === null) return { remove: inode };
   if (inode.kind === "directory" || fact.isDirectory) return { remove: inode, add: fact };
-  const isKnown = isOneOf(inode.isInUfs ? [inode] : inode.replaces);
-  if (isKnown({ formerFingerprints, stem: "", ...fact })) return NONE;
+  if (permits(inode.isInUfs ? [inode] : inode.replaces, { formerFingerprints, ...fact }))
+    return NONE;
   const { owner, group, mode } = hasOwners ? fact : inode;
   return { remove: inode, add: { ...fact, owner, group, mode } };
 }

@@ -8,9 +8,10 @@
  * replaced, and lose its extended attributes, its TTL and its cached blocks.
  * @module
  */
+
 import { BoundedMap } from "../../../common/bounded_map.ts";
 import type { InodeId } from "../../../common/ids.ts";
-import type { UfsVersion } from "../../../ufs/under_file_system.ts";
+import type { FoundFile } from "../../../ufs/version.ts";
 import { type Inode, versionsInStore } from "../../model/inode.ts";
 import type { Finding } from "./difference.ts";
 import type { StoreDirectory } from "./store_directory.ts";
@@ -20,7 +21,7 @@ const KNOWN_MAX = 100_000;
 const ASKED_AT_ONCE = 16;
 
 export class MovedObjects {
-  readonly #versions = new BoundedMap<InodeId, UfsVersion | null>(KNOWN_MAX);
+  readonly #versions = new BoundedMap<InodeId, FoundFile | null>(KNOWN_MAX);
 
   /** Adds the former fingerprints to findings that would replace a file of equal length. */
   async recognize(
@@ -43,7 +44,7 @@ export class MovedObjects {
       return {
         name,
         fact,
-        formerFingerprints: [version.fingerprint, ...version.formerFingerprints],
+        formerFingerprints: [version.fingerprint, ...(version.formerFingerprints ?? [])],
       };
     };
     const completed: Finding[] = [];

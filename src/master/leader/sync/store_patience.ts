@@ -10,15 +10,12 @@
  * - Calls that can do without the store need not wait for it again: see `isSilent`.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { orNull } from "../../../common/or_null.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
-import type {
-  TakePiece,
-  UfsStatus,
-  UfsVersion,
-  UnderFileSystem,
-} from "../../../ufs/under_file_system.ts";
+import type { TakePiece, UfsStatus, UnderFileSystem } from "../../../ufs/under_file_system.ts";
+import type { FoundFile } from "../../../ufs/version.ts";
 import type { World } from "../../../world/ports.ts";
 import { orTimeout } from "../../../world/waiting.ts";
 import { trimUfsUri } from "../../model/mount_table.ts";
@@ -41,7 +38,7 @@ export type AskedStore = Pick<UnderFileSystem, "type" | "status" | "listTree"> &
     /** The first bytes of a file. */
     readonly read: (path: string, lengthBytes: number) => Promise<Uint8Array>;
     /** The version of a file; null when there is none. */
-    readonly versionOf: (path: string) => Promise<UfsVersion | null>;
+    readonly versionOf: (path: string) => Promise<FoundFile | null>;
   };
 /**
  * State of a listing that arrives in pieces. While a piece is being processed here, the store's
@@ -161,7 +158,7 @@ export class StorePatience {
     return {
       type: store.type,
       ...(listTree && { listTree: (part) => this.#ask(place, listTree(part)) }),
-      status: (path) => this.#ask(place, store.status(path)),
+      status: (...args) => this.#ask(place, store.status(...args)),
       read: (path, lengthBytes) => this.#ask(place, read(store, path, lengthBytes)),
       versionOf: (path) => this.#ask(place, versionOf(store, path)),
       missingDisk: async (path) =>
@@ -300,7 +297,7 @@ async function read(store: UnderFileSystem, path: string, lengthBytes: number) {
   }
 }
 
-async function versionOf(store: UnderFileSystem, path: string): Promise<UfsVersion | null> {
+async function versionOf(store: UnderFileSystem, path: string): Promise<FoundFile | null> {
   const reader = await orNull(store.open(path));
   await reader?.close();
   return reader?.version ?? null;

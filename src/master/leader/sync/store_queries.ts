@@ -6,12 +6,14 @@
  * The times are not replicated; a forgotten one costs another query.
  * @module
  */
+
 import { BoundedMap } from "../../../common/bounded_map.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { isWithin, type Path } from "../../../common/path.ts";
-import type { Inode } from "../../model/inode.ts";
+import type { DirectoryInode, Inode } from "../../model/inode.ts";
 import { wasOnlyCached } from "../../model/listed_before.ts";
 import type { Loading, Prepared } from "../../model/listing.ts";
+import { Absences, type Name } from "./absences.ts";
 import { isSettled } from "./difference.ts";
 import { DirectoryLoad } from "./directory_load.ts";
 import { ListingProgress } from "./listing_progress.ts";
@@ -40,21 +42,31 @@ function note(times: BoundedMap<InodeId, number>, id: InodeId, atMs: number): vo
 }
 
 export class StoreQueries {
+  readonly absences: Absences;
   readonly #parts: SyncParts;
   readonly #reconciler: Reconciler;
   readonly #walks: TreeWalks;
   readonly #lookedUpMs = new BoundedMap<InodeId, number>(TIMES_MAX);
   readonly #listedMs = new BoundedMap<InodeId, number>(TIMES_MAX);
+  /** When this leader created directories, which were empty then. */
+  readonly #createdMs = new BoundedMap<InodeId, number>(TIMES_MAX);
+  /** Directories in which the last lookup of an unknown name found nothing. */
+  readonly #missedIn = new BoundedMap<InodeId, true>(TIMES_MAX);
   readonly #lookups = new Map<string, Promise<boolean | null>>();
   readonly #listings = new Map<InodeId, ListingProgress>();
 
   constructor(parts: SyncParts) {
     this.#parts = parts;
+    this.absences = new Absences(parts.state);
     this.#reconciler = new Reconciler(parts);
     this.#walks = new TreeWalks(parts, this.#reconciler.observations);
     parts.state.onStoreChange((change) => {
       if (change.kind === "evicted") this.#listings.get(change.inode.parentId)?.noteGap();
     });
+    parts.state.onChanges(({ newDirectories }) => {
+      for (const id of newDirectories) if (parts.isReady()) this.#createdMs.set(id, this.now());
+    });
+    parts.intents.onConfirmed((id, sinceMs) => note(this.#lookedUpMs, id, sinceMs));
   }
 
   now(): number {
@@ -78,25 +90,60 @@ export class StoreQueries {
     return path === null || view.mounts().isMountPoint(path);
   }
 
-  /** Reconciles one name. @returns true when the store was found to lack it */
-  async lookUp({ parentId, name }: Pick<Inode, "parentId" | "name">, sinceMs: number) {
+  /** Whether this leader has created a directory since then, and has found no other of its name. */
+  isOwn(inode: Inode, sinceMs: number): boolean {
+    return (
+      inode.kind === "directory" &&
+      inode.isListed &&
+      (this.#createdMs.get(inode.id) ?? CACHED) >= sinceMs
+    );
+  }
+
+  /** Whether the namespace has had all children of a directory at some time since then. */
+  isComplete(directory: DirectoryInode, sinceMs: number): boolean {
+    return (
+      this.isOwn(directory, sinceMs) ||
+      (directory.isListed && (this.#listedMs.get(directory.id) ?? CACHED) >= sinceMs)
+    );
+  }
+
+  /**
+   * Reconciles one name.
+   * @param isRead false when it is to be created, or has further names below it
+   * @returns true when the store was found to lack it
+   */
+  async lookUp({ parentId, name }: Name, sinceMs: number, isRead = true) {
     const key = `${parentId}/${name}`;
     await this.#lookups.get(key)?.catch(() => {}); // reported to the earlier call
     if (this.isFresh(this.#parts.state.view.child(parentId, name), sinceMs)) return false;
     const lookup =
       this.#lookups.get(key) ??
       this.#reconciler
-        .observe(parentId, { name }, (observed) => this.#lookUp(observed, name))
+        .observe(parentId, { name }, (observed) => this.#lookUp(observed, name, isRead))
         .finally(() => this.#lookups.delete(key));
     this.#lookups.set(key, lookup);
     return (await lookup) ?? false;
   }
 
-  async #lookUp(observed: Observed, name: string): Promise<boolean> {
+  /** A bucket shows a file by one cheap request. For anything else it gets a second one at once. */
+  #expectsFile(parentId: InodeId, known: Inode | null, isRead: boolean): boolean {
+    if (known !== null) return known.kind === "file";
+    const parent = this.#parts.state.view.inode(parentId);
+    return (
+      isRead && parent?.kind === "directory" && !parent.isListed && !this.#missedIn.get(parentId)
+    );
+  }
+
+  async #lookUp(observed: Observed, name: string, isRead: boolean): Promise<boolean> {
     const { view } = this.#parts.state;
     const { id, directory, observation } = observed;
     const known = view.child(id, name);
-    const status = await directory.store.status(directory.pathOf(name));
+    const status = await directory.store.status(
+      directory.pathOf(name),
+      this.#expectsFile(id, known, isRead),
+    );
+    if (known === null && status === null) this.#missedIn.set(id, true);
+    else if (known === null) this.#missedIn.delete(id);
     const missing = status === null ? view.child(id, name) : null;
     if (missing !== null && isSettled(this.#parts.state.view, missing))
       await directory.requireRoot(directory.pathOf(name));
@@ -110,6 +157,8 @@ export class StoreQueries {
     const isReplaced = childId !== null && childId !== known?.id;
     if (observation.changed.has(name) && !isReplaced) throw OUTDATED;
     if (childId !== null) note(this.#lookedUpMs, childId, observation.begunMs);
+    else if (status === null && observation.holdsFor(name))
+      this.absences.note({ parentId: id, name }, observation.begunMs);
     return fact === null;
   }
 

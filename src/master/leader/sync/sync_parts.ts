@@ -8,7 +8,7 @@ import type { LeaderParts } from "../leader_parts.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";
 
 export type SyncParts = LeaderParts & {
-  readonly intents: Pick<UfsIntents, "whenClear" | "pendingPaths">;
+  readonly intents: Pick<UfsIntents, "whenClear" | "pendingPaths" | "onConfirmed">;
   readonly staging: Pick<StagingDirectories, "isUnstored">;
   readonly blockSizeBytes: number;
   /** The interval for calls without one, on paths without a configured one. */

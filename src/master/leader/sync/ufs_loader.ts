@@ -32,6 +32,13 @@ import { ATTEMPTS_MAX, changesTooFast } from "./ufs_facts.ts";
  */
 const TELL_FAILURE_EVERY_MS = 60_000;
 const SYNC_INTERVAL = UserKeys.metadataSyncInterval.key;
+/** A create in a bucket reuses a lookup of its name that began so recently. */
+const LOOKUP_REUSE_MS = 2000;
+
+type Parts = SyncParts & {
+  /** Whether absence is cached on paths without a setting of their own. */
+  readonly cachesAbsence: () => boolean;
+};
 
 /** How current the answer to a call must be. */
 export type Freshness = {
@@ -64,6 +71,14 @@ function isUnknown(directory: DirectoryInode): boolean {
 /** The kind of inode to create at a loaded path; null when the path is only read. */
 type Made = Inode["kind"] | null;
 
+/** What a call accepts instead of asking the store for the missing names of its path. */
+type Search = {
+  readonly sinceMs: number;
+  /** Set where any listing will do. */
+  readonly made: Made;
+  readonly isWrite: boolean;
+};
+
 /** Nothing when the namespace has the answer, so that most calls need no promise. */
 type Work = Promise<void> | void;
 
@@ -91,13 +106,13 @@ const ONCE = freshnessFor({ syncIntervalMs: -1 });
 const NOW = freshnessFor({ syncIntervalMs: 0 });
 
 export class UfsLoader {
-  readonly #parts: SyncParts;
+  readonly #parts: Parts;
   readonly #queries: StoreQueries;
   readonly #renewals: DirectoryRenewals;
   readonly #lost: LostStores;
   #toldFailureMs = -Infinity;
 
-  constructor(parts: SyncParts) {
+  constructor(parts: Parts) {
     this.#parts = parts;
     this.#queries = new StoreQueries(parts);
     this.#renewals = new DirectoryRenewals(parts, this.#queries);
@@ -108,7 +123,7 @@ export class UfsLoader {
   ensureLoaded(path: Path, freshness: Freshness = ONCE): Work {
     if (isBarred(freshness) || this.#isStaging(path, freshness)) return;
     const sinceMs = this.#sinceMs(path, freshness);
-    const load = () => this.#load(path, sinceMs, null);
+    const load = () => this.#load(path, { sinceMs, made: null, isWrite: false });
     if (sinceMs === CACHED) return load();
     const walk = this.#walk(path);
     const isMissing = walk.missing.length > 0 && lastOf(walk).kind === "directory";
@@ -125,6 +140,16 @@ export class UfsLoader {
     const renewal = this.#renewals.noteUse(parent, inode.name, intervalMs);
     if (renewal === undefined || this.#queries.isFresh(inode, sinceMs)) return;
     return this.#orCached(path, freshness, () => renewal);
+  }
+
+  /** Where absence is cached, one listing also saves the lookups of many new names. */
+  #renewForAbsent(path: Path, freshness: Freshness, sinceMs: number): Work {
+    const next = missingOn(this.#walk(path), false);
+    const intervalMs = this.#intervalAt(path, freshness);
+    if (next === null || intervalMs <= 0 || !this.#cachesAbsence(path)) return;
+    if (this.#queries.isComplete(next.parent, sinceMs)) return;
+    const renewal = this.#renewals.noteUse(next.parent, next.name, intervalMs);
+    return renewal && this.#orCached(path, freshness, () => renewal);
   }
 
   /** For how much longer the children of a directory need no sync; at most 0 when one is due. */
@@ -149,8 +174,11 @@ export class UfsLoader {
   ensureLoadedForWrite(path: Path, freshness: Freshness, made: Inode["kind"]): Work {
     if (this.#isStaging(path, freshness)) return;
     const sinceMs = this.#sinceMs(path, freshness);
-    if (sinceMs === CACHED) return this.#load(path, sinceMs, made);
-    return andThen(this.#sync(path, freshness, sinceMs), () => this.#load(path, sinceMs, null));
+    if (sinceMs === CACHED) return this.#load(path, { sinceMs, made, isWrite: true });
+    const load = () => this.#load(path, { sinceMs, made: null, isWrite: true });
+    return andThen(this.#sync(path, freshness, sinceMs), () =>
+      andThen(this.#renewForAbsent(path, freshness, sinceMs), load),
+    );
   }
 
   /**
@@ -226,6 +254,7 @@ export class UfsLoader {
   /** Syncs the last existing inode of a path; if that is gone, the one above it too. */
   #sync(path: Path, freshness: Freshness, sinceMs: number): Work {
     const inode = lastOf(this.#walk(path));
+    if (this.#queries.isOwn(inode, sinceMs) && this.#isInBucket(path)) return;
     if (!inode.isInUfs && !isSettled(this.#parts.state.view, inode))
       return this.#merge(path, sinceMs);
     if (this.#queries.isFresh(inode, sinceMs)) return;
@@ -265,23 +294,56 @@ export class UfsLoader {
     return parent.kind === "directory" && !parent.isListed;
   }
 
-  #load(path: Path, sinceMs: number, made: Made): Work {
+  #load(path: Path, search: Search): Work {
     const walk = this.#walk(path);
     const load = (now: Walk) =>
-      missingOn(now, made !== null) === null ? undefined : this.#loadNames(path, sinceMs, made);
+      this.#soughtOn(path, now, search) === null ? undefined : this.#loadNames(path, search);
     if (lastOf(walk).isInUfs || lastOf(walk).kind === "file") return load(walk);
-    const isSought = made === null && walk.missing.length > 0;
-    const merged = this.#merge(path, isSought ? this.#queries.now() : CACHED);
+    const isSought = search.made === null && walk.missing.length > 0;
+    const isOwn =
+      isSought && this.#cachesAbsence(path) && this.#queries.isOwn(lastOf(walk), search.sinceMs);
+    const merged = this.#merge(
+      path,
+      isSought && !isOwn ? this.#absentSinceMs(path, search) : CACHED,
+    );
     return merged?.then(() => load(this.#walk(path)));
   }
 
+  /** The first missing name of a path, unless its store is known to lack it. */
+  #soughtOn(path: Path, walk: Walk, search: Search) {
+    const next = missingOn(walk, search.made !== null);
+    if (next === null) return null;
+    if (this.#cachesAbsence(path) && this.#queries.isComplete(next.parent, search.sinceMs))
+      return null;
+    return this.#queries.absences.isKnown(next, this.#absentSinceMs(path, search)) ? null : next;
+  }
+
+  /** The time from which a lookup that found nothing still counts. */
+  #absentSinceMs(path: Path, { sinceMs, isWrite }: Search): number {
+    if (this.#cachesAbsence(path)) return sinceMs;
+    const reuseMs = isWrite && this.#isInBucket(path) ? LOOKUP_REUSE_MS : 0;
+    return Math.max(sinceMs, this.#queries.now() - reuseMs);
+  }
+
+  #isInBucket(path: Path): boolean {
+    const { state, ufs } = this.#parts;
+    return (
+      storeIfUsable(ufs, state.view.mounts().resolve(path).mount.ufsUri)?.publish !== undefined
+    );
+  }
+
   /** Looks up the missing names of a path, from the top down. */
-  async #loadNames(path: Path, sinceMs: number, made: Made): Promise<void> {
+  async #loadNames(path: Path, search: Search): Promise<void> {
+    const { sinceMs, made, isWrite } = search;
     let walk = this.#walk(path);
     for (let left = ATTEMPTS_MAX * walk.names.length; left >= 0; left--) {
-      const next = missingOn(walk, made !== null);
+      const next = this.#soughtOn(path, walk, search);
       if (next === null) return;
-      const isAbsent = await this.#queries.lookUp(next, sinceMs);
+      const isAbsent = await this.#queries.lookUp(
+        next,
+        sinceMs,
+        !isWrite && walk.missing.length === 1,
+      );
       walk = this.#walk(path);
       if (!isAbsent || lastOf(walk).id !== next.parentId) continue;
       // A new directory counts as listed, and would hide the files of a disk that is missing now.
@@ -303,6 +365,7 @@ export class UfsLoader {
     const isSynced = directory.isListed || this.#intervalAt(path, freshness) === 0;
     const sinceMs = isSynced ? this.#sinceMs(path, freshness) : CACHED;
     if (directory.isListed && sinceMs === CACHED) return;
+    if (this.#queries.isOwn(directory, sinceMs) && this.#cachesAbsence(path)) return;
     const walk = this.#walkAt(path, freshness);
     if (isUnknown(directory)) return this.#queries.list(id, { sinceMs, walk, streams });
     const list = async () => {
@@ -335,13 +398,23 @@ export class UfsLoader {
   #intervalAt(path: Path, { load, syncIntervalMs }: Freshness): number {
     if (load === "always") return 0;
     if (syncIntervalMs !== undefined) return syncIntervalMs;
-    const { state, syncIntervalMs: otherwise } = this.#parts;
-    const configured = state.view.pathConfigurations();
-    if (configured.size === 0) return otherwise();
+    const own = this.#propertyAt(path, SYNC_INTERVAL);
+    return (own === null ? null : parseDurationMs(own)) ?? this.#parts.syncIntervalMs();
+  }
+
+  #cachesAbsence(path: Path): boolean {
+    const { key, type } = UserKeys.negativeCache;
+    const own = this.#propertyAt(path, key);
+    return (own === null ? null : type.parse(own)) ?? this.#parts.cachesAbsence();
+  }
+
+  /** The value that `fsadmin pathConf` has set at or above a path. */
+  #propertyAt(path: Path, key: string): string | null {
+    const configured = this.#parts.state.view.pathConfigurations();
+    if (configured.size === 0) return null;
     for (let at = path; ; at = parentOf(at)) {
-      const own = configured.get(at)?.find(({ name }) => name === SYNC_INTERVAL);
-      if (own !== undefined) return parseDurationMs(own.value) ?? otherwise();
-      if (at === ROOT_PATH) return otherwise();
+      const own = configured.get(at)?.find(({ name }) => name === key);
+      if (own !== undefined || at === ROOT_PATH) return own?.value ?? null;
     }
   }
 

@@ -1,0 +1,94 @@
+/**
+ * The objects that workers have staged for queued files, from their receipts until their intents
+ * end. They are not journaled: a new leader has them staged again.
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { RockpoolError } from "../../../common/errors.ts";
+import type { InodeId } from "../../../common/ids.ts";
+import type { StagedObject } from "../../../common/staging.ts";
+import { sourceOf } from "../../model/edits/revisions.ts";
+import { blockIdsOf } from "../../model/file_blocks.ts";
+import type { NamespaceView } from "../../model/inode_tree.ts";
+import { primaryOf } from "../../model/posix/hard_links.ts";
+import type { LeaderParts } from "../leader_parts.ts";
+import { storeIfUsable } from "../mounts/mounted_stores.ts";
+import type { UfsIntents } from "../store_ops/ufs_intents.ts";
+
+/** For each store. Bounds the leader's memory while that answers, but takes no object. */
+const HELD_MAX = 128;
+
+/**
+ * Marks the object of a queued file. It is the same for every attempt and leader, so an object whose
+ * request arrived late is not mistaken for an external one.
+ */
+export function contentKeyOf(view: NamespaceView, fileId: InodeId): string {
+  const file = view.inode(fileId);
+  const content = file?.kind === "file" ? sourceOf(primaryOf(view, file), file) : null;
+  const parts = [fileId, file?.createdMs, content?.lengthBytes, content && blockIdsOf(content)];
+  return createHash("sha256").update(parts.join(" ")).digest("hex").slice(0, 32);
+}
+
+type Parts = LeaderParts & { readonly intents: UfsIntents };
+type Held = { readonly staged: StagedObject; readonly mountId: number | undefined };
+
+export class StagedPersists {
+  readonly #parts: Parts;
+  /** By temporary path. */
+  readonly #held = new Map<string, Held>();
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  get(tempUfsPath: string | null): StagedObject | null {
+    return this.#held.get(tempUfsPath ?? "")?.staged ?? null;
+  }
+
+  /** Keeps an object until the intents have ended that `report` journals. */
+  async hold<R extends { readonly intentIds: readonly number[] }>(
+    tempUfsPath: string,
+    staged: StagedObject,
+    report: () => Promise<R>,
+  ): Promise<R> {
+    const mount = this.#parts.state.view.mounts().holding(tempUfsPath);
+    const held = { staged, mountId: mount?.mountId };
+    if (mount !== null && staged.kind === "inline") await this.#admit(mount);
+    this.#held.set(tempUfsPath, held);
+    let intentId: number | undefined;
+    try {
+      const result = await report();
+      intentId = result.intentIds.at(-1);
+      return result;
+    } finally {
+      void this.#release(tempUfsPath, held, intentId);
+    }
+  }
+
+  /**
+   * A small object is staged without a request. Publishing reserves its path, so during an outage
+   * it rather stays in the queue, where it can be renamed and deleted.
+   */
+  async #admit({ mountId, ufsUri }: { readonly mountId: number; readonly ufsUri: string }) {
+    const { intents, patience, ufs } = this.#parts;
+    if (intents.isTroubled(mountId) || patience.isSilent(ufsUri))
+      await patience.rootOf(ufs(ufsUri), ufsUri);
+    if ([...this.#held.values()].filter((one) => one.mountId === mountId).length < HELD_MAX) return;
+    throw new RockpoolError(
+      "UNAVAILABLE",
+      `The under store ${ufsUri} has yet to take ${HELD_MAX} earlier files`,
+      "Check the under store",
+    );
+  }
+
+  /** Never rejects: an upload that cannot be aborted is left to the bucket's lifecycle rules. */
+  async #release(tempUfsPath: string, held: Held, intentId: number | undefined): Promise<void> {
+    const { intents, ufs } = this.#parts;
+    const isPublished = intentId !== undefined && (await intents.succeeds(intentId));
+    if (this.#held.get(tempUfsPath) === held) this.#held.delete(tempUfsPath);
+    const { staged } = held;
+    if (isPublished || staged.kind !== "upload") return;
+    await Promise.allSettled([storeIfUsable(ufs, tempUfsPath)?.discard?.(staged)]);
+  }
+}

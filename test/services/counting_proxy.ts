@@ -1,0 +1,79 @@
+/**
+ * A proxy that counts the requests and round trips to a bucket. It can also enforce the conditions
+ * of copies and deletes as Amazon S3 does, which the servers that run here ignore.
+ * @module
+ */
+import { once } from "node:events";
+import { Agent, createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { buffer } from "node:stream/consumers";
+import type { S3Bucket } from "../../src/ufs/s3/s3_client.ts";
+
+/** A round ends when all its requests have their answers, and no other has come for so long. */
+const QUIET_MS = 120;
+const UNMET = "<Error><Code>PreconditionFailed</Code></Error>";
+
+export class CountingProxy {
+  requests: string[] = [];
+  sentBytes = 0;
+  /** While this is a number, answers are held back, and released in rounds that it counts. */
+  rounds: number | null = null;
+  readonly #server = createServer({ keepAliveTimeout: 0 }, (asked, answer) => {
+    this.#take(asked, answer).catch(() => answer.destroy());
+  });
+  readonly #agent = new Agent({ keepAlive: true });
+  readonly #target: string;
+  readonly #enforced: S3Bucket | null;
+  readonly #held: (() => void)[] = [];
+  #runningCount = 0;
+  #timer: NodeJS.Timeout | undefined;
+
+  /** @param enforced the bucket whose conditions to enforce, reached directly */
+  constructor(target: string, enforced: S3Bucket | null) {
+    this.#target = target;
+    this.#enforced = enforced;
+  }
+
+  /** @returns the endpoint */
+  async start(): Promise<string> {
+    await once(this.#server.listen(0, "127.0.0.1"), "listening");
+    return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+  }
+
+  stop(): void {
+    this.#agent.destroy();
+    this.#server.close().closeAllConnections();
+  }
+
+  async #take(asked: IncomingMessage, answer: ServerResponse): Promise<void> {
+    this.requests.push(`${asked.method} ${asked.url}`);
+    clearTimeout(this.#timer);
+    this.#runningCount++;
+    const { status, headers, body } = await this.#forward(asked).finally(() => this.#runningCount--);
+    this.#held.push(() => answer.writeHead(status, headers).end(body));
+    if (this.rounds === null) this.#release();
+    else if (this.#runningCount === 0) this.#timer = setTimeout(() => this.#release(), QUIET_MS);
+  }
+
+  #release(): void {
+    if (this.rounds !== null) this.rounds++;
+    for (const send of this.#held.splice(0)) send();
+  }
+
+  async #forward(asked: IncomingMessage) {
+    const { method, url: path, headers } = asked;
+    const sent = await buffer(asked);
+    this.sentBytes += sent.length;
+    if (await this.#isUnmet(asked)) return { status: 412, headers: {}, body: UNMET };
+    const passed = request(this.#target, { method, path, headers, agent: this.#agent }).end(sent);
+    const [response] = (await once(passed, "response")) as [IncomingMessage];
+    return { status: response.statusCode ?? 502, headers: response.headers, body: await buffer(response) };
+  }
+
+  async #isUnmet({ method, url = "", headers }: IncomingMessage): Promise<boolean> {
+    const { "if-match": wanted, "if-none-match": none, "x-amz-copy-source": source } = headers;
+    if (this.#enforced === null || !(wanted || none) || !(source || method === "DELETE")) return false;
+    const there = await this.#enforced.head(decodeURIComponent(url.replace(/^\/[^/]*\/|\?.*/g, "")));
+    return there !== null && wanted !== `"${there.etag}"`;
+  }
+}
