@@ -62,8 +62,8 @@ export const BLIND_BUGS = [
     name: "refusedPutRepeatedUnconditionally",
     area: "conditions",
     file: "src/ufs/s3/s3_staging.ts",
-    find: "if (now.etag !== there?.etag) throw",
-    replace: "if (there !== null && now.etag !== there.etag) throw",
+    find: "const next = this.#conditionOver(now);",
+    replace: 'const next = expected === null ? "anything" : this.#conditionOver(now);',
     effect:
       "An external object that appears between the HEAD and the PUT of a write-through create is silently overwritten.",
   },
@@ -71,8 +71,8 @@ export const BLIND_BUGS = [
     name: "localDeleteIgnoresVersion",
     area: "conditions",
     file: "src/ufs/local/local_ufs.ts",
-    find: "stats.isFile() && !(await isMeantFile(clean, stats, isMeant))",
-    replace: "stats.isFile() && !isMeantFile(clean, stats, isMeant)",
+    find: "stats.isFile() && !(await meetsCondition(clean, stats, condition))",
+    replace: "stats.isFile() && !meetsCondition(clean, stats, condition)",
     effect:
       "A delayed or retried delete in a local store removes a newer file that an external writer has put there since it began.",
   },

@@ -10,8 +10,8 @@ export const PLANTED_BUGS = [
     plot: "lateRetry",
     seed: 11,
     file: "src/master/leader/store_ops/deletes.ts",
-    find: "isOneOf(action.versions)",
-    replace: "attempt.mayBeDone ? () => true : isOneOf(action.versions)",
+    find: "action.versions",
+    replace: "attempt.mayBeDone ? undefined : action.versions",
   },
   {
     name: "retriedTreeDeleteByName",
@@ -37,8 +37,8 @@ export const PLANTED_BUGS = [
     plot: "staleChange",
     seed: 60,
     file: "src/master/leader/store_ops/deletes.ts",
-    find: "isOneOf(action.versions)",
-    replace: "attempt.isByUser ? isOneOf(action.versions) : () => true",
+    find: "action.versions",
+    replace: "attempt.isByUser ? action.versions : undefined",
   },
   {
     name: "lateRenameByName",
@@ -46,8 +46,8 @@ export const PLANTED_BUGS = [
     plot: "lateRetry",
     seed: 38,
     file: "src/master/leader/store_ops/store_attempt.ts",
-    find: "isMeant: isOneOf(target)",
-    replace: "isMeant: mayBeDone ? () => true : isOneOf(target)",
+    find: "replaces: target",
+    replace: "replaces: (attempt.mayBeDone && target.length > 0) || target",
   },
   {
     name: "renameOfVanishedSource",
@@ -64,9 +64,8 @@ export const PLANTED_BUGS = [
     plot: "lateRetry",
     seed: 156,
     file: "src/master/leader/store_ops/store_attempt.ts",
-    find: "replaces: target.length > 0, isExact: true, isMeant: isOneOf(target)",
-    replace:
-      "replaces: true, isExact: true, isMeant: target.length > 0 ? isOneOf(target) : () => true",
+    find: "replaces: target",
+    replace: "replaces: target.length === 0 || target",
   },
   {
     name: "persistReplacesExternalFile",
@@ -74,9 +73,8 @@ export const PLANTED_BUGS = [
     plot: "lateRetry",
     seed: 1,
     file: "src/master/leader/store_ops/persisted_file.ts",
-    find: "const target = replacedBy(attempt, action);",
-    replace:
-      "const there = await statusAt(attempt, ufsPath); const target = there ? [{ ufsFingerprint: there.fingerprint, lengthBytes: there.lengthBytes }] : [];",
+    find: 'return file?.kind === "file" ? file.replaces : [];',
+    replace: "return true;",
   },
   {
     name: "rejectedRenameStays",

@@ -167,9 +167,12 @@ async function mountStore(
     );
   const interval = `${UserKeys.metadataSyncInterval.key}=${store.refresh}`;
   const { cachesAbsence = false } = store;
-const absence = cachesAbsence || known !== undefined ? ["--property", `${UserKeys.negativeCache.key}=${cachesAbsence}`] : [];
-await run("fsadmin", "pathConf", "add", "--property", interval, ...absence, path);
-return {
+  const absence =
+    cachesAbsence || known !== undefined
+      ? ["--property", `${UserKeys.negativeCache.key}=${cachesAbsence}`]
+      : [];
+  await run("fsadmin", "pathConf", "add", "--property", interval, ...absence, path);
+  return {
     path,
     isReadOnly: store.isReadOnly || known?.isReadOnly === true,
     notes: [...(findings?.notes ?? []), ...mountNotes(store, path, known)],

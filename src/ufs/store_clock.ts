@@ -24,5 +24,5 @@ export class StoreClock {
 
 /** What to add to a time of this host before it is compared with the store's timestamps. */
 export async function clockOffsetOf(store: UnderFileSystem): Promise<number> {
-  return (await store.clockOffsetMs?.()) ?? 0;
+  return (await store.capabilities.clock?.clockOffsetMs()) ?? 0;
 }

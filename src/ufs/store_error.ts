@@ -32,6 +32,11 @@ export class StoreError extends RockpoolError {
     return true;
   }
 
+  /** Whether the request is known not to have reached the store, or passed its login. */
+  get isUnsent(): boolean {
+    return false;
+  }
+
   /** Whether the file's bytes are in an archive, from which somebody has to restore them first. */
   get isArchived(): boolean {
     return false;
@@ -42,4 +47,8 @@ export class StoreError extends RockpoolError {
 export function isFinal(error: unknown): error is RockpoolError {
   const isPassing = error instanceof StoreError && error.isPassing;
   return isRockpoolError(error) && FINAL.has(error.status) && !isPassing;
+}
+
+export function isUnsent(error: unknown): boolean {
+  return error instanceof StoreError && error.isUnsent;
 }

@@ -29,7 +29,7 @@ test("a stream is one request, and a missing file is no error", async () => {
   assert.equal(read("StoreRequests")?.value, before + 1);
   await assert.rejects(store.open(join(root, "none")), { status: "NOT_FOUND" });
   assert.equal(read("StoreErrors")?.value, 0);
-  assert.equal(store.listTree, undefined);
+  assert.equal(store.capabilities.objects, undefined);
 });
 
 test("a look-up without an answer is an error while it lasts", async () => {

@@ -13,6 +13,7 @@ import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../c
 import type { StagingWriter } from "../common/staging.ts";
 import { MetricType } from "../proto/gen/common.ts";
 import type { Clock } from "../world/ports.ts";
+import type { Objects, Paging } from "./capabilities.ts";
 import { isFinal } from "./store_error.ts";
 import { type MountedUfs, pathWithinStore } from "./ufs_uri.ts";
 import type { UfsReader, UfsTree, UfsWriter, UnderFileSystem } from "./under_file_system.ts";
@@ -133,13 +134,13 @@ class StoreMeter {
   }
 }
 
-/** The target with some methods replaced. Optional methods that it lacks stay missing. */
+/** The target with some members replaced. */
 function decorated<T extends object>(target: T, methods: Partial<T>): T {
   return new Proxy(target, {
     get(_, name) {
+      if (Object.hasOwn(methods, name)) return Reflect.get(methods, name);
       const own: unknown = Reflect.get(target, name);
-      if (typeof own !== "function") return own;
-      return Object.hasOwn(methods, name) ? Reflect.get(methods, name) : own.bind(target);
+      return typeof own === "function" ? own.bind(target) : own;
     },
   });
 }
@@ -169,25 +170,28 @@ function meteredStaging(writer: StagingWriter, meter: StoreMeter): StagingWriter
   });
 }
 
-function meteredListings(store: UnderFileSystem, meter: StoreMeter): Partial<UnderFileSystem> {
-  const listInPieces = store.listInPieces?.bind(store);
-  const listTree = store.listTree?.bind(store);
+function meteredPaging(paging: Paging, meter: StoreMeter): Paging {
+  return {
+    listInPieces(path, take) {
+      let count = 0;
+      const counting: typeof take = (children, before) => {
+        count += children.length;
+        return take(children, before);
+      };
+      return meter.measureListing(paging.listInPieces(path, counting), () => count);
+    },
+  };
+}
+
+function meteredObjects(objects: Objects, meter: StoreMeter): Objects {
   const sizeOf = (tree: UfsTree) =>
     [...tree.values()].reduce((sum, children) => sum + (children?.length ?? 0), 0);
-  return {
-    list: (...args) => meter.measureListing(store.list(...args), (all) => all?.length ?? 0),
-    ...(listTree && { listTree: (...args) => meter.measureListing(listTree(...args), sizeOf) }),
-    ...(listInPieces && {
-      listInPieces(path, take, ...rest) {
-        let count = 0;
-        const counting: typeof take = (children, ...more) => {
-          count += children.length;
-          return take(children, ...more);
-        };
-        return meter.measureListing(listInPieces(path, counting, ...rest), () => count);
-      },
-    }),
-  };
+  return decorated(objects, {
+    listTree: (...args) => meter.measureListing(objects.listTree(...args), sizeOf),
+    stage: (...args) => meteredStaging(objects.stage(...args), meter),
+    publish: (...args) => meter.measure(objects.publish(...args), BULK),
+    openVersion: async (...args) => meteredReader(await objects.openVersion(...args), meter),
+  });
 }
 
 function meteredStore(store: UnderFileSystem, meter: StoreMeter): UnderFileSystem {
@@ -195,16 +199,15 @@ function meteredStore(store: UnderFileSystem, meter: StoreMeter): UnderFileSyste
     (name: string) =>
     (...args: readonly unknown[]) =>
       meter.measure(Reflect.get(store, name).apply(store, args), BULK);
-  const openVersion = store.openVersion?.bind(store);
-  const stage = store.stage?.bind(store);
+  const { paging, objects } = store.capabilities;
   return decorated<UnderFileSystem>(store, {
-    ...(stage && { stage: (...args) => meteredStaging(stage(...args), meter) }),
-    ...(store.publish && { publish: bulk("publish") as typeof store.publish }),
-    ...(openVersion && {
-      openVersion: async (...args) => meteredReader(await openVersion(...args), meter),
-    }),
+    capabilities: {
+      ...store.capabilities,
+      ...(paging && { paging: meteredPaging(paging, meter) }),
+      ...(objects && { objects: meteredObjects(objects, meter) }),
+    },
     ...Object.fromEntries(BULK_METHODS.map((name) => [name, bulk(name)])),
-    ...meteredListings(store, meter),
+    list: (...args) => meter.measureListing(store.list(...args), (all) => all?.length ?? 0),
     status: (...args) => meter.measure(store.status(...args), LOOKUP),
     open: async (...args) => meteredReader(await meter.measure(store.open(...args), LOOKUP), meter),
     create: async (...args) =>
@@ -230,7 +233,7 @@ export class StoreMeters {
     if (known?.uri === uri) return known.store;
     const meter = this.#meterOf(uri);
     // Folders have no credentials that could be revoked.
-    if (plain.requireFolder === undefined) meter.probe = () => this.probe(uri, properties);
+    if (plain.capabilities.root === undefined) meter.probe = () => this.probe(uri, properties);
     const store = meteredStore(plain, meter);
     this.#metered.set(plain, { uri, store });
     return store;
@@ -241,9 +244,9 @@ export class StoreMeters {
     const ask = async () => {
       const store = this.#open(uri, properties);
       const root = pathWithinStore(uri);
-      if (store.requireFolder === undefined)
+      if (store.capabilities.root === undefined)
         return void (await store.status(posix.join(root, PROBED_NAME)));
-      await store.requireFolder();
+      await store.capabilities.root.requireFolder();
       // The folder of the root mount, which has no properties, is made by the first write.
       const isThere = (await store.status(root))?.isDirectory ?? properties === null;
       if (!isThere) throw new RockpoolError("UNAVAILABLE", "Its folder is not there");

@@ -7,7 +7,8 @@
  */
 
 import { RockpoolError } from "../common/errors.ts";
-import type { StagedObject, StagedUpload, StagingWriter } from "../common/staging.ts";
+import type { StagingWriter } from "../common/staging.ts";
+import type { Capabilities } from "./capabilities.ts";
 import type { KnownDirectory } from "./known_tree.ts";
 import type { DeleteCondition, FoundFile, Precondition, StoreVersion } from "./version.ts";
 
@@ -247,6 +248,7 @@ export type UfsSyncing = {
 export interface UnderFileSystem {
   /** Alluxio's name for the kind of store: "local", "hdfs", "s3", "gcs" … */
   readonly type: string;
+  readonly capabilities: Capabilities;
   /**
    * Status of a file or directory; null when there is none.
    * @param expectsFile false: a store that needs a request for each kind sends both at once
@@ -257,34 +259,6 @@ export interface UnderFileSystem {
    * files are not shown.
    */
   list(path: string): Promise<readonly UfsStatus[] | null>;
-  /**
-   * Like `list`, for directories of any size: passes the children in pieces, in any order, and
-   * waits for `take` before it reads the next. If a file and a directory have the same name, the
-   * file comes first. For stores without this method `list` is used.
-   * @returns false when the path is not a directory, or no longer after some pieces
-   */
-  listInPieces?(path: string, take: TakePiece): Promise<boolean>;
-  /**
-   * Lists a bounded part of the tree below `top` in few requests: the directory `first` and those
-   * that follow it, depth first. Any directory may be left out. Missing in stores that need a
-   * request for each directory.
-   */
-  listTree?(place: { readonly top: string; readonly first: string }): Promise<UfsTree>;
-  /**
-   * Called before the store is mounted for writing.
-   * @throws RockpoolError FAILED_PRECONDITION when it lacks calls that safe changes need
-   */
-  requireSafeChanges?(): Promise<void>;
-  /**
-   * The hosts that have a file, piece by piece from its start. Missing in stores that have no such
-   * places.
-   */
-  placesOf?(path: string): Promise<readonly UfsPlace[]>;
-  /**
-   * Whether others hold a file open, whose version then does not show all its bytes. Missing in
-   * stores where it does.
-   */
-  isBeingWritten?(path: string): Promise<boolean>;
   /** Makes a directory with its parents. No error when it exists. */
   createDirectory(path: string, options: UfsMaking): Promise<void>;
   /** `confirm` is called right before the file gets its name. It must not ask this store. */
@@ -292,30 +266,7 @@ export interface UnderFileSystem {
     path: string,
     options: UfsCreateOptions & UfsReplacing & UfsFounding & UfsConfirming,
   ): Promise<UfsWriter>;
-  /**
-   * Stages an object so that `publish` need not copy it. These three methods are missing in stores
-   * with a native rename, where a file under the staging name serves.
-   */
-  stage?(stagingPath: string, options: UfsStaging): UfsStagingWriter;
-  /**
-   * Gives staged bytes their name. Can be repeated.
-   * @param staged null: only looks whether an earlier call has done it
-   * @returns the fingerprint; null when there is nothing to publish
-   * @throws RockpoolError ALREADY_EXISTS when another version than the meant one is there
-   */
-  publish?(
-    staged: StagedObject | null,
-    path: string,
-    options: UfsPublishing,
-  ): Promise<string | null>;
-  discard?(upload: StagedUpload): Promise<void>;
   open(path: string): Promise<UfsReader>;
-  /**
-   * Like `open`, without a request: each read has the version as its condition, and fails unless
-   * the answer confirms it. Missing in stores without conditional reads.
-   * @param onThrottled called when the store asks for fewer requests
-   */
-  openVersion?(path: string, version: StoreVersion, onThrottled: () => void): Promise<UfsReader>;
   /**
    * Renames a file or directory, and makes the parents of `to`. A file appears at `to` in one step.
    * Fails with ALREADY_EXISTS when `to` exists; with `replaces` a file may replace a file. A rename
@@ -335,54 +286,16 @@ export interface UnderFileSystem {
    */
   findUnknown(path: string, known: KnownDirectory): Promise<string | null>;
   /**
-   * Looks for what has come to or below a path since a given time, whatever its time of
-   * modification. Missing in stores that keep no other time.
-   * @returns its path; null when there is none
-   */
-  findArrived?(path: string, sinceMs: number): Promise<string | null>;
-  /**
    * Removes the known content of a directory, and the directory if it is empty then. @returns the
    * path of an unknown entry that stays; null when there is none
    */
   removeKnown(path: string, known: KnownDirectory): Promise<string | null>;
-  /**
-   * Makes durable what can be seen at a path, or that nothing is there. Missing in stores that show
-   * only durable changes.
-   */
-  sync?(path: string, how?: UfsSyncing): Promise<void>;
   setMode(path: string, mode: number): Promise<void>;
   /**
    * Changes owner and group; "" leaves one as it is. Stores that cannot change them ignore the
    * call.
    */
   setOwner(path: string, owner: string, group: string): Promise<void>;
-  /**
-   * Mount point of a disk that held the path and is not mounted now, so that it only seems to be
-   * empty; null when there is none. Missing in stores that do not lie on disks of this host.
-   */
-  missingDisk?(path: string): Promise<string | null>;
-  /** The folder of a known disk within the store that holds a path, or null. Looks at no disk. */
-  innerDiskOf?(path: string): Promise<string | null>;
-  /**
-   * Mount point of the disk on which the store's files were seen, or the location of a folder in
-   * HDFS that was seen; null before. Missing in stores without a folder. Looks at no disk.
-   */
-  knownDisk?(): Promise<string | null>;
-  /**
-   * Called before a path counts as free. Missing in stores without a folder.
-   * @throws RockpoolError UNAVAILABLE while the folder of the store is away
-   */
-  requireFolder?(): Promise<void>;
-  /** Notes what the leader calls its `knownDisk`, unless files were seen here. */
-  expectDisk?(mountPoint: string | null): Promise<void>;
-  /** Makes the store's folder for a new cluster, if it had files of an earlier one and is gone. */
-  beginAnew?(): Promise<void>;
-  /** The store's folder without symbolic links; null when it is gone. Missing in other stores. */
-  realRoot?(): Promise<string | null>;
-  /** Whether a path below the root is a symbolic link. Missing in stores without links. */
-  isLink?(path: string): Promise<boolean>;
-  /** How far the store's clock is ahead of this host's. Missing in stores without a clock. */
-  clockOffsetMs?(): Promise<number>;
   /** Space as `df` counts it; null when the store does not tell. */
   space(): Promise<UfsSpace | null>;
 }

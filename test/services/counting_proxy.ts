@@ -49,7 +49,9 @@ export class CountingProxy {
     this.requests.push(`${asked.method} ${asked.url}`);
     clearTimeout(this.#timer);
     this.#runningCount++;
-    const { status, headers, body } = await this.#forward(asked).finally(() => this.#runningCount--);
+    const { status, headers, body } = await this.#forward(asked).finally(
+      () => this.#runningCount--,
+    );
     this.#held.push(() => answer.writeHead(status, headers).end(body));
     if (this.rounds === null) this.#release();
     else if (this.#runningCount === 0) this.#timer = setTimeout(() => this.#release(), QUIET_MS);
@@ -67,13 +69,20 @@ export class CountingProxy {
     if (await this.#isUnmet(asked)) return { status: 412, headers: {}, body: UNMET };
     const passed = request(this.#target, { method, path, headers, agent: this.#agent }).end(sent);
     const [response] = (await once(passed, "response")) as [IncomingMessage];
-    return { status: response.statusCode ?? 502, headers: response.headers, body: await buffer(response) };
+    return {
+      status: response.statusCode ?? 502,
+      headers: response.headers,
+      body: await buffer(response),
+    };
   }
 
   async #isUnmet({ method, url = "", headers }: IncomingMessage): Promise<boolean> {
     const { "if-match": wanted, "if-none-match": none, "x-amz-copy-source": source } = headers;
-    if (this.#enforced === null || !(wanted || none) || !(source || method === "DELETE")) return false;
-    const there = await this.#enforced.head(decodeURIComponent(url.replace(/^\/[^/]*\/|\?.*/g, "")));
+    if (this.#enforced === null || !(wanted || none) || !(source || method === "DELETE"))
+      return false;
+    const there = await this.#enforced.head(
+      decodeURIComponent(url.replace(/^\/[^/]*\/|\?.*/g, "")),
+    );
     return there !== null && wanted !== `"${there.etag}"`;
   }
 }

@@ -41,7 +41,10 @@ describe("clients of Alluxio", { skip: why === null ? false : `NOT RUN: ${why}` 
   for (const [version, pom] of Object.entries(POMS))
     test(`${version} writes empty, small and large files with each write type`, async () => {
       const keys = ["CACHE_THROUGH", "THROUGH", "ASYNC_THROUGH"].flatMap((type) =>
-        [0, 4096, 1 << 20].map((length) => ({ key: `${version}/${type}-${length}`, length })),
+        [0, 4096, 1 << 20, 2 << 20].map((length) => ({
+          key: `${version}/${type}-${length}`,
+          length,
+        })),
       );
       await promisify(execFile)("java", [
         "-XX:TieredStopAtLevel=1",

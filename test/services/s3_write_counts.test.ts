@@ -38,7 +38,7 @@ describe("changes of a bucket", { skip: reasonNotToMount() || !canRunMinio() }, 
 
   before(async () => {
     minio = await startMinio(BUCKET);
-    bucket = new S3Bucket(bucketOptions(minio.directEndpoint));
+    bucket = new S3Bucket(bucketOptions(`http://127.0.0.1:${minio.port}`));
     const { dir } = mounted.cluster;
     for (let at = 0; at < 300; at++) {
       mkdirSync(`${dir}/tree/d${at % 10}`, { recursive: true });
@@ -65,16 +65,22 @@ describe("changes of a bucket", { skip: reasonNotToMount() || !canRunMinio() }, 
 
       before(async () => {
         const { files } = mounted;
-        proxy = new CountingProxy(minio.directEndpoint, name === "plain" ? null : bucket);
+        proxy = new CountingProxy(
+          `http://127.0.0.1:${minio.port}`,
+          name === "plain" ? null : bucket,
+        );
         await bucket.put(keyOf("seed"), SMALL);
         if (name !== "negative")
           await forEachOf([...Array(500).keys()], 8, (n) => bucket.put(keyOf(`big/${n}`), SMALL));
         const settings = Object.entries(bucketSettings(await proxy.start())).slice(1);
         await files.mount(`/${name}`, `s3://${BUCKET}/${name}`, { properties: new Map(settings) });
-        await files.setPathDefaults(`/${name}`, new Map([
-          ["alluxio.user.file.metadata.sync.interval", "10min"],
-          ["rockpool.user.metadata.negative.cache", String(name === "negative")],
-        ]));
+        await files.setPathDefaults(
+          `/${name}`,
+          new Map([
+            ["alluxio.user.file.metadata.sync.interval", "10min"],
+            ["rockpool.user.metadata.negative.cache", String(name === "negative")],
+          ]),
+        );
         await readdir(mounted.at(at));
         // The first changes probe the store's conditions.
         await files.writeFile(`${at}/first`, SMALL, THROUGH);
@@ -82,7 +88,12 @@ describe("changes of a bucket", { skip: reasonNotToMount() || !canRunMinio() }, 
       });
       after(() => proxy?.stop());
 
-      async function assertCost(t: TestContext, [requestsMax, roundsMax]: Limit, work: () => Promise<unknown>, rest?: () => Promise<unknown>) {
+      async function assertCost(
+        t: TestContext,
+        [requestsMax, roundsMax]: Limit,
+        work: () => Promise<unknown>,
+        rest?: () => Promise<unknown>,
+      ) {
         proxy.requests = [];
         proxy.rounds = roundsMax === undefined ? null : 0;
         await work();
@@ -97,26 +108,42 @@ describe("changes of a bucket", { skip: reasonNotToMount() || !canRunMinio() }, 
       test("a new small file", (t) => {
         const { files, cluster } = mounted;
         const isPersisted = async () => (await files.getStatus(`${at}/small`)).isPersisted;
-        return assertCost(t, limits.create, () => files.writeFile(`${at}/small`, SMALL), () => cluster.until("it is persisted", isPersisted));
+        return assertCost(
+          t,
+          limits.create,
+          () => files.writeFile(`${at}/small`, SMALL),
+          () => cluster.until("it is persisted", isPersisted),
+        );
       });
 
       test("a write-through of 1 MiB", (t) =>
-        assertCost(t, limits.through, () => mounted.files.writeFile(`${at}/mib`, randomBytes(MIB), THROUGH)));
+        assertCost(t, limits.through, () =>
+          mounted.files.writeFile(`${at}/mib`, randomBytes(MIB), THROUGH),
+        ));
 
       test("the rename of a file", async (t) => {
-        await assertCost(t, limits.rename, () => mounted.files.rename(`${at}/seed`, `${at}/renamed`));
-        assert.deepEqual([await fileCountAt(`${at}/seed`), await fileCountAt(`${at}/renamed`)], [0, 1]);
+        await assertCost(t, limits.rename, () =>
+          mounted.files.rename(`${at}/seed`, `${at}/renamed`),
+        );
+        assert.deepEqual(
+          [await fileCountAt(`${at}/seed`), await fileCountAt(`${at}/renamed`)],
+          [0, 1],
+        );
       });
 
       if (name !== "negative")
         test("the rename of a directory of 500", async (t) => {
           await assertCost(t, [520, 25], () => mounted.files.rename(`${at}/big`, `${at}/moved`));
-          assert.deepEqual([await fileCountAt(`${at}/big`), await fileCountAt(`${at}/moved`)], [0, 500]);
+          assert.deepEqual(
+            [await fileCountAt(`${at}/big`), await fileCountAt(`${at}/moved`)],
+            [0, 500],
+          );
         });
 
       if ("tar" in limits)
         test("tar x of 300 files, and rm -rf of them", async (t) => {
-          const extract = () => run("tar", ["xf", `${mounted.cluster.dir}/tree.tar`, "-C", mounted.at(at)]);
+          const extract = () =>
+            run("tar", ["xf", `${mounted.cluster.dir}/tree.tar`, "-C", mounted.at(at)]);
           await assertCost(t, limits.tar, extract, () => untilStored(`${at}/tree`, 300));
           await assertCost(t, limits.rm, () => run("rm", ["-rf", mounted.at(`${at}/tree`)]));
           assert.equal(await fileCountAt(`${at}/tree`), 0);
@@ -144,7 +171,9 @@ describe("changes of a bucket", { skip: reasonNotToMount() || !canRunMinio() }, 
           proxy.sentBytes = 0;
           await mounted.files.appendFile(`${at}/log`, SMALL, THROUGH);
           assert.ok(proxy.sentBytes < 2 * SMALL.length, `${proxy.sentBytes} bytes`);
-          assert.ok(Buffer.concat([old, SMALL]).equals(await buffer(await bucket.get(keyOf("log")))));
+          assert.ok(
+            Buffer.concat([old, SMALL]).equals(await buffer(await bucket.get(keyOf("log")))),
+          );
         });
     });
 });

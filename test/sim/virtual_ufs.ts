@@ -5,6 +5,7 @@
  */
 
 import { RockpoolError } from "../../src/common/errors.ts";
+import type { Capabilities } from "../../src/ufs/capabilities.ts";
 import type { KnownDirectory } from "../../src/ufs/known_tree.ts";
 import {
   othersStay,
@@ -24,6 +25,7 @@ import type { Scheduler } from "./scheduler.ts";
 type Entry = { readonly isDirectory: boolean; readonly version: number };
 
 export class VirtualUfs implements UnderFileSystem {
+  readonly capabilities: Capabilities = {};
   readonly type = "virtual";
   readonly entries = new Map<string, Entry>([["/", { isDirectory: true, version: 0 }]]);
   readonly #scheduler: Scheduler;

@@ -9,8 +9,10 @@ import type { CreateFileOptions } from "../options.ts";
 
 export type LeaseOptions = Pick<CreateFileOptions, "replayableBytes">;
 
-/** A larger write-through that loses its lease would leave a multipart upload behind. */
-export const isSmallFile = (lengthBytes: number): boolean => lengthBytes <= INLINE_BYTES_MAX;
+/** Writers buffer so much. A write-through must leave no multipart upload when it starts over. */
+const SMALL_BYTES_MAX = Math.min(64 * 1024, INLINE_BYTES_MAX);
+
+export const isSmallFile = (lengthBytes: number): boolean => lengthBytes <= SMALL_BYTES_MAX;
 
 /** @param write creates the file with these options, and publishes it */
 export async function writeReplayable<T>(

@@ -3,7 +3,7 @@
  * paths in the journaled state, and the reports of the other processes.
  * @module
  */
-import { UserKeys } from "../../conf/user_keys.ts";
+
 import { RockpoolError } from "../../common/errors.ts";
 import type { Path } from "../../common/path.ts";
 import { masterRpcAddresses } from "../../conf/cluster.ts";
@@ -14,6 +14,7 @@ import { isKnownName, keyOf, nearestName } from "../../conf/keys.ts";
 import type { LiveConfiguration } from "../../conf/live.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { reportOf } from "../../conf/report.ts";
+import { UserKeys } from "../../conf/user_keys.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { ApplyResult } from "../../master/commands/apply.ts";
 import type { MasterState } from "../../master/commands/state_machine.ts";

@@ -109,7 +109,7 @@ async function examine(
   const root = await opened.status(path);
   if (root === null) throw refusal(`Wrong store: ${uri} does not exist`);
   if (!root.isDirectory) throw refusal(`Wrong store: ${uri} is a file. Name its folder`);
-  if (!isReadOnly) await opened.requireSafeChanges?.();
+  if (!isReadOnly) await opened.capabilities.objects?.requireSafeChanges();
   // A bucket has every prefix, so a mistyped one can only be told by its emptiness.
   const isEmpty = opened instanceof S3UnderFileSystem && (await opened.isEmpty());
   const note = `"${uri}" is empty. If you expected files, check the prefix: capitals, blanks, % and * count as typed.`;

@@ -163,7 +163,10 @@ export class LeaderDuties {
       world.random.uint32().toString(16).padStart(8, "0"),
     );
     // The cluster does not wait for a store that hangs.
-    const begun = storeIfUsable((uri) => openUfs(uri, null), rootUfsUri)?.beginAnew?.();
+    const begun = storeIfUsable(
+      (uri) => openUfs(uri, null),
+      rootUfsUri,
+    )?.capabilities.root?.beginAnew();
     begun?.catch((error: unknown) => {
       const what = "make the folder of the under store";
       onEvent({ kind: "backgroundFailed", what, message: messageOf(error) });

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import type { Call } from "../model/api.ts";
 import { at, createMasterFixture, LIST, STATUS, until } from "../namespace/master_fixture.ts";
+import { DOWN_AFTER_MS } from "./circuit_breaker.ts";
 import { SlowStore } from "./slow_store_fixture.ts";
-import { AWAY_MAX_MS } from "./sync/store_patience.ts";
 import { FACTS_MAX } from "./sync/ufs_facts.ts";
 import { root } from "./ufs_fixture.ts";
 
@@ -43,7 +43,7 @@ test("a store does not count as away when hand-overs interrupt its listings", as
   const { journal, world, store, list } = await outdatedMaster();
   journal.propose = () => Promise.reject(new RockpoolError("UNAVAILABLE", "It hands over"));
   // The store is asked for nothing else, since any answer ends its absence.
-  store.after = (call) => (call === "list /d" ? world.pass(AWAY_MAX_MS) : undefined);
+  store.after = (call) => (call === "list /d" ? world.pass(DOWN_AFTER_MS) : undefined);
   await assert.rejects(list(now), { status: "UNAVAILABLE", message: "It hands over" });
 });
 

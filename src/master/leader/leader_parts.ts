@@ -2,15 +2,16 @@
  * The dependencies that the parts of a leader share. namespace/file_system_master.ts provides them.
  * @module
  */
+
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { MountedUfs, UfsRegistry } from "../../ufs/ufs_uri.ts";
 import type { World } from "../../world/ports.ts";
 import type { ApplyResult } from "../commands/apply.ts";
 import type { MasterState } from "../commands/state_machine.ts";
 import type { BlockLocations } from "../model/api.ts";
+import type { CircuitBreaker } from "./circuit_breaker.ts";
 import type { NamespaceEvent } from "./master_event.ts";
 import type { Proposer } from "./proposer.ts";
-import type { StorePatience } from "./sync/store_patience.ts";
 
 export type LeaderParts = {
   readonly journal: JournalSystem<ApplyResult>;
@@ -18,7 +19,7 @@ export type LeaderParts = {
   readonly proposer: Proposer;
   readonly ufs: UfsRegistry;
   readonly openUfs: MountedUfs;
-  readonly patience: StorePatience;
+  readonly breakerOf: (ufsUri: string) => CircuitBreaker;
   readonly blocks: BlockLocations;
   readonly world: World;
   /** Called first in every operation; throws unless this master serves. */

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
 import { LocalUnderFileSystem } from "../../ufs/local/local_ufs.ts";
 import { at, CREATE_FILE, createMasterFixture, until } from "../namespace/master_fixture.ts";
-import { SILENCE_MAX_MS } from "./sync/store_patience.ts";
+import { SILENCE_MAX_MS } from "./circuit_breaker.ts";
 import { createMaster, list, newFolder, root, writeAsync } from "./ufs_fixture.ts";
 
 test("the rename of a file that replaces another one waits for the disk that has that one", async () => {

@@ -6,6 +6,7 @@
 
 import { posix } from "node:path";
 import { RockpoolError } from "../../common/errors.ts";
+import type { Capabilities } from "../../ufs/capabilities.ts";
 import {
   nameTaken,
   othersStay,
@@ -28,6 +29,7 @@ async function unused(): Promise<never> {
 
 export class SlowStore implements UnderFileSystem {
   readonly type = "slow";
+  readonly capabilities: Capabilities = {};
   /** Lengths by path. */
   readonly files = new Map<string, number>();
   /** Awaited before a call takes effect. */

@@ -2,6 +2,7 @@
  * For tests: a master with a local under store whose calls a test can record, delay and fail.
  * @module
  */
+
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,6 +10,7 @@ import { dirname, join } from "node:path";
 import { after } from "node:test";
 import { isRockpoolError, type StatusName } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
+import type { Capabilities, RootFolder } from "../../ufs/capabilities.ts";
 import type { KnownDirectory } from "../../ufs/known_tree.ts";
 import { Accounts } from "../../ufs/local/accounts.ts";
 import { KnownDisks } from "../../ufs/local/known_disks.ts";
@@ -41,11 +43,11 @@ const accounts = new Accounts();
 /** A local store that records its calls; a test can delay them or make them fail. */
 export class WatchedUfs implements UnderFileSystem {
   readonly type = "watched";
+  readonly capabilities: Capabilities = { root: this, disks: this };
   readonly calls: string[] = [];
   /** Called before each change of the store; may throw or wait. */
   before: (call: string) => Promise<void> | void = () => {};
-  placesOf?: NonNullable<UnderFileSystem["placesOf"]>;
-  findArrived?: NonNullable<UnderFileSystem["findArrived"]>;
+  findArrived: RootFolder["findArrived"] = async () => null;
   /** Where the disk of the store is mounted; null: at its root. */
   mountPoint: string | null = null;
   /** Calls on which the disk works. A test whose time runs ahead of the disk waits for them. */
@@ -120,6 +122,12 @@ export class WatchedUfs implements UnderFileSystem {
   knownDisk() {
     return this.#inner.knownDisk();
   }
+  async realRoot() {
+    return null;
+  }
+  async expectDisk() {}
+  async requireFolder() {}
+  async beginAnew() {}
   space() {
     return this.#inner.space();
   }

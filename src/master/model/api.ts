@@ -367,7 +367,7 @@ export type MountOptions = {
 /** Address, options and credentials by which a worker reads and writes a mounted store. */
 export type MountedStore = MountOptions & {
   readonly ufsUri: string;
-  /** See `UnderFileSystem.knownDisk`. */
+  /** See `RootFolder.knownDisk`. */
   readonly disk: string | null;
 };
 

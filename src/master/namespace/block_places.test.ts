@@ -16,7 +16,7 @@ test("blocks that no worker has come with hosts of the under store, if it answer
   const place = (offsetBytes: number, host: string): UfsPlace => ({
     ...{ offsetBytes, lengthBytes: 5, hosts: [host] },
   });
-  ufs.placesOf = async (path) => {
+  const placesOf = async (path: string) => {
     asked += 1;
     if (path.endsWith("/slow")) {
       isSlowAsked = true;
@@ -25,6 +25,7 @@ test("blocks that no worker has come with hosts of the under store, if it answer
     if (path.endsWith("/away")) throw new RockpoolError("UNAVAILABLE", "away", "");
     return [place(0, "node0"), place(5, "node1")];
   };
+  Object.assign(ufs.capabilities, { blocks: { placesOf } });
   const hostsOf = async (path: string) => {
     const info = await fileSystem.getStatus(root, at(path), STATUS);
     return fileInfoToWire(info).fileBlockInfos?.map((block) => block.ufsStringLocations);

@@ -72,7 +72,7 @@ export class BlockPlaces {
       const store = known === undefined ? storeIfUsable(this.#parts.ufs, mount.ufsUri) : known;
       stores.set(mount, store);
       if (store === null) continue;
-      if (store.placesOf !== undefined) asks.push({ info, store });
+      if (store.capabilities.blocks !== undefined) asks.push({ info, store });
       else if (store.type === "local") addHosts(info, this.#here);
     }
     if (asks.length === 0) return;
@@ -96,7 +96,8 @@ export class BlockPlaces {
     const nowMs = this.#parts.world.clock.monotonicMs();
     const known = this.#known.get(key);
     if (known !== undefined && nowMs - known.askedMs < AGE_MAX_MS) return known.places;
-    const asked = store.placesOf?.(pathWithinStore(ufsPath)) ?? Promise.resolve([]);
+    const asked =
+      store.capabilities.blocks?.placesOf(pathWithinStore(ufsPath)) ?? Promise.resolve([]);
     const places = (await asked.catch(ignoring())) ?? []; // reading the file will show the error
     this.#known.delete(key);
     this.#known.set(key, { places, askedMs: nowMs });

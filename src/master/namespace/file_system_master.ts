@@ -8,6 +8,7 @@
  * @module
  */
 
+import { circuitBreakers } from "../leader/circuit_breaker.ts";
 import { PersistBarrier } from "../leader/durability/persist_barrier.ts";
 import { JournaledPersistQueue } from "../leader/durability/persist_queue.ts";
 import type { PersistQueue } from "../leader/durability/persist_scheduler.ts";
@@ -30,7 +31,6 @@ import { StoreChanges } from "../leader/store_ops/store_changes.ts";
 import { UfsIntents } from "../leader/store_ops/ufs_intents.ts";
 import { UnseenFiles } from "../leader/store_ops/unseen_files.ts";
 import { UserChanges } from "../leader/store_ops/user_changes.ts";
-import { StorePatience } from "../leader/sync/store_patience.ts";
 import { UfsLoader } from "../leader/sync/ufs_loader.ts";
 import { TtlChecker } from "../leader/ttl_checker.ts";
 import { FileWrites, type FindReceipt } from "../leader/writes/file_writes.ts";
@@ -133,7 +133,7 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
     ...given,
     proposer: new Proposer(journal, state, world.clock, () => intents),
     ufs: mountedStores(openUfs, () => state.view.mounts()),
-    patience: new StorePatience(world),
+    breakerOf: circuitBreakers(world, (uri) => leader.ufs(uri)),
     begin: () => duties.begin(),
     isReady: () => duties.isReady(),
     pause: () => journal.readBarrier(),

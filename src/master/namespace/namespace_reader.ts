@@ -445,7 +445,8 @@ export class NamespaceReader {
     if (row === undefined)
       throw new RockpoolError("NOT_FOUND", `Mount ${mountId} does not exist`, "It was unmounted");
     const { ufsUri, isReadOnly, isShared } = row;
-    const disk = (await storeIfUsable(this.#parts.ufs, ufsUri)?.knownDisk?.()) ?? null;
+    const disk =
+      (await storeIfUsable(this.#parts.ufs, ufsUri)?.capabilities.root?.knownDisk()) ?? null;
     return { ufsUri, isReadOnly, isShared, properties: propertiesOf(row) ?? new Map(), disk };
   }
 

@@ -26,12 +26,12 @@ export class HdfsFolder {
     await this.#disks.noteFolder(this.#location);
   }
 
-  /** See `UnderFileSystem.knownDisk`. */
+  /** See `RootFolder.knownDisk`. */
   known(): Promise<string | null> {
     return this.#disks.diskOf(this.#location);
   }
 
-  /** See `UnderFileSystem.expectDisk`. */
+  /** See `RootFolder.expectDisk`. */
   expect(known: string | null): Promise<void> {
     return this.#disks.expect(this.#location, known);
   }

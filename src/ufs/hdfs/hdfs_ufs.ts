@@ -17,6 +17,7 @@ import { randomBytes } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { pauseAfter } from "../attempts.ts";
+import type { Capabilities } from "../capabilities.ts";
 import { checkedReplace } from "../checked_replace.ts";
 import {
   findUnknownIn,
@@ -79,6 +80,7 @@ type Renaming = UfsConfirming & { readonly source: string; readonly target: stri
 
 export class HdfsUnderFileSystem implements UnderFileSystem {
   readonly type = "hdfs";
+  readonly capabilities: Capabilities = { paging: this, clock: this, root: this, blocks: this };
   readonly #client: WebHdfsClient;
   readonly #root: string;
   readonly #folder: HdfsFolder;

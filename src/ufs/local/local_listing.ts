@@ -84,7 +84,7 @@ async function statusesIn(
 }
 
 /**
- * See `UnderFileSystem.listInPieces`.
+ * See `Paging.listInPieces`.
  * @throws RockpoolError UNAVAILABLE when another folder has taken its place meanwhile
  */
 export async function listFolder(

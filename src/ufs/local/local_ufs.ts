@@ -21,6 +21,7 @@ import { chown, lstat, realpath, rename, rmdir, stat, unlink } from "node:fs/pro
 import { basename, dirname } from "node:path";
 import { codeOf, RockpoolError } from "../../common/errors.ts";
 import { SharedCalls } from "../../world/shared_calls.ts";
+import type { Capabilities } from "../capabilities.ts";
 import { checkedReplace } from "../checked_replace.ts";
 import { ExactFolders } from "../exact_folders.ts";
 import {
@@ -100,6 +101,13 @@ type Discard<T> = (result: T) => Promise<void>;
 
 export class LocalUnderFileSystem implements UnderFileSystem {
   readonly type = "local";
+  readonly capabilities: Capabilities = {
+    paging: this,
+    clock: this,
+    root: this,
+    disks: this,
+    writeBack: this,
+  };
   readonly #root: string;
   readonly #accounts: Accounts;
   readonly #notes: TemporaryNotes | null;

@@ -52,6 +52,8 @@ export function accessConfig(options: S3Options): S3ClientConfig {
   const isPlain = endpoint?.startsWith("http:") === true;
   const connections = async () => ({
     socketTimeout: options.silenceMaxMs ?? SILENCE_MAX_MS,
+    // Requests queue for connections by design, which the SDK would report on the console.
+    socketAcquisitionWarningTimeout: 2 ** 30,
     ...s3Agents(options.socketsMax ?? SOCKETS_MAX, {
       proxy: options.proxy,
       secureContext: dialect === null && !isPlain ? await (await setup()).awsTrust() : undefined,

@@ -1,5 +1,5 @@
 /**
- * Finds out which conditions a bucket enforces. Many stores accept one and ignore it, so a condition
+ * Finds out which conditions a bucket enforces. Many stores accept one and ignore it, so it
  * replaces the check before a change only once the store has rejected a request that violates it.
  *
  * Each kind is probed when it is first needed, on a hidden object that is deleted afterwards.

@@ -128,6 +128,7 @@ export const LEASED = "LeaseIdMissing";
 /** End of MinIO's InternalError when a disk fills up during a write. */
 const NO_SPACE = /no space left on device\)$/;
 const ARCHIVED = "InvalidObjectState";
+const NO_CONNECTION = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN)$/;
 
 /**
  * Errors that say nothing about the request itself: every call fails until somebody renews a token
@@ -147,6 +148,10 @@ export class S3Error extends StoreError {
    */
   get isConflict(): boolean {
     return this.http === 412 || (this.http === 409 && !isFinal(this));
+  }
+
+  override get isUnsent(): boolean {
+    return this.isPassing || NO_CONNECTION.test(this.code);
   }
 
   override get isArchived(): boolean {

@@ -64,7 +64,7 @@ export async function makeOnce(
   }
 }
 
-/** Sends a write that must replace nothing. Where the store refuses that condition, checks first. */
+/** Sends a write that must replace nothing. Checks first if the store refuses that. */
 export async function ifAbsent<T>(
   bucket: ObjectBucket,
   key: string,

@@ -109,7 +109,7 @@ export class S3TreeLister {
     this.#bucket = bucket;
   }
 
-  /** See `UnderFileSystem.listTree`. Both places are prefixes. */
+  /** See `Objects.listTree`. Both places are prefixes. */
   async list(place: { readonly top: string; readonly first: string }): Promise<Directories> {
     if (!this.#isSorted) return new Map();
     const { first } = place;

@@ -16,6 +16,7 @@ import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { StagedObject, StagedUpload } from "../../common/staging.ts";
 import { INLINE_BYTES_MAX } from "../../common/staging.ts";
 import { ahead } from "../attempts.ts";
+import type { Capabilities } from "../capabilities.ts";
 import type { KnownDirectory } from "../known_tree.ts";
 import { SequentialReader } from "../sequential_reader.ts";
 import { isFinal } from "../store_error.ts";
@@ -108,6 +109,7 @@ const LAST_CHARACTER = "\u{10fffd}";
 
 export class S3UnderFileSystem implements UnderFileSystem {
   readonly type: string;
+  readonly capabilities: Capabilities = { paging: this, clock: this, objects: this };
   readonly #bucket: RenamingBucket;
   readonly #mover: S3Mover;
   readonly #remover: S3Remover;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ObjectBucket } from "./s3_client.ts";
+import { TRAITS } from "./s3_traits.ts";
 import { type Finish, PART_BYTES, S3Writer } from "./s3_upload.ts";
 import { UploadBudget } from "./upload_budget.ts";
 
@@ -11,6 +12,7 @@ const idle = () => new Promise(setImmediate);
 function startUpload(budget: UploadBudget) {
   const held: { readonly answer: () => void; readonly fail: () => void }[] = [];
   const bucket: Partial<ObjectBucket> = {
+    traits: TRAITS.s3,
     begin: async () => "upload",
     uploadPart: (_, { number }) =>
       new Promise((resolve, reject) => {

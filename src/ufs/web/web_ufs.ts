@@ -5,12 +5,14 @@
  * file only when it is asked about that file, so a listing costs one question for each.
  * @module
  */
+
 import type { IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { datedVersion } from "../../common/dated_version.ts";
 import { isRockpoolError, messageOf, RockpoolError, type StatusName } from "../../common/errors.ts";
 import { pauseAfter } from "../attempts.ts";
+import type { Capabilities } from "../capabilities.ts";
 import { ask } from "../http_ask.ts";
 import { s3Agents } from "../s3/s3_agents.ts";
 import { SequentialReader } from "../sequential_reader.ts";
@@ -79,6 +81,7 @@ function wholeLengthOf({ statusCode, headers }: IncomingMessage): number | null 
 
 export class WebUnderFileSystem implements UnderFileSystem {
   readonly type = "web";
+  readonly capabilities: Capabilities = { paging: this };
   readonly #root: string;
   readonly #options: WebUfsOptions;
   readonly #agents = s3Agents(SOCKETS_MAX);

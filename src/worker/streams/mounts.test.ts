@@ -57,7 +57,7 @@ function createMounts() {
   const registry: MountedUfs = (_uri, properties) => {
     opened.push(properties);
     const expectDisk = async (disk: string) => void disks.push(disk);
-    return { type: "s3", expectDisk } as Partial<UnderFileSystem> as UnderFileSystem;
+    return { type: "s3", capabilities: { root: { expectDisk } } } as unknown as UnderFileSystem;
   };
   return { mounts: new Mounts(port, registry, world), leader, opened, disks, pass };
 }

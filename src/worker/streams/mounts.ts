@@ -28,7 +28,7 @@ const MOUNTS_MAX = 1024;
 /** The functions of an under store that a worker uses. */
 type BlockSourceStore = Pick<
   UnderFileSystem,
-  "type" | "open" | "openVersion" | "create" | "stage" | "remove"
+  "type" | "open" | "capabilities" | "create" | "remove"
 >;
 
 export type UfsLocation = {
@@ -140,7 +140,7 @@ export class Mounts {
         const properties = mountId === ROOT_MOUNT_ID ? null : facts.properties;
         const store = this.#registry(facts.ufsUri, properties);
         // Otherwise a worker that has never used the store would write into the bare folder.
-        await store.expectDisk?.(facts.disk ?? null);
+        await store.capabilities.root?.expectDisk(facts.disk ?? null);
         return this.#keep(mountId, { facts, ufs: store });
       })
       .finally(() => this.#asking.delete(mountId));

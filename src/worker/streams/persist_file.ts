@@ -114,8 +114,8 @@ export class Persister {
   async #open(request: PersistFileRequest, lengthBytes: number): Promise<UfsStagingWriter> {
     const { mountId, tempUfsPath, object, owner = "", group = "", mode = MODE_DEFAULT } = request;
     const { ufs, path } = await this.#deps.mounts.locate(mountId, tempUfsPath, "persist");
-    if (object !== undefined && ufs.stage !== undefined)
-      return ufs.stage(path, {
+    if (object !== undefined && ufs.capabilities.objects !== undefined)
+      return ufs.capabilities.objects.stage(path, {
         key: object.key,
         target: () => this.#targetOf(mountId, object.ufsPath),
       });

@@ -1,3 +1,9 @@
+/**
+ * The latest receipts (common/staging.ts) of this worker for Alluxio's clients. Those before 2.9.3
+ * do not forward a receipt, so the leader asks for it when they complete the file.
+ * @module
+ */
+
 /** Both exceed what writers can have between their last byte and their completion. */
 const RECEIPTS_MAX = 512;
 const BYTES_MAX = 128 * 1024 * 1024;

@@ -42,7 +42,9 @@ import type { Mounts } from "./mounts.ts";
 const KNOWN_MAX = 10_000;
 
 /** What the masters know of a file. */
-type FileFacts = StoreVersion & {
+type FileFacts = {
+  readonly ufsFingerprint: string;
+  readonly lengthBytes: number | undefined;
   readonly blockBytes: number;
   /** Whether the file still has the path that was opened. */
   readonly isInPlace: boolean;
@@ -148,9 +150,12 @@ export class StoreFiles implements StoreReads {
     const range = { ...inBlock, positionBytes: offsetBytes + inBlock.positionBytes };
     const { onThrottled } = range.attempt;
     const { pinned } = memo;
-    if (pinned !== null && ufs.openVersion !== undefined)
+    if (pinned !== null && ufs.capabilities.objects !== undefined)
       try {
-        return await readAndClose(await ufs.openVersion(path, pinned, onThrottled), range);
+        return await readAndClose(
+          await ufs.capabilities.objects.openVersion(path, pinned, onThrottled),
+          range,
+        );
       } catch (error) {
         if (!isFinal(error)) throw error;
         // The file's status tells why. It may only have been copied, and have a new fingerprint.
@@ -202,8 +207,10 @@ export class StoreFiles implements StoreReads {
 
   #remember(file: File, told: FileFacts): Memo {
     const { ufsFingerprint, lengthBytes, blockBytes, block } = told;
-    const layout = blockBytes > 0 && block === undefined ? { lengthBytes, blockBytes } : null;
-    const pinned = ufsFingerprint === "" ? null : told;
+    const hasLength = lengthBytes !== undefined;
+    const layout =
+      hasLength && blockBytes > 0 && block === undefined ? { lengthBytes, blockBytes } : null;
+    const pinned = hasLength && ufsFingerprint !== "" ? { ufsFingerprint, lengthBytes } : null;
     const memo = { told, toldPath: file.ufsPath, layout, pinned, verified: pinned };
     this.#known.set(block?.id ?? file.id, memo);
     return memo;
@@ -260,7 +267,7 @@ export class StoreFiles implements StoreReads {
       const { fileInfo: info, editedBlock } = await this.#infoOf(blockId, isCompared);
       const known = {
         ufsFingerprint: info?.ufsFingerprint ?? "",
-        lengthBytes: info?.length ?? found?.lengthBytes ?? 0,
+        lengthBytes: info?.length,
         blockBytes: info?.blockSizeBytes ?? 0,
         isInPlace: (info?.ufsPath ?? ufsPath) === ufsPath,
       };
@@ -326,9 +333,13 @@ function versionGone(name: string, cause: unknown): RockpoolError {
   );
 }
 
+function matchOf({ ufsFingerprint, lengthBytes }: FileFacts, found: FoundFile) {
+  return compareVersion({ ufsFingerprint, lengthBytes: lengthBytes ?? found.lengthBytes }, found);
+}
+
 /** Length and time count only at the file's present path: another file may have the same. */
 function isVersion(known: FileFacts, found: FoundFile): boolean {
-  const match = compareVersion(known, found);
+  const match = matchOf(known, found);
   return match === "same" || (match === "presumed" && known.isInPlace);
 }
 
@@ -342,7 +353,7 @@ async function isSameButNumber(
   found: FoundFile,
   open: () => Promise<UfsReader>,
 ): Promise<boolean> {
-  if (!compared.isInPlace || compareVersion(compared, found) !== "otherInode") return false;
+  if (!compared.isInPlace || matchOf(compared, found) !== "otherInode") return false;
   const now = await open();
   await now.close();
   return now.version.fingerprint === found.fingerprint;

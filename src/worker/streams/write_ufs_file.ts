@@ -71,7 +71,8 @@ export async function openUfsSink(
   const open = async () => {
     if (name === null) return asStaging(await ufs.create(path, rights));
     return (
-      ufs.stage?.(path, { key: name.key, target, onEncrypted }) ?? stageFile(location, name, rights)
+      ufs.capabilities.objects?.stage(path, { key: name.key, target, onEncrypted }) ??
+      stageFile(location, name, rights)
     );
   };
   // HDFS charges a whole block for each open file, so its room may be back in a moment.

@@ -20,8 +20,8 @@ import type { UfsIntents } from "../store_ops/ufs_intents.ts";
 const HELD_MAX = 128;
 
 /**
- * Marks the object of a queued file. It is the same for every attempt and leader, so an object whose
- * request arrived late is not mistaken for an external one.
+ * Marks the object of a queued file. It is the same for every attempt and leader, so an object
+ * whose request arrived late is not mistaken for an external one.
  */
 export function contentKeyOf(view: NamespaceView, fileId: InodeId): string {
   const file = view.inode(fileId);
@@ -71,9 +71,9 @@ export class StagedPersists {
    * it rather stays in the queue, where it can be renamed and deleted.
    */
   async #admit({ mountId, ufsUri }: { readonly mountId: number; readonly ufsUri: string }) {
-    const { intents, patience, ufs } = this.#parts;
-    if (intents.isTroubled(mountId) || patience.isSilent(ufsUri))
-      await patience.rootOf(ufs(ufsUri), ufsUri);
+    const breaker = this.#parts.breakerOf(ufsUri);
+    if (this.#parts.intents.isTroubled(mountId) || breaker.isOpen())
+      await breaker.requireResponse();
     if ([...this.#held.values()].filter((one) => one.mountId === mountId).length < HELD_MAX) return;
     throw new RockpoolError(
       "UNAVAILABLE",
@@ -89,6 +89,8 @@ export class StagedPersists {
     if (this.#held.get(tempUfsPath) === held) this.#held.delete(tempUfsPath);
     const { staged } = held;
     if (isPublished || staged.kind !== "upload") return;
-    await Promise.allSettled([storeIfUsable(ufs, tempUfsPath)?.discard?.(staged)]);
+    await Promise.allSettled([
+      storeIfUsable(ufs, tempUfsPath)?.capabilities.objects?.discard(staged),
+    ]);
   }
 }

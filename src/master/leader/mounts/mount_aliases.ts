@@ -6,7 +6,7 @@
 
 import { ignoring } from "../../../common/errors.ts";
 import { locationsOverlap } from "../../../common/store_location.ts";
-import type { UnderFileSystem } from "../../../ufs/under_file_system.ts";
+import type { Disks } from "../../../ufs/capabilities.ts";
 import type { Timers } from "../../../world/ports.ts";
 import { orTimeout } from "../../../world/waiting.ts";
 import { invalid } from "../../commands/context.ts";
@@ -17,13 +17,13 @@ const ANSWER_MS = 2000;
 export type NamedStore = {
   readonly path: string;
   readonly ufsUri: string;
-  /** Null when it cannot be opened. */
-  readonly store: Pick<UnderFileSystem, "realRoot"> | null;
+  /** Null when it has no links, or cannot be opened. */
+  readonly store: Pick<Disks, "realRoot"> | null;
 };
 
 /** Null for a store without links, and for one that does not tell. */
 function realRootOf({ store }: NamedStore, timers: Timers): Promise<string | null> {
-  const asked = store?.realRoot?.();
+  const asked = store?.realRoot();
   if (asked === undefined) return Promise.resolve(null);
   return orTimeout(timers, ANSWER_MS, asked).catch(ignoring());
 }

@@ -149,7 +149,7 @@ export class Mounter {
     const store = this.#parts.openUfs(ufsUri, properties);
     const ask = async () => {
       const status = await store.status(pathWithinStore(ufsUri));
-      if (!isReadOnly) await store.requireSafeChanges?.();
+      if (!isReadOnly) await store.capabilities.objects?.requireSafeChanges();
       return status;
     };
     const folder = await this.#inTime(ask()).catch((error: unknown) => {
@@ -175,8 +175,11 @@ export class Mounter {
     const mounted = state.view
       .mounts()
       .rows.filter((row) => row.path !== path)
-      .map((row) => ({ ...row, store: storeIfUsable(ufs, row.ufsUri) }));
-    const wanted = { path, ufsUri, store: openUfs(ufsUri, properties) };
+      .map((row) => ({
+        ...row,
+        store: storeIfUsable(ufs, row.ufsUri)?.capabilities.disks ?? null,
+      }));
+    const wanted = { path, ufsUri, store: openUfs(ufsUri, properties).capabilities.disks ?? null };
     return checkNoAlias(wanted, mounted, world.timers);
   }
 

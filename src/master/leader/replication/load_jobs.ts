@@ -31,7 +31,6 @@ import { preferResponsive } from "../../model/offered_locations.ts";
 import { LEADS_NO_MORE } from "../leader_error.ts";
 import { LeadershipSignal } from "../leadership_signal.ts";
 import { type Proposer, SYSTEM } from "../proposer.ts";
-import { StoreStandstill } from "../store_standstill.ts";
 import { type CopyControl, type CopyTask, capacityOf, freeOf } from "./replication_keeper.ts";
 import { LEFT_BY_LOAD_JOBS, type WorkerSlots } from "./worker_slots.ts";
 
@@ -56,6 +55,8 @@ const REASON_CHARS_MAX = 500;
  */
 const PAUSE_MS = 500;
 const PAUSE_MS_MAX = 30_000;
+/** Longer than a large block takes from a slow store. */
+const SLOT_WAIT_MAX_MS = 60_000;
 /**
  * Number of waiting blocks to wake when a slot becomes free. Some cannot use it, and waking all
  * would take long.
@@ -92,7 +93,8 @@ type Run = {
   readonly notBeforeMs: Map<WorkerId, number>;
   /** Woken when the job is aborted. */
   readonly pauses: Pauses;
-  readonly standstill: StoreStandstill;
+  /** Mounts that are passed over, since a block has waited too long for one of their slots. */
+  readonly starved: Set<bigint | null>;
   /** Whether the end of the job is journaled; if not, the next leader continues it. */
   ended: Promise<boolean>;
 };
@@ -218,7 +220,7 @@ export class LoadJobs {
       ...{
         notBeforeMs: new Map(),
         pauses: new Pauses(this.#parts.world.timers),
-        standstill: new StoreStandstill(this.#parts.world.clock),
+        starved: new Set(),
         ended: Promise.resolve(false),
       },
     };
@@ -304,8 +306,7 @@ export class LoadJobs {
             signal.throwIfAborted();
             const { mountId } = file;
             if (!this.#isWanted(file) || left?.has(mountId) === false) continue;
-            const isAsked =
-              !run.standstill.hangs(mountId) && (await this.#loadFile(run, file, loading));
+            const isAsked = !run.starved.has(mountId) && (await this.#loadFile(run, file, loading));
             if (!isAsked) hanging.add(mountId);
           }
         await Promise.all(loading);
@@ -348,10 +349,10 @@ export class LoadJobs {
         ...{ blockId, lengthBytes, offsetBytes: index * file.blockSizeBytes, source: null },
         ufs: { path: file.ufsPath, mountId: file.mountId },
       };
-      run.standstill.begin(mountOf(task));
       let isHanging = false;
       await new Promise<void>((goOn) => {
         const onHang = () => {
+          run.starved.add(mountOf(task));
           isHanging = true;
           goOn();
         };
@@ -364,7 +365,7 @@ export class LoadJobs {
             this.#countFailedBlock(run, error);
           })
           .finally(() => {
-            run.standstill.end(mountOf(task));
+            run.starved.delete(mountOf(task));
             loading.delete(one);
           });
         loading.add(one);
@@ -384,7 +385,6 @@ export class LoadJobs {
     let slot = first;
     for (let attempt = 1; ; attempt++) {
       const worker = await slot;
-      run.standstill.move(mountOf(task));
       try {
         await this.#parts.control.cacheBlock(worker.address, task, signal);
         this.#count(run, { bytesLoaded: run.job.counts.bytesLoaded + lengthBytes });
@@ -393,7 +393,6 @@ export class LoadJobs {
         signal.throwIfAborted();
         if (attempt === ATTEMPTS_MAX) throw error;
       } finally {
-        run.standstill.move(mountOf(task));
         this.#parts.slots.release(worker.id, mountOf(task));
       }
       tried.add(worker.id);
@@ -453,7 +452,7 @@ export class LoadJobs {
     const { lengthBytes } = task;
     const mountId = mountOf(task);
     const notBeforeMs = ({ id }: WorkerInfo) => run.notBeforeMs.get(id) ?? 0;
-    for (;;) {
+    for (let fullSinceMs = Infinity; ; ) {
       run.abort.signal.throwIfAborted();
       const takers = this.#takers(lengthBytes);
       if (takers.length === 0 && this.#takers(0).length > 0)
@@ -483,7 +482,8 @@ export class LoadJobs {
       const dueInMs = free.map((one) => notBeforeMs(one) - nowMs);
       await this.#waiting.wait(Math.min(PAUSE_MS, ...dueInMs));
       const isFull = takers.length > 0 && free.length === 0;
-      if (isFull && run.standstill.hangs(mountId)) onHang();
+      fullSinceMs = isFull ? Math.min(fullSinceMs, nowMs) : Infinity;
+      if (nowMs - fullSinceMs >= SLOT_WAIT_MAX_MS) onHang();
     }
   }
 }

@@ -79,7 +79,7 @@ async function findNewer({ store, madeMs }: Attempt, path: string): Promise<stri
       if (isDirectory) directories.push(`${at}/${name}`);
       else if (lastModifiedMs > sinceMs) return `${at}/${name}`;
     }
-  return (await store.findArrived?.(path, sinceMs)) ?? null;
+  return (await store.capabilities.root?.findArrived(path, sinceMs)) ?? null;
 }
 
 /** The inodes that a tree lost before the store refused the rest of its delete, children first. */

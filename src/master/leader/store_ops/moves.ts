@@ -94,7 +94,8 @@ async function isMoved(attempt: Attempt, { fromUfsPath, toUfsPath, source }: Fil
 
 async function isUnchanged(attempt: Attempt, { fromUfsPath, source }: Move): Promise<boolean> {
   if (await isMissing(attempt, fromUfsPath)) return false;
-  if (await attempt.store.isBeingWritten?.(pathWithinStore(fromUfsPath))) return false;
+  if (await attempt.store.capabilities.blocks?.isBeingWritten(pathWithinStore(fromUfsPath)))
+    return false;
   return hasAnyOf(attempt, source, fromUfsPath);
 }
 

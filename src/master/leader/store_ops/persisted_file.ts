@@ -53,7 +53,7 @@ export async function commitFile(
 async function publishObject(attempt: Attempt, action: Commit): Promise<string | null> {
   const { store, view, mayBeDone } = attempt;
   const staged = attempt.stagedOf?.(action) ?? null;
-  if (store.publish === undefined || (staged === null && !mayBeDone)) return null;
+  if (store.capabilities.objects === undefined || (staged === null && !mayBeDone)) return null;
   const path = pathWithinStore(action.ufsPath);
   // An upload is bound to its key, which is not reserved for this file any more.
   if (staged?.kind === "upload" && staged.path !== path)
@@ -64,7 +64,7 @@ async function publishObject(attempt: Attempt, action: Commit): Promise<string |
       { reason: "RESEND" },
     );
   const key = contentKeyOf(view, action.fileId);
-  return store.publish(staged, path, {
+  return store.capabilities.objects.publish(staged, path, {
     ...changeOf(attempt),
     key,
     replaces: replacedBy(attempt, action),
@@ -117,10 +117,12 @@ async function commitEmpty(attempt: Attempt, action: Commit, journal: Journal): 
   const { store, view, confirm, madeMs } = attempt;
   const { fileId, ufsPath, owner, group, mode } = action;
   const key = `${madeMs}-${fileId}`;
-  if (store.publish !== undefined) {
+  if (store.capabilities.objects !== undefined) {
     const options = { ...changeOf(attempt), key, replaces: replacedBy(attempt, action) };
     const empty = { kind: "inline", bytes: new Uint8Array() } as const;
-    return (await store.publish(empty, pathWithinStore(ufsPath), options)) ?? "";
+    return (
+      (await store.capabilities.objects.publish(empty, pathWithinStore(ufsPath), options)) ?? ""
+    );
   }
   const tempUfsPath = `${ufsParentOf(ufsPath)}/${TEMPORARY_PREFIX}empty.${key}`;
   const temporary = pathWithinStore(tempUfsPath);

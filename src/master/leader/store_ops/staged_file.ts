@@ -35,9 +35,14 @@ async function publishObject(attempt: Attempt, action: Publish, staged: StagedOb
   const { store } = attempt;
   const { stagingPaths, ufsPath, target, lengthBytes } = action;
   const key = parseStagingPath(stagingPaths[0] ?? "")?.key;
-  if (store.publish === undefined || key === undefined) throw notStaged(ufsPath, lengthBytes);
+  if (store.capabilities.objects === undefined || key === undefined)
+    throw notStaged(ufsPath, lengthBytes);
   const options = { ...changeOf(attempt), key, replaces: target };
-  const fingerprint = await store.publish(staged, pathWithinStore(ufsPath), options);
+  const fingerprint = await store.capabilities.objects.publish(
+    staged,
+    pathWithinStore(ufsPath),
+    options,
+  );
   if (fingerprint !== null) return fingerprint;
   throw new RockpoolError(
     "UNAVAILABLE",

@@ -150,8 +150,8 @@ export async function isMissing(attempt: Attempt, ufsPath: string): Promise<bool
 
 /** @throws RockpoolError UNAVAILABLE while the disk of a path, or its store's folder, is away */
 export async function requireStore({ store }: Attempt, ufsPath: string): Promise<void> {
-  const disk = (await store.missingDisk?.(pathWithinStore(ufsPath))) ?? null;
-  if (disk === null) return store.requireFolder?.();
+  const disk = (await store.capabilities.disks?.missingDisk(pathWithinStore(ufsPath))) ?? null;
+  if (disk === null) return store.capabilities.root?.requireFolder();
   throw new RockpoolError(
     "UNAVAILABLE",
     `The folder of ${ufsPath} is empty, and the disk of ${disk} is not there`,

@@ -7,14 +7,14 @@
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { unreachable } from "../../../common/invariant.ts";
 import { clockOffsetOf } from "../../../ufs/store_clock.ts";
-import { isFinal } from "../../../ufs/store_error.ts";
+import { isFinal, isUnsent } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import { currentAction } from "../../commands/replay/old_actions.ts";
 import { versionsInStore } from "../../model/inode.ts";
 import { type ActionOf, type IntentRow, type StoreAction, ufsPathsOf } from "../../model/intent.ts";
 import { inodeAt } from "../../model/store_paths.ts";
 import { hasDigests } from "../../model/stored_times.ts";
-import { failAsLeader } from "../leader_error.ts";
+import { failAsLeader, isStoreFailure } from "../leader_error.ts";
 import { LINE_MAX } from "../sync/ufs_facts.ts";
 import { CopiedFiles } from "./copied_files.ts";
 import { deleteFrom, lossesBelow } from "./deletes.ts";
@@ -69,6 +69,12 @@ export async function execute(
   } catch (refusal) {
     if (isRockpoolError(refusal) && refusal.reason === "RESEND")
       return { refusal, conflict: "stale", ufsFingerprint: "" };
+    const staged = action.kind === "commitFile" ? attempt.stagedOf?.(action) : null;
+    // A small file rather waits out an outage in the queue, where its path is not reserved.
+    const isUntouched =
+      staged?.kind === "inline" && !mayBeDone && (!hasLooked || isUnsent(refusal));
+    if (isUntouched && isStoreFailure(refusal))
+      return { refusal, conflict: null, ufsFingerprint: "" };
     if (!isRefusal(refusal, action)) throw refusal;
     // A denied lookup says nothing about what an earlier attempt has done.
     if (attempt.isInDoubt === true && !hasLooked && refusal.status === "PERMISSION_DENIED")
@@ -76,9 +82,7 @@ export async function execute(
     const isConflict = refusal.status === "ALREADY_EXISTS" || refusal.reason === "EXTERNAL_CHANGE";
     const conflict = !isConflict ? null : mayBeDone ? "uncertain" : "stale";
     // Only the rename of a temporary object takes several steps.
-    const isStaged = action.kind === "commitFile" && attempt.stagedOf?.(action) != null;
-    const mayBePartial =
-      !isConflict && (mayBeDone || (hasLooked && isBucket(attempt) && !isStaged));
+    const mayBePartial = !isConflict && (mayBeDone || (hasLooked && isBucket(attempt) && !staged));
     if (action.kind === "commitFile" && mayBePartial && (await mayBeNamed(attempt, action))) {
       if (hasDigests(action.ufsPath)) throw inDoubt(refusal);
       return { refusal, conflict, ufsFingerprint: identityOf(view, action) };
@@ -137,9 +141,11 @@ function isRefusal(error: unknown, { kind }: StoreAction): error is RockpoolErro
 async function syncPaths({ store }: Attempt, action: StoreAction): Promise<void> {
   const isNameOnly = !("mode" in action);
   for (const ufsPath of ufsPathsOf(action))
-    await store.sync?.(pathWithinStore(ufsPath), { isNameOnly }).catch((error: unknown) => {
-      if (!isFinal(error)) throw error; // the action decides what a refused path means
-    });
+    await store.capabilities.writeBack
+      ?.sync(pathWithinStore(ufsPath), { isNameOnly })
+      .catch((error: unknown) => {
+        if (!isFinal(error)) throw error; // the action decides what a refused path means
+      });
 }
 
 /** Spares an external file that has taken the name. */

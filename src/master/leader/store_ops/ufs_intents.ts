@@ -15,7 +15,7 @@ import { backoffMs } from "../../../common/backoff.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
-import { isFinal } from "../../../ufs/store_error.ts";
+import { isFinal, isUnsent } from "../../../ufs/store_error.ts";
 import type { Timer } from "../../../world/ports.ts";
 import type { Call } from "../../model/api.ts";
 import type { ApplyValue } from "../../model/inode.ts";
@@ -239,7 +239,8 @@ export class UfsIntents {
     const id = "fileId" in action ? action.fileId : isMove(action) ? action.inodeId : null;
     if (id === null || attempts > 0 || outcome.refusal !== null || outcome.ufsFingerprint === "")
       return;
-    if (storeIfUsable(this.#parts.ufs, ufsPaths[0] ?? "")?.publish === undefined) return;
+    if (storeIfUsable(this.#parts.ufs, ufsPaths[0] ?? "")?.capabilities.objects === undefined)
+      return;
     for (const listener of this.#confirmed) listener(id, addedMs);
   }
 
@@ -288,11 +289,9 @@ export class UfsIntents {
   }
 
   async #responds({ ufsPaths: [ufsPath = ""] }: Pending): Promise<boolean> {
-    const { state, ufs, patience } = this.#parts;
+    const { state, breakerOf } = this.#parts;
     const ufsUri = state.view.mounts().holding(ufsPath)?.ufsUri;
-    if (ufsUri === undefined) return false;
-    const store = storeIfUsable(ufs, ufsUri);
-    return store === null || patience.answers(store, ufsUri);
+    return ufsUri !== undefined && breakerOf(ufsUri).responds();
   }
 
   #failureAt(mountId: number | null): string | null {
@@ -428,7 +427,8 @@ export class UfsIntents {
   async #attempt(pending: Pending, isNew: boolean): Promise<StoreOutcome> {
     const { proposer, state, ufs, stagedOf } = this.#parts;
     const { signal } = this.#leadership;
-    const { id, mayBeDone } = pending;
+    const { id, mayBeDone, isWithdrawable } = pending;
+    let changeCount = 0;
     const row = state.view.intent(id);
     invariant(row !== null, "a pending intent has a row");
     if (!isNew) await proposer.proof.ask();
@@ -437,6 +437,7 @@ export class UfsIntents {
       signal.throwIfAborted();
       if (pending.outcome !== null) throw pending.outcome.refusal;
       pending.isWithdrawable = false;
+      changeCount += 1;
     };
     pending.mayBeDone = true;
     const store = ufs(pending.ufsPaths[0] ?? "");
@@ -453,7 +454,14 @@ export class UfsIntents {
       isDropped: pending.drops > 0,
       stagedOf,
     };
-    return execute(attempt, { ...row, id }, (command) => proposer.propose(SYSTEM, command));
+    try {
+      return await execute(attempt, { ...row, id }, (command) => proposer.propose(SYSTEM, command));
+    } catch (error) {
+      // A conditional delete is a single request.
+      if (row.action.kind === "removeVersions" && changeCount === 1 && isUnsent(error))
+        pending.isWithdrawable = isWithdrawable;
+      throw error;
+    }
   }
 
   /** During an outage changes look first, so that they can be withdrawn. */

@@ -10,10 +10,11 @@ import type { Path } from "../../../common/path.ts";
 import { forEachOf } from "../../../ufs/attempts.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus, UnderFileSystem } from "../../../ufs/under_file_system.ts";
-import { sleep } from "../../../world/waiting.ts";
+import { orTimeout, sleep } from "../../../world/waiting.ts";
 import type { Call } from "../../model/api.ts";
 import { type FileInode, versionsInStore } from "../../model/inode.ts";
 import { targetOf } from "../../model/inode_tree.ts";
+import { SILENCE_MAX_MS } from "../circuit_breaker.ts";
 import type { SyncParts } from "../sync/sync_parts.ts";
 import { knownIn } from "./known_files.ts";
 import { isVersionAt } from "./known_version.ts";
@@ -37,6 +38,8 @@ function neverListed(directory: Path, path: Path): RockpoolError {
 
 export class UnseenFiles {
   readonly #parts: SyncParts;
+  /** An inner disk may hang while the root answers, so its callers share one request. */
+  readonly #diskLooks = new Map<string, Promise<string | null>>();
 
   constructor(parts: SyncParts) {
     this.#parts = parts;
@@ -54,7 +57,7 @@ export class UnseenFiles {
     question: (store: UnderFileSystem, within: string) => Promise<T>,
   ): Promise<T> {
     const { store, ufsUri, within } = this.#placeOf(path);
-    return this.#parts.patience.beforeChange(store, ufsUri, () => question(store, within));
+    return this.#parts.breakerOf(ufsUri).beforeChange(() => question(store, within));
   }
 
   statusInStore(path: Path): Promise<UfsStatus | null> {
@@ -145,8 +148,9 @@ export class UnseenFiles {
 
   async #isBeingWritten(path: Path): Promise<boolean> {
     const { store, ufsUri, within } = this.#placeOf(path);
-    if (store.isBeingWritten === undefined || this.#parts.patience.isSilent(ufsUri)) return false;
-    return this.#parts.patience.askable(store, ufsUri).isBeingWritten(within);
+    const { blocks } = store.capabilities;
+    const breaker = this.#parts.breakerOf(ufsUri);
+    return blocks !== undefined && !breaker.isOpen() && breaker.read(blocks.isBeingWritten(within));
   }
 
   /**
@@ -166,6 +170,17 @@ export class UnseenFiles {
 
   async #missingInnerDisk(path: Path): Promise<string | null> {
     const { store, within } = this.#placeOf(path);
-    return this.#parts.patience.missingInnerDisk(store, within);
+    const { disks } = store.capabilities;
+    const disk = await disks?.innerDiskOf(within);
+    if (disks === undefined || disk == null) return null;
+    const look =
+      this.#diskLooks.get(disk) ??
+      orTimeout(
+        this.#parts.world.timers,
+        SILENCE_MAX_MS,
+        disks.missingDisk(disk).finally(() => this.#diskLooks.delete(disk)),
+      );
+    this.#diskLooks.set(disk, look);
+    return look;
   }
 }

@@ -39,7 +39,7 @@ function createSlowStore(names: readonly string[] = NAMES) {
     }
     return true;
   };
-  Object.assign(fixture.ufs, { listInPieces });
+  Object.assign(fixture.ufs.capabilities, { paging: { listInPieces } });
   const isListed = () => {
     const directory = fixture.state.view.walk(at("/d")).inodes[1];
     return directory?.kind === "directory" && directory.isListed;

@@ -138,7 +138,7 @@ test("a first listing with the interval 0 answers early beside a lookup, with it
     });
     return true;
   };
-  Object.assign(store, { listInPieces });
+  Object.assign(store.capabilities, { paging: { listInPieces } });
   const earlier = reads.lookup(root);
   await until(() => answers.length === 1);
   set(2);

@@ -16,8 +16,8 @@ import {
   STATUS,
   until,
 } from "../../namespace/master_fixture.ts";
+import { DOWN_AFTER_MS, HALF_OPEN_MS, SILENCE_MAX_MS } from "../circuit_breaker.ts";
 import { COMPLETE, createMaster, list, newFolder, REMOVE, rejects, root } from "../ufs_fixture.ts";
-import { ASK_AGAIN_MS, AWAY_MAX_MS, SILENCE_MAX_MS } from "./store_patience.ts";
 
 /** A call that accepts no cached metadata. */
 const now: Call = { ...root, syncIntervalMs: 0 };
@@ -197,7 +197,7 @@ test("an unreachable store is reported once; calls get cached metadata, or an er
   };
   await rejects(list(master, "/", { loadMetadata: "always" }), "UNAVAILABLE");
   // Clients retry for some time, but not for minutes.
-  master.world.pass(AWAY_MAX_MS);
+  master.world.pass(DOWN_AFTER_MS);
   await rejects(
     list(master, "/", { loadMetadata: "always" }),
     "DEADLINE_EXCEEDED",
@@ -255,7 +255,7 @@ for (const isRootBack of [true, false])
     assert.equal(await lengthOf(), 1);
     ufs.before = () => {};
     if (isRootBack) for (const release of held) release();
-    else world.pass(ASK_AGAIN_MS);
+    else world.pass(HALF_OPEN_MS);
     while (isRootBack && (await lengthOf()) === 1)
       await new Promise((resolve) => setImmediate(resolve));
     assert.equal(await lengthOf(), 5);

@@ -2,6 +2,7 @@
  * The under store's side of a directory of the namespace.
  * @module
  */
+
 import { RockpoolError } from "../../../common/errors.ts";
 import { childOf, type Path, ROOT_PATH } from "../../../common/path.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
@@ -10,7 +11,7 @@ import { hasRoomFor } from "../../commands/tree_moves.ts";
 import type { UfsFact } from "../../model/command.ts";
 import type { MountRow } from "../../model/inode.ts";
 import { isUfsWithin, trimUfsUri } from "../../model/mount_table.ts";
-import type { AskedStore } from "./store_patience.ts";
+import { type GuardedStore, guarded } from "./guarded_store.ts";
 import type { SyncParts } from "./sync_parts.ts";
 import { factOf, OF_OBJECTS } from "./ufs_facts.ts";
 
@@ -19,7 +20,7 @@ export class StoreDirectory {
   readonly ufsPath: string;
   /** The path within the store. */
   readonly within: string;
-  readonly store: AskedStore;
+  readonly store: GuardedStore;
   readonly isOfObjects: boolean;
   /** Whether the store can seem empty because its folder or disk is missing. */
   readonly canBeMissing: boolean;
@@ -32,9 +33,9 @@ export class StoreDirectory {
     this.path = path;
     this.ufsPath = ufsPath;
     this.within = pathWithinStore(ufsPath);
-    this.store = parts.patience.askable(store, mount.ufsUri);
+    this.store = guarded(store, parts.breakerOf(mount.ufsUri));
     this.isOfObjects = OF_OBJECTS.test(store.type);
-    this.canBeMissing = store.knownDisk !== undefined;
+    this.canBeMissing = store.capabilities.root !== undefined;
     this.#mount = mount;
     this.#parts = parts;
   }
@@ -69,7 +70,8 @@ export class StoreDirectory {
   /** Like `requireRoot`, but the root's folder may be missing until it gets its first file. */
   async requireStore(): Promise<void> {
     const store = this.#parts.ufs(this.#mount.ufsUri);
-    const mayBeNew = this.path === ROOT_PATH && ((await store.knownDisk?.()) ?? null) === null;
+    const mayBeNew =
+      this.path === ROOT_PATH && ((await store.capabilities.root?.knownDisk()) ?? null) === null;
     return mayBeNew ? this.requireDisk() : this.requireRoot();
   }
 

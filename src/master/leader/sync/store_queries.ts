@@ -78,6 +78,11 @@ export class StoreQueries {
     return this.now() - (this.#listedMs.get(id) ?? CACHED);
   }
 
+  /** Infinity unless this leader has created the directory. */
+  ownAgeMs(id: InodeId): number {
+    return this.now() - (this.#createdMs.get(id) ?? CACHED);
+  }
+
   /** Whether a lookup is of no use. A missing root removes no mount point: it may come back. */
   isFresh(inode: Inode | null, sinceMs: number): boolean {
     if (inode === null) return false;

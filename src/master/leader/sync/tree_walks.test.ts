@@ -138,5 +138,5 @@ for (const trouble of ["refused", "slow"])
       return null;
     };
     assert.equal((await list(master, "/t", { isRecursive: true })).length, 10);
-    assert.equal(flatCount, 1);
+    assert.equal(flatCount, trouble === "refused" ? 2 : 1); // the SDK repeats a lean request
   });

@@ -10,15 +10,16 @@
  * (observations.ts), is listed by itself.
  * @module
  */
+
 import { isWithin, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type { UfsStatus, UfsTree } from "../../../ufs/under_file_system.ts";
 import type { Timer } from "../../../world/ports.ts";
 import type { Call } from "../../model/api.ts";
+import type { GuardedStore } from "./guarded_store.ts";
 import type { Observation, Observations } from "./observations.ts";
 import type { StoreDirectory } from "./store_directory.ts";
-import type { AskedStore } from "./store_patience.ts";
 import type { SyncParts } from "./sync_parts.ts";
 
 /** How long a window is used, and so how old its answer for a directory may be. */
@@ -72,7 +73,7 @@ type Window = {
  */
 export type WalkHint = TreeWalk | { readonly detectFor: Client } | null;
 
-type ListTree = NonNullable<AskedStore["listTree"]>;
+type ListTree = NonNullable<GuardedStore["listTree"]>;
 
 function areSiblings(one: Path, other: Path): boolean {
   return one !== ROOT_PATH && other !== ROOT_PATH && parentOf(one) === parentOf(other);

@@ -2,6 +2,7 @@
  * Converts metadata of an under store to the form that the journal uses.
  * @module
  */
+
 import { RockpoolError } from "../../../common/errors.ts";
 import { FILE_BLOCKS_MAX, NAME_BYTES_MAX } from "../../../common/limits.ts";
 import { byteLengthOf, childOf, type Path } from "../../../common/path.ts";
@@ -9,7 +10,7 @@ import { TEMPORARY_PREFIX, type UfsStatus } from "../../../ufs/under_file_system
 import type { UfsFact } from "../../model/command.ts";
 import type { MountRow } from "../../model/inode.ts";
 import { modeUnder } from "../../model/mount_table.ts";
-import type { AskedStore } from "./store_patience.ts";
+import type { GuardedStore } from "./guarded_store.ts";
 
 /** Types of stores that copy objects to rename them, which may give them other fingerprints. */
 export const OF_OBJECTS = /^(s3|gcs|oss|cos|obs|wasb|abfs|web)$/;
@@ -41,7 +42,7 @@ export function isUsableName(name: string): boolean {
  * as U+FFFD, which real names have, too.
  */
 export async function reachable(
-  store: Pick<AskedStore, "status">,
+  store: Pick<GuardedStore, "status">,
   directory: string,
   listed: readonly UfsStatus[],
   onSkipped: (name: string) => void,

@@ -19,7 +19,6 @@ import { isStoreFailure } from "../leader_error.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { isSettled } from "./difference.ts";
 import { DirectoryRenewals } from "./directory_renewals.ts";
-import { LostStores } from "./lost_stores.ts";
 import { StoreDirectory } from "./store_directory.ts";
 import { CACHED, EVER, StoreQueries } from "./store_queries.ts";
 import type { SyncParts } from "./sync_parts.ts";
@@ -109,14 +108,12 @@ export class UfsLoader {
   readonly #parts: Parts;
   readonly #queries: StoreQueries;
   readonly #renewals: DirectoryRenewals;
-  readonly #lost: LostStores;
   #toldFailureMs = -Infinity;
 
   constructor(parts: Parts) {
     this.#parts = parts;
     this.#queries = new StoreQueries(parts);
     this.#renewals = new DirectoryRenewals(parts, this.#queries);
-    this.#lost = new LostStores(parts);
   }
 
   /** Syncs a path if that is due, and loads the parts of it that only the store has. */
@@ -156,7 +153,9 @@ export class UfsLoader {
   freshForMs({ inode, path }: Listed, freshness: Freshness): number {
     const intervalMs = this.#intervalAt(path, freshness);
     if (intervalMs < 0) return Infinity;
-    return inode.isInUfs ? intervalMs - this.#queries.listingAgeMs(inode.id) : intervalMs;
+    if (!inode.isInUfs) return intervalMs;
+    const ownAgeMs = this.#cachesAbsence(path) ? this.#queries.ownAgeMs(inode.id) : Infinity;
+    return intervalMs - Math.min(ownAgeMs, this.#queries.listingAgeMs(inode.id));
   }
 
   /** Lists a directory whose sync is due within `aheadMs`, or within half of its interval. */
@@ -233,7 +232,9 @@ export class UfsLoader {
   async isLink({ path, inode }: Listed): Promise<boolean> {
     const { state, ufs } = this.#parts;
     const store = storeIfUsable(ufs, state.view.mounts().resolve(path).mount.ufsUri);
-    return inode.isInUfs && store?.isLink !== undefined && this.#queries.isLink(inode.id);
+    return (
+      inode.isInUfs && store?.capabilities.disks !== undefined && this.#queries.isLink(inode.id)
+    );
   }
 
   /** Loads the direct children of a directory; with "once", only if this was never done. */
@@ -328,7 +329,8 @@ export class UfsLoader {
   #isInBucket(path: Path): boolean {
     const { state, ufs } = this.#parts;
     return (
-      storeIfUsable(ufs, state.view.mounts().resolve(path).mount.ufsUri)?.publish !== undefined
+      storeIfUsable(ufs, state.view.mounts().resolve(path).mount.ufsUri)?.capabilities.objects !==
+      undefined
     );
   }
 
@@ -423,10 +425,10 @@ export class UfsLoader {
    * periodic sync also skips a path that the cluster is changing there: readers see the old state.
    */
   #orCached(path: Path, freshness: Freshness, sync: () => Promise<void>): Work {
-    const { state, patience } = this.#parts;
+    const { state, breakerOf } = this.#parts;
     if (freshness.load === "always") return sync();
     const { mount, ufsPath } = state.view.mounts().resolve(path);
-    if (patience.isSilent(mount.ufsUri)) return;
+    if (breakerOf(mount.ufsUri).isOpen()) return;
     const isPeriodic = this.#intervalAt(path, freshness) > 0;
     const synced = isPeriodic ? this.#untilReserved(ufsPath, sync) : sync();
     return synced.catch((error: unknown) => this.#tolerate(path, error));
@@ -447,8 +449,25 @@ export class UfsLoader {
 
   /** Falls back to what a backup knew while the store is away, but passes refusals on. */
   async #orRestored(path: Path, sync: () => Promise<void>): Promise<void> {
-    const error = await this.#lost.unlessAway(this.#parts.state.view.mounts().resolve(path), sync);
-    if (error !== null) this.#tolerate(path, error);
+    const { state, breakerOf, intents } = this.#parts;
+    const breaker = breakerOf(state.view.mounts().resolve(path).mount.ufsUri);
+    const known = await breaker.downError();
+    if (known !== null) return this.#tolerate(path, known);
+    for (let attempt = 1; ; attempt++)
+      try {
+        return await sync();
+      } catch (error) {
+        if (!isStoreFailure(error) || error.status === "PERMISSION_DENIED") throw error;
+        const isLost = (await breaker.goesDown(error)) || (await this.#lacksDisk(path));
+        await intents.whenClear([]); // throws when this master leads no more
+        if (isLost) return this.#tolerate(path, error);
+        if (attempt === 2) throw error;
+      }
+  }
+
+  async #lacksDisk(path: Path): Promise<boolean> {
+    const { store, within } = new StoreDirectory(this.#parts, path);
+    return (await store.missingDisk(within)) !== null;
   }
 
   #tolerate(path: Path, error: unknown): void {

@@ -296,7 +296,9 @@ export class FileWrites {
   #lacksReceipt({ staging }: Lease, { contentHash, ufsLengthBytes }: CompleteFileOptions): boolean {
     if (staging === null || contentHash !== "" || ufsLengthBytes === null) return false;
     const { state, ufs } = this.#parts;
-    return !!state.view.mounts().holding(staging.ufsPath) && !!ufs(staging.ufsPath).publish;
+    return (
+      !!state.view.mounts().holding(staging.ufsPath) && !!ufs(staging.ufsPath).capabilities.objects
+    );
   }
 
   /** The file of a path-only client. A retry has none: its path may have a new writer by now. */

@@ -170,7 +170,7 @@ export class LeaseKeeper {
     if (paths[0] === undefined || staged?.kind === "inline") return;
     try {
       const store = ufs(paths[0]);
-      if (staged?.kind === "upload") await store.discard?.(staged);
+      if (staged?.kind === "upload") await store.capabilities.objects?.discard(staged);
       else for (const path of paths) await store.remove(pathWithinStore(path), false);
     } catch (error) {
       if (!isRockpoolError(error)) throw error;
