@@ -64,6 +64,8 @@ export interface Disk {
   isInMemory?(path: string): Promise<boolean>;
   /** Bytes of memory that the system could use to cache files. Left out: none. */
   freeMemory?(): number;
+  /** Grows when this process reads from a device. Null or left out: it is not known. */
+  deviceReads?(): number | null;
   /** Names of the plain files in a directory, in any order. */
   files(path: string): Promise<readonly string[]>;
   makeDirectory(path: string, mode: number): Promise<void>;
@@ -343,6 +345,10 @@ export function nodeDisk(): Disk {
       const isLimited = limitBytes > 0 && limitBytes < totalmem();
       const leftBytes = isLimited ? limitBytes - process.memoryUsage.rss() : Infinity;
       return Math.max(0, Math.min(freemem(), leftBytes));
+    },
+    deviceReads() {
+      const { fsRead, fsWrite } = process.resourceUsage();
+      return fsRead + fsWrite > 0 ? fsRead : null;
     },
     isInMemory: async (path) => {
       const stats = await fsp.statfs(path).catch(() => null);

@@ -5,7 +5,8 @@
  * Node cannot ask the system, and the main thread must not wait for a device. So this counts the
  * bytes that were read and written. A page counts as cached until PageCache.#sizeBytes have passed
  * since its last use. That is a quarter of the memory that the system could still give away. When a
- * read takes long all the same, the guess was wrong, and all earlier uses are forgotten.
+ * read takes long all the same, the guess was wrong, and all earlier uses are forgotten. Not so
+ * when the process has read from no device: then it has only waited for a core.
  * @module
  */
 import type { Clock } from "../../world/ports.ts";
@@ -20,6 +21,8 @@ const UNKNOWN = -1;
 export class PageCache {
   readonly #clock: Clock;
   readonly #freeMemory: () => number;
+  readonly #deviceReads: () => number | null;
+  #seenDeviceReads: number | null = null;
   #isAllCached = false;
   #passedBytes = 0;
   /** Uses at this position and before it are forgotten. */
@@ -27,8 +30,9 @@ export class PageCache {
   #sizeBytes = 0;
   #lookUpAtBytes = 0;
 
-  /** @param freeMemory bytes of memory that the system could use to cache files */
-  constructor(clock: Clock, freeMemory: () => number) {
+  /** See `Disk` for the two functions. */
+  constructor(clock: Clock, freeMemory: () => number, deviceReads = (): number | null => null) {
+    this.#deviceReads = deviceReads;
     this.#clock = clock;
     this.#freeMemory = freeMemory;
   }
@@ -50,6 +54,7 @@ export class PageCache {
     if (mark <= this.#forgottenBytes) return false;
     if (this.#passedBytes >= this.#lookUpAtBytes) {
       this.#sizeBytes = this.#freeMemory() / CACHE_PART;
+      this.#seenDeviceReads = this.#deviceReads();
       this.#lookUpAtBytes = this.#passedBytes + LOOK_UP_BYTES;
     }
     return this.#passedBytes - mark < this.#sizeBytes;
@@ -59,11 +64,17 @@ export class PageCache {
   read<T>(work: () => T): T {
     const startMs = this.#clock.monotonicMs();
     const result = work();
-    if (this.#clock.monotonicMs() - startMs > WAIT_MS) {
+    if (this.#clock.monotonicMs() - startMs > WAIT_MS && this.#mayHaveReadDevice()) {
       this.#isAllCached = false;
       this.#forgottenBytes = this.#passedBytes;
     }
     return result;
+  }
+
+  #mayHaveReadDevice(): boolean {
+    const before = this.#seenDeviceReads;
+    this.#seenDeviceReads = this.#deviceReads();
+    return before === null || before !== this.#seenDeviceReads;
   }
 
   /** @param mark of the last use of the whole block, if it is known */
