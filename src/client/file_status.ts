@@ -44,6 +44,8 @@ export type FileStatus = FileFacts &
     readonly blocks: readonly FileBlock[];
     /** It comes from a directory lease. Workers then fetch the file without asking the leader. */
     readonly isLeased?: boolean;
+    /** Comes with such a lease, and proves the user's permission to workers. */
+    readonly grant?: Uint8Array | undefined;
   };
 
 /** Where writes store a file's bytes. */

@@ -46,6 +46,10 @@ export function areLoginsRequired(configuration: Configuration): boolean {
   return configuration.get(CommonKeys.authenticationType) === "CUSTOM";
 }
 
+export function doWorkersCheckUsers(configuration: Configuration): boolean {
+  return configuration.get(SecurityKeys.workerPermissions) ?? areLoginsRequired(configuration);
+}
+
 /** Folder of the certificates for outgoing connections; undefined: they are not encrypted. */
 export function dialTls(configuration: Configuration): string | undefined {
   const isOn = configuration.get(SecurityKeys.tlsEnabled);

@@ -164,6 +164,7 @@ const OUR_FIELDS: ReadonlySet<string> = new Set([
   "field alluxio.grpc.block.WriteResponse 1001 encryption optional string -",
   "field alluxio.grpc.block.GetBlockInfoPResponse 1000 is_restarting optional bool -",
   "field alluxio.proto.dataserver.OpenUfsBlockOptions 1000 fingerprint optional string -",
+  "field alluxio.proto.dataserver.OpenUfsBlockOptions 1001 grant optional bytes -",
 ]);
 
 describe("our .proto files", { skip: java.kind === "missing" }, () => {

@@ -99,6 +99,7 @@ function requestFor(name: string, { path, blockId }: File): unknown {
     RemoveDisabledWorker: { workerHostname: "localhost" },
     GetTransferLeaderMessage: { transferId: "none" },
     Drain: { workerId: 1n, persists: false },
+    GetGrantKey: { user: "nobody" },
     GetOverwritten: { fileId },
     GetReceipt: { fileId },
     Leave: { workerId: 1n },

@@ -145,6 +145,17 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     assert.ok(requests > 50 && requests <= 100, `${requests} requests`);
   });
 
+  test("fs load makes one call for 20 files, and fetches each once", async () => {
+    const path = fresh();
+    await readdir(mounted.at(path));
+    await store.takeCounts();
+    const before = await callCount();
+    assert.equal((await mounted.cluster.cli("fs", "load", path)).exit, 0);
+    atMost((await callCount()) - before, COUNT / 20);
+    atMost((await store.takeCounts()).requests, 1.02 * COUNT);
+    assert.equal((await epoch(path)).requests, 0);
+  });
+
   test("an open sees each change of a leased directory", async () => {
     const { files, at } = mounted;
     const changes: Record<string, (path: string) => Promise<unknown>> = {

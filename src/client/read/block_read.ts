@@ -146,7 +146,7 @@ export function ufsOptions(
   const index = file.blocks.findIndex((block) => block.id === range.id);
   const isWholeVersion = file.isLeased === true && file.revision === 0 && file.blocks.length === 1;
   return {
-    ...(isWholeVersion && { fingerprint: file.ufsFingerprint }),
+    ...(isWholeVersion && { fingerprint: file.ufsFingerprint, grant: file.grant }),
     ufsPath: file.ufsPath,
     offsetInFile: index * file.blockSizeBytes,
     blockSize: range.blockLengthBytes,

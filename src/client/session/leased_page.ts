@@ -133,12 +133,12 @@ export class LeasedPage {
   /** Without `isLeased`, the status is only as recent as the page, and may be unreadable. */
   at(position: number): FileStatus {
     const row = this.#rows.subarray(this.#offsets[position], this.#offsets[position + 1]);
-    const { info, isCovered = false, similar } = ChildRow.decode(row);
+    const { info, isCovered = false, similar, grant } = ChildRow.decode(row);
     if (info !== undefined)
-      return Object.assign(fileStatusOf(FileInfo.decode(info)), { isLeased: isCovered });
+      return Object.assign(fileStatusOf(FileInfo.decode(info)), { isLeased: isCovered, grant });
     invariant(similar !== undefined && similar.template < position, "a template comes first");
     const template = this.#templates.get(similar.template) ?? this.at(similar.template);
     this.#templates.set(similar.template, template);
-    return statusLike(template, this.names[position] as string, similar);
+    return Object.assign(statusLike(template, this.names[position] as string, similar), { grant });
   }
 }

@@ -6,6 +6,7 @@ import type { BlockId } from "../../common/ids.ts";
 import { rootUnderStore } from "../../conf/cluster.ts";
 import { CommonKeys } from "../../conf/common_keys.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
+import { doWorkersCheckUsers } from "../../conf/security_keys.ts";
 import { hasSharedJournal } from "../../conf/shared_journal.ts";
 import { UserKeys } from "../../conf/user_keys.ts";
 import { WorkerKeys } from "../../conf/worker_keys.ts";
@@ -182,6 +183,7 @@ function createNamespace(
       syncIntervalMs: () => live.get(UserKeys.metadataSyncInterval),
       cachesAbsence: () => live.get(UserKeys.negativeCache),
       localHost: configuration.get(WorkerKeys.hostname) ?? machineName(configuration),
+      signsGrants: doWorkersCheckUsers(configuration),
       leasesDirectories: !configuration.get(MasterKeys.auditLogEnabled),
       stagingPatterns: configuration.get(MasterKeys.persistenceBlacklist),
       stagingDelayMaxMs: configuration.get(MasterKeys.persistenceBlacklistMaxDelay),

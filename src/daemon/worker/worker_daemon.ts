@@ -13,7 +13,11 @@ import { CommonKeys } from "../../conf/common_keys.ts";
 import type { Configuration } from "../../conf/configuration.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { reportOf } from "../../conf/report.ts";
-import { areLoginsRequired, SecurityKeys, serverTls } from "../../conf/security_keys.ts";
+import {
+  areLoginsRequired,
+  doWorkersCheckUsers,
+  serverTls,
+} from "../../conf/security_keys.ts";
 import { storageTiers } from "../../conf/storage_tiers.ts";
 import { TIER_KEYS, WorkerKeys } from "../../conf/worker_keys.ts";
 import { openKernels } from "../../kernels/load.ts";
@@ -141,8 +145,7 @@ function workerOptions(context: DaemonContext, holderOf: HolderOf): WorkerOption
           handshakeMs: configuration.get(CommonKeys.authenticationTimeout),
         }
       : { kind: "none", user },
-    areUsersChecked:
-      configuration.get(SecurityKeys.workerPermissions) ?? areLoginsRequired(configuration),
+    areUsersChecked: doWorkersCheckUsers(configuration),
     heartbeatIntervalMs: configuration.get(WorkerKeys.heartbeatInterval),
     blockHeartbeatTimeoutMs: configuration.get(WorkerKeys.heartbeatTimeout),
     pinIntervalMs: PIN_INTERVAL_MS,

@@ -345,6 +345,8 @@ export type LeasedChild =
 
 export type DirectoryLease = {
   readonly children: readonly LeasedChild[];
+  /** By the positions of the children. */
+  readonly grants?: readonly (Uint8Array | undefined)[] | undefined;
   readonly durationMs: number;
   readonly nodeId?: InodeId;
   readonly rights?: string;

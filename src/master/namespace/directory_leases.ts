@@ -11,7 +11,7 @@ import type { DirectoryInode } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
 import { nodeIdOf } from "../model/node_index.ts";
 import { EXECUTE, mayAccess, mayTraverse, READ } from "../model/permissions.ts";
-import { leasedChildren } from "./leased_children.ts";
+import { grantsOf, leasedChildren } from "./leased_children.ts";
 import type { NamespaceParts } from "./namespace_reader.ts";
 
 const PAGE_CHILDREN = 1000;
@@ -20,8 +20,9 @@ const LEASE_MS = 60_000;
 const REFUSED: DirectoryLease = { children: [], durationMs: 0 };
 
 type Parts = NamespaceParts & {
-  readonly sessions: Pick<Sessions, "watch" | "whenVisible">;
+  readonly sessions: Pick<Sessions, "watch" | "grantSigner" | "whenVisible">;
   readonly leasesDirectories: boolean;
+  readonly signsGrants: boolean;
 };
 
 export class DirectoryLeases {
@@ -43,6 +44,7 @@ export class DirectoryLeases {
     const freshMs = Math.min(LEASE_MS, loader.freshForMs(found, freshnessFor(call)));
     if (freshMs <= 0 && options.purpose === "lookups") return REFUSED;
     const durationMs = Math.max(0, Math.floor(freshMs + world.clock.monotonicMs() - calledMs));
+    const sign = this.#parts.signsGrants ? sessions.grantSigner(call.principal, chain) : null;
     sessions.watch(options.watch.sessionId, chain, options.watch.durationMs, true);
     const { entries, isTruncated, directoryId } = await this.#page(call, path, inode, options);
     if (directoryId !== inode.id) return REFUSED;
@@ -51,6 +53,7 @@ export class DirectoryLeases {
     await sessions.whenVisible(path);
     return {
       children,
+      grants: sign === null ? undefined : grantsOf(children, sign),
       durationMs,
       nodeId: nodeIdOf(inode),
       rights: [call.principal.isSuperuser, ...call.principal.groups].join(),

@@ -67,6 +67,8 @@ export type FileSystemMasterOptions = InitialNamespaceOptions &
     readonly skipsClosed: boolean;
     /** False: every open reaches the leader, and so its audit log. */
     readonly leasesDirectories: boolean;
+    /** Whether directory leases bring read grants, for workers that check permissions. */
+    readonly signsGrants: boolean;
   };
 
 /**
@@ -87,6 +89,7 @@ export const FILE_SYSTEM_MASTER_DEFAULTS = {
   localHost: null,
   skipsClosed: false,
   leasesDirectories: true,
+  signsGrants: false,
   awaitsRestore: false,
   stagingPatterns: [],
   stagingDelayMaxMs: 0,
@@ -178,7 +181,12 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   const fileSystem = fileSystemOf(
     calls,
     new FileWrites({ ...calls, leases, lazy, findReceipt }),
-    new DirectoryLeases({ ...calls, sessions, leasesDirectories: options.leasesDirectories }),
+    new DirectoryLeases({
+      ...calls,
+      sessions,
+      leasesDirectories: options.leasesDirectories,
+      signsGrants: options.signsGrants,
+    }),
   );
 
   const ttl = new TtlChecker({ ...stores, writers: leases });

@@ -4,6 +4,7 @@
  * @module
  */
 import { blockIdOf, containerIdOf } from "../../common/ids.ts";
+import type { GrantSigner } from "../leader/sessions/read_grants.ts";
 import type { Call, FileInfo, LeasedChild } from "../model/api.ts";
 import type { FileInode, Inode } from "../model/inode.ts";
 import type { Listed } from "../model/listing.ts";
@@ -57,5 +58,23 @@ export function leasedChildren(
     }
     const info = parts.infoOf(inode, path);
     return { info, isCovered: mayCover && isSelfContained(inode, info) };
+  });
+}
+
+/** Read grants for the covered files that are one block in an under store. */
+export function grantsOf(children: readonly LeasedChild[], sign: GrantSigner) {
+  return children.map((child) => {
+    const whole = "info" in child ? child : children[child.template];
+    if (whole === undefined || !("info" in whole) || !whole.isCovered) return undefined;
+    const { persistence, revision, blocks, mountId, ufsPath, name } = whole.info;
+    if (persistence !== "PERSISTED" || revision !== 0 || blocks.length !== 1) return undefined;
+    const file = "info" in child ? child.info : child.similar;
+    return sign({
+      blockId: blockIdOf(containerIdOf(file.id), 0),
+      lengthBytes: file.lengthBytes,
+      mountId,
+      ufsPath: "info" in child ? ufsPath : ufsPath.slice(0, -name.length) + file.name,
+      fingerprint: file.ufsFingerprint,
+    });
   });
 }

@@ -86,21 +86,26 @@ export function encodePage(
   return sharedWriter.take();
 }
 
-function encodeChild(child: LeasedChild): Uint8Array {
+function encodeChild(child: LeasedChild, grant: Uint8Array | undefined): Uint8Array {
   if ("info" in child) {
     const info = FileInfoMessage.encode(fileInfoToWire(child.info));
-    return ChildRow.encode({ info, isCovered: child.isCovered });
+    return ChildRow.encode({ info, isCovered: child.isCovered, grant });
   }
   const { template } = child;
   const { id, lengthBytes, createdMs, modifiedMs, accessedMs, ufsFingerprint } = child.similar;
   return ChildRow.encode({
     similar: { template, id, lengthBytes, createdMs, modifiedMs, accessedMs, ufsFingerprint },
+    grant,
   });
 }
 
-export function leaseToWire({ children, ...lease }: DirectoryLease): LeaseDirectoryResponseInit {
+export function leaseToWire({
+  children,
+  grants,
+  ...lease
+}: DirectoryLease): LeaseDirectoryResponseInit {
   const names = children.map((child) => ("info" in child ? child.info : child.similar).name);
-  return { names, rows: children.map(encodeChild), ...lease };
+  return { names, rows: children.map((child, at) => encodeChild(child, grants?.[at])), ...lease };
 }
 
 /** The same method with answers that its handler has encoded. */

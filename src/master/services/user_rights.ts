@@ -25,6 +25,13 @@ export function userRightsService(ports: MasterServicePorts): ServiceTable {
     isForMembers: true,
     methods: [
       leaderUnary(ports, methods.Check, (request) => check(ports, request)),
+      leaderUnary(ports, methods.GetGrantKey, async ({ user, groups }) => {
+        if (ports.sessions === undefined)
+          throw new RockpoolError("UNIMPLEMENTED", "This master signs no read grants");
+        return ports.sessions.grantKey(
+          await ports.principalOf({ user, connectionUser: user, groups }),
+        );
+      }),
       leaderUnary(ports, methods.GetOverwritten, async ({ fileId }) => {
         const leased = await ports.fileSystem.leasedFile(fileId as InodeId); // others are not found
         return { blockIds: leased?.overwrittenBlockIds() ?? [] };

@@ -8,14 +8,14 @@ import { BoundedMap } from "../../common/bounded_map.ts";
 import type { World } from "../../world/ports.ts";
 
 /** How long an answer is used after the master would give another one. */
-const ANSWER_MS = 10_000;
+export const ANSWER_MS = 10_000;
 /** Only bounds memory: for a forgotten answer the master is asked again. */
 const ANSWERS_MAX = 10_000;
 /**
  * How long a caller waits for a fresh answer before the last one is used again. A leader normally
  * answers sooner, so this matters only while there is none.
  */
-const LEADER_WAIT_MS = 1000;
+export const LEADER_WAIT_MS = 1000;
 
 export class LeaderAnswers<T> {
   readonly #world: Pick<World, "clock" | "timers">;
@@ -46,6 +46,11 @@ export class LeaderAnswers<T> {
       if (this.#known.get(key)?.answer === answer) this.#known.delete(key);
       throw error;
     }
+  }
+
+  /** Notes an answer that the master has given in another way. */
+  remember(key: string, answer: T, untilMs: number): void {
+    this.#known.set(key, { answer: Promise.resolve(answer), untilMs });
   }
 
   #orLast(asked: Promise<T>, last: Promise<T>): Promise<T> {

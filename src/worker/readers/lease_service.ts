@@ -40,7 +40,7 @@ function leaseHandler(deps: LeaseDeps): BidiHandler<Uint8Array, Uint8Array> {
     if (store.pathOf(blockId) === null) return;
     // The read-ahead has to see how far such a read gets.
     if (ufs !== null && fetcher.follows(blockId, ufs, startBytes)) return;
-    await access.read(context, blockId, null);
+    await access.read(context, blockId, ufs?.grant === undefined ? null : ufs);
     if (request.promote === true) store.promote(blockId);
     const reader = await store.openReader(blockId);
     if (reader === null) return;

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { RockpoolError } from "../../common/errors.ts";
 import { blockIdOf, fileIdOf } from "../../common/ids.ts";
 import type { CheckUserRequest } from "../../proto/gen/rockpool_internal.ts";
+import { signGrant } from "../../world/read_grant.ts";
 import { FakeTime } from "../../world/time_fixture.ts";
 import type { LeaderCalls } from "../api/worker_api.ts";
 import { CheckedAccess } from "./data_access.ts";
@@ -98,4 +99,48 @@ test("while no master answers, readers go on, and nobody else begins", async () 
   await going;
   answer();
   await assert.rejects(beginning, { status: "PERMISSION_DENIED" });
+});
+
+/** A master that refuses every check, so that only ann's grant lets her read. */
+function granted() {
+  const time = new FakeTime();
+  const master = {
+    revoked: Uint8Array.of(0, 0),
+    async unary(_shape: unknown, { user, fileId }: CheckUserRequest) {
+      if (fileId !== undefined) throw new RockpoolError("PERMISSION_DENIED", "no");
+      return { key: Buffer.from(user), revoked: master.revoked };
+    },
+  };
+  const calls = master as unknown as Pick<LeaderCalls, "unary">;
+  const place = { mountId: 1n, ufsPath: "/ufs/file", fingerprint: "v" };
+  const grant = signGrant(Buffer.from("ann"), 9, { ...place, blockId: BLOCK, lengthBytes: 5 });
+  const checked = new CheckedAccess(calls, { clock: time.clock, timers: time });
+  return { checked, master, time, ufs: { ...place, blockSize: 5, grant } };
+}
+
+test("a grant holds for its user, block, place and version alone", async () => {
+  const { checked, ufs } = granted();
+  const refused = { status: "PERMISSION_DENIED" };
+  await assert.rejects(checked.read(bob, BLOCK, ufs), refused);
+  await assert.rejects(checked.read(ann, blockIdOf(6n, 2), ufs), refused);
+  for (const other of [
+    { ufsPath: "/ufs/secret" },
+    { mountId: 2n },
+    { fingerprint: "w" },
+    { blockSize: 4 },
+    { offsetInFile: 1 },
+    { grant: ufs.grant.subarray(1) },
+  ])
+    await assert.rejects(checked.read(ann, BLOCK, { ...ufs, ...other }), refused);
+  assert.equal(await checked.read(ann, BLOCK, ufs), ufs);
+});
+
+test("a revoked grant ends within ten seconds, however late it was used", async () => {
+  const { checked, master, time, ufs } = granted();
+  await checked.read(ann, BLOCK, ufs);
+  master.revoked = Uint8Array.of(0, 2);
+  await time.pass(9999);
+  await checked.read(ann, BLOCK, ufs);
+  await time.pass(1);
+  await assert.rejects(checked.read(ann, BLOCK, ufs), { status: "PERMISSION_DENIED" });
 });

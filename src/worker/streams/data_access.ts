@@ -4,6 +4,8 @@
  * Blocks have no owners, so the leading master decides, by the permissions of the file that has the
  * block. Its consent to a read is remembered for some seconds; a refusal is not. Masters, other
  * workers and gateways show a certificate of the cluster, and have checked their users themselves.
+ *
+ * A read with a valid grant needs no call. With any other grant it is like one without.
  * @module
  */
 import { ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
@@ -17,6 +19,7 @@ import {
 import type { CallContext } from "../../rpc/service.ts";
 import type { World } from "../../world/ports.ts";
 import type { LeaderCalls } from "../api/worker_api.ts";
+import { GrantKeys } from "../masters/grant_keys.ts";
 import { LeaderAnswers } from "../masters/leader_answers.ts";
 
 type Who = Pick<CallContext, "caller" | "isMember">;
@@ -51,10 +54,12 @@ export const OPEN_ACCESS: DataAccess = {
 export class CheckedAccess implements DataAccess {
   readonly #calls: Pick<LeaderCalls, "unary">;
   readonly #consents: LeaderAnswers<CheckUserResponse>;
+  readonly #grants: GrantKeys;
 
   constructor(calls: Pick<LeaderCalls, "unary">, world: Pick<World, "clock" | "timers">) {
     this.#calls = calls;
     this.#consents = new LeaderAnswers(world);
+    this.#grants = new GrantKeys(calls, world);
   }
 
   /**
@@ -68,6 +73,7 @@ export class CheckedAccess implements DataAccess {
     named: OpenUfsBlockOptions | null,
   ): Promise<OpenUfsBlockOptions | null> {
     if (who.isMember) return named;
+    if (named?.grant !== undefined && (await this.#isGranted(who, blockId, named))) return named;
     const ufs = named?.fingerprint === undefined ? named : { ...named, fingerprint: undefined };
     const file = await this.#mayRead(who, blockId, false);
     if (ufs === null || !ufs.ufsPath || isAt(ufs, placeOf(blockId, file))) return ufs;
@@ -90,12 +96,26 @@ export class CheckedAccess implements DataAccess {
     await this.#ask(who, {});
   }
 
+  async #isGranted(who: Who, blockId: BlockId, named: OpenUfsBlockOptions): Promise<boolean> {
+    const { grant, ufsPath = "", fingerprint = "", mountId = 0n, blockSize = 0 } = named;
+    if (grant === undefined || who.caller === null || (named.offsetInFile ?? 0) !== 0) return false;
+    const block = { blockId, lengthBytes: blockSize, mountId, ufsPath, fingerprint };
+    const untilMs = await this.#grants.validUntilMs(who.caller, grant, block);
+    if (untilMs === null) return false;
+    // So that this reader goes on while no master answers, like one for which the leader was asked.
+    this.#consents.remember(
+      consentKeyOf(who, blockId),
+      { ufsPath, blockBytes: blockSize },
+      untilMs,
+    );
+    return true;
+  }
+
   /** @param isAsked whether to ask the master, whatever it said before */
   #mayRead(who: Who, blockId: BlockId, isAsked: boolean): Promise<CheckUserResponse> {
     const fileId = fileIdOfBlock(blockId);
     const ask = () => this.#ask(who, { fileId }).catch(fileIsGone);
-    const key = [fileId, who.caller?.user, ...(who.caller?.groups ?? [])].join("\0");
-    return this.#consents.get(key, ask, isAsked);
+    return this.#consents.get(consentKeyOf(who, blockId), ask, isAsked);
   }
 
   async #ask(
@@ -108,6 +128,10 @@ export class CheckedAccess implements DataAccess {
     // Masters of older versions are not asked, during an update of the cluster.
     return (await answer.catch(ignoring("UNIMPLEMENTED"))) ?? NOWHERE;
   }
+}
+
+function consentKeyOf({ caller }: Who, blockId: BlockId): string {
+  return [fileIdOfBlock(blockId), caller?.user, ...(caller?.groups ?? [])].join("\0");
 }
 
 const NOWHERE: CheckUserResponse = { ufsPath: undefined, blockBytes: undefined };

@@ -42,7 +42,7 @@ export class ClientCache {
 }
 
 /** New and removed children do not change where a directory leads, and who may pass it. */
-function isSameWay(before: Inode, after: Inode | null): boolean {
+export function isSameWay(before: Inode, after: Inode | null): boolean {
   return (
     after?.kind === "directory" &&
     after.parentId === before.parentId &&

@@ -11,8 +11,9 @@ import type { BlockId, InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import type { Path } from "../../../common/path.ts";
 import type { Timer } from "../../../world/ports.ts";
+import type { GrantKey } from "../../../world/read_grant.ts";
 import { checkMayLock, checkNodes, sessionEnded } from "../../commands/session.ts";
-import type { Call } from "../../model/api.ts";
+import type { Call, Principal } from "../../model/api.ts";
 import type { Command, CommandOf } from "../../model/command.ts";
 import type { Inode } from "../../model/inode.ts";
 import { inodeOfNode } from "../../model/node_index.ts";
@@ -23,6 +24,7 @@ import type { LeaderParts } from "../leader_parts.ts";
 import { SYSTEM } from "../proposer.ts";
 import { CACHE_LEASE_MS, CacheLeases, type ClientCache } from "./cache_leases.ts";
 import { OpenBlocks } from "./open_blocks.ts";
+import { type GrantSigner, ReadGrants } from "./read_grants.ts";
 import { Waiters } from "./waiters.ts";
 
 const SWEEP_MS = 1000;
@@ -59,6 +61,8 @@ export class Sessions {
   readonly #lockWaiters: Waiters<InodeId>;
   /** Null while this master does not lead. */
   #term: number | null = null;
+  /** Null until the first of this term is needed. */
+  #grants: ReadGrants | null = null;
   #sweeper: Timer | null = null;
 
   constructor(parts: LeaderParts) {
@@ -66,6 +70,7 @@ export class Sessions {
     this.#leases = new CacheLeases(parts.world);
     this.#lockWaiters = new Waiters(parts.world.timers);
     parts.state.onChanges(({ inodes, removedBlocks }) => {
+      this.#grants?.changed(inodes);
       this.#leases.changed(inodes);
       this.#blocks.removed(removedBlocks);
     });
@@ -75,12 +80,14 @@ export class Sessions {
   }
 
   start(): void {
+    this.#grants = null;
     this.#term = this.#parts.journal.status().term;
     for (const id of sessionIds(this.#parts.state.store)) this.#add(id, { isInherited: true });
   }
 
   stop(): void {
     this.#term = null;
+    this.#grants = null;
     this.#sweeper?.cancel();
     this.#sweeper = null;
     for (const id of this.#live.keys()) this.#remove(id);
@@ -189,6 +196,22 @@ export class Sessions {
   watch(sessionId: bigint, chain: readonly Inode[], durationMs: number, hasChildren = false): void {
     const session = this.#live.get(sessionId);
     if (session !== undefined) this.#leases.watch(session.cache, chain, durationMs, hasChildren);
+  }
+
+  /** See `ReadGrants.signer`. */
+  grantSigner(principal: Principal, chain: readonly Inode[]): GrantSigner {
+    if (this.#grants?.isExhausted === true) {
+      this.#grants = null;
+      for (const { cache } of this.#live.values()) this.#leases.reset(cache);
+    }
+    this.#grants ??= new ReadGrants();
+    return this.#grants.signer(principal, chain);
+  }
+
+  async grantKey(principal: Principal): Promise<GrantKey> {
+    await this.#read();
+    this.#grants ??= new ReadGrants();
+    return this.#grants.keyOf(principal);
   }
 
   /** To be awaited before a change is acknowledged; see `CacheLeases.whenCoherent`. */
