@@ -382,7 +382,11 @@ async function open(
   server.addService(blockEditsTable({ ...shared, leader, fetcher }));
   server.addService(heldBlocksTable((id) => canOpen(store, id)));
   const takesHints = options.fetch.prefetchesFiles !== false;
-  server.addService(prefetchTable({ access, fetcher, takesHints, report: confirm }));
+  const report = async () => {
+    await confirm();
+    return sync?.status().every(({ state }) => state === "registered") === true;
+  };
+  server.addService(prefetchTable({ access, fetcher, leader, takesHints, report }));
   const joiner = new CrcJoiner();
   const standing = new ServiceState(foldersOf(options), timers, confirm);
   const place = () => ({

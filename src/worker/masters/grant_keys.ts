@@ -16,7 +16,7 @@ import { ANSWER_MS, LEADER_WAIT_MS } from "./leader_answers.ts";
 
 const USERS_MAX = 1000;
 
-type Known = { readonly key: Promise<GrantKey | null>; readonly untilMs: number };
+type Known = { readonly key: Promise<GrantKey | null>; readonly untilMs: number; refreshMs: number };
 
 export class GrantKeys {
   readonly #calls: Pick<LeaderCalls, "unary">;
@@ -34,21 +34,28 @@ export class GrantKeys {
     grant: Uint8Array,
     block: GrantedBlock,
   ): Promise<number | null> {
-    const known = this.#keyOf(caller);
+    const name = [caller.user, ...(caller.groups ?? [])].join("\0");
+    const nowMs = this.#world.clock.monotonicMs();
+    let known = this.#known.get(name);
+    if (known === undefined || nowMs >= known.untilMs) {
+      known = this.#ask(caller, nowMs);
+      this.#known.set(name, known);
+    }
     const key = await known.key;
-    return key !== null && isGranted(key, grant, block) ? known.untilMs : null;
+    if (key !== null && isGranted(key, grant, block)) return known.untilMs;
+    if (nowMs >= known.refreshMs) {
+      // A new leader has new keys. No read waits for this, since there may be none.
+      known.refreshMs = nowMs + LEADER_WAIT_MS;
+      const next = this.#ask(caller, nowMs);
+      void next.key.then((found) => found && this.#known.set(name, next));
+    }
+    return null;
   }
 
-  #keyOf({ user, groups = [] }: Caller): Known {
-    const nowMs = this.#world.clock.monotonicMs();
-    const name = [user, ...groups].join("\0");
-    const known = this.#known.get(name);
-    if (known !== undefined && nowMs < known.untilMs) return known;
+  #ask({ user, groups = [] }: Caller, nowMs: number): Known {
     const key = withTimeLimit(this.#world.timers, LEADER_WAIT_MS, (signal) =>
       this.#calls.unary(UserRights.methods.GetGrantKey, { user, groups }, { signal }),
     ).catch(ignoring());
-    const asked = { key, untilMs: nowMs + ANSWER_MS };
-    this.#known.set(name, asked);
-    return asked;
+    return { key, untilMs: nowMs + ANSWER_MS, refreshMs: nowMs + LEADER_WAIT_MS };
   }
 }

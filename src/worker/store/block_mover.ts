@@ -1,5 +1,5 @@
 /**
- * Moves blocks between directories, and out of packs, one at a time.
+ * Moves blocks between directories, one at a time, and out of packs.
  *
  * The bytes are compared with their checksums on the way. The copy is complete and on the device
  * before the old files are removed, so after kill -9 or a power cut the block is there, perhaps
@@ -59,7 +59,7 @@ export class BlockMover {
   readonly #parts: MoverParts;
   readonly #pauses: Pauses;
   /** Blocks that are being moved. */
-  readonly #running = new Map<BlockId, Promise<boolean>>();
+  readonly #running = new Map<BlockId, Promise<unknown>>();
   /** Moves run one after the other. */
   #last: Promise<unknown> = Promise.resolve();
   #looking: Promise<void> | null = null;
@@ -139,13 +139,19 @@ export class BlockMover {
 
   /** Runs `work` while no block moves, and no new block of this id begins. */
   whileStill(id: BlockId, work: () => Promise<boolean>): Promise<boolean> {
-    const running = this.#last.then(work);
+    const running = this.#inTurnOf(id, this.#last, work);
     this.#last = running.catch(() => {}); // the caller gets the error from `running`
-    const ended = running.finally(() => {
+    return running;
+  }
+
+  /** Runs `work` after all earlier work on this block, and after `other`. */
+  #inTurnOf(id: BlockId, other: Promise<unknown> | null, work: () => Promise<boolean>) {
+    const running = Promise.allSettled([this.#running.get(id), other]).then(work);
+    const ended: Promise<unknown> = Promise.allSettled([running]).then(() => {
       if (this.#running.get(id) === ended) this.#running.delete(id);
     });
     this.#running.set(id, ended);
-    return ended;
+    return ended.then(() => running);
   }
 
   async #move(entry: BlockEntry, { directory: to }: Placement): Promise<boolean> {
@@ -208,7 +214,7 @@ export class BlockMover {
   /** Gives a packed block its own file. @returns false when it is gone or damaged */
   unpack(entry: BlockEntry, isSynced: boolean): Promise<boolean> {
     const { directories, removals } = this.#parts;
-    return this.whileStill(entry.id, async () => {
+    return this.#inTurnOf(entry.id, null, async () => {
       const pack = directories.packOf(entry);
       if (pack === null || !entry.isListed) return entry.isListed;
       const files = directories.at(entry.directory);
@@ -292,6 +298,6 @@ export class BlockMover {
     this.#isClosed = true;
     this.#pauses.end();
     await this.#looking;
-    await this.#last;
+    await Promise.all([this.#last, ...this.#running.values()]);
   }
 }

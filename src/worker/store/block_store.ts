@@ -387,13 +387,17 @@ export class BlockStore {
   }
 
   #readerOfPacked(entry: BlockEntry, open: OpenBlock): BlockReader {
+    const pack = this.#directories.packOf(entry);
     const host = {
       damaged: (reason: string) => this.#quarantine(entry, reason),
-      closed: (servedBytes: number) => {
+      closed: async (servedBytes: number) => {
         entry.noteServed(servedBytes);
         if (servedBytes >= entry.lengthBytes) this.#directories.noteRead(entry);
         this.#leave(entry);
-        return open.file.close();
+        const holeBytes = pack?.holeBytes;
+        await open.file.close();
+        // This reader has kept a vacated cell, which may have held up the compaction.
+        if (pack?.holeBytes !== holeBytes) await this.#trim(entry.directory);
       },
     };
     return new BlockReader({ open, blockId: entry.id, kernels: this.#deps.kernels, host });
@@ -430,12 +434,27 @@ export class BlockStore {
   async lockLocal(blockId: BlockId, signal: AbortSignal): Promise<BlockHold | null> {
     if (isPartialId(blockId)) return null;
     await this.recovery.inspect(blockId);
-    for (let entry = this.#packed(blockId); entry !== null; entry = this.#packed(blockId)) {
-      const unpacking = this.#mover.unpack(entry, this.#deps.options.isSynced);
-      if (!(await unpacking.catch(unlessOfDisk))) return null;
-      await this.#trim(entry.directory);
-    }
+    while (this.#packed(blockId) !== null)
+      if (signal.aborted || !(await this.#unpack(blockId).catch(unlessOfDisk))) return null;
     return lend({ store: this, tiers: this.#tiers, slots: this.#deps.slots }, blockId, signal);
+  }
+
+  /** @returns false when the block was removed, or is damaged */
+  async #unpack(id: BlockId): Promise<boolean> {
+    await this.#mover.of(id); // a move would wait for this use
+    const entry = this.#packed(id);
+    if (entry === null) return true;
+    this.#tiers.use(entry);
+    entry.uses--; // the read that follows is the use
+    try {
+      const unpack = () => this.#mover.unpack(entry, this.#deps.options.isSynced);
+      const beside = this.#reservations.beside(entry);
+      const isUnpacked = await this.#reservations.fit(beside, entry.lengthBytes, unpack);
+      await this.#trim(entry.directory);
+      return isUnpacked;
+    } finally {
+      this.#leave(entry);
+    }
   }
 
   #packed(id: BlockId): BlockEntry | null {

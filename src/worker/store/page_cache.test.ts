@@ -44,6 +44,18 @@ test("a read that takes long makes all earlier uses unknown, also in a file syst
   assert.equal(pages.holds(0, 1), true);
 });
 
+test("a long read during which no device was read forgets nothing", () => {
+  const state = { nowMs: 0, deviceReads: 0 };
+  const clock = { monotonicMs: () => state.nowMs, wallMs: () => 0 };
+  const cache = new PageCache(clock, () => MIB, () => state.deviceReads);
+  const mark = cache.pass(1);
+  for (const deviceReads of [0, 1]) {
+    assert.equal(cache.holds(mark), true);
+    cache.read(() => Object.assign(state, { deviceReads, nowMs: state.nowMs + 100 }));
+  }
+  assert.equal(cache.holds(mark), false);
+});
+
 /** Counts the reads of each way. The disk has `freeBytes` of memory for its cache. */
 function countingDisk(freeBytes: number) {
   const real = nodeDisk();

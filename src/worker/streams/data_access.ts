@@ -24,6 +24,9 @@ import { LeaderAnswers } from "../masters/leader_answers.ts";
 
 type Who = Pick<CallContext, "caller" | "isMember">;
 
+/** One that comes from a grant tells the place of that block alone. */
+type Consent = CheckUserResponse & { readonly grantedId?: BlockId };
+
 /** All methods throw RockpoolError PERMISSION_DENIED. */
 export interface DataAccess {
   /**
@@ -53,7 +56,7 @@ export const OPEN_ACCESS: DataAccess = {
 
 export class CheckedAccess implements DataAccess {
   readonly #calls: Pick<LeaderCalls, "unary">;
-  readonly #consents: LeaderAnswers<CheckUserResponse>;
+  readonly #consents: LeaderAnswers<Consent>;
   readonly #grants: GrantKeys;
 
   constructor(calls: Pick<LeaderCalls, "unary">, world: Pick<World, "clock" | "timers">) {
@@ -76,7 +79,8 @@ export class CheckedAccess implements DataAccess {
     if (named?.grant !== undefined && (await this.#isGranted(who, blockId, named))) return named;
     const ufs = named?.fingerprint === undefined ? named : { ...named, fingerprint: undefined };
     const file = await this.#mayRead(who, blockId, false);
-    if (ufs === null || !ufs.ufsPath || isAt(ufs, placeOf(blockId, file))) return ufs;
+    if (ufs === null || !ufs.ufsPath) return ufs;
+    if ((file.grantedId ?? blockId) === blockId && isAt(ufs, placeOf(blockId, file))) return ufs;
     return { ...ufs, ...placeOf(blockId, await this.#mayRead(who, blockId, true)) };
   }
 
@@ -105,14 +109,14 @@ export class CheckedAccess implements DataAccess {
     // So that this reader goes on while no master answers, like one for which the leader was asked.
     this.#consents.remember(
       consentKeyOf(who, blockId),
-      { ufsPath, blockBytes: blockSize },
+      { ufsPath, blockBytes: blockSize, grantedId: blockId },
       untilMs,
     );
     return true;
   }
 
   /** @param isAsked whether to ask the master, whatever it said before */
-  #mayRead(who: Who, blockId: BlockId, isAsked: boolean): Promise<CheckUserResponse> {
+  #mayRead(who: Who, blockId: BlockId, isAsked: boolean): Promise<Consent> {
     const fileId = fileIdOfBlock(blockId);
     const ask = () => this.#ask(who, { fileId }).catch(fileIsGone);
     return this.#consents.get(consentKeyOf(who, blockId), ask, isAsked);

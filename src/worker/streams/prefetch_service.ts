@@ -7,6 +7,7 @@ import { SMALL_FILE_BYTES } from "../../common/limits.ts";
 import { BlockPrefetch, type PrefetchedBlock } from "../../proto/gen/rockpool_internal.ts";
 import { within } from "../../rpc/call_runner.ts";
 import { type CallContext, type ServiceTable, unary } from "../../rpc/service.ts";
+import type { LeaderPort } from "../api/worker_api.ts";
 import { coldBlockOf } from "../fetch/cold_block.ts";
 import type { ReadDeps } from "./block_source.ts";
 import { isInUfs } from "./cache_jobs.ts";
@@ -14,13 +15,14 @@ import { requiredBlockId } from "./local_block.ts";
 
 /** Bounds the ranges that one call queues. */
 const LOADED_MAX = 256;
-/** A master that hangs delays a batch by this much. */
+/** After this wait for all masters, the blocks are committed to the leader one by one. */
 const REPORT_WAIT_MS = 1000;
 
 export type PrefetchDeps = Pick<ReadDeps, "access" | "fetcher"> & {
   readonly takesHints: boolean;
-  /** Resolves when the masters know this worker's blocks. */
-  readonly report: () => Promise<void>;
+  /** Sends heartbeats now. @returns whether every master knows this worker's blocks */
+  readonly report: () => Promise<boolean>;
+  readonly leader: Pick<LeaderPort, "commitBlock">;
 };
 
 export function prefetchTable(deps: PrefetchDeps): ServiceTable {
@@ -52,9 +54,16 @@ async function load(blocks: readonly PrefetchedBlock[], context: CallContext, de
   const loadOne = async (named: PrefetchedBlock) => {
     const block = await allowed(named, context, deps);
     if (block !== null) await deps.fetcher.load(block);
-    return block?.id;
+    return block;
   };
-  const ids = await Promise.all(blocks.map((named) => loadOne(named).catch(ignoring())));
-  await within(REPORT_WAIT_MS, deps.report());
-  return ids.flatMap((id) => id ?? []);
+  const outcomes = await Promise.all(blocks.map((named) => loadOne(named).catch(ignoring())));
+  const loaded = outcomes.filter((block) => block !== null);
+  let isReported = false;
+  const report = async () => {
+    isReported = await deps.report();
+  };
+  await within(REPORT_WAIT_MS, report());
+  if (!isReported)
+    await Promise.all(loaded.map(({ id, lengthBytes }) => deps.leader.commitBlock(id, lengthBytes)));
+  return loaded.map(({ id }) => id);
 }
