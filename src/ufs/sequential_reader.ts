@@ -37,6 +37,8 @@ export type StreamSource = {
    * `end`.
    */
   readonly open: (first: number, end: number, signal?: AbortSignal) => Promise<Readable>;
+  /** A cheaper way for a reader's first read. @returns bytes read; streams bring the rest */
+  readonly readInPlace?: (into: Uint8Array, first: number, signal?: AbortSignal) => Promise<number>;
   /** Rejects when the file has changed. Left out by stores whose streams keep to one version. */
   readonly confirm?: () => Promise<void>;
   /** Called when a stream fails at a position. Rejects when another one would fail there, too. */
@@ -76,10 +78,16 @@ export class SequentialReader implements UfsReader {
   }
 
   async read(into: Uint8Array, positionBytes: number, signal?: AbortSignal): Promise<number> {
+    const { readInPlace, lengthBytes } = this.#source;
+    const isInside = into.length > 0 && positionBytes + into.length <= lengthBytes;
+    const isInPlace = readInPlace !== undefined && isInside && this.#endedBytes === 0;
+    const count = isInPlace ? await readInPlace(into, positionBytes, signal) : 0;
+    if (count > 0) this.#endedBytes = positionBytes + count;
+    if (count === into.length) return count;
     const drop = () => this.#drop();
     signal?.addEventListener("abort", drop);
     try {
-      return await this.#read(into, positionBytes, signal);
+      return count + (await this.#read(into.subarray(count), positionBytes + count, signal));
     } finally {
       signal?.removeEventListener("abort", drop);
     }

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type RequestListener, type Server } from "node:http";
@@ -105,6 +106,28 @@ test("a private CA is trusted by the profile's bundle, also through a reused tun
     assert.equal(await bucket.readSmall("f"), "variable /lake/f");
   }
   assert.deepEqual(tunnels, [`127.0.0.1:${port}`]);
+});
+
+test("ranges of the pinned version are received in place, also over TLS", async (t) => {
+  const body = randomBytes(1_000_000);
+  const headers = {
+    etag: '"v"',
+    "content-range": "bytes 5-1000004/2000000",
+    "content-length": 1e6,
+  };
+  const server = createSecureServer(
+    { key: readFileSync(PEM), cert: readFileSync(PEM) },
+    (_, response) => response.writeHead(206, headers).end(body),
+  );
+  writeFileSync(config, `[default]\nca_bundle=${PEM}\n`);
+  const bucket = bucketAt(`https://127.0.0.1:${await listen(t, server)}`);
+  await bucket.readSmall("first");
+  const pin = { lengthBytes: 2e6, signal: undefined, onRetried() {} };
+  for (const etag of "vvw") {
+    const into = Buffer.alloc(body.length);
+    const count = await bucket.getInto("f", { into, first: 5, etag }, pin);
+    assert.deepEqual([count, into.equals(body)], etag === "v" ? [body.length, true] : [0, false]);
+  }
 });
 
 test("HTTP_PROXY gets each plain request with its whole URL", async (t) => {

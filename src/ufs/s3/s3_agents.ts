@@ -6,7 +6,7 @@
  */
 import { Agent as HttpAgent } from "node:http";
 import { Agent as HttpsAgent } from "node:https";
-import { Socket } from "node:net";
+import { isIP, type OnReadOpts, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { SecureContext } from "node:tls";
 import { type HttpProxy, ProxyRouter, proxyOfEnvironment } from "../http_proxy.ts";
@@ -34,6 +34,19 @@ class SecureAgent extends HttpsAgent {
   override createConnection(...parameters: Parameters<HttpsAgent["createConnection"]>) {
     return bounded(super.createConnection(...parameters));
   }
+}
+
+/** Opens connections as an agent does, but outside its pool. Null when it may use a proxy. */
+export function directConnector(agent: HttpAgent, host: string, port: number | undefined) {
+  if (!(agent instanceof PlainAgent || agent instanceof SecureAgent)) return null;
+  const place =
+    agent instanceof SecureAgent
+      ? { ...agent.options, host, port: port ?? 443, servername: isIP(host) === 0 ? host : "" }
+      : { host, port: port ?? 80 };
+  return (onread: OnReadOpts) => {
+    const options = { ...place, noDelay: true, onread };
+    return agent.createConnection(options) as Socket; // both agents make one at once
+  };
 }
 
 type Route = {

@@ -31,7 +31,7 @@ import {
   type S3Page,
 } from "./s3_listing.ts";
 import { confirmed, type Loaded, load } from "./s3_loading.ts";
-import { type Pin, pinnedBody } from "./s3_pinned_read.ts";
+import { type Pin, type PlacedRange, pinnedBody } from "./s3_pinned_read.ts";
 import { withReason } from "./s3_reason.ts";
 import { removeOneVersion } from "./s3_removal.ts";
 import { confirmOfCopy, copyOfVersion, requireOriginal, requireVersion } from "./s3_repeats.ts";
@@ -98,9 +98,9 @@ export type S3Part = { readonly number: number; readonly etag: string };
 /** What under stores need of a bucket. Other stores of objects offer the same. */
 export type ObjectBucket = Omit<
   S3Bucket,
-  "beginCopy" | "copyPart" | "attemptsMax" | "beginEncrypted"
+  "beginCopy" | "copyPart" | "attemptsMax" | "beginEncrypted" | "getInto"
 > &
-  Partial<Pick<S3Bucket, "attemptsMax" | "copyPart" | "beginEncrypted">>;
+  Partial<Pick<S3Bucket, "attemptsMax" | "copyPart" | "beginEncrypted" | "getInto">>;
 
 /** An object to remove: in any version when `etag` is null; "" when it was listed without one. */
 export type Removal = { readonly key: string; readonly etag: string | null };
@@ -203,6 +203,14 @@ export class S3Bucket {
       Body.destroy();
       throw rangeIgnored(this.#at(key), range.first);
     });
+  }
+
+  /** See `LeanReads.getInto`. The caller fetches the rest by `get`. */
+  getInto(key: string, range: PlacedRange, pin: Pin): Promise<number> {
+    return this.#call(
+      `read ${this.#at(key)}`,
+      async ({ lean }) => lean?.getInto(key, range, pin) ?? 0,
+    );
   }
 
   /** The text of a small object; null when there is none. */

@@ -20,10 +20,12 @@ import type {
   S3Client,
 } from "@aws-sdk/client-s3";
 import { uriEncode } from "../../common/uri_encode.ts";
+import { RangeConnections, type ResponseHead } from "../range_connections.ts";
 import type { StoreClock } from "../store_clock.ts";
-import type { Listed } from "./s3_listing.ts";
+import { directConnector } from "./s3_agents.ts";
+import { bare, type Listed } from "./s3_listing.ts";
 import { parseListing } from "./s3_listing_xml.ts";
-import type { Pin, PinnedAnswer } from "./s3_pinned_read.ts";
+import type { Pin, PinnedAnswer, PlacedRange } from "./s3_pinned_read.ts";
 import { type ReadRequest, ReadSigner } from "./s3_read_signer.ts";
 import { endsListingsEarly } from "./s3_short_listings.ts";
 
@@ -34,6 +36,8 @@ type NodeHandler = {
 };
 type Template = {
   readonly connection: RequestOptions;
+  /** Null behind a proxy. */
+  readonly ranges: RangeConnections | null;
   /** Ends before the key. */
   readonly path: string;
   readonly headers: Headers;
@@ -63,6 +67,9 @@ export class LeanReads {
   readonly #clock: StoreClock;
   #template: Template | null = null;
   #lists = true;
+  #readsInPlace = true;
+  /** By origin. They outlast templates. */
+  readonly #ranges = new Map<string, RangeConnections>();
 
   constructor(client: S3Client, clock: StoreClock) {
     this.#config = client.config;
@@ -93,8 +100,14 @@ export class LeanReads {
     const { httpAgent, httpsAgent, socketTimeout: timeout } = handler.httpHandlerConfigs();
     const agent = protocol === "https:" ? httpsAgent : httpAgent;
     if (agent === undefined) return null;
+    const host = hostname.replace(/^\[|\]$/g, "");
+    const origin = `${protocol}${host} ${port}`;
+    const connect = directConnector(agent, host, port);
+    if (connect !== null && !this.#ranges.has(origin))
+      this.#ranges.set(origin, new RangeConnections(connect, agent.maxSockets, timeout ?? 0));
     return {
-      connection: { protocol, host: hostname.replace(/^\[|\]$/g, ""), port, agent, timeout },
+      connection: { protocol, host, port, agent, timeout },
+      ranges: this.#ranges.get(origin) ?? null,
       path: path.slice(0, path.length - suffix.length),
       headers: Object.fromEntries(
         Object.entries(headers).filter(([name]) => CONSTANT_HEADER.test(name)),
@@ -110,6 +123,30 @@ export class LeanReads {
       const { etag: ETag, "content-range": ContentRange, "content-length": length } = Body.headers;
       return { Body, ETag, ContentRange, ContentLength: Number(length), $metadata: {} };
     });
+  }
+
+  /** Receives a range of one version in place. @returns how many of its first bytes have come */
+  async getInto(key: string, { into, first, etag }: PlacedRange, pin: Pin): Promise<number> {
+    const template = this.#template;
+    if (!template?.ranges || !this.#readsInPlace) return 0;
+    const { signal, lengthBytes, onRetried } = pin;
+    const span = `${first}-${first + into.length - 1}`;
+    const conditions = { range: `bytes=${span}`, "if-match": `"${etag}"` };
+    const read = { method: "GET", key, query: "x-id=GetObject", headers: conditions } as const;
+    const signed = await this.#signed(template, read).catch(() => null);
+    if (signed === null) return 0;
+    const accepts = ({ status, headers }: ResponseHead) => {
+      if (THROTTLED.includes(status)) onRetried();
+      // Each range of a store that answers in chunks, or by HTTP/1.0, would be requested twice.
+      if (status === 0 || (status === 206 && !headers.has("content-length")))
+        this.#readsInPlace = false;
+      const isRange = headers.get("content-range") === `bytes ${span}/${lengthBytes}`;
+      return isRange && bare(headers.get("etag")) === etag;
+    };
+    const { target, headers } = signed;
+    const count = await template.ranges.get({ target, headers, into, signal, accepts });
+    if (count === 0 && signal?.aborted !== true) this.#template = null;
+    return count;
   }
 
   head(key: string): Promise<HeadObjectCommandOutput | "missing" | null> {
@@ -145,9 +182,9 @@ export class LeanReads {
     return null;
   }
 
-  async #send(template: Template, read: Read): Promise<IncomingMessage> {
-    const { connection, signer } = template;
-    const { method, query, signal } = read;
+  async #signed(template: Template, read: Read) {
+    const { signer } = template;
+    const { method, query } = read;
     const path = template.path + encodedKey(read.key);
     const headers = { ...template.headers, ...read.headers };
     signer?.sign(
@@ -155,8 +192,14 @@ export class LeanReads {
       await this.#config.credentials(),
       Date.now() + this.#config.systemClockOffset,
     );
+    return { target: query === "" ? path : `${path}?${query}`, headers };
+  }
+
+  async #send(template: Template, read: Read): Promise<IncomingMessage> {
+    const { connection } = template;
+    const { method, signal } = read;
+    const { target, headers } = await this.#signed(template, read);
     const send = connection.protocol === "https:" ? httpsRequest : httpRequest;
-    const target = query === "" ? path : `${path}?${query}`;
     return new Promise((resolve, reject) => {
       const request = send({ ...connection, method, path: target, headers, signal }, resolve);
       request

@@ -16,6 +16,13 @@ export type Pin = {
   readonly onRetried: () => void;
 };
 
+/** A range of one version, and the memory that it fills. */
+export type PlacedRange = {
+  readonly into: Uint8Array;
+  readonly first: number;
+  readonly etag: string;
+};
+
 export type PinnedAnswer = Pick<
   GetObjectCommandOutput,
   "ETag" | "ContentRange" | "ContentLength" | "$metadata"

@@ -516,7 +516,11 @@ export class S3UnderFileSystem implements UnderFileSystem {
       }
     };
     const errorOf = (error: unknown) => this.#bucket.readError(key, error);
-    return new SequentialReader({ lengthBytes, fingerprint, open, errorOf });
+    const readInPlace = async (into: Uint8Array, first: number, signal?: AbortSignal) => {
+      const pin = { lengthBytes, signal, onRetried: onThrottled };
+      return this.#bucket.getInto?.(key, { into, first, etag: fingerprint }, pin) ?? 0;
+    };
+    return new SequentialReader({ lengthBytes, fingerprint, open, readInPlace, errorOf });
   }
 
   async rename(from: string, to: string, options: UfsMoving = {}): Promise<void> {
