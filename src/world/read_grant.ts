@@ -5,8 +5,8 @@
  *     0       4     serial of the file's directory, little-endian
  *     4       16    HMAC-SHA-256 of the serial and the `GrantedBlock` with the user's key, truncated
  *
- * A grant has no expiry. Workers get the user's key and the revoked serials from the leader, and use
- * them only for some seconds. Grants are never stored, and an unknown one counts as none.
+ * A grant has no expiry. Workers get the user's key and the revoked serials from the leader, and
+ * use them only for some seconds. Grants are never stored, and an unknown one counts as none.
  * @module
  */
 import { createHmac, timingSafeEqual } from "node:crypto";

@@ -13,11 +13,7 @@ import { CommonKeys } from "../../conf/common_keys.ts";
 import type { Configuration } from "../../conf/configuration.ts";
 import { MasterKeys } from "../../conf/master_keys.ts";
 import { reportOf } from "../../conf/report.ts";
-import {
-  areLoginsRequired,
-  doWorkersCheckUsers,
-  serverTls,
-} from "../../conf/security_keys.ts";
+import { areLoginsRequired, doWorkersCheckUsers, serverTls } from "../../conf/security_keys.ts";
 import { storageTiers } from "../../conf/storage_tiers.ts";
 import { TIER_KEYS, WorkerKeys } from "../../conf/worker_keys.ts";
 import { openKernels } from "../../kernels/load.ts";

@@ -18,7 +18,8 @@ function blockJson({ id, offsetBytes, lengthBytes, locations }: FileBlock): Json
 
 /** Ids are strings, since JSON numbers are not exact for large values; the mode is octal. */
 export function statusJson(status: FileStatus): { readonly [key: string]: Json } {
-  const { id, mountId, mode, acl: _, defaultAcl: __, xattr, blocks: ___, ...facts } = status;
+  const { id, mountId, mode, acl: _, defaultAcl: __, xattr, blocks: ___, ...rest } = status;
+  const { grant: _grant, ...facts } = rest;
   return {
     ...facts,
     id: String(id),

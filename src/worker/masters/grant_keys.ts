@@ -16,7 +16,11 @@ import { ANSWER_MS, LEADER_WAIT_MS } from "./leader_answers.ts";
 
 const USERS_MAX = 1000;
 
-type Known = { readonly key: Promise<GrantKey | null>; readonly untilMs: number; refreshMs: number };
+type Known = {
+  readonly key: Promise<GrantKey | null>;
+  readonly untilMs: number;
+  refreshMs: number;
+};
 
 export class GrantKeys {
   readonly #calls: Pick<LeaderCalls, "unary">;

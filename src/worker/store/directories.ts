@@ -54,7 +54,14 @@ export class Directories {
     this.#places = all.map(({ tierAlias, mediumType }) => ({ tierAlias, mediumType }));
     this.#faults = all.map(() => new FaultWindow(deps.clock));
     this.#disk = deps.disk;
-    this.#caches = all.map(() => new PageCache(deps.clock, () => deps.disk.freeMemory?.() ?? 0, () => deps.disk.deviceReads?.() ?? null));
+    this.#caches = all.map(
+      () =>
+        new PageCache(
+          deps.clock,
+          () => deps.disk.freeMemory?.() ?? 0,
+          () => deps.disk.deviceReads?.() ?? null,
+        ),
+    );
     this.#files = all.map(({ path }, index) => {
       const disk = watchedDisk(deps.disk, (error) => {
         if (this.#faults[index]?.record() === true) deps.onFailing(index, error);

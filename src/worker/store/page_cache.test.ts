@@ -47,7 +47,11 @@ test("a read that takes long makes all earlier uses unknown, also in a file syst
 test("a long read during which no device was read forgets nothing", () => {
   const state = { nowMs: 0, deviceReads: 0 };
   const clock = { monotonicMs: () => state.nowMs, wallMs: () => 0 };
-  const cache = new PageCache(clock, () => MIB, () => state.deviceReads);
+  const cache = new PageCache(
+    clock,
+    () => MIB,
+    () => state.deviceReads,
+  );
   const mark = cache.pass(1);
   for (const deviceReads of [0, 1]) {
     assert.equal(cache.holds(mark), true);

@@ -64,6 +64,8 @@ async function load(blocks: readonly PrefetchedBlock[], context: CallContext, de
   };
   await within(REPORT_WAIT_MS, report());
   if (!isReported)
-    await Promise.all(loaded.map(({ id, lengthBytes }) => deps.leader.commitBlock(id, lengthBytes)));
+    await Promise.all(
+      loaded.map(({ id, lengthBytes }) => deps.leader.commitBlock(id, lengthBytes)),
+    );
   return loaded.map(({ id }) => id);
 }

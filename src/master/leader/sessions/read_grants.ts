@@ -2,8 +2,8 @@
  * Issues and revokes read grants (world/read_grant.ts). Soft state of one term.
  *
  * The grants of a directory's files share a serial. It is revoked by the changes that recall the
- * directory's leases: one of the directory, of a child, or of the way to it. A user's key depends on
- * the user's groups, so a change of those revokes all grants of that user.
+ * directory's leases: one of the directory, of a child, or of the way to it. A user's key depends
+ * on the user's groups, so a change of those revokes all grants of that user.
  * @module
  */
 import { createHmac, randomBytes } from "node:crypto";
