@@ -4,6 +4,7 @@
  * @module
  */
 import { TEMPORARY_PREFIX, type UfsStatus } from "../../../ufs/under_file_system.ts";
+import { digestOf } from "./listing_digests.ts";
 import { SkippedNames } from "../../model/skipped_names.ts";
 import { SYSTEM } from "../proposer.ts";
 import type { Finding } from "./difference.ts";
@@ -26,7 +27,13 @@ export class DirectoryLoad {
   readonly #contested: Set<string>;
   readonly #findings: Finding[] = [];
   #applied = Promise.resolve();
-  #hasChildren = false;
+  #shownCount = 0;
+  #hasSkipped = false;
+  readonly #digests: string[] = [];
+  /** The digests that the directory agreed with at the start, until a piece differs. */
+  #expected: readonly string[] | undefined;
+  /** The names of the pieces until then. */
+  readonly #matched: string[][] = [];
   /** The store has promised that no name before this one is left. */
   #limit = "";
 
@@ -38,26 +45,54 @@ export class DirectoryLoad {
     this.#progress = to;
     this.#isFirst = inode.kind === "directory" && !inode.isListed;
     this.#contested = new Set(reconciler.observations.lookupsBeside(observed.observation));
+    if (!this.#isFirst && this.#contested.size === 0)
+      this.#expected = reconciler.digests.get(observed.id);
   }
 
   /** @returns whether the store has the directory */
   async run(prefetch: () => Promise<Prefetched | null>): Promise<boolean> {
     const { directory } = this.#observed;
-    this.#unseen = await this.#reconciler.settledNames(this.#observed);
+    if (this.#expected === undefined) await this.#beginComparing();
     const exists = await this.#read(await prefetch()).finally(() => this.#applied);
-    if (this.#hasChildren && !exists) throw OUTDATED; // it has vanished half way
+    if (this.#shownCount > 0 && !exists) throw OUTDATED; // it has vanished half way
+    if (exists && this.#digests.length === this.#expected?.length) {
+      await this.#reconciler.apply(this.#observed, []); // outdates older flat listings
+      return true;
+    }
+    if (this.#expected !== undefined) await this.#beginComparing();
     if (this.#unseen.size > 0) await (exists ? directory.requireDisk() : directory.requireRoot());
-    else if (this.#isFirst && !this.#hasChildren)
+    else if (this.#isFirst && this.#shownCount === 0)
       await (exists ? directory.requireDisk() : directory.requireStore());
     await this.#journalSkipped();
     const missing = Array.from(new Set([...this.#unseen, ...this.#contested]), absent);
     // A missing folder may still appear, so it does not count as listed.
     await this.#reconciler.apply(this.#observed, [...this.#findings, ...missing], exists);
+    if (exists && this.#agreesWithListing())
+      this.#reconciler.digests.set(this.#observed.id, this.#digests);
     return exists;
+  }
+
+  /** From now on, pieces are compared with the inodes. */
+  async #beginComparing(): Promise<void> {
+    this.#expected = undefined;
+    this.#unseen = await this.#reconciler.settledNames(this.#observed);
+    for (const names of this.#matched.splice(0)) for (const name of names) this.#unseen.delete(name);
+  }
+
+  /** Whether the listing has decided every name, and the directory has exactly those. */
+  #agreesWithListing(): boolean {
+    const { id, observation } = this.#observed;
+    const inode = this.#parts.state.view.inode(id);
+    const lostCount = observation.changed.size + observation.superseded.size;
+    const isWhole = !observation.isVoid && lostCount === 0 && !this.#hasSkipped;
+    return isWhole && inode?.kind === "directory" && inode.childCount === this.#shownCount;
   }
 
   async #read(window: Prefetched | null): Promise<boolean> {
     const { directory, observation } = this.#observed;
+    const isExpected = (piece: readonly UfsStatus[]) => digestOf(piece) === this.#expected?.join();
+    if (window !== null && this.#expected !== undefined && !isExpected(window.children))
+      await this.#beginComparing();
     // Some servers omit keys from flat listings, so these remove nothing.
     const shown = new Set(window?.children.map(({ name }) => name));
     if (window === null || ![...this.#unseen].every((name) => shown.has(name)))
@@ -70,7 +105,9 @@ export class DirectoryLoad {
   readonly #take = async (piece: readonly UfsStatus[], before?: string): Promise<void> => {
     const { store, within } = this.#observed.directory;
     if (this.#observed.observation.isVoid) throw OUTDATED;
-    this.#hasChildren ||= piece.length > 0;
+    this.#shownCount += piece.length;
+    if (this.#matches(piece)) return;
+    if (this.#expected !== undefined) await this.#beginComparing();
     for (const child of await reachable(store, within, piece, this.#skip)) this.#add(child);
     if (before !== undefined && this.#isFirst) this.#advance(before);
     else if (this.#findings.length < FACTS_MAX) return;
@@ -80,6 +117,15 @@ export class DirectoryLoad {
     this.#applied = applying.then(() => this.#progress.reach(limit));
     this.#applied.catch(() => {}); // reported at the next await
   };
+
+  /** Notes a piece. @returns whether the namespace is known to agree with it */
+  #matches(piece: readonly UfsStatus[]): boolean {
+    const digest = digestOf(piece);
+    const position = this.#digests.push(digest) - 1;
+    if (digest !== this.#expected?.[position]) return false;
+    this.#matched.push(piece.map(({ name }) => name));
+    return true;
+  }
 
   #add(child: UfsStatus): void {
     const { name } = child;
@@ -101,6 +147,7 @@ export class DirectoryLoad {
 
   readonly #skip = (name: string): void => {
     const { ufsPath } = this.#observed.directory;
+    this.#hasSkipped = true;
     if (!name.startsWith(TEMPORARY_PREFIX)) this.#skipped.add(name);
     if (this.#isFirst)
       this.#parts.onEvent({ kind: "ufsNameSkipped", ufsPath, name: name.slice(0, LINE_MAX) });

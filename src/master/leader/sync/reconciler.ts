@@ -9,6 +9,7 @@
  * @module
  */
 import { RockpoolError } from "../../../common/errors.ts";
+import { type ListingDigests, listingDigests } from "./listing_digests.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
@@ -36,12 +37,14 @@ export type Observed = {
 
 export class Reconciler {
   readonly observations: Observations;
+  readonly digests: ListingDigests;
   readonly #parts: SyncParts;
   readonly #moved = new MovedObjects();
 
   constructor(parts: SyncParts) {
     this.#parts = parts;
     this.observations = new Observations(parts);
+    this.digests = listingDigests(parts);
   }
 
   /**
