@@ -43,7 +43,7 @@ export class LeasedFiles {
   async open(reader: Reader, text: string, readsBytes: boolean): Promise<OpenedFile | null> {
     const path = parsePath(text);
     const [directory, name] = [parentOf(path), nameOf(path)];
-    const status = (await this.#cache.find(reader, directory, name))?.status;
+    const status = (await this.#cache.find(reader, directory, name).catch(ignoring()))?.status;
     // An empty file may have grown in its store, and a large one is worth fresh block locations.
     if (status?.type !== "file" || status.lengthBytes === 0) return null;
     if (status.lengthBytes > SMALL_FILE_BYTES) return null;

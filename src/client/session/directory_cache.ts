@@ -16,7 +16,8 @@ import type { Session } from "./session.ts";
 import type { Purpose } from "./sessions.ts";
 
 const MISSED_NAMES_MIN = 6;
-const NEXT_PAGE_MISSES = 32;
+const NEXT_PAGE_MISSES = 16;
+const USEFUL_HITS = 32;
 const BACKOFF = 4;
 /** An unused lease can be renewed for this long. */
 const WATCH_MS = 300_000;
@@ -24,7 +25,7 @@ const WATCH_MS = 300_000;
 const MISSES_MS = 60_000;
 /** A lookup is faster than the sync of more children. */
 const AWAITED_CHILDREN_MAX = 5000;
-/** Beyond these limits, files are looked up one by one until other leases have ended. */
+/** Beyond these limits, files are looked up one by one until a sweep drops the unused leases. */
 const MEMORY_BYTES_MAX = 256 * 1024 * 1024;
 const DIRECTORIES_MAX = 50_000;
 
@@ -134,7 +135,7 @@ export class DirectoryCache<User extends Keyed> {
     else if (isMiss && this.#isPaid(directory, name)) this.#fetch(user, directory, "LOOKUPS");
     if (lease === null) return directory.fetching;
     const isLacking = isMiss || nowMs >= lease.watch.endMs;
-    return isLacking && lease.childCount <= AWAITED_CHILDREN_MAX ? directory.fetching : null;
+    return isLacking && lease.first.childCount <= AWAITED_CHILDREN_MAX ? directory.fetching : null;
   }
 
   /** Counts a miss. @returns whether the misses have paid for a page */
@@ -186,7 +187,7 @@ export class DirectoryCache<User extends Keyed> {
   }
 
   #drop(directory: Directory): void {
-    const wasOfUse = (directory.lease?.hitCount ?? 0) >= NEXT_PAGE_MISSES;
+    const wasOfUse = (directory.lease?.hitCount ?? 0) >= USEFUL_HITS;
     directory.threshold = wasOfUse ? MISSED_NAMES_MIN : directory.threshold * BACKOFF;
     this.#release(directory);
   }
@@ -203,9 +204,10 @@ export class DirectoryCache<User extends Keyed> {
   #sweep(): void {
     const nowMs = performance.now();
     this.#sweeper = null;
+    const isFull = this.#memoryBytes >= MEMORY_BYTES_MAX || this.#directories.size >= DIRECTORIES_MAX;
     this.#memoryBytes = 0;
     for (const [key, { endMs, lease }] of this.#directories)
-      if (nowMs >= (lease?.watchedUntilMs ?? endMs)) this.#directories.delete(key);
+      if (nowMs >= (lease?.watchedUntilMs ?? endMs) || (isFull && !lease?.hitCount)) this.#directories.delete(key);
       else this.#memoryBytes += lease?.memoryBytes ?? 0;
     if (this.#directories.size > 0) this.#sweepLater();
   }

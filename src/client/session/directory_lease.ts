@@ -13,12 +13,13 @@ const AHEAD_ROUND_TRIPS = 1.5;
 /** After a renewal that was of no use, none is tried for so many times as long. */
 const SLOW_BACKOFF = 20;
 const BACKOFF_MS_MIN = 5000;
+/** Block locations change without a recall, so the pages are fetched again after this time. */
+const AGE_MS_MAX = 900_000;
 
 export class DirectoryLease {
   /** Its stamp is that of the first page, so any recall since then ends the lease. */
   watch: Watch;
   watchedUntilMs: number;
-  childCount = 0;
   memoryBytes = 0;
   hitCount = 0;
   readonly first: LeasedPage;
@@ -43,12 +44,12 @@ export class DirectoryLease {
   isContinuedBy({ nodeId, rights, watch }: LeasedPage, nowMs: number): boolean {
     const { first } = this;
     const isSame = nodeId === first.nodeId && rights === first.rights;
-    return isSame && watch.sessionId === this.watch.sessionId && nowMs < this.watchedUntilMs;
+    const endMs = Math.min(this.watchedUntilMs, first.sentMs + AGE_MS_MAX);
+    return isSame && watch.sessionId === this.watch.sessionId && nowMs < endMs;
   }
 
   append(page: LeasedPage, nowMs: number): void {
     this.#pages.push(page);
-    this.childCount += page.length;
     this.memoryBytes += page.memoryBytes;
     this.#extend(page, nowMs);
   }
@@ -71,7 +72,7 @@ export class DirectoryLease {
   /** A renewal may cost a listing in the store. @returns whether enough names have made one due */
   noteUse(name: string, nowMs: number): boolean {
     const isPaid =
-      this.#usedNames.size >= Math.max(USED_NAMES_MIN, this.childCount / KEYS_PER_LOOKUP);
+      this.#usedNames.size >= Math.max(USED_NAMES_MIN, this.first.childCount / KEYS_PER_LOOKUP);
     if (!isPaid) this.#usedNames.add(name);
     return isPaid && nowMs >= this.#renewAtMs;
   }

@@ -67,9 +67,10 @@ function statusLike(template: FileStatus, name: string, file: SimilarFile): File
 export class LeasedPage {
   /** The directory's identity. */
   readonly nodeId: bigint;
-  /** See `LeaseDirectoryResponse` for these two. */
+  /** See `LeaseDirectoryResponse` for these three. */
   readonly rights: string;
   readonly isListed: boolean;
+  readonly childCount: number;
   readonly startAfter: string;
   /** Null on the last page. */
   readonly nextAfter: string | null;
@@ -94,6 +95,7 @@ export class LeasedPage {
     this.nodeId = answer.nodeId ?? -1n;
     this.rights = answer.rights ?? "";
     this.isListed = answer.isListed ?? false;
+    this.childCount = answer.childCount ?? 0;
     this.startAfter = startAfter;
     this.nextAfter = answer.nextAfter ?? null;
     this.names = names;

@@ -10,7 +10,7 @@ import { Socket, type SocketConstructorOpts } from "node:net";
 import { invariant } from "../../common/invariant.ts";
 import { REQUEST_BYTES_MAX } from "./protocol.ts";
 
-type Pipe = { open(descriptor: number): number };
+type Pipe = { open(descriptor: number): number; setBlocking(isBlocking: boolean): number };
 type PipeClass = new (type: number) => Pipe;
 const PLAIN_PIPE = 0;
 
@@ -33,5 +33,9 @@ export function readDevice(descriptor: number, onMessage: (message: Buffer) => v
     onMessage(buffer.subarray(0, lengthBytes));
     return true;
   };
-  return new Socket({ handle, onread: { buffer, callback } } as SocketConstructorOpts).resume();
+  // The next process shares the descriptor's mode, and may be of a release that reads in threads.
+  return new Socket({ handle, onread: { buffer, callback } } as SocketConstructorOpts)
+    .on("pause", () => handle.setBlocking(true))
+    .on("resume", () => handle.setBlocking(false))
+    .resume();
 }

@@ -14,7 +14,6 @@ import type {
 import type { BlockId, InodeId, WorkerId } from "../../common/ids.ts";
 import type { Path } from "../../common/path.ts";
 import type { PosixFacts } from "../../common/posix.ts";
-import type { FileInode } from "./inode.ts";
 import type { Guard } from "./session.ts";
 
 /**
@@ -333,15 +332,17 @@ export type ListPage = {
   readonly directoryId?: InodeId;
 };
 
-/** See sessions.proto for this type and the next two. */
+/** See sessions.proto for the types of a directory lease. */
 export type LeaseOptions = Required<Pick<StatusOptions, "watch">> & {
   readonly startAfter: string;
   readonly purpose: "lookups" | "listing" | "renewal";
 };
 
+type OwnField = "id" | "name" | "lengthBytes" | "createdMs" | "modifiedMs" | "accessedMs" | "ufsFingerprint";
+
 export type LeasedChild =
   | { readonly info: FileInfo; readonly isCovered: boolean }
-  | { readonly similar: FileInode; readonly template: number };
+  | { readonly similar: Pick<FileInfo, OwnField>; readonly template: number };
 
 export type DirectoryLease = {
   readonly children: readonly LeasedChild[];
@@ -351,6 +352,7 @@ export type DirectoryLease = {
   readonly nodeId?: InodeId;
   readonly rights?: string;
   readonly isListed?: boolean;
+  readonly childCount?: number;
   readonly nextAfter?: string | undefined;
 };
 

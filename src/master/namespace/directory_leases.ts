@@ -9,12 +9,14 @@ import { freshnessFor } from "../leader/sync/ufs_loader.ts";
 import type { Call, DirectoryLease, LeaseOptions } from "../model/api.ts";
 import type { DirectoryInode } from "../model/inode.ts";
 import { targetOf } from "../model/inode_tree.ts";
+import type { Listed } from "../model/listing.ts";
 import { nodeIdOf } from "../model/node_index.ts";
 import { EXECUTE, mayAccess, mayTraverse, READ } from "../model/permissions.ts";
 import { grantsOf, leasedChildren } from "./leased_children.ts";
 import type { NamespaceParts } from "./namespace_reader.ts";
 
 const PAGE_CHILDREN = 1000;
+const PAGE_BLOCKS = 10_000;
 /** Bounds the age of the caller's groups. */
 const LEASE_MS = 60_000;
 const REFUSED: DirectoryLease = { children: [], durationMs: 0 };
@@ -24,6 +26,15 @@ type Parts = NamespaceParts & {
   readonly leasesDirectories: boolean;
   readonly signsGrants: boolean;
 };
+
+/** The first entries, and at least one. */
+function withinBlockLimit(entries: readonly Listed[]): Listed[] {
+  let blockCount = 0;
+  return entries.filter(({ inode }, position) => {
+    blockCount += inode.kind === "file" ? inode.blockCount : 0;
+    return position === 0 || blockCount <= PAGE_BLOCKS;
+  });
+}
 
 export class DirectoryLeases {
   readonly #parts: Parts;
@@ -48,7 +59,7 @@ export class DirectoryLeases {
     sessions.watch(options.watch.sessionId, chain, options.watch.durationMs, true);
     const { entries, isTruncated, directoryId } = await this.#page(call, path, inode, options);
     if (directoryId !== inode.id) return REFUSED;
-    const children = leasedChildren(this.#parts, call, entries);
+    const children = leasedChildren(this.#parts, call, withinBlockLimit(entries));
     // The caller must hear of what the sync has found before it extends its lease.
     await sessions.whenVisible(path);
     return {
@@ -58,7 +69,8 @@ export class DirectoryLeases {
       nodeId: nodeIdOf(inode),
       rights: [call.principal.isSuperuser, ...call.principal.groups].join(),
       isListed: inode.isListed && inode.isInUfs,
-      nextAfter: isTruncated ? entries.at(-1)?.inode.name : undefined,
+      childCount: inode.childCount,
+      nextAfter: isTruncated || children.length < entries.length ? entries[children.length - 1]?.inode.name : undefined,
     };
   }
 

@@ -24,7 +24,7 @@ const WATCHES_MAX = 200_000;
 const RECALLS_MAX = 1000;
 
 type Recall = { readonly sequence: number; readonly path: Path; readonly leaseEndMs: number };
-type Watch = { readonly paths: Path[]; endMs: number };
+type Watch = { readonly paths: Path[]; endMs: number; isOfLease?: boolean };
 
 /** The key of the watch on a directory's children. No inode has a negative id. */
 const childrenOf = (id: InodeId) => ~id as InodeId;
@@ -114,6 +114,7 @@ export class CacheLeases {
       const watch = cache.watches.get(id) ?? { paths: [], endMs };
       if (!watch.paths.includes(path)) watch.paths.push(path);
       watch.endMs = Math.max(watch.endMs, endMs);
+      watch.isOfLease ||= hasChildren;
       cache.watches.delete(id);
       cache.watches.set(id, watch);
     };
@@ -128,9 +129,10 @@ export class CacheLeases {
 
   dropEndedWatches(cache: ClientCache): void {
     const nowMs = this.#clock.monotonicMs();
-    for (const [id, { endMs }] of cache.watches) {
-      if (endMs > nowMs) return;
-      this.#unwatch(cache, id);
+    for (const [id, { endMs, isOfLease }] of cache.watches) {
+      if (endMs <= nowMs) this.#unwatch(cache, id);
+      // Watches of directory leases last longer than those that follow them.
+      else if (isOfLease !== true) return;
     }
   }
 
