@@ -88,7 +88,7 @@ const SCALED = [
   ["src/client/read/block_read.ts", "CHUNK_BYTES", 768],
   ["src/worker/fetch/fetcher.ts", "RANGE_BYTES_MAX", 768],
   ["src/worker/fetch/read_ahead.ts", "SHORT_RUN_BYTES", 1024],
-  ["src/client/session/directory_cache.ts", "FIRST_PAGE_MISSES", 2],
+  ["src/client/session/directory_cache.ts", "MISSED_NAMES_MIN", 2],
   ["src/client/write/file_out_stream.ts", "RENEW_MS", 2000],
   ["src/master/leader/writes/lease_keeper.ts", "LEFT_MS", 10_000],
   ["src/master/leader/writes/lease_keeper.ts", "SWEEP_MS", 2000],
