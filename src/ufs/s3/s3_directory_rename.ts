@@ -41,7 +41,7 @@ import {
 
 const COPIES_AT_ONCE = 16;
 /** Small objects that are copied at once, after one check of their new names. */
-const BATCH_MAX = 120;
+const BATCH_MAX = 200;
 
 type Parts = Pick<UfsMoving, "confirm" | "onCopiedBelow"> & {
   readonly bucket: ObjectBucket;

@@ -134,6 +134,8 @@ export class UfsLoader {
     const [parent, inode] = [walk.inodes.at(-2), targetOf(walk)];
     const intervalMs = this.#intervalAt(path, freshness);
     if (intervalMs <= 0 || parent?.kind !== "directory" || inode?.isInUfs !== true) return;
+    const isOwn = this.#queries.isOwn(parent, sinceMs) && this.#cachesAbsence(path);
+    if (isOwn && this.#queries.isFresh(inode, sinceMs)) return;
     const renewal = this.#renewals.noteUse(parent, inode.name, intervalMs);
     if (renewal === undefined || this.#queries.isFresh(inode, sinceMs)) return;
     return this.#orCached(path, freshness, () => renewal);

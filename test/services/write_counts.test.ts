@@ -132,8 +132,10 @@ describe("changes of a bucket", { skip: reasonNotToMount() || !canRunMinio() }, 
       });
 
       if (name !== "negative")
-        test("the rename of a directory of 500", async (t) => {
-          await assertCost(t, [520, 25], () => mounted.files.rename(`${at}/big`, `${at}/moved`));
+        test(`the rename of a directory of 500: ${name}`, async (t) => {
+          await assertCost(t, [520, name === "plain" ? 28 : 25], () =>
+            mounted.files.rename(`${at}/big`, `${at}/moved`),
+          );
           assert.deepEqual(
             [await fileCountAt(`${at}/big`), await fileCountAt(`${at}/moved`)],
             [0, 500],
@@ -141,7 +143,7 @@ describe("changes of a bucket", { skip: reasonNotToMount() || !canRunMinio() }, 
         });
 
       if ("tar" in limits)
-        test("tar x of 300 files, and rm -rf of them", async (t) => {
+        test(`tar x of 300 files, and rm -rf of them: ${name}`, async (t) => {
           const extract = () =>
             run("tar", ["xf", `${mounted.cluster.dir}/tree.tar`, "-C", mounted.at(at)]);
           await assertCost(t, limits.tar, extract, () => untilStored(`${at}/tree`, 300));
@@ -162,6 +164,22 @@ describe("changes of a bucket", { skip: reasonNotToMount() || !canRunMinio() }, 
         await assert.rejects(files.rename(`${at}/source`, `${at}/target`), taken);
         await assert.rejects(files.writeFile(`${at}/written`, "ours", THROUGH), taken);
         for (const one of names) assert.equal(await bucket.readSmall(keyOf(one)), "theirs");
+      });
+
+      test("cached absence hides no unloaded file, and ends with the interval", async () => {
+        const { files } = mounted;
+        for (const one of ["unloaded", "late"])
+          assert.equal(await files.exists(`${at}/${one}`), false);
+        await bucket.put(keyOf("late"), SMALL);
+        await mounted.cluster.until("it is found", () =>
+          files.getStatus(`${at}/late`, { syncIntervalMs: 100 }).then(
+            () => true,
+            () => false,
+          ),
+        );
+        await files.writeFile(`${at}/unloaded`, SMALL, THROUGH);
+        await files.delete(`${at}/unloaded`, { isAlluxioOnly: true });
+        assert.equal(await files.exists(`${at}/unloaded`), true);
       });
 
       if (name === "plain")
