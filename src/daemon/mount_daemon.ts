@@ -5,9 +5,9 @@
  */
 
 import { hostname } from "node:os";
+import { limitHeapGrowth } from "./heap_growth.ts";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { setFlagsFromString } from "node:v8";
 import { ownDefaults } from "../client/cluster_defaults.ts";
 import { UserClients } from "../client/user_clients.ts";
 import { EXIT, RockpoolError } from "../common/errors.ts";
@@ -302,7 +302,6 @@ class MountDaemon implements Daemon {
 }
 
 export function createMountDaemon(context: DaemonContext): Daemon {
-  // The kernel may hold millions of nodes. By default, V8 lets garbage grow to three times those.
-  setFlagsFromString("--heap-growing-percent=30");
+  limitHeapGrowth();
   return new MountDaemon(context);
 }

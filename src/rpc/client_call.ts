@@ -157,6 +157,7 @@ export class ClientCall implements StreamHandler, MessageSource, MessageSink {
   sent(): void {} // the callbacks of `write` tell more
 
   cut(errorCode: number): void {
+    if (this.#isOver) return;
     const { address, connection } = this.#options;
     const isLost = connection.isFailed;
     const status = isLost ? "UNAVAILABLE" : (RESET[errorCode] ?? "UNAVAILABLE");

@@ -146,7 +146,6 @@ export function ufsOptions(
   const index = file.blocks.findIndex((block) => block.id === range.id);
   const isWholeVersion = file.isLeased === true && file.revision === 0 && file.blocks.length === 1;
   return {
-    ...(isWholeVersion && { fingerprint: file.ufsFingerprint, grant: file.grant }),
     ufsPath: file.ufsPath,
     offsetInFile: index * file.blockSizeBytes,
     blockSize: range.blockLengthBytes,
@@ -154,7 +153,14 @@ export function ufsOptions(
     mountId: file.mountId,
     noCache: readType === "NO_CACHE",
     user,
+    ...(isWholeVersion && { fingerprint: file.ufsFingerprint, grant: file.grant }),
   };
+}
+
+async function collected(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array[]> {
+  const all: Uint8Array[] = [];
+  for await (const bytes of chunks) all.push(bytes);
+  return all;
 }
 
 /** Reads one range of one block, from one worker after another. Iterate `read` once. */
@@ -214,6 +220,31 @@ export class BlockReader {
         throw isRockpoolError(error, "NOT_FOUND") ? await this.#explained(error) : error;
       });
     }
+  }
+
+  /**
+   * In place of `read`, for a short range and no signal. Where no second replica could win a race,
+   * the first source is asked without the cost of hedging.
+   */
+  async readAll(): Promise<Uint8Array[]> {
+    const sources = await this.#sources(false);
+    const [source, second] = this.#context.liveness.responsive(sources);
+    if (source !== undefined && second?.isHolder !== true)
+      try {
+        const chunks = await this.#readAllFrom(source.address);
+        this.#doneBytes = this.#range.lengthBytes;
+        this.#askToCache(source, sources);
+        return chunks;
+      } catch (error) {
+        this.#leave({ isFromDisk: false, ...source }, error, []);
+      }
+    return collected(this.read());
+  }
+
+  #readAllFrom(address: WorkerNetAddress): Promise<Uint8Array[]> {
+    const request = this.#request(this.#range.startBytes, this.#range.lengthBytes);
+    const chunks = readFromWorker(this.#context, address, request, this.#options);
+    return this.#context.liveness.unlessSilent(address, collected(chunks));
   }
 
   get #isDone(): boolean {

@@ -161,13 +161,15 @@ export class OpenedFile {
     }, options.signal);
   }
 
-  /** All bytes of a small file. Unlike `readAt`, it mostly returns a part of the worker's message. */
-  readWhole(): Promise<Uint8Array> {
-    return this.#context.readTurns.of(this.#status.mountId).run(async () => {
-      const chunks: Uint8Array[] = [];
-      for await (const bytes of this.#given(this.#bounds({}), {}, false)) chunks.push(bytes);
-      return chunks.length === 1 ? (chunks[0] as Uint8Array) : Buffer.concat(chunks);
-    });
+  /** All bytes of a small file. Unlike `readAt`, it mostly needs no copy. */
+  async readWhole(): Promise<Uint8Array> {
+    const status = this.#status;
+    if (status.blocks.length !== 1) return this.readAt(0, status.lengthBytes);
+    const how = { signal: null, reusesMemory: false, mayPause: false };
+    const { reader } = this.#blockAt(status, 0, status.lengthBytes, how);
+    this.#hasGiven = true;
+    const chunks = await this.#context.readTurns.of(status.mountId).run(() => reader.readAll());
+    return chunks.length === 1 ? (chunks[0] as Uint8Array) : Buffer.concat(chunks);
   }
 
   #bounds(range: ReadRange): Bounds {

@@ -31,7 +31,7 @@ export function inodeOf(clusterId: bigint): number {
 
 /** Equal for statuses with equal bytes. */
 export function versionOf({ id, revision, lengthBytes }: FileStatus): string {
-  return [id, revision, lengthBytes].join();
+  return [id.toString(16), revision, lengthBytes].join();
 }
 
 /** A file as the programs see it that have it open. */
