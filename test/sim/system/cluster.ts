@@ -3,7 +3,7 @@
  * @module
  */
 
-import { existsSync, mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connectMasters, connectWorkers } from "../../../src/client/connection/connections.ts";
 import { type ConnectOptions, FileSystem } from "../../../src/client/file_system.ts";
@@ -198,9 +198,8 @@ export class SimulatedCluster implements Target {
   filesOfBlock(id: bigint): string[] {
     return this.#workers
       .flatMap(({ process }) => TIERS.map((tier) => `${process.name}/${tier}/alluxioworker`))
-      .flatMap((folder) =>
-        [id, `partial/${id}`].map((name) => `${this.#site.folder}/${folder}/${name}`),
-      )
+      .map((folder) => `${this.#site.folder}/${folder}`)
+      .flatMap((at) => [`${at}/${id}`, `${at}/partial/${id}`, ...packsWith(id, `${at}/packs`)])
       .filter((path) => existsSync(path));
   }
 
@@ -248,4 +247,13 @@ export class SimulatedCluster implements Target {
       setTimeout(() => scheduler.resume(process), durationMs);
     }
   }
+}
+
+/** The packs whose index names a block. */
+function packsWith(id: bigint, folder: string): string[] {
+  const named = Buffer.alloc(8);
+  named.writeBigUInt64LE(id);
+  return (existsSync(folder) ? readdirSync(folder) : [])
+    .filter((name) => name.endsWith(".index") && readFileSync(`${folder}/${name}`).includes(named))
+    .map((name) => `${folder}/${Number.parseInt(name, 10)}`);
 }
