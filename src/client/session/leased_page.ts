@@ -137,10 +137,17 @@ export class LeasedPage {
     const row = this.#rows.subarray(this.#offsets[position], this.#offsets[position + 1]);
     const { info, isCovered = false, similar, grant } = ChildRow.decode(row);
     if (info !== undefined)
-      return Object.assign(fileStatusOf(FileInfo.decode(info)), { isLeased: isCovered, grant });
+      return Object.assign(
+        fileStatusOf(FileInfo.decode(info)),
+        { isLeased: isCovered },
+        grant && { grant },
+      );
     invariant(similar !== undefined && similar.template < position, "a template comes first");
     const template = this.#templates.get(similar.template) ?? this.at(similar.template);
     this.#templates.set(similar.template, template);
-    return Object.assign(statusLike(template, this.names[position] as string, similar), { grant });
+    return Object.assign(
+      statusLike(template, this.names[position] as string, similar),
+      grant && { grant },
+    );
   }
 }
