@@ -43,6 +43,7 @@ export interface WorkerPort {
     address: WorkerNetAddress,
     method: MethodShape<Q, S, QInit, SInit>,
     signal: AbortSignal | null,
+    deadlineMs?: number,
   ): Promise<BidiCall<QInit, S>>;
   unary<Q, S, QInit, SInit>(
     address: WorkerNetAddress,

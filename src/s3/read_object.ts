@@ -195,7 +195,10 @@ async function readVersion(call: S3Call, isHead: boolean, mayBeLeased: boolean):
   if (refusal === "notModified") return { status: 304, headers: versionHeaders(object) };
   const { range, ...reply } = answerTo(call, object);
   if (isHead || object.file === null || range.lengthBytes === 0) return reply;
-  const small = await call.smallObjects.read(object.file, signal);
+  const isOfDataset = object.status.isLeased === true && range.lengthBytes === object.lengthBytes;
+  const small =
+    (await call.smallObjects.read(object.file, signal)) ??
+    (isOfDataset ? await object.file.readWhole() : null);
   const end = range.startBytes + range.lengthBytes;
   if (small !== null) return { ...reply, body: small.subarray(range.startBytes, end) };
   return {

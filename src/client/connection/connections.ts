@@ -136,8 +136,9 @@ class WorkerConnections implements WorkerPort {
     address: WorkerNetAddress,
     method: MethodShape<Q, S, QInit, SInit>,
     signal: Signal,
+    deadlineMs?: number,
   ): Promise<BidiCall<QInit, S>> {
-    return this.#channel(address).bidi(method, { signal: signal ?? undefined });
+    return this.#channel(address).bidi(method, { signal: signal ?? undefined, deadlineMs });
   }
 
   unary<Q, S, QInit, SInit>(

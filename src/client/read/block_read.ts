@@ -17,7 +17,7 @@ import { isBlockStored } from "../../common/revisions.ts";
 import { isDamagedInStore } from "../../common/store_damage.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import type { OpenUfsBlockOptionsInit } from "../../proto/gen/protocol.ts";
-import { blockChunks, type ChunksOptions } from "../../rpc/block_chunks.ts";
+import { blockChunks, type ChunksOptions, shortRange } from "../../rpc/block_chunks.ts";
 import { readBlockCall } from "../../rpc/read_messages.ts";
 import { type ClientContext, cancelled, pause, throwIfAborted, within } from "../context.ts";
 import type { FileStatus, ReadType } from "../file_status.ts";
@@ -157,12 +157,6 @@ export function ufsOptions(
   };
 }
 
-async function collected(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array[]> {
-  const all: Uint8Array[] = [];
-  for await (const bytes of chunks) all.push(bytes);
-  return all;
-}
-
 /** Reads one range of one block, from one worker after another. Iterate `read` once. */
 export class BlockReader {
   readonly #context: ClientContext;
@@ -223,13 +217,13 @@ export class BlockReader {
   }
 
   /**
-   * In place of `read`, for a short range and no signal. Where no second replica could win a race,
-   * the first source is asked without the cost of hedging.
+   * In place of `read`, for a short range and no signal. The file of a leased directory is one of
+   * many, so it is first read without the cost of hedging, unless it has a second replica.
    */
   async readAll(): Promise<Uint8Array[]> {
     const sources = await this.#sources(false);
     const [source, second] = this.#context.liveness.responsive(sources);
-    if (source !== undefined && second?.isHolder !== true)
+    if (this.#file.isLeased === true && source !== undefined && second?.isHolder !== true)
       try {
         const chunks = await this.#readAllFrom(source.address);
         this.#doneBytes = this.#range.lengthBytes;
@@ -238,13 +232,19 @@ export class BlockReader {
       } catch (error) {
         this.#leave({ isFromDisk: false, ...source }, error, []);
       }
-    return collected(this.read());
+    const chunks: Uint8Array[] = [];
+    for await (const bytes of this.read()) chunks.push(bytes);
+    return chunks;
   }
 
   #readAllFrom(address: WorkerNetAddress): Promise<Uint8Array[]> {
+    const { workerPort, liveness, patience } = this.#context;
     const request = this.#request(this.#range.startBytes, this.#range.lengthBytes);
-    const chunks = readFromWorker(this.#context, address, request, this.#options);
-    return this.#context.liveness.unlessSilent(address, collected(chunks));
+    const opening = workerPort.bidi(address, readBlockCall, null, patience.streamStallMs);
+    const reading = opening.then((call) =>
+      shortRange(call, { request, from: addressKey(address) }),
+    );
+    return liveness.unlessSilent(address, reading);
   }
 
   get #isDone(): boolean {

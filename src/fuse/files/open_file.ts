@@ -18,7 +18,7 @@ import type { Identity } from "../host/identities.ts";
 import type { KernelCache } from "../kernel/device.ts";
 import { FuseError, fuseErrorOf } from "../kernel/errno.ts";
 import { isSameContent } from "../names/addressing.ts";
-import { type Node, type OpenVersion, versionOf } from "../names/nodes.ts";
+import { isSameVersion, type Node, type OpenVersion, versionOf } from "../names/nodes.ts";
 import type { View } from "../names/view.ts";
 import type { FileRow, Recorder } from "../recovery/rows.ts";
 import { Draft } from "./draft.ts";
@@ -252,14 +252,14 @@ export class OpenFile implements OpenVersion {
     if (now.id === known.id && now.revision < known.revision) return true;
     // These drafts fit any version, and their commit brings the newest.
     const isDeferred = this.#draft?.isWhole === true || this.hasOnlyAppends;
-    if (isDeferred && versionOf(now) !== versionOf(known)) return true;
+    if (isDeferred && !isSameVersion(now, known)) return true;
     if (now.id !== known.id && known.lengthBytes > 0 && !isSameContent(known, now)) return false;
     this.adopt(now, askedAt);
     return true;
   }
 
   adopt(status: FileStatus, askedAt: number): void {
-    const isOther = versionOf(status) !== versionOf(this.status);
+    const isOther = !isSameVersion(status, this.status);
     if (isOther) this.#dropReader();
     if (isOther || status.persistence !== this.status.persistence) this.#touch();
     this.status = status;
@@ -281,7 +281,7 @@ export class OpenFile implements OpenVersion {
     offsetBytes: number,
     lengthBytes: number,
   ): Promise<readonly Uint8Array[]> {
-    const before = versionOf(this.status);
+    const before = this.status;
     try {
       return await this.#read(opener, offsetBytes, lengthBytes);
     } catch (error) {
@@ -290,7 +290,7 @@ export class OpenFile implements OpenVersion {
         throw error;
       const now = await this.#parts.view.refresh(opener.identity, this.node);
       if (now !== null) this.observe(now.status, now.askedAt);
-      if (versionOf(this.status) === before) throw new FuseError("ESTALE", error);
+      if (isSameVersion(this.status, before)) throw new FuseError("ESTALE", error);
       return this.read(opener, offsetBytes, lengthBytes);
     }
   }

@@ -34,6 +34,11 @@ export function versionOf({ id, revision, lengthBytes }: FileStatus): string {
   return [id.toString(16), revision, lengthBytes].join();
 }
 
+export function isSameVersion(one: FileStatus, other: FileStatus): boolean {
+  const { id, revision, lengthBytes } = one;
+  return id === other.id && revision === other.revision && lengthBytes === other.lengthBytes;
+}
+
 /** A file as the programs see it that have it open. */
 export interface OpenVersion {
   readonly status: FileStatus;
