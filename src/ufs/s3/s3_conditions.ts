@@ -15,6 +15,8 @@ import type { ConditionKind, Support } from "./s3_traits.ts";
 
 const CONTENT = Uint8Array.of(0);
 const MAKER = "probe";
+/** Until a probe is repeated whose object the store has refused. */
+const RETRY_MS = 600_000;
 const OTHER = { etag: "0".repeat(32), lengthBytes: CONTENT.length };
 
 /** Sends requests whose conditions do not hold, until the store fails to reject one. */
@@ -35,6 +37,8 @@ export class S3Conditions {
   readonly #prefix: string | null;
   readonly #known: Partial<Record<ConditionKind, Support | Promise<Support>>>;
 
+  #retryAtMs = 0;
+
   /** @param prefix of the probes' keys; null: nothing is probed */
   constructor(bucket: ObjectBucket, prefix: string | null) {
     this.#bucket = bucket;
@@ -47,9 +51,11 @@ export class S3Conditions {
   }
 
   async support(kind: ConditionKind): Promise<Support> {
-    if (this.#prefix === null) return this.#known[kind] ?? "unreliable";
+    if (this.#prefix === null || performance.now() < this.#retryAtMs)
+      return this.#known[kind] ?? "unreliable";
     this.#known[kind] ??= this.#probe(kind).catch((error: unknown) => {
-      if (!isFinal(error)) delete this.#known[kind];
+      delete this.#known[kind];
+      if (isFinal(error)) this.#retryAtMs = performance.now() + RETRY_MS;
       return "unreliable"; // the change reports what is wrong
     });
     return this.#known[kind];
@@ -57,10 +63,15 @@ export class S3Conditions {
 
   async #probe(kind: ConditionKind): Promise<Support> {
     const key = `${this.#prefix}${TEMPORARY_PREFIX}probe.${newMaker()}`;
-    await this.#bucket.putNew(key, CONTENT, MAKER, "anything");
+    const etag = await this.#bucket.putNew(key, CONTENT, MAKER, "anything");
     try {
       if (kind === "create") return await this.#probeCreate(key);
-      return await (kind === "version" ? this.#probeVersion(key) : this.#probeCompletion(key));
+      return await (kind === "version"
+        ? this.#probeVersion(key, etag)
+        : this.#probeCompletion(key));
+    } catch (error) {
+      if (isFinal(error)) return "unreliable";
+      throw error;
     } finally {
       await this.#discard(key);
     }
@@ -79,9 +90,10 @@ export class S3Conditions {
     return support;
   }
 
-  async #probeVersion(key: string): Promise<Support> {
+  async #probeVersion(key: string, etag: string): Promise<Support> {
     const bucket = this.#bucket;
     if (await bucket.removeOnce(key, OTHER.etag)) return "unreliable";
+    await bucket.putNew(key, CONTENT, MAKER, { etag }); // some stores reject a true condition, too
     const from = `${key}.source`;
     const source = { ...OTHER, etag: await bucket.putNew(from, CONTENT, MAKER, "anything") };
     return supportOf(

@@ -9,6 +9,7 @@ import type { Staged, StagedObject } from "../../common/staging.ts";
 import type { UfsPrefix, UfsPublishing, UfsStagingWriter } from "../under_file_system.ts";
 import { type Precondition, permits, soleVersionOf } from "../version.ts";
 import { isUnknownCall, type ObjectBucket, type Replaces, type S3Object } from "./s3_client.ts";
+import { type S3Conditions } from "./s3_conditions.ts";
 import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import { S3Error } from "./s3_errors.ts";
 import { exists, IN_THE_WAY } from "./s3_keys.ts";
@@ -64,12 +65,20 @@ export function conditionFor(precondition: Precondition): Replaces | null {
 /** One attempt to give staged bytes their key. */
 export class Publication {
   readonly #bucket: ObjectBucket;
+  readonly #conditions: S3Conditions;
   readonly #staged: StagedObject;
   readonly #key: string;
   readonly #options: UfsPublishing;
 
-  constructor(bucket: ObjectBucket, staged: StagedObject, key: string, options: UfsPublishing) {
+  constructor(
+    bucket: ObjectBucket,
+    conditions: S3Conditions,
+    staged: StagedObject,
+    key: string,
+    options: UfsPublishing,
+  ) {
     this.#bucket = bucket;
+    this.#conditions = conditions;
     this.#staged = staged;
     this.#key = key;
     this.#options = options;
@@ -98,7 +107,9 @@ export class Publication {
       if (now?.maker === this.#options.key) return now.etag;
       const next = this.#conditionOver(now);
       // Some stores refuse a condition that holds.
-      return this.#send(now?.etag === expected ? "anything" : next);
+      const isMisread =
+        now?.etag === expected && !(isUnmet && (await this.#conditions.enforces("version")));
+      return this.#send(isMisread ? "anything" : next);
     }
   }
 

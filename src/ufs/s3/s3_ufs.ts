@@ -406,7 +406,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
   }
 
   async #publishAt(key: string, staged: StagedObject, options: UfsPublishing): Promise<string> {
-    const publication = new Publication(this.#bucket, staged, key, options);
+    const publication = new Publication(this.#bucket, this.#conditions, staged, key, options);
     const kind = staged.kind === "inline" ? "create" : "completion";
     const condition = conditionFor(options.replaces);
     const needed: ConditionKind[] = condition === "nothing" ? [kind] : [kind, "version"];

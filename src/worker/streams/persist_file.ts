@@ -7,9 +7,10 @@
  * @module
  */
 
+import { BoundedMap } from "../../common/bounded_map.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
-import { encodeReceipt, type Staged } from "../../common/staging.ts";
+import { encodeReceipt, type Staged, type StagedUpload } from "../../common/staging.ts";
 import type { PersistFileRequest, PersistFileResponse } from "../../proto/gen/rockpool_internal.ts";
 import { expectedEtagOf } from "../../ufs/s3/s3_staging.ts";
 import { StoreError } from "../../ufs/store_error.ts";
@@ -45,6 +46,8 @@ export class Persister {
   readonly #running = new Map<string, Promise<PersistFileResponse>>();
   /** Number of running requests by mount, since a store may hang. */
   readonly #counts = new Map<bigint, number>();
+  /** The latest uploads, by their keys. A leader that asks again has lost the earlier receipt. */
+  readonly #uploads = new BoundedMap<string, StagedUpload>(RUNNING_MAX);
 
   constructor(deps: PersistDeps) {
     this.#deps = deps;
@@ -106,6 +109,7 @@ export class Persister {
       lengthBytes: length,
     });
     if (staged.kind === "file") return { length, ufsFingerprint: staged.fingerprint };
+    if (staged.kind === "upload") this.#uploads.set(request.object?.key ?? "", staged);
     // A leader of an older build that takes over recognizes the object only by its fingerprint.
     const receipt = encodeReceipt({ fileId, lengthBytes: length, staged });
     return { length, ufsFingerprint: expectedEtagOf(staged), receipt };
@@ -114,11 +118,14 @@ export class Persister {
   async #open(request: PersistFileRequest, lengthBytes: number): Promise<UfsStagingWriter> {
     const { mountId, tempUfsPath, object, owner = "", group = "", mode = MODE_DEFAULT } = request;
     const { ufs, path } = await this.#deps.mounts.locate(mountId, tempUfsPath, "persist");
-    if (object !== undefined && ufs.capabilities.objects !== undefined)
-      return ufs.capabilities.objects.stage(path, {
-        key: object.key,
-        target: () => this.#targetOf(mountId, object.ufsPath),
-      });
+    const { objects } = ufs.capabilities;
+    if (object !== undefined && objects !== undefined) {
+      const { key, ufsPath } = object;
+      const abandoned = this.#uploads.get(key);
+      this.#uploads.delete(key);
+      if (abandoned !== undefined) await Promise.allSettled([objects.discard(abandoned)]);
+      return objects.stage(path, { key, target: () => this.#targetOf(mountId, ufsPath) });
+    }
     // An earlier attempt may have left a file under this temporary name.
     const writer = await ufs.create(path, {
       owner,
