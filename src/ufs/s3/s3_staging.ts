@@ -9,7 +9,7 @@ import type { Staged, StagedObject } from "../../common/staging.ts";
 import type { UfsPrefix, UfsPublishing, UfsStagingWriter } from "../under_file_system.ts";
 import { type Precondition, permits, soleVersionOf } from "../version.ts";
 import { isUnknownCall, type ObjectBucket, type Replaces, type S3Object } from "./s3_client.ts";
-import { type S3Conditions } from "./s3_conditions.ts";
+import type { S3Conditions } from "./s3_conditions.ts";
 import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import { S3Error } from "./s3_errors.ts";
 import { exists, IN_THE_WAY } from "./s3_keys.ts";

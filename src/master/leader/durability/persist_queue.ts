@@ -19,6 +19,7 @@ import { primaryOf } from "../../model/posix/hard_links.ts";
 import { encodeLinkFile } from "../../model/posix/link_file.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { SYSTEM } from "../proposer.ts";
+import { contentKeyOf } from "../store_ops/content_key.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";
 import {
   mayBeAway,
@@ -27,7 +28,7 @@ import {
   type PersistTask,
   type WaitingFile,
 } from "./persist_scheduler.ts";
-import { contentKeyOf, StagedPersists } from "./staged_persists.ts";
+import { StagedPersists } from "./staged_persists.ts";
 import type { StagingDirectories } from "./staging_directories.ts";
 import { isOfPlace, TemporaryPlaces } from "./temporary_places.ts";
 

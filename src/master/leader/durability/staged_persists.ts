@@ -4,31 +4,14 @@
  * @module
  */
 
-import { createHash } from "node:crypto";
 import { RockpoolError } from "../../../common/errors.ts";
-import type { InodeId } from "../../../common/ids.ts";
 import type { StagedObject } from "../../../common/staging.ts";
-import { sourceOf } from "../../model/edits/revisions.ts";
-import { blockIdsOf } from "../../model/file_blocks.ts";
-import type { NamespaceView } from "../../model/inode_tree.ts";
-import { primaryOf } from "../../model/posix/hard_links.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";
 
 /** For each store. Bounds the leader's memory while that answers, but takes no object. */
 const HELD_MAX = 128;
-
-/**
- * Marks the object of a queued file. It is the same for every attempt and leader, so an object
- * whose request arrived late is not mistaken for an external one.
- */
-export function contentKeyOf(view: NamespaceView, fileId: InodeId): string {
-  const file = view.inode(fileId);
-  const content = file?.kind === "file" ? sourceOf(primaryOf(view, file), file) : null;
-  const parts = [fileId, file?.createdMs, content?.lengthBytes, content && blockIdsOf(content)];
-  return createHash("sha256").update(parts.join(" ")).digest("hex").slice(0, 32);
-}
 
 type Parts = LeaderParts & { readonly intents: UfsIntents };
 type Held = { readonly staged: StagedObject; readonly mountId: number | undefined };

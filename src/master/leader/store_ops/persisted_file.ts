@@ -17,7 +17,7 @@ import type { ActionOf } from "../../model/intent.ts";
 import { ufsParentOf } from "../../model/mount_table.ts";
 import { reserves } from "../../model/rules.ts";
 import { hasDigests } from "../../model/stored_times.ts";
-import { contentKeyOf } from "../durability/staged_persists.ts";
+import { contentKeyOf } from "./content_key.ts";
 import {
   type Attempt,
   applyAttributes,
