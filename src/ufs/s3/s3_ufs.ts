@@ -13,6 +13,7 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { LongListings } from "./s3_long_listings.ts";
 import type { StagedObject, StagedUpload } from "../../common/staging.ts";
 import { INLINE_BYTES_MAX } from "../../common/staging.ts";
 import { ahead } from "../attempts.ts";
@@ -115,6 +116,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
   readonly #remover: S3Remover;
   readonly #parents: S3Parents;
   readonly #conditions: S3Conditions;
+  readonly #listings: LongListings;
   readonly #trees: S3TreeLister;
   readonly #uploads: UploadBudget;
   readonly #root: string;
@@ -147,6 +149,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
       this.#bucket,
       options.probesConditions ? prefixOf(this.#root) : null,
     );
+    this.#listings = new LongListings(this.#bucket);
     this.#trees = new S3TreeLister(this.#bucket);
     this.#uploads = options.uploads ?? new UploadBudget();
   }
@@ -273,7 +276,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const prefix = prefixOf(key);
     let isThere = key === this.#root;
     const order = new NameOrder(prefix, (name) => this.#isListed(prefix + name));
-    for await (const page of this.#bucket.list(prefix)) {
+    for await (const page of this.#listings.list(prefix)) {
       if ((await file) !== null) return false;
       const { objects, prefixes } = page;
       const { directories, before } = await order.take(page);

@@ -32,8 +32,8 @@ export class DirectoryLoad {
   readonly #digests: string[] = [];
   /** The digests that the directory agreed with at the start, until a piece differs. */
   #expected: readonly string[] | undefined;
-  /** The names of the pieces until then. */
-  readonly #matched: string[][] = [];
+  /** The names of the pieces until then; joined, since each would keep the whole answer. */
+  readonly #matched: string[] = [];
   /** The store has promised that no name before this one is left. */
   #limit = "";
 
@@ -76,7 +76,7 @@ export class DirectoryLoad {
   async #beginComparing(): Promise<void> {
     this.#expected = undefined;
     this.#unseen = await this.#reconciler.settledNames(this.#observed);
-    for (const names of this.#matched.splice(0)) for (const name of names) this.#unseen.delete(name);
+    for (const names of this.#matched.splice(0)) for (const name of names.split("/")) this.#unseen.delete(name);
   }
 
   /** Whether the listing has decided every name, and the directory has exactly those. */
@@ -123,7 +123,7 @@ export class DirectoryLoad {
     const digest = digestOf(piece);
     const position = this.#digests.push(digest) - 1;
     if (digest !== this.#expected?.[position]) return false;
-    this.#matched.push(piece.map(({ name }) => name));
+    this.#matched.push(piece.map(({ name }) => name).join("/"));
     return true;
   }
 
