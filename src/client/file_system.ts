@@ -337,7 +337,7 @@ export class FileSystem {
     );
     const blockSizeBytes = options.blockSizeBytes ?? defaults.blockSizeBytes;
     const wanted = {
-      isReplayable: (options.replayableBytes ?? Infinity) < blockSizeBytes,
+      isReplayable: (options.replay?.lengthBytes ?? Infinity) < blockSizeBytes,
       isOverwrite,
       isStaged,
       isRewrite,
@@ -352,6 +352,7 @@ export class FileSystem {
       xattr: options.xattr ?? new Map(),
     };
     const created = await openForWriting(this.#context, target, wanted, signal);
+    if (created.isLazy) options.replay?.onLazy();
     // Gaining a name counts as a rename.
     const persists =
       persistWaitMs < 0 && options.persistWaitMs === undefined && defaults.persistsOnRename;

@@ -297,7 +297,7 @@ export class MasterClient {
     signal: Signal,
     settleMs: number,
   ): Promise<CreatedFile> {
-    const { fileInfo, blockId, roomBytes, isNamed } = await this.#port.unary(
+    const { fileInfo, blockId, roomBytes, isNamed, isLazy } = await this.#port.unary(
       FILES.CreateFile,
       {
         path,
@@ -324,6 +324,7 @@ export class MasterClient {
     return {
       status: fileStatusOf(present(fileInfo, path)),
       lease: isNamed === undefined ? null : isNamed ? "named" : "unnamed",
+      ...(isLazy === true && { isLazy }),
       firstBlockId: blockId ?? null,
       roomBytes: roomBytes ?? Infinity,
     };

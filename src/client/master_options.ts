@@ -38,6 +38,8 @@ export type CreatedFile = {
   readonly status: FileStatus;
   /** Null from masters without write leases. */
   readonly lease: "named" | "unnamed" | null;
+  /** The leader may lose the lease (write/small_files.ts). */
+  readonly isLazy?: true;
   /**
    * Null: the client must ask for it. Masters that give it also take the last block and a new place
    * when the file is completed.

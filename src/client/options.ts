@@ -136,10 +136,10 @@ export type CreateFileOptions = CallOptions & {
    */
   readonly isRewrite?: boolean;
   /**
-   * The length of a small file that the caller writes again, without this option, after NOT_FOUND.
-   * The file then takes one journal entry, and may not be listed before its end.
+   * Lets a small file take one journal entry. If it will, `onLazy` is called: the file is not
+   * listed before its end, and after NOT_FOUND the caller writes it again, without this option.
    */
-  readonly replayableBytes?: number;
+  readonly replay?: { readonly lengthBytes: number; readonly onLazy: () => void };
   /** With `isOverwrite`: the same as `isStaged`. */
   readonly replacesAtEnd?: boolean;
   readonly mode?: number;

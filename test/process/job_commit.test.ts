@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { finished } from "node:stream/promises";
 import { after, before, test } from "node:test";
 import { FileSystem } from "../../src/client/file_system.ts";
 import { LocalCluster } from "./local_cluster.ts";
@@ -80,7 +81,23 @@ test("a file that the store rejects fails the job, and leaves no marker", async 
     /before \/rejected\/part is persisted/,
   );
   assert.equal(await files.exists("/rejected/_SUCCESS"), false);
+  await files.writeFile("/rejected/cached", "", { writeType: "MUST_CACHE" });
+  await files.rename("/rejected/cached", "/rejected/_SUCCESS"); // a cache-only marker promises nothing
   await files.delete("/rejected/part");
+});
+
+test("a marker that is renamed into place is stored when the rename returns", async () => {
+  await files.writeFile("/renamed/_temporary/summary", "summary");
+  await files.rename("/renamed/_temporary/summary", "/renamed/_SUCCESS");
+  assert.equal(readFileSync(inStore("/renamed/_SUCCESS"), "utf8"), "summary");
+});
+
+test("a job succeeds although the store rejects the marker itself", async () => {
+  const out = await files.createFile("/taken/_SUCCESS");
+  mkdirSync(inStore("/taken"));
+  writeFileSync(inStore("/taken/_SUCCESS"), "external");
+  await finished(out.end("ours"));
+  await files.delete("/taken/_SUCCESS");
 });
 
 test("a job is durable although the worker and the leader are killed during its commit", async () => {

@@ -7,7 +7,7 @@ import { isRockpoolError } from "../../common/errors.ts";
 import { INLINE_BYTES_MAX } from "../../common/staging.ts";
 import type { CreateFileOptions } from "../options.ts";
 
-export type LeaseOptions = Pick<CreateFileOptions, "replayableBytes">;
+export type LeaseOptions = Pick<CreateFileOptions, "replay">;
 
 /** Writers buffer so much. A write-through must leave no multipart upload when it starts over. */
 const SMALL_BYTES_MAX = Math.min(64 * 1024, INLINE_BYTES_MAX);
@@ -19,11 +19,16 @@ export async function writeReplayable<T>(
   lengthBytes: number,
   write: (options: LeaseOptions) => Promise<T>,
 ): Promise<T> {
+  let isLazy = false;
+  const onLazy = () => {
+    isLazy = true;
+  };
   if (isSmallFile(lengthBytes))
     try {
-      return await write({ replayableBytes: lengthBytes });
+      return await write({ replay: { lengthBytes, onLazy } });
     } catch (error) {
-      if (!isRockpoolError(error, "NOT_FOUND")) throw error;
+      // A journaled lease ends only because others have removed or replaced the file.
+      if (!isLazy || !isRockpoolError(error, "NOT_FOUND")) throw error;
     }
   return write({});
 }

@@ -185,6 +185,8 @@ export type CreatedFile = FileInfo & {
   readonly firstBlockId?: BlockId | undefined;
   /** Left out for a file without a lease. */
   readonly isNamed?: boolean | undefined;
+  /** The lease is not journaled yet (writes/lazy_leases.ts). */
+  readonly isLazy?: boolean;
   /** Length for which quotas have room; left out when there are none. */
   readonly roomBytes?: number | undefined;
 };
@@ -338,7 +340,14 @@ export type LeaseOptions = Required<Pick<StatusOptions, "watch">> & {
   readonly purpose: "lookups" | "listing" | "renewal";
 };
 
-type OwnField = "id" | "name" | "lengthBytes" | "createdMs" | "modifiedMs" | "accessedMs" | "ufsFingerprint";
+type OwnField =
+  | "id"
+  | "name"
+  | "lengthBytes"
+  | "createdMs"
+  | "modifiedMs"
+  | "accessedMs"
+  | "ufsFingerprint";
 
 export type LeasedChild =
   | { readonly info: FileInfo; readonly isCovered: boolean }

@@ -37,7 +37,9 @@ export class Renames {
     const prepare = async () => {
       await loader.ensureLoaded(path, freshnessFor(call));
       const moved = targetOf(view.walk(path));
-      if (moved?.kind === "file") await markers.before(call, dstPath, command);
+      const isMarker = moved?.kind === "file" && markers.isMarker(dstPath);
+      if (isMarker && (persists || moved.isInUfs || view.persistRow(moved.id) !== null))
+        await markers.before(call, dstPath, command);
       const isInUfs = moved?.isInUfs === true;
       await (moved?.kind === "directory" && !isInUfs
         ? loader.ensureLoadedForWrite(dstPath, freshnessFor(call), "directory")
@@ -54,6 +56,9 @@ export class Renames {
     };
     await change(call, command, prepare);
     if (persists) await this.#persistAt(dstPath);
+    const marker = markers.isMarker(dstPath) ? targetOf(view.walk(dstPath)) : null;
+    if (marker?.kind === "file" && marker.isCompleted)
+      await markers.after(call, dstPath, marker.id);
   }
 
   /**

@@ -49,13 +49,17 @@ export class SuccessMarkers {
    */
   async before(call: Call, path: Path, command: Command): Promise<void> {
     if (!this.isMarker(path) || !this.#parts.proposer.isValid(call.principal, command)) return;
-    await this.#persist(call, path, await this.#pendingBeside(path));
+    const failed = await this.#persist(call, await this.#pendingBeside(path));
+    if (failed !== null) throw this.#errorOf(path, failed);
   }
 
-  /** Waits for the marker itself, once it is complete. */
+  /**
+   * Waits for the marker itself, once it is complete. If the store fails, it stays queued and the
+   * job succeeds: the output is durable, and readers may have seen the marker.
+   */
   async after(call: Call, path: Path, fileId: InodeId): Promise<void> {
     if (this.isMarker(path) && this.#parts.state.view.persistRow(fileId) !== null)
-      await this.#persist(call, path, [fileId]);
+      await this.#persist(call, [fileId]);
   }
 
   /** Staging directories further down belong to other jobs, or to attempts that have failed. */
@@ -77,18 +81,17 @@ export class SuccessMarkers {
     return [...found];
   }
 
-  async #persist(call: Call, marker: Path, fileIds: readonly InodeId[]): Promise<void> {
-    const { barrier, staging, world } = this.#parts;
+  async #persist(call: Call, fileIds: readonly InodeId[]): Promise<FailedAttempt | null> {
+    const { state, barrier, staging, world } = this.#parts;
     staging.release(fileIds);
-    const failingSinceMs = new Map<InodeId, number>();
+    let progress = { left: Infinity, atMs: 0 };
     for (let attempt = 1; ; attempt++) {
       const failed = await barrier.persist(call, fileIds);
-      if (failed === null) return;
+      if (failed === null || !mayBeAway(failed.error)) return failed;
       const nowMs = world.clock.monotonicMs();
-      const sinceMs = failingSinceMs.get(failed.fileId) ?? nowMs;
-      failingSinceMs.set(failed.fileId, sinceMs);
-      if (!mayBeAway(failed.error) || nowMs - sinceMs >= OUTAGE_MAX_MS)
-        throw this.#errorOf(marker, failed);
+      const left = fileIds.filter((id) => state.view.persistRow(id) !== null).length;
+      if (left < progress.left) progress = { left, atMs: nowMs };
+      if (nowMs - progress.atMs >= OUTAGE_MAX_MS) return failed;
       await sleep(world.timers, backoffMs(attempt, RETRY));
     }
   }

@@ -85,8 +85,10 @@ export class FileWrites {
       prepareToMake(this.#parts, call, path, "file", () => this.#lookBeforeOpen(call, open));
     const mayBeLazy = options.isReplayable === true && !markers.isMarker(path);
     const granted = mayBeLazy ? await lazy.grant(call, open, prepare) : null;
-    if (granted !== null)
-      return this.#created(call, path, granted.file.id, options.firstBlock, granted);
+    if (granted !== null) {
+      const created = this.#created(call, path, granted.file.id, options.firstBlock, granted);
+      return Object.assign(created, { isLazy: true });
+    }
     let isRetry = true;
     const { value } = await change(call, command, () => {
       isRetry = false;
