@@ -7,6 +7,7 @@
  * [--beside=alluxio,release,js,readers] [--only=metadata,io,client,s3,mount] [--releases=46ce0a8]
  * [--result=hot_paths]`. The warm-up is Alluxio's, in
  * seconds; each other system gets an eighth of it. `size` scales the work of a round.
+ * `--only=s3-1` selects the rows with one writer.
  * @module
  */
 import { execFileSync } from "node:child_process";
@@ -129,7 +130,7 @@ async function compareWithJava(rockpools: readonly System[], defer: Defer): Prom
 
 async function compareSmallFiles(rockpools: readonly Rockpool[]): Promise<void> {
   for (const [at, { way, concurrency, folders, count, label }] of SMALL_FILES.entries()) {
-    if (!parts.includes(way)) continue;
+    if (!parts.includes(way) && !parts.includes(`${way}-${concurrency}`)) continue;
     const writers = [];
     for (const system of rockpools) {
       if (at > 0 && system.name !== OURS && !RELEASES.includes(system.name)) continue;
