@@ -5,7 +5,6 @@
  */
 
 import { hostname } from "node:os";
-import { limitHeapGrowth } from "./heap_growth.ts";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { ownDefaults } from "../client/cluster_defaults.ts";
@@ -41,6 +40,7 @@ import { HANDOVER_SIGNAL, STATE_VARIABLE } from "../fuse/recovery/state_folder.t
 import { type NeededLogin, neededLogin } from "../shell/core/credentials.ts";
 import { nodeWorld } from "../world/node_world.ts";
 import { type Daemon, type DaemonContext, processUser } from "./daemon.ts";
+import { limitHeapGrowth } from "./heap_growth.ts";
 import { LocalBlocks } from "./local_blocks.ts";
 import { endHard } from "./process_end.ts";
 import { masterInquiry } from "./zookeeper_masters.ts";

@@ -4,12 +4,12 @@
  * @module
  */
 import { hostname } from "node:os";
-import { ignoring } from "../common/errors.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import type { OpenedFile } from "../client/read/opened_file.ts";
 import { CurrentSession } from "../client/session/current_session.ts";
 import { DirectoryCache } from "../client/session/directory_cache.ts";
 import type { UserClients } from "../client/user_clients.ts";
+import { ignoring } from "../common/errors.ts";
 import { SMALL_FILE_BYTES } from "../common/limits.ts";
 import { nameOf, parentOf, parsePath } from "../common/path.ts";
 

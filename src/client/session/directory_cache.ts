@@ -204,10 +204,12 @@ export class DirectoryCache<User extends Keyed> {
   #sweep(): void {
     const nowMs = performance.now();
     this.#sweeper = null;
-    const isFull = this.#memoryBytes >= MEMORY_BYTES_MAX || this.#directories.size >= DIRECTORIES_MAX;
+    const isFull =
+      this.#memoryBytes >= MEMORY_BYTES_MAX || this.#directories.size >= DIRECTORIES_MAX;
     this.#memoryBytes = 0;
     for (const [key, { endMs, lease }] of this.#directories)
-      if (nowMs >= (lease?.watchedUntilMs ?? endMs) || (isFull && !lease?.hitCount)) this.#directories.delete(key);
+      if (nowMs >= (lease?.watchedUntilMs ?? endMs) || (isFull && !lease?.hitCount))
+        this.#directories.delete(key);
       else this.#memoryBytes += lease?.memoryBytes ?? 0;
     if (this.#directories.size > 0) this.#sweepLater();
   }

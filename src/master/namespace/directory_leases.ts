@@ -70,7 +70,10 @@ export class DirectoryLeases {
       rights: [call.principal.isSuperuser, ...call.principal.groups].join(),
       isListed: inode.isListed && inode.isInUfs,
       childCount: inode.childCount,
-      nextAfter: isTruncated || children.length < entries.length ? entries[children.length - 1]?.inode.name : undefined,
+      nextAfter:
+        isTruncated || children.length < entries.length
+          ? entries[children.length - 1]?.inode.name
+          : undefined,
     };
   }
 

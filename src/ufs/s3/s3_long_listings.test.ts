@@ -27,7 +27,8 @@ function bucketOf(canSeek: boolean) {
   });
   async function checkListing(): Promise<void> {
     const listed: string[] = [];
-    for await (const { objects } of listings.list("")) listed.push(...objects.map(({ key }) => key));
+    for await (const { objects } of listings.list(""))
+      listed.push(...objects.map(({ key }) => key));
     assert.deepEqual(listed, [...keys].sort());
   }
   return { keys, counts, checkListing };

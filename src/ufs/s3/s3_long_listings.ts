@@ -7,8 +7,8 @@
  * @module
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
-import { type S3Page } from "./s3_listing.ts";
 import { ahead } from "../attempts.ts";
+import type { S3Page } from "./s3_listing.ts";
 
 const PAGES_AHEAD = 8;
 /** A change wastes the pages ahead, which must be few beside all. */

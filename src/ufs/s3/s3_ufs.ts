@@ -13,7 +13,6 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import { LongListings } from "./s3_long_listings.ts";
 import type { StagedObject, StagedUpload } from "../../common/staging.ts";
 import { INLINE_BYTES_MAX } from "../../common/staging.ts";
 import { ahead } from "../attempts.ts";
@@ -70,6 +69,7 @@ import {
 } from "./s3_keys.ts";
 import { fileOf, findUnknownBelow, removeKnownBelow } from "./s3_known.ts";
 import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
+import { LongListings } from "./s3_long_listings.ts";
 import { type Move, S3Mover } from "./s3_move.ts";
 import { NameOrder } from "./s3_name_order.ts";
 import { S3Parents } from "./s3_parents.ts";

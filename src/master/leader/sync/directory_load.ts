@@ -4,10 +4,10 @@
  * @module
  */
 import { TEMPORARY_PREFIX, type UfsStatus } from "../../../ufs/under_file_system.ts";
-import { digestOf } from "./listing_digests.ts";
 import { SkippedNames } from "../../model/skipped_names.ts";
 import { SYSTEM } from "../proposer.ts";
 import type { Finding } from "./difference.ts";
+import { digestOf } from "./listing_digests.ts";
 import { type ListingProgress, limitOf } from "./listing_progress.ts";
 import { absent, type Observed, OUTDATED, type Reconciler } from "./reconciler.ts";
 import type { SyncParts } from "./sync_parts.ts";
@@ -76,7 +76,8 @@ export class DirectoryLoad {
   async #beginComparing(): Promise<void> {
     this.#expected = undefined;
     this.#unseen = await this.#reconciler.settledNames(this.#observed);
-    for (const names of this.#matched.splice(0)) for (const name of names.split("/")) this.#unseen.delete(name);
+    for (const names of this.#matched.splice(0))
+      for (const name of names.split("/")) this.#unseen.delete(name);
   }
 
   /** Whether the listing has decided every name, and the directory has exactly those. */

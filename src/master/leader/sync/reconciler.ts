@@ -9,7 +9,6 @@
  * @module
  */
 import { RockpoolError } from "../../../common/errors.ts";
-import { type ListingDigests, listingDigests } from "./listing_digests.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
@@ -19,6 +18,7 @@ import type { Command } from "../../model/command.ts";
 import { SYSTEM } from "../proposer.ts";
 import { type Difference, differenceOf, type Finding, isSettled, NONE } from "./difference.ts";
 import { isUnexamined, LINKS_MAX, withLinkTargets } from "./link_files.ts";
+import { type ListingDigests, listingDigests } from "./listing_digests.ts";
 import { MovedObjects } from "./moved_objects.ts";
 import { type Observation, Observations, type Scope } from "./observations.ts";
 import { StoreDirectory } from "./store_directory.ts";
