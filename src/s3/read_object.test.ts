@@ -17,7 +17,15 @@ test("a read of an object that is replaced at that moment gives the new one", as
       get: async () => {
         const file = versions[asked++];
         const { text: etag, lengthBytes } = file ?? { text: "", lengthBytes: 0 };
-        return { key: "k", attributes: NO_ATTRIBUTES, etag, modifiedMs: 0, lengthBytes, file };
+        return {
+          key: "k",
+          status: {},
+          attributes: NO_ATTRIBUTES,
+          etag,
+          modifiedMs: 0,
+          lengthBytes,
+          file,
+        };
       },
     },
     smallObjects: {
@@ -42,7 +50,13 @@ test("a read of an object that is replaced again and again pauses, and ends with
     objects: {
       get: async () => {
         if (++asked === 5) client.abort(new RockpoolError("CANCELLED", "The client has gone"));
-        const object = { key: "k", attributes: NO_ATTRIBUTES, etag: "e", lengthBytes: 1 };
+        const object = {
+          key: "k",
+          status: {},
+          attributes: NO_ATTRIBUTES,
+          etag: "e",
+          lengthBytes: 1,
+        };
         return { ...object, modifiedMs: 0, file: {} };
       },
     },
@@ -69,7 +83,14 @@ function callOf(query: readonly (readonly [string, string])[]) {
       }
     },
   };
-  const object = { key: "k", attributes: NO_ATTRIBUTES, etag: "e", modifiedMs: 0, lengthBytes: 99 };
+  const object = {
+    key: "k",
+    status: {},
+    attributes: NO_ATTRIBUTES,
+    etag: "e",
+    modifiedMs: 0,
+    lengthBytes: 99,
+  };
   const call = {
     request: { headers: new Map(), query },
     bucket: "b",

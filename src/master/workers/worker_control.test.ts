@@ -93,6 +93,7 @@ test("persistFile() sends the whole task, and returns the worker's result", asyn
       request: {
         ...file,
         content: undefined,
+        object: undefined,
         blocks: blocks.map(({ blockId, lengthBytes: length }) => ({ blockId, length })),
       },
     },
