@@ -72,7 +72,6 @@ test("npm pack, npm install, npx rockpool local start, put and cat a file", asyn
     "npm",
     "install",
     `./${archive.filename}`,
-    "--prefer-offline",
     "--no-audit",
     "--no-fund",
   );
