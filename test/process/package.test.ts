@@ -68,13 +68,7 @@ test("npm pack, npm install, npx rockpool local start, put and cat a file", asyn
   );
 
   writeFileSync(join(folder, "package.json"), '{"name":"empty","private":true}');
-  const installed = run(
-    "npm",
-    "install",
-    `./${archive.filename}`,
-    "--no-audit",
-    "--no-fund",
-  );
+  const installed = run("npm", "install", `./${archive.filename}`, "--no-audit", "--no-fund");
   if (installed.status !== 0 && NO_REGISTRY.test(installed.text)) {
     context.skip("the registry of packages cannot be reached");
     return;
