@@ -59,7 +59,11 @@ describe("a hanging mount that is replaced", { skip: reasonNotToMount() }, () =>
       files.delete("/store/tree", { isRecursive: true, isUnchecked: true }),
       files.delete("/store/taken"),
     ]);
-    await cluster.until("they hang", () => hangingCount(cluster.pid("master", 1)) >= 4);
+    // Changes that begin together share one system call.
+    await cluster.until("they hang", async () => {
+      const { pendingCount } = await files.admin.unfinishedInStores();
+      return pendingCount === 4 && hangingCount(cluster.pid("master", 1)) > 0;
+    });
     writeFileSync(join(disk, "taken"), "of others");
     await detach(folder);
     execFileSync("mount", ["--bind", disk, folder]);
