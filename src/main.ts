@@ -22,6 +22,7 @@ import { MountKeys } from "./conf/mount_keys.ts";
 import { namesWithoutEffect, requireSafe } from "./conf/property_support.ts";
 import { requireCertificate, watchCertificate } from "./daemon/certificates.ts";
 import { type Daemon, type DaemonContext, StartFailure } from "./daemon/daemon.ts";
+import { limitHeapGrowth } from "./daemon/heap_growth.ts";
 import { endAtOnce, endHard, endProcess } from "./daemon/process_end.ts";
 import { asCalled, calledAs } from "./launch/called_as.ts";
 import { nameWarnings } from "./launch/visible_name.ts";
@@ -265,6 +266,7 @@ async function run(words: readonly string[]): Promise<void> {
     const hasPorts = isServer(given.kind) || given.kind === "proxy";
     if (hasPorts) requireCertificate(configuration);
     await joinLocalCluster(given.kind, loaded, context);
+    if (["worker", "proxy", "fuse"].includes(given.kind)) limitHeapGrowth();
     const daemon = await createDaemon(given.kind, context);
     stopOnSignal(daemon, context);
     if (hasPorts) watchCertificate(context, given.kind);

@@ -1,20 +1,24 @@
 /**
- * V8 lets a heap grow to four times its live objects before it collects them. That is right for a
- * small heap, and too much for a mount whose kernel holds a million nodes.
+ * Sets by how much the heap may grow between two full collections, in a process that receives data.
+ *
+ * V8 counts young buffers against that limit, and frees them only once they take 32 MB. Its own
+ * choice for a small heap can be lower, so that full collections run back to back. And it lets a
+ * large heap grow fourfold, which is too much for a mount whose kernel holds a million nodes.
  * @module
  */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 
-const LARGE_BYTES = 160 * 1024 * 1024;
-const LARGE_GROWTH_PERCENT = 25;
+const GROWTH_BYTES_MIN = 96 * 1024 * 1024;
+const GROWTH_SHARE_MIN = 0.25;
 const CHECK_MS = 1000;
 
+function setGrowth(): void {
+  const { used_heap_size: usedBytes } = getHeapStatistics();
+  const share = Math.max(GROWTH_SHARE_MIN, GROWTH_BYTES_MIN / usedBytes);
+  setFlagsFromString(`--heap-growing-percent=${Math.round(100 * share)}`);
+}
+
 export function limitHeapGrowth(): void {
-  let wasLarge = false;
-  setInterval(() => {
-    const isLarge = getHeapStatistics().used_heap_size >= LARGE_BYTES;
-    if (isLarge === wasLarge) return;
-    wasLarge = isLarge;
-    setFlagsFromString(`--heap-growing-percent=${isLarge ? LARGE_GROWTH_PERCENT : 0}`); // 0: V8's
-  }, CHECK_MS).unref();
+  setGrowth();
+  setInterval(setGrowth, CHECK_MS).unref();
 }

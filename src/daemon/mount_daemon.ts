@@ -40,7 +40,6 @@ import { HANDOVER_SIGNAL, STATE_VARIABLE } from "../fuse/recovery/state_folder.t
 import { type NeededLogin, neededLogin } from "../shell/core/credentials.ts";
 import { nodeWorld } from "../world/node_world.ts";
 import { type Daemon, type DaemonContext, processUser } from "./daemon.ts";
-import { limitHeapGrowth } from "./heap_growth.ts";
 import { LocalBlocks } from "./local_blocks.ts";
 import { endHard } from "./process_end.ts";
 import { masterInquiry } from "./zookeeper_masters.ts";
@@ -302,6 +301,5 @@ class MountDaemon implements Daemon {
 }
 
 export function createMountDaemon(context: DaemonContext): Daemon {
-  limitHeapGrowth();
   return new MountDaemon(context);
 }
