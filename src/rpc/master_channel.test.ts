@@ -15,6 +15,7 @@ import { openChannel } from "./channel.ts";
 import { GrpcServer } from "./grpc_server.ts";
 import { LeaderRelay } from "./leader_relay.ts";
 import { MasterChannel, type MasterChannelOptions } from "./master_channel.ts";
+import { OverdueCalls } from "./overdue_calls.ts";
 import { PrimaryFinder } from "./primary_finder.ts";
 import { trustingAuthenticator } from "./sasl.ts";
 import { bidi, serverStream, unary } from "./service.ts";
@@ -528,6 +529,22 @@ test("an overdue call moves when another master serves in a newer term, and not 
   await until(() => standby.held.length === 1);
   standby.held[0]?.();
   assert.equal((await call).exists, true);
+});
+
+test("a long poll is never overdue, and moves together with a call that is", async (t) => {
+  const { leader, standby, role } = await pair();
+  const watched = t.mock.method(OverdueCalls.prototype, "begin");
+  const channel = channelTo([leader]);
+  const shapes = [{ ...fs.Exists, isLongPoll: true }, fs.Exists];
+  const calls = shapes.map((shape) => channel.unary(shape, { path: "/held" }));
+  await until(() => leader.held.length === 2);
+  assert.equal(watched.mock.callCount(), 1);
+  leader.isLeading = false;
+  standby.isLeading = true;
+  standby.role = { ...role, term: 6 };
+  await until(() => standby.held.length === 2);
+  for (const answer of standby.held) answer();
+  await Promise.all(calls);
 });
 
 test("the address of a standby is enough to find the leader", async () => {

@@ -165,7 +165,8 @@ export class MasterChannel {
         bytes = shape.request.encode(withAge(request, ageMs()));
       const { channel, calls } = this.#masterAt(index);
       try {
-        const answer = await channel.unary(encoded, bytes, options).finally(calls.begin());
+        const answering = channel.unary(encoded, bytes, options);
+        const answer = await (shape.isLongPoll ? answering : answering.finally(calls.begin()));
         this.#heard(index);
         return answer;
       } catch (error) {

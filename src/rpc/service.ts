@@ -32,6 +32,8 @@ export type MethodShape<Q, S, QInit = Q, SInit = S> = {
   readonly responseStream: boolean;
   readonly request: MessageCodec<Q, QInit>;
   readonly response: MessageCodec<S, SInit>;
+  /** The server holds its answer back, so a slow call is no sign of a failure. */
+  readonly isLongPoll?: boolean;
 };
 
 /** The trailer with the remedy of an error, encoded as `grpc-message` is. */

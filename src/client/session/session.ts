@@ -13,6 +13,8 @@ import type { FileStatus } from "../file_status.ts";
 import type { MasterPort } from "../ports.ts";
 
 const { Heartbeat, CloseSession } = ClientSessions.methods;
+/** After a failover, it moves to the next leader together with the regular heartbeat. */
+const AwaitRecall = { ...Heartbeat, isLongPoll: true };
 /** The share of a lease or watch that is used, since clocks run at different rates. */
 export const USED_SHARE = 0.95;
 const HEARTBEAT_MS = 1000;
@@ -140,7 +142,8 @@ export class Session {
     };
     const sentMs = performance.now();
     try {
-      const answer = await this.#port.unary(Heartbeat, request, this.#ended.signal);
+      const method = waits ? AwaitRecall : Heartbeat;
+      const answer = await this.#port.unary(method, request, this.#ended.signal);
       this.#recall(answer);
       if (wantsLease) this.#leaseEndMs = sentMs + answer.leaseMs * USED_SHARE;
     } catch (error) {
