@@ -288,7 +288,10 @@ export class ByteReader {
   }
 
   text(): string {
-    const lengthBytes = this.varint();
+    return this.rawText(this.varint());
+  }
+
+  rawText(lengthBytes: number): string {
     const at = this.#advance(lengthBytes);
     if (lengthBytes < SHORT_TEXT_BYTES) {
       const ascii = this.#asciiAt(at, at + lengthBytes);

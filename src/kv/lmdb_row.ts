@@ -25,8 +25,16 @@ function newScratch(sizeBytes: number): Scratch {
   return Object.assign(new Uint8Array(sizeBytes), { start: 0, end: 0 });
 }
 
+/** Copies into Node's pool, since allocating memory for a row takes longer than decoding it. */
+function pooledCopyOf(bytes: Uint8Array): Uint8Array {
+  const { buffer, byteOffset, length } = Buffer.allocUnsafe(bytes.length);
+  const copy = new Uint8Array(buffer, byteOffset, length);
+  copy.set(bytes);
+  return copy;
+}
+
 function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
-  if (end - start > SMALL_BYTES) return bytes.slice(start, end);
+  if (end - start > SMALL_BYTES) return pooledCopyOf(bytes.subarray(start, end));
   const copy = new Uint8Array(end - start);
   for (let at = start; at < end; at++) copy[at - start] = bytes[at] as number; // within it
   return copy;

@@ -74,7 +74,6 @@ export function idOfKey(key: Uint8Array): bigint {
 }
 
 const nameEncoder = new TextEncoder();
-const nameDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const DENTRY_PREFIX_BYTES = 9;
 
 /** Writes ASCII names, which most are, by a loop that is several times faster than the encoder. */
@@ -95,7 +94,7 @@ export function dentryKey(parentId: InodeId, name: string): Uint8Array {
 }
 
 export function nameOfDentryKey(key: Uint8Array): string {
-  return nameDecoder.decode(key.subarray(DENTRY_PREFIX_BYTES));
+  return new ByteReader(key, DENTRY_PREFIX_BYTES).rawText(key.length - DENTRY_PREFIX_BYTES);
 }
 
 export function pathConfigurationKey(path: string): Uint8Array {
@@ -105,7 +104,7 @@ export function pathConfigurationKey(path: string): Uint8Array {
 }
 
 export function pathOfConfigurationKey(key: Uint8Array): string {
-  return nameDecoder.decode(key.subarray(1));
+  return new ByteReader(key, 1).rawText(key.length - 1);
 }
 
 export function dentryValue(childId: InodeId): Uint8Array {

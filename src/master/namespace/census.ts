@@ -24,6 +24,8 @@ import { idKey, TABLE } from "../model/row_keys.ts";
 const SLICE_ROWS = 250;
 const SLICE_BLOCKS = 1000;
 const PAUSE_MS = 20;
+/** Keeps the share of a core where a slice takes longer. */
+const PAUSE_PER_WORK = 10;
 const INTERVAL_MS = 30_000;
 /** Maximum number of listed files that are cached completely; the count includes all. */
 const LISTED_MAX = 100_000;
@@ -143,6 +145,7 @@ export class Census {
     for (;;) {
       let last: Uint8Array | null = null;
       const blocksBefore = tally.blockCount;
+      const begunMs = clock.monotonicMs();
       for (const { key, value } of rows.range({ start, end, limit: SLICE_ROWS })) {
         last = key;
         const inode = inodeRow.decode(value);
@@ -154,7 +157,7 @@ export class Census {
       }
       if (last === null || this.#isStopped) break;
       start = new Uint8Array([...last, 0]);
-      await this.#pause();
+      await this.#pause(clock.monotonicMs() - begunMs);
     }
     if (this.#isStopped) return;
     this.#version = begunAt;
@@ -177,11 +180,11 @@ export class Census {
     if (tally.cachedFileIds.length < LISTED_MAX) tally.cachedFileIds.push(file.id);
   }
 
-  #pause(): Promise<void> {
+  #pause(workMs: number): Promise<void> {
     const { timers } = this.#options;
     return new Promise((resolve) => {
       if (this.#isAwaited) timers.soon(resolve);
-      else timers.after(PAUSE_MS, resolve);
+      else timers.after(Math.max(PAUSE_MS, Math.round(PAUSE_PER_WORK * workMs)), resolve);
     });
   }
 }
