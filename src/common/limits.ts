@@ -101,6 +101,3 @@ export const OPEN_BLOCKS_MAX = 100_000;
 
 /** A request to a store costs more than the bytes of such a file, so it is prefetched whole. */
 export const SMALL_FILE_BYTES = 1024 * 1024;
-
-/** Keys of a listing that cost a bucket's owner about as much as one lookup. */
-export const KEYS_PER_LOOKUP = 125;

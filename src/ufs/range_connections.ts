@@ -70,7 +70,7 @@ export class RangeConnections {
 type Exchange = {
   readonly get: RangeGet;
   readonly resolve: (count: number) => void;
-  /** What has arrived of the head; null once it is accepted. */
+  /** The head's bytes so far; null once it is accepted. */
   head: Buffer | null;
   count: number;
   isLast: boolean;

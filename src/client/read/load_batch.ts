@@ -7,7 +7,6 @@
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { ignoring } from "../../common/errors.ts";
 import { SMALL_FILE_BYTES } from "../../common/limits.ts";
-import { byOwnership } from "../../common/placement.ts";
 import { Semaphore } from "../../common/semaphore.ts";
 import { BlockPrefetch, type PrefetchedBlockInit } from "../../proto/gen/rockpool_internal.ts";
 import type { ClientContext } from "../context.ts";
@@ -15,11 +14,12 @@ import type { FileStatus } from "../file_status.ts";
 import type { Signal } from "../ports.ts";
 import { ufsOptions } from "./block_read.ts";
 import { BLOCK_MS_MIN, type LoadOutcome, orAborted } from "./load_file.ts";
+import { byOwner } from "./prefetch.ts";
 
 const SINGLE_LOADS_MAX = 16;
 const PERMISSIONS_MAX = 1000;
 
-/** What a load needs of a status. There may be a million at a time. */
+/** The part of a status that a load needs. There may be a million at a time. */
 export type PlannedLoad = {
   readonly path: string;
   readonly lengthBytes: number;
@@ -91,11 +91,8 @@ export class BatchLoader {
   /** @returns the ids of the blocks that their owners have now */
   async #send(all: readonly PrefetchedBlockInit[]): Promise<ReadonlySet<bigint>> {
     const { context, signal } = this.#parts;
-    const workers = (await context.workers.list(signal)).filter(({ isLive }) => isLive);
-    const owners = all.map(({ blockId }) => byOwnership(blockId, workers)[0]);
-    const calls = workers.map(async (worker) => {
-      const blocks = all.filter((_, at) => owners[at] === worker);
-      if (blocks.length === 0) return [];
+    const batches = byOwner(all, await context.workers.list(signal));
+    const calls = batches.map(async ([worker, blocks]) => {
       const answer = await context.workerPort
         .unary(
           worker.address,

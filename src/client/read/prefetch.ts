@@ -71,26 +71,30 @@ export class PrefetchPlan {
   }
 }
 
-/** Names files to the workers that their reads will go to. */
+/** Groups blocks by the live workers that their reads will go to. */
+export function byOwner(blocks: readonly PrefetchedBlockInit[], workers: readonly WorkerView[]) {
+  const live = workers.filter(({ isLive }) => isLive);
+  const batches = new Map<WorkerView, PrefetchedBlockInit[]>();
+  for (const block of blocks) {
+    const [owner] = byOwnership(block.blockId, live);
+    if (owner !== undefined) batches.set(owner, [...(batches.get(owner) ?? []), block]);
+  }
+  return [...batches];
+}
+
+/** Names files to their workers. */
 export async function prefetch(
   context: ClientContext,
   files: readonly FileStatus[],
 ): Promise<void> {
-  const workers = (await context.workers.list(null)).filter(({ isLive }) => isLive);
-  const batches = new Map<WorkerView, PrefetchedBlockInit[]>();
-  for (const file of files.filter(isColdAndSmall))
-    for (const { id } of file.blocks) {
-      const [owner] = byOwnership(id, workers);
-      const ufs = ufsOptions(
-        file,
-        { id, blockLengthBytes: file.lengthBytes },
-        "CACHE",
-        context.user,
-      );
-      if (owner !== undefined && ufs !== undefined)
-        batches.set(owner, [...(batches.get(owner) ?? []), { blockId: id, ufs }]);
-    }
-  const calls = Array.from(batches, ([{ address }, blocks]) =>
+  const all = files.filter(isColdAndSmall).flatMap((file) =>
+    file.blocks.flatMap(({ id }) => {
+      const range = { id, blockLengthBytes: file.lengthBytes };
+      const ufs = ufsOptions(file, range, "CACHE", context.user);
+      return ufs === undefined ? [] : { blockId: id, ufs };
+    }),
+  );
+  const calls = byOwner(all, await context.workers.list(null)).map(([{ address }, blocks]) =>
     context.workerPort.unary(address, BlockPrefetch.methods.Prefetch, { blocks }, CALL_MS),
   );
   await Promise.all(calls);

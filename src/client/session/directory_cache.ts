@@ -7,6 +7,7 @@
  * @module
  */
 import { ignoring } from "../../common/errors.ts";
+import { AWAITED_CHILDREN_MAX } from "../../common/listing_costs.ts";
 import { childOf, type Path } from "../../common/path.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { FileSystem } from "../file_system.ts";
@@ -23,8 +24,6 @@ const BACKOFF = 4;
 const WATCH_MS = 300_000;
 /** Misses and backoff count for this long. */
 const MISSES_MS = 60_000;
-/** A lookup is faster than the sync of more children. */
-const AWAITED_CHILDREN_MAX = 5000;
 /** Beyond these limits, files are looked up one by one until a sweep drops the unused leases. */
 const MEMORY_BYTES_MAX = 256 * 1024 * 1024;
 const DIRECTORIES_MAX = 50_000;

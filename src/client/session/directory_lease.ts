@@ -2,16 +2,14 @@
  * The leased pages of one directory, and when their lease is worth a renewal. Pure.
  * @module
  */
-import { KEYS_PER_LOOKUP } from "../../common/limits.ts";
+
+import { renewalThresholdOf, SLOW_BACKOFF } from "../../common/listing_costs.ts";
 import { isBefore, type LeasedPage, partitionPoint } from "./leased_page.ts";
 import type { Watch } from "./session.ts";
 
-const USED_NAMES_MIN = 4;
 /** A renewal begins when this share of the lease is left, or earlier if the last one was slow. */
 const AHEAD_SHARE = 0.1;
 const AHEAD_ROUND_TRIPS = 1.5;
-/** After a renewal that was of no use, none is tried for so many times as long. */
-const SLOW_BACKOFF = 20;
 const BACKOFF_MS_MIN = 5000;
 /** Block locations change without a recall, so the pages are fetched again after this time. */
 const AGE_MS_MAX = 900_000;
@@ -71,8 +69,7 @@ export class DirectoryLease {
 
   /** A renewal may cost a listing in the store. @returns whether enough names have made one due */
   noteUse(name: string, nowMs: number): boolean {
-    const isPaid =
-      this.#usedNames.size >= Math.max(USED_NAMES_MIN, this.first.childCount / KEYS_PER_LOOKUP);
+    const isPaid = this.#usedNames.size >= renewalThresholdOf(this.first.childCount);
     if (!isPaid) this.#usedNames.add(name);
     return isPaid && nowMs >= this.#renewAtMs;
   }

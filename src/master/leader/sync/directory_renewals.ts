@@ -8,7 +8,12 @@
 import { BoundedMap } from "../../../common/bounded_map.ts";
 import { RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
-import { KEYS_PER_LOOKUP } from "../../../common/limits.ts";
+import {
+  AWAITED_CHILDREN_MAX,
+  KEYS_PER_LOOKUP,
+  renewalThresholdOf,
+  SLOW_BACKOFF,
+} from "../../../common/listing_costs.ts";
 import type { Path } from "../../../common/path.ts";
 import type { DirectoryInode } from "../../model/inode.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
@@ -17,15 +22,10 @@ import type { StoreQueries } from "./store_queries.ts";
 import type { SyncParts } from "./sync_parts.ts";
 import { OF_OBJECTS } from "./ufs_facts.ts";
 
-const NAMES_MIN = 4;
 /** The size of a directory that was never listed is unknown. */
 const UNLISTED_NAMES_MIN = 32;
 /** Names count once this share of the interval has passed since the last listing. */
 const DUE_SHARE = 0.75;
-/** A lookup is faster than the listing of more children. */
-const AWAITED_CHILDREN_MAX = 5000;
-/** After a listing that was too slow to be of use, none is made for so many times as long. */
-const SLOW_BACKOFF = 20;
 const DIRECTORIES_MAX = 10_000;
 
 const TOO_LARGE = new RockpoolError("CANCELLED", "The directory is too large for a listing");
@@ -86,7 +86,7 @@ export class DirectoryRenewals {
     const path = state.view.pathOf(id);
     const store = path && storeIfUsable(ufs, state.view.mounts().resolve(path).mount.ufsUri);
     if (!store || !OF_OBJECTS.test(store.type)) return Infinity;
-    return Math.max(isListed ? NAMES_MIN : UNLISTED_NAMES_MIN, childCount / KEYS_PER_LOOKUP);
+    return Math.max(isListed ? 0 : UNLISTED_NAMES_MIN, renewalThresholdOf(childCount));
   }
 
   async #renew(directory: DirectoryInode, demand: Demand, intervalMs: number): Promise<void> {

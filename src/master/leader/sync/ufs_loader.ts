@@ -70,7 +70,7 @@ function isUnknown(directory: DirectoryInode): boolean {
 /** The kind of inode to create at a loaded path; null when the path is only read. */
 type Made = Inode["kind"] | null;
 
-/** What a call accepts instead of asking the store for the missing names of its path. */
+/** The observations that a call accepts as proof that the store lacks a name. */
 type Search = {
   readonly sinceMs: number;
   /** Set where any listing will do. */
