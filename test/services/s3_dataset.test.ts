@@ -139,6 +139,24 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     });
   });
 
+  test("the hits of a recalled lease pay for the next one", async (t) => {
+    const { files } = mounted;
+    const session = await files.sessions.open();
+    t.after(() => session.close());
+    const leases = new DirectoryCache({ session: () => session, as: (_, call) => call(files) });
+    const [path, user] = [parsePath(fresh()), { key: "" }];
+    const requests = t.mock.method(files.sessions, "leasePage");
+    await leases.list(user, path, "");
+    for (const name of SHUFFLED) await leases.find(user, path, String(name));
+    // The second lease has had too few hits.
+    for (const pageCount of [1, 0]) {
+      await files.setAttribute(`${path}/1`, { mode: 0o640 + pageCount });
+      requests.mock.resetCalls();
+      for (const name of ["2", "3"]) await leases.find(user, path, name);
+      assert.equal(requests.mock.callCount(), pageCount);
+    }
+  });
+
   test("a sample has other files prefetched, but no more than it reads", async () => {
     assert.equal((await epoch(fresh(), [7])).requests, 1);
     const { requests } = await epoch(fresh(), SHUFFLED.slice(0, 50));

@@ -3,7 +3,7 @@
  *
  * A listing brings its lease along. Otherwise misses pay for pages: after several, the next page is
  * leased, so a few names in a large directory cost only their lookups. A lease that ends before it
- * was of use makes the next one cost more.
+ * was of use makes the next one cost more, and the hits of a busy one pay for the next one's pages.
  * @module
  */
 import { ignoring } from "../../common/errors.ts";
@@ -19,6 +19,8 @@ import type { Purpose } from "./sessions.ts";
 const MISSED_NAMES_MIN = 6;
 const NEXT_PAGE_MISSES = 16;
 const USEFUL_HITS = 32;
+/** A page costs the leader about as much as so many lookups. */
+const HITS_PER_PAGE = 64;
 const BACKOFF = 4;
 /** An unused lease can be renewed for this long. */
 const WATCH_MS = 300_000;
@@ -35,6 +37,8 @@ type Directory = {
   missCount: number;
   /** The misses that pay for a first page. */
   threshold: number;
+  /** The hits of the last lease that no page has used up. */
+  creditHits: number;
   /** Without a lease, it is forgotten then. */
   readonly endMs: number;
   lease: DirectoryLease | null;
@@ -106,6 +110,7 @@ export class DirectoryCache<User extends Keyed> {
       missedNames: new Set(),
       missCount: 0,
       threshold: MISSED_NAMES_MIN,
+      creditHits: 0,
       endMs: performance.now() + MISSES_MS,
       lease: null,
       fetching: null,
@@ -142,13 +147,17 @@ export class DirectoryCache<User extends Keyed> {
     const { lease, missedNames, threshold } = directory;
     if (missedNames.size < MISSED_NAMES_MIN) missedNames.add(name);
     const isDue = ++directory.missCount >= (lease === null ? threshold : NEXT_PAGE_MISSES);
-    return isDue && missedNames.size === MISSED_NAMES_MIN && this.#memoryBytes < MEMORY_BYTES_MAX;
+    if (this.#memoryBytes >= MEMORY_BYTES_MAX) return false;
+    return (
+      directory.creditHits >= HITS_PER_PAGE || (isDue && missedNames.size === MISSED_NAMES_MIN)
+    );
   }
 
   /** Errors are left to the lookups that follow. */
   #fetch(user: User, directory: Directory, purpose: "LOOKUPS" | "RENEWAL"): void {
     const { path, lease } = directory;
     const fetch = async () => {
+      directory.creditHits -= HITS_PER_PAGE;
       const page = await this.#request(user, path, lease?.nextAfter ?? "", purpose).catch(
         ignoring(),
       );
@@ -186,7 +195,8 @@ export class DirectoryCache<User extends Keyed> {
   }
 
   #drop(directory: Directory): void {
-    const wasOfUse = (directory.lease?.hitCount ?? 0) >= USEFUL_HITS;
+    directory.creditHits = directory.lease?.hitCount ?? 0;
+    const wasOfUse = directory.creditHits >= USEFUL_HITS;
     directory.threshold = wasOfUse ? MISSED_NAMES_MIN : directory.threshold * BACKOFF;
     this.#release(directory);
   }

@@ -7,9 +7,11 @@ import { renewalThresholdOf, SLOW_BACKOFF } from "../../common/listing_costs.ts"
 import { isBefore, type LeasedPage, partitionPoint } from "./leased_page.ts";
 import type { Watch } from "./session.ts";
 
-/** A renewal begins when this share of the lease is left, or earlier if the last one was slow. */
+/** A renewal begins when this share of the lease is left, or earlier if it will be slow. */
 const AHEAD_SHARE = 0.1;
 const AHEAD_ROUND_TRIPS = 1.5;
+/** A busy leader's time for one key of an unchanged listing. */
+const AHEAD_MS_PER_CHILD = 0.025;
 const BACKOFF_MS_MIN = 5000;
 /** Block locations change without a recall, so the pages are fetched again after this time. */
 const AGE_MS_MAX = 900_000;
@@ -64,7 +66,12 @@ export class DirectoryLease {
     this.watch = { ...this.watch, endMs };
     this.watchedUntilMs = watchedUntilMs;
     this.#renewAtMs =
-      endMs - Math.max(AHEAD_SHARE * (endMs - sentMs), AHEAD_ROUND_TRIPS * (nowMs - sentMs));
+      endMs -
+      Math.max(
+        AHEAD_SHARE * (endMs - sentMs),
+        AHEAD_ROUND_TRIPS * (nowMs - sentMs),
+        AHEAD_MS_PER_CHILD * this.first.childCount,
+      );
   }
 
   /** A renewal may cost a listing in the store. @returns whether enough names have made one due */

@@ -45,8 +45,7 @@ export class DirectoryLoad {
     this.#progress = to;
     this.#isFirst = inode.kind === "directory" && !inode.isListed;
     this.#contested = new Set(reconciler.observations.lookupsBeside(observed.observation));
-    if (!this.#isFirst && this.#contested.size === 0)
-      this.#expected = reconciler.digests.get(observed.id);
+    if (!this.#isFirst) this.#expected = reconciler.digests.get(observed.id);
   }
 
   /** @returns whether the store has the directory */
@@ -56,7 +55,8 @@ export class DirectoryLoad {
     const exists = await this.#read(await prefetch()).finally(() => this.#applied);
     if (this.#shownCount > 0 && !exists) throw OUTDATED; // it has vanished half way
     if (exists && this.#digests.length === this.#expected?.length) {
-      await this.#reconciler.apply(this.#observed, []); // outdates older flat listings
+      // Also without findings, since it outdates older flat listings.
+      await this.#reconciler.apply(this.#observed, this.#lastFindings());
       return true;
     }
     if (this.#expected !== undefined) await this.#beginComparing();
@@ -64,12 +64,16 @@ export class DirectoryLoad {
     else if (this.#isFirst && this.#shownCount === 0)
       await (exists ? directory.requireDisk() : directory.requireStore());
     await this.#journalSkipped();
-    const missing = Array.from(new Set([...this.#unseen, ...this.#contested]), absent);
     // A missing folder may still appear, so it does not count as listed.
-    await this.#reconciler.apply(this.#observed, [...this.#findings, ...missing], exists);
+    await this.#reconciler.apply(this.#observed, this.#lastFindings(), exists);
     if (exists && this.#agreesWithListing())
       this.#reconciler.digests.set(this.#observed.id, this.#digests);
     return exists;
+  }
+
+  #lastFindings(): Finding[] {
+    const missing = new Set([...this.#unseen, ...this.#contested]);
+    return [...this.#findings, ...Array.from(missing, absent)];
   }
 
   /** From now on, pieces are compared with the inodes. */
@@ -80,12 +84,12 @@ export class DirectoryLoad {
       for (const name of names.split("/")) this.#unseen.delete(name);
   }
 
-  /** Whether the listing has decided every name, and the directory has exactly those. */
+  /** Whether the directory has exactly the children that the listing has shown. */
   #agreesWithListing(): boolean {
     const { id, observation } = this.#observed;
     const inode = this.#parts.state.view.inode(id);
-    const lostCount = observation.changed.size + observation.superseded.size;
-    const isWhole = !observation.isVoid && lostCount === 0 && !this.#hasSkipped;
+    const { isVoid, isContradicted, changed } = observation;
+    const isWhole = !isVoid && !isContradicted && changed.size === 0 && !this.#hasSkipped;
     return isWhole && inode?.kind === "directory" && inode.childCount === this.#shownCount;
   }
 
@@ -125,6 +129,7 @@ export class DirectoryLoad {
     const position = this.#digests.push(digest) - 1;
     if (digest !== this.#expected?.[position]) return false;
     this.#matched.push(piece.map(({ name }) => name).join("/"));
+    for (const child of piece) if (this.#contested.has(child.name)) this.#add(child);
     return true;
   }
 

@@ -32,12 +32,14 @@ const TOO_LARGE = new RockpoolError("CANCELLED", "The directory is too large for
 
 /** The use of a directory during one interval. */
 type Demand = {
-  readonly begunMs: number;
+  begunMs: number;
   endMs: number;
   readonly names: Set<string>;
   /** The number of names that pays for a listing. */
   threshold: number;
   renewal: Promise<void> | null;
+  /** Whether a listing was too slow to be of use. */
+  wasSlow: boolean;
 };
 
 export class DirectoryRenewals {
@@ -75,6 +77,7 @@ export class DirectoryRenewals {
       names: new Set(),
       threshold,
       renewal: null,
+      wasSlow: false,
     };
     this.#demands.set(directory.id, demand);
     return demand;
@@ -95,13 +98,19 @@ export class DirectoryRenewals {
       await this.#list(directory, demand);
       const tookMs = this.#queries.now() - begunMs;
       if (tookMs < DUE_SHARE * intervalMs) this.#demands.delete(directory.id);
-      // Otherwise it has taken so long that the next one is due already.
-      demand.threshold = Infinity;
-      demand.endMs = this.#queries.now() + SLOW_BACKOFF * tookMs;
+      else this.#noteSlow(demand, tookMs);
     } catch {
       demand.threshold *= 2; // lookups go on, and report what is wrong
     }
     demand.renewal = null;
+  }
+
+  /** The next listing is due already. It is tried once, since digests may now make it faster. */
+  #noteSlow(demand: Demand, tookMs: number): void {
+    if (demand.wasSlow) demand.threshold = Infinity;
+    demand.wasSlow = true;
+    demand.begunMs = this.#queries.now();
+    demand.endMs = demand.begunMs + SLOW_BACKOFF * tookMs;
   }
 
   async #list({ id, isListed }: DirectoryInode, { names, begunMs }: Demand): Promise<void> {

@@ -31,6 +31,8 @@ export class Observation {
   readonly changed = new Set<string>();
   /** Names that a newer observation has decided. */
   readonly superseded = new Set<string>();
+  /** Whether another observation may have found something else at one of its names. */
+  isContradicted = false;
   /** In a tree, the locations of the directories that have lost a name in either way. */
   readonly outdated = new Set<string>();
   /** The names whose entry is on its way through the journal. `done` never rejects. */
@@ -108,6 +110,11 @@ export class Observations {
     return this.#beside(listing).flatMap(({ scope }) =>
       typeof scope === "string" ? [] : scope.name,
     );
+  }
+
+  /** To be called before an observation changes the namespace. */
+  noteDifference(observation: Observation): void {
+    for (const other of this.#beside(observation)) other.isContradicted ||= other !== observation;
   }
 
   /**

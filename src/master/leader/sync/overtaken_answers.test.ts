@@ -8,11 +8,13 @@ import {
   CREATE_FILE,
   createMasterFixture,
   LIST,
+  NO_CHANGE,
   STATUS,
   until,
 } from "../../namespace/master_fixture.ts";
 import { fingerprintOf, SlowStore } from "../slow_store_fixture.ts";
 import { COMPLETE, root } from "../ufs_fixture.ts";
+import { Reconciler } from "./reconciler.ts";
 
 const now: Call = { ...root, syncIntervalMs: 0 };
 const FILE = at("/d/f");
@@ -95,8 +97,29 @@ for (const [first, second] of [
       late?.();
       await Promise.all([earlier, answerInOrder()]);
       assert.equal(await reads.listing(root), newer, `after ${known} and ${older}`);
+      // The digests of an overtaken listing must not hide that it has become true again.
+      set(older);
+      assert.equal((await Promise.all([reads.listing(now), answerInOrder()]))[0], older);
     }
   });
+
+test("lookups that agree with a listing do not cost it its digests", async (t) => {
+  const { fileSystem, reads, answers, answerInOrder } = await listedMaster(1);
+  await fileSystem.setAttribute(root, FILE, { ...NO_CHANGE, isPinned: true }); // drops them
+  const comparisons = t.mock.method(Reconciler.prototype, "settledNames");
+  for (const [first, second] of [
+    [reads.listing, reads.lookup],
+    [reads.lookup, reads.listing],
+  ] as const) {
+    const earlier = first(now);
+    await until(() => answers.length === 1);
+    const [late] = answers.splice(0);
+    await Promise.all([second(now), answerInOrder()]);
+    late?.();
+    await Promise.all([earlier, answerInOrder()]);
+    assert.equal(comparisons.mock.callCount(), 1);
+  }
+});
 
 /** Ways to a directory that is not listed, and whose file has the length 1 in the store. */
 const UNLISTED = {

@@ -118,8 +118,11 @@ export class Reconciler {
     // A reservation includes the missing parents of its path, which its commit creates.
     if (inode === null && isReserved(view, childOf(directory.path, name)))
       observation.changed.add(name);
-    if (!observation.holdsFor(name) || this.#isMountPoint(directory, name)) return NONE;
-    return differenceOf(view, inode, finding, !directory.isOfObjects);
+    if (this.#isMountPoint(directory, name)) return NONE;
+    const difference = differenceOf(view, inode, finding, !directory.isOfObjects);
+    if (observation.holdsFor(name)) return difference;
+    observation.isContradicted ||= difference !== NONE;
+    return NONE;
   }
 
   /** Takes a second look before an inode is removed. @returns the findings that remain */
@@ -165,6 +168,7 @@ export class Reconciler {
       if (state.view.rules() >= 12 && findings.some(isUnread)) return false;
       const command = isValid() ? this.#commandFor(observed, findings, endsListing) : null;
       if (command === null) return isValid();
+      this.observations.noteDifference(observation);
       const { value } = await proposer.propose(SYSTEM, command);
       return value.kind === "loaded" && value.isApplied;
     };
