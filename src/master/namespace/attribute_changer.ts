@@ -38,14 +38,17 @@ export class AttributeChanger {
     this.#parts = parts;
   }
 
-  async set(call: Call, path: Path, options: SetAttributeOptions): Promise<void> {
+  set(call: Call, path: Path, options: SetAttributeOptions): Promise<void> {
+    return this.#onCurrent(call, path, (target) => this.#set(call, path, target, options));
+  }
+
+  async #set(call: Call, path: Path, target: Inode, options: SetAttributeOptions): Promise<void> {
     const { isRecursive, xattr = null, media: wanted = [], ...given } = options;
     const media = [...new Set(wanted)].sort();
     // Unpinning also removes the minimum number of copies.
     const replicationMin = given.replicationMin ?? (given.isPinned === false ? 0 : null);
     const attributes = { ...given, replicationMin };
     const { change, proposer, loader } = this.#parts;
-    const target = await this.#existing(call, path);
     if (
       call.writtenFileId !== undefined &&
       call.writtenFileId !== primaryOf(this.#parts.state.view, target).id
@@ -105,13 +108,26 @@ export class AttributeChanger {
     if (target.kind === "directory") await checkMayRemoveTree(this.#parts, call, target, "once");
   }
 
-  async setAcl(call: Call, path: Path, options: SetAclOptions): Promise<void> {
-    const { isRecursive, ...change } = options;
-    const target = await this.#existing(call, path);
-    await this.#parts.change(call, { kind: "setAcl", ids: [target.id], ...change });
-    if (!isRecursive || target.kind !== "directory") return;
-    const commandsFor = (inodes: readonly Inode[]) => aclCommands(inodes, change);
-    await this.#runBelow(call, { path, target }, commandsFor, this.#parts.change);
+  setAcl(call: Call, path: Path, { isRecursive, ...change }: SetAclOptions): Promise<void> {
+    return this.#onCurrent(call, path, async (target) => {
+      await this.#parts.change(call, { kind: "setAcl", ids: [target.id], ...change });
+      if (!isRecursive || target.kind !== "directory") return;
+      const commandsFor = (inodes: readonly Inode[]) => aclCommands(inodes, change);
+      await this.#runBelow(call, { path, target }, commandsFor, this.#parts.change);
+    });
+  }
+
+  /** Commands name inodes, so a change starts over when its path's inode is replaced before it. */
+  async #onCurrent(call: Call, path: Path, work: (target: Inode) => Promise<void>): Promise<void> {
+    for (;;) {
+      const target = await this.#existing(call, path);
+      try {
+        return await work(target);
+      } catch (error) {
+        const isGone = this.#parts.state.view.pathOf(target.id) === null;
+        if (!isGone || !isRockpoolError(error, "NOT_FOUND")) throw error;
+      }
+    }
   }
 
   /** The inode whose attributes are to be changed. */

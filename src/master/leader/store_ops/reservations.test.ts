@@ -200,3 +200,14 @@ test("an invalid command fails without waiting for reservations below it", async
   master.answer();
   await first;
 });
+
+test("a change of attributes that waits behind a rename applies to the path's new file", async () => {
+  const { fileSystem, held, answer } = await setUp();
+  const renamed = fileSystem.rename(root, at("/d/f"), at("/d/g"), OVER);
+  await held();
+  const changed = fileSystem.setAttribute(root, at("/d/g"), { ...NO_CHANGE, mode: 0o600 });
+  await fileSystem.getStatus(root, at("/d/cached"), STATUS);
+  answer();
+  await Promise.all([renamed, changed]);
+  assert.equal((await fileSystem.getStatus(root, at("/d/g"), STATUS)).mode, 0o600);
+});
