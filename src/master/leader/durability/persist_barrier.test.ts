@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, utimesSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../../common/errors.ts";
@@ -196,4 +196,20 @@ test("the search for successors does not read all of another tree's backlog", as
     [NEW],
   );
   assert.equal(pages, 2);
+});
+
+test("a write-through rewrite waits for the copies of its hard links", async () => {
+  const { fileSystem, posix, worker, root: store } = setUp();
+  await posix.link(root, OLD, at("/link"));
+  const rewrite = async () => {
+    const options = { isThrough: true, isOverwrite: true, placement: "rewrite" } as const;
+    const { id, ufsPath } = await fileSystem.createFile(root, OLD, { ...CREATE_FILE, ...options });
+    writeFileSync(ufsPath, "x");
+    const completion = { ...COMPLETE, ufsLengthBytes: 1, place: { path: OLD, isOverwrite: true } };
+    await fileSystem.completeFile({ ...root, writtenFileId: id }, OLD, completion);
+  };
+  await rewrite();
+  assert.equal(readFileSync(join(store, "link"), "utf8"), "x");
+  worker.before = () => Promise.reject(new RockpoolError("PERMISSION_DENIED", "It is read-only"));
+  await rejects(rewrite(), "UNKNOWN");
 });

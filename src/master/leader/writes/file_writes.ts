@@ -235,6 +235,7 @@ export class FileWrites {
     const published = await this.#complete(call, path, options);
     if (published === null) return undefined;
     await this.#parts.markers.after(call, options.place?.path ?? path, published);
+    if (options.ufsLengthBytes !== null) await this.#storeOtherNames(call, published);
     const { view } = this.#parts.state;
     const id = view.inode(published)?.id ?? view.currentId(published);
     const now = view.pathOf(id);
@@ -242,6 +243,20 @@ export class FileWrites {
     const isRenamed = call.writtenFileId !== undefined && now !== (options.place?.path ?? path);
     if (now === null || !(isRenamed || options.returnsStatus === true)) return undefined;
     return this.#parts.infoOf(view.existing(id), now);
+  }
+
+  /** A write-through rewrite of a hard link has stored only one name, perhaps not its writer's. */
+  async #storeOtherNames(call: Call, fileId: InodeId): Promise<void> {
+    const { state, barrier } = this.#parts;
+    const file = state.view.inode(fileId);
+    if (file === null || !isHardLinked(file)) return;
+    try {
+      await barrier.forFile(call, fileId);
+    } catch (cause) {
+      if (!isRockpoolError(cause) || cause.status === "UNAVAILABLE") throw cause;
+      // The file is published, so the error must not look like a rejection.
+      throw new RockpoolError("UNKNOWN", cause.message, cause.remedy, { cause });
+    }
   }
 
   async leasedFile(id: InodeId): Promise<LeasedFile | null> {
