@@ -294,7 +294,7 @@ export class NamespaceView {
   }
 
   intent(id: number): IntentRow | null {
-    return this.#row(idKey(TABLE.intent, BigInt(id)), intentRow);
+    return this.cachedRow(TABLE.intent, BigInt(id), intentRow);
   }
 
   intents(afterId: number, limit: number): { readonly id: number; readonly row: IntentRow }[] {

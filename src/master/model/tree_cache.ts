@@ -72,7 +72,10 @@ export class TreeCache {
     if (table === TABLE.dentry) this.#forgetName(key);
     else if (table === TABLE.intent) {
       const reservations = this.derived[table] as Reservations | undefined;
-      reservations?.set(Number(idOfKey(key)), value && intentRow.decode(value));
+      if (reservations === undefined) return;
+      const [id, row] = [idOfKey(key), value && intentRow.decode(value)];
+      rows?.set(id, row);
+      reservations?.set(Number(id), row);
     } else this.derived[table] = value === null ? undefined : COUNTERS.get(table)?.decode(value);
   }
 

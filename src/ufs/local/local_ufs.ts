@@ -488,11 +488,13 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         const wanted = this.#check(to);
         const isBeside = dirname(wanted) === dirname(source);
         const target = isBeside ? wanted : await this.#locate(to);
-        if (isBeside) await this.#disks?.require(this.#root, target);
-        else targetFolder = await this.#holdToChange(target);
+        if (!isBeside) targetFolder = await this.#holdToChange(target);
+        else if ((await this.innerDiskOf(target)) === target)
+          await this.#disks?.require(this.#root, target);
         const stats = await lstat(source); // fails before parents of the target are made
         if (Array.isArray(options.source) && stats.isDirectory()) throw directoryStays(from);
-        const there = await this.#stats(target);
+        // Within one directory, the move itself refuses a name that is taken.
+        const there = isBeside && !replaces ? null : await this.#stats(target);
         if (there?.isDirectory())
           throw nameTaken(to, "exists in the under store and is a directory");
         await recheck?.();
