@@ -1,5 +1,5 @@
 /**
- * What some under stores can do beyond `UnderFileSystem`. A driver has a capability whole, or not.
+ * Capabilities of under stores beyond `UnderFileSystem`. A driver has a capability whole, or not.
  *
  * | | `paging` | `clock` | `objects` | `root` | `disks` | `writeBack` | `blocks` |
  * |---|---|---|---|---|---|---|---|

@@ -22,7 +22,7 @@ export class StoreClock {
   }
 }
 
-/** What to add to a time of this host before it is compared with the store's timestamps. */
+/** The offset to add to a time of this host before comparing it with the store's timestamps. */
 export async function clockOffsetOf(store: UnderFileSystem): Promise<number> {
   return (await store.capabilities.clock?.clockOffsetMs()) ?? 0;
 }

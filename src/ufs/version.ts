@@ -9,7 +9,7 @@ import { dateOf, isOfDate } from "../common/dated_version.ts";
 /** `ufsFingerprint` is "" when only the length is known. */
 export type StoreVersion = { readonly ufsFingerprint: string; readonly lengthBytes: number };
 
-/** What a store has told about a file. A status is enough; a reader knows more. */
+/** A store's description of a file. A status is enough; a reader knows more. */
 export type FoundFile = {
   /** Changes whenever the content may have changed: an ETag, or mtime, length and inode. */
   readonly fingerprint: string;
@@ -22,7 +22,7 @@ export type FoundFile = {
   readonly portablePrefix?: string;
 };
 
-/** What a change may replace or delete: nothing (false), any file (true), or these versions. */
+/** The files that a change may replace or delete: none (false), any (true), or these versions. */
 export type Precondition = boolean | readonly StoreVersion[];
 
 export type DeleteCondition = {

@@ -68,7 +68,7 @@ import { overflowStores } from "./streams/overflow_stores.ts";
 import { Peers } from "./streams/peers.ts";
 import { Persister } from "./streams/persist_file.ts";
 import { prefetchTable } from "./streams/prefetch_service.ts";
-import { newReceipts } from "./streams/receipts.ts";
+import { Receipts } from "./streams/receipts.ts";
 import { StoreFiles } from "./streams/store_files.ts";
 
 export type WorkerOptions = {
@@ -337,7 +337,7 @@ async function open(
     leaderCalls,
     clock,
     reads,
-    receipts: newReceipts(),
+    receipts: new Receipts(),
     localWrites: new LocalWrites(timers),
   };
   const holders = new KnownHolders(leaderCalls, world);

@@ -356,7 +356,7 @@ export class S3Bucket {
       readonly number: number;
       readonly first: number;
       readonly last: number;
-      /** Of the source. Left out: any version is copied. */
+      /** The source's ETag. Left out: any version is copied. */
       readonly etag?: string;
     },
   ): Promise<string> {

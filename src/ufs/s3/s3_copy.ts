@@ -227,7 +227,7 @@ export async function copyPrefix(
   { version, lengthBytes }: UfsPrefix,
 ): Promise<readonly S3Part[]> {
   if (bucket.traits.equalPartBytes !== null || isMisread(key)) return [];
-  // Of equal size, since none of them may be small.
+  // The parts have equal sizes, since none of them may be small.
   const ranges = rangesOf(
     lengthBytes,
     Math.ceil(lengthBytes / Math.ceil(lengthBytes / PART_BYTES)),

@@ -32,5 +32,3 @@ export class Receipts {
     this.#receipts.delete(fileId);
   }
 }
-
-export const newReceipts = (): Receipts => new Receipts();

@@ -53,7 +53,7 @@ export type Attempt = {
   readonly madeMs: number;
   readonly onCopiedBelow?: UfsMoving["onCopiedBelow"];
   readonly isPlaceKnown?: UfsChange["isPlaceKnown"];
-  /** What was staged for a file and is not in the journal, if this leader has received it. */
+  /** The staged object of a file, which is not in the journal, if this leader has received it. */
   readonly stagedOf?: (action: ActionOf<"publish" | "commitFile">) => StagedObject | null;
 };
 
