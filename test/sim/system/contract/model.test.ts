@@ -181,3 +181,14 @@ test("a range of a version has that version's bytes", () => {
   assert.equal(seeing("2b", NEW), "");
   assert.equal(seeing("2b", OLD), "immutable");
 });
+
+test("a file that is open on a mount may stay with a hard link when its name is overwritten", () => {
+  const calls = [
+    call(0, { kind: "link", path: X, to: Y }),
+    call(20, { ...WRITE, content: "3a3b", mode: "overwrite" }, { actor: "mount1", endMs: 90 }),
+    call(40, WRITE),
+    call(60, { kind: "read", path: Y }, { seen: [OLD] }),
+  ];
+  assert.equal(broken(calls, { [X]: NEW, [Y]: "3a3b" }), "");
+  assert.equal(broken(calls, { [X]: NEW, [Y]: OLD }), "linearizable");
+});

@@ -143,6 +143,15 @@ function leasedWrite(call: Call<"write">): Step[] {
   ];
 }
 
+function changeAt(call: Call, path: string, change: (content: Content) => Content): Step {
+  return on(path, (state, file) => {
+    const isFenced = "isLocked" in call && !file.locks?.some(({ actor }) => actor === call.actor);
+    const content = change(file.content === INCOMPLETE ? EMPTY : file.content);
+    if (isFenced || !isData(content)) return [];
+    return [update(state, path, { content, fallbacks: [ABSENT, ...fallbacksAfter(file)] })];
+  });
+}
+
 /** Opens a file as open(2) does, and returns a step for each change of its content after that. */
 function edit(
   call: Call<"write" | "append" | "patch">,
@@ -173,17 +182,14 @@ function edit(
   const apply =
     (change: (content: Content) => Content): Step =>
     (state) => {
-      const [at = ""] = opened(state);
-      const file = state[at];
-      if (file === undefined) return isOnMount(call) ? [state] : []; // as on an unlinked file
-      const isFenced = "isLocked" in call && !file.locks?.some(({ actor }) => actor === call.actor);
-      const content = change(file.content === INCOMPLETE ? EMPTY : file.content);
-      if (isFenced || !isData(content)) return [];
-      return [update(state, at, { content, fallbacks: [ABSENT, ...fallbacksAfter(file)] })];
+      const names = opened(state);
+      if (names.length === 0) return isOnMount(call) ? [state] : []; // as on an unlinked file
+      // These are different files once an overwrite has separated a hard link.
+      return names.flatMap((at) => changeAt(call, at, change)(state));
     };
   if (call.outcome === "rejected") return [maybe(open), maybe(closeNew)];
   // An append by path starts over if its new file is deleted or replaced before the commit.
-  const isGone = only((state) => opened(state).length === 0);
+  const isGone = only((state) => opened(state).every((at) => state[at]?.node !== handle));
   const restart =
     call.kind === "append" && !isOnMount(call) ? [atomically(isGone, open), closeNew] : [];
   const steps = changes.map(apply);
