@@ -191,4 +191,5 @@ test("a file that is open on a mount may stay with a hard link when its name is 
   ];
   assert.equal(broken(calls, { [X]: NEW, [Y]: "3a3b" }), "");
   assert.equal(broken(calls, { [X]: NEW, [Y]: OLD }), "linearizable");
+  assert.equal(broken(calls, { [X]: "3a", [Y]: "3a3b" }), "linearizable");
 });

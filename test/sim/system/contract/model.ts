@@ -152,6 +152,16 @@ function changeAt(call: Call, path: string, change: (content: Content) => Conten
   });
 }
 
+/** Takes a handle from all files but the one at `kept`. */
+function detach(state: State, handle: string, kept = ""): State {
+  const others = pathsWhere(
+    state,
+    ({ handles, node }) => handles?.includes(handle) && node !== state[kept]?.node,
+  );
+  const rest = (at: string) => state[at]?.handles?.filter((one) => one !== handle) ?? [];
+  return others.reduce((now, at) => update(now, at, { handles: rest(at) }), state);
+}
+
 /** Opens a file as open(2) does, and returns a step for each change of its content after that. */
 function edit(
   call: Call<"write" | "append" | "patch">,
@@ -185,13 +195,14 @@ function edit(
       const names = opened(state);
       if (names.length === 0) return isOnMount(call) ? [state] : []; // as on an unlinked file
       // These are different files once an overwrite has separated a hard link.
-      return names.flatMap((at) => changeAt(call, at, change)(state));
+      return names.flatMap((at) => changeAt(call, at, change)(detach(state, handle, at)));
     };
   if (call.outcome === "rejected") return [maybe(open), maybe(closeNew)];
   // An append by path starts over if its new file is deleted or replaced before the commit.
   const isGone = only((state) => opened(state).every((at) => state[at]?.node !== handle));
+  const reopen: Step = (state) => open(detach(state, handle));
   const restart =
-    call.kind === "append" && !isOnMount(call) ? [atomically(isGone, open), closeNew] : [];
+    call.kind === "append" && !isOnMount(call) ? [atomically(isGone, reopen), closeNew] : [];
   const steps = changes.map(apply);
   return [open, ...[closeNew, ...restart, ...steps.slice(0, -1)].map(maybe), ...steps.slice(-1)];
 }
