@@ -1,5 +1,5 @@
 /**
- * Weighs one listing of a directory against lookups of its names, for clients and leader alike. Pure.
+ * Weighs one listing of a directory against lookups of its names, for client and leader. Pure.
  * @module
  */
 

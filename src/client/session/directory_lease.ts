@@ -9,6 +9,8 @@ import type { Watch } from "./session.ts";
 
 /** A renewal begins when this share of the lease is left, or earlier if it will be slow. */
 const AHEAD_SHARE = 0.1;
+/** The leader lists nothing in the first half of a sync interval. */
+const AHEAD_SHARE_MAX = 0.4;
 const AHEAD_ROUND_TRIPS = 1.5;
 /** A busy leader's time for one key of an unchanged listing. */
 const AHEAD_MS_PER_CHILD = 0.025;
@@ -65,13 +67,10 @@ export class DirectoryLease {
   #extend({ sentMs, watch: { endMs }, watchedUntilMs }: LeasedPage, nowMs: number): void {
     this.watch = { ...this.watch, endMs };
     this.watchedUntilMs = watchedUntilMs;
+    const listingShare = (AHEAD_MS_PER_CHILD * this.first.childCount) / Math.max(1, endMs - sentMs);
+    const share = Math.min(AHEAD_SHARE_MAX, Math.max(AHEAD_SHARE, listingShare));
     this.#renewAtMs =
-      endMs -
-      Math.max(
-        AHEAD_SHARE * (endMs - sentMs),
-        AHEAD_ROUND_TRIPS * (nowMs - sentMs),
-        AHEAD_MS_PER_CHILD * this.first.childCount,
-      );
+      endMs - Math.max(share * (endMs - sentMs), AHEAD_ROUND_TRIPS * (nowMs - sentMs));
   }
 
   /** A renewal may cost a listing in the store. @returns whether enough names have made one due */

@@ -109,6 +109,7 @@ export class DirectoryRenewals {
   #noteSlow(demand: Demand, tookMs: number): void {
     if (demand.wasSlow) demand.threshold = Infinity;
     demand.wasSlow = true;
+    demand.names.clear();
     demand.begunMs = this.#queries.now();
     demand.endMs = demand.begunMs + SLOW_BACKOFF * tookMs;
   }
