@@ -162,11 +162,16 @@ function* ordered(history: History): Iterable<Finding> {
 }
 
 /** After persisting and a sync, namespace and store are equal, but for cache-only files. */
-function* converged({ before, synced }: History): Iterable<Finding> {
+function* converged({ before, calls, synced }: History): Iterable<Finding> {
   for (const path of FILES) {
     const { content: listed = ABSENT, persistence = "" } = synced.namespace.get(path) ?? {};
     const content = storedAt(synced.store, path);
-    if (listed === INCOMPLETE && [...before.store.values()].includes(content)) continue; // until its close
+    // The store keeps a replaced version until the new file is closed.
+    const renamedOver = calls
+      .filter((call) => call.kind === "rename" && call.to === path && call.outcome === "ok")
+      .map(({ storeAfter }) => storedAt(storeAfter, path));
+    if (listed === INCOMPLETE && [...before.store.values(), ...renamedOver].includes(content))
+      continue;
     const isCacheOnly = persistence === "NOT_PERSISTED" || listed === INCOMPLETE;
     if (isCacheOnly ? content !== ABSENT : content !== listed || persistence === "TO_BE_PERSISTED")
       yield { path, content, message: `is stored for "${listed}" ${persistence}` };

@@ -11,10 +11,11 @@ import { OPEN_FLAG } from "../../../../src/fuse/kernel/protocol.ts";
 import type { Operation as Request } from "../../../../src/fuse/kernel/request.ts";
 import type { MountedFiles } from "../../../../src/fuse/mounted_files.ts";
 
-const { O_APPEND, O_CREAT, O_EXCL } = constants;
+const { O_APPEND, O_CREAT, O_EXCL, S_IFDIR, S_IFMT } = constants;
 const ROOT_NODE = 1;
 const HEADER_BYTES = 16;
 const ENTRY_BYTES = 128;
+const ENTRY_MODE_AT = 100;
 const READ_BYTES = 16_384;
 /** No real process has such an id. The mount looks callers up in /proc. */
 const FIRST_PID = 2 ** 23;
@@ -42,6 +43,10 @@ export class Caches implements KernelCache {
   readonly names = new Map<string, Cached>();
   readonly lengths = new Map<number, Cached>();
   readonly pages = new Map<number, Buffer>();
+
+  dropNames(node: number): void {
+    for (const [name, { value }] of this.names) if (value === node) this.names.delete(name);
+  }
 
   dropAttributes(node: number): void {
     this.lengths.delete(node);
@@ -88,6 +93,9 @@ export class Kernel {
   async #enter(parent: number, request: Request & { name: string }): Promise<Buffer> {
     this.#caches.names.delete(`${parent}/${request.name}`);
     const reply = await this.send(parent, request);
+    // A directory has one dentry, which moves to the name under which it was found last.
+    if ((reply.readUInt32LE(ENTRY_MODE_AT) & S_IFMT) === S_IFDIR)
+      this.#caches.dropNames(reply.readUInt32LE(0));
     this.#caches.names.set(`${parent}/${request.name}`, cached(reply, 0, 16, 32));
     this.#caches.lengths.set(reply.readUInt32LE(0), cached(reply, 48, 24, 36));
     return reply;
