@@ -77,7 +77,10 @@ export function byOwner(blocks: readonly PrefetchedBlockInit[], workers: readonl
   const batches = new Map<WorkerView, PrefetchedBlockInit[]>();
   for (const block of blocks) {
     const [owner] = byOwnership(block.blockId, live);
-    if (owner !== undefined) batches.set(owner, [...(batches.get(owner) ?? []), block]);
+    if (owner === undefined) continue;
+    const batch = batches.get(owner) ?? [];
+    batch.push(block);
+    batches.set(owner, batch);
   }
   return [...batches];
 }

@@ -75,7 +75,7 @@ export class TreeCache {
       if (reservations === undefined) return;
       const [id, row] = [idOfKey(key), value && intentRow.decode(value)];
       rows?.set(id, row);
-      reservations?.set(Number(id), row);
+      reservations.set(Number(id), row);
     } else this.derived[table] = value === null ? undefined : COUNTERS.get(table)?.decode(value);
   }
 
