@@ -111,7 +111,7 @@ test("a job is durable although the worker and the leader are killed during its 
   const logged = cluster.log("master", leader).length;
   const success = files.writeFile("/killed/_SUCCESS", "");
   await cluster.until("the commit waits", () =>
-    cluster.log("master", leader).includes("persistFailed", logged),
+    cluster.log("master", leader).includes("jobCommitDelayed", logged),
   );
   cluster.kill("master", leader, "SIGKILL");
   assert.equal(await files.exists("/killed/_SUCCESS"), false);

@@ -195,6 +195,7 @@ function createNamespace(
     onEvent: telemetry.listen("namespace", {
       rootUfsDiffers: "warn",
       intentDelayed: "warn",
+      jobCommitDelayed: "warn",
       restoreInterrupted: "warn",
       listingIncomplete: "warn",
       metadataDiscarded: "warn",

@@ -28,6 +28,8 @@ export type NamespaceEvent =
       readonly message: string;
       readonly retryInMs: number;
     }
+  /** A success marker waits for the worker or the store of a file. */
+  | { readonly kind: "jobCommitDelayed"; readonly path: Path; readonly message: string }
   /** The under store permanently refuses a change; the journal keeps it with the reason. */
   | {
       readonly kind: "intentRefused";

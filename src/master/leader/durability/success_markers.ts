@@ -6,7 +6,7 @@
  * @module
  */
 import { backoffMs } from "../../../common/backoff.ts";
-import { RockpoolError } from "../../../common/errors.ts";
+import { messageOf, RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { isWithin, nameOf, type Path, parentOf } from "../../../common/path.ts";
 import { sleep } from "../../../world/waiting.ts";
@@ -49,7 +49,7 @@ export class SuccessMarkers {
    */
   async before(call: Call, path: Path, command: Command): Promise<void> {
     if (!this.isMarker(path) || !this.#parts.proposer.isValid(call.principal, command)) return;
-    const failed = await this.#persist(call, await this.#pendingBeside(path));
+    const failed = await this.#persist(call, path, await this.#pendingBeside(path));
     if (failed !== null) throw this.#errorOf(path, failed);
   }
 
@@ -59,7 +59,7 @@ export class SuccessMarkers {
    */
   async after(call: Call, path: Path, fileId: InodeId): Promise<void> {
     if (this.isMarker(path) && this.#parts.state.view.persistRow(fileId) !== null)
-      await this.#persist(call, [fileId]);
+      await this.#persist(call, path, [fileId]);
   }
 
   /** Staging directories further down belong to other jobs, or to attempts that have failed. */
@@ -81,13 +81,19 @@ export class SuccessMarkers {
     return [...found];
   }
 
-  async #persist(call: Call, fileIds: readonly InodeId[]): Promise<FailedAttempt | null> {
-    const { state, barrier, staging, world } = this.#parts;
+  async #persist(
+    call: Call,
+    path: Path,
+    fileIds: readonly InodeId[],
+  ): Promise<FailedAttempt | null> {
+    const { state, barrier, staging, world, onEvent } = this.#parts;
     staging.release(fileIds);
     let progress = { left: Infinity, atMs: 0 };
     for (let attempt = 1; ; attempt++) {
       const failed = await barrier.persist(call, fileIds);
       if (failed === null || !mayBeAway(failed.error)) return failed;
+      if (attempt === 1)
+        onEvent({ kind: "jobCommitDelayed", path, message: messageOf(failed.error) });
       const nowMs = world.clock.monotonicMs();
       const left = fileIds.filter((id) => state.view.persistRow(id) !== null).length;
       if (left < progress.left) progress = { left, atMs: nowMs };
