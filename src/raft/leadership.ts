@@ -66,8 +66,6 @@ export class Leadership {
   #quorumSilenceTicks = 0;
   #heartbeatElapsedTicks = 0;
   #isHeartbeatDue = false;
-  /** Whether peers are told of commits even without entries to send. */
-  #mustTellCommits = true;
 
   /** Appends the no-op entry of the term, which is needed to commit entries of earlier terms. */
   constructor(options: LeadershipOptions) {
@@ -105,7 +103,6 @@ export class Leadership {
    */
   tick(): boolean {
     this.#now += 1;
-    this.#mustTellCommits = true;
     this.#heartbeatElapsedTicks += 1;
     if (this.#heartbeatElapsedTicks >= this.#config.heartbeatTicks) this.#isHeartbeatDue = true;
     if (this.#transfer !== null) {
@@ -131,13 +128,6 @@ export class Leadership {
    * enough for them.
    */
   ticksToMessage(): number {
-    for (const peer of this.#peers.values())
-      if (
-        peer.isReplicating &&
-        peer.toldCommitIndex < this.#log.commitIndex &&
-        peer.room().entries > 0
-      )
-        return 1;
     return Math.max(1, this.#config.heartbeatTicks - this.#heartbeatElapsedTicks);
   }
 
@@ -337,7 +327,6 @@ export class Leadership {
       if (peer.isOfferDue(this.#now)) this.#offerSnapshot(peer);
       this.#replicate(peer);
     }
-    this.#mustTellCommits = this.#config.areCommitsToldLater !== true;
     this.#sendTimeoutNow();
   }
 
@@ -391,10 +380,9 @@ export class Leadership {
     }
     // A peer with a full window learns the commit index with the next entries.
     const { membershipAt, commitIndex } = this.#log;
+    const urgentIndex = this.#config.areCommitsToldLater ? membershipAt.index : commitIndex;
     const isCommitNews =
-      peer.isReplicating &&
-      peer.toldCommitIndex < (this.#mustTellCommits ? commitIndex : membershipAt.index) &&
-      peer.room().entries > 0;
+      peer.isReplicating && peer.toldCommitIndex < urgentIndex && peer.room().entries > 0;
     if (isCommitNews || peer.isEmptyAppendDue) this.#append(peer, 0, 0);
   }
 

@@ -257,7 +257,7 @@ export type RaftConfig = {
   /** Maximum size of the entries in one appendEntries. */
   readonly appendBytesMax: number;
   /**
-   * Peers learn of commits with the next entries, or at the next tick, which saves a message to
+   * Peers learn of commits with the next entries or heartbeat, which saves a message to
    * each and its answer. A new membership is still told at once. By default every commit is.
    */
   readonly areCommitsToldLater?: boolean;

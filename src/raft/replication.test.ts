@@ -399,14 +399,13 @@ test("followers learn of a commit at once, without another proposal or heartbeat
   assert.equal(cluster.network.length, 0);
 });
 
-test("areCommitsToldLater leaves commits to the next tick", () => {
+test("areCommitsToldLater leaves commits to the next heartbeat", () => {
   const cluster = new Cluster({ voters: 3, config: { areCommitsToldLater: true } });
   cluster.elect(1);
   cluster.propose(cluster.node(1), "a");
   cluster.settle();
   assert.deepEqual(commitIndexes(cluster), [2, 1, 1]);
-  assert.equal(cluster.node(1).core?.ticksToEffect(), 1);
-  cluster.tick(cluster.node(1), 1);
+  cluster.tick(cluster.node(1), cluster.core(1).ticksToEffect());
   cluster.settle();
   assert.deepEqual(commitIndexes(cluster), [2, 2, 2]);
 });
