@@ -557,6 +557,18 @@ export class BlockStore {
     return true;
   }
 
+  /** Packs a small block that is being written through. Throws like `createWriter`. */
+  async cacheSmall(
+    blockId: BlockId,
+    bytes: Uint8Array,
+    options: Pick<WriterOptions, "place" | "waitSignal" | "waitMaxMs">,
+  ): Promise<void> {
+    invariant(isPackable(bytes.length), "a small block fits into a pack");
+    invariant(this.recovery.isListed, "a pack is recovered before it is written");
+    const room = { reserveBytes: bytes.length, isPinned: false, ...options };
+    await this.#cachePacked(await this.#reserve(blockId, room), bytes);
+  }
+
   async #cachePacked(reservation: Reservation, bytes: Uint8Array): Promise<void> {
     const { blockId, directory } = reservation;
     const files = this.#directoryOf(directory);

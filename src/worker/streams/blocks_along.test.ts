@@ -116,3 +116,18 @@ test("a write that is sent again finds the blocks that were finished before", ()
     await channel.unary(BlockWorker.methods.RemoveBlock, { blockId: id(0) });
     assert.equal(worker.status().tiers[0]?.usedBytes, content.length - BLOCK_BYTES);
   }));
+
+for (const chunks of [["small"], ["in ", "two"]])
+  test(`a small file is packed only if it comes as one chunk (${chunks.length})`, () =>
+    withWorker(async (fixture) => {
+      const text = chunks.join("");
+      const call = await begin(fixture, "f");
+      call.send({ command: { type: 0, id: id(0), spaceToReserve: BLOCK_BYTES } });
+      for (const chunk of chunks) call.send({ chunk: { data: Buffer.from(chunk) } });
+      call.send({ commitLength: text.length, isWithFile: true });
+      call.end();
+      for await (const _ of call.responses);
+      const file = join(fixture.blocksFolder, chunks.length === 1 ? "packs/256" : `${id(0)}`);
+      assert.equal(readFileSync(file, "utf8"), text);
+      assert.equal(fixture.worker.status().tiers[0]?.usedBytes, text.length);
+    }));

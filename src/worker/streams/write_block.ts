@@ -18,7 +18,7 @@
  * @module
  */
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { BlockId } from "../../common/ids.ts";
+import { type BlockId, sequenceOf } from "../../common/ids.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
 import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/block_worker.ts";
 import { RequestType } from "../../proto/gen/block_worker.ts";
@@ -37,6 +37,7 @@ import type { LocalWrites } from "./local_writes.ts";
 import type { Mounts } from "./mounts.ts";
 import { OverflowingWrite } from "./overflow_write.ts";
 import type { Receipts } from "./receipts.ts";
+import { SmallCopy } from "./small_copy.ts";
 import { openUfsSink, type Sink } from "./write_ufs_file.ts";
 
 export type WriteDeps = {
@@ -104,8 +105,7 @@ export function writeBlockHandler(deps: WriteDeps): BidiHandler<WriteMessage, Wr
           sink = await openUfsSink(command, deps, context.caller?.user ?? "");
           const open = async (block: WriteRequestCommand) => {
             await checkWriter(block, context, deps.access);
-            // A client that lost its worker sends the blocks before, too, perhaps to the same one.
-            return openSink(block, copyDeps, { ...wait, waitMaxMs: ALONG_WAIT_MAX_MS }, true);
+            return openCopySink(block, copyDeps, { ...wait, waitMaxMs: ALONG_WAIT_MAX_MS });
           };
           blocks = new BlocksAlong({ open, workerId: deps.workerId, onEvent: deps.onEvent });
         } else if (blocks !== null && command?.type === RequestType.ALLUXIO_BLOCK) {
@@ -192,6 +192,25 @@ async function openSink(
     default:
       throw new RockpoolError("INVALID_ARGUMENT", `Cannot write a request of type ${type}`);
   }
+}
+
+/** The cached copy of a block of a write-through file. */
+async function openCopySink(
+  command: WriteRequestCommand,
+  deps: WriteDeps,
+  wait: Wait,
+): Promise<Sink> {
+  // A client that lost its worker sends the blocks before, too, perhaps to the same one.
+  const known = await openKnownBlock(command, deps);
+  if (known !== null) return known;
+  const blockId = command.id as BlockId; // `BlocksAlong` opens no block without an id
+  const open = () => openBlockSink(command, deps, wait);
+  if (sequenceOf(blockId) > 0 || !deps.store.recovery.isListed) return open();
+  const pack = async (bytes: Uint8Array) => {
+    await deps.store.cacheSmall(blockId, bytes, { place: placeOf(command), ...wait });
+    deps.counters.bytesWritten += bytes.length;
+  };
+  return new SmallCopy({ open, pack });
 }
 
 /**
