@@ -2,7 +2,7 @@
  * Finds what is in a local folder after somebody has renamed or replaced the folder.
  * @module
  */
-import { constants, existsSync } from "node:fs";
+import { constants, existsSync, readlinkSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { codeOf } from "../../common/errors.ts";
 import { GroupSync } from "../../world/shared_calls.ts";
@@ -16,12 +16,15 @@ const HAS_HANDLES = process.platform === "linux" && existsSync(HANDLES);
 export type HeldFolder = {
   /** Leads to the folder until it is closed, whatever its name is by then (on Linux). */
   readonly path: string;
+  /** Its path without links, from the kernel's memory; null where that does not tell. */
+  realPath(): string | null;
   /**
    * Makes new names in the folder durable. Some network file systems refuse this for folders, and
    * leave it to their server.
    */
   sync(): Promise<void>;
-  close(): Promise<void>;
+  /** Nobody need wait for this, since it writes nothing. */
+  close(): void;
 };
 
 /** EBADF: only what is open for writing can be synced. */
@@ -55,9 +58,10 @@ export async function holdTogether(path: string, holderCount: number): Promise<(
   return () => {
     const hold: HeldFolder = {
       path: HAS_HANDLES ? `${HANDLES}/${handle.fd}` : path,
+      realPath: () => (HAS_HANDLES ? readlinkSync(hold.path) : null),
       sync: () => syncs.run(),
-      async close() {
-        if (closed.add(hold).size === holderCount) await handle.close();
+      close() {
+        if (closed.add(hold).size === holderCount) handle.close().catch(() => undefined);
       },
     };
     return hold;

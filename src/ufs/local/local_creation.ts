@@ -45,7 +45,7 @@ export async function makeTemporary(
     return { handle, temporary, folder, path, forget };
   } catch (error) {
     forget();
-    await folder.close();
+    folder.close();
     throw error;
   }
 }

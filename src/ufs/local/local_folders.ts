@@ -73,7 +73,7 @@ export async function makeFolders(
       await makeFolder(folder, held, folder === path ? mode : ALL_RIGHTS);
     }
   } finally {
-    await top?.close();
+    top?.close();
   }
 }
 

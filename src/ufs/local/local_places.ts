@@ -124,7 +124,7 @@ export async function syncFolder(path: string): Promise<void> {
   try {
     await folder.sync();
   } finally {
-    await folder.close();
+    folder.close();
   }
 }
 

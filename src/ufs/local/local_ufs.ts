@@ -219,8 +219,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         if (!isInside(this.#root, at)) return false; // the root was missing, and may be back
         // One call at a time: each call to a store that hangs blocks a thread.
         const folder = await this.#realFolders.run(at);
-        if (performance.now() < this.#rootUntilMs && isInside(this.#realRoot, folder))
-          return isThere;
+        if (this.#isInKnownRoot(folder)) return isThere;
         const root = await realpath(this.#root).catch(nullIfNowhere);
         if (root === null) return false;
         if (!isInside(root, folder)) throw leadsOut(this.#root, path);
@@ -231,6 +230,11 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         if (!leadsNowhere(error)) throw error;
         isThere = false;
       }
+  }
+
+  #isInKnownRoot(realPath: string | null): boolean {
+    const isKnown = realPath !== null && performance.now() < this.#rootUntilMs;
+    return isKnown && isInside(this.#realRoot, realPath);
   }
 
   async #locate(path: string): Promise<string> {
@@ -247,22 +251,26 @@ export class LocalUnderFileSystem implements UnderFileSystem {
 
   /** As `#locate`, before a change. */
   async #locateToChange(path: string): Promise<string> {
-    const clean = await this.#locate(path);
-    await (await this.#holdToChange(clean))?.close();
+    const clean = this.#check(path);
+    (await this.#holdToChange(clean))?.close();
     return clean;
   }
 
-  /** Opens the folder of a path before a change; null when it is missing or may not be read. */
+  /**
+   * Opens the folder of a path before a change, and checks its links.
+   * @returns null when it is missing or may not be read
+   */
   async #holdToChange(path: string): Promise<HeldFolder | null> {
     const hold = await this.#heldFolders.run(dirname(path)).catch(() => null);
     const folder = hold?.() ?? null;
     try {
+      if (!this.#isInKnownRoot(folder?.realPath() ?? null)) await this.#checkLinks(path);
       if (folder === null) await lookAnew(dirname(path));
       await this.#disks?.require(this.#root, path);
       if (folder === null) await this.#disks?.requireFolder(this.#root);
       return folder;
     } catch (error) {
-      await folder?.close();
+      folder?.close();
       throw error;
     }
   }
@@ -401,7 +409,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
     options: UfsCreateOptions & UfsReplacing & UfsFounding & UfsConfirming,
   ): Promise<UfsWriter> {
     const begin = async (check: StepCheck) => {
-      const clean = await this.#locate(path);
+      const clean = this.#check(path);
       const parent = await this.#holdParent(clean, options, check);
       const file = await makeTemporary(parent, clean, options.mode, this.#notes, check);
       const { handle } = file;
@@ -450,7 +458,7 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         await this.#makeFolders(folder, check, { confirm: options.confirm });
       return await holdFolder(folder);
     } catch (error) {
-      await there?.close();
+      there?.close();
       if (codeOf(error) === "ENOTDIR") throw nameTaken(path, "is below a file in the under store");
       throw error;
     }
@@ -480,14 +488,13 @@ export class LocalUnderFileSystem implements UnderFileSystem {
         this.#hasAnyOf(to, versions),
       );
       const move = { replaces, check, confirm, onCopiedBelow, isFirst };
-      const source = await this.#locate(from);
+      const source = this.#check(from);
       const folder = await this.#holdToChange(source);
       let targetFolder: HeldFolder | null = null;
       try {
         // Another name in the same folder, which was just looked at.
-        const wanted = this.#check(to);
-        const isBeside = dirname(wanted) === dirname(source);
-        const target = isBeside ? wanted : await this.#locate(to);
+        const target = this.#check(to);
+        const isBeside = dirname(target) === dirname(source);
         if (!isBeside) targetFolder = await this.#holdToChange(target);
         else if ((await this.innerDiskOf(target)) === target)
           await this.#disks?.require(this.#root, target);
@@ -523,7 +530,8 @@ export class LocalUnderFileSystem implements UnderFileSystem {
           await releaseClaim(source, await this.#locate(to), move);
         throw error;
       } finally {
-        await Promise.all([folder?.close(), targetFolder?.close()]);
+        folder?.close();
+        targetFolder?.close();
       }
     });
   }

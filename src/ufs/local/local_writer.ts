@@ -83,7 +83,7 @@ export class LocalWriter implements UfsWriter {
         await this.#synced();
         return this.#finish(check);
       });
-      await this.#file.folder.close();
+      this.#file.folder.close();
       return status;
     } catch (error) {
       await this.#discard();
@@ -104,7 +104,7 @@ export class LocalWriter implements UfsWriter {
     try {
       await rm(join(folder.path, basename(temporary)), { force: true });
     } finally {
-      await folder.close();
+      folder.close();
     }
     forget();
   }
