@@ -82,6 +82,9 @@ export class Leases implements Workload {
   /** Each has at most one open file. */
   readonly #hosts = new Map<string, Remote<Program>>();
   readonly #writers = new Set<Writer>();
+  /** Writers of Alluxio's client that did not succeed. The masters never learn of their end. */
+  readonly #unfinished = new Set<Writer>();
+  readonly #reconnected = new Set<Writer>();
   readonly #published = new Set<Content>([ABSENT]);
 
   readonly steps: Steps = {
@@ -94,7 +97,7 @@ export class Leases implements Workload {
     // The writers have their space by then, and so displace no old version.
     fillCaches: [2, () => sleep(150).then(() => this.#context.cluster.fillCaches())],
     wait: [1, () => sleep(1.3 * LEFT_MS)],
-    fault: [4, () => withFault(this.#context, ["killLeader", "resetLeader"])],
+    fault: [4, () => this.#fault()],
   };
 
   constructor(context: Context) {
@@ -110,6 +113,11 @@ export class Leases implements Workload {
 
   async finish(): Promise<void> {
     while (this.#writers.size > 0) await this.#withWriter((writer) => this.#close(writer));
+  }
+
+  #fault() {
+    for (const writer of this.#writers) this.#reconnected.add(writer);
+    return withFault(this.#context, ["killLeader", "resetLeader"]);
   }
 
   #host(name: string): Remote<Program> {
@@ -139,6 +147,7 @@ export class Leases implements Workload {
       return assert.equal(await outcomeOf(opening), "ALREADY_EXISTS");
     const holder = { ...write, host, stream: await opening };
     this.#writers.add(holder);
+    if (name.startsWith("java")) this.#unfinished.add(holder);
     if (mode !== "staged")
       this.#names.set(path, { content: INCOMPLETE, ...this.#names.get(path), holder });
   }
@@ -172,7 +181,13 @@ export class Leases implements Workload {
     this.#context.note(outcome);
     if (path === undefined) return assert.notEqual(outcome, "ok", "a revoked writer succeeds");
     if (outcome !== "ok" && this.#mayFail(writer, path)) return this.#abort(writer);
+    const isUnidentified = await closing.then(
+      () => false,
+      (error) => /cannot tell/.test(error.message),
+    );
+    if (isUnidentified && this.#isAmbiguous(writer)) return this.#abort(writer);
     await closing;
+    this.#unfinished.delete(writer);
     this.#names.set(path, { content });
     this.#published.add(content);
     if (isThrough(writeType))
@@ -183,6 +198,13 @@ export class Leases implements Workload {
   #mayFail({ path, writeType }: Writer, target: string): boolean {
     const { store } = this.#context.cluster;
     return target !== path && isThrough(writeType) && store.renamesByCopy && this.#names.has(path);
+  }
+
+  /** On a new connection, nothing tells a writer from an earlier one of its host and path. */
+  #isAmbiguous(writer: Writer): boolean {
+    const isRival = (other: Writer) =>
+      other !== writer && other.host === writer.host && other.path === writer.path;
+    return this.#reconnected.has(writer) && [...this.#unfinished].some(isRival);
   }
 
   async #abort(writer: Writer): Promise<void> {
