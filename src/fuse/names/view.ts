@@ -67,6 +67,7 @@ export class View {
   readonly #validMs: number;
   readonly #known = new BoundedMap<Node, Known>(STATUSES_MAX);
   readonly #leases: DirectoryCache<Identity>;
+  readonly #revalidations = new Map<string, Promise<Known>>();
   readonly #kernel: KernelCache;
   /** Until when the kernel may have cached the attributes of a node, by its id. */
   readonly #shownUntilMs = new BoundedMap<number, number>(STATUSES_MAX);
@@ -153,9 +154,31 @@ export class View {
 
   /** Missing names are not cached, so that a file is found as soon as another host has made it. */
   lookup(actor: Actor, parent: Node, name: string): Promise<Known> {
-    return this.address.byName(actor, [parent], (files) =>
-      this.#fetch(actor.identity, files, childPath(parent.path, name), {}),
-    );
+    const ask = () =>
+      this.address.byName(actor, [parent], (files) =>
+        this.#fetch(actor.identity, files, childPath(parent.path, name), {}),
+      );
+    const node = parent.children.get(name);
+    const mayShare = node?.type === "directory" && this.#validMs > 0 && !actor.isRetry;
+    return mayShare ? this.#revalidate(actor, node, ask) : ask();
+  }
+
+  /**
+   * When a directory's name expires, all programs below it look it up at once. They share the first
+   * one's answer if its watch proves that the name has not changed since.
+   */
+  async #revalidate({ identity }: Actor, node: Node, ask: () => Promise<Known>): Promise<Known> {
+    const key = `${identity.key}\0${node.id}\0${node.path}`;
+    const running = this.#revalidations.get(key);
+    if (running === undefined) {
+      const own = ask().finally(() => this.#revalidations.delete(key));
+      this.#revalidations.set(key, own);
+      return own;
+    }
+    const shared = await running.catch(() => null);
+    if (shared?.watch === undefined || shared.status.nodeId !== node.nodeId) return ask();
+    const session = await this.cluster.session();
+    return (await session.isCurrent(shared.status.path, shared.watch)) ? shared : ask();
   }
 
   /** The cached status, if it is current and shows that the caller has these rights. */
