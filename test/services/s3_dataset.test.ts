@@ -24,7 +24,7 @@ const CONTENT = randomBytes(1024);
 const SHUFFLED = Array.from({ length: COUNT }, (_, at) => (at * 193) % COUNT);
 /** Heartbeats depend on the time that passes, not on the files that are read. */
 const CALLS =
-  /^Rockpool_Calls\{method="(?:GetStatus|GetFileInfo|GetBlockInfo|CommitBlock|LeaseDirectory|ListStatus\w*)".* (\d+)$/gm;
+  /^Rockpool_Calls\{method="(?:GetStatus|GetFileInfo|GetBlockInfo|CommitBlock|LeaseDirectory|RenewDirectories|ListStatus\w*)".* (\d+)$/gm;
 
 describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount() }, () => {
   const mounted = useMount(["-o", "attr_timeout=600"]);
@@ -122,21 +122,30 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     let step = 0;
     const find = (name = step++ % COUNT) => leases.find(user, path, String(name));
     const until = mounted.cluster.until.bind(mounted.cluster);
-    const requests = t.mock.method(files.sessions, "leasePage");
+    const requests = t.mock.method(files.sessions, "renewLeases");
     const last = () => requests.mock.calls.at(-1);
     await until("it is leased", async () =>
       Boolean((await leases.list(user, path, "")) && (await find())),
     );
-    await until(
-      "it is renewed",
-      async () => (await find()) !== null && last()?.arguments[3] === "RENEWAL",
-    );
-    assert.equal((await last()?.result)?.length, 0);
+    await until("it is renewed", async () => (await find()) !== null && last() !== undefined);
+    assert.equal((await last()?.result)?.[0]?.length, 0);
     await new S3Bucket(bucketOptions(server.endpoint)).put(`${path.slice(1)}/9`, Buffer.from("x"));
     await until("the change shows", async () => {
       if ((await find()) === null) await files.getStatus(`${path}/${step % COUNT}`);
       return (await find(9))?.status.lengthBytes === 1;
     });
+  });
+
+  test("one call renews several leases, and refuses each by itself", async (t) => {
+    const { sessions } = mounted.files;
+    const session = await sessions.open();
+    t.after(() => session.close());
+    const [path, watch] = [fresh(), session.watch(60_000)];
+    await sessions.leasePage(path, "", watch, "LISTING");
+    const [missing, stored, root] = await sessions.renewLeases(["/missing", path, "/"], watch);
+    assert.deepEqual([missing, stored?.childCount], [null, COUNT]);
+    assert.notEqual(stored?.mountId, root?.mountId ?? assert.fail());
+    await assert.rejects(sessions.renewLeases(Array(257).fill(path), watch), /at most 256/);
   });
 
   test("the hits of a recalled lease pay for the next one", async (t) => {

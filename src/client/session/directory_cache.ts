@@ -4,16 +4,19 @@
  * A listing brings its lease along. Otherwise misses pay for pages: after several, the next page is
  * leased, so a few names in a large directory cost only their lookups. A lease that ends before it
  * was of use makes the next one cost more, and the hits of a busy one pay for the next one's pages.
+ *
+ * The use of a lease that is due renews it, and in the same call the others that are due.
  * @module
  */
 import { ignoring } from "../../common/errors.ts";
+import { RENEWALS_MAX } from "../../common/limits.ts";
 import { AWAITED_CHILDREN_MAX } from "../../common/listing_costs.ts";
 import { childOf, type Path } from "../../common/path.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { FileSystem } from "../file_system.ts";
 import { DirectoryLease } from "./directory_lease.ts";
 import type { LeasedPage } from "./leased_page.ts";
-import type { Session } from "./session.ts";
+import type { Session, Watch } from "./session.ts";
 import type { Purpose } from "./sessions.ts";
 
 const MISSED_NAMES_MIN = 6;
@@ -22,6 +25,8 @@ const USEFUL_HITS = 32;
 /** A page costs the leader about as much as so many lookups. */
 const HITS_PER_PAGE = 64;
 const BACKOFF = 4;
+/** Bounds the listings that one renewal waits for. */
+const RENEWED_CHILDREN_MAX = 32_000;
 /** An unused lease can be renewed for this long. */
 const WATCH_MS = 300_000;
 /** Misses and backoff count for this long. */
@@ -31,6 +36,7 @@ const MEMORY_BYTES_MAX = 256 * 1024 * 1024;
 const DIRECTORIES_MAX = 50_000;
 
 type Directory = {
+  readonly userKey: string;
   readonly path: Path;
   /** Since the last page. */
   readonly missedNames: Set<string>;
@@ -59,6 +65,8 @@ export type LeasedChild = { readonly parentNodeId: bigint; readonly status: File
 export class DirectoryCache<User extends Keyed> {
   readonly #source: CacheSource<User>;
   readonly #directories = new Map<string, Directory>();
+  /** Those whose use has paid for a renewal. */
+  readonly #renewable = new Set<Directory>();
   #memoryBytes = 0;
   #sweeper: NodeJS.Timeout | null = null;
 
@@ -106,6 +114,7 @@ export class DirectoryCache<User extends Keyed> {
     const known = this.#directories.get(key);
     if (known !== undefined || this.#directories.size >= DIRECTORIES_MAX) return known ?? null;
     const directory: Directory = {
+      userKey: user.key,
       path,
       missedNames: new Set(),
       missCount: 0,
@@ -135,8 +144,10 @@ export class DirectoryCache<User extends Keyed> {
     const { lease } = directory;
     const nowMs = performance.now();
     const isMiss = lease?.pageOf(name) === undefined;
-    if (lease?.noteUse(name, nowMs) === true) this.#fetch(user, directory, "RENEWAL");
-    else if (isMiss && this.#isPaid(directory, name)) this.#fetch(user, directory, "LOOKUPS");
+    lease?.noteUse(name);
+    if (lease?.isPaid === true) this.#renewable.add(directory);
+    if (lease?.isDue(nowMs) === true) this.#renew(user, directory, lease);
+    else if (isMiss && this.#isPaid(directory, name)) this.#fetchPage(user, directory);
     if (lease === null) return directory.fetching;
     const isLacking = isMiss || nowMs >= lease.watch.endMs;
     return isLacking && lease.first.childCount <= AWAITED_CHILDREN_MAX ? directory.fetching : null;
@@ -153,29 +164,71 @@ export class DirectoryCache<User extends Keyed> {
     );
   }
 
-  /** Errors are left to the lookups that follow. */
-  #fetch(user: User, directory: Directory, purpose: "LOOKUPS" | "RENEWAL"): void {
-    const { path, lease } = directory;
-    const fetch = async () => {
-      directory.creditHits -= HITS_PER_PAGE;
-      const page = await this.#request(user, path, lease?.nextAfter ?? "", purpose).catch(
-        ignoring(),
-      );
-      const nowMs = performance.now();
+  #fetchPage(user: User, directory: Directory): void {
+    if (directory.fetching !== null) return;
+    directory.creditHits -= HITS_PER_PAGE;
+    const answer = this.#request(user, directory.path, directory.lease?.nextAfter ?? "", "LOOKUPS");
+    this.#expect(directory, answer, (page) => this.#keep(directory, page));
+  }
+
+  #renew(user: User, used: Directory, lease: DirectoryLease): void {
+    if (used.fetching !== null) return;
+    const batch = this.#dueWith(used, lease);
+    const paths = batch.map(({ path }) => path);
+    const answers = this.#watch().then((watch) =>
+      this.#source.as(user, ({ sessions }) => sessions.renewLeases(paths, watch)),
+    );
+    for (const [position, directory] of batch.entries()) {
+      this.#renewable.delete(directory);
+      const answer = answers.then((pages) => pages[position] ?? null);
+      this.#expect(directory, answer, (page) => directory.lease?.renew(page, performance.now()));
+    }
+  }
+
+  /** A batch is of one mount, so that a slow store delays no lease of another. */
+  #dueWith(used: Directory, { first }: DirectoryLease): Directory[] {
+    const nowMs = performance.now();
+    const batch = [used];
+    let room = RENEWED_CHILDREN_MAX - first.childCount;
+    for (const other of this.#renewable) {
+      const { lease, fetching, userKey } = other;
+      if (other === used || fetching !== null || userKey !== used.userKey) continue;
+      if (!lease?.isDue(nowMs) || lease.first.mountId !== first.mountId) continue;
+      if (lease.first.childCount > room) continue;
+      room -= lease.first.childCount;
+      if (batch.push(other) === RENEWALS_MAX) break;
+    }
+    return batch;
+  }
+
+  /** Passes on an answer that continues the lease. Errors are left to the lookups that follow. */
+  #expect(
+    directory: Directory,
+    answer: Promise<LeasedPage | null>,
+    accept: (page: LeasedPage) => void,
+  ): void {
+    const { lease } = directory;
+    const settle = (page: LeasedPage | null) => {
       if (directory.lease !== lease) return;
-      if (page === null || lease?.isContinuedBy(page, nowMs) === false) this.#drop(directory);
-      else if (purpose === "RENEWAL") lease?.renew(page, nowMs);
-      else this.#keep(directory, page);
+      if (page !== null && (lease?.isContinuedBy(page, performance.now()) ?? true)) accept(page);
+      else this.#drop(directory);
     };
-    directory.fetching ??= fetch().finally(() => {
-      directory.fetching = null;
-      directory.missCount = 0;
-      directory.missedNames.clear();
-    });
+    directory.fetching = answer
+      .catch(ignoring())
+      .then(settle)
+      .finally(() => {
+        directory.fetching = null;
+        directory.missCount = 0;
+        directory.missedNames.clear();
+      });
+  }
+
+  async #watch(): Promise<Watch> {
+    return (await this.#source.session()).watch(WATCH_MS);
   }
 
   async #request(user: User, path: Path, startAfter: string, purpose: Purpose) {
-    const watch = (await this.#source.session()).watch(WATCH_MS);
+    const watch = await this.#watch();
     return this.#source.as(user, ({ sessions }) =>
       sessions.leasePage(path, startAfter, watch, purpose),
     );
@@ -204,6 +257,7 @@ export class DirectoryCache<User extends Keyed> {
   #release(directory: Directory): void {
     this.#memoryBytes -= directory.lease?.memoryBytes ?? 0;
     directory.lease = null;
+    this.#renewable.delete(directory);
   }
 
   #sweepLater(): void {
@@ -216,10 +270,13 @@ export class DirectoryCache<User extends Keyed> {
     const isFull =
       this.#memoryBytes >= MEMORY_BYTES_MAX || this.#directories.size >= DIRECTORIES_MAX;
     this.#memoryBytes = 0;
-    for (const [key, { endMs, lease }] of this.#directories)
-      if (nowMs >= (lease?.watchedUntilMs ?? endMs) || (isFull && !lease?.hitCount))
+    for (const [key, directory] of this.#directories) {
+      const { endMs, lease } = directory;
+      if (nowMs >= (lease?.watchedUntilMs ?? endMs) || (isFull && !lease?.hitCount)) {
         this.#directories.delete(key);
-      else this.#memoryBytes += lease?.memoryBytes ?? 0;
+        this.#renewable.delete(directory);
+      } else this.#memoryBytes += lease?.memoryBytes ?? 0;
+    }
     if (this.#directories.size > 0) this.#sweepLater();
   }
 }

@@ -73,11 +73,17 @@ export class DirectoryLease {
       endMs - Math.max(share * (endMs - sentMs), AHEAD_ROUND_TRIPS * (nowMs - sentMs));
   }
 
-  /** A renewal may cost a listing in the store. @returns whether enough names have made one due */
-  noteUse(name: string, nowMs: number): boolean {
-    const isPaid = this.#usedNames.size >= renewalThresholdOf(this.first.childCount);
-    if (!isPaid) this.#usedNames.add(name);
-    return isPaid && nowMs >= this.#renewAtMs;
+  noteUse(name: string): void {
+    if (!this.isPaid) this.#usedNames.add(name);
+  }
+
+  /** Whether enough names are in use for a renewal, which may cost a listing in the store. */
+  get isPaid(): boolean {
+    return this.#usedNames.size >= renewalThresholdOf(this.first.childCount);
+  }
+
+  isDue(nowMs: number): boolean {
+    return this.isPaid && nowMs >= this.#renewAtMs;
   }
 
   pageAfter(name: string): LeasedPage | undefined {

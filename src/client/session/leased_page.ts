@@ -67,6 +67,7 @@ function statusLike(template: FileStatus, name: string, file: SimilarFile): File
 export class LeasedPage {
   /** The directory's identity. */
   readonly nodeId: bigint;
+  readonly mountId: number;
   /** See `LeaseDirectoryResponse` for these three. */
   readonly rights: string;
   readonly isListed: boolean;
@@ -93,6 +94,7 @@ export class LeasedPage {
     const { names, rows, durationMs } = answer;
     invariant(names.length === rows.length, "each leased child has a row");
     this.nodeId = answer.nodeId ?? -1n;
+    this.mountId = answer.mountId ?? -1;
     this.rights = answer.rights ?? "";
     this.isListed = answer.isListed ?? false;
     this.childCount = answer.childCount ?? 0;

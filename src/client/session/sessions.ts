@@ -18,7 +18,8 @@ import type { MasterPort, Signal } from "../ports.ts";
 import { LeasedPage } from "./leased_page.ts";
 import { Session, type SessionOptions, type Watch } from "./session.ts";
 
-const { OpenSession, LeaseDirectory, SetLock, TestLock, FindNode } = ClientSessions.methods;
+const { OpenSession, LeaseDirectory, RenewDirectories, SetLock, TestLock, FindNode } =
+  ClientSessions.methods;
 const TIMEOUT_MS = 30_000;
 const nullIfRefused = ignoring(
   "UNIMPLEMENTED",
@@ -150,6 +151,16 @@ export class Sessions {
     const sentMs = performance.now();
     const answer = await this.#port.unary(LeaseDirectory, request, null).catch(nullIfRefused);
     return answer?.rights === undefined ? null : new LeasedPage(request, answer, sentMs);
+  }
+
+  /** Renews the leases of directories. @returns a page without children for each, or null */
+  async renewLeases(paths: readonly string[], watch: Watch): Promise<(LeasedPage | null)[]> {
+    const request = { paths, watch, syncIntervalMs: this.#syncIntervalMs };
+    const sentMs = performance.now();
+    const { leases } = await this.#port.unary(RenewDirectories, request, null);
+    return leases.map((lease) =>
+      lease.rights === undefined ? null : new LeasedPage({ startAfter: "", watch }, lease, sentMs),
+    );
   }
 
   /** Where a file or directory is now, in whatever version. @throws RockpoolError NOT_FOUND */

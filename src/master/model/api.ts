@@ -362,6 +362,7 @@ export type DirectoryLease = {
   readonly rights?: string;
   readonly isListed?: boolean;
   readonly childCount?: number;
+  readonly mountId?: number;
   readonly nextAfter?: string | undefined;
 };
 

@@ -45,7 +45,7 @@ export class DirectoryLeases {
 
   /** After a refusal, the client's next lookup or listing tells what is wrong. */
   async grant(call: Call, path: Path, options: LeaseOptions): Promise<DirectoryLease> {
-    const { world, loader, sessions, leasesDirectories } = this.#parts;
+    const { state, world, loader, sessions, leasesDirectories } = this.#parts;
     if (!leasesDirectories) return REFUSED;
     const calledMs = world.clock.monotonicMs();
     await this.#sync(call, path, options);
@@ -70,6 +70,7 @@ export class DirectoryLeases {
       rights: [call.principal.isSuperuser, ...call.principal.groups].join(),
       isListed: inode.isListed && inode.isInUfs,
       childCount: inode.childCount,
+      mountId: state.view.mounts().resolve(path).mount.mountId,
       nextAfter:
         isTruncated || children.length < entries.length
           ? entries[children.length - 1]?.inode.name

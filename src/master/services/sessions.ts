@@ -2,25 +2,27 @@
  * ClientSessions: sessions, directory leases, file locks and file identity.
  * @module
  */
-import { RockpoolError } from "../../common/errors.ts";
+import { ignoring, RockpoolError } from "../../common/errors.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
-import { OPEN_BLOCKS_MAX } from "../../common/limits.ts";
+import { OPEN_BLOCKS_MAX, RENEWALS_MAX } from "../../common/limits.ts";
 import { parsePath } from "../../common/path.ts";
 import {
   ClientSessions,
   type LockRequest,
   type OpenSessionRequest,
+  type RenewDirectoriesRequest,
 } from "../../proto/gen/sessions.ts";
 import type { ServiceTable } from "../../rpc/service.ts";
 import { lockFromWire, lockToWire } from "../../rpc/wire_lock.ts";
 import type { Sessions } from "../leader/sessions/sessions.ts";
+import type { Call } from "../model/api.ts";
 import { leaseToWire } from "./file_info_codec.ts";
 import { callOf, leaderChange, leaderUnary, type MasterServicePorts } from "./ports.ts";
 
 const TIMEOUT_MS = { min: 3000, max: 3_600_000 };
 const LABEL_CHARS_MAX = 200;
 /** By their numbers in `LeasePurpose`. */
-const PURPOSES = ["lookups", "listing", "renewal"] as const;
+const PURPOSES = ["lookups", "listing"] as const;
 
 function sessionFromWire({ sessionId, label, timeoutMs }: OpenSessionRequest) {
   if (sessionId <= 0n || !(timeoutMs >= TIMEOUT_MS.min && timeoutMs <= TIMEOUT_MS.max))
@@ -35,6 +37,26 @@ function sessionFromWire({ sessionId, label, timeoutMs }: OpenSessionRequest) {
 /** Any number can be a node id: locks outlive their files. */
 function lockOf({ sessionId, nodeId, lock }: LockRequest) {
   return [nodeId as InodeId, { sessionId, ...lockFromWire(lock) }] as const;
+}
+
+/** The failure of one directory is its refusal, so that the others keep their leases. */
+function renewAll(
+  ports: MasterServicePorts,
+  call: Call,
+  { paths, watch }: RenewDirectoriesRequest,
+) {
+  if (paths.length > RENEWALS_MAX)
+    throw new RockpoolError(
+      "INVALID_ARGUMENT",
+      `A call renews at most ${RENEWALS_MAX} directories, not ${paths.length}`,
+      "Make several calls",
+    );
+  const options = { watch, startAfter: "", purpose: "renewal" } as const;
+  const renew = async (path: string) => {
+    const renewal = ports.fileSystem.leaseDirectory(call, parsePath(path), options);
+    return leaseToWire((await renewal.catch(ignoring())) ?? { children: [], durationMs: 0 });
+  };
+  return Promise.all(paths.map(renew));
 }
 
 export function sessionsService(ports: MasterServicePorts, sessions: Sessions): ServiceTable {
@@ -60,6 +82,10 @@ export function sessionsService(ports: MasterServicePorts, sessions: Sessions): 
         const call = await callOf(ports, context, { syncIntervalMs });
         const options = { watch, startAfter, purpose: PURPOSES[request.purpose ?? 0] ?? "lookups" };
         return leaseToWire(await ports.fileSystem.leaseDirectory(call, parsePath(path), options));
+      }),
+      leaderUnary(ports, methods.RenewDirectories, async (request, context) => {
+        const call = await callOf(ports, context, { syncIntervalMs: request.syncIntervalMs });
+        return { leases: await renewAll(ports, call, request) };
       }),
       leaderChange(ports, methods.SetLock, async (request, context) => {
         const call = await callOf(ports, context, { operationId: request.operationId });
