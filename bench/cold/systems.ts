@@ -86,12 +86,13 @@ function javaReader(masters: string): Reader {
 export async function startRockpool(
   { endpoint, defer }: Site,
   more: readonly string[] = [],
+  workerBytes = 2 ** 31,
 ): Promise<LocalCluster> {
   const definitions = Object.entries(bucketSettings(endpoint)).map((pair) => pair.join("="));
   const cluster = await LocalCluster.start({
     masters: 3,
     workers: 1,
-    workerBytes: 2 ** 31,
+    workerBytes,
     definitions: [...definitions, ...more],
   });
   defer(() => cluster.stop());

@@ -13,7 +13,7 @@ import { fromConda, mountRclone, type Site, startRockpool } from "../cold/system
 const PACKAGES = ["python=3.12", "pytorch-cpu", "nomkl", "numpy", "botocore"];
 /** As `--store` sets it. */
 export const SYNC_SECONDS = 60;
-const SYNCED = `alluxio.user.file.metadata.sync.interval=${SYNC_SECONDS}s`;
+export const SYNCED = `alluxio.user.file.metadata.sync.interval=${SYNC_SECONDS}s`;
 
 export type Route = {
   readonly loader: Reader;

@@ -1,0 +1,94 @@
+/**
+ * The cost of a file as a dataset grows: a listing and a shuffled epoch through a mount, first cold,
+ * then cached and by a new mount. Files have 1 KiB, and their bytes are checked.
+ *
+ * `--files=N` (10,000) in `--directories=N` (10). `--reads=N` limits the epochs to a sample.
+ * A million files take about an hour on two cores. Needs root and FUSE.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { execFile, execFileSync } from "node:child_process";
+import { mkdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import type { LocalCluster } from "../test/process/local_cluster.ts";
+import { startRockpool, withCleanUp } from "./cold/systems.ts";
+import { GeneratedBucket } from "./dataset/generated_bucket.ts";
+import { SYNCED } from "./dataset/routes.ts";
+import { cpuMs, numberFlag, saveResults } from "./harness.ts";
+
+const files = numberFlag("files", 10_000);
+const directories = numberFlag("directories", 10);
+const reads = numberFlag("reads", files);
+const rows: object[] = [];
+
+const sum = (values: readonly number[]) => values.reduce((total, value) => total + value, 0);
+const peakMb = (pid: number) =>
+  Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) >> 10;
+
+/** The mount's process and its supervisor. */
+function pidsOfMount(logs: string): number[] {
+  return String(execFileSync("pgrep", ["-f", logs]))
+    .trim()
+    .split("\n")
+    .map(Number);
+}
+
+/** All calls, heartbeats included. */
+async function leaderCalls(cluster: LocalCluster): Promise<number> {
+  const { webPort } = cluster.node("master", await cluster.leader());
+  const metrics = await (await fetch(`http://localhost:${webPort}/metrics/prometheus/`)).text();
+  return sum(Array.from(metrics.matchAll(/^Rockpool_Calls\{.* (\d+)$/gm), ([, n]) => Number(n)));
+}
+
+async function measure(step: string, costs: () => Promise<Costs>, count: number, args: unknown[]) {
+  const before = await costs();
+  const script = ["bench/dataset/shuffled.py", ...args.map(String)];
+  assert.equal(Number((await promisify(execFile)("python3", script)).stdout), count);
+  const after = await costs();
+  const each = (name: keyof Costs, scale = 1) =>
+    Number(((scale * (after[name] - before[name])) / count).toPrecision(3));
+  rows.push({
+    step,
+    filesPerSecond: Math.round(1000 / each("nowMs")),
+    cpuMsPerFile: each("cpuMs"),
+    callsPer100: each("calls", 100),
+    requestsPer100: each("requests", 100),
+    mountPeakMb: after.mountPeakMb,
+  });
+  console.log(JSON.stringify(rows.at(-1)));
+}
+
+type Costs = Record<"nowMs" | "cpuMs" | "calls" | "requests" | "mountPeakMb", number>;
+
+await withCleanUp(async (folder, defer) => {
+  const bucket = new GeneratedBucket(files, directories);
+  const endpoint = await bucket.start();
+  defer(() => bucket.stop());
+  const cluster = await startRockpool({ endpoint, folder, defer }, [SYNCED], 2 ** 33);
+  const servers = [cluster.pid("worker", 1), ...[1, 2, 3].map((n) => cluster.pid("master", n))];
+  const point = join(folder, "files");
+  mkdirSync(point);
+  for (const [seed, state] of ["cold", "cached"].entries()) {
+    const logs = join(folder, `logs-${state}`);
+    const { exit, stderr } = await cluster.cli("mount", `-Dalluxio.logs.dir=${logs}`, "/", point);
+    assert.equal(exit, 0, stderr);
+    try {
+      const mount = pidsOfMount(logs);
+      const costs = async () => ({
+        calls: await leaderCalls(cluster),
+        nowMs: performance.now(),
+        cpuMs: sum([...servers, ...mount].map(cpuMs)),
+        requests: bucket.requestCount,
+        mountPeakMb: sum(mount.map(peakMb)),
+      });
+      await measure(`${state} listing`, costs, files, [point, "list"]);
+      const epoch = [point, "read", files, directories, reads, seed];
+      await measure(`${state} epoch`, costs, reads, epoch);
+    } finally {
+      await promisify(execFile)("umount", ["--lazy", point]);
+    }
+  }
+});
+
+saveResults(`dataset_${files}_in_${directories}`, { files, directories, reads, rows });
