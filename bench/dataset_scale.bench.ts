@@ -1,9 +1,10 @@
 /**
  * The cost of a file as a dataset grows: a listing and a shuffled epoch through a mount, first cold,
- * then cached and by a new mount. Files have 1 KiB, and their bytes are checked.
+ * then cached and by new mounts. The sync interval is a minute, and for the last mount an hour.
+ * Files have 1 KiB, and their bytes are checked.
  *
- * `--files=N` (10,000) in `--directories=N` (10). `--reads=N` limits the epochs to a sample.
- * A million files take about an hour on two cores. Needs root and FUSE.
+ * `--files=N` (10,000) in `--directories=N` (10). `--reads=N` limits the epochs to a sample,
+ * and `--rereads=N` the cached ones. A million files take over an hour on two cores. Needs root and FUSE.
  * @module
  */
 import assert from "node:assert/strict";
@@ -20,6 +21,12 @@ import { cpuMs, numberFlag, saveResults } from "./harness.ts";
 const files = numberFlag("files", 10_000);
 const directories = numberFlag("directories", 10);
 const reads = numberFlag("reads", files);
+const rereads = Math.min(reads, numberFlag("rereads", reads));
+const MOUNTS = [
+  { state: "cold", count: reads, sync: "1min" },
+  { state: "cached", count: rereads, sync: "1min" },
+  { state: "hourly", count: rereads, sync: "1h" },
+];
 const rows: object[] = [];
 
 const sum = (values: readonly number[]) => values.reduce((total, value) => total + value, 0);
@@ -69,9 +76,13 @@ await withCleanUp(async (folder, defer) => {
   const servers = [cluster.pid("worker", 1), ...[1, 2, 3].map((n) => cluster.pid("master", n))];
   const point = join(folder, "files");
   mkdirSync(point);
-  for (const [seed, state] of ["cold", "cached"].entries()) {
+  for (const [seed, { state, count, sync }] of MOUNTS.entries()) {
     const logs = join(folder, `logs-${state}`);
-    const { exit, stderr } = await cluster.cli("mount", `-Dalluxio.logs.dir=${logs}`, "/", point);
+    const settings = [
+      `-Dalluxio.logs.dir=${logs}`,
+      `-Dalluxio.user.file.metadata.sync.interval=${sync}`,
+    ];
+    const { exit, stderr } = await cluster.cli("mount", ...settings, "/", point);
     assert.equal(exit, 0, stderr);
     try {
       const mount = pidsOfMount(logs);
@@ -83,12 +94,12 @@ await withCleanUp(async (folder, defer) => {
         mountPeakMb: sum(mount.map(peakMb)),
       });
       await measure(`${state} listing`, costs, files, [point, "list"]);
-      const epoch = [point, "read", files, directories, reads, seed];
-      await measure(`${state} epoch`, costs, reads, epoch);
+      const epoch = [point, "read", files, directories, count, seed];
+      await measure(`${state} epoch`, costs, count, epoch);
     } finally {
       await promisify(execFile)("umount", ["--lazy", point]);
     }
   }
 });
 
-saveResults(`dataset_${files}_in_${directories}`, { files, directories, reads, rows });
+saveResults(`dataset_${files}_in_${directories}`, { files, directories, reads, rereads, rows });

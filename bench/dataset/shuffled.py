@@ -25,6 +25,6 @@ if work == "list":
 else:
     files, directories, count, seed = map(int, numbers)
     with multiprocessing.get_context("fork").Pool(PROCESSES) as pool:
-        sample = random.Random(0).sample(range(files), count)
+        sample = random.Random(0).sample(range(files), files)[:count]
         random.Random(seed).shuffle(sample)
         print(len(pool.map(read, sample, chunksize=64)))

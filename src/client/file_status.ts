@@ -42,7 +42,7 @@ export type FileStatus = FileFacts &
     readonly pinnedMedia: readonly string[];
     readonly xattr: ReadonlyMap<string, Uint8Array>;
     readonly blocks: readonly FileBlock[];
-    /** It comes from a directory lease. Workers then fetch the file without asking the leader. */
+    /** A lease covers this file of a dataset. Workers then fetch it without asking the leader. */
     readonly isLeased?: boolean;
     /** Comes with such a lease, and proves the user's permission to workers. */
     readonly grant?: Uint8Array | undefined;

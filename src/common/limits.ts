@@ -102,5 +102,5 @@ export const OPEN_BLOCKS_MAX = 100_000;
 /** A request to a store costs more than the bytes of such a file, so it is prefetched whole. */
 export const SMALL_FILE_BYTES = 1024 * 1024;
 
-/** Directory leases that one call renews. */
-export const RENEWALS_MAX = 256;
+/** Directory leases that one call renews. Each may start a listing. */
+export const RENEWALS_MAX = 32;

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
 import { readdir, readFile, statfs } from "node:fs/promises";
 import { basename } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -25,6 +26,7 @@ const SHUFFLED = Array.from({ length: COUNT }, (_, at) => (at * 193) % COUNT);
 /** Heartbeats depend on the time that passes, not on the files that are read. */
 const CALLS =
   /^Rockpool_Calls\{method="(?:GetStatus|GetFileInfo|GetBlockInfo|CommitBlock|LeaseDirectory|RenewDirectories|ListStatus\w*)".* (\d+)$/gm;
+const WORKER_CALLS = /^Rockpool_Calls\{method="(?:GetFileInfo|CommitBlock)".* (\d+)$/gm;
 
 describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount() }, () => {
   const mounted = useMount(["-o", "attr_timeout=600"]);
@@ -46,9 +48,9 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     await server?.stop();
   });
 
-  async function callCount(): Promise<number> {
+  async function callCount(calls = CALLS): Promise<number> {
     const url = `http://localhost:${mounted.cluster.node("master", 1).webPort}/metrics/prometheus/`;
-    const counts = (await (await fetch(url)).text()).matchAll(CALLS);
+    const counts = (await (await fetch(url)).text()).matchAll(calls);
     return [...counts].reduce((sum, [, count]) => sum + Number(count), 0);
   }
 
@@ -145,7 +147,7 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
     const [missing, stored, root] = await sessions.renewLeases(["/missing", path, "/"], watch);
     assert.deepEqual([missing, stored?.childCount], [null, COUNT]);
     assert.notEqual(stored?.mountId, root?.mountId ?? assert.fail());
-    await assert.rejects(sessions.renewLeases(Array(257).fill(path), watch), /at most 256/);
+    await assert.rejects(sessions.renewLeases(Array(33).fill(path), watch), /at most 32/);
   });
 
   test("the hits of a recalled lease pay for the next one", async (t) => {
@@ -164,6 +166,14 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
       for (const name of ["2", "3"]) await leases.find(user, path, name);
       assert.equal(requests.mock.callCount(), pageCount);
     }
+  });
+
+  test("in a busy directory, a file that no lease covers takes no call of the worker", async () => {
+    const path = fresh();
+    for (let n = 0; n < 1000; n++) assert.equal(existsSync(mounted.at(`${path}/missing`)), false);
+    const before = await callCount(WORKER_CALLS);
+    assert.deepEqual(await readFile(mounted.at(`${path}/7`)), CONTENT);
+    assert.equal(await callCount(WORKER_CALLS), before);
   });
 
   test("a sample has other files prefetched, but no more than it reads", async () => {

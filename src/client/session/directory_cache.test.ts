@@ -54,9 +54,18 @@ test("a renewal leaves out leases that are unused, early, large, or of another u
   await lease("/1/9/user", 9, { key: "bob" });
   clock.nowMs = 30_000;
   await lease("/1/9/early", 9);
+  clock.nowMs = 55_000;
+  await use("/1/9/a", 0);
+  await new Promise(setImmediate);
+  assert.deepEqual(batches, [["/1/9/a", "/1/9/b"]]);
+});
+
+test("an expired lease is renewed alone", async (t) => {
+  const { clock, batches, use, lease } = fixture(t);
+  for (const path of ["/1/9/a", "/1/9/b"]) await lease(path, 9);
   clock.nowMs = 60_000;
   await use("/1/9/a", 0);
-  assert.deepEqual(batches, [["/1/9/a", "/1/9/b"]]);
+  assert.deepEqual(batches, [["/1/9/a"]]);
 });
 
 test("the renewal of a huge directory begins earlier", async (t) => {

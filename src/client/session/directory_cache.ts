@@ -5,7 +5,8 @@
  * leased, so a few names in a large directory cost only their lookups. A lease that ends before it
  * was of use makes the next one cost more, and the hits of a busy one pay for the next one's pages.
  *
- * The use of a lease that is due renews it, and in the same call the others that are due.
+ * The use of a lease that will soon expire renews it in the background, and in the same call the
+ * others that are due. An expired one is renewed alone, and its reader waits.
  * @module
  */
 import { ignoring } from "../../common/errors.ts";
@@ -25,6 +26,7 @@ const USEFUL_HITS = 32;
 /** A page costs the leader about as much as so many lookups. */
 const HITS_PER_PAGE = 64;
 const BACKOFF = 4;
+const DATASET_LOOKUPS_MIN = 1000;
 /** Bounds the listings that one renewal waits for. */
 const RENEWED_CHILDREN_MAX = 32_000;
 /** An unused lease can be renewed for this long. */
@@ -41,6 +43,8 @@ type Directory = {
   /** Since the last page. */
   readonly missedNames: Set<string>;
   missCount: number;
+  /** All hits and misses. */
+  lookupCount: number;
   /** The misses that pay for a first page. */
   threshold: number;
   /** The hits of the last lease that no page has used up. */
@@ -50,10 +54,14 @@ type Directory = {
   lease: DirectoryLease | null;
   /** A page for lookups, or a renewal. */
   fetching: Promise<void> | null;
+  /** Nobody waits for a call that also renews other directories, since one of them may hang. */
+  isInBatch: boolean;
 };
 
 /** Users with equal keys have equal permissions. */
 type Keyed = { readonly key: string };
+
+const keyOf = (user: Keyed, path: Path) => `${user.key}\0${path}`;
 
 export interface CacheSource<User> {
   session(): Session | Promise<Session>;
@@ -78,6 +86,7 @@ export class DirectoryCache<User extends Keyed> {
   async find(user: User, path: Path, name: string): Promise<LeasedChild | null> {
     const directory = this.#directoryAt(user, path);
     if (directory === null) return null;
+    directory.lookupCount += 1;
     const fetching = this.#noteUse(user, directory, name);
     if (fetching !== null) await fetching;
     const { lease } = directory;
@@ -103,6 +112,11 @@ export class DirectoryCache<User extends Keyed> {
     return page;
   }
 
+  /** Whether a directory is in heavy use, with or without a lease. */
+  isDataset(user: User, path: Path): boolean {
+    return (this.#directories.get(keyOf(user, path))?.lookupCount ?? 0) >= DATASET_LOOKUPS_MIN;
+  }
+
   /** Notes that a child is read. @returns the others whose prefetch that has earned */
   noteRead(user: User, path: Path, name: string): FileStatus[] {
     const page = this.#directoryAt(user, path)?.lease?.pageOf(name);
@@ -110,7 +124,7 @@ export class DirectoryCache<User extends Keyed> {
   }
 
   #directoryAt(user: User, path: Path): Directory | null {
-    const key = `${user.key}\0${path}`;
+    const key = keyOf(user, path);
     const known = this.#directories.get(key);
     if (known !== undefined || this.#directories.size >= DIRECTORIES_MAX) return known ?? null;
     const directory: Directory = {
@@ -123,6 +137,8 @@ export class DirectoryCache<User extends Keyed> {
       endMs: performance.now() + MISSES_MS,
       lease: null,
       fetching: null,
+      isInBatch: false,
+      lookupCount: 0,
     };
     this.#directories.set(key, directory);
     this.#sweepLater();
@@ -148,6 +164,7 @@ export class DirectoryCache<User extends Keyed> {
     if (lease?.isPaid === true) this.#renewable.add(directory);
     if (lease?.isDue(nowMs) === true) this.#renew(user, directory, lease);
     else if (isMiss && this.#isPaid(directory, name)) this.#fetchPage(user, directory);
+    if (directory.isInBatch) return null;
     if (lease === null) return directory.fetching;
     const isLacking = isMiss || nowMs >= lease.watch.endMs;
     return isLacking && lease.first.childCount <= AWAITED_CHILDREN_MAX ? directory.fetching : null;
@@ -173,13 +190,15 @@ export class DirectoryCache<User extends Keyed> {
 
   #renew(user: User, used: Directory, lease: DirectoryLease): void {
     if (used.fetching !== null) return;
-    const batch = this.#dueWith(used, lease);
+    const isExpired = performance.now() >= lease.watch.endMs;
+    const batch = isExpired ? [used] : this.#dueWith(used, lease);
     const paths = batch.map(({ path }) => path);
     const answers = this.#watch().then((watch) =>
       this.#source.as(user, ({ sessions }) => sessions.renewLeases(paths, watch)),
     );
     for (const [position, directory] of batch.entries()) {
       this.#renewable.delete(directory);
+      directory.isInBatch = batch.length > 1;
       const answer = answers.then((pages) => pages[position] ?? null);
       this.#expect(directory, answer, (page) => directory.lease?.renew(page, performance.now()));
     }
@@ -194,7 +213,7 @@ export class DirectoryCache<User extends Keyed> {
       const { lease, fetching, userKey } = other;
       if (other === used || fetching !== null || userKey !== used.userKey) continue;
       if (!lease?.isDue(nowMs) || lease.first.mountId !== first.mountId) continue;
-      if (lease.first.childCount > room) continue;
+      if (nowMs >= lease.watch.endMs || lease.first.childCount > room) continue;
       room -= lease.first.childCount;
       if (batch.push(other) === RENEWALS_MAX) break;
     }
@@ -218,6 +237,7 @@ export class DirectoryCache<User extends Keyed> {
       .then(settle)
       .finally(() => {
         directory.fetching = null;
+        directory.isInBatch = false;
         directory.missCount = 0;
         directory.missedNames.clear();
       });

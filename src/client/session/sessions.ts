@@ -20,6 +20,8 @@ import { Session, type SessionOptions, type Watch } from "./session.ts";
 
 const { OpenSession, LeaseDirectory, RenewDirectories, SetLock, TestLock, FindNode } =
   ClientSessions.methods;
+/** The listing of a large directory is no sign of a failed leader. */
+const AwaitRenewals = { ...RenewDirectories, isLongPoll: true };
 const TIMEOUT_MS = 30_000;
 const nullIfRefused = ignoring(
   "UNIMPLEMENTED",
@@ -157,7 +159,7 @@ export class Sessions {
   async renewLeases(paths: readonly string[], watch: Watch): Promise<(LeasedPage | null)[]> {
     const request = { paths, watch, syncIntervalMs: this.#syncIntervalMs };
     const sentMs = performance.now();
-    const { leases } = await this.#port.unary(RenewDirectories, request, null);
+    const { leases } = await this.#port.unary(AwaitRenewals, request, null);
     return leases.map((lease) =>
       lease.rights === undefined ? null : new LeasedPage({ startAfter: "", watch }, lease, sentMs),
     );

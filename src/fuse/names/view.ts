@@ -12,7 +12,7 @@ import type { StatusOptions } from "../../client/options.ts";
 import { DirectoryCache } from "../../client/session/directory_cache.ts";
 import type { Watch } from "../../client/session/session.ts";
 import { BoundedMap } from "../../common/bounded_map.ts";
-import type { Path } from "../../common/path.ts";
+import { type Path, parentOf } from "../../common/path.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Accounts } from "../host/accounts.ts";
 import type { Identity } from "../host/identities.ts";
@@ -149,6 +149,10 @@ export class View {
       : undefined;
     const asked = this.asking(identity);
     const status = await files.getStatus(path, { watch, ...options });
+    // The lease of a million files takes a minute to arrive. Until then, the watch stands for it.
+    const isPlain = status.type === "file" && status.isCompleted && status.linkCount === 1;
+    if (isWatched && isPlain && this.#leases.isDataset(identity, parentOf(path)))
+      Object.assign(status, { isLeased: true });
     return { status, watch, accessBits, ...asked };
   }
 

@@ -2,7 +2,7 @@
  * ClientSessions: sessions, directory leases, file locks and file identity.
  * @module
  */
-import { ignoring, RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
 import { OPEN_BLOCKS_MAX, RENEWALS_MAX } from "../../common/limits.ts";
 import { parsePath } from "../../common/path.ts";
@@ -14,6 +14,7 @@ import {
 } from "../../proto/gen/sessions.ts";
 import type { ServiceTable } from "../../rpc/service.ts";
 import { lockFromWire, lockToWire } from "../../rpc/wire_lock.ts";
+import { isStoreFailure } from "../leader/leader_error.ts";
 import type { Sessions } from "../leader/sessions/sessions.ts";
 import type { Call } from "../model/api.ts";
 import { leaseToWire } from "./file_info_codec.ts";
@@ -53,8 +54,12 @@ function renewAll(
     );
   const options = { watch, startAfter: "", purpose: "renewal" } as const;
   const renew = async (path: string) => {
-    const renewal = ports.fileSystem.leaseDirectory(call, parsePath(path), options);
-    return leaseToWire((await renewal.catch(ignoring())) ?? { children: [], durationMs: 0 });
+    try {
+      return leaseToWire(await ports.fileSystem.leaseDirectory(call, parsePath(path), options));
+    } catch (error) {
+      if (!isStoreFailure(error)) throw error;
+      return { durationMs: 0 };
+    }
   };
   return Promise.all(paths.map(renew));
 }

@@ -205,7 +205,9 @@ async function openCopySink(
   if (known !== null) return known;
   const blockId = command.id as BlockId; // `BlocksAlong` opens no block without an id
   const open = () => openBlockSink(command, deps, wait);
-  if (sequenceOf(blockId) > 0 || !deps.store.recovery.isListed) return open();
+  checkOffset(command, 0);
+  if (sequenceOf(blockId) > 0 || command.pinOnCreate || !deps.store.recovery.isListed)
+    return open();
   const pack = async (bytes: Uint8Array) => {
     await deps.store.cacheSmall(blockId, bytes, { place: placeOf(command), ...wait });
     deps.counters.bytesWritten += bytes.length;
