@@ -4,7 +4,6 @@
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { existsSync } from "node:fs";
 import { readdir, readFile, statfs } from "node:fs/promises";
 import { basename } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -170,7 +169,7 @@ describe("a dataset in a bucket", { skip: S3Server.missing() ?? reasonNotToMount
 
   test("in a busy directory, a file that no lease covers takes no call of the worker", async () => {
     const path = fresh();
-    for (let n = 0; n < 1000; n++) assert.equal(existsSync(mounted.at(`${path}/missing`)), false);
+    for (let n = 0; n < 1000; n++) await assert.rejects(readFile(mounted.at(`${path}/missing`)));
     const before = await callCount(WORKER_CALLS);
     assert.deepEqual(await readFile(mounted.at(`${path}/7`)), CONTENT);
     assert.equal(await callCount(WORKER_CALLS), before);
