@@ -94,6 +94,7 @@ export class Tree {
 
   async link(actor: Actor, parent: Node, { name, existingNode }: OperationOf<"link">) {
     const existing = this.#view.nodes.get(existingNode);
+    this.#view.confirmAncestors(actor, existing.parent);
     await this.#files.commit(existing);
     return this.#make(
       actor,
@@ -138,6 +139,7 @@ export class Tree {
     { name, toNode, toName, flags }: OperationOf<"rename">,
   ): Promise<void> {
     if ((flags & ~RENAME_FLAG.NO_REPLACE) !== 0) throw new FuseError("EINVAL");
+    this.#view.confirmAncestors(actor, parent);
     const { nodes, address } = this.#view;
     const toParent = nodes.get(toNode);
     const node = nodes.child(parent, name);

@@ -402,6 +402,17 @@ describe("a mount", { skip: reasonNotToMount() }, () => {
     assert.equal(await text("gone"), "new");
   });
 
+  test("a rename takes its file from the directory that has the name now", async () => {
+    await files.writeFile("/data/current/f", "rotated");
+    await stat(at("current"));
+    await files.rename("/data/current", "/data/previous");
+    await files.writeFile("/data/current/f", "new");
+    await rename(at("current/f"), at("previous/g"));
+    assert.equal(await readFile(at("previous/g"), "utf8"), "new");
+    assert.equal(await readFile(at("previous/f"), "utf8"), "rotated");
+    for (const name of ["current", "previous"]) await rm(at(name), { recursive: true });
+  });
+
   test("readers of a removed file see what its last writer has written", async () => {
     for (const former of [null, "older bytes"]) {
       if (former !== null) await writeFile(at("t"), former);

@@ -70,7 +70,7 @@ export class Node {
   readonly children: Map<string, Node>;
   /** Where it was found after others had moved it. */
   foundAt: Path | null = null;
-  /** Until then, the kernel may also reach it by another name. */
+  /** Until then, a system call may have reached it by another name. */
   aliasedUntilMs = 0;
   /** How often the kernel was told of it. */
   lookups = 0;

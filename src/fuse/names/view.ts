@@ -235,8 +235,19 @@ export class View {
     return (await (await this.cluster.session()).isCurrent(status.path, watch)) ? status : null;
   }
 
+  /** The kernel keeps one name of a directory, and any number of a file. */
   #isAliased(node: Node): boolean {
-    return performance.now() < node.aliasedUntilMs;
+    return node.type !== "directory" && performance.now() < node.aliasedUntilMs;
+  }
+
+  /**
+   * For a system call with two paths. The walk of the second one may find a directory of the first
+   * one under a new name, after which its guard would pass.
+   * @throws FuseError ESTALE, so that the kernel walks both again
+   */
+  confirmAncestors({ mayBeRetry }: Actor, directory: Node | null): void {
+    for (let at = directory; at !== null && !mayBeRetry; at = at.parent)
+      if (performance.now() < at.aliasedUntilMs) throw new FuseError("ESTALE");
   }
 
   /**
@@ -334,12 +345,7 @@ export class View {
   /** The node of a name, which the kernel is about to be told. */
   nodeAt(parent: Node, name: string, known: Known): Node {
     const node = this.nodes.of(known.status, known.askedAt);
-    // The kernel keeps one name of a directory, and any number of a file.
-    if (
-      node.lookups > 0 &&
-      node.type !== "directory" &&
-      (node.parent !== parent || node.name !== name)
-    )
+    if (node.lookups > 0 && (node.parent !== parent || node.name !== name))
       node.aliasedUntilMs = Math.ceil(performance.now() + this.#validMs + NAME_LATE_MS);
     this.nodes.name(node, parent, name);
     this.learn(node, known);
