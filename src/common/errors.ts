@@ -55,6 +55,8 @@ export const ERROR_REASONS = [
   "PARENT_IS_FILE",
   "IS_DIRECTORY",
   "RESEND",
+  /** No reachable worker has a block of a file that is not persisted. */
+  "NO_REPLICA",
   "DIRECTORY_REPLACED",
   "ENTRIES_OMITTED",
   "NO_LEADER",

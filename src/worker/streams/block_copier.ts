@@ -48,6 +48,7 @@ export class BlockCopier {
         "DATA_LOSS",
         `No worker has bytes ${this.#positionBytes} to ${this.#lengthBytes} of block ${blockId} (${reasons.join("; ") || "no other copy"})`,
         "Bring back the workers that had the file, or write it again",
+        { reason: "NO_REPLICA" },
       );
   }
 

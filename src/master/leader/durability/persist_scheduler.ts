@@ -150,9 +150,11 @@ const REASON_MAX = 1000;
 /** A store counts as away when it has not taken a file for so long, although it was given some. */
 const SILENCE_MAX_MS = 10_000;
 
-export const NO_HOLDER = new RockpoolError(
+const NO_HOLDER = new RockpoolError(
   "UNAVAILABLE",
   "No reachable worker has one of its blocks",
+  undefined,
+  { reason: "NO_REPLICA" },
 );
 const NOT_RENAMED = new RockpoolError(
   "UNAVAILABLE",

@@ -6,7 +6,7 @@
  * @module
  */
 import { backoffMs } from "../../../common/backoff.ts";
-import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
+import { hasReason, messageOf, RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { isWithin, nameOf, type Path, parentOf } from "../../../common/path.ts";
 import { sleep } from "../../../world/waiting.ts";
@@ -14,7 +14,7 @@ import type { Call } from "../../model/api.ts";
 import type { Command } from "../../model/command.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { errorOf, type PersistBarrier } from "./persist_barrier.ts";
-import { type FailedAttempt, mayBeAway, NO_HOLDER } from "./persist_scheduler.ts";
+import { type FailedAttempt, mayBeAway } from "./persist_scheduler.ts";
 import type { StagingDirectories } from "./staging_directories.ts";
 import { candidates } from "./successors.ts";
 
@@ -29,11 +29,6 @@ type Parts = LeaderParts & {
   readonly barrier: PersistBarrier;
   readonly staging: StagingDirectories;
 };
-
-/** The leader knows no holder of a block, or the persisting worker has reached none. */
-function lacksBlock(error: unknown): boolean {
-  return error === NO_HOLDER || isRockpoolError(error, "DATA_LOSS");
-}
 
 export class SuccessMarkers {
   readonly #parts: Parts;
@@ -96,7 +91,8 @@ export class SuccessMarkers {
     let progress = { left: Infinity, atMs: 0 };
     for (let attempt = 1; ; attempt++) {
       const failed = await barrier.persist(call, fileIds);
-      if (failed === null || !(mayBeAway(failed.error) || lacksBlock(failed.error))) return failed;
+      if (failed === null || !(mayBeAway(failed.error) || hasReason(failed.error, "NO_REPLICA")))
+        return failed;
       if (attempt === 1)
         onEvent({ kind: "jobCommitDelayed", path, message: messageOf(failed.error) });
       const nowMs = world.clock.monotonicMs();
@@ -110,7 +106,7 @@ export class SuccessMarkers {
   #errorOf(marker: Path, failed: FailedAttempt): RockpoolError {
     const file = this.#parts.state.view.pathOf(failed.fileId);
     const what = `Cannot write ${marker} before ${file} is persisted`;
-    if (!lacksBlock(failed.error))
+    if (!hasReason(failed.error, "NO_REPLICA"))
       return errorOf(failed, what, "See `rockpool fsadmin report changes`");
     const remedy = "Start the worker that had it, or remove the output and run the job again";
     return new RockpoolError("DATA_LOSS", `${what}: no worker has its data. ${remedy}`, remedy);
