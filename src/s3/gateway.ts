@@ -5,7 +5,7 @@
  * to send a body (`Expect: 100-continue`) gets it only when the body is wanted.
  * @module
  */
-import { randomBytes } from "node:crypto";
+import { randomUUID } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { TLSSocket } from "node:tls";
 import { quiet } from "../client/context.ts";
@@ -235,7 +235,7 @@ export class S3Gateway {
     const startedMs = performance.now();
     const { method = "", url = "" } = incoming;
     const operation = `${method} ${url.split("?")[0]}`;
-    const requestId = randomBytes(8).toString("hex").toUpperCase();
+    const requestId = randomUUID().replaceAll("-", "").slice(16).toUpperCase();
     response.setHeader("x-amz-request-id", requestId);
     let user = "";
     const source = bodyOf(incoming, response, isAwaited, this.counters);

@@ -3,9 +3,9 @@
  * owners and modes.
  * @module
  */
-import { randomBytes } from "node:crypto";
-import { constants, type Stats } from "node:fs";
-import { chmod, chown, type FileHandle, open } from "node:fs/promises";
+import { randomUUID } from "node:crypto";
+import { constants, fstatSync, type Stats } from "node:fs";
+import { chmod, chown, type FileHandle, lstat, open } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { codeOf } from "../../common/errors.ts";
 import type { TemporaryNotes } from "../temporary_files.ts";
@@ -33,7 +33,7 @@ export async function makeTemporary(
   check: StepCheck,
 ): Promise<UnfinishedFile> {
   const name = basename(path);
-  const key = randomBytes(6).toString("hex");
+  const key = randomUUID().slice(-12);
   const suffix = Buffer.from(name).length > NAME_BYTES_MAX - 32 ? "long" : name;
   const temporary = join(dirname(path), `${TEMPORARY_PREFIX}${key}.${suffix}`);
   const forget = () => notes?.forget(key);
@@ -51,18 +51,37 @@ export async function makeTemporary(
 }
 
 /** Gives a new file its mode and owner. The file system may have done so when it was made. */
-export async function describeFile(
+async function describeFile(
   file: FileHandle,
+  made: Stats,
   { mode, owner, group }: UfsCreateOptions,
   accounts: Accounts,
 ): Promise<void> {
-  const made = await file.stat();
   if ((made.mode & 0o777) !== mode) await file.chmod(mode);
   const give = async (uid: number, gid: number) => {
     if ((uid === -1 || uid === made.uid) && (gid === -1 || gid === made.gid)) return;
     await file.chown(uid, gid);
   };
   await accounts.give(give, owner, group);
+}
+
+/**
+ * Gives a written file its mode and owner, makes it durable, and closes it.
+ * @param isOnOwnDisk its inode is then in memory, and no server dates it when it is closed
+ */
+export async function sealFile(
+  { handle, temporary }: Pick<UnfinishedFile, "handle" | "temporary">,
+  rights: UfsCreateOptions,
+  accounts: Accounts,
+  isOnOwnDisk: boolean,
+): Promise<Stats> {
+  const made = isOnOwnDisk ? fstatSync(handle.fd) : await handle.stat();
+  await describeFile(handle, made, rights, accounts);
+  await handle.sync();
+  if (!isOnOwnDisk) return handle.close().then(() => lstat(temporary));
+  const sealed = fstatSync(handle.fd);
+  handle.close().catch(() => undefined); // the sync has reported what it could
+  return sealed;
 }
 
 /** Changes a mode. A folder keeps the bits that the namespace neither shows nor can set again. */

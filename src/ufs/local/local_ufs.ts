@@ -60,7 +60,7 @@ import type { KnownDisks } from "./known_disks.ts";
 import { moveAcross } from "./local_across.ts";
 import { findArrived } from "./local_arrivals.ts";
 import { readClock } from "./local_clock.ts";
-import { describeFile, describeFolder, makeTemporary, setRights } from "./local_creation.ts";
+import { describeFolder, makeTemporary, sealFile, setRights } from "./local_creation.ts";
 import { leadsNowhere, nullIfNowhere, told, translated } from "./local_errors.ts";
 import {
   isUnfinished,
@@ -416,12 +416,9 @@ export class LocalUnderFileSystem implements UnderFileSystem {
       const held = (at: string) => (options.isStaging ? `${parent.path}/${basename(at)}` : at);
       const temporary = held(file.temporary);
       return new LocalWriter(file, async (checkCommit) => {
-        await describeFile(handle, options, this.#accounts);
-        // Before it has its name: a repeated write trusts what it finds there.
-        await handle.sync();
-        await handle.close();
-        // A network file system may date it when it is closed. Once it is named, others may write.
-        const written = await lstat(temporary);
+        const isOnOwnDisk = await this.#exact.has(dirname(clean));
+        // Before it has its name: a repeated write trusts what it finds, and others may write.
+        const written = await sealFile({ handle, temporary }, options, this.#accounts, isOnOwnDisk);
         await options.confirm?.();
         checkCommit();
         if (options.replaces === true) await rename(temporary, held(clean));

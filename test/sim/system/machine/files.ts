@@ -112,6 +112,8 @@ function trackDescriptors(): void {
 
 export function virtualizeFiles(): void {
   trackDescriptors();
+  const fstatSync = fs.fstatSync as Call;
+  Reflect.set(fs, "fstatSync", (...values: unknown[]) => withVirtualTimes(fstatSync(...values)));
   Object.assign(fs, { fsyncSync() {}, fdatasyncSync() {}, statfsSync: () => EXT4 });
   for (const name of BY_PATH.split(" ")) Reflect.set(fs.promises, name, promised(name));
   for (const name of `${BY_PATH} ${BY_DESCRIPTOR}`.split(" "))
