@@ -11,6 +11,7 @@
  */
 import type { StagedObject, StagedUpload } from "../common/staging.ts";
 import type {
+  PageValidator,
   TakePiece,
   UfsPlace,
   UfsPublishing,
@@ -54,6 +55,12 @@ export interface Objects {
    * that follow it, depth first. Any directory may be left out.
    */
   listTree(place: { readonly top: string; readonly first: string }): Promise<UfsTree>;
+  /**
+   * Lists a directory again without parsing it, several pages at a time.
+   * @param pages of all pieces of one listing
+   * @returns true only if nothing has changed
+   */
+  isListedAs(path: string, pages: readonly PageValidator[]): Promise<boolean>;
   /**
    * Called before the store is mounted for writing.
    * @throws RockpoolError FAILED_PRECONDITION when it lacks calls that safe changes need

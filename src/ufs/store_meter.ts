@@ -174,9 +174,9 @@ function meteredPaging(paging: Paging, meter: StoreMeter): Paging {
   return {
     listInPieces(path, take) {
       let count = 0;
-      const counting: typeof take = (children, before) => {
+      const counting: typeof take = (children, ...rest) => {
         count += children.length;
-        return take(children, before);
+        return take(children, ...rest);
       };
       return meter.measureListing(paging.listInPieces(path, counting), () => count);
     },
@@ -188,6 +188,8 @@ function meteredObjects(objects: Objects, meter: StoreMeter): Objects {
     [...tree.values()].reduce((sum, children) => sum + (children?.length ?? 0), 0);
   return decorated(objects, {
     listTree: (...args) => meter.measureListing(objects.listTree(...args), sizeOf),
+    isListedAs: (path, pages) =>
+      meter.measureListing(objects.isListedAs(path, pages), () => pages.length * PAGE_ENTRIES),
     stage: (...args) => meteredStaging(objects.stage(...args), meter),
     publish: (...args) => meter.measure(objects.publish(...args), BULK),
     openVersion: async (...args) => meteredReader(await objects.openVersion(...args), meter),

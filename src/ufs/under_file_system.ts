@@ -205,8 +205,16 @@ export interface UfsReader {
 /**
  * @param before promises that no later piece has a name that comes before it, in the order of UTF-8
  * or of UTF-16. Left out by stores that list in no order, and for the last piece.
+ * @param validator for `Objects.isListedAs`
  */
-export type TakePiece = (children: readonly UfsStatus[], before?: string) => Promise<void>;
+export type TakePiece = (
+  children: readonly UfsStatus[],
+  before?: string,
+  validator?: PageValidator,
+) => Promise<void>;
+
+/** The key after which a page of a listing begins, and the digest of its unparsed rows. */
+export type PageValidator = { readonly after: string; readonly digest: string };
 
 /** Joins a list that comes in pieces, and sorts it; null when the path is not a directory. */
 export async function joinPieces(

@@ -98,9 +98,9 @@ export type S3Part = { readonly number: number; readonly etag: string };
 /** What under stores need of a bucket. Other stores of objects offer the same. */
 export type ObjectBucket = Omit<
   S3Bucket,
-  "beginCopy" | "copyPart" | "attemptsMax" | "beginEncrypted" | "getInto"
+  "beginCopy" | "copyPart" | "attemptsMax" | "beginEncrypted" | "getInto" | "pageDigest"
 > &
-  Partial<Pick<S3Bucket, "attemptsMax" | "copyPart" | "beginEncrypted" | "getInto">>;
+  Partial<Pick<S3Bucket, "attemptsMax" | "copyPart" | "beginEncrypted" | "getInto" | "pageDigest">>;
 
 /** An object to remove: in any version when `etag` is null; "" when it was listed without one. */
 export type Removal = { readonly key: string; readonly etag: string | null };
@@ -463,13 +463,7 @@ export class S3Bucket {
       atOnce = LISTED_AT_ONCE,
     }: { readonly after?: string; readonly isFlat?: boolean; readonly atOnce?: number } = {},
   ): AsyncGenerator<S3Page> {
-    const asked = {
-      Bucket: this.#options.bucket,
-      Prefix: prefix,
-      MaxKeys: atOnce,
-      EncodingType: "url" as const, // XML cannot hold every name
-      ...(isFlat ? {} : { Delimiter: "/" }),
-    };
+    const asked = this.#listing(prefix, atOnce, isFlat);
     let token: string | undefined;
     const tokens = new Set<string>();
     /** Key after which to go on, for stores that know only the first version of this call. */
@@ -490,6 +484,7 @@ export class S3Bucket {
       yield {
         objects: objects.filter(({ key }) => isBehind(key)),
         prefixes: prefixes.filter(isBehind),
+        ...(page.digest !== undefined && { digest: page.digest }),
       };
       if (page.IsTruncated !== true) return;
       token = page.NextContinuationToken;
@@ -505,6 +500,28 @@ export class S3Bucket {
         );
       marker = last;
     }
+  }
+
+  /** The digest that the first page of `list` would have, if that can be told without parsing. */
+  pageDigest(prefix: string, after: string): Promise<string | null> {
+    const input = {
+      ...this.#listing(prefix, LISTED_AT_ONCE, false),
+      StartAfter: after || undefined,
+    };
+    return this.#call(
+      `list ${this.#at(prefix)}`,
+      async ({ lean }) => (await lean?.pageDigest(input)) ?? null,
+    );
+  }
+
+  #listing(prefix: string, atOnce: number, isFlat: boolean) {
+    return {
+      Bucket: this.#options.bucket,
+      Prefix: prefix,
+      MaxKeys: atOnce,
+      EncodingType: "url" as const, // XML cannot hold every name
+      ...(isFlat ? {} : { Delimiter: "/" }),
+    };
   }
 
   // — uploads in parts —

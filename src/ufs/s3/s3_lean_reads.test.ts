@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { S3Bucket } from "./s3_client.ts";
 import { FakeS3 } from "./s3_fixture.ts";
 import { pageOf } from "./s3_listing.ts";
-import { parseListing } from "./s3_listing_xml.ts";
+import { parseListing, rowsDigestOf } from "./s3_listing_xml.ts";
 import { load } from "./s3_loading.ts";
 import { type ReadRequest, ReadSigner } from "./s3_read_signer.ts";
 
@@ -23,6 +23,15 @@ test("truncated and unusual listings are left to the SDK", () => {
     assert.equal(parseListing(whole.slice(0, end)), null);
   assert.equal(parseListing(listing("a<![CDATA[b]]>")), null);
   assert.equal(parseListing(whole.replace("<Contents>", '<Contents id="1">')), null);
+});
+
+test("the digest of a page ignores its tokens, and nothing else", () => {
+  const whole = listing("a");
+  const digest = (from = "", to = "") => rowsDigestOf(Buffer.from(whole.replace(from, to)));
+  for (const tag of ["StartAfter", "ContinuationToken", "NextContinuationToken"])
+    assert.equal(digest("<Prefix/>", `$&<${tag}>t</${tag}>`), digest() ?? assert.fail());
+  for (const part of ["false", "d/", "3</", "1970"]) assert.notEqual(digest(part), digest());
+  assert.equal(digest("</ListBucketResult>"), undefined);
 });
 
 test("signatures equal the SDK's, also after the keys or the day have changed", async () => {
@@ -61,7 +70,7 @@ test("only the first read goes through the SDK, and later ones get the same answ
   await new S3Bucket(s3.options).putNew("d/ä b", Buffer.from("x"), "maker");
   for (const read of [
     (one: S3Bucket) => one.head("d/ä b"),
-    (one: S3Bucket) => one.list("d/").next(),
+    async (one: S3Bucket) => ({ ...(await one.list("d/").next()).value, digest: "" }),
   ]) {
     const bySdk: boolean[] = [];
     s3.gate = ({ headers }) => {

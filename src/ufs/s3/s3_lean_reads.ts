@@ -24,7 +24,7 @@ import { RangeConnections, type ResponseHead } from "../range_connections.ts";
 import type { StoreClock } from "../store_clock.ts";
 import { directConnector } from "./s3_agents.ts";
 import { bare, type Listed } from "./s3_listing.ts";
-import { parseListing } from "./s3_listing_xml.ts";
+import { parseListing, rowsDigestOf } from "./s3_listing_xml.ts";
 import type { Pin, PinnedAnswer, PlacedRange } from "./s3_pinned_read.ts";
 import { type ReadRequest, ReadSigner } from "./s3_read_signer.ts";
 import { endsListingsEarly } from "./s3_short_listings.ts";
@@ -155,11 +155,22 @@ export class LeanReads {
     );
   }
 
-  async list(input: ListObjectsV2CommandInput): Promise<Listed | null> {
+  list(input: ListObjectsV2CommandInput): Promise<Listed | null> {
+    return this.#list(input, (body) => {
+      const listed = parseListing(body.toString());
+      return listed && Object.assign(listed, { digest: rowsDigestOf(body) });
+    });
+  }
+
+  pageDigest(input: ListObjectsV2CommandInput): Promise<string | undefined | null> {
+    return this.#list(input, rowsDigestOf);
+  }
+
+  async #list<T>(input: ListObjectsV2CommandInput, interpret: (body: Buffer) => T | null) {
     if (!this.#lists) return null;
     return this.#read({ method: "GET", key: "", query: queryOf(input) }, async (response) => {
       if (response.statusCode !== 200 || endsListingsEarly(response)) return null;
-      return parseListing(Buffer.concat(await response.toArray()).toString());
+      return interpret(Buffer.concat(await response.toArray()));
     });
   }
 

@@ -24,10 +24,12 @@ export type S3Page = {
   readonly objects: readonly ListedKey[];
   /** Common prefixes below the listed one, each with its "/" at the end. */
   readonly prefixes: readonly string[];
+  /** See `rowsDigestOf`. */
+  readonly digest?: string | undefined;
 };
 
 /** Answer of either version of the listing call. */
-export type Listed = Omit<ListObjectsV2CommandOutput, "KeyCount">;
+export type Listed = Omit<ListObjectsV2CommandOutput, "KeyCount"> & Pick<S3Page, "digest">;
 
 export function pageOf(page: Listed): S3Page {
   const isEncoded = page.EncodingType === "url";

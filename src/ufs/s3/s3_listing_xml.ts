@@ -3,6 +3,7 @@
  * form of XML, which the SDK then parses. Pure.
  * @module
  */
+import { createHash } from "node:crypto";
 import type { Listed } from "./s3_listing.ts";
 
 const ENVELOPE = /^\s*(?:<\?xml[^>]*\?>\s*)?<ListBucketResult(?: [^>]*)?>/;
@@ -17,6 +18,7 @@ const NAMED: Readonly<Record<string, string>> = {
   quot: '"',
   apos: "'",
 };
+const TOKENS = /<(StartAfter|(?:Next)?ContinuationToken)(?: ?\/>|>[^<]*<\/\1>)\s*/g;
 const QUOTES = /&quot;|&#34;/g;
 
 function unescaped(text: string): string {
@@ -68,4 +70,18 @@ export function parseListing(text: string): Listed | null {
     EncodingType: textAfter("<EncodingType>", xml) === "url" ? "url" : undefined,
     $metadata: {},
   };
+}
+
+/**
+ * Equal for answers with the same rows, which are both truncated or both not. It leaves out the
+ * tokens around the rows, which depend on how a page was requested.
+ * @returns undefined for an incomplete answer, or one without objects
+ */
+export function rowsDigestOf(body: Buffer): string | undefined {
+  const [first, last] = [body.indexOf("<Contents>"), body.lastIndexOf("</Contents>")];
+  if (first < 0 || last < first) return undefined;
+  const around = body.toString("latin1", 0, first) + body.toString("latin1", last);
+  if (!around.trimEnd().endsWith(END)) return undefined;
+  const hash = createHash("sha256").update(body.subarray(first, last));
+  return hash.update(around.replace(TOKENS, ""), "latin1").digest("base64");
 }

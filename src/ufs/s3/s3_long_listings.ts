@@ -10,7 +10,7 @@ import { BoundedMap } from "../../common/bounded_map.ts";
 import { ahead } from "../attempts.ts";
 import type { S3Page } from "./s3_listing.ts";
 
-const PAGES_AHEAD = 8;
+export const PAGES_AHEAD = 8;
 /** A change wastes the pages ahead, which must be few beside all. */
 const PAGES_MIN = 4 * PAGES_AHEAD;
 const DIRECTORIES_MAX = 100;
@@ -20,7 +20,7 @@ type Lister = {
 };
 
 /** The last key of a page of objects that follow a key in order; otherwise null. */
-function endOf({ objects, prefixes }: S3Page, after: string): string | null {
+export function endOf({ objects, prefixes }: S3Page, after: string): string | null {
   const isSorted = objects.every(({ key }, at) => key > (objects[at - 1]?.key ?? after));
   const end = isSorted && prefixes.length === 0 ? objects.at(-1)?.key : undefined;
   // A copy, since a part of a string keeps the whole answer.

@@ -15,7 +15,7 @@
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { StagedObject, StagedUpload } from "../../common/staging.ts";
 import { INLINE_BYTES_MAX } from "../../common/staging.ts";
-import { ahead } from "../attempts.ts";
+import { ahead, forEachOf } from "../attempts.ts";
 import type { Capabilities } from "../capabilities.ts";
 import type { KnownDirectory } from "../known_tree.ts";
 import { SequentialReader } from "../sequential_reader.ts";
@@ -25,6 +25,7 @@ import {
   isDisposable,
   joinPieces,
   othersStay,
+  type PageValidator,
   rootStays,
   type TakePiece,
   TEMPORARY_PREFIX,
@@ -69,7 +70,7 @@ import {
 } from "./s3_keys.ts";
 import { fileOf, findUnknownBelow, removeKnownBelow } from "./s3_known.ts";
 import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
-import { LongListings } from "./s3_long_listings.ts";
+import { endOf, LongListings, PAGES_AHEAD } from "./s3_long_listings.ts";
 import { type Move, S3Mover } from "./s3_move.ts";
 import { NameOrder } from "./s3_name_order.ts";
 import { S3Parents } from "./s3_parents.ts";
@@ -276,9 +277,10 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const prefix = prefixOf(key);
     let isThere = key === this.#root;
     const order = new NameOrder(prefix, (name) => this.#isListed(prefix + name));
+    let after: string | null = "";
     for await (const page of this.#listings.list(prefix)) {
       if ((await file) !== null) return false;
-      const { objects, prefixes } = page;
+      const { objects, prefixes, digest } = page;
       const { directories, before } = await order.take(page);
       isThere ||= objects.length > 0 || prefixes.length > 0;
       const children = [
@@ -287,9 +289,22 @@ export class S3UnderFileSystem implements UnderFileSystem {
           .map((object) => this.#fileStatus(object.key, object)),
         ...directories.map((name) => this.#directoryStatus(prefix + name)),
       ];
-      await take(children.filter(isShown), before);
+      const validator = after === null || digest === undefined ? undefined : { after, digest };
+      await take(children.filter(isShown), before, validator);
+      after = endOf(page, after ?? "");
     }
     return isThere;
+  }
+
+  async isListedAs(path: string, pages: readonly PageValidator[]): Promise<boolean> {
+    const key = this.#check(path);
+    const file = key === this.#root ? null : ahead(this.#bucket.head(key));
+    let isSame = true;
+    await forEachOf(pages, PAGES_AHEAD, async ({ after, digest }) => {
+      if (isSame && (await this.#bucket.pageDigest?.(prefixOf(key), after)) !== digest)
+        isSame = false;
+    });
+    return isSame && (await file) === null;
   }
 
   async listTree(place: { readonly top: string; readonly first: string }): Promise<UfsTree> {

@@ -3,7 +3,12 @@
  * fetches the next one. Known children that the store has not shown are removed at the end.
  * @module
  */
-import { TEMPORARY_PREFIX, type UfsStatus } from "../../../ufs/under_file_system.ts";
+import {
+  type PageValidator,
+  type TakePiece,
+  TEMPORARY_PREFIX,
+  type UfsStatus,
+} from "../../../ufs/under_file_system.ts";
 import { SkippedNames } from "../../model/skipped_names.ts";
 import { SYSTEM } from "../proposer.ts";
 import type { Finding } from "./difference.ts";
@@ -13,6 +18,11 @@ import { absent, type Observed, OUTDATED, type Reconciler } from "./reconciler.t
 import type { SyncParts } from "./sync_parts.ts";
 import type { Prefetched } from "./tree_walks.ts";
 import { FACTS_MAX, LINE_MAX, reachable } from "./ufs_facts.ts";
+
+/** Parsing fewer children costs less than a request. */
+const VALIDATED_CHILDREN_MIN = 100;
+/** Some stores ignore where a page is to begin, or put a request's id into it. */
+const FAILED_VALIDATIONS_MAX = 3;
 
 export class DirectoryLoad {
   readonly #parts: SyncParts;
@@ -30,6 +40,7 @@ export class DirectoryLoad {
   #shownCount = 0;
   #hasSkipped = false;
   readonly #digests: string[] = [];
+  readonly #validators: PageValidator[] = [];
   /** The digests that the directory agreed with at the start, until a piece differs. */
   #expected: readonly string[] | undefined;
   /** The names of the pieces until then; joined, since each would keep the whole answer. */
@@ -45,16 +56,19 @@ export class DirectoryLoad {
     this.#progress = to;
     this.#isFirst = inode.kind === "directory" && !inode.isListed;
     this.#contested = new Set(reconciler.observations.lookupsBeside(observed.observation));
-    if (!this.#isFirst) this.#expected = reconciler.digests.get(observed.id);
+    if (!this.#isFirst) this.#expected = reconciler.digests.get(observed.id)?.digests;
   }
 
   /** @returns whether the store has the directory */
   async run(prefetch: () => Promise<Prefetched | null>): Promise<boolean> {
     const { directory } = this.#observed;
     if (this.#expected === undefined) await this.#beginComparing();
-    const exists = await this.#read(await prefetch()).finally(() => this.#applied);
+    const window = await prefetch();
+    const isValidated = window === null && (await this.#revalidate());
+    const exists = isValidated || (await this.#read(window).finally(() => this.#applied));
     if (this.#shownCount > 0 && !exists) throw OUTDATED; // it has vanished half way
-    if (exists && this.#digests.length === this.#expected?.length) {
+    if (isValidated || (exists && this.#digests.length === this.#expected?.length)) {
+      this.#keepValidators();
       // Also without findings, since it outdates older flat listings.
       await this.#reconciler.apply(this.#observed, this.#lastFindings());
       return true;
@@ -67,8 +81,32 @@ export class DirectoryLoad {
     // A missing folder may still appear, so it does not count as listed.
     await this.#reconciler.apply(this.#observed, this.#lastFindings(), exists);
     if (exists && this.#agreesWithListing())
-      this.#reconciler.digests.set(this.#observed.id, this.#digests);
+      this.#reconciler.digests.set(this.#observed.id, { digests: this.#digests, failedCount: 0 });
     return exists;
+  }
+
+  /** What the directory agrees with, unless it has changed since the start. */
+  #agreed() {
+    const agreed = this.#reconciler.digests.get(this.#observed.id);
+    return agreed?.digests === this.#expected ? agreed : undefined;
+  }
+
+  /** @returns whether the store shows the expected pieces. Contested names need their rows. */
+  async #revalidate(): Promise<boolean> {
+    const { store, within } = this.#observed.directory;
+    const agreed = this.#agreed();
+    if (agreed?.validators === undefined || this.#contested.size > 0) return false;
+    if (agreed.failedCount === FAILED_VALIDATIONS_MAX) return false;
+    const isSame = await store.isListedAs(within, agreed.validators);
+    agreed.failedCount = isSame ? 0 : agreed.failedCount + 1;
+    return isSame;
+  }
+
+  /** Only after an unchanged listing, so that a directory that keeps changing is listed once. */
+  #keepValidators(): void {
+    const agreed = this.#agreed();
+    const hasAll = this.#validators.length === agreed?.digests.length;
+    if (hasAll && this.#shownCount >= VALIDATED_CHILDREN_MIN) agreed.validators = this.#validators;
   }
 
   #lastFindings(): Finding[] {
@@ -107,10 +145,11 @@ export class DirectoryLoad {
     return true;
   }
 
-  readonly #take = async (piece: readonly UfsStatus[], before?: string): Promise<void> => {
+  readonly #take: TakePiece = async (piece, before, validator) => {
     const { store, within } = this.#observed.directory;
     if (this.#observed.observation.isVoid) throw OUTDATED;
     this.#shownCount += piece.length;
+    if (validator !== undefined) this.#validators.push(validator);
     if (this.#matches(piece)) return;
     if (this.#expected !== undefined) await this.#beginComparing();
     for (const child of await reachable(store, within, piece, this.#skip)) this.#add(child);

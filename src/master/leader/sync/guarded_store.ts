@@ -6,7 +6,7 @@
 import { RockpoolError } from "../../../common/errors.ts";
 import { orNull } from "../../../common/or_null.ts";
 import type { Objects } from "../../../ufs/capabilities.ts";
-import type { TakePiece, UnderFileSystem } from "../../../ufs/under_file_system.ts";
+import type { PageValidator, TakePiece, UnderFileSystem } from "../../../ufs/under_file_system.ts";
 import type { FoundFile } from "../../../ufs/version.ts";
 import type { CircuitBreaker } from "../circuit_breaker.ts";
 
@@ -21,6 +21,8 @@ export function guarded(store: UnderFileSystem, breaker: CircuitBreaker) {
     listTree:
       objects &&
       ((part: Parameters<Objects["listTree"]>[0]) => breaker.read(objects.listTree(part))),
+    isListedAs: async (path: string, pages: readonly PageValidator[]) =>
+      objects !== undefined && breaker.read(objects.isListedAs(path, pages)),
     /** The first bytes of a file. */
     read: (path: string, lengthBytes: number) => breaker.read(read(store, path, lengthBytes)),
     /** Null when there is no such file. */
@@ -55,11 +57,11 @@ async function listInPieces(
   take: TakePiece,
 ): Promise<boolean> {
   let [isTaking, isOver] = [false, false];
-  const takeInTime: TakePiece = async (children, before) => {
+  const takeInTime: TakePiece = async (...piece) => {
     if (isOver) throw new RockpoolError("CANCELLED", "The call that needed this listing has ended");
     isTaking = true;
     try {
-      await take(children, before);
+      await take(...piece);
     } finally {
       isTaking = false;
     }

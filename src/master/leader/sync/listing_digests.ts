@@ -8,12 +8,20 @@
 import { createHash } from "node:crypto";
 import { BoundedMap } from "../../../common/bounded_map.ts";
 import type { InodeId } from "../../../common/ids.ts";
-import type { UfsStatus } from "../../../ufs/under_file_system.ts";
+import type { PageValidator, UfsStatus } from "../../../ufs/under_file_system.ts";
 import type { SyncParts } from "./sync_parts.ts";
 
 const DIRECTORIES_MAX = 100_000;
 
-export type ListingDigests = Pick<BoundedMap<InodeId, readonly string[]>, "get" | "set">;
+type Agreed = {
+  readonly digests: readonly string[];
+  /** With these, the next listing need not be parsed. If it differs, it is requested twice. */
+  validators?: readonly PageValidator[] | undefined;
+  /** Consecutive validations that have failed, although no change was found. */
+  failedCount: number;
+};
+
+export type ListingDigests = Pick<BoundedMap<InodeId, Agreed>, "get" | "set">;
 
 /** Covers all that `differenceOf` compares. */
 export function digestOf(piece: readonly UfsStatus[]): string {
@@ -24,7 +32,7 @@ export function digestOf(piece: readonly UfsStatus[]): string {
 }
 
 export function listingDigests({ state, journal }: SyncParts): ListingDigests {
-  const digests = new BoundedMap<InodeId, readonly string[]>(DIRECTORIES_MAX);
+  const digests = new BoundedMap<InodeId, Agreed>(DIRECTORIES_MAX);
   journal.onLeadership(() => digests.clear());
   state.onChanges(({ inodes }) => {
     for (const [id, inode] of inodes) {
