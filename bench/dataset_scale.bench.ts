@@ -1,10 +1,10 @@
 /**
  * The cost of a file as a dataset grows: a listing and a shuffled epoch through a mount, first cold,
- * then cached and by new mounts. The sync interval is a minute, and for the last mount an hour.
+ * then cached and by a new mount. The sync interval is a minute.
  * Files have 1 KiB, and their bytes are checked.
  *
  * `--files=N` (10,000) in `--directories=N` (10). `--reads=N` limits the epochs to a sample,
- * and `--rereads=N` the cached ones. A million files take over an hour on two cores. Needs root and FUSE.
+ * and `--rereads=N` the cached one. A million files take 45 minutes on two cores. Needs root and FUSE.
  * @module
  */
 import assert from "node:assert/strict";
@@ -23,9 +23,8 @@ const directories = numberFlag("directories", 10);
 const reads = numberFlag("reads", files);
 const rereads = Math.min(reads, numberFlag("rereads", reads));
 const MOUNTS = [
-  { state: "cold", count: reads, sync: "1min" },
-  { state: "cached", count: rereads, sync: "1min" },
-  { state: "hourly", count: rereads, sync: "1h" },
+  { state: "cold", count: reads },
+  { state: "cached", count: rereads },
 ];
 const rows: object[] = [];
 
@@ -76,11 +75,11 @@ await withCleanUp(async (folder, defer) => {
   const servers = [cluster.pid("worker", 1), ...[1, 2, 3].map((n) => cluster.pid("master", n))];
   const point = join(folder, "files");
   mkdirSync(point);
-  for (const [seed, { state, count, sync }] of MOUNTS.entries()) {
+  for (const [seed, { state, count }] of MOUNTS.entries()) {
     const logs = join(folder, `logs-${state}`);
     const settings = [
       `-Dalluxio.logs.dir=${logs}`,
-      `-Dalluxio.user.file.metadata.sync.interval=${sync}`,
+      "-Dalluxio.user.file.metadata.sync.interval=1min",
     ];
     const { exit, stderr } = await cluster.cli("mount", ...settings, "/", point);
     assert.equal(exit, 0, stderr);

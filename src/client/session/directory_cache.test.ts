@@ -23,7 +23,8 @@ function fixture(t: TestContext) {
     batches.push(paths);
     return paths.map((path) => grant(path, "", watch));
   };
-  const files = { sessions: { leasePage: grant, renewLeases } } as unknown as FileSystem;
+  const leasePage = t.mock.fn(grant);
+  const files = { sessions: { leasePage, renewLeases } } as unknown as FileSystem;
   const session = {
     watch: (durationMs: number) => ({ sessionId: 1n, endMs: clock.nowMs + durationMs }),
     isCurrent: () => true,
@@ -35,7 +36,7 @@ function fixture(t: TestContext) {
     await cache.list(user, parsePath(path), "");
     for (let name = 0; name < useCount; name++) await use(path, name, user);
   };
-  return { clock, batches, use, lease };
+  return { clock, batches, use, lease, pages: leasePage.mock };
 }
 
 test("at 200 files a second in 1,000 directories, renewals take one call for 50 files", async (t) => {
@@ -75,4 +76,14 @@ test("the renewal of a huge directory begins earlier", async (t) => {
   for (const path of ["/1/9/small", "/1/1000000/huge"]) await use(path, 0);
   await new Promise(setImmediate);
   assert.deepEqual(batches, [["/1/1000000/huge"]]);
+});
+
+test("a page is fetched again every quarter of an hour, while the old one serves", async (t) => {
+  const { clock, use, lease, pages } = fixture(t);
+  await lease("/1/9/a", 0);
+  for (; clock.nowMs < 1_800_000; clock.nowMs += 1000) await use("/1/9/a", clock.nowMs);
+  assert.equal(pages.callCount(), 2);
+  pages.mockImplementation(() => new Promise(() => {}) as never);
+  for (; pages.callCount() === 2; clock.nowMs += 1000) await use("/1/9/a", clock.nowMs);
+  assert.ok(clock.nowMs < 1_830_000);
 });

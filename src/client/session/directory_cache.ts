@@ -26,6 +26,8 @@ const USEFUL_HITS = 32;
 /** A page costs the leader about as much as so many lookups. */
 const HITS_PER_PAGE = 64;
 const BACKOFF = 4;
+/** Useless pages then add a twentieth to the cost of the lookups. */
+const THRESHOLD_MAX = 20 * HITS_PER_PAGE;
 const DATASET_LOOKUPS_MIN = 1000;
 /** Bounds the listings that one renewal waits for. */
 const RENEWED_CHILDREN_MAX = 32_000;
@@ -40,7 +42,7 @@ const DIRECTORIES_MAX = 50_000;
 type Directory = {
   readonly userKey: string;
   readonly path: Path;
-  /** Since the last page. */
+  /** Since the last request. */
   readonly missedNames: Set<string>;
   missCount: number;
   /** All hits and misses. */
@@ -159,11 +161,13 @@ export class DirectoryCache<User extends Keyed> {
   #noteUse(user: User, directory: Directory, name: string): Promise<void> | null {
     const { lease } = directory;
     const nowMs = performance.now();
-    const isMiss = lease?.pageOf(name) === undefined;
+    const page = lease?.pageOf(name);
+    const isMiss = page === undefined;
     lease?.noteUse(name);
     if (lease?.isPaid === true) this.#renewable.add(directory);
     if (lease?.isDue(nowMs) === true) this.#renew(user, directory, lease);
     else if (isMiss && this.#isPaid(directory, name)) this.#fetchPage(user, directory);
+    else if (!isMiss && lease?.isAged(page, nowMs)) this.#refetch(user, directory, page);
     if (directory.isInBatch) return null;
     if (lease === null) return directory.fetching;
     const isLacking = isMiss || nowMs >= lease.watch.endMs;
@@ -186,6 +190,16 @@ export class DirectoryCache<User extends Keyed> {
     directory.creditHits -= HITS_PER_PAGE;
     const answer = this.#request(user, directory.path, directory.lease?.nextAfter ?? "", "LOOKUPS");
     this.#expect(directory, answer, (page) => this.#keep(directory, page));
+  }
+
+  #refetch(user: User, directory: Directory, old: LeasedPage): void {
+    if (directory.fetching !== null) return;
+    const answer = this.#request(user, directory.path, old.startAfter, "LOOKUPS");
+    this.#expect(directory, answer, (page) => {
+      if (page.nextAfter !== old.nextAfter) return this.#drop(directory);
+      directory.lease?.replace(old, page);
+      this.#memoryBytes += page.memoryBytes - old.memoryBytes;
+    });
   }
 
   #renew(user: User, used: Directory, lease: DirectoryLease): void {
@@ -232,14 +246,14 @@ export class DirectoryCache<User extends Keyed> {
       if (page !== null && (lease?.isContinuedBy(page, performance.now()) ?? true)) accept(page);
       else this.#drop(directory);
     };
+    directory.missCount = 0;
+    directory.missedNames.clear();
     directory.fetching = answer
       .catch(ignoring())
       .then(settle)
       .finally(() => {
         directory.fetching = null;
         directory.isInBatch = false;
-        directory.missCount = 0;
-        directory.missedNames.clear();
       });
   }
 
@@ -270,7 +284,9 @@ export class DirectoryCache<User extends Keyed> {
   #drop(directory: Directory): void {
     directory.creditHits = directory.lease?.hitCount ?? 0;
     const wasOfUse = directory.creditHits >= USEFUL_HITS;
-    directory.threshold = wasOfUse ? MISSED_NAMES_MIN : directory.threshold * BACKOFF;
+    const raised = Math.min(THRESHOLD_MAX, directory.threshold * BACKOFF);
+    directory.threshold = wasOfUse ? MISSED_NAMES_MIN : raised;
+    directory.missCount = 0;
     this.#release(directory);
   }
 

@@ -24,14 +24,12 @@ export class DirectoryLease {
   watchedUntilMs: number;
   memoryBytes = 0;
   hitCount = 0;
-  readonly first: LeasedPage;
   readonly #pages: LeasedPage[] = [];
   /** Since the last renewal; no more than pay for the next one. */
   readonly #usedNames = new Set<string>();
   #renewAtMs = 0;
 
   constructor(first: LeasedPage, nowMs: number) {
-    this.first = first;
     this.watch = first.watch;
     this.watchedUntilMs = first.watchedUntilMs;
     this.append(first, nowMs);
@@ -46,14 +44,27 @@ export class DirectoryLease {
   isContinuedBy({ nodeId, rights, watch }: LeasedPage, nowMs: number): boolean {
     const { first } = this;
     const isSame = nodeId === first.nodeId && rights === first.rights;
-    const endMs = Math.min(this.watchedUntilMs, first.sentMs + AGE_MS_MAX);
-    return isSame && watch.sessionId === this.watch.sessionId && nowMs < endMs;
+    return isSame && watch.sessionId === this.watch.sessionId && nowMs < this.watchedUntilMs;
   }
 
   append(page: LeasedPage, nowMs: number): void {
     this.#pages.push(page);
     this.memoryBytes += page.memoryBytes;
     this.#extend(page, nowMs);
+  }
+
+  /** A page in use is fetched again, and serves meanwhile. */
+  isAged({ sentMs }: LeasedPage, nowMs: number): boolean {
+    return nowMs >= sentMs + AGE_MS_MAX && nowMs < this.watch.endMs;
+  }
+
+  replace(old: LeasedPage, page: LeasedPage): void {
+    this.#pages[this.#countBefore(old.startAfter)] = page;
+    this.memoryBytes += page.memoryBytes - old.memoryBytes;
+  }
+
+  get first(): LeasedPage {
+    return this.#pages[0] as LeasedPage;
   }
 
   renew(answer: LeasedPage, nowMs: number): void {
