@@ -47,8 +47,10 @@ export class Tree {
       (await view.leased(actor, parent, name)) ??
       (await view.lookup(actor, parent, name).catch((error: unknown) => {
         if (isRockpoolError(error, "NOT_FOUND")) parent.children.delete(name);
+        view.noteLookup(actor, null);
         throw error;
       }));
+    view.noteLookup(actor, known.status);
     return view.entryOf(view.nodeAt(parent, name, known), known);
   }
 

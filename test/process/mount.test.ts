@@ -410,7 +410,12 @@ describe("a mount", { skip: reasonNotToMount() }, () => {
     await rename(at("current/f"), at("previous/g"));
     assert.equal(await readFile(at("previous/g"), "utf8"), "new");
     assert.equal(await readFile(at("previous/f"), "utf8"), "rotated");
-    for (const name of ["current", "previous"]) await rm(at(name), { recursive: true });
+    await files.rename("/data/previous", "/data/oldest");
+    await rename(at("oldest/f"), at("oldest/h"));
+    await rename(at("oldest/h"), at("oldest/i"));
+    await link(at("oldest/i"), at("oldest/j"));
+    assert.deepEqual(await readdir(at("oldest")), ["g", "i", "j"]);
+    for (const name of ["current", "oldest"]) await rm(at(name), { recursive: true });
   });
 
   test("readers of a removed file see what its last writer has written", async () => {

@@ -212,7 +212,7 @@ export class Directories {
       child.status.path === childOf(parent.path, child.status.name) &&
       view.remainingMs(parent, child) > 0 &&
       view.remainingMs(node, child) > 0 &&
-      (node === parent || (view.lastKnown(node)?.askedAt ?? 0) <= child.askedAt)
+      (node === parent || node.askedAt <= child.askedAt)
     );
   }
 

@@ -80,6 +80,8 @@ export class Node {
   open: OpenVersion | null = null;
   /** The tick of the last change by this mount. */
   changedAt = 0;
+  /** The tick at which its newest status was requested. */
+  askedAt = 0;
   /** The versions whose pages and whose length the kernel may have. */
   pagesVersion = "";
   lengthVersion = "";

@@ -8,7 +8,7 @@
 import { BoundedMap } from "../../common/bounded_map.ts";
 import type { FuseRequest, Operation } from "../kernel/request.ts";
 
-const THREADS_MAX = 10_000;
+export const THREADS_MAX = 10_000;
 
 /** Requests of a path walk, which may be all that the repeated call sends. */
 const WALKING: ReadonlySet<Operation["kind"]> = new Set([

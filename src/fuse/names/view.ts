@@ -22,6 +22,7 @@ import { FuseError, hasCode } from "../kernel/errno.ts";
 import { FILE_TYPE } from "../kernel/protocol.ts";
 import { type Actor, Addressing, childPath } from "./addressing.ts";
 import { type Node, type Nodes, versionOf } from "./nodes.ts";
+import { THREADS_MAX } from "./retries.ts";
 
 export const READ = 4;
 export const WRITE = 2;
@@ -59,6 +60,15 @@ export function isAllowedByMode(
   return user === owner ? has(6) : acl.length === 0 && has(3) && has(0);
 }
 
+/**
+ * A lease has a status in a tenth of the memory, and outside the heap. That a file was shown as
+ * empty must outlast the lease (external_writes.ts).
+ */
+function isKeptByLease({ status, watch }: Known): boolean {
+  const hasBytes = status.type === "file" && status.lengthBytes > 0;
+  return hasBytes && status.isLeased === true && watch === undefined;
+}
+
 export class View {
   readonly cluster: Cluster;
   readonly nodes: Nodes;
@@ -68,6 +78,8 @@ export class View {
   readonly #known = new BoundedMap<Node, Known>(STATUSES_MAX);
   readonly #leases: DirectoryCache<Identity>;
   readonly #revalidations = new Map<string, Promise<Known>>();
+  /** Threads whose first attempt of a system call has found a directory under a new name. */
+  readonly #hasFoundMoved = new BoundedMap<number, true>(THREADS_MAX);
   readonly #kernel: KernelCache;
   /** Until when the kernel may have cached the attributes of a node, by its id. */
   readonly #shownUntilMs = new BoundedMap<number, number>(STATUSES_MAX);
@@ -109,8 +121,11 @@ export class View {
   }
 
   learn(node: Node, known: Known): Known {
+    if (known.askedAt <= node.askedAt) return known;
+    node.askedAt = known.askedAt;
     const last = this.#known.get(node);
-    if (known.askedAt <= (last?.askedAt ?? 0)) return known;
+    // Among so many nodes it would be evicted before its next use.
+    if (last === undefined && this.nodes.count > STATUSES_MAX && isKeptByLease(known)) return known;
     // As long as an earlier watch is not recalled, a later status is current, too.
     const inherits =
       known.watch === undefined &&
@@ -240,13 +255,22 @@ export class View {
     return node.type !== "directory" && performance.now() < node.aliasedUntilMs;
   }
 
+  /** Precedes `nodeAt`. The kernel repeats a call only once, and then uses no cached name. */
+  noteLookup({ pid, mayBeRetry }: Actor, status: FileStatus | null): void {
+    const node = status?.isDirectory === true ? this.nodes.find(status) : undefined;
+    if (mayBeRetry) this.#hasFoundMoved.delete(pid);
+    else if (node !== undefined && node.path !== status?.path) this.#hasFoundMoved.set(pid, true);
+  }
+
   /**
    * For a system call with two paths. The walk of the second one may find a directory of the first
    * one under a new name, after which its guard would pass.
    * @throws FuseError ESTALE, so that the kernel walks both again
    */
-  confirmAncestors({ mayBeRetry }: Actor, directory: Node | null): void {
-    for (let at = directory; at !== null && !mayBeRetry; at = at.parent)
+  confirmAncestors({ pid }: Actor, directory: Node | null): void {
+    if (this.#hasFoundMoved.get(pid) === undefined) return;
+    this.#hasFoundMoved.delete(pid);
+    for (let at = directory; at !== null; at = at.parent)
       if (performance.now() < at.aliasedUntilMs) throw new FuseError("ESTALE");
   }
 
