@@ -369,3 +369,27 @@ test("the copy of a rewritten object does not pass for the version that was list
     assert.ok(!notes.some((note) => note.includes(listed)));
   }
 });
+
+test("a rename goes on after others have replaced a copy whose original was due for removal", async () => {
+  for (const pageKeysMax of [2, 1000]) {
+    begin();
+    s3.pageKeysMax = pageKeysMax;
+    s3.kept.add("from/b/c");
+    await assert.rejects(rename(), /half moved/);
+    s3.put("to/b/c", "theirs");
+    s3.kept.clear();
+    await rename();
+    assert.deepEqual(s3.texts, { ...MOVED, "to/b/c": "theirs" });
+  }
+});
+
+test("an original that came during the removal stays while others have its new name", async () => {
+  s3.pageKeysMax = 2;
+  s3.onAsk = () => {
+    if (s3.objects.has("from/a") || s3.objects.has("to/e")) return;
+    s3.put("from/e", "late");
+    s3.put("to/e", "theirs");
+  };
+  for (let attempts = 0; attempts < 3; attempts++) await assert.rejects(rename(), /half moved/);
+  assert.deepEqual([s3.texts["from/e"], s3.texts["to/e"]], ["late", "theirs"]);
+});

@@ -8,7 +8,8 @@
  *   (s3_versions.ts). By them an older copy is recognised after its original was written again, and
  *   is replaced. Every other object at a new name belongs to somebody else, and stays.
  * - The first note also tells when all is copied, and originals are being removed. What a repeated
- *   call then finds in the old directory, and no note lists, is new there, and stays.
+ *   call then finds in the old directory, and no note lists, is new there, and stays. The versions
+ *   that were noted before had copies then, so others who replace one do not stop the rename.
  * - When the store refuses a part, the copies are undone, as long as no original was removed. After
  *   that only going on keeps all files together.
  * - Equal bytes only let a rename go on. An undo deletes a copy only if the store has acknowledged
@@ -42,6 +43,8 @@ import {
 const COPIES_AT_ONCE = 16;
 /** Small objects that are copied at once, after one check of their new names. */
 const BATCH_MAX = 200;
+/** Ends the keys of further notes that precede the removal of originals. */
+const EARLY = "-early";
 
 type Parts = Pick<UfsMoving, "confirm" | "onCopiedBelow"> & {
   readonly bucket: ObjectBucket;
@@ -76,6 +79,7 @@ export class S3DirectoryRename {
   readonly #lastCopied = new LastVersions();
   /** Versions that earlier attempts may have copied. */
   #noted: Promise<Versions> | null = null;
+  #notedEarly: Promise<Versions> | null = null;
   /** The last key, in the order of listings, that has a copy. */
   #lastKey = "";
   #isBegun = false;
@@ -256,7 +260,8 @@ export class S3DirectoryRename {
   /** Notes versions before they are copied. */
   async #noteCopies(sources: readonly Source[]): Promise<void> {
     const isFirst = !this.#isBegun && this.#notes.length === 0;
-    const key = isFirst ? this.#note : `${this.#note}.${randomBytes(8).toString("hex")}`;
+    const ending = randomBytes(8).toString("hex") + (this.#isMarked ? "" : EARLY);
+    const key = isFirst ? this.#note : `${this.#note}.${ending}`;
     this.#notes.push(key);
     const note = noteFor(sources.map(({ object }) => object));
     if (isFirst) this.#firstNote = note;
@@ -296,10 +301,18 @@ export class S3DirectoryRename {
     return !(await this.#noted).has(object);
   }
 
-  async #readNotes(): Promise<Versions> {
+  /** Whether an earlier attempt had copied this version when it began to remove originals. */
+  async #wasCopied(object: ListedKey): Promise<boolean> {
+    if (!this.#sparesNew) return false;
+    this.#notedEarly ??= this.#readNotes((key) => key === this.#note || key.endsWith(EARLY));
+    return (await this.#notedEarly).has(object);
+  }
+
+  async #readNotes(isWanted = (_key: string) => true): Promise<Versions> {
     const versions = new Versions();
     for await (const { objects } of this.#bucket.list(this.#note, { isFlat: true }))
-      for (const { key } of objects) versions.addNoted((await this.#bucket.readSmall(key)) ?? "");
+      for (const { key } of objects)
+        if (isWanted(key)) versions.addNoted((await this.#bucket.readSmall(key)) ?? "");
     return versions;
   }
 
@@ -350,6 +363,8 @@ export class S3DirectoryRename {
       try {
         this.#add(source.object, await this.#copy(source, isFree));
       } catch (error) {
+        if (isRockpoolError(error, "ALREADY_EXISTS") && (await this.#wasCopied(source.object)))
+          return this.#add(source.object, "");
         const isChanged = error instanceof OriginalChanged;
         if (!isChanged && !isRockpoolError(error, "NOT_FOUND")) throw error;
         const now = await this.#bucket.head(key);
