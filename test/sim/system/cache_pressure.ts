@@ -20,13 +20,14 @@ async function fillTier(
   address: WorkerNetAddress,
   tier: number,
   bytes: number,
+  share: number,
 ) {
   const stream = await workers.bidi(address, BlockWorker.methods.WriteBlock, null);
   const id = FIRST_BLOCK + BigInt(machine().timing.below(2 ** 16));
   stream.send({ command: { type: RequestType.ALLUXIO_BLOCK, id, tier, spaceToReserve: 1 } });
   // A request that cannot be met evicts nothing, so they get ever smaller.
   for (let leftBytes = bytes; leftBytes > 0; ) {
-    const data = Buffer.alloc(Math.min(leftBytes, Math.max(256, leftBytes >> 2)));
+    const data = Buffer.alloc(Math.min(leftBytes, Math.max(256, Math.floor(share * leftBytes))));
     stream.send({ chunk: { data } });
     leftBytes -= data.length;
   }
@@ -34,14 +35,16 @@ async function fillTier(
   stream.cancel();
 }
 
+/** @param share of the remaining bytes in each request. A smaller block may stay. */
 export async function fillCaches(
   workers: WorkerPort,
   addresses: readonly WorkerNetAddress[],
   { cacheBytes, tiers }: Setup,
+  share = 1 / 4,
 ): Promise<void> {
   const fills = addresses.flatMap((address) =>
     Array.from({ length: tiers }, (_, tier) =>
-      fillTier(workers, address, tier, cacheBytes / tiers),
+      fillTier(workers, address, tier, cacheBytes / tiers, share),
     ),
   );
   await Promise.all(fills).catch(ignoring("UNAVAILABLE"));

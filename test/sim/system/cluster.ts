@@ -189,9 +189,9 @@ export class SimulatedCluster implements Target {
   }
 
   /** Makes the workers evict all that they may. */
-  async fillCaches(): Promise<void> {
+  async fillCaches(share?: number): Promise<void> {
     this.#ports ??= this.connectPorts();
-    await fillCaches(this.#ports.workers, this.#workerAddresses, this.#setup);
+    await fillCaches(this.#ports.workers, this.#workerAddresses, this.#setup, share);
   }
 
   /** The files in which workers keep a block, or some of its pages. */

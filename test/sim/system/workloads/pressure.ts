@@ -35,8 +35,9 @@ export function pressure(context: Context): Workload {
     const blocks = (await files.getStatus(path)).blocks.filter(
       ({ lengthBytes }) => lengthBytes > BLOCK_BYTES / 2,
     );
+    let attempt = 0;
     await eventually(`${path} is evicted`, async () => {
-      await cluster.fillCaches();
+      await cluster.fillCaches(++attempt > 10 ? 1 / 32 : undefined);
       return blocks.every(({ id }) => cluster.filesOfBlock(id).length === 0);
     });
   }
