@@ -4,7 +4,7 @@
  * Files have 1 KiB, and their bytes are checked.
  *
  * `--files=N` (10,000) in `--directories=N` (10). `--reads=N` limits the epochs to a sample,
- * and `--rereads=N` the cached one. A million files take 45 minutes on two cores. Needs root and FUSE.
+ * and `--rereads=N` the cached one. A million files take an hour on two cores. Needs root and FUSE.
  * @module
  */
 import assert from "node:assert/strict";
