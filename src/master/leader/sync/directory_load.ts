@@ -85,7 +85,7 @@ export class DirectoryLoad {
     return exists;
   }
 
-  /** What the directory agrees with, unless it has changed since the start. */
+  /** The directory's digests and validators, unless it has changed since the start. */
   #agreed() {
     const agreed = this.#reconciler.digests.get(this.#observed.id);
     return agreed?.digests === this.#expected ? agreed : undefined;
