@@ -286,6 +286,9 @@ async function run(words: readonly string[]): Promise<void> {
 // Calls leave little for a young collection to copy, so waking helper threads costs more than it
 // saves.
 setFlagsFromString("--no-parallel-scavenge");
+// After one burst of calls, V8 would allocate their objects in the old generation, where they keep
+// whole calls alive until a full collection.
+setFlagsFromString("--no-allocation-site-pretenuring");
 
 run(process.argv.slice(2)).catch((error: unknown) => {
   // The logger does not exist yet: the command line or the configuration is invalid.

@@ -14,6 +14,7 @@
  * @module
  */
 import { DecodeError } from "../common/bytes.ts";
+import { TransientMap } from "../common/transient_map.ts";
 import { invariant } from "../common/invariant.ts";
 import { faultOf, fieldOf, isInformational } from "./fields.ts";
 import { ConnectionError, ErrorCode, Flag, FrameType, goAwayPayload, PREFACE } from "./frame.ts";
@@ -76,7 +77,7 @@ export class Http2Connection implements FrameReceiver, StreamHost {
   readonly #reader: FrameReader;
   readonly #decoder: HpackDecoder;
   readonly #outbox: Outbox;
-  readonly #streams = new Map<number, Http2Stream>();
+  readonly #streams = new TransientMap<number, Http2Stream>();
   readonly #recent = new RecentIds();
   /** Received bytes of the client's preface. */
   #prefaceBytes = 0;
@@ -543,7 +544,7 @@ export class Http2Connection implements FrameReceiver, StreamHost {
     this.#outbox.settingsChanged();
     this.#outbox.acknowledge(FrameType.settings, new Uint8Array(0));
     const more = peer.initialWindowSize - before;
-    if (more !== 0) for (const stream of this.#streams.values()) this.#widen(stream, more);
+    if (more !== 0) for (const stream of [...this.#streams.values()]) this.#widen(stream, more);
   }
 
   #onPing(flags: number, payload: Buffer): void {

@@ -54,7 +54,7 @@ export class Locks {
 
   restore(
     { rows, lastKey }: SavedTable<LockRow>,
-    handles: ReadonlyMap<number, Handle>,
+    handles: Pick<ReadonlyMap<number, Handle>, "get">,
     sessionOf: (id: bigint) => Session,
   ): void {
     this.#lastKey = lastKey;

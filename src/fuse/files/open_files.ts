@@ -4,6 +4,7 @@
  */
 
 import type { FileStatus } from "../../client/file_status.ts";
+import { TransientMap } from "../../common/transient_map.ts";
 import { AS_KNOWN } from "../../client/options.ts";
 import type { Session } from "../../client/session/session.ts";
 import { isRockpoolError } from "../../common/errors.ts";
@@ -49,8 +50,8 @@ export class OpenFiles {
   readonly #parts: OpenFileParts;
   readonly #view: View;
   readonly #external: ExternalWrites;
-  readonly #byNode = new Map<number, Shared>();
-  readonly #handles = new Map<number, Handle>();
+  readonly #byNode = new TransientMap<number, Shared>();
+  readonly #handles = new TransientMap<number, Handle>();
   /** Truncations that the previous process may have made, by their requests. */
   readonly #interrupted = new Set<number>();
   #lastHandle = 0;

@@ -5,6 +5,7 @@
  * with more active readers than fit, each would otherwise discard what another has fetched.
  * @module
  */
+import { TransientMap } from "../../common/transient_map.ts";
 
 const MiB = 1024 * 1024;
 const IDLE_MS = 2000;
@@ -17,7 +18,7 @@ export interface Buffering {
 
 export class ReadBudget {
   /** Least recently used first. */
-  readonly #grants = new Map<Buffering, { readonly bytes: number; readonly usedMs: number }>();
+  readonly #grants = new TransientMap<Buffering, { readonly bytes: number; readonly usedMs: number }>();
   #freeBytes: number;
 
   constructor(budgetBytes: number) {
@@ -27,7 +28,7 @@ export class ReadBudget {
   /** Takes or renews a reader's share. @returns false when active readers have it all */
   use(reader: Buffering, bytes: number, nowMs = performance.now()): boolean {
     this.release(reader);
-    for (const [other, { usedMs }] of this.#grants) {
+    for (const [other, { usedMs }] of this.#grants.entries()) {
       if (bytes <= this.#freeBytes || nowMs - usedMs < IDLE_MS) break;
       if (!other.isReading) other.dropBuffer();
     }

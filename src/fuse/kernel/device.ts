@@ -6,6 +6,7 @@
  */
 
 import { write, writeSync, writevSync } from "node:fs";
+import { TransientMap } from "../../common/transient_map.ts";
 import type { Socket } from "node:net";
 import { constants } from "node:os";
 import { codeOf } from "../../common/errors.ts";
@@ -74,7 +75,7 @@ export class FuseDevice implements KernelCache {
   #recordedUnique = 0;
   #killWatch: NodeJS.Timeout | undefined;
   /** Requests without an answer. */
-  readonly #pending = new Map<number, FuseRequest>();
+  readonly #pending = new TransientMap<number, FuseRequest>();
 
   /** @param descriptor of /dev/fuse, with a mount that belongs to it */
   constructor(descriptor: number, handler: RequestHandler, recorder = NO_RECORDER) {

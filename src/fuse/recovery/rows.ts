@@ -112,7 +112,7 @@ export type RowSource<Row> = {
 };
 
 export function sourceOf<T, Row>(
-  items: ReadonlyMap<number, T>,
+  items: { keys(): Iterable<number>; get(key: number): T | undefined },
   rowOf: (item: T) => Row,
 ): RowSource<Row> {
   return {

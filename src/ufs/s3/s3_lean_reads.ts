@@ -197,7 +197,7 @@ export class LeanReads {
     const { signer } = template;
     const { method, query } = read;
     const path = template.path + encodedKey(read.key);
-    const headers = { ...template.headers, ...read.headers };
+    const headers = Object.assign({}, template.headers, read.headers);
     signer?.sign(
       { method, path, query, headers },
       await this.#config.credentials(),

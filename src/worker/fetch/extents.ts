@@ -10,6 +10,7 @@
  * @module
  */
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
+import { TransientMap } from "../../common/transient_map.ts";
 import type { Timer, World } from "../../world/ports.ts";
 import type { Pages } from "../store/partial_blocks.ts";
 import type { ColdBlock, StoreReads } from "./cold_block.ts";
@@ -53,7 +54,7 @@ function keyOf({ id, place, offsetBytes, lengthBytes, isCached }: ColdBlock): st
 export class Extents {
   readonly #deps: ExtentsDeps;
   readonly #scheduler: RangeScheduler;
-  readonly #byBlock = new Map<string, readonly Extent[]>();
+  readonly #byBlock = new TransientMap<string, readonly Extent[]>();
   /** The oldest first. */
   readonly #idle = new Map<Extent, { readonly sinceMs: number; readonly ttl: Timer }>();
   #isStopped = false;

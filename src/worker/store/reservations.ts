@@ -139,13 +139,13 @@ export class Reservations {
     const wish = { expectedBytes: options.expectedBytes, ...options.place, among };
     try {
       const ahead = await this.#openAhead(options, wish);
-      if (ahead !== null) return { ...rest, ...ahead };
+      if (ahead !== null) return Object.assign(rest, ahead);
       const directory = await room.make(
         { blockId, bytes, isPinned, waitSignal, waitMaxMs, directory: null, among },
         (nowMs, askBeforeMs) => tiers.reserve(bytes, nowMs, askBeforeMs, wish),
         ({ victims }) => evict(victims),
       );
-      return { ...rest, directory, bytes, aheadBytes: 0 };
+      return { directory, bytes, aheadBytes: 0, ...rest };
     } catch (error) {
       this.#writing.delete(blockId);
       throw error;
