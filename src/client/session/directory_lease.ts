@@ -12,8 +12,8 @@ const AHEAD_SHARE = 0.1;
 /** The leader lists nothing in the first half of a sync interval. */
 const AHEAD_SHARE_MAX = 0.4;
 const AHEAD_ROUND_TRIPS = 1.5;
-/** A busy leader's time for one key of an unchanged listing. */
-const AHEAD_MS_PER_CHILD = 0.025;
+/** A busy leader's time for one key of a listing that it need not parse. */
+const AHEAD_MS_PER_CHILD = 0.012;
 const BACKOFF_MS_MIN = 5000;
 /** Block locations change without a recall, so the pages are fetched again after this time. */
 const AGE_MS_MAX = 900_000;

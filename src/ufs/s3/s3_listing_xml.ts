@@ -3,7 +3,7 @@
  * form of XML, which the SDK then parses. Pure.
  * @module
  */
-import { createHash } from "node:crypto";
+import { createCipheriv, randomBytes } from "node:crypto";
 import type { Listed } from "./s3_listing.ts";
 
 const ENVELOPE = /^\s*(?:<\?xml[^>]*\?>\s*)?<ListBucketResult(?: [^>]*)?>/;
@@ -20,6 +20,11 @@ const NAMED: Readonly<Record<string, string>> = {
 };
 const TOKENS = /<(StartAfter|(?:Next)?ContinuationToken)(?: ?\/>|>[^<]*<\/\1>)\s*/g;
 const QUOTES = /&quot;|&#34;/g;
+/**
+ * GMAC is several times as fast as SHA-256. As a hash it needs a constant IV, and resists
+ * collisions only while no digest leaves this process.
+ */
+const GMAC = { key: randomBytes(16), iv: Buffer.alloc(12) };
 
 function unescaped(text: string): string {
   if (!text.includes("&")) return text;
@@ -82,6 +87,9 @@ export function rowsDigestOf(body: Buffer): string | undefined {
   if (first < 0 || last < first) return undefined;
   const around = body.toString("latin1", 0, first) + body.toString("latin1", last);
   if (!around.trimEnd().endsWith(END)) return undefined;
-  const hash = createHash("sha256").update(body.subarray(first, last));
-  return hash.update(around.replace(TOKENS, ""), "latin1").digest("base64");
+  const mac = createCipheriv("aes-128-gcm", GMAC.key, GMAC.iv);
+  mac.setAAD(body.subarray(first, last));
+  mac.setAAD(Buffer.from(around.replace(TOKENS, ""), "latin1"));
+  mac.final();
+  return mac.getAuthTag().toString("base64");
 }

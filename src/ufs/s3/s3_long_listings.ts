@@ -19,8 +19,11 @@ type Lister = {
   list(prefix: string, options?: { readonly after?: string }): AsyncGenerator<S3Page>;
 };
 
+/** `startAfter` is null for a page that cannot be requested by itself. */
+type PlacedPage = S3Page & { readonly startAfter: string | null };
+
 /** The last key of a page of objects that follow a key in order; otherwise null. */
-export function endOf({ objects, prefixes }: S3Page, after: string): string | null {
+function endOf({ objects, prefixes }: S3Page, after: string): string | null {
   const isSorted = objects.every(({ key }, at) => key > (objects[at - 1]?.key ?? after));
   const end = isSorted && prefixes.length === 0 ? objects.at(-1)?.key : undefined;
   // A copy, since a part of a string keeps the whole answer.
@@ -36,7 +39,7 @@ export class LongListings {
     this.#bucket = bucket;
   }
 
-  async *list(prefix: string): AsyncGenerator<S3Page> {
+  async *list(prefix: string): AsyncGenerator<PlacedPage> {
     const starts = this.#starts.get(prefix) ?? [];
     const ends: (string | null)[] = [];
     const request = (pages: AsyncGenerator<S3Page>) => ({ pages, next: ahead(pages.next()) });
@@ -44,12 +47,13 @@ export class LongListings {
     for (let head = queue.shift(); head !== undefined; head = queue.shift()) {
       const { done, value: page } = await head.next;
       if (done === true) break;
-      const at = ends.push(endOf(page, ends.at(-1) ?? "")) - 1;
+      const [startAfter = ""] = ends.slice(-1);
+      const at = ends.push(endOf(page, startAfter ?? "")) - 1;
       if (ends[at] !== starts[at]) queue.length = 0;
       else
         for (const after of starts.slice(at + queue.length, at + PAGES_AHEAD))
           queue.push(request(this.#bucket.list(prefix, { after })));
-      yield page;
+      yield { startAfter, ...page };
       if (queue.length === 0) queue.push(request(head.pages));
     }
     const next = ends.slice(0, -1);

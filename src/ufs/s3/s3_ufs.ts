@@ -70,7 +70,7 @@ import {
 } from "./s3_keys.ts";
 import { fileOf, findUnknownBelow, removeKnownBelow } from "./s3_known.ts";
 import type { ListedKey, S3ListedObject } from "./s3_listing.ts";
-import { endOf, LongListings, PAGES_AHEAD } from "./s3_long_listings.ts";
+import { LongListings, PAGES_AHEAD } from "./s3_long_listings.ts";
 import { type Move, S3Mover } from "./s3_move.ts";
 import { NameOrder } from "./s3_name_order.ts";
 import { S3Parents } from "./s3_parents.ts";
@@ -277,10 +277,9 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const prefix = prefixOf(key);
     let isThere = key === this.#root;
     const order = new NameOrder(prefix, (name) => this.#isListed(prefix + name));
-    let after: string | null = "";
     for await (const page of this.#listings.list(prefix)) {
       if ((await file) !== null) return false;
-      const { objects, prefixes, digest } = page;
+      const { objects, prefixes, digest, startAfter: after } = page;
       const { directories, before } = await order.take(page);
       isThere ||= objects.length > 0 || prefixes.length > 0;
       const children = [
@@ -291,7 +290,6 @@ export class S3UnderFileSystem implements UnderFileSystem {
       ];
       const validator = after === null || digest === undefined ? undefined : { after, digest };
       await take(children.filter(isShown), before, validator);
-      after = endOf(page, after ?? "");
     }
     return isThere;
   }

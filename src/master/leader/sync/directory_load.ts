@@ -68,7 +68,8 @@ export class DirectoryLoad {
     const exists = isValidated || (await this.#read(window).finally(() => this.#applied));
     if (this.#shownCount > 0 && !exists) throw OUTDATED; // it has vanished half way
     if (isValidated || (exists && this.#digests.length === this.#expected?.length)) {
-      this.#keepValidators();
+      const agreed = this.#agreed();
+      if (agreed !== undefined) agreed.validators = this.#wholeValidators() ?? agreed.validators;
       // Also without findings, since it outdates older flat listings.
       await this.#reconciler.apply(this.#observed, this.#lastFindings());
       return true;
@@ -80,8 +81,7 @@ export class DirectoryLoad {
     await this.#journalSkipped();
     // A missing folder may still appear, so it does not count as listed.
     await this.#reconciler.apply(this.#observed, this.#lastFindings(), exists);
-    if (exists && this.#agreesWithListing())
-      this.#reconciler.digests.set(this.#observed.id, { digests: this.#digests, failedCount: 0 });
+    if (exists && this.#agreesWithListing()) this.#keepDigests();
     return exists;
   }
 
@@ -102,11 +102,18 @@ export class DirectoryLoad {
     return isSame;
   }
 
-  /** Only after an unchanged listing, so that a directory that keeps changing is listed once. */
-  #keepValidators(): void {
-    const agreed = this.#agreed();
-    const hasAll = this.#validators.length === agreed?.digests.length;
-    if (hasAll && this.#shownCount >= VALIDATED_CHILDREN_MIN) agreed.validators = this.#validators;
+  /** A directory that has changed gets no validators, so one that keeps changing is listed once. */
+  #keepDigests(): void {
+    this.#reconciler.digests.set(this.#observed.id, {
+      digests: this.#digests,
+      validators: this.#isFirst ? this.#wholeValidators() : undefined,
+      failedCount: 0,
+    });
+  }
+
+  #wholeValidators(): readonly PageValidator[] | undefined {
+    const hasAll = this.#validators.length === this.#digests.length;
+    return hasAll && this.#shownCount >= VALIDATED_CHILDREN_MIN ? this.#validators : undefined;
   }
 
   #lastFindings(): Finding[] {

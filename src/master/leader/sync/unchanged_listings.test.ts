@@ -28,12 +28,13 @@ async function syncedDirectory(t: TestContext) {
     return found;
   };
   await sync();
-  return { fileSystem, sync, parsed, validated, shown: await sync() };
+  const requestCount = s3.asked.length;
+  return { fileSystem, sync, parsed, validated, requestCount, shown: await sync() };
 }
 
 test("an unchanged listing is not parsed, and takes no more requests", async (t) => {
-  const { sync, parsed, shown } = await syncedDirectory(t);
-  const requestCount = s3.asked.length;
+  const { sync, parsed, shown, requestCount } = await syncedDirectory(t);
+  assert.equal(parsed.callCount(), 0);
   for (let round = 0; round < 2; round++) {
     assert.deepEqual(await sync(), shown);
     assert.equal(parsed.callCount(), 0);
