@@ -62,6 +62,7 @@ export class MasterObservers {
       rows: parts.store,
       hasPlace: (blockId) => parts.blocks.locationsOf(blockId).length > 0,
       version: () => this.#version(),
+      isServing: parts.isServing,
       ...world,
     });
     parts.namespace.ttl.onExpired((event) => this.#recordExpired(event));

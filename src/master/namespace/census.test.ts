@@ -7,7 +7,7 @@ import { Census, NO_CENSUS } from "./census.ts";
 import { FakeWorld, until } from "./master_fixture.ts";
 
 /** A namespace of some directories, and a census whose timers the test controls. */
-function counted(directories: number) {
+function counted(directories: number, isServing = () => true) {
   const replica = new Replica();
   replica.run(INITIALIZE);
   for (let number = 0; number < directories; number++)
@@ -29,6 +29,7 @@ function counted(directories: number) {
     rows: replica.store,
     hasPlace: (blockId) => places.has(blockId),
     version: () => version.text,
+    isServing,
     ...world,
   });
   return { census, world, version, replica };
@@ -65,4 +66,23 @@ test("fresh() waits at most the given time", async () => {
   world.pass(60);
   await until(() => told);
   await waiting;
+});
+
+test("a standby repeats a long census seldom, and soon once it leads", async () => {
+  let isServing = false;
+  const { census, world, version } = counted(1200, () => isServing);
+  const passHalfMinutes = async (count: number) => {
+    for (let step = 0; step < count; step++) {
+      world.pass(30_000); // each slice waits for one step
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+    return census.result;
+  };
+  census.start();
+  const first = await passHalfMinutes(8);
+  version.text = "2";
+  assert.equal(await passHalfMinutes(20), first);
+  isServing = true;
+  assert.notEqual(await passHalfMinutes(8), first);
+  census.stop();
 });

@@ -27,6 +27,8 @@ const PAUSE_MS = 20;
 /** Keeps the share of a core where a slice takes longer. */
 const PAUSE_PER_WORK = 10;
 const INTERVAL_MS = 30_000;
+/** The pause after a census, in multiples of its duration. Alerts depend on the leader's alone. */
+const PAUSE_PER_CENSUS = { leader: 1, standby: 10 };
 /** Maximum number of listed files that are cached completely; the count includes all. */
 const LISTED_MAX = 100_000;
 /** The result before the first census has finished. */
@@ -72,6 +74,7 @@ export type CensusOptions = {
   readonly hasPlace: (blockId: BlockId) => boolean;
   /** Changes whenever a new census could have another result. */
   readonly version: () => string;
+  readonly isServing: () => boolean;
   readonly clock: Clock;
   readonly timers: Timers;
 };
@@ -80,6 +83,7 @@ export class Census {
   readonly #options: CensusOptions;
   #result: CensusResult = NO_CENSUS;
   #version: string | null = null;
+  #last = { endMs: -Infinity, tookMs: 0 };
   #timer: Timer | null = null;
   #running: Promise<unknown> | null = null;
   /** A caller waits for the running census, which then makes no pauses. */
@@ -115,14 +119,18 @@ export class Census {
   #scheduleIn(delayMs: number): void {
     if (this.#isStopped) return;
     this.#timer = this.#options.timers.after(delayMs, () => {
-      const begunMs = this.#options.clock.monotonicMs();
-      const work = this.#version === this.#options.version() ? Promise.resolve() : this.#run();
-      void work.then(() => {
-        const tookMs = this.#options.clock.monotonicMs() - begunMs;
-        // The pause is at least as long as the census took, so that a long census runs less often.
-        this.#scheduleIn(Math.max(INTERVAL_MS, tookMs));
-      });
+      void this.#runIfDue().then(() => this.#scheduleIn(INTERVAL_MS));
     });
+  }
+
+  async #runIfDue(): Promise<void> {
+    const { clock, version, isServing } = this.#options;
+    const begunMs = clock.monotonicMs();
+    const pauseMs = this.#last.tookMs * PAUSE_PER_CENSUS[isServing() ? "leader" : "standby"];
+    if (begunMs < this.#last.endMs + pauseMs || this.#version === version()) return;
+    await this.#run();
+    const endMs = clock.monotonicMs();
+    this.#last = { endMs, tookMs: endMs - begunMs };
   }
 
   #run(): Promise<unknown> {
