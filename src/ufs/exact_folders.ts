@@ -21,13 +21,15 @@ const LOCAL_TYPES: ReadonlySet<number> = new Set([
 ]);
 
 export class ExactFolders {
-  readonly #untilMs = new BoundedMap<string, number>(FOLDERS_MAX);
+  readonly #known = new BoundedMap<string, { isLocal: boolean; untilMs: number }>(FOLDERS_MAX);
 
   async has(folder: string): Promise<boolean> {
-    if (performance.now() < (this.#untilMs.get(folder) ?? 0)) return true;
+    const known = this.#known.get(folder);
+    if (known !== undefined && performance.now() < known.untilMs) return known.isLocal;
     const stats = await statfs(folder).catch(() => null);
-    if (stats === null || !LOCAL_TYPES.has(stats.type)) return false;
-    this.#untilMs.set(folder, performance.now() + KNOWN_MS);
-    return true;
+    if (stats === null) return false;
+    const isLocal = LOCAL_TYPES.has(stats.type);
+    this.#known.set(folder, { isLocal, untilMs: performance.now() + KNOWN_MS });
+    return isLocal;
   }
 }
