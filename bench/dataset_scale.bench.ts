@@ -47,6 +47,15 @@ async function leaderCalls(cluster: LocalCluster): Promise<number> {
   return sum(Array.from(metrics.matchAll(/^Rockpool_Calls\{.* (\d+)$/gm), ([, n]) => Number(n)));
 }
 
+function cpuOf(cluster: LocalCluster, mount: readonly number[]): Record<Cpu, number> {
+  const parts = {
+    mastersMs: sum([1, 2, 3].map((number) => cpuMs(cluster.pid("master", number)))),
+    workerMs: cpuMs(cluster.pid("worker", 1)),
+    mountMs: sum(mount.map(cpuMs)),
+  };
+  return { cpuMs: sum(Object.values(parts)), ...parts };
+}
+
 async function measure(step: string, costs: () => Promise<Costs>, count: number, args: unknown[]) {
   const before = await costs();
   const script = ["bench/dataset/shuffled.py", ...args.map(String)];
@@ -58,6 +67,7 @@ async function measure(step: string, costs: () => Promise<Costs>, count: number,
     step,
     filesPerSecond: Math.round(1000 / each("nowMs")),
     cpuMsPerFile: each("cpuMs"),
+    cpuMsOf: { masters: each("mastersMs"), worker: each("workerMs"), mount: each("mountMs") },
     callsPer100: each("calls", 100),
     requestsPer100: each("requests", 100),
     mountPeakMb: after.mountPeakMb,
@@ -65,14 +75,14 @@ async function measure(step: string, costs: () => Promise<Costs>, count: number,
   console.log(JSON.stringify(rows.at(-1)));
 }
 
-type Costs = Record<"nowMs" | "cpuMs" | "calls" | "requests" | "mountPeakMb", number>;
+type Cpu = "cpuMs" | "mastersMs" | "workerMs" | "mountMs";
+type Costs = Record<Cpu | "nowMs" | "calls" | "requests" | "mountPeakMb", number>;
 
 await withCleanUp(async (folder, defer) => {
   const bucket = new GeneratedBucket(files, directories);
   const endpoint = await bucket.start();
   defer(() => bucket.stop());
   const cluster = await startRockpool({ endpoint, folder, defer }, [SYNCED], 2 ** 33);
-  const servers = [cluster.pid("worker", 1), ...[1, 2, 3].map((n) => cluster.pid("master", n))];
   const point = join(folder, "files");
   mkdirSync(point);
   for (const [seed, { state, count }] of MOUNTS.entries()) {
@@ -88,7 +98,7 @@ await withCleanUp(async (folder, defer) => {
       const costs = async () => ({
         calls: await leaderCalls(cluster),
         nowMs: performance.now(),
-        cpuMs: sum([...servers, ...mount].map(cpuMs)),
+        ...cpuOf(cluster, mount),
         requests: bucket.requestCount,
         mountPeakMb: sum(mount.map(peakMb)),
       });

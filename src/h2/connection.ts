@@ -14,8 +14,8 @@
  * @module
  */
 import { DecodeError } from "../common/bytes.ts";
-import { TransientMap } from "../common/transient_map.ts";
 import { invariant } from "../common/invariant.ts";
+import { TransientMap } from "../common/transient_map.ts";
 import { faultOf, fieldOf, isInformational } from "./fields.ts";
 import { ConnectionError, ErrorCode, Flag, FrameType, goAwayPayload, PREFACE } from "./frame.ts";
 import { FrameReader, type FrameReceiver } from "./frame_reader.ts";

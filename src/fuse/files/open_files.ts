@@ -4,13 +4,13 @@
  */
 
 import type { FileStatus } from "../../client/file_status.ts";
-import { TransientMap } from "../../common/transient_map.ts";
 import { AS_KNOWN } from "../../client/options.ts";
 import type { Session } from "../../client/session/session.ts";
 import { isRockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { SMALL_FILE_BYTES } from "../../common/limits.ts";
 import { SETGID, SETUID } from "../../common/posix.ts";
+import { TransientMap } from "../../common/transient_map.ts";
 import { isSameProcess, writesFile } from "../host/processes.ts";
 import type { Entry } from "../kernel/answer.ts";
 import { answering, FuseError } from "../kernel/errno.ts";

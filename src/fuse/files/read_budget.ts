@@ -18,7 +18,10 @@ export interface Buffering {
 
 export class ReadBudget {
   /** Least recently used first. */
-  readonly #grants = new TransientMap<Buffering, { readonly bytes: number; readonly usedMs: number }>();
+  readonly #grants = new TransientMap<
+    Buffering,
+    { readonly bytes: number; readonly usedMs: number }
+  >();
   #freeBytes: number;
 
   constructor(budgetBytes: number) {

@@ -6,10 +6,10 @@
  */
 
 import { write, writeSync, writevSync } from "node:fs";
-import { TransientMap } from "../../common/transient_map.ts";
 import type { Socket } from "node:net";
 import { constants } from "node:os";
 import { codeOf } from "../../common/errors.ts";
+import { TransientMap } from "../../common/transient_map.ts";
 import { isAskedToEnd, isKilled } from "../host/signals.ts";
 import { NO_RECORDER, ONLY, type Recorder, type RequestsRow, singleRow } from "../recovery/rows.ts";
 import { invalidation, resendNotification, statusAnswer } from "./answer.ts";
