@@ -213,7 +213,10 @@ export type TakePiece = (
   validator?: PageValidator,
 ) => Promise<void>;
 
-/** The key after which a page of a listing begins, and the digest of its unparsed rows. */
+/**
+ * The key after which a page of a listing begins, and the digest of its unparsed rows. The digest
+ * is keyed for this process, and must not be stored or logged.
+ */
 export type PageValidator = { readonly after: string; readonly digest: string };
 
 /** Joins a list that comes in pieces, and sorts it; null when the path is not a directory. */

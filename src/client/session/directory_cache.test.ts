@@ -72,7 +72,7 @@ test("an expired lease is renewed alone", async (t) => {
 test("the renewal of a huge directory begins earlier", async (t) => {
   const { clock, batches, use, lease } = fixture(t);
   for (const path of ["/1/9/small", "/1/1000000/huge"]) await lease(path, 5000);
-  clock.nowMs = 40_000;
+  clock.nowMs = 48_000;
   for (const path of ["/1/9/small", "/1/1000000/huge"]) await use(path, 0);
   await new Promise(setImmediate);
   assert.deepEqual(batches, [["/1/1000000/huge"]]);

@@ -18,6 +18,8 @@ export type NamedPage = {
   readonly directories: readonly string[];
   /** See `TakePiece`. */
   readonly before: string | undefined;
+  /** Whether the directories are exactly the page's, so that its digest covers them. */
+  readonly isAsListed: boolean;
 };
 
 /** Names that do not come after a name, but whose directories may; the shortest first. */
@@ -57,21 +59,24 @@ export class NameOrder {
   async take({ objects, prefixes }: S3Page): Promise<NamedPage> {
     const names = prefixes.map((key) => this.#nameOf(key));
     const directories = names.filter((name) => this.#asked.get(name) !== true);
+    const hasAll = directories.length === names.length;
     const keys = objects.map(({ key }) => key);
     this.#isSorted &&= isSorted(keys) && isSorted(prefixes);
     const last = this.#nameOf(lastOf([...keys.slice(-1), ...prefixes.slice(-1)]) ?? "");
     const former = this.#last;
     if (last !== "") this.#last = last;
     if (!this.#isSorted || last === "" || former === null)
-      return { directories, before: undefined };
+      return { directories, before: undefined, isAsListed: hasAll };
     const open = namesOpenAt(last);
     this.#asked = new Map([...this.#asked].filter(([name]) => open.includes(name)));
     const holding = namesOpenAt(former).filter(
       (name) => name !== last && open.includes(name) && !this.#asked.has(name),
     );
     const found = await Promise.all(holding.slice(0, ASKED_MAX).map((name) => this.#ask(name)));
+    const early = found.flat().filter((name) => !names.includes(name));
     return {
-      directories: [...directories, ...found.flat().filter((name) => !names.includes(name))],
+      directories: [...directories, ...early],
+      isAsListed: hasAll && early.length === 0,
       before: open.find((name) => this.#asked.get(name) !== true),
     };
   }

@@ -280,7 +280,7 @@ export class S3UnderFileSystem implements UnderFileSystem {
     for await (const page of this.#listings.list(prefix)) {
       if ((await file) !== null) return false;
       const { objects, prefixes, digest, startAfter: after } = page;
-      const { directories, before } = await order.take(page);
+      const { directories, before, isAsListed } = await order.take(page);
       isThere ||= objects.length > 0 || prefixes.length > 0;
       const children = [
         ...objects
@@ -288,8 +288,8 @@ export class S3UnderFileSystem implements UnderFileSystem {
           .map((object) => this.#fileStatus(object.key, object)),
         ...directories.map((name) => this.#directoryStatus(prefix + name)),
       ];
-      const validator = after === null || digest === undefined ? undefined : { after, digest };
-      await take(children.filter(isShown), before, validator);
+      const hasValidator = isAsListed && after !== null && digest !== undefined;
+      await take(children.filter(isShown), before, hasValidator ? { after, digest } : undefined);
     }
     return isThere;
   }

@@ -73,3 +73,22 @@ test("a store whose raw pages always differ is soon asked only once", async (t) 
     assert.equal(validated.callCount(), callCount, `round ${round}`);
   }
 });
+
+test("a directory that appears between its probe and its page is found by the next sync", async () => {
+  s3.pageKeysMax = 40;
+  for (let name = 100; name < 290; name++) s3.put(`d/part-${name}`, "x");
+  const ufs = new S3UnderFileSystem("/", s3.options);
+  const listInPieces = ufs.listInPieces.bind(ufs);
+  ufs.listInPieces = (path, take) =>
+    listInPieces(path, (piece, ...rest) => {
+      if (piece[0]?.name === "part-180") s3.put("d/part/f", "x");
+      return take(piece, ...rest);
+    });
+  const { fileSystem } = createMasterFixture({ ufs, rootUfsUri: "s3://bucket" });
+  for (const expected of [190, 191]) {
+    let count = 0;
+    for await (const batch of fileSystem.listStatus({ ...root, syncIntervalMs: 0 }, at("/d"), LIST))
+      count += batch.length;
+    assert.equal(count, expected);
+  }
+});
