@@ -27,8 +27,8 @@ const PAUSE_MS = 20;
 /** Keeps the share of a core where a slice takes longer. */
 const PAUSE_PER_WORK = 10;
 const INTERVAL_MS = 30_000;
-/** The pause after a census, in multiples of its duration. Alerts depend on the leader's alone. */
-const PAUSE_PER_CENSUS = { leader: 1, standby: 10 };
+/** The leader pauses for as long as its last census took, and a standby so many times as long. */
+const STANDBY_PAUSE_PER_CENSUS = 10;
 /** Maximum number of listed files that are cached completely; the count includes all. */
 const LISTED_MAX = 100_000;
 /** The result before the first census has finished. */
@@ -126,7 +126,9 @@ export class Census {
   async #runIfDue(): Promise<void> {
     const { clock, version, isServing } = this.#options;
     const begunMs = clock.monotonicMs();
-    const pauseMs = this.#last.tookMs * PAUSE_PER_CENSUS[isServing() ? "leader" : "standby"];
+    // A standby's count of lost blocks would raise an alert as soon as it leads.
+    const mayAlert = isServing() || this.#result.lostBlockCount > 0;
+    const pauseMs = this.#last.tookMs * (mayAlert ? 1 : STANDBY_PAUSE_PER_CENSUS);
     if (begunMs < this.#last.endMs + pauseMs || this.#version === version()) return;
     await this.#run();
     const endMs = clock.monotonicMs();
