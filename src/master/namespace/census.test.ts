@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { BlockId } from "../../common/ids.ts";
+import { type BlockId, blockIdOf, containerIdOf } from "../../common/ids.ts";
 import { parsePath } from "../../common/path.ts";
 import { INITIALIZE, Replica } from "../commands/state_fixture.ts";
 import { Census, NO_CENSUS } from "./census.ts";
-import { FakeWorld, until } from "./master_fixture.ts";
+import { CREATE_FILE, FakeWorld, until } from "./master_fixture.ts";
 
 /** A namespace of some directories, and a census whose timers the test controls. */
 function counted(directories: number, isServing = () => true) {
@@ -32,7 +32,14 @@ function counted(directories: number, isServing = () => true) {
     isServing,
     ...world,
   });
-  return { census, world, version, replica };
+  const passHalfMinutes = async (count: number) => {
+    for (let step = 0; step < count; step++) {
+      world.pass(30_000); // each slice waits for one step
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+    return census.result;
+  };
+  return { census, world, version, replica, places, passHalfMinutes };
 }
 
 test("a census counts all paths, in several slices", async () => {
@@ -70,19 +77,35 @@ test("fresh() waits at most the given time", async () => {
 
 test("a standby repeats a long census seldom, and soon once it leads", async () => {
   let isServing = false;
-  const { census, world, version } = counted(1200, () => isServing);
-  const passHalfMinutes = async (count: number) => {
-    for (let step = 0; step < count; step++) {
-      world.pass(30_000); // each slice waits for one step
-      await new Promise((resolve) => setImmediate(resolve));
-    }
-    return census.result;
-  };
+  const { census, version, passHalfMinutes } = counted(1200, () => isServing);
   census.start();
   const first = await passHalfMinutes(8);
   version.text = "2";
   assert.equal(await passHalfMinutes(20), first);
   isServing = true;
   assert.notEqual(await passHalfMinutes(8), first);
+  census.stop();
+});
+
+test("a standby that has counted a lost block repeats its census soon", async () => {
+  const { census, version, replica, places, passHalfMinutes } = counted(1200, () => false);
+  const path = parsePath("/f");
+  const created = replica.run({ ...CREATE_FILE, kind: "createFile", path });
+  assert.ok(created.isOk && created.value.kind === "inode");
+  const blockId = blockIdOf(containerIdOf(created.value.id), 0);
+  replica.run({ kind: "newBlock", path });
+  replica.run({ kind: "commitBlock", blockId, lengthBytes: 5 });
+  replica.run({
+    kind: "completeFile",
+    path,
+    ufsLengthBytes: null,
+    isAsyncPersist: false,
+    contentHash: "",
+  });
+  census.start();
+  assert.equal((await passHalfMinutes(8)).lostBlockCount, 1);
+  places.add(blockId);
+  version.text = "2";
+  assert.equal((await passHalfMinutes(20)).lostBlockCount, 0);
   census.stop();
 });

@@ -28,17 +28,17 @@ async function syncedDirectory(t: TestContext) {
     return found;
   };
   await sync();
-  const requestCount = s3.asked.length;
-  return { fileSystem, sync, parsed, validated, requestCount, shown: await sync() };
+  return { fileSystem, sync, parsed, validated, shown: await sync() };
 }
 
-test("an unchanged listing is not parsed, and takes no more requests", async (t) => {
-  const { sync, parsed, shown, requestCount } = await syncedDirectory(t);
+test("an unchanged listing is not parsed, and each page is requested once", async (t) => {
+  const { sync, parsed, shown } = await syncedDirectory(t);
   assert.equal(parsed.callCount(), 0);
   for (let round = 0; round < 2; round++) {
     assert.deepEqual(await sync(), shown);
     assert.equal(parsed.callCount(), 0);
-    assert.ok(s3.asked.length <= requestCount, s3.asked.join());
+    // Two look the directory up; its listing takes a HEAD and three pages.
+    assert.equal(s3.asked.length, 6, s3.asked.join());
   }
 });
 
