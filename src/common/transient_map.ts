@@ -11,6 +11,9 @@ const SETS_PER_COPY_MIN = 128;
 /** Amortizes the copy of a large map. */
 const SETS_PER_COPIED_ENTRY = 4;
 
+/** Read access to a `Map` or a `TransientMap`. */
+export type MapView<K, V> = Pick<TransientMap<K, V>, "get" | "keys">;
+
 /** Entries may be deleted during an iteration. After a `set`, an iterator may miss any change. */
 export class TransientMap<K, V> {
   #entries = new Map<K, V>();

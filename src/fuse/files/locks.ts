@@ -10,6 +10,7 @@ import type { Session } from "../../client/session/session.ts";
 import { hasReason, isRockpoolError } from "../../common/errors.ts";
 import { type FileLock, type LockRange, TO_END, withLock } from "../../common/file_lock.ts";
 import { Semaphore } from "../../common/semaphore.ts";
+import type { MapView } from "../../common/transient_map.ts";
 import type { Cluster, LockHolder } from "../cluster.ts";
 import { FuseError } from "../kernel/errno.ts";
 import { type LockRow, type Recorder, type SavedTable, sourceOf } from "../recovery/rows.ts";
@@ -54,7 +55,7 @@ export class Locks {
 
   restore(
     { rows, lastKey }: SavedTable<LockRow>,
-    handles: Pick<ReadonlyMap<number, Handle>, "get">,
+    handles: MapView<number, Handle>,
     sessionOf: (id: bigint) => Session,
   ): void {
     this.#lastKey = lastKey;

@@ -3,10 +3,12 @@
  * These types, with `FileStatus`, are the format of state_log.ts, which later builds must read.
  * @module
  */
+
 import type { FileStatus } from "../../client/file_status.ts";
 import type { FileLock, LockRange } from "../../common/file_lock.ts";
 import type { Path } from "../../common/path.ts";
 import type { FileType, Instant } from "../../common/posix.ts";
+import type { MapView } from "../../common/transient_map.ts";
 import type { Identity } from "../host/identities.ts";
 import type { ErrnoName } from "../kernel/errno.ts";
 
@@ -112,7 +114,7 @@ export type RowSource<Row> = {
 };
 
 export function sourceOf<T, Row>(
-  items: { keys(): Iterable<number>; get(key: number): T | undefined },
+  items: MapView<number, T>,
   rowOf: (item: T) => Row,
 ): RowSource<Row> {
   return {

@@ -197,6 +197,7 @@ export class LeanReads {
     const { signer } = template;
     const { method, query } = read;
     const path = template.path + encodedKey(read.key);
+    // With a leading spread, V8 would create hidden classes for each request.
     const headers = Object.assign({}, template.headers, read.headers);
     signer?.sign(
       { method, path, query, headers },

@@ -139,6 +139,7 @@ export class Reservations {
     const wish = { expectedBytes: options.expectedBytes, ...options.place, among };
     try {
       const ahead = await this.#openAhead(options, wish);
+      // With a leading spread, V8 would create hidden classes for each reservation.
       if (ahead !== null) return Object.assign(rest, ahead);
       const directory = await room.make(
         { blockId, bytes, isPinned, waitSignal, waitMaxMs, directory: null, among },
