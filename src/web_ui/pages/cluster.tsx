@@ -124,10 +124,7 @@ export function MountsPage({ master }: { readonly master: MasterStatus }) {
           { head: "Under store", isLong: true, cell: ({ ufsUri }) => <Parts text={ufsUri} /> },
           { head: "Type", cell: ({ type }) => type },
           { head: "State", cell: ({ path }) => <StoreBadge state={stateOf(path)} /> },
-          {
-            head: "Space",
-            cell: (mount) => <Usage {...mount} />,
-          },
+          { head: "Space", isLong: true, cell: (mount) => <Usage {...mount} /> },
           {
             head: "Access",
             cell: ({ isReadOnly, isShared }) => (
