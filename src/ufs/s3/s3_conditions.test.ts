@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { versionOfFile } from "../version.ts";
+import { S3Bucket } from "./s3_client.ts";
+import { S3Conditions } from "./s3_conditions.ts";
 import { FakeS3 } from "./s3_fixture.ts";
 import { TRAITS, traitsOf } from "./s3_traits.ts";
 import { S3UnderFileSystem } from "./s3_ufs.ts";
@@ -54,6 +57,31 @@ for (const [kind, setUp] of Object.entries(STORES))
       kind === "enforces conditions",
     );
   });
+
+const probeCount = () => new Set(s3.asked.join().match(/probe\.\w+/g)).size;
+
+for (const kind of ["create", "version"] as const)
+  test(`a throttled probe holds up no change, and goes on to its result: ${kind}`, async () => {
+    let isThrottled = true;
+    s3.gate = () => (isThrottled && s3.objects.size > 0 ? { status: 429, code: "SlowDown" } : null);
+    const conditions = new S3Conditions(new S3Bucket({ ...s3.options, attemptsMax: 1 }), "");
+    for (let count = 0; count < 10; count++) assert.equal(await conditions.enforces(kind), false);
+    isThrottled = false;
+    while (!(await conditions.enforces(kind))) await nextTurn();
+    assert.equal(probeCount(), 1);
+    assert.deepEqual(s3.texts, {});
+  });
+
+test("a probe that keeps failing is repeated after growing pauses", async () => {
+  let nowMs = 0;
+  s3.gate = ({ headers }) => (headers["if-none-match"] ? { status: 500, code: "Internal" } : null);
+  const conditions = new S3Conditions(new S3Bucket(s3.options), "", () => nowMs);
+  for (; nowMs < 60_000; nowMs += 1000) assert.equal(await conditions.enforces("create"), false);
+  assert.equal(probeCount(), 4);
+  s3.gate = () => null;
+  nowMs += 60_000;
+  assert.equal(await conditions.enforces("create"), true);
+});
 
 test("a prefix is reused only from the known version", async () => {
   const ufs = new S3UnderFileSystem("/", s3.options);

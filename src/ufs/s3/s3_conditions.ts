@@ -2,48 +2,35 @@
  * Finds out which conditions a bucket enforces. Many stores accept one and ignore it, so it
  * replaces the check before a change only once the store has rejected a request that violates it.
  *
- * Each kind is probed when it is first needed, on a hidden object that is deleted afterwards.
+ * Each kind is probed when it is first needed (s3_probe.ts). A check is always safe, so changes use
+ * one instead of waiting for a throttled probe, or of repeating one that has just failed.
  * @module
  */
-import { isRockpoolError } from "../../common/errors.ts";
 import { isFinal } from "../store_error.ts";
-import { TEMPORARY_PREFIX } from "../under_file_system.ts";
-import type { ObjectBucket, Replaces } from "./s3_client.ts";
-import { S3Error } from "./s3_errors.ts";
-import { newMaker } from "./s3_making.ts";
-import type { ConditionKind, Support } from "./s3_traits.ts";
+import type { ObjectBucket } from "./s3_client.ts";
+import { S3Probe } from "./s3_probe.ts";
+import type { BucketTraits, ConditionKind, Support } from "./s3_traits.ts";
 
-const CONTENT = Uint8Array.of(0);
-const MAKER = "probe";
-/** Until a probe is repeated whose object the store has refused. */
-const RETRY_MS = 600_000;
-const OTHER = { etag: "0".repeat(32), lengthBytes: CONTENT.length };
-
-/** Sends requests whose conditions do not hold, until the store fails to reject one. */
-async function supportOf(...violations: readonly (() => Promise<unknown>)[]): Promise<Support> {
-  for (const violate of violations)
-    try {
-      await violate();
-      return "unreliable";
-    } catch (error) {
-      if (isRockpoolError(error, "UNIMPLEMENTED")) return "refused";
-      if (!(error instanceof S3Error) || error.http !== 412) throw error;
-    }
-  return "enforced";
-}
+/** The pause after a failed probe doubles between these. A refusal gets the longest at once. */
+const PAUSE_MIN_MS = 5000;
+const PAUSE_MAX_MS = 600_000;
 
 export class S3Conditions {
   readonly #bucket: ObjectBucket;
   readonly #prefix: string | null;
-  readonly #known: Partial<Record<ConditionKind, Support | Promise<Support>>>;
-
+  readonly #nowMs: () => number;
+  /** For each running probe: resolves when it ends or is throttled. */
+  readonly #waits = new Map<ConditionKind, Promise<void>>();
+  #known: BucketTraits["conditions"];
+  #pauseMs = PAUSE_MIN_MS;
   #retryAtMs = 0;
 
   /** @param prefix of the probes' keys; null: nothing is probed */
-  constructor(bucket: ObjectBucket, prefix: string | null) {
+  constructor(bucket: ObjectBucket, prefix: string | null, nowMs = () => performance.now()) {
     this.#bucket = bucket;
     this.#prefix = prefix;
-    this.#known = { ...bucket.traits.conditions };
+    this.#nowMs = nowMs;
+    this.#known = bucket.traits.conditions;
   }
 
   async enforces(kind: ConditionKind): Promise<boolean> {
@@ -51,70 +38,32 @@ export class S3Conditions {
   }
 
   async support(kind: ConditionKind): Promise<Support> {
-    if (this.#prefix === null || performance.now() < this.#retryAtMs)
-      return this.#known[kind] ?? "unreliable";
-    this.#known[kind] ??= this.#probe(kind).catch((error: unknown) => {
-      delete this.#known[kind];
-      if (isFinal(error)) this.#retryAtMs = performance.now() + RETRY_MS;
-      return "unreliable"; // the change reports what is wrong
-    });
-    return this.#known[kind];
-  }
-
-  async #probe(kind: ConditionKind): Promise<Support> {
-    const key = `${this.#prefix}${TEMPORARY_PREFIX}probe.${newMaker()}`;
-    const etag = await this.#bucket.putNew(key, CONTENT, MAKER, "anything");
-    try {
-      if (kind === "create") return await this.#probeCreate(key);
-      return await (kind === "version"
-        ? this.#probeVersion(key, etag)
-        : this.#probeCompletion(key));
-    } catch (error) {
-      if (isFinal(error)) return "unreliable";
-      throw error;
-    } finally {
-      await this.#discard(key);
+    if (this.#known[kind] === undefined) {
+      this.#startIfDue(kind);
+      await this.#waits.get(kind);
     }
+    return this.#known[kind] ?? "unreliable";
   }
 
-  /** If the store refuses, the object stays hidden. */
-  async #discard(key: string): Promise<void> {
-    await Promise.allSettled([this.#bucket.remove(key)]);
+  #startIfDue(kind: ConditionKind): void {
+    const prefix = this.#prefix;
+    if (prefix === null || this.#waits.has(kind) || this.#nowMs() < this.#retryAtMs) return;
+    const wait = new Promise<void>((release) => {
+      void this.#learn(kind, new S3Probe(this.#bucket, prefix, release)).then(release);
+    });
+    this.#waits.set(kind, wait);
   }
 
-  async #probeCreate(key: string): Promise<Support> {
-    const support = await supportOf(() => this.#bucket.putNew(key, CONTENT, MAKER));
-    // One more request saves most such stores their second probe.
-    const deletesAny = await this.#bucket.removeOnce(key, OTHER.etag).catch(() => false);
-    if (deletesAny) this.#known.version ??= "unreliable";
-    return support;
-  }
-
-  async #probeVersion(key: string, etag: string): Promise<Support> {
-    const bucket = this.#bucket;
-    if (await bucket.removeOnce(key, OTHER.etag)) return "unreliable";
-    await bucket.putNew(key, CONTENT, MAKER, { etag }); // some stores reject a true condition, too
-    const from = `${key}.source`;
-    const source = { ...OTHER, etag: await bucket.putNew(from, CONTENT, MAKER, "anything") };
-    return supportOf(
-      () => bucket.putNew(key, CONTENT, MAKER, OTHER),
-      () => bucket.copyWhole(from, key, source, "nothing"),
-      () => bucket.copyWhole(from, key, source, OTHER),
-    ).finally(() => this.#discard(from));
-  }
-
-  #probeCompletion(key: string): Promise<Support> {
-    const bucket = this.#bucket;
-    const completeOver = (replaces: Replaces) => async () => {
-      const uploadId = await bucket.begin(key, MAKER);
-      try {
-        const part = { uploadId, number: 1, bytes: CONTENT };
-        const parts = [await bucket.uploadPart(key, part, new AbortController().signal)];
-        await bucket.complete(key, { uploadId, parts, maker: MAKER, replaces });
-      } finally {
-        await bucket.abandon(key, uploadId);
-      }
-    };
-    return supportOf(completeOver("nothing"), completeOver(OTHER));
+  /** Never rejects: the changes report what is wrong with the store. */
+  async #learn(kind: ConditionKind, probe: S3Probe): Promise<void> {
+    try {
+      const found = await probe.run(kind);
+      this.#known = { ...found, ...this.#known };
+    } catch (error) {
+      this.#retryAtMs = this.#nowMs() + (isFinal(error) ? PAUSE_MAX_MS : this.#pauseMs);
+      this.#pauseMs = Math.min(PAUSE_MAX_MS, 2 * this.#pauseMs);
+    } finally {
+      this.#waits.delete(kind);
+    }
   }
 }

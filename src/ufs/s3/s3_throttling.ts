@@ -13,13 +13,17 @@ const PAUSE_MIN_MS = 100;
 const PAUSE_MAX_MS = 1000;
 
 /** A throttled request was not carried out, so any request may be repeated. */
-export async function despiteThrottling<T>(send: () => Promise<T>): Promise<T> {
+export async function despiteThrottling<T>(
+  send: () => Promise<T>,
+  onThrottled?: () => void,
+): Promise<T> {
   const deadlineMs = performance.now() + THROTTLED_MAX_MS;
   for (let attempt = 1; ; attempt++)
     try {
       return await send();
     } catch (error) {
       if (!isThrottling(error) || performance.now() > deadlineMs) throw error;
+      onThrottled?.();
       await pauseAfter(attempt, PAUSE_MIN_MS, PAUSE_MAX_MS);
     }
 }
