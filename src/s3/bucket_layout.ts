@@ -6,8 +6,12 @@
  *
  *     mount                                  bucket   key             path
  *     s3://lake/warehouse at /warehouse      lake     warehouse/t/f   /warehouse/t/f
+ *
+ * CreateBucket adds a directory for the keys outside the mounts. It has the extended attribute
+ * `rockpool.s3.beside`, and unlike other directories leaves the mounted prefixes visible.
  * @module
  */
+import { setTimeout as delay } from "node:timers/promises";
 import type { FileStatus } from "../client/file_status.ts";
 import type { FileSystem } from "../client/file_system.ts";
 import { AS_KNOWN, type StatusOptions } from "../client/options.ts";
@@ -16,6 +20,7 @@ import { ignoring } from "../common/errors.ts";
 import { canonicalLocation } from "../common/store_location.ts";
 import { S3Error } from "./errors.ts";
 import { compareKeys, type Listed, type ListingQuery, type Tree } from "./key_order.ts";
+import { mergedPages, type Pages } from "./merged_pages.ts";
 import { bucketPath, pathBelow } from "./names.ts";
 
 /** The keys with a prefix, which is empty or ends with a slash. */
@@ -27,10 +32,16 @@ type Section = {
   readonly hidden: readonly string[];
 };
 
-type Pages = AsyncIterable<readonly Listed[]>;
+type Query = Omit<ListingQuery, "root">;
+type ListDirectory = (query: ListingQuery) => AsyncIterable<readonly Listed[]>;
+type StatusOfMount = (prefix: string) => Promise<FileStatus>;
+
+export const BESIDE_MOUNTS = "rockpool.s3.beside";
 
 /** How long a gateway may miss a change of the mounts of a bucket that it serves. */
 const TTL_MS = 1000;
+/** Clocks of two gateways may run a little differently. */
+const FORGOTTEN_MS = TTL_MS + 50;
 const BUCKETS_MAX = 1000;
 
 function contains({ prefix, hidden }: Section, key: string): boolean {
@@ -38,18 +49,20 @@ function contains({ prefix, hidden }: Section, key: string): boolean {
 }
 
 export class BucketLayout {
-  /** Whether the bucket has its name from a store. Its files then belong to other buckets, too. */
-  readonly isMounted: boolean;
-  /** In the order of their keys. Mounts never overlap. */
+  /** In the order of their keys. They never overlap. */
+  readonly #mounts: readonly Section[];
+  /** The directory of the bucket's name, which has all other keys. */
+  readonly #own: Section | null;
   readonly #sections: readonly Section[];
 
-  private constructor(sections: readonly Section[], isMounted: boolean) {
-    this.#sections = sections;
-    this.isMounted = isMounted;
+  private constructor(mounts: readonly Section[], own: Section | null) {
+    this.#mounts = mounts;
+    this.#own = own;
+    this.#sections = own === null ? mounts : [own, ...mounts];
   }
 
   static ofDirectory(bucket: string): BucketLayout {
-    return new BucketLayout([{ prefix: "", root: bucketPath(bucket), hidden: [] }], false);
+    return new BucketLayout([], null).withDirectory(bucket);
   }
 
   /** Null when no part of the bucket is mounted. */
@@ -70,7 +83,33 @@ export class BucketLayout {
       ];
     });
     sections.sort((a, b) => compareKeys(a.prefix, b.prefix));
-    return sections.length === 0 ? null : new BucketLayout(sections, true);
+    return sections.length === 0 ? null : new BucketLayout(sections, null);
+  }
+
+  withDirectory(bucket: string): BucketLayout {
+    const hidden = this.#mounts.map(({ prefix }) => prefix);
+    return new BucketLayout(this.#mounts, { prefix: "", root: bucketPath(bucket), hidden });
+  }
+
+  get mountCount(): number {
+    return this.#mounts.length;
+  }
+
+  /** Whether the bucket has its name from a store. Its files then belong to other buckets, too. */
+  get isMounted(): boolean {
+    return this.mountCount > 0;
+  }
+
+  get hasDirectory(): boolean {
+    return this.#own !== null;
+  }
+
+  /**
+   * Whether the mounts can have a directory beside them. A whole bucket leaves it no keys. Below a
+   * mount at the root, its objects would be in the same stored bucket under other keys.
+   */
+  get admitsDirectory(): boolean {
+    return this.isMounted && this.#mounts.every(({ prefix, root }) => prefix !== "" && root !== "");
   }
 
   /** The directories that hold the bucket's objects and uploads. */
@@ -83,9 +122,9 @@ export class BucketLayout {
     return (this.#sectionOf(key) ?? this.#sections[0])?.root || "/";
   }
 
-  /** A tree without the mounts of other locations. */
-  pruned(tree: Tree): Tree {
-    if (!this.isMounted) return tree;
+  /** The tree of one of the `directories`; in a mount, without the mounts of other locations. */
+  pruned(root: string, tree: Tree): Tree {
+    if (root === this.#own?.root) return tree;
     return {
       ...tree,
       async *children(path, startAfter) {
@@ -122,16 +161,31 @@ export class BucketLayout {
   }
 
   /** Joins the listings of the sections. @throws S3Error AccessDenied outside the mounts */
-  async *list(
-    query: Omit<ListingQuery, "root">,
-    listDirectory: (query: ListingQuery) => Pages,
-    statusOfMount: (prefix: string) => Promise<FileStatus>,
+  list(query: Query, listDirectory: ListDirectory, statusOfMount: StatusOfMount): Pages {
+    const mounts = this.#mounts.filter(
+      (section) => contains(section, query.prefix) || section.prefix.startsWith(query.prefix),
+    );
+    const mounted = this.#listMounts(mounts, query, listDirectory, statusOfMount);
+    if (this.#own === null || !contains(this.#own, query.prefix)) {
+      if (mounts.length === 0) throw this.#notMounted();
+      return mounted;
+    }
+    const own = this.#listOwn(this.#own, query, listDirectory);
+    return mounts.length === 0 ? own : mergedPages(own, mounted);
+  }
+
+  async *#listOwn(own: Section, query: Query, listDirectory: ListDirectory): Pages {
+    for await (const page of listDirectory({ ...query, root: own.root }))
+      yield this.isMounted ? page.filter(({ key }) => contains(own, key)) : page;
+  }
+
+  async *#listMounts(
+    sections: readonly Section[],
+    query: Query,
+    listDirectory: ListDirectory,
+    statusOfMount: StatusOfMount,
   ): Pages {
     const { prefix: wanted, delimiter } = query;
-    const sections = this.#sections.filter(
-      (section) => contains(section, wanted) || section.prefix.startsWith(wanted),
-    );
-    if (sections.length === 0) throw this.#notMounted();
     let { after } = query;
     for (const { prefix, root } of sections) {
       const end = delimiter === "" ? -1 : prefix.indexOf(delimiter, wanted.length);
@@ -161,7 +215,7 @@ export class BucketLayout {
 
   /** Not NoSuchKey or an empty listing: the store may well have objects there. */
   #notMounted(): S3Error {
-    const prefixes = this.#sections.map(({ prefix }) => `"${prefix}"`).join(", ");
+    const prefixes = this.#mounts.map(({ prefix }) => `"${prefix}"`).join(", ");
     return new S3Error(
       "AccessDenied",
       `Of this bucket, only these prefixes are served, without other mounts in them: ${prefixes}`,
@@ -191,19 +245,30 @@ export class BucketLayouts {
   }
 }
 
+/** To be awaited after a mounted bucket has gained or lost its directory. */
+export async function layoutForgottenByAll(): Promise<void> {
+  await delay(FORGOTTEN_MS);
+}
+
 async function findLayout(
   files: FileSystem,
   bucket: string,
   freshness: StatusOptions,
 ): Promise<BucketLayout | null> {
   const own = BucketLayout.ofDirectory(bucket);
-  const exists = async (options: StatusOptions) => {
+  const find = async (options: StatusOptions) => {
     const status = await files
       .getStatus(own.directory(), options)
       .catch(ignoring("NOT_FOUND", "INVALID_ARGUMENT"));
-    return status?.isDirectory === true;
+    return status?.isDirectory === true ? status : null;
   };
-  if (bucket.includes(":") || (await exists(AS_KNOWN))) return own;
+  if (bucket.includes(":")) return own;
+  const known = await find(AS_KNOWN);
+  if (known !== null && !known.xattr.has(BESIDE_MOUNTS)) return own;
   const mounted = BucketLayout.ofMounts(bucket, await files.getMountTable({ hasSpace: false }));
-  return mounted !== null && (await exists(freshness)) ? own : mounted;
+  if (mounted === null) return known && own;
+  const directory = known ?? (await find(freshness));
+  if (directory === null) return mounted;
+  const isBeside = directory.xattr.has(BESIDE_MOUNTS) && mounted.admitsDirectory;
+  return isBeside ? mounted.withDirectory(bucket) : own;
 }

@@ -4,8 +4,16 @@
  */
 import type { FileStatus } from "../client/file_status.ts";
 import { STAYS } from "../client/options.ts";
+import { isRockpoolError } from "../common/errors.ts";
 import { uriEncode } from "../common/uri_encode.ts";
-import { decodeAttributes, encodeAttributes, NO_ATTRIBUTES } from "./attributes.ts";
+import {
+  decodeAttributes,
+  encodeAttributes,
+  NO_ATTRIBUTES,
+  type ObjectAttributes,
+  type Xattr,
+} from "./attributes.ts";
+import { BESIDE_MOUNTS, layoutForgottenByAll } from "./bucket_layout.ts";
 import {
   checkOwner,
   describeBucket,
@@ -17,10 +25,11 @@ import {
   type S3Call,
   xmlReply,
 } from "./call.ts";
+import { CORS_ATTRIBUTE } from "./cors.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
 import { compareKeys, type Listed, listKeys } from "./key_order.ts";
 import { forgottenByAll } from "./known_locks.ts";
-import { isBucketName, isDirectoryKey, parentOf } from "./names.ts";
+import { bucketPath, isBucketName, isDirectoryKey, parentOf } from "./names.ts";
 import { objectOf } from "./objects.ts";
 import { keyOfToken, tokenOf } from "./page_token.ts";
 import { asksPrivate, directoryMode, isPrivateMode } from "./protection.ts";
@@ -79,6 +88,36 @@ export const listBuckets: Handler = async ({ request, objects, user, region }) =
 const ENFORCED = "BucketOwnerEnforced";
 const OWNERSHIPS = [ENFORCED, "BucketOwnerPreferred", "ObjectWriter"];
 
+type Settings = Pick<ObjectAttributes, "tags" | "locks">;
+
+/** The new directory takes over the bucket's settings from its first mount. */
+function besideMounts({ xattr }: FileStatus, { tags, locks }: Settings): Xattr {
+  const former = decodeAttributes(xattr);
+  return new Map([
+    ...encodeAttributes({ tags: { ...former.tags, ...tags }, locks: former.locks ?? locks }),
+    ...[...xattr].filter(([name]) => name === CORS_ATTRIBUTE),
+    [BESIDE_MOUNTS, Buffer.from("1")],
+  ]);
+}
+
+/** @throws RockpoolError ALREADY_EXISTS, also for a mounted bucket that admits no directory */
+async function makeDirectory({ request, objects, bucket }: S3Call, settings: Settings) {
+  const options = { ...STAYS, ...directoryMode(asksPrivate(request)), isRecursive: false };
+  const make = (path: string, xattr: Xattr) =>
+    objects.files.createDirectory(path, { ...options, xattr });
+  const layout = await objects.layout(bucket);
+  if (layout.hasDirectory || !layout.admitsDirectory)
+    return make(layout.directory(), encodeAttributes(settings));
+  try {
+    await make(bucketPath(bucket), besideMounts(await objects.bucket(bucket), settings));
+  } catch (error) {
+    // The loser of a race goes on to use the bucket, too.
+    if (isRockpoolError(error, "ALREADY_EXISTS")) await layoutForgottenByAll();
+    throw error;
+  }
+  await layoutForgottenByAll();
+}
+
 export const createBucket: Handler = async (call) => {
   const { request, body, bucket, objects, region, user } = call;
   const { headers } = request;
@@ -103,14 +142,7 @@ export const createBucket: Handler = async (call) => {
   const tags = set === undefined ? {} : tagsOfSet(set, BUCKET_TAGS_MAX);
   try {
     const hasLocks = headers.get("x-amz-bucket-object-lock-enabled")?.toLowerCase() === "true";
-    const xattr = encodeAttributes({ tags, locks: hasLocks ? { retention: null } : null });
-    // Fails for a mounted bucket, too, which a new directory would hide.
-    await objects.files.createDirectory((await objects.layout(bucket)).directory(), {
-      ...STAYS,
-      ...directoryMode(asksPrivate(request)),
-      isRecursive: false,
-      xattr,
-    });
+    await makeDirectory(call, { tags, locks: hasLocks ? { retention: null } : null });
     // Others may remember a former bucket of that name.
     if (hasLocks) await forgottenByAll();
   } catch (error) {
@@ -226,7 +258,7 @@ async function pageOf(
     { prefix, delimiter, after },
     (query) => {
       const tree = objects.tree(parentOf(`${query.root}/${query.prefix}`), isContinued);
-      return listKeys(layout.pruned(tree), query);
+      return listKeys(layout.pruned(query.root, tree), query);
     },
     (key) => objects.bucket(bucket, key),
   );

@@ -15,7 +15,7 @@ import { bucketPath } from "./names.ts";
 import { isHeaderName, METHODS, type S3Request } from "./request.ts";
 import { childrenOf, parseXmlAs, textOf, type XmlElement, xmlRoot } from "./xml.ts";
 
-const ATTRIBUTE = "rockpool.s3.cors";
+export const CORS_ATTRIBUTE = "rockpool.s3.cors";
 const ROOT = "CORSConfiguration";
 const DOCUMENT_BYTES_MAX = 64 * 1024;
 const RULES_MAX = 100;
@@ -60,7 +60,7 @@ export function parseCors(document: string): readonly CorsRule[] {
 }
 
 function storedRules(xattr: Xattr): readonly CorsRule[] {
-  const bytes = xattr.get(ATTRIBUTE);
+  const bytes = xattr.get(CORS_ATTRIBUTE);
   return bytes === undefined ? [] : parseCors(Buffer.from(bytes).toString());
 }
 
@@ -138,7 +138,9 @@ export const putCors: Handler = async (call) => {
   await checkOwner(call, bucket);
   const { path } = await objects.bucket(bucket);
   const document = xmlRoot(ROOT, { CORSRule: parseCors(await body.text(DOCUMENT_BYTES_MAX)) });
-  await objects.files.setAttribute(path, { xattr: new Map([[ATTRIBUTE, Buffer.from(document)]]) });
+  await objects.files.setAttribute(path, {
+    xattr: new Map([[CORS_ATTRIBUTE, Buffer.from(document)]]),
+  });
   return { status: 200 };
 };
 
@@ -146,6 +148,6 @@ export const deleteCors: Handler = async (call) => {
   const { objects, bucket } = call;
   await checkOwner(call, bucket);
   const { path } = await objects.bucket(bucket);
-  await objects.files.setAttribute(path, { removedXattr: [ATTRIBUTE] });
+  await objects.files.setAttribute(path, { removedXattr: [CORS_ATTRIBUTE] });
   return NO_CONTENT;
 };

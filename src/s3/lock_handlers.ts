@@ -61,7 +61,7 @@ export const putBucketLocks: Handler = async (call) => {
   const { body, bucket, objects } = call;
   await checkOwner(call, bucket);
   await objects.bucket(bucket);
-  if ((await objects.layout(bucket)).directories.length > 1)
+  if ((await objects.layout(bucket)).mountCount > 1)
     throw new S3Error(
       "InvalidRequest",
       "This bucket has several mounts. Configure each under the name of its directory.",

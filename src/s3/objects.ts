@@ -21,7 +21,7 @@ import {
   type ObjectAttributes,
   type Xattr,
 } from "./attributes.ts";
-import { BucketLayout, type BucketLayouts } from "./bucket_layout.ts";
+import { BucketLayout, type BucketLayouts, layoutForgottenByAll } from "./bucket_layout.ts";
 import { checkWrite, type Version, type WriteCondition } from "./conditions.ts";
 import { S3Error } from "./errors.ts";
 import type { Tree } from "./key_order.ts";
@@ -417,10 +417,12 @@ export class Objects {
 
   /** Changes attributes of a bucket. @throws S3Error NoSuchBucket */
   async describeBucket(bucket: string, change: Partial<ObjectAttributes>): Promise<void> {
-    await this.#change(
-      () => this.bucket(bucket),
-      async ({ xattr }) => encodeAttributes({ ...decodeAttributes(xattr), ...change }),
-    );
+    const changed = async ({ xattr }: FileStatus) =>
+      encodeAttributes({ ...decodeAttributes(xattr), ...change });
+    // Objects take their locks from the directory that they are in.
+    const others = "locks" in change ? (await this.layout(bucket)).directories.slice(1) : [];
+    for (const path of others) await this.#change(() => this.files.getStatus(path), changed);
+    await this.#change(() => this.bucket(bucket), changed);
   }
 
   /** Removes an object. An absent one counts as removed. @throws S3Error NoSuchBucket */
@@ -479,10 +481,10 @@ export class Objects {
       if (status.isDirectory && !status.name.startsWith(".")) yield status;
   }
 
-  /** Removes a bucket without objects. @throws S3Error BucketNotEmpty */
+  /** Removes a bucket's directory, if that has no objects. @throws S3Error BucketNotEmpty */
   async removeBucket(bucket: string): Promise<void> {
     const layout = await this.layout(bucket);
-    if (layout.isMounted)
+    if (!layout.hasDirectory)
       throw new S3Error("AccessDenied", "This bucket is mounted: use fs unmount.");
     const path = layout.directory();
     const notEmpty = (cause?: unknown) =>
@@ -492,7 +494,9 @@ export class Objects {
       this.#options.signal?.throwIfAborted();
       await removeUnseen(this.files, path);
       try {
-        return await this.files.delete(path, this.#whileAwaited);
+        await this.files.delete(path, this.#whileAwaited);
+        if (layout.isMounted) await layoutForgottenByAll();
+        return;
       } catch (error) {
         if (!isRockpoolError(error, "FAILED_PRECONDITION")) throw error;
         // The store may have had bytes of what was removed, which are listed after that.
