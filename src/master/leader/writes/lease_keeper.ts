@@ -2,11 +2,14 @@
  * The leader's memory of write leases (model/lease.ts): their renewals, and hence their expiry.
  *
  * Every call of a holder renews its lease. Rockpool's clients also renew regularly. Alluxio's do
- * not, and may fill a block for days without a call. A new leader counts from its election.
+ * not, and may fill a block for days without a call. Until the first renewal, time counts from the
+ * entry that opened the file, or from the election if an earlier leader made that entry.
  * @module
  */
+
 import { isRockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
+import { mark } from "../../../common/marks.ts";
 import type { Staged } from "../../../common/staging.ts";
 import { forEachOf } from "../../../ufs/attempts.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
@@ -44,6 +47,8 @@ export type Renewal = {
   staged: Staged | null;
 };
 
+const isOpen = (inode: Inode | null) => inode?.kind === "file" && !inode.isCompleted;
+
 export class LeaseKeeper {
   readonly #parts: LeaderParts;
   readonly #renewals = new Map<InodeId, Renewal>();
@@ -58,6 +63,22 @@ export class LeaseKeeper {
       this.#renewals.clear();
       this.#electedMs = this.#nowMs();
     });
+    // Others see an open file from its entry on, which can be long before its holder's answer.
+    parts.state.onChanges(({ inodes }) => {
+      if (!parts.journal.isServing()) return;
+      for (const [id, inode] of inodes) if (isOpen(inode)) this.#renewalOf(id);
+    });
+  }
+
+  #renewalOf(fileId: InodeId): Renewal {
+    const renewal = this.#renewals.get(fileId) ?? {
+      atMs: this.#nowMs(),
+      client: undefined,
+      hasSpareBlock: false,
+      staged: null,
+    };
+    this.#renewals.set(fileId, renewal);
+    return renewal;
   }
 
   #nowMs(): number {
@@ -67,16 +88,10 @@ export class LeaseKeeper {
   /** @returns null unless the caller may be the holder */
   renew({ client, peer, principal }: Call, { fileId, user }: Lease): Renewal | null {
     if (principal.user !== user && !principal.isSuperuser) return null;
-    const renewal = this.#renewals.get(fileId) ?? {
-      atMs: 0,
-      client,
-      hasSpareBlock: false,
-      staged: null,
-    };
+    const renewal = this.#renewalOf(fileId);
     renewal.atMs = this.#nowMs();
     renewal.client = client;
     renewal.peer = peer;
-    this.#renewals.set(fileId, renewal);
     return renewal;
   }
 
@@ -141,7 +156,7 @@ export class LeaseKeeper {
     const { state, proposer, onEvent } = this.#parts;
     const { view } = state;
     for (const id of this.#renewals.keys())
-      if (leaseOf(view, id) === null) this.#renewals.delete(id);
+      if (leaseOf(view, id) === null && !isOpen(view.inode(id))) this.#renewals.delete(id);
     await forEachOf(allLeases(view), REVOKED_AT_ONCE, async (lease) => {
       const { fileId } = lease;
       const open = openFileOf(view, fileId);
@@ -157,6 +172,7 @@ export class LeaseKeeper {
         if (leaseOf(view, fileId) === null) return; // its holder was faster
         throw error;
       }
+      mark("writeLease.swept");
       void this.discardStaged(lease);
       if (open !== null) onEvent({ kind: "abandonedRemoved", path });
     });
