@@ -165,6 +165,21 @@ describe("a mount that recovers", { skip }, () => {
     await session.close();
   });
 
+  test("a file whose first content is lost cannot be moved into place", async (t) => {
+    await mounted.files.writeFile("/first/report", "old");
+    await mounted.files.writeFile("/first/empty", "");
+    const [run, names] = [program(t, "/first"), ["new", "empty"]];
+    for (const name of names)
+      await run.must(`write(${name} := open('${name}', O_WRONLY | O_CREAT | O_TRUNC), b'lost')`);
+    await replaceBy("SIGKILL");
+    for (const name of names) {
+      assert.equal(await run(`close(${name})`), "EIO");
+      assert.equal(await run(`rename('${name}', 'report')`), "ENOENT");
+    }
+    assert.deepEqual(await readdir(at("/first")), ["report"]);
+    assert.equal(await text("/first/report"), "old");
+  });
+
   test("an upgrade loses no write, and publishes no unfinished rewrite", async (t) => {
     for (const name of ["small", "spooled", "streamed"])
       await mounted.files.writeFile(`/up/${name}`, "old");

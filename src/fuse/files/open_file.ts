@@ -10,8 +10,7 @@ import { type FileStatus, storesInUfs } from "../../client/file_status.ts";
 import type { HeldClient } from "../../client/user_clients.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
-import { NAME_BYTES_MAX } from "../../common/limits.ts";
-import { childOf, nameOf, type Path, parentOf } from "../../common/path.ts";
+import { mark } from "../../common/marks.ts";
 import type { Instant } from "../../common/posix.ts";
 import { Semaphore } from "../../common/semaphore.ts";
 import type { Identity } from "../host/identities.ts";
@@ -24,6 +23,7 @@ import type { FileRow, Recorder } from "../recovery/rows.ts";
 import { Draft } from "./draft.ts";
 import type { ReadBudgets } from "./read_budget.ts";
 import { MEMORY_BYTES_MAX, type Spool } from "./scratch.ts";
+import { unfinishedPath, withdraw } from "./unfinished.ts";
 import type { Upload } from "./upload.ts";
 import { VersionReader } from "./version_reader.ts";
 
@@ -53,16 +53,6 @@ export type Opener = {
   readonly reads: boolean;
 };
 
-/** The name is cut by whole characters, so that the ending fits. */
-export function unfinishedPath(path: Path, number: number): Path {
-  const ending = `.unfinished-${number}`;
-  const { read } = new TextEncoder().encodeInto(
-    nameOf(path),
-    new Uint8Array(NAME_BYTES_MAX - ending.length),
-  );
-  return childOf(parentOf(path), nameOf(path).slice(0, read) + ending);
-}
-
 export class OpenFile implements OpenVersion {
   readonly node: Node;
   status: FileStatus;
@@ -84,6 +74,8 @@ export class OpenFile implements OpenVersion {
   #timer: NodeJS.Timeout | undefined;
   /** See `FileRow`. */
   #creator: Identity | null = null;
+  /** The previous process has lost some of its first content, and it still has its name. */
+  #isUnfinished = false;
   #lastWrite = 0;
   #isWriting = false;
   #isSuspended = false;
@@ -134,6 +126,7 @@ export class OpenFile implements OpenVersion {
 
   /** Also while the outcome of a write or commit is open, so that neither is ever repeated. */
   get #isVolatile(): boolean {
+    if (this.#isUnfinished) return true;
     if (this.#isSuspended) return false;
     return (
       this.#isWriting ||
@@ -160,7 +153,7 @@ export class OpenFile implements OpenVersion {
       isRemoved,
       awaitsStore,
       wasEmptied: this.#wasEmptied,
-      creator: status.isCompleted ? null : this.#creator,
+      creator: this.#creator,
       draft: this.#isVolatile ? "volatile" : (this.#draft?.save() ?? null),
       lastWrite: this.#lastWrite,
       kept: this.#reader?.saveKept() ?? null,
@@ -206,10 +199,13 @@ export class OpenFile implements OpenVersion {
         .restoreKept(spool, kept)
         .catch(() => undefined);
     if (draft === "volatile") {
+      mark("recovery.writesLost");
       const cause = new RockpoolError("DATA_LOSS", "The mount's process ended before the commit");
       onLost(this, new FuseError("EIO", cause), true);
+      this.#isUnfinished = row.creator !== null && !row.isRemoved;
     } else if (draft !== null) {
       this.#draft = new Draft(this.#parts, this.node, draft.author);
+      mark("recovery.draftRestored");
       await this.#draft.restore(draft);
     }
   }
@@ -221,6 +217,7 @@ export class OpenFile implements OpenVersion {
   }
 
   async #completeCreation(): Promise<void> {
+    if (this.#isUnfinished) return this.#withdraw();
     if (this.#creator === null || this.isRemoved) return;
     const { view } = this.#parts;
     const now = (await view.refresh(this.#creator, this.node))?.status;
@@ -230,6 +227,31 @@ export class OpenFile implements OpenVersion {
       : await new Draft(this.#parts, this.node, this.#creator).replace(now);
     view.changed(this.node);
     this.adopt(status, view.nodes.tick());
+  }
+
+  /**
+   * Takes the name from a file whose first content is lost, since its program may ignore the error
+   * of its close. Bytes that were committed early stay beside it.
+   */
+  async #withdraw(): Promise<void> {
+    const [node, creator] = [this.node, this.#creator];
+    invariant(creator !== null, "only a file's first content can be unfinished");
+    const { view } = this.#parts;
+    const now = (await view.refresh(creator, node))?.status;
+    const isEmpty = now?.isCompleted === true && now.lengthBytes === 0;
+    // Other bytes are those of a last commit, or of another host.
+    if (now !== undefined && (isEmpty || isSameVersion(now, this.status)))
+      await view.address.byIdentity(creator, node, (files, path) => withdraw(files, path, now));
+    view.changed(node);
+    this.#confirm();
+  }
+
+  /** From now on the file stays, whatever becomes of later writes. */
+  #confirm(): void {
+    if (this.#creator === null) return;
+    this.#creator = null;
+    this.#isUnfinished = false;
+    this.#touch();
   }
 
   async #resumeDraft(): Promise<void> {
@@ -254,6 +276,7 @@ export class OpenFile implements OpenVersion {
     const isDeferred = this.#draft?.isWhole === true || this.hasOnlyAppends;
     if (isDeferred && !isSameVersion(now, known)) return true;
     if (now.id !== known.id && known.lengthBytes > 0 && !isSameContent(known, now)) return false;
+    if (now.lengthBytes > 0 && !isSameVersion(now, known)) this.#confirm();
     this.adopt(now, askedAt);
     return true;
   }
@@ -313,6 +336,13 @@ export class OpenFile implements OpenVersion {
     this.#creator = identity;
     this.#touch();
     this.#commitLater(this.#draft);
+  }
+
+  /** For O_TRUNC. An empty file, as from mktemp(1), has its first content still to come. */
+  async empty(opener: Opener): Promise<void> {
+    const isBlank = this.status.isCompleted && this.lengthBytes === 0 && this.node.openCount === 1;
+    if (isBlank) this.#creator = opener.identity;
+    await this.truncate(opener, 0);
   }
 
   #draftOf({ identity }: Opener): Draft {
@@ -453,8 +483,13 @@ export class OpenFile implements OpenVersion {
     ).unref();
   }
 
-  commit(): Promise<void> {
-    return this.inTurn(() => this.#commit());
+  /** @param options `isMidway`: its writer has yet to close or sync it */
+  commit({ isMidway = false } = {}): Promise<void> {
+    return this.inTurn(async () => {
+      if (this.#isUnfinished) await this.#withdraw();
+      await this.#commit();
+      if (!isMidway) this.#confirm();
+    });
   }
 
   /** @param options `isEarly`: no program has asked for it */
@@ -474,6 +509,8 @@ export class OpenFile implements OpenVersion {
     const { status, isMerged } = await this.#orLose(draft, commit);
     view.changed(node);
     this.adopt(status, view.learn(node, { status, ...view.asking(draft.author) }).askedAt);
+    // Other hosts may share a log, or have written to the file.
+    if (status.lengthBytes > 0 && (isMerged || draft.isAppendOnly)) this.#confirm();
     const closing = this.#dropDraft();
     if (isMerged || !hasPages) this.#dropPages();
     else node.pagesVersion = versionOf(status);
@@ -520,6 +557,7 @@ export class OpenFile implements OpenVersion {
     const { view, kernel } = this.#parts;
     await this.inTurn(async () => {
       await this.#commit();
+      this.#confirm();
       const now = this.isRemoved ? null : await view.refresh(identity, this.node);
       if (now !== null) this.adopt(now.status, view.nodes.tick());
     });

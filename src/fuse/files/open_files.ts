@@ -268,7 +268,7 @@ export class OpenFiles {
       isReleased: false,
     };
     if (created !== null) file.created(handle, created, mode.appends);
-    if (truncates) await file.truncate(handle, 0);
+    if (truncates) await file.empty(handle);
     this.#register(handle);
     const version = versionOf(file.status);
     if (node.lengthVersion !== version && created === null)
@@ -417,7 +417,7 @@ export class OpenFiles {
 
   async #commit(handle: Handle): Promise<void> {
     try {
-      await handle.file.commit();
+      await handle.file.commit({ isMidway: handle.change === "opened" });
     } finally {
       // Another thread may have written meanwhile.
       if (handle.file.isSettled) this.#setChange(handle, "none");

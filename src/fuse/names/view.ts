@@ -12,6 +12,7 @@ import type { StatusOptions } from "../../client/options.ts";
 import { DirectoryCache } from "../../client/session/directory_cache.ts";
 import type { Watch } from "../../client/session/session.ts";
 import { BoundedMap } from "../../common/bounded_map.ts";
+import { mark } from "../../common/marks.ts";
 import { type Path, parentOf } from "../../common/path.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Accounts } from "../host/accounts.ts";
@@ -166,8 +167,10 @@ export class View {
     const status = await files.getStatus(path, { watch, ...options });
     // The lease of a million files takes a minute to arrive. Until then, the watch stands for it.
     const isPlain = status.type === "file" && status.isCompleted && status.linkCount === 1;
-    if (isWatched && isPlain && this.#leases.isDataset(identity, parentOf(path)))
+    if (isWatched && isPlain && this.#leases.isDataset(identity, parentOf(path))) {
+      mark("mount.datasetWithoutLease");
       Object.assign(status, { isLeased: true });
+    }
     return { status, watch, accessBits, ...asked };
   }
 
@@ -196,6 +199,7 @@ export class View {
     }
     const shared = await running.catch(() => null);
     if (shared?.watch === undefined || shared.status.nodeId !== node.nodeId) return ask();
+    mark("mount.sharedLookup");
     const session = await this.cluster.session();
     return (await session.isCurrent(shared.status.path, shared.watch)) ? shared : ask();
   }
