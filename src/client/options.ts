@@ -40,6 +40,11 @@ export type ConnectOptions = {
   /** Names the service for which this client asks, such as "s3", in the masters' audit log. */
   readonly via?: string | undefined;
   /**
+   * Clients of one user with the same id, of up to 128 characters, count as one client when their
+   * deletes wait for newer files. Default: a random one.
+   */
+  readonly instanceId?: string | undefined;
+  /**
    * Encrypts all connections. The folder holds `ca.pem`, the CA of the cluster; without it, the CAs
    * that Node trusts count. Left out: nothing is encrypted.
    */

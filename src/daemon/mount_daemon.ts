@@ -3,6 +3,7 @@
  * it.
  * @module
  */
+import { createHash } from "node:crypto";
 
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -61,7 +62,11 @@ function loginFor(user: string, login: NeededLogin | null) {
   return { user: login.user, token, impersonate: user };
 }
 
-export function userClients(configuration: Configuration, login: NeededLogin | null): UserClients {
+export function userClients(
+  configuration: Configuration,
+  login: NeededLogin | null,
+  instanceId?: string,
+): UserClients {
   const localBlocks = new LocalBlocks();
   return new UserClients(async (user, groups) => {
     const { FileSystem } = await import("../client/file_system.ts");
@@ -72,6 +77,7 @@ export function userClients(configuration: Configuration, login: NeededLogin | n
       ...loginFor(user, login),
       groups,
       via: "mount",
+      instanceId,
       comparesWithStore: false, // the mount syncs such files itself
       localBlocks,
       hostName: configuration.get(CommonKeys.localityNode) ?? hostname(),
@@ -141,8 +147,11 @@ class MountDaemon implements Daemon {
     this.#folder = realFolder(configuration.get(MountKeys.mountPoint));
     this.#path = parsePath(configuration.get(MountKeys.mountedPath));
     this.#login = neededLogin(configuration);
-    this.#clients = userClients(configuration, this.#login);
     const state = process.env[STATE_VARIABLE];
+    // All processes of a mount have one state folder, and are one client to the masters.
+    const host = configuration.get(CommonKeys.localityNode) ?? hostname();
+    const instanceId = state && createHash("sha256").update(`${host}:${state}`).digest("hex");
+    this.#clients = userClients(configuration, this.#login, instanceId);
     const onFailure = (error: unknown) => this.#log("error", "recoveryUnavailable", { error });
     this.#recovery = state === undefined ? null : new Recovery(state, onFailure);
   }

@@ -31,6 +31,8 @@ export type Credentials = (
       readonly token?: string | undefined;
       /** The service that asks for the user, for the audit log. */
       readonly via?: string | undefined;
+      /** Lets the server recognize the client on a new connection. */
+      readonly instanceId?: string | undefined;
     }
   | { readonly kind: "none" }
 ) & {
@@ -413,6 +415,7 @@ class Http2Channel implements RpcChannel {
             message: Buffer.from(`${actingFor}\0${user}\0${password}`, "utf8"),
             clientId: channelId,
             groups: auth.kind === "simple" ? auth.groups?.join("\0") : undefined,
+            instanceId: auth.kind === "simple" ? auth.instanceId : undefined,
             formerClientId: this.#lastChannelId,
             channelRef: via === undefined ? channelId : `${VIA}${via}`,
           }),

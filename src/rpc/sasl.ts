@@ -40,7 +40,7 @@ export type ImpersonationRule = {
 };
 
 /**
- * Checks the password of a user, at the login and from time to time while it is used.
+ * Checks the password of a user, at the login and from time to time while that lasts.
  * @throws RockpoolError when it cannot be checked now
  */
 export type PasswordCheck = (user: string, password: string) => boolean | Promise<boolean>;
@@ -66,6 +66,8 @@ const HANDSHAKE_MS = 30_000;
 const VIA_NAME = new RegExp(`^${VIA}([a-z0-9-]{1,16})$`);
 /** How long a login may be used after its password became invalid. */
 const PROOF_MS = 1000;
+/** No call waits for a check by another server, so unused logins are checked, too. */
+const IDLE_PROOF_MS = 4000;
 const ID_CHARS_MAX = 128;
 const NAME_CHARS_MAX = 256;
 /** Each journal entry carries its caller's groups. */
@@ -101,6 +103,14 @@ export function parsePlain(bytes: Uint8Array): Caller {
   if (connection.length > NAME_CHARS_MAX || (authorized ?? "").length > NAME_CHARS_MAX)
     throw unauthenticated("A user name of a login is too long");
   return { user: authorized || connection, connectionUser: connection };
+}
+
+function namesIn({ channelRef = "", instanceId }: SaslMessage): Pick<Caller, "via" | "instanceId"> {
+  const [, via] = VIA_NAME.exec(channelRef) ?? [];
+  return {
+    ...(via && { via }),
+    ...(instanceId && { instanceId: instanceId.slice(0, ID_CHARS_MAX) }),
+  };
 }
 
 function unauthenticated(message: string, remedy = ""): RockpoolError {
@@ -159,18 +169,18 @@ export class SaslAuthentication implements Authenticator {
     if (login === undefined)
       throw unauthenticated(`Channel: ${channelId} needs to be authenticated`);
     login.usedMs = this.#options.nowMs();
-    if (login.proof !== null && login.usedMs - login.proof.checkedMs >= PROOF_MS)
-      this.#proveAgain(login, login.proof);
+    this.#proveAgain(login, login.usedMs);
     if (login.end.signal.aborted)
       throw notProved(login.caller.connectionUser, this.#options.proofName);
     return login.caller;
   }
 
   /** Ends a login whose password is not valid any more. */
-  #proveAgain(login: Login, proof: Proof): void {
-    proof.checkedMs = login.usedMs;
+  #proveAgain({ proof, end }: Login, nowMs = this.#options.nowMs()): void {
+    if (proof === null || nowMs - proof.checkedMs < PROOF_MS) return;
+    proof.checkedMs = nowMs;
     const settle = (isRight: boolean) => {
-      if (!isRight) login.end.abort();
+      if (!isRight) end.abort();
     };
     try {
       const answer = this.#options.isRight?.(proof.user, proof.password) ?? true;
@@ -192,19 +202,21 @@ export class SaslAuthentication implements Authenticator {
     const connection = this.#enter(peer);
     const { presence } = connection;
     let login: Login | null = null;
+    let checks: NodeJS.Timeout | undefined;
     const patience = setTimeout(() => end.abort(), this.#options.handshakeMs ?? HANDSHAKE_MS);
     try {
       for await (const message of endedBy(requests, end.signal)) {
         if (channelId !== null) throw unauthenticated(`Channel: ${channelId} is logged in already`);
         const id = loginId(message, this.#options.isRight !== undefined);
         const proof = isMember ? null : await this.#verify(message);
-        const [, via] = VIA_NAME.exec(message.channelRef ?? "") ?? [];
-        const named = via === undefined ? {} : { via };
+        const named = namesIn(message);
         const admitted = await this.#admit(message);
         const groups = this.#trustedGroups(message, proof);
         const caller = { ...admitted, ...named, ...(groups.length > 0 && { groups }), presence };
         login = { caller, usedMs: this.#options.nowMs(), end, proof };
         clearTimeout(patience);
+        if (proof !== null)
+          checks = setInterval(this.#proveAgain.bind(this, login), IDLE_PROOF_MS).unref();
         channelId = id;
         // Its stream stays, so that the end of its connection is noticed.
         this.#logins.delete(message.formerClientId ?? "");
@@ -216,6 +228,7 @@ export class SaslAuthentication implements Authenticator {
       }
     } finally {
       clearTimeout(patience);
+      clearInterval(checks);
       connection.isEndedByUs = end.signal.aborted;
       this.#leave(peer, connection);
       if (channelId !== null && this.#logins.get(channelId) === login)

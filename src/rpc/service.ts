@@ -53,6 +53,8 @@ export type Caller = {
   readonly groups?: readonly string[];
   /** The service that asks for the user, such as "s3"; left out when the client names none. */
   readonly via?: string;
+  /** Chosen by the client, and the same in all its logins. */
+  readonly instanceId?: string;
   /** Left out when there are no logins. */
   readonly presence?: Presence;
 };

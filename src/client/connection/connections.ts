@@ -2,6 +2,7 @@
  * Implements the ports of this library with gRPC.
  * @module
  */
+import { randomUUID } from "node:crypto";
 
 import { RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
@@ -66,8 +67,9 @@ class MasterConnection implements MasterPort {
 }
 
 /** The facts about a user, besides the name, that `connect()` takes. */
-export function proofOf({ token, impersonate, via, groups }: ConnectOptions) {
-  return { token, via, groups, ...(impersonate === undefined ? {} : { impersonate }) };
+export function proofOf(options: ConnectOptions) {
+  const { token, impersonate, via, groups, instanceId = randomUUID() } = options;
+  return { token, via, groups, instanceId, ...(impersonate === undefined ? {} : { impersonate }) };
 }
 
 /** @param options `addresses` are checked "host:port" texts; with `inquire` there may be none */
