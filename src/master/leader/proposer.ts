@@ -9,6 +9,7 @@
 
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { ENTRY_BYTES_MAX } from "../../common/limits.ts";
+import { mark } from "../../common/marks.ts";
 import type { Path } from "../../common/path.ts";
 import type { JournalSystem } from "../../journal/api/journal_system.ts";
 import type { Clock } from "../../world/ports.ts";
@@ -119,6 +120,7 @@ export class Proposer {
     const known = () => firstResult(this.#state.store, { operationId, principal, command: wanted });
     const first = known();
     if (first !== null) {
+      mark("change.deduplicated");
       await this.#journal.readBarrier();
       return first;
     }

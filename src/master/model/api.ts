@@ -61,6 +61,8 @@ export type Call = {
    * calls without a connection.
    */
   readonly client?: { readonly leftMs: number | null };
+  /** The same on all connections of one of Rockpool's clients. */
+  readonly instanceId?: string;
   /**
    * The file that the client writes. New blocks, the completion, the removal and attributes are
    * refused when the path names another file.

@@ -55,6 +55,7 @@ export class Renames {
       return ifUnchanged(view, call, commandFor("renameToPersist"));
     };
     await change(call, command, prepare);
+    this.#parts.barrier.writes.noteWork(call, dstPath);
     if (persists) await this.#persistAt(dstPath);
     const marker = markers.isMarker(dstPath) ? targetOf(view.walk(dstPath)) : null;
     if (marker?.kind === "file" && marker.isCompleted)

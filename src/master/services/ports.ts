@@ -174,6 +174,7 @@ export async function callOf(
   if (ageMs !== undefined) call.ageMs = ageMs;
   if (syncIntervalMs !== undefined) call.syncIntervalMs = syncIntervalMs;
   if (presence !== undefined) call.client = presence;
+  if (context.caller.instanceId !== undefined) call.instanceId = context.caller.instanceId;
   // Any number can be sent; one that is no file's is not found.
   if (writtenFileId !== undefined) call.writtenFileId = writtenFileId as InodeId;
   if (seen !== undefined) call.seen = seenFromWire(seen);

@@ -1,12 +1,17 @@
 /**
- * The files that each client has written and that are still to be persisted. A client is one
- * connection to this leader.
+ * Remembers what ties a client to unpersisted files, for the order of its deletes (successors.ts):
+ * the files that it has written, and the directories that it has created, renamed or written in.
+ * A client is known by its instance id, or else by its connection.
  *
- * This is soft state. A new leader does not know who wrote the files that it finds pending, and
- * counts them for every client of their owner.
+ * This is soft state. A new leader does not know who wrote the files that it finds pending, or who
+ * worked in the directories of the last hour. It counts both for every client of their owner.
  * @module
  */
+
+import { BoundedMap } from "../../../common/bounded_map.ts";
 import type { InodeId } from "../../../common/ids.ts";
+import { mark } from "../../../common/marks.ts";
+import type { Path } from "../../../common/path.ts";
 import type { Call } from "../../model/api.ts";
 import type { FileInode } from "../../model/inode.ts";
 import type { LeaderParts } from "../leader_parts.ts";
@@ -14,60 +19,135 @@ import { filesOf, pendingFiles } from "./pending_persists.ts";
 
 /** A list is pruned when it has doubled, and grown by this many. */
 const SLACK = 256;
+/** For each client. */
+const DIRECTORIES_MAX = 1000;
+/** Beyond so many recent writers, a client is known only while its connection lasts. */
+const INSTANCES_MAX = 1000;
+const INHERITED_AGE_MAX_MS = 3_600_000;
 
-type Writes = { readonly fileIds: Set<InodeId>; prunedCount: number };
+class Writes {
+  readonly fileIds = new Set<InodeId>();
+  prunedCount = 0;
+  /** Files that their store has rejected during one of the client's deletes. */
+  readonly rejectedIds = new Set<InodeId>();
+  /** The journal's time of the last work in each directory. */
+  readonly directories = new BoundedMap<InodeId, number>(DIRECTORIES_MAX);
+}
+
+/** What a client has done since some time. */
+export type Work = {
+  /** Only those that are still pending. */
+  readonly files: readonly FileInode[];
+  readonly directoryIds: readonly InodeId[];
+  readonly rejectedIds: ReadonlySet<InodeId>;
+};
+
+function setNewest<K, V>(map: BoundedMap<K, V>, key: K, value: V): void {
+  map.delete(key);
+  map.set(key, value);
+}
 
 export class ClientWrites {
   readonly #parts: LeaderParts;
-  readonly #byClient = new WeakMap<object, Writes>();
+  readonly #byConnection = new WeakMap<object, Writes>();
+  readonly #byInstance = new BoundedMap<string, Writes>(INSTANCES_MAX);
   /** Null until the first delete of this term needs them. */
-  #inherited: Writes | null = null;
-  #electedMs: number;
+  #inheritedFiles: Set<InodeId> | null = null;
+  /** Those in which work has gone on during this term. */
+  readonly #inheritedDirectories = new BoundedMap<InodeId, true>(DIRECTORIES_MAX);
+  /** The time of the last entry before this term. This master's clock may be behind it. */
+  #inheritedMs = 0;
 
   constructor(parts: LeaderParts) {
     this.#parts = parts;
-    this.#electedMs = parts.world.clock.wallMs();
-    parts.journal.onLeadership(() => {
-      this.#inherited = null;
-      this.#electedMs = parts.world.clock.wallMs();
+    parts.journal.onLeadership(({ kind }) => {
+      if (kind !== "gained") return;
+      this.#inheritedFiles = null;
+      this.#inheritedMs = this.#journalMs();
     });
   }
 
-  add({ client }: Call, fileId: InodeId): void {
-    if (client === undefined) return;
-    const writes = this.#byClient.get(client) ?? { fileIds: new Set(), prunedCount: 0 };
-    this.#byClient.set(client, writes);
-    if (writes.fileIds.add(fileId).size > 2 * writes.prunedCount + SLACK) this.#prune(writes);
+  #journalMs(): number {
+    return this.#parts.state.view.state().lastTimeMs;
   }
 
-  async pendingOf({ client, principal }: Call): Promise<readonly FileInode[]> {
-    const inherited = this.#inherited ?? (await this.#findInherited());
-    this.#inherited = inherited;
-    const owned = this.#prune(inherited).filter(({ owner }) => owner === principal.user);
-    const writes = client && this.#byClient.get(client);
-    return writes === undefined ? owned : [...owned, ...this.#prune(writes)];
+  #writesOf({ client, instanceId, principal }: Call): Writes {
+    const key = instanceId && `${principal.user}\0${instanceId}`;
+    const writes =
+      (client && this.#byConnection.get(client)) ||
+      (key && this.#byInstance.get(key)) ||
+      new Writes();
+    if (client) this.#byConnection.set(client, writes);
+    if (key) setNewest(this.#byInstance, key, writes);
+    return writes;
   }
 
-  /** Later deletes do not wait for this file again. */
-  forget({ client }: Call, fileId: InodeId): void {
-    this.#inherited?.fileIds.delete(fileId);
-    if (client !== undefined) this.#byClient.get(client)?.fileIds.delete(fileId);
+  /** The client has written a file that is to be persisted. */
+  add(call: Call, fileId: InodeId): void {
+    const writes = this.#writesOf(call);
+    if (writes.fileIds.add(fileId).size > 2 * writes.prunedCount + SLACK)
+      writes.prunedCount = this.#prune(writes.fileIds).length;
   }
 
-  async #findInherited(): Promise<Writes> {
+  /** The client has created, written or renamed what is now at this path. */
+  noteWork(call: Call, path: Path): void {
+    const { inodes, missing } = this.#parts.state.view.walk(path);
+    const directories = inodes.filter(({ kind }) => kind === "directory");
+    const directory = directories.at(-1);
+    if (directory === undefined || missing.length > 0) return;
+    setNewest(this.#writesOf(call).directories, directory.id, this.#journalMs());
+    const inherited = directories.findLast(({ createdMs }) => createdMs <= this.#inheritedMs);
+    if (inherited !== undefined && this.#isRecent(inherited.createdMs))
+      setNewest(this.#inheritedDirectories, inherited.id, true);
+  }
+
+  /** The client's later deletes do not wait for this file again. */
+  noteRejected(call: Call, fileId: InodeId): void {
+    this.#inheritedFiles?.delete(fileId);
+    this.#writesOf(call).rejectedIds.add(fileId);
+  }
+
+  async workOf(call: Call, sinceMs: number): Promise<Work> {
+    const { user } = call.principal;
+    const inherited = this.#inheritedFiles ?? (await this.#findInheritedFiles());
+    this.#inheritedFiles = inherited;
+    const { fileIds, directories, rejectedIds } = this.#writesOf(call);
+    const directoryIds = [...this.#inheritedDirectoriesOf(user, sinceMs)];
+    for (const [id, atMs] of directories.entries()) if (atMs >= sinceMs) directoryIds.push(id);
+    this.#prune(rejectedIds);
+    const owned = this.#prune(inherited).filter(({ owner }) => owner === user);
+    return { files: [...owned, ...this.#prune(fileIds)], directoryIds, rejectedIds };
+  }
+
+  #isRecent(createdMs: number): boolean {
+    return this.#journalMs() - createdMs < INHERITED_AGE_MAX_MS;
+  }
+
+  *#inheritedDirectoriesOf(user: string, sinceMs: number): Generator<InodeId> {
+    for (const [id] of this.#inheritedDirectories.entries()) {
+      const directory = this.#parts.state.view.inode(id);
+      if (directory === null || !this.#isRecent(directory.createdMs))
+        this.#inheritedDirectories.delete(id);
+      else if (directory.owner === user && directory.createdMs >= sinceMs) {
+        mark("deleteOrder.inheritedDirectory");
+        yield id;
+      }
+    }
+  }
+
+  async #findInheritedFiles(): Promise<Set<InodeId>> {
     const fileIds = new Set<InodeId>();
     for await (const files of pendingFiles(this.#parts.state, this.#parts.pause))
-      for (const { id, modifiedMs } of files) if (modifiedMs < this.#electedMs) fileIds.add(id);
-    return { fileIds, prunedCount: 0 };
+      for (const { id, modifiedMs } of files) if (modifiedMs <= this.#inheritedMs) fileIds.add(id);
+    return fileIds;
   }
 
-  /** @returns the files that stay */
-  #prune(writes: Writes): FileInode[] {
-    const rows = Array.from(writes.fileIds, (fileId) => ({ fileId }));
+  /** Keeps the ids of pending files. @returns those files */
+  #prune(fileIds: Set<InodeId>): FileInode[] {
+    const rows = Array.from(fileIds, (fileId) => ({ fileId }));
     const files = filesOf(this.#parts.state.view, rows);
-    writes.fileIds.clear();
-    for (const { id } of files) writes.fileIds.add(id);
-    writes.prunedCount = files.length;
+    fileIds.clear();
+    for (const { id } of files) fileIds.add(id);
     return files;
   }
 }

@@ -5,7 +5,13 @@ import { test } from "node:test";
 import { RockpoolError } from "../../../common/errors.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
 import type { BlockMaster } from "../../model/api.ts";
-import { at, CREATE_FILE, STATUS, until } from "../../namespace/master_fixture.ts";
+import {
+  at,
+  CREATE_DIRECTORY,
+  CREATE_FILE,
+  STATUS,
+  until,
+} from "../../namespace/master_fixture.ts";
 import { COMPLETE, createMaster, REMOVE, rejects, root, writeAsync } from "../ufs_fixture.ts";
 import { PersistScheduler, type WorkerControl } from "./persist_scheduler.ts";
 import { successorsOf, treeOf } from "./successors.ts";
@@ -65,11 +71,11 @@ test("the tree of a path is its directory, without partitions", () => {
   for (const path of ["/f", "/k=v/f"]) assert.equal(treeOf(at(path)), "/");
 });
 
-test("outside its tree, a delete waits only for its own client's files, unless they are stuck", async () => {
+test("outside its tree, a delete waits for its own client's files, unless they are stuck", async () => {
   for (const failure of [null, "INVALID_ARGUMENT", "UNAVAILABLE"] as const) {
     const { fileSystem, blockNamespace, write, worker, isStored } = setUp();
     const [call, own] = [{ ...root, client: { leftMs: null } }, at("/db/t/metadata/v2")];
-    await write("/db/t/metadata/of another client");
+    await write("/db/u/of another client");
     await fileSystem.createFile(call, own, { ...CREATE_FILE, isRecursive: true });
     await blockNamespace.commitBlock(await fileSystem.newBlockId(call, own), 1);
     await fileSystem.completeFile(call, own, { ...COMPLETE, isAsyncPersist: true });
@@ -83,6 +89,26 @@ test("outside its tree, a delete waits only for its own client's files, unless t
     assert.deepEqual([worker.asked[0], isStored(own), isStored(OLD)], [own, !failure, isOutage]);
   }
 });
+
+for (const [made, written, waits] of [
+  ["/db/2", "/db/2/state/rank1", true],
+  ["/db/2/rank0", "/db/2/rank1/shard", true],
+  ["/db/2", "/db/other/f", false],
+  ["/db/t/2", "/db/t/3/f", false],
+] as const)
+  test(`after making ${made}, a delete ${waits ? "waits for" : "ignores"} another client's ${written}`, async () => {
+    const { fileSystem, write, worker, isStored } = setUp();
+    const connect = () => ({ ...root, client: { leftMs: null }, instanceId: "first host" });
+    await fileSystem.createDirectory(connect(), at(made), {
+      ...CREATE_DIRECTORY,
+      isRecursive: true,
+    });
+    await write(written);
+    worker.hasBlocks = false;
+    const removal = fileSystem.remove(connect(), OLD, REMOVE);
+    await (waits ? rejects(removal, "UNAVAILABLE", /before the newer file/) : removal);
+    assert.equal(isStored(OLD), waits);
+  });
 
 for (const path of [OLD, "/db/t/data/day=1"])
   test(`${path} stays in the store until the files that replace it are there`, async () => {
@@ -189,7 +215,7 @@ test("the search for successors does not read all of another tree's backlog", as
     state,
     OLD,
     async () => void pages++,
-    async () => [],
+    async () => ({ files: [], directoryIds: [], rejectedIds: new Set() }),
   );
   assert.deepEqual(
     found.inTree.map((id) => state.view.pathOf(id)),

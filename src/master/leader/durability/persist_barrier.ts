@@ -75,7 +75,9 @@ export class PersistBarrier {
   async beforeDelete(call: Call, path: Path): Promise<void> {
     const { state, queue, pause } = this.#parts;
     if (queue.scheduler === null) return;
-    const successors = await successorsOf(state, path, pause, () => this.writes.pendingOf(call));
+    const successors = await successorsOf(state, path, pause, (sinceMs) =>
+      this.writes.workOf(call, sinceMs),
+    );
     const failed =
       (await this.#outageAmong(call, successors.elsewhere)) ??
       (await this.persist(call, successors.inTree));
@@ -107,11 +109,11 @@ export class PersistBarrier {
     });
   }
 
-  /** Persists a client's own files. Its later deletes do not wait for rejected ones again. */
+  /** Persists the files tied to a client. Its later deletes do not wait for rejected ones again. */
   async #outageAmong(call: Call, fileIds: readonly InodeId[]): Promise<FailedAttempt | null> {
     for await (const failed of this.#failuresAmong(call, fileIds)) {
       if (mayBeAway(failed.error)) return failed;
-      this.writes.forget(call, failed.fileId);
+      this.writes.noteRejected(call, failed.fileId);
     }
     return null;
   }

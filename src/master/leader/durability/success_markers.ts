@@ -5,9 +5,11 @@
  * directory tree. The wait precedes the journal entry, so a retry after a failover waits again.
  * @module
  */
+
 import { backoffMs } from "../../../common/backoff.ts";
 import { hasReason, messageOf, RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
+import { mark } from "../../../common/marks.ts";
 import { isWithin, nameOf, type Path, parentOf } from "../../../common/path.ts";
 import { sleep } from "../../../world/waiting.ts";
 import type { Call } from "../../model/api.ts";
@@ -73,7 +75,7 @@ export class SuccessMarkers {
       mountOf(path) === mountOf(marker) &&
       !staging.matches(`${parentOf(path)}/`.slice(marker.lastIndexOf("/")));
     const found = new Set<InodeId>();
-    for await (const files of candidates(state, top, pause))
+    for await (const files of candidates(state, [top], pause))
       for (const { id } of files) {
         const path = state.view.pathOf(id);
         if (path !== null && isOutput(path)) found.add(id);
@@ -108,6 +110,7 @@ export class SuccessMarkers {
     const what = `Cannot write ${marker} before ${file} is persisted`;
     if (!hasReason(failed.error, "NO_REPLICA"))
       return errorOf(failed, what, "See `rockpool fsadmin report changes`");
+    mark("successMarker.outputLost");
     const remedy = "Start the worker that had it, or remove the output and run the job again";
     return new RockpoolError("DATA_LOSS", `${what}: no worker has its data. ${remedy}`, remedy);
   }

@@ -1,10 +1,15 @@
 /**
  * Finds the unpersisted files that may replace the stored data which a delete removes.
  *
- * A compaction writes new files and then deletes old ones, and nothing tells the masters that both
- * belong together. Ordering a delete after all earlier writes would make it wait for the backlog of
- * the whole cluster. So: **a delete is ordered after the newer files in its own directory tree, and
- * after those that its own client has written to that store.**
+ * A compaction, or a job that rotates its checkpoints, writes new files and then deletes old ones.
+ * Nothing tells the masters that both belong together, and ordering a delete after all earlier
+ * writes would make it wait for the backlog of the whole cluster. So **a delete is ordered after
+ * the newer files of its store that**
+ *
+ * - are in its own directory tree,
+ * - its own client has written, or
+ * - anyone has written below a directory in which that client has worked since the old data was
+ *   made.
  * @module
  */
 import type { InodeId } from "../../../common/ids.ts";
@@ -14,6 +19,7 @@ import { type Inode, isStored } from "../../model/inode.ts";
 import { subtree } from "../../model/listing.ts";
 import { hasPersistWaits } from "../../model/persist_wait_index.ts";
 import { otherPathsOf } from "../../model/posix/hard_links.ts";
+import type { Work } from "./client_writes.ts";
 import { delayedFiles, queuedFiles } from "./pending_persists.ts";
 
 type State = Pick<MasterState, "view" | "store">;
@@ -21,7 +27,7 @@ type Pause = () => Promise<void>;
 
 export type Successors = {
   readonly inTree: readonly InodeId[];
-  /** Files of the deleting client outside that tree. */
+  /** Outside that tree, and tied to the deleting client. */
   readonly elsewhere: readonly InodeId[];
 };
 
@@ -34,12 +40,39 @@ export function treeOf(path: Path): Path {
   return directory;
 }
 
-/** @param ownFiles gives the pending files of the deleting client */
+/**
+ * The trees in which a client's work may replace a path. A new directory counts as part of its new
+ * parents, since each host of a job may write in one of its own: for a delete in `/run/1`, work in
+ * `/run/2/rank0` stands for `/run/2`. The root of a store, which all jobs share, does not count.
+ */
+function treesOfWork(
+  { view }: State,
+  { directoryIds }: Work,
+  path: Path,
+  sinceMs: number,
+): Set<Path> {
+  const shared = new Set(view.walk(path).inodes.map(({ id }) => id));
+  const topOf = (id: InodeId): InodeId => {
+    const directory = shared.has(id) ? null : view.inode(id);
+    const parent = directory && view.inode(directory.parentId);
+    const isNew = parent !== null && parent.createdMs >= sinceMs && !shared.has(parent.id);
+    return isNew ? topOf(parent.id) : id;
+  };
+  const root = view.mounts().resolve(path).mount.path as Path;
+  const tops = [...new Set(directoryIds.map(topOf))].flatMap((id) => view.pathOf(id) ?? []);
+  return new Set(tops.filter((top) => top !== root && isWithin(root, top)));
+}
+
+function isBelowAny(tops: ReadonlySet<Path>, path: Path): boolean {
+  return path !== ROOT_PATH && (tops.has(path) || isBelowAny(tops, parentOf(path)));
+}
+
+/** @param workSince of the deleting client */
 export async function successorsOf(
   state: State,
   path: Path,
   pause: Pause,
-  ownFiles: () => Promise<readonly Inode[]>,
+  workSince: (sinceMs: number) => Promise<Work>,
 ): Promise<Successors> {
   const { view, store } = state;
   if (view.persistRows(null, 1).length === 0 && !hasPersistWaits(store)) return NONE;
@@ -50,18 +83,20 @@ export async function successorsOf(
   const tree = treeOf(path);
   // A handover renames the stored file to another of its names, which saves the copy.
   const ownNames = otherPathsOf(view, path);
-  const isSuccessor = ({ id, modifiedMs }: Inode, top: Path) => {
+  const work = await workSince(sinceMs);
+  const workTrees = treesOfWork(state, work, path, sinceMs);
+  const [inTree, elsewhere] = [new Set<InodeId>(), new Set<InodeId>()];
+  const consider = ({ id, modifiedMs }: Inode, isOwn: boolean) => {
     const at = modifiedMs < sinceMs ? null : view.pathOf(id);
-    if (at === null || !isWithin(top, at) || isWithin(path, at)) return false;
-    return !ownNames.includes(at) && mounts.resolve(at).mount.mountId === mount.mountId;
+    if (at === null || isWithin(path, at) || ownNames.includes(at)) return;
+    if (mounts.resolve(at).mount.mountId !== mount.mountId) return;
+    if (isWithin(tree, at)) inTree.add(id);
+    else if ((isOwn || isBelowAny(workTrees, at)) && !work.rejectedIds.has(id)) elsewhere.add(id);
   };
-  const inTree = new Set<InodeId>();
-  for await (const files of candidates(state, tree, pause))
-    for (const file of files) if (isSuccessor(file, tree)) inTree.add(file.id);
-  const own = (await ownFiles()).filter(
-    (file) => !inTree.has(file.id) && isSuccessor(file, ROOT_PATH),
-  );
-  return { inTree: [...inTree], elsewhere: own.map(({ id }) => id) };
+  for (const file of work.files) consider(file, true);
+  for await (const files of candidates(state, [...new Set([tree, ...workTrees])], pause))
+    for (const file of files) consider(file, false);
+  return { inTree: [...inTree], elsewhere: [...elsewhere] };
 }
 
 /** When the oldest stored file at or below a path was created; Infinity when there is none. */
@@ -76,20 +111,24 @@ async function oldestStoredMs({ view }: State, path: Path, pause: Pause): Promis
   return oldestMs;
 }
 
+async function* subtrees({ view }: State, tops: readonly Path[], pause: Pause) {
+  for (const top of tops) yield* subtree({ view, pause }, top);
+}
+
 /**
- * Yields a superset of the tree's pending files, some of them twice. The queue and the tree
+ * Yields a superset of the trees' pending files, some of them twice. The queue and the trees
  * each contain all queued ones and either can be huge, so both are read in step until one ends.
  */
 export async function* candidates(
   state: State,
-  top: Path,
+  tops: readonly Path[],
   pause: Pause,
 ): AsyncGenerator<readonly Inode[]> {
   yield* delayedFiles(state, pause);
-  const tree = subtree({ view: state.view, pause }, top);
+  const trees = subtrees(state, tops, pause);
   for await (const files of queuedFiles(state, pause)) {
     yield files;
-    const next = await tree.next();
+    const next = await trees.next();
     if (next.done === true) return;
     yield next.value.flatMap(({ inode }) =>
       inode.persistence === "TO_BE_PERSISTED" ? [inode] : [],

@@ -138,8 +138,11 @@ export class FileEdits {
   async commit(call: Call, command: CommandOf<"commitEdit">): Promise<FileInfo | null> {
     await this.#parts.change(call, command);
     this.#queue.end(command);
+    const { state, barrier } = this.#parts;
+    const path = state.view.pathOf(command.fileId);
+    if (path !== null) barrier.writes.noteWork(call, path);
     if (this.#file(command.fileId)?.persistence === "TO_BE_PERSISTED")
-      this.#parts.barrier.writes.add(call, command.fileId);
+      barrier.writes.add(call, command.fileId);
     return this.#infoOf(call, command.fileId);
   }
 

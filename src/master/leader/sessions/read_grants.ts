@@ -6,9 +6,11 @@
  * on the user's groups, so a change of those revokes all grants of that user.
  * @module
  */
+
 import { createHmac, randomBytes } from "node:crypto";
 import type { InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
+import { mark } from "../../../common/marks.ts";
 import { type GrantedBlock, type GrantKey, signGrant } from "../../../world/read_grant.ts";
 import type { Principal } from "../../model/api.ts";
 import type { Inode } from "../../model/inode.ts";
@@ -72,6 +74,7 @@ export class ReadGrants {
   #revoke(directoryId: InodeId): void {
     const serial = this.#serials.get(directoryId);
     if (serial === undefined) return;
+    mark("readGrant.revoked");
     this.#serials.delete(directoryId);
     this.#revoked[serial >>> 3] = (this.#revoked[serial >>> 3] ?? 0) | (1 << (serial & 7));
   }

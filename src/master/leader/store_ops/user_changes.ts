@@ -10,6 +10,7 @@
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
+import { mark } from "../../../common/marks.ts";
 import { childOf, type Path } from "../../../common/path.ts";
 import { clockOffsetOf } from "../../../ufs/store_clock.ts";
 import { firstResult } from "../../commands/first_results.ts";
@@ -67,6 +68,7 @@ export class UserChanges {
       const isStale = error.reason === "STALE_VERSION";
       if (result.value.kind !== "held" || !(await this.#sync(command, isStale, begunMs)))
         throw error;
+      mark("change.repeatedAfterSync");
       return this.#whenStored(call, command, await proposer.change(call, command, () => {}));
     }
   }

@@ -5,6 +5,7 @@
  * This only adds observations. Whether one is recent enough for a call is decided as before.
  * @module
  */
+
 import { BoundedMap } from "../../../common/bounded_map.ts";
 import { RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
@@ -14,6 +15,7 @@ import {
   renewalThresholdOf,
   SLOW_BACKOFF,
 } from "../../../common/listing_costs.ts";
+import { mark } from "../../../common/marks.ts";
 import type { Path } from "../../../common/path.ts";
 import type { DirectoryInode } from "../../model/inode.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
@@ -96,6 +98,7 @@ export class DirectoryRenewals {
     const begunMs = this.#queries.now();
     try {
       await this.#list(directory, demand);
+      mark("sync.renewedByListing");
       const tookMs = this.#queries.now() - begunMs;
       if (tookMs < DUE_SHARE * intervalMs) this.#demands.delete(directory.id);
       else this.#noteSlow(demand, tookMs);

@@ -4,7 +4,9 @@
  * it is older than the call's interval (`alluxio.user.file.metadata.sync.interval`).
  * @module
  */
+
 import type { InodeId } from "../../../common/ids.ts";
+import { mark } from "../../../common/marks.ts";
 import { nameOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
 import { parseDurationMs } from "../../../common/units.ts";
 import { UserKeys } from "../../../conf/user_keys.ts";
@@ -316,9 +318,13 @@ export class UfsLoader {
   #soughtOn(path: Path, walk: Walk, search: Search) {
     const next = missingOn(walk, search.made !== null);
     if (next === null) return null;
-    if (this.#cachesAbsence(path) && this.#queries.isComplete(next.parent, search.sinceMs))
+    if (this.#cachesAbsence(path) && this.#queries.isComplete(next.parent, search.sinceMs)) {
+      mark("absence.knownByListing");
       return null;
-    return this.#queries.absences.isKnown(next, this.#absentSinceMs(path, search)) ? null : next;
+    }
+    if (!this.#queries.absences.isKnown(next, this.#absentSinceMs(path, search))) return next;
+    mark("absence.knownByLookup");
+    return null;
   }
 
   /** The time from which a lookup that found nothing still counts. */
@@ -474,6 +480,7 @@ export class UfsLoader {
 
   #tolerate(path: Path, error: unknown): void {
     if (!isStoreFailure(error)) throw error;
+    mark("sync.failureTolerated");
     const nowMs = this.#parts.world.clock.monotonicMs();
     if (nowMs - this.#toldFailureMs < TELL_FAILURE_EVERY_MS) return;
     this.#toldFailureMs = nowMs;

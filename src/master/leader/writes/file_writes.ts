@@ -6,6 +6,7 @@
 import { hasReason, isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { type BlockId, blockIdOf, containerIdOf, type InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
+import { mark } from "../../../common/marks.ts";
 import { orNull } from "../../../common/or_null.ts";
 import { nameOf, type Path, parentOf } from "../../../common/path.ts";
 import {
@@ -86,6 +87,7 @@ export class FileWrites {
     const mayBeLazy = options.isReplayable === true && !markers.isMarker(path);
     const granted = mayBeLazy ? await lazy.grant(call, open, prepare) : null;
     if (granted !== null) {
+      mark("writeLease.lazy");
       const created = this.#created(call, path, granted.file.id, options.firstBlock, granted);
       return Object.assign(created, { isLazy: true });
     }
@@ -149,6 +151,7 @@ export class FileWrites {
     if (there?.kind !== "file" || there.isCompleted || isStored(there)) return;
     if (leases.isWritten(there) || state.view.rules() < 1) return;
     proposer.check(principal, { kind: "remove", path, isRecursive: false, isAlluxioOnly: true });
+    mark("writeLease.takenOver");
     await proposer.propose(SYSTEM, { kind: "removeAbandoned", ended: [{ id: there.id, path }] });
   }
 
@@ -239,6 +242,7 @@ export class FileWrites {
     const { view } = this.#parts.state;
     const id = view.inode(published)?.id ?? view.currentId(published);
     const now = view.pathOf(id);
+    if (now !== null) this.#parts.barrier.writes.noteWork(call, now);
     // A writer that goes by id learns here that others have renamed its file.
     const isRenamed = call.writtenFileId !== undefined && now !== (options.place?.path ?? path);
     if (now === null || !(isRenamed || options.returnsStatus === true)) return undefined;

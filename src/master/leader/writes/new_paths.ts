@@ -67,4 +67,5 @@ export async function makeDirectoryAt(
       ? { kind: "createWithParents", parentMode: 0o777 & ~umask(), creation }
       : creation;
   await change(call, command, () => prepareToMake(parts, call, path, "directory"));
+  parts.barrier.writes.noteWork(call, path);
 }
