@@ -270,4 +270,32 @@ export const PLANTED_BUGS = [
     find: "await this.#forName(call, fileId);",
     replace: "",
   },
+  {
+    name: "leaseCountsFromElection",
+    plot: "claims",
+    file: "src/master/leader/writes/lease_keeper.ts",
+    find: "if (isOpen(inode)) this.#renewalOf(id);",
+    replace: ";",
+  },
+  {
+    name: "lostFileIsCompleted",
+    plot: "recovery",
+    file: "src/fuse/files/open_file.ts",
+    find: "row.creator !== null && !row.isRemoved",
+    replace: "false",
+  },
+  {
+    name: "deleteIgnoresOtherHosts",
+    plot: "checkpoints",
+    file: "src/master/leader/durability/successors.ts",
+    find: "isBelowAny(workTrees, at)",
+    replace: "false",
+  },
+  {
+    name: "idleLoginOutlivesItsToken",
+    plot: "permissions",
+    file: "src/rpc/sasl.ts",
+    find: "this.#proveAgain.bind(this, login)",
+    replace: "() => {}",
+  },
 ];

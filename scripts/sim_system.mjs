@@ -1,7 +1,7 @@
 /**
  * Simulates whole clusters and checks them against docs/semantics.md.
  *
- *   node scripts/sim_system.mjs [--seeds 150] [--from 1] [--jobs 2]
+ *   node scripts/sim_system.mjs [--seeds 210] [--from 1] [--jobs 2]
  *   node scripts/sim_system.mjs --seed 42 [--trace] [--shrink]    several: --seed 7,42
  *   node scripts/sim_system.mjs --planted all|NAME,NAME           reverts fixes, one at a time
  *   node scripts/sim_system.mjs --planted blind                   scores the seeds on unaimed bugs
@@ -25,12 +25,15 @@ import { plant } from "./plant.mjs";
 import { BLIND_BUGS } from "./planted_blind_bugs.mjs";
 import { PLANTED_BUGS } from "./planted_system_bugs.mjs";
 import { reportCoverage } from "./sim_coverage.mjs";
+import { reportMarks } from "./sim_marks.mjs";
 import { openRecord } from "./sim_record.mjs";
 import "./help.mjs";
 
 const SOURCES = resolve("src");
 const SUBSTITUTES = resolve("test/sim/system/substitutes");
 
+/** So many seeds must reach every mark. */
+const DEFAULT_SEEDS = 210;
 /** In shorter runs the optimizing compiler costs more than it saves. */
 const OPTIMIZED_SEEDS_MIN = 40;
 const LONG_RUN_SEEDS_MIN = 500;
@@ -52,7 +55,7 @@ const text = { type: "string" };
 const flag = { type: "boolean", default: false };
 const { values: options } = parseArgs({
   options: {
-    seeds: { ...text, default: "150" },
+    seeds: { ...text, default: String(DEFAULT_SEEDS) },
     from: { ...text, default: "1" },
     jobs: { ...text, default: "2" },
     seed: text,
@@ -89,6 +92,10 @@ const SCALED = [
   ["src/worker/fetch/fetcher.ts", "RANGE_BYTES_MAX", 768],
   ["src/worker/fetch/read_ahead.ts", "SHORT_RUN_BYTES", 1024],
   ["src/client/session/directory_cache.ts", "MISSED_NAMES_MIN", 2],
+  ["src/client/session/directory_cache.ts", "DATASET_LOOKUPS_MIN", 40],
+  ["src/client/session/directory_lease.ts", "AGE_MS_MAX", 20_000],
+  ["src/master/namespace/directory_leases.ts", "PAGE_CHILDREN", 4],
+  ["src/master/leader/sync/directory_renewals.ts", "UNLISTED_NAMES_MIN", 4],
   ["src/client/write/file_out_stream.ts", "RENEW_MS", 2000],
   ["src/master/leader/writes/lease_keeper.ts", "LEFT_MS", 10_000],
   ["src/master/leader/writes/lease_keeper.ts", "SWEEP_MS", 2000],
@@ -242,9 +249,12 @@ async function runSeeds(seeds) {
   };
   await Promise.all(Array.from({ length: jobs }, work));
   summarize([...results.values()]);
+  const unreached = reportMarks([...results.values()]);
+  const lacksMarks = unreached.length > 0 && seeds.length >= DEFAULT_SEEDS && !options.plot;
+  if (lacksMarks) console.log(`FAILED, never reached: ${unreached.join(", ")}`);
   if (options.coverage) reportCoverage(script, `${folder}/coverage`);
   for (const [kind, alike] of failures) console.log(`FAILED, ${kind}: --seed ${alike}`);
-  return failures.size === 0;
+  return failures.size === 0 && !lacksMarks;
 }
 
 /** The first seed that fails with the bug and passes without it. */

@@ -22,7 +22,8 @@ import {
 import type { Operation } from "../sim/system/contract/history.ts";
 import { Driver } from "../sim/system/driver.ts";
 import { clientFrontEnd, type FrontEnd } from "../sim/system/front_ends/client.ts";
-import { kernelFrontEnd, mountKernel } from "../sim/system/front_ends/mount.ts";
+import { kernelFrontEnd } from "../sim/system/front_ends/mount.ts";
+import { mountKernel } from "../sim/system/front_ends/mount_process.ts";
 import { s3FrontEnd } from "../sim/system/front_ends/s3.ts";
 import { scenarioOf } from "../sim/system/plots.ts";
 import type { Round } from "../sim/system/scenario.ts";
@@ -67,7 +68,7 @@ async function restartLeader(cluster: LocalCluster, { faults }: Round): Promise<
 test("real processes keep the contract", async (t) => {
   const { setup, rounds } = scenarioOf(Number(process.env["ROCKPOOL_SEED"] ?? 1), {
     roundCount: ROUNDS,
-    setup: { isNested: false },
+    setup: { deployment: "defaults", isNested: false },
   });
   const java = javaToolchain();
   if (java.kind === "missing") return t.skip(java.why);
@@ -90,7 +91,7 @@ test("real processes keep the contract", async (t) => {
     kernelFrontEnd(
       await mountKernel(
         await connect({ writeType: setup.mountWriteType, comparesWithStore: false, via: "mount" }),
-        dir,
+        { folder: dir },
       ),
     );
   const startJvm = async (isShortCircuit: boolean) => {

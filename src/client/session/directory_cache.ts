@@ -9,9 +9,11 @@
  * others that are due. An expired one is renewed alone, and its reader waits.
  * @module
  */
+
 import { ignoring } from "../../common/errors.ts";
 import { RENEWALS_MAX } from "../../common/limits.ts";
 import { AWAITED_CHILDREN_MAX } from "../../common/listing_costs.ts";
+import { mark } from "../../common/marks.ts";
 import { childOf, type Path } from "../../common/path.ts";
 import type { FileStatus } from "../file_status.ts";
 import type { FileSystem } from "../file_system.ts";
@@ -98,6 +100,7 @@ export class DirectoryCache<User extends Keyed> {
     const position = page.positionOf(name);
     const status = position < 0 ? null : page.at(position);
     if (status?.isLeased !== true) return null;
+    mark("directoryLease.hit");
     lease.hitCount += 1;
     return { parentNodeId: page.nodeId, status };
   }
@@ -187,6 +190,7 @@ export class DirectoryCache<User extends Keyed> {
 
   #fetchPage(user: User, directory: Directory): void {
     if (directory.fetching !== null) return;
+    mark("directoryLease.paidByLookups");
     directory.creditHits -= HITS_PER_PAGE;
     const answer = this.#request(user, directory.path, directory.lease?.nextAfter ?? "", "LOOKUPS");
     this.#expect(directory, answer, (page) => this.#keep(directory, page));
@@ -228,6 +232,7 @@ export class DirectoryCache<User extends Keyed> {
       if (other === used || fetching !== null || userKey !== used.userKey) continue;
       if (!lease?.isDue(nowMs) || lease.first.mountId !== first.mountId) continue;
       if (nowMs >= lease.watch.endMs || lease.first.childCount > room) continue;
+      mark("directoryLease.renewedInBatch");
       room -= lease.first.childCount;
       if (batch.push(other) === RENEWALS_MAX) break;
     }
@@ -282,6 +287,7 @@ export class DirectoryCache<User extends Keyed> {
   }
 
   #drop(directory: Directory): void {
+    mark("directoryLease.dropped");
     directory.creditHits = directory.lease?.hitCount ?? 0;
     const wasOfUse = directory.creditHits >= USEFUL_HITS;
     const raised = Math.min(THRESHOLD_MAX, directory.threshold * BACKOFF);

@@ -4,6 +4,7 @@
  */
 
 import { renewalThresholdOf, SLOW_BACKOFF } from "../../common/listing_costs.ts";
+import { mark } from "../../common/marks.ts";
 import { isBefore, type LeasedPage, partitionPoint } from "./leased_page.ts";
 import type { Watch } from "./session.ts";
 
@@ -59,6 +60,7 @@ export class DirectoryLease {
   }
 
   replace(old: LeasedPage, page: LeasedPage): void {
+    mark("directoryLease.pageRefetched");
     this.#pages[this.#countBefore(old.startAfter)] = page;
     this.memoryBytes += page.memoryBytes - old.memoryBytes;
   }
@@ -68,6 +70,7 @@ export class DirectoryLease {
   }
 
   renew(answer: LeasedPage, nowMs: number): void {
+    mark("directoryLease.renewed");
     const hasGrown = answer.watch.endMs > Math.max(nowMs, this.watch.endMs);
     this.#usedNames.clear();
     this.#extend(answer, nowMs);

@@ -5,8 +5,10 @@
  * It survives a change of leader, and ends when the leader has not heard from it for its timeout.
  * @module
  */
+
 import { hasReason } from "../../common/errors.ts";
 import { OPEN_BLOCKS_MAX } from "../../common/limits.ts";
+import { mark } from "../../common/marks.ts";
 import { ClientSessions, type HeartbeatResponse } from "../../proto/gen/sessions.ts";
 import { pause, quiet } from "../context.ts";
 import type { FileStatus } from "../file_status.ts";
@@ -169,6 +171,7 @@ export class Session {
   noteExpired(): void {
     if (this.hasEnded) return;
     this.#ended.abort();
+    mark("session.expired");
     this.#options.onExpired?.();
   }
 

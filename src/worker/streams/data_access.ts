@@ -8,8 +8,10 @@
  * A read with a valid grant needs no call. With any other grant it is like one without.
  * @module
  */
+
 import { ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock, sequenceOf } from "../../common/ids.ts";
+import { mark } from "../../common/marks.ts";
 import type { OpenUfsBlockOptions } from "../../proto/gen/protocol.ts";
 import {
   type CheckUserRequestInit,
@@ -106,6 +108,7 @@ export class CheckedAccess implements DataAccess {
     const block = { blockId, lengthBytes: blockSize, mountId, ufsPath, fingerprint };
     const untilMs = await this.#grants.validUntilMs(who.caller, grant, block);
     if (untilMs === null) return false;
+    mark("readGrant.accepted");
     // So that this reader goes on while no master answers, like one for which the leader was asked.
     this.#consents.remember(
       consentKeyOf(who, blockId),

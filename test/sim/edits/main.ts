@@ -21,10 +21,10 @@ async function simulate(play: Case, seed: number, setup: Partial<Setup>): Promis
   if (process.env["TRACE"]) scheduler.onLine = (line) => line.includes(" · ") || console.log(line);
   try {
     await machine().run(async () => {
-      setTimeout(() => scheduler.fail(new Error("a call hangs")), RUN_MAX_MS);
+      machine().watchdog(RUN_MAX_MS, () => scheduler.fail(new Error("a call hangs")));
       const cluster = await SimulatedCluster.start(
         {
-          ...new Dice(seed).setup,
+          ...new Dice(seed, { deployment: "defaults" }).setup,
           isNested: false,
           cacheBytes: 2 ** 30,
           tiers: 1,

@@ -19,13 +19,14 @@ import {
   ROOT,
   type User,
 } from "./contract/history.ts";
-import { Daemon, S3_PORT, type Site, TIERS } from "./daemons.ts";
+import { certificatesOf, Daemon, S3_PORT, type Site, syncProperties, TIERS } from "./daemons.ts";
 import type { Target } from "./driver.ts";
 import { clientFrontEnd, type FrontEnd } from "./front_ends/client.ts";
 import { javaFrontEnd, type Ports } from "./front_ends/java.ts";
 import type { Kernel } from "./front_ends/kernel.ts";
-import { kernelFrontEnd, mountKernel } from "./front_ends/mount.ts";
-import { S3_KEY, s3FrontEnd } from "./front_ends/s3.ts";
+import { kernelFrontEnd } from "./front_ends/mount.ts";
+import { mountKernel, RecoveringMount } from "./front_ends/mount_process.ts";
+import { type Gateway, S3_KEY, s3FrontEnd } from "./front_ends/s3.ts";
 import { serveFolder } from "./machine/files.ts";
 import { machine, type Process } from "./machine/machine.ts";
 import { partition, resetConnections, systemError } from "./machine/sockets.ts";
@@ -37,8 +38,11 @@ import { offerRules } from "./substitutes/rules.ts";
 import { serveBucket } from "./substitutes/s3_sdk.ts";
 
 const CALL_TIMEOUT_MS = 30_000;
+/** Time for heartbeats and registrations after all clocks have jumped. */
+const RESUME_MS = 3000;
 const ERRNOS = { lost: "ETIMEDOUT", denied: "EACCES", full: "ENOSPC" };
 
+export type Login = { readonly user: string; readonly token?: string };
 type Program = { readonly process: Process; frontEnd?: Promise<FrontEnd> };
 
 const hosts = (kind: string, count: number) =>
@@ -48,9 +52,10 @@ function refuseLink(): never {
   throw systemError("ENOTSUP");
 }
 
-function connect({ masters }: Site, options: Partial<ConnectOptions> = {}): Promise<FileSystem> {
+function connect(site: Site, options: Partial<ConnectOptions> = {}): Promise<FileSystem> {
   return FileSystem.connect({
-    masters: masters.map((host) => `${host}:19998`),
+    masters: site.masters.map((host) => `${host}:19998`),
+    tls: certificatesOf(site, options.token === undefined ? "member" : "user"),
     user: "sim",
     blockSizeBytes: BLOCK_BYTES,
     callTimeoutMs: CALL_TIMEOUT_MS,
@@ -69,6 +74,9 @@ export class SimulatedCluster implements Target {
   readonly #nemesis: Nemesis;
   #workerAddresses: readonly WorkerNetAddress[] = [];
   #ports: Ports | undefined;
+  /** The default of all clients but the auditor, which has a member's certificate. */
+  #login: Login = { user: "sim" };
+  #mountCount = 0;
   /** The client that this round's faults hit. */
   #victim: Actor = "external";
 
@@ -118,18 +126,38 @@ export class SimulatedCluster implements Target {
       cluster.#workerAddresses = (await cluster.auditor.workers()).map(({ address }) => address);
     }
     if (setup.isNested) await cluster.#mount(storeUri + ROOT);
+    cluster.#login = await cluster.logIn("sim");
+    if (setup.ageMs > 0) await cluster.age(setup.ageMs);
     return cluster;
   }
 
-  #mount(uri: string): Promise<void> {
+  async #mount(uri: string): Promise<void> {
     if (this.store instanceof Bucket) this.store.execute("PutObject", { Key: `${ROOT.slice(1)}/` });
     else mkdirSync(uri);
-    return this.auditor.mount(ROOT, uri);
+    await this.auditor.mount(ROOT, uri);
+    await this.auditor.setPathDefaults(ROOT, new Map(Object.entries(syncProperties(this.#setup))));
+  }
+
+  async logIn(user: string): Promise<Login> {
+    return this.#setup.requiresLogins
+      ? { user, token: await this.auditor.tokens.add(user) }
+      : { user };
+  }
+
+  /** Skips time, since a day of heartbeats would take minutes to simulate. */
+  async age(durationMs: number): Promise<void> {
+    this.note(`AGE by ${durationMs} ms`);
+    machine().skip(durationMs);
+    await sleep(RESUME_MS);
+  }
+
+  get gateway(): Gateway {
+    return { host: "worker1", port: S3_PORT, key: S3_KEY, tls: certificatesOf(this.#site, "user") };
   }
 
   /** A further client in the calling process. */
-  connect(): Promise<FileSystem> {
-    return connect(this.#site);
+  connect(options: Partial<ConnectOptions> = {}): Promise<FileSystem> {
+    return connect(this.#site, { ...this.#login, ...options });
   }
 
   async perform(actor: User, operation: Operation): Promise<Result> {
@@ -148,18 +176,16 @@ export class SimulatedCluster implements Target {
   }
 
   async #open(actor: User): Promise<FrontEnd> {
-    if (actor === "s3") return s3FrontEnd({ host: "worker1", port: S3_PORT, key: S3_KEY });
+    if (actor === "s3") return s3FrontEnd(this.gateway);
     if (actor.startsWith("client"))
-      return clientFrontEnd(
-        await connect(this.#site, { defaults: { mayOverflow: actor === "client1" } }),
-      );
+      return clientFrontEnd(await this.connect({ defaults: { mayOverflow: actor === "client1" } }));
     if (actor.startsWith("java")) return javaFrontEnd(this.connectPorts());
     return kernelFrontEnd(await this.mount());
   }
 
   /** Connections of the calling process, for requests that the TypeScript client does not make. */
-  connectPorts(): Ports {
-    const auth = { kind: "simple", user: "sim" } as const;
+  connectPorts(role: "member" | "user" = "user"): Ports {
+    const auth = { kind: "simple", ...this.#login, tls: certificatesOf(this.#site, role) } as const;
     const addresses = this.#site.masters.map((host) => `${host}:19998`);
     return {
       masters: connectMasters({ addresses, auth, callTimeoutMs: CALL_TIMEOUT_MS }),
@@ -168,13 +194,24 @@ export class SimulatedCluster implements Target {
   }
 
   /** A further mount in the calling process. */
-  async mount(): Promise<Kernel> {
-    const options = {
-      writeType: this.#setup.mountWriteType,
-      comparesWithStore: false,
-      via: "mount",
-    };
-    return mountKernel(await connect(this.#site, options), this.#site.folder);
+  async mount(login = this.#login): Promise<Kernel> {
+    return mountKernel(await this.#connectMount(login), this.#mountOptions(login));
+  }
+
+  /** A further mount in a process of its own. */
+  recoveringMount(host: string): Promise<RecoveringMount> {
+    const connect = () => this.#connectMount({ ...this.#login, instanceId: host });
+    return new RecoveringMount(host, connect, this.#mountOptions(this.#login)).start();
+  }
+
+  #connectMount(options: Partial<ConnectOptions>): Promise<FileSystem> {
+    const writeType = this.#setup.mountWriteType;
+    return this.connect({ ...options, writeType, comparesWithStore: false, via: "mount" });
+  }
+
+  #mountOptions({ user }: Login) {
+    const folder = `${this.#site.folder}/mount${++this.#mountCount}`;
+    return { folder, user, recovers: this.#setup.recoversMounts };
   }
 
   injectFaults({ salt, faults, tasks }: Round): void {
@@ -188,9 +225,15 @@ export class SimulatedCluster implements Target {
     this.#nemesis.arm([fault]);
   }
 
+  /** Delays the uploads of some paths, as if they were large. */
+  slowDown(paths: RegExp, delayMs: number): void {
+    this.#nemesis.latencyMsOf = ({ label, takesSpace }) =>
+      takesSpace && paths.test(label) ? delayMs : 0;
+  }
+
   /** Makes the workers evict all that they may. */
   async fillCaches(share?: number): Promise<void> {
-    this.#ports ??= this.connectPorts();
+    this.#ports ??= this.connectPorts("member");
     await fillCaches(this.#ports.workers, this.#workerAddresses, this.#setup, share);
   }
 

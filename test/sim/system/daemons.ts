@@ -17,6 +17,7 @@ import { keyLine } from "../../../src/s3/auth/keys.ts";
 import type { Logger } from "../../../src/telemetry/logger.ts";
 import type { Metrics } from "../../../src/telemetry/metrics.ts";
 import { createTelemetry } from "../../../src/telemetry/telemetry.ts";
+import { CA_FILE, CERTIFICATE_FILE, KEY_FILE } from "../../../src/tls/certificates.ts";
 import { nodeWorld } from "../../../src/world/node_world.ts";
 import { BLOCK_BYTES } from "./contract/content.ts";
 import { S3_KEY } from "./front_ends/s3.ts";
@@ -54,7 +55,35 @@ function cacheProperties(folder: string, setup: Setup): Record<string, string> {
   };
 }
 
-function configure(host: string, { folder, masters, rootUri, setup }: Site): Configuration {
+export function syncProperties(setup: Setup): Record<string, string> {
+  return {
+    "alluxio.user.file.metadata.sync.interval": String(setup.syncIntervalMs),
+    "rockpool.user.metadata.negative.cache": String(setup.cachesAbsence),
+  };
+}
+
+/** The folder with the certificates of a member, or with a user's CA; undefined without TLS. */
+export function certificatesOf({ folder, setup }: Site, role: "member" | "user") {
+  if (!setup.requiresLogins) return undefined;
+  const path = `${folder}/${role}`;
+  if (mkdirSync(path, { recursive: true }) !== undefined)
+    for (const name of role === "member" ? [CA_FILE, CERTIFICATE_FILE, KEY_FILE] : [CA_FILE])
+      writeFileSync(`${path}/${name}`, name);
+  return path;
+}
+
+function securityProperties(site: Site): Record<string, string> {
+  const certificates = certificatesOf(site, "member");
+  if (certificates === undefined) return {};
+  return {
+    "alluxio.network.tls.enabled": "true",
+    "alluxio.security.authentication.type": "CUSTOM",
+    "rockpool.security.dir": certificates,
+  };
+}
+
+function configure(host: string, site: Site): Configuration {
+  const { folder, masters, rootUri, setup } = site;
   const properties = {
     "alluxio.home": `${folder}/${host}`,
     "alluxio.conf.dir": `${folder}/${host}`,
@@ -69,6 +98,8 @@ function configure(host: string, { folder, masters, rootUri, setup }: Site): Con
     "alluxio.underfs.s3.endpoint": "http://127.0.0.1",
     "alluxio.user.block.size.bytes.default": String(BLOCK_BYTES),
     ...cacheProperties(`${folder}/${host}`, setup),
+    ...(setup.isNested ? {} : syncProperties(setup)),
+    ...securityProperties(site),
     "rockpool.master.persistence.blacklist.max.delay": String(STAGING_DELAY_MS),
     "rockpool.s3.port": String(S3_PORT),
     "rockpool.worker.reader.processes": "0",

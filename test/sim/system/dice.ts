@@ -7,6 +7,7 @@ import { WRITE_TYPES, type WriteType } from "../../../src/client/file_status.ts"
 import { SimRandom } from "../random.ts";
 import { ABSENT, EMPTY, version } from "./contract/content.ts";
 import { type Actor, DIRECTORIES, type Kind, type Operation, ROOT } from "./contract/history.ts";
+import { drawDeployment } from "./deployments.ts";
 import {
   AMPLE_CACHE_BYTES,
   type Fault,
@@ -86,14 +87,13 @@ export class Dice extends SimRandom {
 
   constructor(seed: number, fixed: Partial<Setup> = {}) {
     super(seed);
-    const store = this.chance(0.7) ? "bucket" : "folder";
     const cache = this.fork("cache");
-    this.setup = {
+    const general = {
       masters: this.chance(0.4) ? 3 : 1,
       workers: this.pick([1, 1, 2]),
-      store,
+      store: this.chance(0.55) ? "bucket" : "folder",
       isNested: this.chance(0.2),
-      isConditional: this.chance(0.8) && store === "bucket",
+      isConditional: this.chance(0.8),
       hasDigestEtags: this.chance(0.5),
       hasAllCalls: this.chance(0.7),
       pageKeys: this.pick([2, 1000, 1000]),
@@ -103,8 +103,10 @@ export class Dice extends SimRandom {
       evictionOrder: cache.pick(["LIRS", "LIRS", "LRU", "LRFU"]),
       fetchConcurrency: cache.pick([2, 48]),
       fetchesWholeBlocks: cache.chance(0.15),
-      ...fixed,
-    };
+    } satisfies Partial<Setup>;
+    const deployment = drawDeployment(this.fork("deployment"), fixed.deployment);
+    const setup = { ...general, ...deployment, ...fixed };
+    this.setup = { ...setup, isConditional: setup.isConditional && setup.store === "bucket" };
   }
 
   weighted<K extends string>(weights: Weights<K>): K {

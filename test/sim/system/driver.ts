@@ -32,6 +32,8 @@ export interface Target {
   /** A client that no fault hits, and that sees symbolic links as a mount does. */
   readonly auditor: FileSystem;
   perform(user: User, operation: Operation): Promise<Result>;
+  /** A real cluster cannot skip time. */
+  age?(durationMs: number): Promise<void>;
   injectFaults(round: Round): void;
   /** Resolves when the faults are over. */
   heal(): Promise<Faults>;
@@ -76,6 +78,7 @@ export class Driver {
     let files = await this.#auditor.prepare({ namespace: new Map(), store: new Map() }, ALL_FILES);
     for (const round of rounds) {
       this.playedRounds += 1;
+      if (round.afterMs) await this.#target.age?.(round.afterMs);
       const history = await this.#record(round, await this.#auditor.prepare(files, round.given));
       this.#judge(history);
       files = history.synced;

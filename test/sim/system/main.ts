@@ -12,6 +12,7 @@ import { Machine, machine } from "./machine/machine.ts";
 import { type PlotName, scenarioOf } from "./plots.ts";
 import type { Scenario } from "./scenario.ts";
 import { shrink } from "./shrink.ts";
+import { reached } from "./substitutes/marks.ts";
 import { playWorkload, workloadOf } from "./workloads/workloads.ts";
 
 type Order = {
@@ -23,20 +24,23 @@ type Order = {
   readonly shrinks: boolean;
 };
 
-const RUN_MAX_MS = 30 * 60_000;
+const RUN_MAX_MS = 120 * 60_000;
 const order = JSON.parse(process.argv[2] ?? "{}") as Order;
 
 type Player = Pick<Driver, "counts" | "playedRounds">;
 
 async function simulate({ seed, setup, rounds, workload }: Scenario, isTraced = false) {
   const { scheduler } = new Machine(seed);
+  reached.clear();
   const folder = mkdtempSync(`${order.folder}/`);
   if (isTraced) scheduler.onLine = (line) => line.includes(" · ") || console.error(line);
   const isUpgraded = rounds[0]?.faults[0]?.kind === "upgrade";
   let player: Player = { counts: {}, playedRounds: 0 };
   const failure = await machine()
     .run(async () => {
-      setTimeout(() => scheduler.fail(new ContractError("live", "a call hangs")), RUN_MAX_MS);
+      machine().watchdog(RUN_MAX_MS, () =>
+        scheduler.fail(new ContractError("live", "a call hangs")),
+      );
       const cluster = await SimulatedCluster.start(setup, folder, isUpgraded);
       if (workload === undefined) {
         const driver = new Driver(cluster, order.without);
@@ -63,6 +67,7 @@ async function simulate({ seed, setup, rounds, workload }: Scenario, isTraced = 
     eventCount,
     rounds: player.playedRounds,
     counts: player.counts,
+    marks: [...reached],
     failure,
   };
 }

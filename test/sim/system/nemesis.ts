@@ -40,6 +40,8 @@ function recoveryMsOf(kind: FaultKind): number {
 }
 
 export class Nemesis {
+  /** A further latency of some requests, which is no fault. */
+  latencyMsOf: (request: Pick<StoreRequest<unknown>, "label" | "takesSpace">) => number = () => 0;
   readonly #store: Store;
   readonly #hitProcess: (fault: Fault) => void;
   #armed: readonly Fault[] = [];
@@ -165,7 +167,12 @@ export class Nemesis {
         }
       };
       const delayMs = timing.skewed(0.2, 5) + lasting("slowRequest") + lasting("lateRequest");
-      machine().after(delayMs, "request", arrive, harness);
+      machine().after(
+        delayMs + this.latencyMsOf({ label, takesSpace }),
+        "request",
+        arrive,
+        harness,
+      );
     });
   }
 }

@@ -4,6 +4,7 @@
  * @module
  */
 import { type Actor, DIRECTORIES, FILES, isWithin, type Operation } from "./contract/history.ts";
+import { AGES_MS } from "./deployments.ts";
 import { Dice, type Pair } from "./dice.ts";
 import {
   type Round,
@@ -380,7 +381,8 @@ export function scenarioOf(
   if (dice.chance(0.05)) plots[0] = upgrade;
   const rounds = plots.map((draw) => {
     const [first = "", second = ""] = dice.shuffled(FILES);
-    return { salt: dice.uint32(), ...draw(dice, [first, second]) };
+    const afterMs = dice.setup.ageMs > 0 && dice.chance(0.15) ? dice.pick(AGES_MS) : 0;
+    return { salt: dice.uint32(), afterMs, ...draw(dice, [first, second]) };
   });
   return { seed, setup: dice.setup, rounds };
 }

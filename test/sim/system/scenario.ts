@@ -6,8 +6,10 @@
 import type { WriteType } from "../../../src/client/file_status.ts";
 import { BLOCK_BYTES } from "./contract/content.ts";
 import type { Actor, Operation } from "./contract/history.ts";
+import type { Deployment } from "./deployments.ts";
 
 export type Setup = {
+  readonly deployment: Deployment;
   readonly masters: number;
   readonly workers: number;
   readonly store: "bucket" | "folder";
@@ -26,6 +28,15 @@ export type Setup = {
   readonly evictionOrder: "LIRS" | "LRU" | "LRFU";
   readonly fetchConcurrency: number;
   readonly fetchesWholeBlocks: boolean;
+  /** This and the next are path settings of a nested store, and otherwise in the site file. */
+  readonly syncIntervalMs: number;
+  readonly cachesAbsence: boolean;
+  /** TLS and tokens. Workers then check permissions, and directory leases bring read grants. */
+  readonly requiresLogins: boolean;
+  /** Mounts keep a state log. */
+  readonly recoversMounts: boolean;
+  /** The age of all daemons, and of the leader's term, at the first call. */
+  readonly ageMs: number;
 };
 
 /** Holds only a few files, so writers can run out of space. */
@@ -68,6 +79,8 @@ export type Fault = {
 export type Round = {
   /** Seeds the latencies, so that a round keeps its timing when others are removed. */
   readonly salt: number;
+  /** Time that passes before it. */
+  readonly afterMs?: number;
   /** The state of paths at its start. A present file stays as earlier rounds have left it. */
   readonly given: Readonly<Record<string, "present" | "absent" | "cacheOnly">>;
   readonly tasks: readonly Task[];

@@ -8,14 +8,14 @@ import { constants as system } from "node:os";
 import { basename, dirname } from "node:path/posix";
 import type { KernelCache } from "../../../../src/fuse/kernel/device.ts";
 import { OPEN_FLAG } from "../../../../src/fuse/kernel/protocol.ts";
-import type { Operation as Request } from "../../../../src/fuse/kernel/request.ts";
-import type { MountedFiles } from "../../../../src/fuse/mounted_files.ts";
+import type { FuseRequest, Operation as Request } from "../../../../src/fuse/kernel/request.ts";
 
 const { O_APPEND, O_CREAT, O_EXCL, S_IFDIR, S_IFMT } = constants;
 const ROOT_NODE = 1;
 const HEADER_BYTES = 16;
 const ENTRY_BYTES = 128;
 const ENTRY_MODE_AT = 100;
+const DIRENT_BYTES = 24;
 const READ_BYTES = 16_384;
 /** No real process has such an id. The mount looks callers up in /proc. */
 const FIRST_PID = 2 ** 23;
@@ -23,6 +23,7 @@ const FIRST_PID = 2 ** 23;
 export class Errno extends Error {}
 
 export type Descriptor = { readonly node: number; readonly handle: number; readonly flags: number };
+type Device = (request: FuseRequest) => Promise<Buffer>;
 type Cached = { readonly value: number; readonly untilMs: number };
 
 export function nullIfMissing(error: Error): null {
@@ -33,6 +34,16 @@ export function nullIfMissing(error: Error): null {
 function cached(reply: Buffer, valueAt: number, secondsAt: number, nanosecondsAt: number): Cached {
   const validMs = 1000 * reply.readUInt32LE(secondsAt) + reply.readUInt32LE(nanosecondsAt) / 1e6;
   return { value: reply.readUInt32LE(valueAt), untilMs: performance.now() + validMs };
+}
+
+/** Decodes a series of struct fuse_direntplus. */
+function* direntsOf(reply: Buffer) {
+  for (let entry = reply; entry.length > 0; ) {
+    const dirent = entry.subarray(ENTRY_BYTES);
+    const end = DIRENT_BYTES + dirent.readUInt32LE(16);
+    yield { entry, name: dirent.toString("utf8", DIRENT_BYTES, end), next: dirent.readUInt32LE(8) };
+    entry = dirent.subarray(8 * Math.ceil(end / 8));
+  }
 }
 
 const valid = (entry?: Cached) =>
@@ -59,20 +70,19 @@ export class Caches implements KernelCache {
 }
 
 export class Kernel {
-  readonly #files: MountedFiles;
+  readonly #answer: Device;
   readonly #caches: Caches;
   #unique = 0;
   #pid = FIRST_PID;
 
-  constructor(files: MountedFiles, caches: Caches) {
-    this.#files = files;
+  constructor(answer: Device, caches: Caches) {
+    this.#answer = answer;
     this.#caches = caches;
   }
 
   async send(node: number, operation: Request): Promise<Buffer> {
     const request = { uid: 0, gid: 0, pid: this.#pid, unique: ++this.#unique, node, operation };
-    const answer = await this.#files.answer(request);
-    const bytes = Buffer.concat(answer === null ? [] : [answer.header, ...(answer.pieces ?? [])]);
+    const bytes = await this.#answer(request);
     const errno = bytes.readInt32LE(4);
     if (errno !== 0)
       throw new Errno(Object.entries(system.errno).find(([, number]) => number === -errno)?.[0]);
@@ -93,12 +103,16 @@ export class Kernel {
   async #enter(parent: number, request: Request & { name: string }): Promise<Buffer> {
     this.#caches.names.delete(`${parent}/${request.name}`);
     const reply = await this.send(parent, request);
+    this.#remember(parent, request.name, reply);
+    return reply;
+  }
+
+  #remember(parent: number, name: string, reply: Buffer): void {
     // A directory has one dentry, which moves to the name under which it was found last.
     if ((reply.readUInt32LE(ENTRY_MODE_AT) & S_IFMT) === S_IFDIR)
       this.#caches.dropNames(reply.readUInt32LE(0));
-    this.#caches.names.set(`${parent}/${request.name}`, cached(reply, 0, 16, 32));
+    this.#caches.names.set(`${parent}/${name}`, cached(reply, 0, 16, 32));
     this.#caches.lengths.set(reply.readUInt32LE(0), cached(reply, 48, 24, 36));
-    return reply;
   }
 
   /** @param isFresh as for names that a call is about to create */
@@ -182,10 +196,57 @@ export class Kernel {
     }
   }
 
-  unlink(path: string): Promise<unknown> {
+  async using<T>(path: string, flags: number, work: (file: Descriptor) => Promise<T>): Promise<T> {
+    const file = await this.open(path, flags);
+    return work(file).finally(() => this.close(file));
+  }
+
+  readFile(path: string): Promise<Buffer> {
+    return this.using(path, constants.O_RDONLY, (file) => this.read(file));
+  }
+
+  /** Lists with READDIRPLUS, which caches the names and lengths. */
+  async list(path: string): Promise<string[]> {
+    const { node, handle } = await this.#byPath(async () => {
+      const node = await this.#lookup(path);
+      return { node, handle: (await this.send(node, { kind: "openDirectory" })).readUInt32LE(0) };
+    });
+    const request = {
+      kind: "readDirectory",
+      handle,
+      lengthBytes: READ_BYTES,
+      isPlus: true,
+    } as const;
+    const names: string[] = [];
+    try {
+      for (let offset = 0; ; ) {
+        const reply = await this.send(node, { ...request, offset });
+        if (reply.length === 0) return names;
+        for (const { name, entry, next } of direntsOf(reply)) {
+          if (entry.readUInt32LE(0) !== 0) this.#remember(node, name, entry);
+          if (name !== "." && name !== "..") names.push(name);
+          offset = next;
+        }
+      }
+    } finally {
+      await this.send(node, { kind: "releaseDirectory", handle });
+    }
+  }
+
+  mkdir(path: string): Promise<unknown> {
+    const request = { kind: "makeDirectory", name: basename(path), mode: 0o755 } as const;
+    return this.#byPath(async () => {
+      const parent = await this.#lookup(dirname(path));
+      if (await this.#child(parent, request.name, true).catch(nullIfMissing))
+        throw new Errno("EEXIST");
+      return this.#enter(parent, request);
+    });
+  }
+
+  unlink(path: string, kind: "unlink" | "removeDirectory" = "unlink"): Promise<unknown> {
     return this.#byPath(async () => {
       const { parent, name } = await this.#vacate(path);
-      return this.send(parent, { kind: "unlink", name });
+      return this.send(parent, { kind, name });
     });
   }
 

@@ -4,13 +4,8 @@
  */
 import { constants } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { FileSystem } from "../../../../src/client/file_system.ts";
-import { UserClients } from "../../../../src/client/user_clients.ts";
 import { TO_END } from "../../../../src/common/file_lock.ts";
 import { Semaphore } from "../../../../src/common/semaphore.ts";
-import { Spool } from "../../../../src/fuse/files/scratch.ts";
-import { Accounts } from "../../../../src/fuse/host/accounts.ts";
-import { MountedFiles } from "../../../../src/fuse/mounted_files.ts";
 import {
   ABSENT,
   bytesOf,
@@ -22,9 +17,8 @@ import {
   INCOMPLETE,
 } from "../contract/content.ts";
 import type { Operation, Result } from "../contract/history.ts";
-import { SESSION_TIMEOUT_MS } from "../scenario.ts";
 import type { FrontEnd } from "./client.ts";
-import { Caches, type Descriptor, Errno, Kernel, nullIfMissing } from "./kernel.ts";
+import { type Descriptor, Errno, type Kernel, nullIfMissing } from "./kernel.ts";
 
 const { O_APPEND, O_CREAT, O_EXCL, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY } = constants;
 const DEFINITE = /ENOENT|EEXIST|EACCES|EPERM|ESTALE/;
@@ -52,23 +46,18 @@ class Program {
     }
   }
 
-  async #using<T>(path: string, flags: number, work: (file: Descriptor) => Promise<T>): Promise<T> {
-    const file = await this.#kernel.open(path, flags);
-    return work(file).finally(() => this.#kernel.close(file));
-  }
-
   async #read({ path, openMs = 0 }: Operation<"read">): Promise<Content[]> {
     const read = (file: Descriptor) => sleep(openMs).then(() => this.#kernel.read(file));
     const bytes = await (this.#locked
       ? read(this.#locked)
-      : this.#using(path, O_RDONLY, read).catch(nullIfMissing));
+      : this.#kernel.using(path, O_RDONLY, read).catch(nullIfMissing));
     if (bytes === null) return [ABSENT];
     return bytes.length === 0 ? [EMPTY, INCOMPLETE] : [contentOf(bytes)];
   }
 
   #write({ path, content, mode, openMs }: Operation<"write">): Promise<void> {
     const [head, tail] = halvesOf(content);
-    return this.#using(
+    return this.#kernel.using(
       path,
       O_WRONLY | O_CREAT | (mode === "create" ? O_EXCL : O_TRUNC),
       async (file) => {
@@ -101,15 +90,15 @@ class Program {
       case "write":
         return this.#write(operation);
       case "append":
-        return this.#using(path, O_WRONLY | O_CREAT | O_APPEND, (file) =>
+        return this.#kernel.using(path, O_WRONLY | O_CREAT | O_APPEND, (file) =>
           kernel.write(file, bytesOf(operation.content), 0),
         );
       case "patch":
-        return this.#using(path, O_RDWR, (file) =>
+        return this.#kernel.using(path, O_RDWR, (file) =>
           kernel.write(file, bytesOf(operation.content), operation.atCell * CELL_BYTES),
         );
       case "persist":
-        return this.#using(path, O_RDONLY, ({ node, handle }) =>
+        return this.#kernel.using(path, O_RDONLY, ({ node, handle }) =>
           kernel.send(node, { kind: "fsync", handle }),
         );
       case "lock":
@@ -128,22 +117,6 @@ class Program {
         throw new Error(`The mount has no ${operation.kind}`);
     }
   }
-}
-
-export async function mountKernel(files: FileSystem, spoolFolder: string): Promise<Kernel> {
-  const caches = new Caches();
-  const mounted = await MountedFiles.open({
-    root: await files.getStatus("/"),
-    clients: new UserClients(async () => files),
-    ownUser: "sim",
-    accounts: new Accounts({ name: "sim", id: 0 }),
-    spool: new Spool(spoolFolder, 2 ** 20),
-    kernel: caches,
-    validMs: 1000,
-    session: { label: "sim", timeoutMs: SESSION_TIMEOUT_MS },
-    onEvent() {},
-  });
-  return new Kernel(mounted, caches);
 }
 
 /** Operations take turns, since programs on one mount see each other's unfinished writes. */

@@ -3,9 +3,9 @@
  * @module
  */
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
-import { connect } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { signV2 } from "../../../../src/s3/auth/signature_v2.ts";
+import { dial } from "../../../../src/tls/dial.ts";
 import { ABSENT, bytesOf, contentOf, halvesOf, INCOMPLETE } from "../contract/content.ts";
 import type { Operation, Result } from "../contract/history.ts";
 import type { FrontEnd } from "./client.ts";
@@ -13,26 +13,32 @@ import type { FrontEnd } from "./client.ts";
 export const S3_KEY = { id: "sim", user: "sim", secret: "secret-of-the-simulator" };
 export const METADATA_KEY = "wrapped-key";
 
-type Gateway = { readonly host: string; readonly port: number; readonly key: typeof S3_KEY };
+export type Gateway = {
+  readonly host: string;
+  readonly port: number;
+  readonly key: typeof S3_KEY;
+  readonly tls?: string | undefined;
+};
 type Headers = Readonly<Record<string, string>>;
 type Body = (sent: ClientRequest) => void;
 
 export class Refusal extends Error {}
 
 export async function send(
-  { host, port, key }: Gateway,
+  { host, port, key, tls }: Gateway,
   line: string,
   given: Headers = {},
   sendBody: Body = (sent) => sent.end(),
 ) {
   const [method, path] = line.split(" ");
+  const resource = path?.replace(/\?prefix=.*/, "");
   const date = new Date(Date.now()).toUTCString();
   const signed = Object.entries(given)
     .filter(([name]) => name.startsWith("x-amz-"))
     .map((header) => header.join(":"));
-  const authorization = `AWS ${key.id}:${signV2(key, [method, "", "", date, ...signed, path].join("\n"))}`;
+  const authorization = `AWS ${key.id}:${signV2(key, [method, "", "", date, ...signed, resource].join("\n"))}`;
   const headers = { date, authorization, ...given };
-  const createConnection = () => connect({ host, port });
+  const createConnection = () => dial({ host, port }, tls);
   const response = await new Promise<IncomingMessage>((resolve, reject) =>
     sendBody(request({ method, path, headers, createConnection }, resolve).on("error", reject)),
   );

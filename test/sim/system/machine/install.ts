@@ -10,11 +10,13 @@ import { Machine } from "./machine.ts";
 import { poolMemories } from "./memory.ts";
 import { virtualizeSockets } from "./sockets.ts";
 import { virtualizeRandomness, virtualizeTime } from "./time.ts";
+import { virtualizeTls } from "./tls.ts";
 
 new Machine(0); // for modules that read a clock while they load
 virtualizeTime();
 virtualizeRandomness();
 virtualizeSockets();
+virtualizeTls();
 virtualizeFiles();
 poolMemories();
 // The only programs that the product runs here look up users, and find none.

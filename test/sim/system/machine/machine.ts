@@ -43,6 +43,7 @@ export class Machine {
   readonly entropy: SimRandom;
   /** Random latencies. */
   timing: SimRandom;
+  #skippedMs = 0;
 
   constructor(seed: number) {
     this.entropy = new SimRandom(seed).fork("entropy");
@@ -63,6 +64,27 @@ export class Machine {
 
   after(delayMs: number, label: string, act: () => void, process = this.current): SimEvent {
     return this.scheduler.after(delayMs, process, label, act);
+  }
+
+  /** Advances all clocks at once, as if every process had been suspended. Timers then fire late. */
+  skip(durationMs: number): void {
+    this.scheduler.nowMs += durationMs;
+    this.#skippedMs += durationMs;
+  }
+
+  /** A timer for which skipped time does not count. @returns a function that cancels it */
+  watchdog(limitMs: number, act: () => void): () => void {
+    let event: SimEvent;
+    const wait = (delayMs: number, skippedMs = this.#skippedMs) => {
+      const endMs = this.scheduler.nowMs + delayMs;
+      event = this.after(delayMs, "watchdog", () =>
+        this.#skippedMs === skippedMs
+          ? act()
+          : wait(endMs + this.#skippedMs - skippedMs - this.scheduler.nowMs),
+      );
+    };
+    wait(limitMs);
+    return () => event.cancel();
   }
 
   /** Runs `work` in another process. Rejects if that process is killed first. */

@@ -9,10 +9,9 @@ import type { FileStatus, FileSystem } from "../../../../src/client/file_system.
 import { closed } from "../../../../src/client/write/closed.ts";
 import { bytesOf, CELL_BYTES, contentOf, sliceOf } from "../contract/content.ts";
 import { FILES } from "../contract/history.ts";
-import { S3_PORT } from "../daemons.ts";
 import type { Dice } from "../dice.ts";
 import { LABEL } from "../front_ends/client.ts";
-import { S3_KEY, send } from "../front_ends/s3.ts";
+import { send } from "../front_ends/s3.ts";
 import { Tree } from "./tree.ts";
 import { type Context, outcomeOf, type Steps, type Workload, withFault } from "./workload.ts";
 
@@ -20,7 +19,6 @@ type Seen = { readonly path: string; readonly status: FileStatus; readonly etag:
 /** Updates the model if it succeeds. */
 type Attempt = (seen: Seen) => Promise<unknown>;
 
-const GATEWAY = { host: "worker1", port: S3_PORT, key: S3_KEY };
 const REFUSED = /ABORTED|NOT_FOUND|ALREADY_EXISTS|404|409|412/;
 
 export class Conditions implements Workload {
@@ -80,7 +78,7 @@ export class Conditions implements Workload {
       this.#tree.fileAt(path).label = "x";
     },
     deleteObject: async ({ path, etag }) => {
-      await send(GATEWAY, `DELETE ${path}`, { "if-match": etag });
+      await send(this.#context.cluster.gateway, `DELETE ${path}`, { "if-match": etag });
       this.#tree.names.delete(path);
       await this.#tree.start();
     },
@@ -101,7 +99,7 @@ export class Conditions implements Workload {
     path = this.#tree.anyName(),
   ): Promise<void> {
     this.#context.note(path);
-    const { etag, body } = await send(GATEWAY, `GET ${path}`, {
+    const { etag, body } = await send(this.#context.cluster.gateway, `GET ${path}`, {
       range: `bytes=0-${CELL_BYTES - 1}`,
     });
     assert.equal(contentOf(body), sliceOf(this.#tree.fileAt(path).content, { cellCount: 1 }));
@@ -139,7 +137,9 @@ export class Conditions implements Workload {
 
   async #put(path: string, condition: Record<string, string>): Promise<void> {
     const content = this.#dice.version([2, 4]);
-    await send(GATEWAY, `PUT ${path}`, condition, (sent) => sent.end(bytesOf(content)));
+    await send(this.#context.cluster.gateway, `PUT ${path}`, condition, (sent) =>
+      sent.end(bytesOf(content)),
+    );
     this.#tree.names.set(path, { content, isCacheOnly: false });
   }
 
@@ -156,7 +156,10 @@ export class Conditions implements Workload {
     await this.#tree[kind](path);
     for (let count = 0; count < 2; count++)
       assert.match(await outcomeOf(this.#attempt(seen)), REFUSED);
-    assert.equal(await outcomeOf(send(GATEWAY, `GET ${path}`, { "if-match": etag })), "412");
+    assert.equal(
+      await outcomeOf(send(this.#context.cluster.gateway, `GET ${path}`, { "if-match": etag })),
+      "412",
+    );
     if (kind === "patch") assert.match(await outcomeOf(this.#append(seen)), REFUSED);
   }
 

@@ -4,21 +4,34 @@
  */
 
 import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { SimulatedCluster } from "../cluster.ts";
+import { AGES_MS, MINUTE_MS } from "../deployments.ts";
 import { Dice } from "../dice.ts";
 import { ContractError } from "../driver.ts";
-import { AMPLE_CACHE_BYTES, type Scenario } from "../scenario.ts";
+import { machine } from "../machine/machine.ts";
+import { AMPLE_CACHE_BYTES, type Scenario, type Setup } from "../scenario.ts";
+import { Checkpoints } from "./checkpoints.ts";
+import { claims } from "./claims.ts";
 import { coherence } from "./coherence.ts";
 import { Conditions } from "./conditions.ts";
 import { Fetching } from "./fetching.ts";
+import { Freshness } from "./freshness.ts";
 import { Jobs } from "./jobs.ts";
 import { Leases } from "./leases.ts";
 import { links } from "./links.ts";
 import { Locks } from "./locks.ts";
+import { Permissions } from "./permissions.ts";
 import { pressure } from "./pressure.ts";
+import { Recovery } from "./recovery.ts";
 import type { Context, Workload } from "./workload.ts";
 
-type Kind = { readonly stepCount: number; readonly create: (context: Context) => Workload };
+type Kind = {
+  readonly stepCount: number;
+  readonly create: (context: Context) => Workload;
+  /** Settings without which it would check nothing. */
+  readonly needs?: Partial<Setup>;
+};
 
 /** The counts make them about equally expensive. */
 const WORKLOADS: Readonly<Record<string, Kind>> = {
@@ -30,22 +43,45 @@ const WORKLOADS: Readonly<Record<string, Kind>> = {
   locks: { stepCount: 60, create: (context) => new Locks(context) },
   coherence: { stepCount: 25, create: coherence },
   jobs: { stepCount: 8, create: (context) => new Jobs(context) },
+  claims: { stepCount: 12, create: claims },
+  freshness: { stepCount: 16, create: (context) => new Freshness(context) },
+  permissions: {
+    stepCount: 6,
+    create: (context) => new Permissions(context),
+    needs: { requiresLogins: true },
+  },
+  recovery: {
+    stepCount: 20,
+    create: (context) => new Recovery(context),
+    needs: { recoversMounts: true },
+  },
+  checkpoints: {
+    stepCount: 5,
+    create: (context) => new Checkpoints(context),
+    needs: { mountWriteType: "ASYNC_THROUGH" },
+  },
 };
 const STEP_MAX_MS = 200_000;
+/** Outlasts the timeouts of connections, caches and workers. Longer times are skipped. */
+const IDLE_MS = 16 * MINUTE_MS;
 const SHOWN_STEPS = 12;
 
-/** The last ten of every 150 seeds run jobs. Other even seeds take the remaining workloads in turn. */
+/** Freshness has the most mechanisms to check, and the most settings. */
+const TURNS = [...Object.keys(WORKLOADS), "freshness"];
+
+/** Every third seed plays rounds. The others take the workloads in turn. */
 function nameOf(seed: number): string | undefined {
-  if ((seed - 1) % 150 >= 140) return "jobs";
-  const names = Object.keys(WORKLOADS).filter((name) => name !== "jobs");
-  return seed % 2 === 0 ? names[(seed / 2) % names.length] : undefined;
+  return seed % 3 === 1 ? undefined : TURNS[Math.floor((2 * seed) / 3) % TURNS.length];
 }
 
 /** @returns null for a seed or a plot of rounds */
 export function workloadOf(seed: number, plot?: string): Scenario | null {
   const workload = plot ?? nameOf(seed);
   if (workload === undefined || !(workload in WORKLOADS)) return null;
-  const { setup } = new Dice(seed, { cacheBytes: AMPLE_CACHE_BYTES });
+  const { setup } = new Dice(seed, {
+    cacheBytes: AMPLE_CACHE_BYTES,
+    ...WORKLOADS[workload]?.needs,
+  });
   return { seed, setup, workload, rounds: [] };
 }
 
@@ -61,14 +97,16 @@ export async function playWorkload(
     log.at(-1)?.push(...words);
     cluster.note(`STEP ${words.join(" ")}`);
   };
-  async function take(step: string, work: () => Promise<unknown>): Promise<void> {
+  async function take(
+    step: string,
+    work: () => Promise<unknown>,
+    limitMs = STEP_MAX_MS,
+  ): Promise<void> {
     log.push([performance.now().toFixed(0)]);
     note(step);
     await new Promise((resolve, reject) => {
-      const timer = setTimeout(reject, STEP_MAX_MS, new Error("the step hangs"));
-      work()
-        .then(resolve, reject)
-        .finally(() => clearTimeout(timer));
+      const cancel = machine().watchdog(limitMs, () => reject(new Error("the step hangs")));
+      work().then(resolve, reject).finally(cancel);
     }).catch((error: Error) => {
       const last = log.slice(-SHOWN_STEPS).map((words) => words.join(" "));
       throw new ContractError(`${name}.${step}`, [error.message, ...last].join("\n  "));
@@ -80,7 +118,13 @@ export async function playWorkload(
     Array.from({ length: weight * dice.pick([1, 1, 2]) }, () => () => take(step, work)),
   );
   await take("start", () => workload.start());
-  for (let count = 0; count < stepCount; count++) await dice.pick(urn)();
+  for (let count = 0; count < stepCount; count++) {
+    // Per seed, an aged cluster ages twice more, and one in twenty is idle.
+    if (dice.setup.ageMs > 0 && dice.chance(2 / stepCount))
+      await take("age", () => cluster.age(dice.pick(AGES_MS)));
+    if (dice.chance(0.05 / stepCount)) await take("idle", () => sleep(IDLE_MS), 2 * IDLE_MS);
+    await dice.pick(urn)();
+  }
   await take("finish", () => workload.finish());
   return stepCount;
 }

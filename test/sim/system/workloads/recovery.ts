@@ -1,0 +1,218 @@
+/**
+ * Programs on a mount whose process crashes or is replaced at any moment. No write is lost without
+ * an error, no change is made twice, and a file whose first content was lost does not pass for
+ * complete. A handover fails nothing.
+ * @module
+ */
+import assert from "node:assert/strict";
+import { constants } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ABSENT, bytesOf, type Content, EMPTY, halvesOf } from "../contract/content.ts";
+import { ROOT, storedAt } from "../contract/history.ts";
+import type { Descriptor } from "../front_ends/kernel.ts";
+import { COMMIT_INTERVAL_MS, type RecoveringMount } from "../front_ends/mount_process.ts";
+import { libraryHost, mountHost } from "./hosts.ts";
+import {
+  type Context,
+  eventually,
+  outcomeOf,
+  type Steps,
+  type Workload,
+  withFault,
+} from "./workload.ts";
+
+const { O_APPEND, O_CREAT, O_EXCL, O_RDONLY, O_TRUNC, O_WRONLY } = constants;
+const REDIRECT = O_WRONLY | O_CREAT | O_TRUNC;
+const REPORT = `${ROOT}/report`;
+
+/** Lets time pass between two calls of a program, or its mount's process end. */
+type Pause = () => Promise<void>;
+
+/** All that a file can hold if `content` was added to `base`, up to some write. */
+const prefixesOf = (base: Content, content: Content) => [
+  base,
+  base + halvesOf(content)[0],
+  base + content,
+];
+
+export class Recovery implements Workload {
+  readonly steps: Steps = {
+    publish: [6, () => this.#disturb((pause) => this.#publish(pause))],
+    rewrite: [2, () => this.#disturb((pause) => this.#rewrite(pause))],
+    append: [2, () => this.#disturb((pause) => this.#append(pause))],
+    writeAfterSync: [2, () => this.#disturb((pause) => this.#writeAfterSync(pause))],
+    changeNames: [2, () => this.#disturb((pause) => this.#changeNames(pause))],
+    readReplaced: [1, () => this.#disturb((pause) => this.#readReplaced(pause))],
+    failover: [1, () => withFault(this.#context, ["killLeader"])],
+  };
+  readonly #context: Context;
+  readonly #contents = new Map<string, Content>();
+  #mount!: RecoveringMount;
+  /** In the present step. */
+  #hasCrashed = false;
+  #nameCount = 0;
+
+  constructor(context: Context) {
+    this.#context = context;
+  }
+
+  get #kernel() {
+    return this.#mount.kernel;
+  }
+
+  get #report(): Content {
+    return this.#contents.get(REPORT) ?? ABSENT;
+  }
+
+  async start(): Promise<void> {
+    const { cluster } = this.#context;
+    await cluster.auditor.createDirectory(ROOT, { writeType: "THROUGH", allowExists: true });
+    this.#mount = await cluster.recoveringMount("mount1");
+    await this.#rewrite(async () => {});
+  }
+
+  async finish(): Promise<void> {
+    const { cluster, dice } = this.#context;
+    for (const [path, content] of this.#contents) {
+      await this.#expect(path, [content]);
+      if (dice.setup.mountWriteType !== "MUST_CACHE")
+        await eventually(
+          `${path} is stored`,
+          () => storedAt(cluster.store.contents([path]), path) === content,
+        );
+    }
+  }
+
+  /** Runs a program. The mount's process ends between its calls, within them, or while it resumes. */
+  async #disturb(program: (pause: Pause) => Promise<void>): Promise<void> {
+    const { dice, note } = this.#context;
+    const how = dice.weighted({ crash: 3, handOver: 1 });
+    const end = async () => {
+      do {
+        await sleep(dice.pick([0, 2, 8, 30]) * dice.unit());
+        note(how);
+        this.#hasCrashed ||= how === "crash";
+        await this.#mount[how](dice.pick([1, 1, 200, 5000]));
+      } while (dice.chance(0.25));
+    };
+    const slowShare = dice.pick([0, 0.2, 0.6]);
+    let ended = Promise.resolve();
+    this.#hasCrashed = false;
+    await program(async () => {
+      if (dice.chance(slowShare)) await sleep(COMMIT_INTERVAL_MS + dice.pick([-5, 500]));
+      if (dice.chance(0.3)) ended = ended.then(end);
+      if (dice.chance(0.5)) await ended;
+    });
+    await ended;
+  }
+
+  /** Only a crash excuses a failure. */
+  async #succeeds(name: string, call: Promise<unknown>, failure = "EIO"): Promise<boolean> {
+    const outcome = await outcomeOf(call);
+    this.#context.note(`${name}:${outcome}`);
+    assert.ok(
+      outcome === "ok" || (this.#hasCrashed && outcome === failure),
+      `${name} gets ${outcome}`,
+    );
+    return outcome === "ok";
+  }
+
+  /** The mount and another host must agree. */
+  async #expect(path: string, allowed: readonly Content[]): Promise<void> {
+    const seen = await mountHost(this.#kernel).read(path);
+    assert.ok(allowed.includes(seen), `${path} is "${seen}", and none of ${allowed}`);
+    assert.equal(await libraryHost(this.#context.cluster.auditor).read(path), seen);
+    this.#contents.set(path, seen);
+  }
+
+  #newPath(): string {
+    return `${ROOT}/new${++this.#nameCount}`;
+  }
+
+  /** Writes in two pieces, and closes. */
+  async #finishFile(file: Descriptor, content: Content, pause: Pause, atBytes = 0) {
+    const [head, tail] = halvesOf(content).map(bytesOf) as [Buffer, Buffer];
+    const write = (bytes: Buffer, at: number) =>
+      pause().then(() => this.#succeeds("write", this.#kernel.write(file, bytes, at)));
+    const isWritten = (await write(head, atBytes)) && (await write(tail, atBytes + head.length));
+    await pause();
+    return {
+      isWritten,
+      isClosed: (await this.#succeeds("close", this.#kernel.close(file))) && isWritten,
+    };
+  }
+
+  /** `program > new && mv new report`. Like most, the program does not check its close. */
+  async #publish(pause: Pause): Promise<void> {
+    const { dice } = this.#context;
+    const [path, content] = [this.#newPath(), dice.version()];
+    if (dice.chance(0.3)) await mountHost(this.#kernel).write(path, EMPTY); // as mktemp(1)
+    await pause();
+    const file = await this.#kernel.open(path, REDIRECT);
+    const { isWritten, isClosed } = await this.#finishFile(file, content, pause);
+    await pause();
+    const isMoved =
+      isWritten && (await this.#succeeds("mv", this.#kernel.rename(path, REPORT), "ENOENT"));
+    assert.ok(isMoved || !isClosed, "a closed file is gone");
+    await this.#expect(REPORT, [isMoved ? content : this.#report]);
+  }
+
+  async #rewrite(pause: Pause): Promise<void> {
+    const content = this.#context.dice.version();
+    await pause();
+    const file = await this.#kernel.open(REPORT, REDIRECT);
+    const { isClosed } = await this.#finishFile(file, content, pause);
+    await this.#expect(REPORT, isClosed ? [content] : [content, this.#report]);
+  }
+
+  async #append(pause: Pause): Promise<void> {
+    const [old, content] = [this.#report, this.#context.dice.version([2])];
+    const file = await this.#kernel.open(REPORT, O_WRONLY | O_APPEND);
+    const { isClosed } = await this.#finishFile(file, content, pause);
+    await this.#expect(REPORT, isClosed ? [old + content] : prefixesOf(old, content));
+  }
+
+  /** A synced file stays, whatever becomes of later writes. */
+  async #writeAfterSync(pause: Pause): Promise<void> {
+    const { dice } = this.#context;
+    const [path, synced, content] = [this.#newPath(), dice.version([0, 2]), dice.version([2])];
+    const file = await this.#kernel.open(path, REDIRECT);
+    await this.#kernel.write(file, bytesOf(synced), 0);
+    await this.#kernel.send(file.node, { kind: "fsync", handle: file.handle });
+    const { isClosed } = await this.#finishFile(file, content, pause, bytesOf(synced).length);
+    await this.#expect(path, isClosed ? [synced + content] : prefixesOf(synced, content));
+  }
+
+  /** Each of these would fail if it were made twice. */
+  async #changeNames(pause: Pause): Promise<void> {
+    const [kernel, directory, link, moved] = [
+      this.#kernel,
+      this.#newPath(),
+      this.#newPath(),
+      this.#newPath(),
+    ];
+    const calls = {
+      mkdir: () => kernel.mkdir(directory),
+      rmdir: () => kernel.unlink(directory, "removeDirectory"),
+      link: () => kernel.link(REPORT, link),
+      rename: () => kernel.rename(link, moved),
+      unlink: () => kernel.unlink(moved),
+      create: async () =>
+        outcomeOf(kernel.close(await kernel.open(this.#newPath(), O_WRONLY | O_CREAT | O_EXCL))),
+    };
+    for (const [name, call] of Object.entries(calls)) {
+      await pause();
+      this.#context.note(name);
+      await call();
+    }
+    for (const path of [link, moved]) await this.#expect(path, [ABSENT]);
+  }
+
+  async #readReplaced(pause: Pause): Promise<void> {
+    const old = this.#report;
+    await this.#kernel.using(REPORT, O_RDONLY, async (file) => {
+      await this.#publish(pause);
+      assert.ok(bytesOf(old).equals(await this.#kernel.read(file)), "an open file changes");
+    });
+  }
+}
