@@ -16,6 +16,7 @@
 
 import { hostname, userInfo } from "node:os";
 import type { Readable } from "node:stream";
+import { SSE_S3 } from "../common/encryption.ts";
 import { ignoring, isRockpoolError, RockpoolError } from "../common/errors.ts";
 import type { WorkerNetAddress } from "../common/file_facts.ts";
 import { READS_MAX, SMALL_FILES_MAX, WHOLE_WRITES_MAX } from "../common/limits.ts";
@@ -77,6 +78,7 @@ import { Sessions } from "./session/sessions.ts";
 import { WorkerLiveness } from "./workers/worker_liveness.ts";
 import { completeAbandoned } from "./write/abandoned_file.ts";
 import { closed, mayBeThere } from "./write/closed.ts";
+import { writeTypeWith } from "./write/encrypted_writes.ts";
 import { FileOutStream, writeContent } from "./write/file_out_stream.ts";
 import { openForWriting } from "./write/open_for_writing.ts";
 import { ReplayMemory } from "./write/replay_memory.ts";
@@ -320,14 +322,14 @@ export class FileSystem {
     const signal = signalOf(checked(options));
     const defaults = await this.#defaultsAt(path, signal);
     const { persistWaitMs = defaults.persistWaitMs, mayOverflow = defaults.mayOverflow } = options;
-    const writeType = options.writeType ?? defaults.writeType;
+    const writeType = writeTypeWith(options.encryption, options.writeType ?? defaults.writeType);
     const replicationDurable = options.replicationDurable ?? defaults.replicationDurable;
     const writing = {
       writeType,
       persistWaitMs,
       mayOverflow,
       replicationDurable,
-      isEncrypted: options.isEncrypted,
+      encryption: options.encryption ?? (options.isEncrypted ? SSE_S3 : undefined),
       signal,
     };
     const target = parsePath(path);

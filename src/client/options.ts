@@ -2,6 +2,7 @@
  * Options of the client's methods. All are optional.
  * @module
  */
+import type { ServerEncryption } from "../common/encryption.ts";
 import type { MasterInquiry, RetryListener } from "../rpc/master_channel.ts";
 import type { PropertyReader } from "./connection/authority.ts";
 import type { LoadMetadata, ReadType, TtlAction, WriteType, Xattr } from "./file_status.ts";
@@ -171,6 +172,8 @@ export type CreateFileOptions = CallOptions & {
   readonly mayOverflow?: boolean;
   /** Asks an S3 store to encrypt a write-through file. See the stream's `encryption`. */
   readonly isEncrypted?: boolean;
+  /** The same with an algorithm and a key. Turns ASYNC_THROUGH into CACHE_THROUGH. */
+  readonly encryption?: ServerEncryption | undefined;
   readonly xattr?: Xattr;
 };
 

@@ -248,7 +248,7 @@ export class Objects {
   async put(
     bucket: string,
     key: string,
-    object: Pick<Publication, "source" | "lengthBytes" | "signal" | "isPrivate" | "isEncrypted"> & {
+    object: Pick<Publication, "source" | "lengthBytes" | "signal" | "isPrivate" | "encryption"> & {
       readonly attributes: NewAttributes;
       readonly condition: WriteCondition;
       /** The object of this key that the new one is made from. No other one is replaced. */
@@ -269,10 +269,9 @@ export class Objects {
         return seen(await this.#matching(bucket, key, condition, original));
       return (await locks) === null && !layout.isMounted ? undefined : this.#unlocked(bucket, key);
     };
-    const { isEncrypted = false } = object;
     try {
       const { encryption } = await publish(this.files, {
-        isEncrypted,
+        encryption: object.encryption,
         source,
         lengthBytes: object.lengthBytes,
         signal,
@@ -283,7 +282,7 @@ export class Objects {
         isNew: condition.kind === "absent",
         look: async () => [await lookAtKey(), await upload?.()].filter((one) => one !== undefined),
       });
-      if (isEncrypted) this.#options.onEncrypted?.(encryption);
+      if (object.encryption !== undefined) this.#options.onEncrypted?.(encryption);
     } catch (error) {
       if (isRockpoolError(error, "NOT_FOUND")) await this.bucket(bucket);
       throw error;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkProtections } from "./protection.ts";
+import { checkProtections, encryptionOf } from "./protection.ts";
 import { parseRequest } from "./request.ts";
 
 const request = (method: string, ...headers: string[]) => parseRequest(method, "/b/k", headers, []);
@@ -37,4 +37,16 @@ test("otherwise such headers are reported, and only customer keys are refused", 
   assert.deepEqual(check("x-amz-grant-read", "id=bob"), ["x-amz-grant-read"]);
   assert.deepEqual(check("x-amz-server-side-encryption", "AES256"), []);
   assert.throws(() => check("x-amz-server-side-encryption-customer-key", "a2V5"), /not encrypt/);
+});
+
+test("a KMS key needs its algorithm, and a value that can be passed on", () => {
+  const name = "x-amz-server-side-encryption";
+  for (const [algorithm, key] of [
+    ["", "k"],
+    ["AES256", "k"],
+    ["aws:kms", "my key"],
+  ] as const) {
+    const write = request("PUT", name, algorithm, `${name}-aws-kms-key-id`, key);
+    assert.throws(() => encryptionOf(write), { code: "InvalidArgument" });
+  }
 });

@@ -1,6 +1,7 @@
 /**
  * Protections that a write may ask for. One that cannot be given is never claimed: the gateway
- * warns of it, or in strict mode refuses the write.
+ * warns of it, or in strict mode refuses the write. A write into a bucket that cannot get its key
+ * of KMS always fails.
  *
  * The ACL `private` becomes a file mode, so it binds every client of the cluster. The other canned
  * ACLs that are accepted leave the default mode.
@@ -9,6 +10,7 @@
  * while a mode would close all keys below it. GetObjectAcl shows that the marker is readable.
  * @module
  */
+import { type ServerEncryption, usesKms } from "../common/encryption.ts";
 import { invalidArgument, S3Error } from "./errors.ts";
 import { isDirectoryKey } from "./names.ts";
 import type { S3Request } from "./request.ts";
@@ -24,8 +26,33 @@ const GRANTING_ACLS = [
 const ENCRYPTION = /^x-amz-server-side-encryption(?!-bucket-key-enabled$)/;
 const CUSTOMER_KEY = /^x-amz-server-side-encryption-customer-/;
 export const ENCRYPTION_HEADER = "x-amz-server-side-encryption";
+const KEY_ID = `${ENCRYPTION_HEADER}-aws-kms-key-id`;
+const CONTEXT = `${ENCRYPTION_HEADER}-context`;
+const BUCKET_KEY = `${ENCRYPTION_HEADER}-bucket-key-enabled`;
+const PASSED_ON = [ENCRYPTION_HEADER, KEY_ID, CONTEXT];
+/** The context shares an object's 2 KB of metadata with what renames note there. */
+const PASSED_VALUE = /^[!-~]{1,1400}$/;
 
-export const asksEncryption = ({ headers }: S3Request) => Boolean(headers.get(ENCRYPTION_HEADER));
+/** The encryption that a write asks for. @throws S3Error InvalidArgument */
+export function encryptionOf({ headers }: S3Request): ServerEncryption | undefined {
+  const [algorithm, keyId, context] = PASSED_ON.map((name) => {
+    const value = headers.get(name) || undefined;
+    if (value === undefined || PASSED_VALUE.test(value)) return value;
+    throw invalidArgument(name, value, "Use at most 1400 ASCII characters, without blanks.");
+  });
+  if (algorithm !== undefined && usesKms({ algorithm })) {
+    const bucketKey = headers.get(BUCKET_KEY)?.toLowerCase();
+    const usesBucketKey = bucketKey ? bucketKey === "true" : undefined;
+    return { algorithm, keyId, context, usesBucketKey };
+  }
+  if (keyId !== undefined || context !== undefined)
+    throw invalidArgument(
+      ENCRYPTION_HEADER,
+      algorithm ?? "",
+      `A KMS key or context needs the header ${ENCRYPTION_HEADER}: aws:kms.`,
+    );
+  return algorithm === undefined ? undefined : { algorithm };
+}
 
 export const asksPrivate = ({ headers }: S3Request) => headers.get("x-amz-acl") === "private";
 
@@ -55,7 +82,7 @@ export function checkProtections(request: S3Request, rules: ProtectionRules): re
     if (refusal === null) continue;
     if (rules.isStrict || CUSTOMER_KEY.test(name)) throw refusal;
     // Whether the store encrypts is known only after the write.
-    if (name !== ENCRYPTION_HEADER) ignored.push(name);
+    if (!PASSED_ON.includes(name)) ignored.push(name);
   }
   return ignored;
 }

@@ -12,6 +12,7 @@ import { AS_KNOWN, STAYS } from "../client/options.ts";
 import { closed } from "../client/write/closed.ts";
 import type { FileOutStream } from "../client/write/file_out_stream.ts";
 import { isSmallFile, type LeaseOptions, writeReplayable } from "../client/write/small_files.ts";
+import type { ServerEncryption } from "../common/encryption.ts";
 import { hasReason, ignoring, isRockpoolError } from "../common/errors.ts";
 import { invariant } from "../common/invariant.ts";
 import { orNull } from "../common/or_null.ts";
@@ -49,7 +50,7 @@ export type Publication = {
   /** Only its owner may read it, from the first byte on. */
   readonly isPrivate?: boolean;
   /** Asks the under store to encrypt it. */
-  readonly isEncrypted?: boolean;
+  readonly encryption?: ServerEncryption | undefined;
   /** Fails if there is a file already. */
   readonly isNew: boolean;
   /**
@@ -173,10 +174,10 @@ async function write(
   source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   lease: LeaseOptions,
 ): Promise<FileOutStream> {
-  const { path, root, life, isPrivate, isEncrypted = false, signal } = publication;
+  const { path, root, life, isPrivate, encryption, signal } = publication;
   const options = {
     isStaged: true,
-    isEncrypted,
+    encryption,
     isRecursive: false,
     persistWaitMs: 0,
     signal,

@@ -25,7 +25,7 @@ import { compareKeys } from "./key_order.ts";
 import { isDirectoryKey } from "./names.ts";
 import type { Written } from "./objects.ts";
 import { patiently } from "./patient_reply.ts";
-import { asksEncryption, asksPrivate } from "./protection.ts";
+import { asksPrivate, encryptionOf } from "./protection.ts";
 import { partNumberOf } from "./read_object.ts";
 import { parameter } from "./request.ts";
 import { isUploadId, type Upload } from "./uploads.ts";
@@ -43,7 +43,7 @@ export const createUpload: Handler = async (call) => {
   const checksum = uploadChecksum(request.headers);
   const id = await uploads.create(bucket, key, attributes, checksum, {
     isPrivate: asksPrivate(request),
-    isEncrypted: asksEncryption(request),
+    encryption: encryptionOf(request),
   });
   const reply = xmlReply("InitiateMultipartUploadResult", {
     Bucket: bucket,

@@ -7,7 +7,9 @@
  * The id begins with the time, so that uploads of one key sort by it. The directory has the
  * attributes that the object will have (`attributes.ts`), and `rockpool.s3.upload` with a JSON
  * object: `v` (1), `key`, `sum` (the checksum's algorithm), `type` (the checksum's type),
- * `private` (true with that ACL) and `encrypted` (true if the store is to encrypt it).
+ * `private` (true with that ACL) and `encrypted` (true if the store is to encrypt it). With KMS,
+ * the object also has `kms` (a `ServerEncryption`), and is in `rockpool.s3.upload.kms` instead: a
+ * gateway of an earlier release must not find the upload, since it would go on with AES256.
  *
  * A gateway may die after it has given the object its name and before it removes the upload.
  * Therefore it first notes in `rockpool.s3.over` the id of the file that the object takes the place
@@ -26,6 +28,7 @@ import { pause } from "../client/context.ts";
 import type { FileStatus } from "../client/file_status.ts";
 import type { SeenPath } from "../client/master_options.ts";
 import { STAYS } from "../client/options.ts";
+import { type ServerEncryption, SSE_S3, usesKms } from "../common/encryption.ts";
 import { isRockpoolError } from "../common/errors.ts";
 import { orNull } from "../common/or_null.ts";
 import {
@@ -55,6 +58,7 @@ import { directoryMode } from "./protection.ts";
 import { publish } from "./publish.ts";
 
 const ATTRIBUTE = "rockpool.s3.upload";
+const KMS_ATTRIBUTE = "rockpool.s3.upload.kms";
 const OVER = "rockpool.s3.over";
 const TURN = "rockpool.s3.turn";
 const NO_TURN = Buffer.alloc(0);
@@ -85,7 +89,7 @@ export type Upload = {
   /** Null: the client has asked for none. */
   readonly checksum: UploadChecksum | null;
   readonly isPrivate: boolean;
-  readonly isEncrypted: boolean;
+  readonly encryption: ServerEncryption | undefined;
 };
 
 export type Part = {
@@ -131,13 +135,14 @@ const seenWith = ({ status: { path, id } }: Upload, turn: Buffer): SeenPath => (
 
 function uploadOf(status: FileStatus): Upload | null {
   const id = status.name.slice(PREFIX.length);
-  const bytes = status.xattr.get(ATTRIBUTE);
+  const bytes = status.xattr.get(KMS_ATTRIBUTE) ?? status.xattr.get(ATTRIBUTE);
   if (!status.name.startsWith(PREFIX) || !ID.test(id) || bytes === undefined) return null;
   const found = JSON.parse(Buffer.from(bytes).toString("utf8")) as Readonly<
     Record<string, unknown>
   >;
   const algorithm = algorithmOf(String(found["sum"] ?? ""));
   const type = found["type"] === "COMPOSITE" ? "COMPOSITE" : "FULL_OBJECT";
+  const kms = found["kms"] as ServerEncryption | undefined; // as `create` has written it
   return {
     id,
     key: String(found["key"]),
@@ -146,7 +151,7 @@ function uploadOf(status: FileStatus): Upload | null {
     attributes: decodeAttributes(status.xattr),
     checksum: algorithm === null ? null : { algorithm, type },
     isPrivate: found["private"] === true,
-    isEncrypted: found["encrypted"] === true,
+    encryption: kms ?? (found["encrypted"] === true ? SSE_S3 : undefined),
   };
 }
 
@@ -169,7 +174,7 @@ export class Uploads {
     key: string,
     attributes: Partial<ObjectAttributes>,
     checksum: UploadChecksum | null,
-    { isPrivate = false, isEncrypted = false } = {},
+    { isPrivate = false, encryption }: Partial<Pick<Upload, "isPrivate" | "encryption">> = {},
   ): Promise<string> {
     // Refuses now what could not be completed.
     const { root } = (await this.#objects.layout(bucket)).place(key);
@@ -181,7 +186,8 @@ export class Uploads {
       sum: checksum?.algorithm,
       type: checksum?.type,
       private: isPrivate || undefined,
-      encrypted: isEncrypted || undefined,
+      encrypted: encryption !== undefined || undefined,
+      kms: usesKms(encryption) ? encryption : undefined,
     };
     try {
       await this.#objects.files.createDirectory(`${root}/${PREFIX}${id}`, {
@@ -191,7 +197,7 @@ export class Uploads {
         ttlAction: "DELETE",
         xattr: new Map([
           ...encodeAttributes({ ...attributes, uploadId: id }),
-          [ATTRIBUTE, Buffer.from(JSON.stringify(about))],
+          [usesKms(encryption) ? KMS_ATTRIBUTE : ATTRIBUTE, Buffer.from(JSON.stringify(about))],
         ]),
       });
     } catch (error) {
@@ -242,7 +248,7 @@ export class Uploads {
         life: STAYS, // it ends with its upload
         isNew: false,
         isPrivate: upload.isPrivate,
-        isEncrypted: upload.isEncrypted,
+        encryption: upload.encryption,
         signal,
       });
     } catch (error) {
@@ -406,7 +412,7 @@ export class Uploads {
         };
       },
       isPrivate: upload.isPrivate,
-      isEncrypted: upload.isEncrypted,
+      encryption: upload.encryption,
       upload: () => this.#inTurn(bucket, upload, turn),
       condition,
       signal,

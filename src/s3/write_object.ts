@@ -38,7 +38,7 @@ import { lockOfHeaders, type ObjectLock } from "./locks.ts";
 import { isDirectoryKey, namesOfKey } from "./names.ts";
 import { COMPARED, Overtaken, type StoredObject, type Written } from "./objects.ts";
 import { patiently } from "./patient_reply.ts";
-import { asksEncryption, asksPrivate, isPrivateMode } from "./protection.ts";
+import { asksPrivate, encryptionOf, isPrivateMode } from "./protection.ts";
 import { CHANGED_TRIES } from "./publish.ts";
 import type { S3Request } from "./request.ts";
 import { OBJECT_TAGS_MAX, tagSet, tagsOfDocument, tagsOfHeader } from "./tags.ts";
@@ -102,7 +102,7 @@ export const putObject: Handler = async (call) => {
       attributes,
       condition,
       isPrivate,
-      isEncrypted: asksEncryption(request),
+      encryption: encryptionOf(request),
       signal,
     });
   }
@@ -241,6 +241,7 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<Written>> {
   const replaces =
     directive(headers, "metadata") === "REPLACE" ||
     headers.has("x-amz-website-redirect-location") ||
+    encryptionOf(request) !== undefined ||
     (wanted !== null && wanted !== source.attributes.checksum?.algorithm);
   if (isSame && !replaces)
     throw new S3Error(
@@ -266,7 +267,7 @@ async function prepareCopy(call: S3Call): Promise<() => Promise<Written>> {
       condition,
       original,
       isPrivate,
-      isEncrypted: asksEncryption(request),
+      encryption: encryptionOf(request),
       signal,
     };
     if (!isDirectoryKey(key)) await objects.put(bucket, key, object);

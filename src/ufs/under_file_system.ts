@@ -6,6 +6,7 @@
  * @module
  */
 
+import type { ServerEncryption } from "../common/encryption.ts";
 import { RockpoolError } from "../common/errors.ts";
 import type { StagingWriter } from "../common/staging.ts";
 import type { Capabilities } from "./capabilities.ts";
@@ -85,8 +86,13 @@ export type UfsStaging = {
   readonly key: string;
   /** The file's final path as of now. */
   readonly target: () => Promise<string>;
-  /** Asks for server-side encryption, and is called if the store confirms it. */
-  readonly onEncrypted?: ((algorithm: string) => void) | undefined;
+  readonly encryption?: UfsEncryption | undefined;
+};
+
+export type UfsEncryption = {
+  readonly asked: ServerEncryption;
+  /** Called with the algorithm, if the store confirms one. */
+  readonly onConfirmed: (algorithm: string) => void;
 };
 
 /** The first bytes of the object at a staging's target, with which the new one begins. */

@@ -80,7 +80,7 @@ export class FileOutStream extends Writable {
     return this.#status;
   }
 
-  /** After a write with `isEncrypted`: the store's algorithm, or null if it has not encrypted. */
+  /** After a write that asks for it: the store's algorithm, or null if it has not encrypted. */
   get encryption(): string | null {
     return this.#writer.encryption;
   }

@@ -8,6 +8,7 @@
  * @module
  */
 
+import type { ServerEncryption } from "../../common/encryption.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
 import { parentOf, parsePath } from "../../common/path.ts";
@@ -20,6 +21,7 @@ import { type FileStatus, storesInUfs, storesOnWorkers, type WriteType } from ".
 import type { CreatedFile, Publication, WrittenBlock } from "../master_options.ts";
 import { type Chunk, GrowingChunk } from "./chunk_memory.ts";
 import { COPIES_MAX, CopiedWrite } from "./copied_write.ts";
+import { requireEncryption } from "./encrypted_writes.ts";
 import { warnOfFewerCopies } from "./fewer_copies.ts";
 import { CHUNK_BYTES } from "./replay_memory.ts";
 import { blockCommand, PlacedWrite, ufsFileCommand } from "./worker_write.ts";
@@ -36,7 +38,7 @@ export type WriteOptions = {
   readonly mayOverflow?: boolean;
   /** Copies of each block of an ASYNC_THROUGH file, if that is more than its minimum. */
   readonly replicationDurable?: number;
-  readonly isEncrypted?: boolean | undefined;
+  readonly encryption?: ServerEncryption | undefined;
 };
 
 /** One call at a time. */
@@ -80,6 +82,7 @@ export class FileWriter {
   #lastBlock: WrittenBlock | null = null;
   #sealed: Promise<void> | null = null;
   readonly #isUnnamed: boolean;
+  readonly #encryption: ServerEncryption | undefined;
 
   constructor(context: ClientContext, created: CreatedFile, options: WriteOptions) {
     const { writeType } = options;
@@ -89,6 +92,7 @@ export class FileWriter {
     this.#finishesAtOnce = firstBlockId !== null;
     this.#context = context;
     this.#file = file;
+    this.#encryption = options.encryption;
     this.#isUnnamed = created.lease === "unnamed";
     this.#written = new WrittenBlocks(context);
     this.#writeType = writeType;
@@ -102,7 +106,7 @@ export class FileWriter {
     this.#ufs = storesInUfs(writeType)
       ? new PlacedWrite(context, {
           what: `${file.path} in the under store`,
-          command: ufsFileCommand(file, options.isEncrypted),
+          command: ufsFileCommand(file, options.encryption),
           spaceBytes: this.#isCaching && this.#finishesAtOnce ? file.blockSizeBytes : 0,
           isSpaceOptional: true,
           isExtra: false,
@@ -116,7 +120,7 @@ export class FileWriter {
   }
 
   get encryption(): string | null {
-    return this.#ufs?.encryption ?? null;
+    return this.#ufs?.encryption?.algorithm ?? null;
   }
 
   /** The caller may reuse the memory of the bytes when the promise resolves. */
@@ -218,6 +222,7 @@ export class FileWriter {
 
   async #seal(): Promise<void> {
     await Promise.all([this.#ufs?.close(this.#isAlong), this.#cache(() => this.#finishBlocks())]);
+    requireEncryption(this.#file, this.#encryption, this.#ufs?.encryption ?? null);
     if (this.#ufs !== null) await this.#numberBlocks();
     // A file that fills no block has been committed just now.
     if (this.#lengthBytes >= this.#file.blockSizeBytes) await this.requireBlocks();

@@ -10,6 +10,8 @@
  * Memory: a chunk in flight, REPLAY_FREE_BYTES, and a share of the client's {@link ReplayMemory}.
  * @module
  */
+
+import { type ServerEncryption, usesKms } from "../../common/encryption.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import { isFullStore } from "../../common/full_store.ts";
@@ -26,6 +28,7 @@ import { type ClientContext, pause, throwIfAborted, within } from "../context.ts
 import type { Signal } from "../ports.ts";
 import { addressKey, type WorkerView, workerForWrite } from "../workers/block_policy.ts";
 import type { Chunk } from "./chunk_memory.ts";
+import type { EncryptionOutcome } from "./encrypted_writes.ts";
 import { CHUNK_BYTES } from "./replay_memory.ts";
 
 /** Every stream may keep this much without using the shared memory. */
@@ -45,8 +48,8 @@ type Sent = Pick<Chunk, "encoded" | "lengthBytes" | "keep" | "forget" | "release
  * early.
  */
 export class WorkerWrite {
-  /** The algorithm with which the under store encrypts the file, if it was asked to. */
-  encryption: string | null = null;
+  /** How the under store encrypts the file, if it was asked to. */
+  encryption: EncryptionOutcome = { isPassedOn: false, algorithm: null };
   readonly #call: BidiCall<WriteMessageInit, WriteResponse>;
   readonly #ended: Promise<void>;
   readonly #context: ClientContext;
@@ -87,8 +90,13 @@ export class WorkerWrite {
 
   async #readToEnd(): Promise<void> {
     // Most responses only report progress. Only the last one matters.
-    for await (const { contentHash, lastBlockWorkerId, encryption } of this.#call.responses) {
-      if (encryption !== undefined) this.encryption = encryption;
+    for await (const response of this.#call.responses) {
+      const { contentHash, lastBlockWorkerId, encryption, isEncryptionPassedOn } = response;
+      if (encryption !== undefined || isEncryptionPassedOn === true)
+        this.encryption = {
+          isPassedOn: isEncryptionPassedOn === true,
+          algorithm: encryption ?? null,
+        };
       if (contentHash !== undefined) this.#contentHash = contentHash;
       if (lastBlockWorkerId !== undefined) this.#lastBlockWorkerId = lastBlockWorkerId;
     }
@@ -222,7 +230,7 @@ export class PlacedWrite {
   }
 
   /** As in {@link WorkerWrite}. */
-  get encryption(): string | null {
+  get encryption(): EncryptionOutcome | null {
     return this.#stream?.encryption ?? null;
   }
 
@@ -471,7 +479,7 @@ export function ufsFileCommand(
     readonly mode: number;
     readonly mountId: bigint;
   },
-  isEncrypted = false,
+  encryption?: ServerEncryption,
 ): WriteRequestCommandInit {
   return {
     type: RequestType.UFS_FILE,
@@ -483,7 +491,8 @@ export function ufsFileCommand(
       group: file.group,
       mode: file.mode,
       mountId: file.mountId,
-      ...(isEncrypted && { isEncrypted }),
+      // Older workers know only the flag, which makes them send AES256.
+      ...(encryption && { encryption, isEncrypted: !usesKms(encryption) }),
     },
   };
 }

@@ -56,7 +56,8 @@ async function check(ports: Ports, request: CheckUserRequest) {
   const leasedId = staging?.fileId ?? (fileId as InodeId | undefined);
   const leased = leasedId === undefined ? null : await ports.fileSystem.leasedFile(leasedId);
   if (leased !== null && (principal.isSuperuser || principal.user === leased.user))
-    if (ufsPath === undefined || ufsPath === leased.stagingUfsPath) return placeOf(leased.info);
+    if (ufsPath === undefined || ufsPath === leased.stagingUfsPath)
+      return { ...placeOf(leased.info), keepsEncryption: true };
   if (staging !== null) throw notTheWrittenFile(ufsPath ?? "");
   const file = await (fileId === undefined
     ? fileAt(ports, ufsPath ?? "")

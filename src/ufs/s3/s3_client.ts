@@ -13,12 +13,19 @@
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import type { CopyObjectCommandInput, CreateMultipartUploadCommandInput } from "@aws-sdk/client-s3";
+import { cannotEncrypt, type ServerEncryption, usesKms } from "../../common/encryption.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { orNull } from "../../common/or_null.ts";
 import type { HttpProxy } from "../http_proxy.ts";
 import type { Confirm } from "../under_file_system.ts";
 import { etagsIn, type Look, lookAt, notesForCopy, PART_BYTES_MIN } from "./s3_copy_notes.ts";
 import type { S3Dialect } from "./s3_dialect.ts";
+import {
+  encryptionFields,
+  encryptionMark,
+  type MountEncryption,
+  ownEncryptionOf,
+} from "./s3_encryption.ts";
 import { errorOfObject, rangeIgnored, S3Error, s3Error } from "./s3_errors.ts";
 import { asListed, isFolderOnly, nullIfUnlisted } from "./s3_heads.ts";
 import {
@@ -37,7 +44,7 @@ import { removeOneVersion } from "./s3_removal.ts";
 import { confirmOfCopy, copyOfVersion, requireOriginal, requireVersion } from "./s3_repeats.ts";
 import { type BucketTraits, traitsOf } from "./s3_traits.ts";
 
-export type S3Options = {
+export type S3Options = MountEncryption & {
   readonly bucket: string;
   /** How the store differs from Amazon's; null: not at all. */
   readonly dialect?: S3Dialect | null;
@@ -55,9 +62,6 @@ export type S3Options = {
   readonly isPathStyle?: boolean;
   /** The endpoint is a custom domain of the bucket: URLs are http://endpoint/key. */
   readonly isBucketEndpoint?: boolean;
-  readonly isEncrypted?: boolean;
-  /** Encrypts new objects with this key of KMS, whatever `isEncrypted` says. */
-  readonly kmsKeyId?: string | null;
   /** Accepts the charges of a bucket whose requesters pay. */
   readonly paysRequests?: boolean;
   /** Attempts of a call that fails, including the first. */
@@ -98,7 +102,13 @@ export type S3Part = { readonly number: number; readonly etag: string };
 /** What under stores need of a bucket. Other stores of objects offer the same. */
 export type ObjectBucket = Omit<
   S3Bucket,
-  "beginCopy" | "copyPart" | "attemptsMax" | "beginEncrypted" | "getInto" | "pageDigest"
+  | "beginCopy"
+  | "lookBeforeCopy"
+  | "copyPart"
+  | "attemptsMax"
+  | "beginEncrypted"
+  | "getInto"
+  | "pageDigest"
 > &
   Partial<Pick<S3Bucket, "attemptsMax" | "copyPart" | "beginEncrypted" | "getInto" | "pageDigest">>;
 
@@ -257,6 +267,7 @@ export class S3Bucket {
 
   /**
    * Copies an object of up to 5 GiB. Readers of `to` see all of it or nothing.
+   * @param seen the result of `lookBeforeCopy`, if the caller has it
    * @returns the copy's etag; "" when the store tells none
    * @throws S3Error 412 when `to` has another object, perhaps made by this copy when an answer was
    * lost; 409 when it is being made now; OriginalChanged
@@ -267,13 +278,13 @@ export class S3Bucket {
     original: Original,
     replaces: Replaces,
     confirm?: Confirm,
+    seen?: Look | null,
   ): Promise<string> {
-    const { etag, lengthBytes } = original;
+    const { etag } = original;
     const notesBy = (look: Look) =>
       ({ ...notesForCopy(look, etag), MetadataDirective: "REPLACE" }) as const;
     const changes = this.#changesEtag(etag);
-    // A large object may be the copy of one in parts, whose former etags need a new time.
-    const look = changes || lengthBytes > PART_BYTES_MIN ? await this.#look(from, etag) : null;
+    const look = seen ?? (await this.lookBeforeCopy(from, original));
     const isNoted = look !== null && (changes || etagsIn(look.found).formerEtags.length > 0);
     const copy = (notes: CopyFields, over: Replaces) => {
       const confirmEach = confirmOfCopy(this, to, over, confirm);
@@ -297,6 +308,12 @@ export class S3Bucket {
         return made;
       throw error;
     });
+  }
+
+  /** Null, without a request, where the copy needs nothing from the original's metadata. */
+  async lookBeforeCopy(from: string, { etag, lengthBytes }: Original): Promise<Look | null> {
+    // A large object may be the copy of one in parts, whose former etags need a new time.
+    return this.#changesEtag(etag) || lengthBytes > PART_BYTES_MIN ? this.#look(from, etag) : null;
   }
 
   /** Sends a copy with the condition on its new name, or without where the store refuses that. */
@@ -339,9 +356,11 @@ export class S3Bucket {
     return look;
   }
 
-  /** Begins an upload that will be a copy of an object, with its metadata and former etags. */
+  /** Begins an upload that will be a copy of an object, with its metadata and own encryption. */
   async beginCopy(from: string, etag: string, to: string, maker: string): Promise<string> {
-    return this.begin(to, maker, notesForCopy(await this.#look(from, etag), etag));
+    const look = await this.#look(from, etag);
+    const sealed = this.#sealed(ownEncryptionOf(look.found));
+    return this.begin(to, maker, { ...notesForCopy(look, etag), ...sealed });
   }
 
   /**
@@ -356,6 +375,8 @@ export class S3Bucket {
       readonly number: number;
       readonly first: number;
       readonly last: number;
+      /** The range is the whole source. Amazon takes no range of a small one. */
+      readonly isWhole?: boolean;
       /** The source's ETag. Left out: any version is copied. */
       readonly etag?: string;
     },
@@ -370,7 +391,7 @@ export class S3Bucket {
             PartNumber: part.number,
             CopySource: this.#source(from),
             CopySourceIfMatch: part.etag && `"${part.etag}"`,
-            CopySourceRange: `bytes=${part.first}-${part.last}`,
+            CopySourceRange: part.isWhole ? undefined : `bytes=${part.first}-${part.last}`,
           }),
         ),
     );
@@ -545,13 +566,16 @@ export class S3Bucket {
     throw this.#error(`write ${this.#at(key)}`, new Error("the store gave no upload id"));
   }
 
-  /** With the mount's KMS key, or else the store's own. @returns null if it cannot encrypt */
-  async beginEncrypted(key: string, maker: string): Promise<string | null> {
+  /** @returns null if the store cannot encrypt, and no key of KMS was asked for */
+  async beginEncrypted(key: string, maker: string, own: ServerEncryption): Promise<string | null> {
     try {
-      return await this.begin(key, maker, { ServerSideEncryption: "AES256", ...this.#sealed() });
+      return await this.begin(key, maker, { ...this.#sealed(own), Metadata: encryptionMark(own) });
     } catch (error) {
-      if (isUnknownCall(error)) return null;
-      throw error;
+      if (!usesKms(own) && isUnknownCall(error)) return null;
+      // MinIO answers 404 for a key that it lacks.
+      const isRefused = isUnknownCall(error) || isRockpoolError(error, "NOT_FOUND");
+      if (!isRefused || !(error instanceof S3Error)) throw error;
+      throw cannotEncrypt(own, `check the key, and that the store has KMS. ${error.message}`);
     }
   }
 
@@ -633,11 +657,8 @@ export class S3Bucket {
     return { Bucket: this.#options.bucket, Key: key };
   }
 
-  #sealed() {
-    const { isEncrypted = false, kmsKeyId = null } = this.#options;
-    if (kmsKeyId !== null)
-      return { ServerSideEncryption: "aws:kms" as const, SSEKMSKeyId: kmsKeyId };
-    return isEncrypted ? { ServerSideEncryption: "AES256" as const } : {};
+  #sealed(own?: ServerEncryption) {
+    return encryptionFields(this.#options, own);
   }
 
   #at(key: string): string {

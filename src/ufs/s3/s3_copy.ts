@@ -2,7 +2,7 @@
  * Copies an object of any size within a bucket. The new key appears only when the copy is complete.
  *
  * - The store copies a large object in parts. If it cannot, this process reads the parts and writes
- *   them.
+ *   them. The same goes for an object with an encryption of its own (s3_encryption.ts).
  * - All parts are of one version: the object is checked before the first part and after the last.
  * - `.rockpool.tmp.copy.<digest of both keys>` beside the new key holds the upload's id, so that
  *   the next attempt can cancel the upload of a killed process.
@@ -24,8 +24,10 @@ import {
   type S3Object,
   type S3Part,
 } from "./s3_client.ts";
+import { PART_BYTES_MIN } from "./s3_copy_notes.ts";
+import { ownEncryptionOf } from "./s3_encryption.ts";
 import { fileOf } from "./s3_known.ts";
-import { OriginalChanged, requireOriginal } from "./s3_repeats.ts";
+import { OriginalChanged, requireOriginal, requireVersion } from "./s3_repeats.ts";
 
 /**
  * Size of the parts that the store copies. S3 allows 5 GiB; but most stores send nothing while they
@@ -85,8 +87,21 @@ export class S3Copier {
     replaces: Replaces,
     confirm?: Confirm,
   ): Promise<string> {
-    if (found.lengthBytes <= this.#partBytes && !isMisread(from))
-      return this.#bucket.copyWhole(from, to, found, replaces, confirm);
+    if (found.lengthBytes <= this.#partBytes && !isMisread(from)) {
+      const look = await this.#bucket.lookBeforeCopy(from, found);
+      if (look === null || ownEncryptionOf(look.found) === undefined)
+        return this.#bucket.copyWhole(from, to, found, replaces, confirm, look);
+    }
+    return this.#copyInParts(from, to, found, replaces, confirm);
+  }
+
+  async #copyInParts(
+    from: string,
+    to: string,
+    found: Original,
+    replaces: Replaces,
+    confirm?: Confirm,
+  ): Promise<string> {
     const object = await this.#existing(from);
     const place = `${this.#bucket.uri}/${from}`;
     requireOriginal(place, found.etag, object.etag);
@@ -102,6 +117,9 @@ export class S3Copier {
       const now = await this.#existing(from);
       if (now.etag !== object.etag || now.lastModifiedMs !== object.lastModifiedMs)
         throw new OriginalChanged(place);
+      // The caller may rely on the conditions of copies, which say nothing of those of uploads.
+      if (replaces !== "anything" && object.lengthBytes <= PART_BYTES_MIN)
+        await requireVersion(this.#bucket, to, replaces === "nothing" ? undefined : replaces.etag);
       const upload = { uploadId, parts, maker };
       made = await this.#bucket
         .complete(to, { ...upload, replaces }, confirm)
@@ -149,11 +167,12 @@ export class S3Copier {
     uploadId: string,
     object: S3Object,
   ): Promise<readonly S3Part[]> {
-    if (this.#copiesParts && !isMisread(from))
+    if (this.#copiesParts && object.lengthBytes > 0 && !isMisread(from))
       try {
         const parts: S3Part[] = [];
+        const isWhole = object.lengthBytes <= this.#partBytes;
         for (const range of rangesOf(object.lengthBytes, this.#partBytes)) {
-          const etag = await this.#bucket.copyPart(from, to, { uploadId, ...range });
+          const etag = await this.#bucket.copyPart(from, to, { uploadId, ...range, isWhole });
           if (etag === "" || etag === EMPTY_ETAG)
             throw new RockpoolError("UNIMPLEMENTED", "It copied nothing", "");
           parts.push({ number: range.number, etag });

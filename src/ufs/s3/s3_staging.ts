@@ -20,13 +20,14 @@ import type { Support } from "./s3_traits.ts";
 
 /** Keeps a small object in memory, and passes a larger one to another writer. */
 export class InlineWriter implements UfsStagingWriter {
-  readonly #bytesMax: number;
+  readonly #bytesMax: number | null;
   readonly #open: () => Promise<UfsStagingWriter>;
   readonly #pieces: Uint8Array[] = [];
   #lengthBytes = 0;
   #large: UfsStagingWriter | null = null;
 
-  constructor(bytesMax: number, open: () => Promise<UfsStagingWriter>) {
+  /** @param bytesMax null: even an empty object is passed on */
+  constructor(bytesMax: number | null, open: () => Promise<UfsStagingWriter>) {
     this.#bytesMax = bytesMax;
     this.#open = open;
   }
@@ -39,13 +40,14 @@ export class InlineWriter implements UfsStagingWriter {
 
   async write(bytes: Uint8Array): Promise<void> {
     this.#lengthBytes += bytes.length;
-    if (this.#large === null && this.#lengthBytes <= this.#bytesMax)
+    if (this.#large === null && this.#bytesMax !== null && this.#lengthBytes <= this.#bytesMax)
       return void this.#pieces.push(Buffer.from(bytes));
     this.#large ??= await this.#open();
     for (const piece of [...this.#pieces.splice(0), bytes]) await this.#large.write(piece);
   }
 
   async finish(): Promise<Staged> {
+    if (this.#bytesMax === null) this.#large ??= await this.#open();
     return this.#large?.finish() ?? { kind: "inline", bytes: Buffer.concat(this.#pieces) };
   }
 

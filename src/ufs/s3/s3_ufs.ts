@@ -381,14 +381,14 @@ export class S3UnderFileSystem implements UnderFileSystem {
     };
   }
 
-  stage(stagingPath: string, { key: maker, target, onEncrypted }: UfsStaging): UfsStagingWriter {
+  stage(stagingPath: string, { key: maker, target, encryption }: UfsStaging): UfsStagingWriter {
     // An upload that cannot be completed under a condition becomes a temporary object.
     const isDirect = this.#bucket.traits.completesInPlace;
     // Encryption is set when an upload begins. A receipt's bytes, or a copy, would go without.
-    const encrypts = isDirect && onEncrypted !== undefined;
-    return new InlineWriter(encrypts ? 0 : INLINE_BYTES_MAX, async () => {
+    const encrypts = isDirect && encryption !== undefined;
+    return new InlineWriter(encrypts ? null : INLINE_BYTES_MAX, async () => {
       const path = isDirect ? await target() : stagingPath;
-      const finish = { ...this.#finishAt(path, true), ...(encrypts && { onEncrypted }) };
+      const finish = { ...this.#finishAt(path, true), ...(encrypts && { encryption }) };
       const writer = new S3Writer(this.#bucket, this.#check(path), this.#uploads, finish, maker);
       return {
         reuse: async (prefix) => isDirect && writer.reuse(prefix),

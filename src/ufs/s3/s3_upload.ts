@@ -52,7 +52,7 @@ const BUFFER_MIN_BYTES = 64 * 1024;
 const ABORT_PATIENCE_MS = 2000;
 
 export type Finish = UfsConfirming &
-  Pick<UfsStaging, "onEncrypted"> & {
+  Pick<UfsStaging, "encryption"> & {
     /** Whether an existing object is replaced. If not, `commit` fails with `refusal`. */
     readonly replaces: boolean;
     readonly refusal: () => RockpoolError;
@@ -145,8 +145,8 @@ export class S3Writer implements UfsWriter {
     const key = isDirect
       ? this.#key
       : `${folderOf(this.#key)}${TEMPORARY_PREFIX}upload.${this.#maker}`;
-    const { onEncrypted } = this.#finish;
-    const encrypted = onEncrypted && (await this.#bucket.beginEncrypted?.(key, this.#maker));
+    const asked = this.#finish.encryption?.asked;
+    const encrypted = asked && (await this.#bucket.beginEncrypted?.(key, this.#maker, asked));
     const uploadId = encrypted ?? (await this.#bucket.begin(key, this.#maker));
     return { key, uploadId, done: new Set() };
   }
@@ -170,7 +170,7 @@ export class S3Writer implements UfsWriter {
       bytes: this.#buffer.subarray(0, this.#usedBytes),
     };
     const sent: Promise<void> = this.#bucket
-      .uploadPart(key, part, this.#cut.signal, this.#finish.onEncrypted)
+      .uploadPart(key, part, this.#cut.signal, this.#finish.encryption?.onConfirmed)
       .then(
         (made) => void this.#parts.push(made),
         (error: unknown) => {
@@ -221,7 +221,7 @@ export class S3Writer implements UfsWriter {
   }
 
   async #sendRest() {
-    if (this.#usedBytes > 0) await this.#send();
+    if (this.#usedBytes > 0 || this.#partCount === 0) await this.#send();
     invariant(this.#upload !== null, "an upload has a part");
     const { key, uploadId, done } = this.#upload;
     await Promise.all(done);

@@ -4,6 +4,7 @@
  * The worker gives them no final name, so a stream that is late, repeated or revoked does no harm.
  * @module
  */
+import { cannotEncrypt, SSE_S3, usesKms } from "../../common/encryption.ts";
 import { isRockpoolError } from "../../common/errors.ts";
 import { markFullStore } from "../../common/full_store.ts";
 import {
@@ -55,23 +56,26 @@ export async function openUfsSink(
   const { ufs, path } = location;
   // Without the bits that let others run a program as its owner.
   const rights = { owner, group, mode: mode & 0o777 };
+  const asked = options?.encryption ?? (options?.isEncrypted === true ? SSE_S3 : undefined);
   /** @throws RockpoolError unless the leader confirms that the file is still being written */
   const target = async () => {
     const writtenFileId = id === -1n ? undefined : id;
     const request = { user, ufsPath, isWrite: true, isCommit: true, writtenFileId };
     const file = await leaderCalls.unary(UserRights.methods.Check, request);
+    if (asked && usesKms(asked) && ufs.capabilities.objects && file.keepsEncryption !== true)
+      throw cannotEncrypt(asked, "the leader has an older release. Upgrade all masters");
     return (await mounts.locate(mountId, file.ufsPath ?? ufsPath, "write")).path;
   };
-  let encryption: string | undefined;
-  const noteEncryption = (algorithm: string) => {
-    encryption = algorithm;
+  let confirmed: string | undefined;
+  const onConfirmed = (algorithm: string) => {
+    confirmed = algorithm;
   };
-  const onEncrypted = options?.isEncrypted === true ? noteEncryption : undefined;
+  const encryption = asked && { asked, onConfirmed };
   const name = parseStagingPath(path);
   const open = async () => {
     if (name === null) return asStaging(await ufs.create(path, rights));
     return (
-      ufs.capabilities.objects?.stage(path, { key: name.key, target, onEncrypted }) ??
+      ufs.capabilities.objects?.stage(path, { key: name.key, target, encryption }) ??
       stageFile(location, name, rights)
     );
   };
@@ -98,7 +102,12 @@ export async function openUfsSink(
       // Only Rockpool's clients send the file's id. The leader finds a staged file by its name.
       if (name && receipt && id !== name.fileId && staged.kind !== "file")
         receipts.set(name.fileId, receipt);
-      return { offset: lengthBytes, contentHash: receipt ?? fingerprint, encryption };
+      return {
+        offset: lengthBytes,
+        contentHash: receipt ?? fingerprint,
+        encryption: confirmed,
+        ...(asked && { isEncryptionPassedOn: true }),
+      };
     },
     abort: async () => {
       if (isOver) return;
