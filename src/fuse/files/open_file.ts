@@ -6,6 +6,7 @@
  * @module
  */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { type FileStatus, storesInUfs } from "../../client/file_status.ts";
 import type { HeldClient } from "../../client/user_clients.ts";
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
@@ -31,6 +32,7 @@ import { VersionReader } from "./version_reader.ts";
 const SPOOLED_BYTES_MAX = 64 * 1024 * 1024;
 /** Other hosts see appended bytes after this time. */
 const APPENDED_MS = 1000;
+const RETRY_MS = 1000;
 
 export type OpenFileParts = {
   readonly readBudgets: ReadBudgets;
@@ -74,7 +76,6 @@ export class OpenFile implements OpenVersion {
   #timer: NodeJS.Timeout | undefined;
   /** See `FileRow`. */
   #creator: Identity | null = null;
-  /** The previous process has lost some of its first content, and it still has its name. */
   #isUnfinished = false;
   #lastWrite = 0;
   #isWriting = false;
@@ -101,6 +102,11 @@ export class OpenFile implements OpenVersion {
   /** Nothing is uncommitted or under way. */
   get isSettled(): boolean {
     return this.#draft === null && this.#turnCount === 0;
+  }
+
+  /** The previous process has lost some of its first content, and it still has its name. */
+  get isUnfinished(): boolean {
+    return this.#isUnfinished;
   }
 
   get hasOnlyAppends(): boolean {
@@ -211,13 +217,15 @@ export class OpenFile implements OpenVersion {
   }
 
   /** Replaces the uploads of the previous process. Must precede all requests. */
-  resume(): Promise<void> {
+  async resume(): Promise<void> {
     this.#dropPages();
-    return this.inTurn(() => this.#completeCreation().finally(() => this.#resumeDraft()));
+    if (!this.#isUnfinished)
+      return this.inTurn(() => this.#completeCreation().finally(() => this.#resumeDraft()));
+    // The file stays open until the masters are back, so no rename gets past it.
+    while (this.#isUnfinished) await this.commit().catch(() => sleep(RETRY_MS));
   }
 
   async #completeCreation(): Promise<void> {
-    if (this.#isUnfinished) return this.#withdraw();
     if (this.#creator === null || this.isRemoved) return;
     const { view } = this.#parts;
     const now = (await view.refresh(this.#creator, this.node))?.status;
@@ -236,12 +244,18 @@ export class OpenFile implements OpenVersion {
   async #withdraw(): Promise<void> {
     const [node, creator] = [this.node, this.#creator];
     invariant(creator !== null, "only a file's first content can be unfinished");
-    const { view } = this.#parts;
-    const now = (await view.refresh(creator, node))?.status;
-    const isEmpty = now?.isCompleted === true && now.lengthBytes === 0;
-    // Other bytes are those of a last commit, or of another host.
-    if (now !== undefined && (isEmpty || isSameVersion(now, this.status)))
-      await view.address.byIdentity(creator, node, (files, path) => withdraw(files, path, now));
+    const { view, onLost } = this.#parts;
+    try {
+      const now = (await view.refresh(creator, node))?.status;
+      const isEmpty = now?.isCompleted === true && now.lengthBytes === 0;
+      // Other bytes are those of a commit that has lost no write, or of another host.
+      if (now !== undefined && (isEmpty || isSameVersion(now, this.status)))
+        await view.address.byIdentity(creator, node, (files, path) => withdraw(files, path, now));
+    } catch (error) {
+      if (isRockpoolError(error, "UNAVAILABLE") || isRockpoolError(error, "DEADLINE_EXCEEDED"))
+        throw error;
+      onLost(this, new FuseError("EIO", error), true); // refused, so the file keeps its name
+    }
     view.changed(node);
     this.#confirm();
   }
@@ -336,6 +350,11 @@ export class OpenFile implements OpenVersion {
     this.#creator = identity;
     this.#touch();
     this.#commitLater(this.#draft);
+  }
+
+  /** The writes of a later open are no part of the first content, once that is committed. */
+  noteLaterWriter(): void {
+    if (!this.#isUnfinished && this.status.lengthBytes > 0) this.#confirm();
   }
 
   /** For O_TRUNC. An empty file, as from mktemp(1), has its first content still to come. */
@@ -483,7 +502,7 @@ export class OpenFile implements OpenVersion {
     ).unref();
   }
 
-  /** @param options `isMidway`: its writer has yet to close or sync it */
+  /** @param options `isMidway`: a copy of its writer's descriptor may still be open */
   commit({ isMidway = false } = {}): Promise<void> {
     return this.inTurn(async () => {
       if (this.#isUnfinished) await this.#withdraw();

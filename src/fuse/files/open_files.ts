@@ -268,6 +268,7 @@ export class OpenFiles {
       isReleased: false,
     };
     if (created !== null) file.created(handle, created, mode.appends);
+    else if (writes) file.noteLaterWriter();
     if (truncates) await file.empty(handle);
     this.#register(handle);
     const version = versionOf(file.status);
@@ -410,14 +411,14 @@ export class OpenFiles {
     await this.locks.flush(handle, lockOwner);
     if (change === "none") return reportFailure(handle);
     const isOwn = change !== "opened" && isSameProcess(handle.pid, pid);
-    if (!isOwn && writesFile(handle.pid, file.node.inode)) return;
+    if (!isOwn && !file.isUnfinished && writesFile(handle.pid, file.node.inode)) return;
     await this.#commit(handle);
     if (file.awaitsStore) await this.#persist(handle);
   }
 
   async #commit(handle: Handle): Promise<void> {
     try {
-      await handle.file.commit({ isMidway: handle.change === "opened" });
+      await handle.file.commit({ isMidway: true });
     } finally {
       // Another thread may have written meanwhile.
       if (handle.file.isSettled) this.#setChange(handle, "none");
@@ -499,7 +500,8 @@ export class OpenFiles {
     const isMidway = this.#handlesOf(node).some(
       (one) => one.change !== "none" && !isSameProcess(one.pid, pid),
     );
-    if (!isMidway || node.open?.status.isCompleted === false) await this.commit(node);
+    const file = this.#byNode.get(node.id)?.file;
+    if (file && (!isMidway || !file.status.isCompleted || file.isUnfinished)) await file.commit();
   }
 
   /** See `OpenFile.removing`. */

@@ -51,7 +51,7 @@ export type FileRow = {
   readonly isRemoved: boolean;
   readonly awaitsStore: boolean;
   readonly wasEmptied: boolean;
-  /** The user who writes its first content, until that is closed, synced or shared. */
+  /** The user who writes its first content, until that is synced, or others write. */
   readonly creator: Identity | null;
   /** "volatile": there are changes that end with the process. */
   readonly draft: SavedDraft | "volatile" | null;
