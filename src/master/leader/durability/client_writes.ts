@@ -23,7 +23,8 @@ const SLACK = 256;
 const DIRECTORIES_MAX = 1000;
 /** Beyond so many recent writers, a client is known only while its connection lasts. */
 const INSTANCES_MAX = 1000;
-const INHERITED_AGE_MAX_MS = 3_600_000;
+/** An older directory may hold many jobs, so work in one part of it says nothing of the others. */
+export const NEW_DIRECTORY_MS = 3_600_000;
 
 class Writes {
   readonly fileIds = new Set<InodeId>();
@@ -34,11 +35,13 @@ class Writes {
   readonly directories = new BoundedMap<InodeId, number>(DIRECTORIES_MAX);
 }
 
-/** What a client has done since some time. */
+type Worked = readonly [directoryId: InodeId, atMs: number];
+
+/** A client's work since some time. */
 export type Work = {
   /** Only those that are still pending. */
   readonly files: readonly FileInode[];
-  readonly directoryIds: readonly InodeId[];
+  readonly directories: readonly Worked[];
   readonly rejectedIds: ReadonlySet<InodeId>;
 };
 
@@ -85,6 +88,7 @@ export class ClientWrites {
   /** The client has written a file that is to be persisted. */
   add(call: Call, fileId: InodeId): void {
     const writes = this.#writesOf(call);
+    writes.rejectedIds.delete(fileId);
     if (writes.fileIds.add(fileId).size > 2 * writes.prunedCount + SLACK)
       writes.prunedCount = this.#prune(writes.fileIds).length;
   }
@@ -112,25 +116,25 @@ export class ClientWrites {
     const inherited = this.#inheritedFiles ?? (await this.#findInheritedFiles());
     this.#inheritedFiles = inherited;
     const { fileIds, directories, rejectedIds } = this.#writesOf(call);
-    const directoryIds = [...this.#inheritedDirectoriesOf(user, sinceMs)];
-    for (const [id, atMs] of directories.entries()) if (atMs >= sinceMs) directoryIds.push(id);
+    const worked = [...this.#inheritedDirectoriesOf(user, sinceMs)];
+    for (const [id, atMs] of directories.entries()) if (atMs >= sinceMs) worked.push([id, atMs]);
     this.#prune(rejectedIds);
     const owned = this.#prune(inherited).filter(({ owner }) => owner === user);
-    return { files: [...owned, ...this.#prune(fileIds)], directoryIds, rejectedIds };
+    return { files: [...owned, ...this.#prune(fileIds)], directories: worked, rejectedIds };
   }
 
   #isRecent(createdMs: number): boolean {
-    return this.#journalMs() - createdMs < INHERITED_AGE_MAX_MS;
+    return this.#journalMs() - createdMs < NEW_DIRECTORY_MS;
   }
 
-  *#inheritedDirectoriesOf(user: string, sinceMs: number): Generator<InodeId> {
+  *#inheritedDirectoriesOf(user: string, sinceMs: number): Generator<Worked> {
     for (const [id] of this.#inheritedDirectories.entries()) {
       const directory = this.#parts.state.view.inode(id);
       if (directory === null || !this.#isRecent(directory.createdMs))
         this.#inheritedDirectories.delete(id);
       else if (directory.owner === user && directory.createdMs >= sinceMs) {
         mark("deleteOrder.inheritedDirectory");
-        yield id;
+        yield [id, directory.createdMs];
       }
     }
   }

@@ -3,8 +3,10 @@ import { existsSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { RockpoolError } from "../../../common/errors.ts";
+import type { InodeId } from "../../../common/ids.ts";
 import { LIST_BATCH } from "../../../common/limits.ts";
 import type { BlockMaster } from "../../model/api.ts";
+import { lastOf } from "../../model/inode_tree.ts";
 import {
   at,
   CREATE_DIRECTORY,
@@ -210,18 +212,24 @@ test("the search for successors does not read all of another tree's backlog", as
   await sync(OLD);
   for (let i = 0; i < 4 * LIST_BATCH; i++) await write(`/other/${i}`);
   await write(NEW);
+  const directories: [InodeId, number][] = [];
+  for (let i = 0; i < 10; i++) {
+    await write(`/worked${i}/f`);
+    directories.push([lastOf(state.view.walk(at(`/worked${i}`))).id, Date.now()]);
+  }
   let pages = 0;
   const found = await successorsOf(
     state,
     OLD,
     async () => void pages++,
-    async () => ({ files: [], directoryIds: [], rejectedIds: new Set() }),
+    async () => ({ files: [], directories, rejectedIds: new Set() }),
   );
   assert.deepEqual(
     found.inTree.map((id) => state.view.pathOf(id)),
     [NEW],
   );
-  assert.equal(pages, 2);
+  assert.equal(found.elsewhere.length, 10);
+  assert.equal(pages, 1);
 });
 
 test("a write-through rewrite waits for the copies of its hard links", async () => {

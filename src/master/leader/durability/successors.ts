@@ -13,13 +13,14 @@
  * @module
  */
 import type { InodeId } from "../../../common/ids.ts";
+import { LIST_BATCH } from "../../../common/limits.ts";
 import { isWithin, nameOf, type Path, parentOf, ROOT_PATH } from "../../../common/path.ts";
 import type { MasterState } from "../../commands/state_machine.ts";
 import { type Inode, isStored } from "../../model/inode.ts";
 import { subtree } from "../../model/listing.ts";
 import { hasPersistWaits } from "../../model/persist_wait_index.ts";
 import { otherPathsOf } from "../../model/posix/hard_links.ts";
-import type { Work } from "./client_writes.ts";
+import { NEW_DIRECTORY_MS, type Work } from "./client_writes.ts";
 import { delayedFiles, queuedFiles } from "./pending_persists.ts";
 
 type State = Pick<MasterState, "view" | "store">;
@@ -47,19 +48,22 @@ export function treeOf(path: Path): Path {
  */
 function treesOfWork(
   { view }: State,
-  { directoryIds }: Work,
+  { directories }: Work,
   path: Path,
   sinceMs: number,
 ): Set<Path> {
   const shared = new Set(view.walk(path).inodes.map(({ id }) => id));
-  const topOf = (id: InodeId): InodeId => {
+  const topOf = (id: InodeId, newSinceMs: number): InodeId => {
     const directory = shared.has(id) ? null : view.inode(id);
     const parent = directory && view.inode(directory.parentId);
-    const isNew = parent !== null && parent.createdMs >= sinceMs && !shared.has(parent.id);
-    return isNew ? topOf(parent.id) : id;
+    const isNew = parent !== null && parent.createdMs >= newSinceMs && !shared.has(parent.id);
+    return isNew ? topOf(parent.id, newSinceMs) : id;
   };
   const root = view.mounts().resolve(path).mount.path as Path;
-  const tops = [...new Set(directoryIds.map(topOf))].flatMap((id) => view.pathOf(id) ?? []);
+  const topIds = directories.map(([id, atMs]) =>
+    topOf(id, Math.max(sinceMs, atMs - NEW_DIRECTORY_MS)),
+  );
+  const tops = [...new Set(topIds)].flatMap((id) => view.pathOf(id) ?? []);
   return new Set(tops.filter((top) => top !== root && isWithin(root, top)));
 }
 
@@ -111,8 +115,15 @@ async function oldestStoredMs({ view }: State, path: Path, pause: Pause): Promis
   return oldestMs;
 }
 
-async function* subtrees({ view }: State, tops: readonly Path[], pause: Pause) {
-  for (const top of tops) yield* subtree({ view, pause }, top);
+/** The inodes of some trees, in batches that are no smaller than those of the queue. */
+async function* inodesOf({ view }: State, tops: readonly Path[], pause: Pause) {
+  const inodes: Inode[] = [];
+  for (const top of tops)
+    for await (const batch of subtree({ view, pause }, top)) {
+      for (const { inode } of batch) inodes.push(inode);
+      if (inodes.length >= LIST_BATCH) yield inodes.splice(0);
+    }
+  return inodes;
 }
 
 /**
@@ -125,13 +136,13 @@ export async function* candidates(
   pause: Pause,
 ): AsyncGenerator<readonly Inode[]> {
   yield* delayedFiles(state, pause);
-  const trees = subtrees(state, tops, pause);
+  const trees = inodesOf(state, tops, pause);
+  let pageCount = 0;
   for await (const files of queuedFiles(state, pause)) {
     yield files;
-    const next = await trees.next();
-    if (next.done === true) return;
-    yield next.value.flatMap(({ inode }) =>
-      inode.persistence === "TO_BE_PERSISTED" ? [inode] : [],
-    );
+    if (++pageCount === 1) continue; // most queues have one page
+    const { value, done } = await trees.next();
+    yield value.filter(({ persistence }) => persistence === "TO_BE_PERSISTED");
+    if (done === true) return;
   }
 }
