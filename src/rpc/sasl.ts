@@ -13,6 +13,7 @@
  * NOSASL: there is no service and no check. Every caller is treated as one configured user.
  * @module
  */
+
 import { isRockpoolError, RockpoolError } from "../common/errors.ts";
 import {
   ChannelAuthenticationScheme,
@@ -20,6 +21,7 @@ import {
   type SaslMessage,
   SaslMessageType,
 } from "../proto/gen/sasl_server.ts";
+import { loginTokenHash } from "../world/login_token.ts";
 import type { Authenticator } from "./call_runner.ts";
 import {
   bidi,
@@ -66,7 +68,10 @@ const HANDSHAKE_MS = 30_000;
 const VIA_NAME = new RegExp(`^${VIA}([a-z0-9-]{1,16})$`);
 /** How long a login may be used after its password became invalid. */
 const PROOF_MS = 1000;
-/** No call waits for a check by another server, so unused logins are checked, too. */
+/**
+ * No call waits for a check by another server, so the tokens of unused logins are checked, too.
+ * Passwords are not: after a change, the failed binds of all servers would lock an LDAP account.
+ */
 const IDLE_PROOF_MS = 4000;
 const ID_CHARS_MAX = 128;
 const NAME_CHARS_MAX = 256;
@@ -215,7 +220,7 @@ export class SaslAuthentication implements Authenticator {
         const caller = { ...admitted, ...named, ...(groups.length > 0 && { groups }), presence };
         login = { caller, usedMs: this.#options.nowMs(), end, proof };
         clearTimeout(patience);
-        if (proof !== null)
+        if (proof !== null && loginTokenHash(proof.password) !== null)
           checks = setInterval(this.#proveAgain.bind(this, login), IDLE_PROOF_MS).unref();
         channelId = id;
         // Its stream stays, so that the end of its connection is noticed.
