@@ -187,4 +187,148 @@ export const BLIND_BUGS = [
     effect:
       "Metadata eviction takes a locked file that was once overwritten, after which a second client gets the same exclusive lock.",
   },
+  {
+    name: "cachedAbsenceOutlivesInterval",
+    area: "freshness",
+    file: "src/master/leader/sync/ufs_loader.ts",
+    find: "if (this.#cachesAbsence(path)) return sinceMs;",
+    replace: "if (this.#cachesAbsence(path)) return CACHED;",
+    effect:
+      "With negative caching, an external file whose name was once looked up stays missing after the sync interval.",
+  },
+  {
+    name: "listingDigestOmitsVersion",
+    area: "freshness",
+    file: "src/master/leader/sync/listing_digests.ts",
+    find: "lastModifiedMs, fingerprint })",
+    replace: "a: lastModifiedMs, b: fingerprint })",
+    effect:
+      "A sync by listing misses an external rewrite of the same length, so the old bytes are still served.",
+  },
+  {
+    name: "listingAgeCountsFromItsEnd",
+    area: "freshness",
+    file: "src/master/leader/sync/store_queries.ts",
+    find: "note(this.#listedMs, id, observation.begunMs);",
+    replace: "note(this.#listedMs, id, this.now());",
+    effect:
+      "An external change made while a slow listing is under way stays invisible for longer than the sync interval.",
+  },
+  {
+    name: "directoryLeaseIgnoresListingAge",
+    area: "freshness",
+    file: "src/master/leader/sync/ufs_loader.ts",
+    find: "return intervalMs - Math.min(ownAgeMs, this.#queries.listingAgeMs(inode.id));",
+    replace:
+      "return Math.min(ownAgeMs, this.#queries.listingAgeMs(inode.id)) < intervalMs ? intervalMs : 0;",
+    effect:
+      "A mount or gateway serves an externally replaced or deleted file for up to two sync intervals.",
+  },
+  {
+    name: "renewalForgetsEarlierRecalls",
+    area: "freshness",
+    file: "src/client/session/directory_lease.ts",
+    find: "this.#extend(answer, nowMs);",
+    replace: "this.watch = answer.watch;\n    this.#extend(answer, nowMs);",
+    effect:
+      "A lease that was recalled while idle is revived by its renewal, and shows files that others have replaced or deleted.",
+  },
+  {
+    name: "changedFileKeepsDirectoryLease",
+    area: "freshness",
+    file: "src/master/leader/sessions/cache_leases.ts",
+    find: "inode !== null && inode.parentId !== NO_PARENT",
+    replace: 'inode?.kind === "directory" && inode.parentId !== NO_PARENT',
+    effect:
+      "After an acknowledged append or chmod of a file, opens under its directory's lease still get the old length and rights.",
+  },
+  {
+    name: "lookupCountsAsReadPermission",
+    area: "permissions",
+    file: "src/fuse/names/view.ts",
+    find: "watch, accessBits = 0 } = known;",
+    replace: "watch, accessBits = READ } = known;",
+    effect: "On a mount, a user who may only look a small file up can open it for reading.",
+  },
+  {
+    name: "grantIgnoresNearestAncestor",
+    area: "permissions",
+    file: "src/master/leader/sessions/read_grants.ts",
+    find: "chain.slice(0, -1)",
+    replace: "chain.slice(0, -2)",
+    effect:
+      "After a chmod closes the parent of a leased directory, a reader with a grant goes on reading for more than 10 s.",
+  },
+  {
+    name: "grantKeyExpiresByWallClock",
+    area: "permissions",
+    file: "src/worker/masters/grant_keys.ts",
+    find: "untilMs: nowMs + ANSWER_MS",
+    replace: "untilMs: this.#world.clock.wallMs() + ANSWER_MS",
+    effect:
+      "A worker keeps honouring a revoked grant long after 10 s, so a user reads a file despite a chmod.",
+  },
+  {
+    name: "consentSharedAmongUsers",
+    area: "permissions",
+    file: "src/worker/streams/data_access.ts",
+    find: "[fileIdOfBlock(blockId), caller?.user, ...(caller?.groups ?? [])]",
+    replace: "[fileIdOfBlock(blockId)]",
+    effect:
+      "A user who has lost the right to read an open file still gets its bytes whenever another user has just read it.",
+  },
+  {
+    name: "firstWriteOfHandleNotLogged",
+    area: "recovery",
+    file: "src/fuse/files/open_files.ts",
+    find: "if (handle.change !== change) this",
+    replace: 'if (change === "none") this',
+    effect:
+      "A mount's crash loses uncommitted writes to an existing file, yet the writer's fsync and close succeed.",
+  },
+  {
+    name: "emptiedBlankFileHasNoCreator",
+    area: "recovery",
+    file: "src/fuse/files/open_file.ts",
+    find: "this.node.openCount === 1;",
+    replace: "this.node.openCount === 0;",
+    effect:
+      "An empty file (mktemp) whose first content is lost in a mount's crash keeps its name, and passes for complete.",
+  },
+  {
+    name: "recoveryForgetsAwaitedStore",
+    area: "recovery",
+    file: "src/fuse/files/open_file.ts",
+    find: "    this.awaitsStore = row.awaitsStore;\n",
+    replace: "",
+    effect:
+      "After a mount's recovery, the close of a write-through file that was committed early returns before the store has it.",
+  },
+  {
+    name: "quietConnectedWriterLosesName",
+    area: "leases",
+    file: "src/master/leader/writes/lease_keeper.ts",
+    find: "return this.#absenceMs(inode.id) <",
+    replace: "return this.#silenceMs(inode.id) <",
+    effect:
+      "A connected Alluxio client that fills a block for ten minutes loses its new file to another client's plain create.",
+  },
+  {
+    name: "successorsJudgedByCreation",
+    area: "durability",
+    file: "src/master/leader/durability/successors.ts",
+    find: "({ id, modifiedMs }: Inode,",
+    replace: "({ id, createdMs: modifiedMs }: Inode,",
+    effect:
+      "A delete does not wait for an older file that was since appended to or rewritten on a mount, so the only data is in the cache.",
+  },
+  {
+    name: "barrierAcceptsAnyStoredRevision",
+    area: "durability",
+    file: "src/master/leader/durability/persist_barrier.ts",
+    find: "(storedRevisionOf(now) ?? -1) < revisionOf(then)",
+    replace: "storedRevisionOf(now) === null",
+    effect:
+      "An fsync after an append or patch of a stored file returns while the store still has the old content.",
+  },
 ];

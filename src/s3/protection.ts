@@ -1,7 +1,7 @@
 /**
  * Protections that a write may ask for. One that cannot be given is never claimed: the gateway
- * warns of it, or in strict mode refuses the write. A write into a bucket that cannot get its key
- * of KMS always fails.
+ * warns of it, or in strict mode refuses the write. A write fails if its KMS key cannot be passed
+ * on to its bucket, or if the bucket refuses or replaces it.
  *
  * The ACL `private` becomes a file mode, so it binds every client of the cluster. The other canned
  * ACLs that are accepted leave the default mode.

@@ -42,10 +42,12 @@ export class Checkpoints implements Workload {
   readonly steps: Steps = {
     rotate: [6, () => this.#besideAnotherJob(() => this.#rotate())],
     reconnect: [2, () => this.#besideAnotherJob(() => this.#rotate(() => this.#reconnect()))],
+    cleanUp: [1, () => this.#cleanUp()],
     failover: [2, () => this.#rotate(() => withFault(this.#context, ["killLeader"]))],
   };
   readonly #context: Context;
   readonly #hosts: Host[] = [];
+  readonly #leftovers = [`${ROOT}/scratch/a`, `${ROOT}/scratch/b`];
   #firstMount: RecoveringMount | null = null;
   #last: Checkpoint = new Map();
   #count = 0;
@@ -69,6 +71,8 @@ export class Checkpoints implements Workload {
       );
       if (rank === 0) this.#firstMount = mount;
     }
+    for (const path of this.#leftovers)
+      await cluster.auditor.writeFile(path, bytesOf(dice.version()), { writeType: "THROUGH" });
     // The first job makes the directories that all jobs share.
     for (const path of [RUN, LOGS]) await this.#first.mkdir(path);
     cluster.slowDown(/rank[12]/, 2000);
@@ -99,6 +103,18 @@ export class Checkpoints implements Workload {
     await work();
     assert.ok(!this.#isStored(new Map([[path, content]])), `a delete has waited for ${path}`);
     await cluster.auditor.delete(directory, { isRecursive: true });
+  }
+
+  /** A file that is older than all directories does not make them one job's. */
+  async #cleanUp(): Promise<void> {
+    const path = this.#leftovers.pop();
+    if (path === undefined) return;
+    await this.#context.cluster.age(DAY_MS);
+    const other = libraryHost(await this.#context.cluster.connect());
+    await this.#besideAnotherJob(async () => {
+      await other.write(`${LOGS}/cleanup`, this.#context.dice.version([1]));
+      await other.unlink(path);
+    });
   }
 
   async #rotate(fault?: Fault): Promise<void> {

@@ -27,10 +27,14 @@ export function claims(context: Context): Workload {
     if (dice.chance(0.6)) observer.isolate(dice.pick([30, 400]));
   }
 
+  function creation(user: User, path: string) {
+    const fixed = { mode: "create", aborts: false, waitMs: 0, content: dice.version() } as const;
+    return { ...dice.write(user, path), ...fixed };
+  }
+
   /** @returns the write, if it has won */
   async function claim(user: User, path: string) {
-    const fixed = { mode: "create", aborts: false, waitMs: 0, content: dice.version() } as const;
-    const write = { ...dice.write(user, path), ...fixed };
+    const write = creation(user, path);
     await sleep(dice.below(dice.pick([5, 60])));
     const { outcome, error } = await cluster.perform(user, write);
     note(user, outcome);
@@ -75,6 +79,23 @@ export function claims(context: Context): Workload {
     await release(path, content, true);
   }
 
+  /** Alluxio's client makes no call while it fills a block, and a mount commits early. */
+  async function raceForSlow(path: string): Promise<void> {
+    const holder = dice.pick(["java1", "java2", "mount1"] as const);
+    const write = { ...creation(holder, path), openMs: 1.4 * LEFT_MS };
+    const rivals = sleep(1.2 * LEFT_MS).then(() =>
+      race(
+        path,
+        USERS.filter((user) => user !== holder),
+      ),
+    );
+    assert.deepEqual(await Promise.all([cluster.perform(holder, write), rivals]), [
+      { outcome: "ok" },
+      [],
+    ]);
+    await release(path, write.content, false);
+  }
+
   /** Only clients take over the name of a dead writer. A mount finds its file, and sends no create. */
   async function raceForAbandoned(path: string): Promise<void> {
     const writer = new Remote("writer", () => cluster.connect());
@@ -92,6 +113,7 @@ export function claims(context: Context): Workload {
       raceForFree: [12, () => raceForFree(nextPath())],
       raceForHeld: [2, () => raceForHeld(nextPath())],
       raceForAbandoned: [2, () => raceForAbandoned(nextPath())],
+      raceForSlow: [2, () => raceForSlow(nextPath())],
       failover: [1, () => withFault(context, ["killLeader"])],
     },
     finish: async () =>

@@ -14,24 +14,27 @@ import { list } from "../front_ends/client.ts";
 import { ATTRIBUTES_MS, type RecoveringMount } from "../front_ends/mount_process.ts";
 import { libraryHost, mountHost, type Reader, s3Reader } from "./hosts.ts";
 import { Timelines } from "./timelines.ts";
-import { type Context, type Steps, type Workload, withFault } from "./workload.ts";
+import { type Context, outcomeOf, type Steps, type Workload, withFault } from "./workload.ts";
 
 const NAMES = ["a", "b", "c", "d", "e", "f", "g"];
 /** The interval that paces the steps if there is no positive one. */
 const PACE_MS = 2000;
 const BATCHES_PER_INTERVAL = 12;
+const VERSION_LOST = /^(OUT_OF_RANGE|ESTALE)$/;
 
 type Named = readonly [name: string, reader: Reader];
 
+/** The kernel keeps a mount's names for its own time, on top of the interval. */
+const kernelMsOf = (name: string) => (name.startsWith("mount") ? ATTRIBUTES_MS : 0);
 const filesIn = (directory: string) => NAMES.map((name) => `${directory}/${name}`);
 
 export class Freshness implements Workload {
   readonly steps: Steps = {
-    look: [6, () => this.#look(this.#anyReader(), this.#anyFile())],
+    look: [3, () => this.#look(this.#anyReader(), this.#anyFile())],
     changeInStore: [3, async () => this.#changeInStore(this.#anyFile())],
-    expire: [3, () => this.#expire(this.#anyFile())],
+    expire: [6, () => this.#expire(this.#anyFile())],
     train: [2, () => this.#train(this.#anyReader())],
-    changeDuringSync: [2, () => this.#changeDuringSync(this.#anyFile())],
+    changeDuringSync: [4, () => this.#changeDuringSync(this.#anyFile())],
     changeInCluster: [4, () => this.#changeInCluster(this.#anyFile())],
     unload: [1, () => this.#unload(this.#anyFile())],
     sync: [1, () => this.#sync(dirname(this.#anyFile()))],
@@ -111,22 +114,22 @@ export class Freshness implements Workload {
     this.#timelines.change(path, content);
   }
 
-  /** The kernel keeps a mount's names for its own time, on top of the interval. */
   #oldestMs(name: string): number {
-    return performance.now() - this.#intervalMs - (name.startsWith("mount") ? ATTRIBUTES_MS : 0);
+    return performance.now() - this.#intervalMs - kernelMsOf(name);
   }
 
   async #read([name, reader]: Named, path: string): Promise<void> {
     const [calledMs, oldestMs] = [performance.now(), this.#oldestMs(name)];
-    const seen = await reader.read(path).catch((error: Error) => error);
+    const read = reader.read(path);
+    const seen = await read.catch(() => outcomeOf(read));
     const recent = this.#timelines.since(path, oldestMs);
     this.#context.cluster.note(`${name} reads ${path}: ${seen}`);
     // A version that the store has lost is unreadable unless it is cached.
     const mayBeLost = recent.slice(0, -1).some((content) => content !== ABSENT);
-    if (mayBeLost && seen instanceof Error) return;
+    if (mayBeLost && VERSION_LOST.test(seen)) return;
     const mustBeCurrent = seen === ABSENT && !this.#context.dice.setup.cachesAbsence;
     const allowed = mustBeCurrent ? this.#timelines.since(path, calledMs) : recent;
-    assert.ok(allowed.includes(String(seen)), `${name} reads ${seen} at ${path}, not ${allowed}`);
+    assert.ok(allowed.includes(seen), `${name} reads ${seen} at ${path}, not ${allowed}`);
   }
 
   async #list([name, reader]: Named, directory: string): Promise<void> {
@@ -157,18 +160,33 @@ export class Freshness implements Workload {
     for (const reader of this.#context.dice.shuffled(this.#readers)) await this.#look(reader, path);
   }
 
-  /** Caches a path, changes it, and looks again as soon as the change must show. */
-  async #expire(path: string): Promise<void> {
+  /** Refreshes the leader's knowledge of a path, by a lookup or a listing. */
+  #refresh(path: string): Promise<unknown> {
+    return this.#context.dice.chance(0.6)
+      ? orNull(list(this.#files, dirname(path), "ALWAYS"))
+      : this.#look(this.#anyReader(), path);
+  }
+
+  /** Changes a path, and looks again as soon as the change must show. */
+  async #outwait(path: string): Promise<void> {
     const { dice } = this.#context;
     const reader = this.#anyReader();
-    await this.#look(reader, path);
+    const looks = [() => this.#read(reader, path), () => this.#list(reader, dirname(path))];
+    const readOthers = () =>
+      Promise.all(filesIn(dirname(path)).map((one) => this.#read(reader, one)));
     this.#changeInStore(path);
-    const due = sleep(this.#paceMs + (reader[0].startsWith("mount") ? ATTRIBUTES_MS : 0) + 1);
+    const due = sleep(this.#paceMs + kernelMsOf(reader[0]) + 1);
     // A cache that is filled from another one must inherit its age.
     await sleep(dice.unit() * this.#paceMs);
-    await this.#look(reader, dice.pick([path, this.#anyFile()]));
+    await dice.pick([...looks, readOthers, async () => {}])();
     await due;
-    await this.#look(reader, path);
+    for (const look of dice.shuffled(looks)) await look();
+  }
+
+  async #expire(path: string): Promise<void> {
+    await this.#refresh(path);
+    await this.#read(this.#anyReader(), path);
+    await this.#outwait(path);
   }
 
   /** Steady use, so that leases and listings are renewed before they end. */
@@ -186,15 +204,14 @@ export class Freshness implements Workload {
 
   /** A slow answer of the store is as old as its request. */
   async #changeDuringSync(path: string): Promise<void> {
-    const change = async () => {
-      await sleep(this.#context.dice.below(40));
-      this.#changeInStore(path);
-      await sleep(this.#paceMs + 1);
-      await this.#lookEverywhere(path);
-    };
-    await withFault(this.#context, ["slowReply"], () =>
-      Promise.all([this.#look(this.#anyReader(), path), change()]),
-    );
+    const { cluster, dice } = this.#context;
+    await this.#read(this.#anyReader(), path);
+    cluster.inject({ kind: "slowReply", on: "request", nth: 1 + dice.below(4), durationMs: 2500 });
+    await Promise.all([
+      this.#refresh(path),
+      sleep(dice.below(100)).then(() => this.#outwait(path)),
+    ]);
+    await cluster.heal();
   }
 
   /** Syncs first, as the manual asks for on shared paths. */

@@ -160,8 +160,14 @@ export class Permissions implements Workload {
     for (; performance.now() < endMs - POLL_MS; await sleep(POLL_MS))
       if (dice.chance(0.5)) await this.#readKept("ann", kept);
     await sleep(endMs - performance.now());
-    for (const attempt of ["first", "second"])
-      assert.notEqual(await this.#readKept("ann", kept), "ok", `the ${attempt} late read succeeds`);
+    for (const attempt of ["first", "second"]) {
+      const outcome = await this.#readKept("ann", kept);
+      assert.match(
+        outcome,
+        /PERMISSION_DENIED|UNAUTHENTICATED/,
+        `the ${attempt} late read: ${outcome}`,
+      );
+    }
   }
 
   async #revokePermission(): Promise<void> {

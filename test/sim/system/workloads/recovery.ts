@@ -8,7 +8,7 @@ import assert from "node:assert/strict";
 import { constants } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ABSENT, bytesOf, type Content, EMPTY, halvesOf } from "../contract/content.ts";
-import { ROOT, storedAt } from "../contract/history.ts";
+import { isThrough, ROOT, storedAt } from "../contract/history.ts";
 import type { Descriptor } from "../front_ends/kernel.ts";
 import { COMMIT_INTERVAL_MS, type RecoveringMount } from "../front_ends/mount_process.ts";
 import { libraryHost, mountHost } from "./hosts.ts";
@@ -39,7 +39,7 @@ export class Recovery implements Workload {
   readonly steps: Steps = {
     publish: [6, () => this.#disturb((pause) => this.#publish(pause))],
     rewrite: [2, () => this.#disturb((pause) => this.#rewrite(pause))],
-    append: [2, () => this.#disturb((pause) => this.#append(pause))],
+    append: [4, () => this.#disturb((pause) => this.#append(pause))],
     writeAfterSync: [2, () => this.#disturb((pause) => this.#writeAfterSync(pause))],
     changeNames: [2, () => this.#disturb((pause) => this.#changeNames(pause))],
     readReplaced: [1, () => this.#disturb((pause) => this.#readReplaced(pause))],
@@ -129,47 +129,90 @@ export class Recovery implements Workload {
     return `${ROOT}/new${++this.#nameCount}`;
   }
 
-  /** Writes in two pieces, and closes. */
-  async #finishFile(file: Descriptor, content: Content, pause: Pause, atBytes = 0) {
+  /** Writes in two pieces. @param between runs after the first one */
+  async #write(
+    file: Descriptor,
+    content: Content,
+    pause: Pause,
+    atBytes = 0,
+    between?: () => Promise<unknown>,
+  ): Promise<boolean> {
     const [head, tail] = halvesOf(content).map(bytesOf) as [Buffer, Buffer];
     const write = (bytes: Buffer, at: number) =>
       pause().then(() => this.#succeeds("write", this.#kernel.write(file, bytes, at)));
-    const isWritten = (await write(head, atBytes)) && (await write(tail, atBytes + head.length));
-    await pause();
-    return {
-      isWritten,
-      isClosed: (await this.#succeeds("close", this.#kernel.close(file))) && isWritten,
-    };
+    if (!(await write(head, atBytes))) return false;
+    await between?.();
+    return write(tail, atBytes + head.length).finally(pause);
   }
 
-  /** `program > new && mv new report`. Like most, the program does not check its close. */
+  /**
+   * Perhaps syncs a written file, and closes it.
+   * @param states all that the file may hold after an error; the last one is the whole content
+   */
+  async #complete(
+    path: string,
+    file: Descriptor,
+    written: Promise<boolean>,
+    states: readonly Content[],
+  ): Promise<void> {
+    const { cluster, dice } = this.#context;
+    const { mountWriteType } = dice.setup;
+    const syncs = dice.chance(0.4);
+    const isWritten =
+      (await written) && (!syncs || (await this.#succeeds("fsync", this.#send(file, "fsync"))));
+    const isWhole = (await this.#succeeds("close", this.#kernel.close(file))) && isWritten;
+    const isDurable = isThrough(mountWriteType) || (syncs && mountWriteType !== "MUST_CACHE");
+    if (isWhole && isDurable)
+      assert.equal(cluster.store.contents([path]).get(path), states.at(-1), "it is not stored");
+    await this.#expect(path, isWhole ? states.slice(-1) : states);
+  }
+
+  #send({ node, handle }: Descriptor, kind: "flush" | "fsync"): Promise<unknown> {
+    return this.#kernel.send(node, { kind, handle, lockOwner: 0n });
+  }
+
+  /**
+   * `script > new && mv new report`. Nobody checks a close, the shell closes copies of the
+   * descriptor on the way, and it may hold the last one until the end.
+   */
   async #publish(pause: Pause): Promise<void> {
-    const { dice } = this.#context;
+    const { cluster, dice } = this.#context;
     const [path, content] = [this.#newPath(), dice.version()];
     if (dice.chance(0.3)) await mountHost(this.#kernel).write(path, EMPTY); // as mktemp(1)
     await pause();
     const file = await this.#kernel.open(path, REDIRECT);
-    const { isWritten, isClosed } = await this.#finishFile(file, content, pause);
+    const closeCopy = () => this.#succeeds("flush", this.#send(file, "flush"));
+    const release = () => this.#kernel.send(file.node, { kind: "release", handle: file.handle });
+    if (dice.chance(0.3)) await closeCopy();
+    let hasCommitted = false;
+    const isWritten = await this.#write(file, content, pause, 0, async () => {
+      hasCommitted = dice.chance(0.4) && (await closeCopy());
+    });
+    const [isClosed, isHeld] = [await closeCopy(), dice.chance(0.3)];
+    if (!isHeld) await release();
     await pause();
     const isMoved =
       isWritten && (await this.#succeeds("mv", this.#kernel.rename(path, REPORT), "ENOENT"));
-    assert.ok(isMoved || !isClosed, "a closed file is gone");
+    if (isHeld) await release();
+    assert.ok(isMoved || !(isWritten && isClosed), "a closed file is gone");
     await this.#expect(REPORT, [isMoved ? content : this.#report]);
+    if (isMoved || !hasCommitted) return;
+    const names = await libraryHost(cluster.auditor).list(ROOT);
+    const left = names.find((name) => `${ROOT}/${name}.`.startsWith(`${path}.`));
+    await this.#expect(`${ROOT}/${left}`, prefixesOf(EMPTY, content).slice(1));
   }
 
   async #rewrite(pause: Pause): Promise<void> {
     const content = this.#context.dice.version();
     await pause();
     const file = await this.#kernel.open(REPORT, REDIRECT);
-    const { isClosed } = await this.#finishFile(file, content, pause);
-    await this.#expect(REPORT, isClosed ? [content] : [content, this.#report]);
+    await this.#complete(REPORT, file, this.#write(file, content, pause), [this.#report, content]);
   }
 
   async #append(pause: Pause): Promise<void> {
     const [old, content] = [this.#report, this.#context.dice.version([2])];
     const file = await this.#kernel.open(REPORT, O_WRONLY | O_APPEND);
-    const { isClosed } = await this.#finishFile(file, content, pause);
-    await this.#expect(REPORT, isClosed ? [old + content] : prefixesOf(old, content));
+    await this.#complete(REPORT, file, this.#write(file, content, pause), prefixesOf(old, content));
   }
 
   /** A synced file stays, whatever becomes of later writes. */
@@ -178,9 +221,9 @@ export class Recovery implements Workload {
     const [path, synced, content] = [this.#newPath(), dice.version([0, 2]), dice.version([2])];
     const file = await this.#kernel.open(path, REDIRECT);
     await this.#kernel.write(file, bytesOf(synced), 0);
-    await this.#kernel.send(file.node, { kind: "fsync", handle: file.handle });
-    const { isClosed } = await this.#finishFile(file, content, pause, bytesOf(synced).length);
-    await this.#expect(path, isClosed ? [synced + content] : prefixesOf(synced, content));
+    await this.#send(file, "fsync");
+    const written = this.#write(file, content, pause, bytesOf(synced).length);
+    await this.#complete(path, file, written, prefixesOf(synced, content));
   }
 
   /** Each of these would fail if it were made twice. */
