@@ -272,6 +272,7 @@ export const PLANTED_BUGS = [
   },
   {
     name: "leaseCountsFromElection",
+    fix: "a2021326",
     plot: "claims",
     file: "src/master/leader/writes/lease_keeper.ts",
     find: "if (isOpen(inode)) this.#renewalOf(id);",
@@ -279,6 +280,7 @@ export const PLANTED_BUGS = [
   },
   {
     name: "lostFileIsCompleted",
+    fix: "ffaa2573",
     plot: "recovery",
     file: "src/fuse/files/open_file.ts",
     find: "row.creator !== null && !row.isRemoved",
@@ -286,6 +288,7 @@ export const PLANTED_BUGS = [
   },
   {
     name: "deleteIgnoresOtherHosts",
+    fix: "0518a245",
     plot: "checkpoints",
     file: "src/master/leader/durability/successors.ts",
     find: "isBelowAny(workTrees, at)",
@@ -293,6 +296,7 @@ export const PLANTED_BUGS = [
   },
   {
     name: "idleLoginOutlivesItsToken",
+    fix: "f4d3df2e",
     plot: "permissions",
     file: "src/rpc/sasl.ts",
     find: "this.#proveAgain.bind(this, login)",

@@ -151,6 +151,10 @@ export class SimulatedCluster implements Target {
     await sleep(RESUME_MS);
   }
 
+  get hasSyncInterval(): boolean {
+    return this.#setup.syncIntervalMs >= 0;
+  }
+
   get gateway(): Gateway {
     return { host: "worker1", port: S3_PORT, key: S3_KEY, tls: certificatesOf(this.#site, "user") };
   }

@@ -29,6 +29,7 @@ import type { Store } from "./stores/store.ts";
 
 export interface Target {
   readonly store: Store;
+  readonly hasSyncInterval?: boolean;
   /** A client that no fault hits, and that sees symbolic links as a mount does. */
   readonly auditor: FileSystem;
   perform(user: User, operation: Operation): Promise<Result>;
@@ -109,6 +110,7 @@ export class Driver {
     const history = {
       isConditional,
       renamesByCopy,
+      hasSyncInterval: target.hasSyncInterval,
       before,
       calls,
       ...struck,

@@ -121,6 +121,8 @@ export type History = Faults & {
   /** Whether the store enforces conditions on replacing and deleting. */
   readonly isConditional: boolean;
   readonly renamesByCopy: boolean;
+  /** Whether any call may sync its paths first. */
+  readonly hasSyncInterval?: boolean | undefined;
 
   readonly before: Snapshot;
   readonly calls: readonly Call[];

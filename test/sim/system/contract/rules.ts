@@ -49,7 +49,10 @@ function mayDestroy(history: History, call: Call, write: Call<"external">): bool
   if (call.seen?.includes(write.content) === false) return false;
   if (call.kind === "write") return call.mode !== "create" && !call.aborts;
   // A TTL takes only versions that the masters know, so some call must have loaded this one.
-  const isUnseen = history.calls.length === 2 && history.before.namespace.has(write.path);
+  const isUnseen =
+    !history.hasSyncInterval &&
+    history.calls.length === 2 &&
+    history.before.namespace.has(write.path);
   if (call.kind === "expire") return call.action === "DELETE" && !isUnseen;
   return call.kind === "delete" || call.kind === "patch";
 }

@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SimulatedCluster } from "../cluster.ts";
-import { AGES_MS, MINUTE_MS } from "../deployments.ts";
+import { AGES_MS, DAY_MS, MINUTE_MS } from "../deployments.ts";
 import { Dice } from "../dice.ts";
 import { ContractError } from "../driver.ts";
 import { machine } from "../machine/machine.ts";
@@ -31,11 +31,14 @@ type Kind = {
   readonly create: (context: Context) => Workload;
   /** Settings without which it would check nothing. */
   readonly needs?: Partial<Setup>;
+  /** Limits the time that is skipped between two steps. */
+  readonly skipMaxMs?: number;
 };
 
 /** The counts make them about equally expensive. */
 const WORKLOADS: Readonly<Record<string, Kind>> = {
-  leases: { stepCount: 70, create: (context) => new Leases(context) },
+  // No client renews during a skip, and a day without a renewal ends the lease of an unnamed file.
+  leases: { stepCount: 70, skipMaxMs: DAY_MS / 2, create: (context) => new Leases(context) },
   conditions: { stepCount: 20, create: (context) => new Conditions(context) },
   fetching: { stepCount: 40, create: (context) => new Fetching(context) },
   pressure: { stepCount: 30, create: pressure },
@@ -91,7 +94,11 @@ export async function playWorkload(
   cluster: SimulatedCluster,
   dice: Dice,
 ): Promise<number> {
-  const { stepCount, create } = WORKLOADS[name] ?? assert.fail(`there is no workload ${name}`);
+  const {
+    stepCount,
+    create,
+    skipMaxMs = Infinity,
+  } = WORKLOADS[name] ?? assert.fail(`there is no workload ${name}`);
   const log: unknown[][] = [];
   const note = (...words: unknown[]) => {
     log.at(-1)?.push(...words);
@@ -121,7 +128,7 @@ export async function playWorkload(
   for (let count = 0; count < stepCount; count++) {
     // Per seed, an aged cluster ages twice more, and one in twenty is idle.
     if (dice.setup.ageMs > 0 && dice.chance(2 / stepCount))
-      await take("age", () => cluster.age(dice.pick(AGES_MS)));
+      await take("age", () => cluster.age(Math.min(skipMaxMs, dice.pick(AGES_MS))));
     if (dice.chance(0.05 / stepCount)) await take("idle", () => sleep(IDLE_MS), 2 * IDLE_MS);
     await dice.pick(urn)();
   }
