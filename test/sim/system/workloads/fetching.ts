@@ -37,7 +37,7 @@ export class Fetching implements Workload {
     readAsJava: [5, () => this.#readAsJava()],
     readAgain: [2, () => this.#readAgain()],
     scan: [3, () => this.#scan()],
-    readUnderFault: [2, () => this.#readUnderFault()],
+    readUnderFault: [6, () => this.#readUnderFault()],
     load: [1, () => Promise.all([outcomeOf(this.#files.load(this.#path)), this.#readAtOnce()])],
     fillCaches: [5, () => Promise.all([this.#context.cluster.fillCaches(), this.#readAtOnce()])],
     corrupt: [2, () => this.#corrupt()],
