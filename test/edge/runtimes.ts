@@ -9,25 +9,17 @@
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as delay } from "node:timers/promises";
 import { build } from "esbuild";
 import { chromium } from "playwright-core";
+import { cachedFolder } from "../tool_cache.ts";
 import type { Job, Outcome } from "./job.ts";
 
-const CACHE = resolve(process.env["ROCKPOOL_CACHE"] ?? ".cache", "edge");
 const CHROMIUM = process.env["CHROMIUM_PATH"] ?? "/usr/bin/chromium";
 const VERSIONS = {
   node: "24.21.0",
@@ -67,22 +59,15 @@ function packages(): Readonly<Record<string, string>> | null {
 function fetched(): string | null {
   const wanted = packages();
   if (wanted === null) return null;
-  const folder = join(CACHE, Object.values(wanted).join("-"));
-  if (existsSync(folder)) return folder;
-  const partial = `${folder}.${process.pid}.partial`;
-  mkdirSync(partial, { recursive: true });
-  writeFileSync(
-    join(partial, "package.json"),
-    JSON.stringify({ private: true, dependencies: wanted }),
-  );
   try {
-    const words = ["install", "--no-audit", "--no-fund", "--ignore-scripts", "--loglevel=error"];
-    execFileSync("npm", words, { cwd: partial, stdio: ["ignore", "ignore", "inherit"] });
-    renameSync(partial, folder);
-    return folder;
+    return cachedFolder(`edge/${Object.values(wanted).join("-")}`, (partial) => {
+      const manifest = { private: true, dependencies: wanted };
+      writeFileSync(join(partial, "package.json"), JSON.stringify(manifest));
+      const words = ["install", "--no-audit", "--no-fund", "--ignore-scripts", "--loglevel=error"];
+      execFileSync("npm", words, { cwd: partial, stdio: ["ignore", "ignore", "inherit"] });
+    });
   } catch (error) {
     console.log(`The edge runtimes cannot be fetched: ${String(error)}`);
-    rmSync(partial, { recursive: true, force: true });
     return null;
   }
 }

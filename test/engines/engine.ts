@@ -4,12 +4,12 @@
  * @module
  */
 import { type ChildProcess, execFileSync, type SpawnOptions, spawn } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { digestOf, isRunnable } from "../interop/java_client.ts";
+import { cachedFolder } from "../tool_cache.ts";
 
-const CACHE = resolve(process.env["ROCKPOOL_CACHE"] ?? ".cache", "engines");
 const CLIENT_POM = resolve("hadoop/client/pom.xml");
 /** Our classes that the jar contains. */
 const OWN_CLASSES = resolve("hadoop/src/main/java/rockpool");
@@ -30,20 +30,8 @@ export function canRun(engine: string, commands: Readonly<Record<string, string>
   return false;
 }
 
-/** Fills a folder of the cache once. An incomplete folder is filled again. */
-export function cached(name: string, fill: (folder: string) => void): string {
-  const folder = join(CACHE, name);
-  if (existsSync(folder)) return folder;
-  const partial = `${folder}.${process.pid}.partial`;
-  mkdirSync(partial, { recursive: true });
-  try {
-    fill(partial);
-    renameSync(partial, folder);
-  } finally {
-    rmSync(partial, { recursive: true, force: true });
-  }
-  return folder;
-}
+export const cached = (name: string, fill: (partial: string) => void) =>
+  cachedFolder(`engines/${name}`, fill);
 
 /** Runs an installation command. Its output goes to the tests' standard error. */
 export function install(command: string, words: readonly string[]): void {

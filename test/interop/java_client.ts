@@ -5,21 +5,13 @@
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createInterface, type Interface } from "node:readline";
 import type { Acknowledged } from "../process/gaps.ts";
+import { cachedFolder } from "../tool_cache.ts";
 
 const SOURCES = resolve("test/interop/java");
-const CACHE = resolve(process.env["ROCKPOOL_CACHE"] ?? ".cache", "interop");
 /** Jars to leave out: a second slf4j binding, and native libraries for other systems. */
 const UNWANTED = /^(log4j-slf4j-impl|netty-tcnative.*(osx|windows))/;
 
@@ -33,36 +25,22 @@ export function digestOf(files: readonly string[]): string {
   return hash.digest("hex").slice(0, 12);
 }
 
-/** Gives a finished folder of the cache its name, unless another test was faster. */
-function nameFolder(partial: string, folder: string): string {
-  try {
-    renameSync(partial, folder);
-  } catch (error) {
-    if (!existsSync(folder)) throw error;
-    rmSync(partial, { recursive: true });
-  }
-  return folder;
-}
-
 /**
  * Copies the dependencies of a pom to a folder of the cache, once. The folder's name depends on the
  * pom.
  */
 export function fetchJars(pom: string, label: string): string {
-  const folder = join(CACHE, `${label}-${digestOf([pom])}`);
-  if (existsSync(folder)) return folder;
-  const partial = `${folder}.${process.pid}.partial`;
-  mkdirSync(partial, { recursive: true });
-  const goal = [
-    "dependency:copy-dependencies",
-    "-DincludeScope=runtime",
-    `-DoutputDirectory=${partial}`,
-  ];
-  execFileSync("mvn", ["-q", "-B", "-f", pom, ...goal], {
-    stdio: ["ignore", "inherit", "inherit"],
+  return cachedFolder(`interop/${label}-${digestOf([pom])}`, (partial) => {
+    const goal = [
+      "dependency:copy-dependencies",
+      "-DincludeScope=runtime",
+      `-DoutputDirectory=${partial}`,
+    ];
+    execFileSync("mvn", ["-q", "-B", "-f", pom, ...goal], {
+      stdio: ["ignore", "inherit", "inherit"],
+    });
+    for (const jar of readdirSync(partial)) if (UNWANTED.test(jar)) rmSync(join(partial, jar));
   });
-  for (const jar of readdirSync(partial)) if (UNWANTED.test(jar)) rmSync(join(partial, jar));
-  return nameFolder(partial, folder);
 }
 
 function compileDrivers(jars: string): string {
@@ -71,21 +49,19 @@ function compileDrivers(jars: string): string {
       /^(Interop|ShellServer|Calls|Clients|Writer|Load|Acls|Mounts)\.java$/.test(name),
     )
     .map((name) => join(SOURCES, name));
-  const classes = join(CACHE, `classes-${digestOf(sources)}`);
-  if (existsSync(classes)) return classes;
-  const partial = `${classes}.${process.pid}.partial`;
-  execFileSync("javac", ["-nowarn", "-d", partial, "-cp", `${jars}/*`, ...sources], {
-    stdio: "inherit",
+  return cachedFolder(`interop/classes-${digestOf(sources)}`, (partial) => {
+    execFileSync("javac", ["-nowarn", "-d", partial, "-cp", `${jars}/*`, ...sources], {
+      stdio: "inherit",
+    });
+    const log4j = [
+      "log4j.rootLogger=WARN,A",
+      "log4j.appender.A=org.apache.log4j.ConsoleAppender",
+      "log4j.appender.A.target=System.err",
+      "log4j.appender.A.layout=org.apache.log4j.PatternLayout",
+      "log4j.appender.A.layout.ConversionPattern=%d{HH:mm:ss} %p %c{1}: %m%n",
+    ];
+    writeFileSync(join(partial, "log4j.properties"), `${log4j.join("\n")}\n`);
   });
-  const log4j = [
-    "log4j.rootLogger=WARN,A",
-    "log4j.appender.A=org.apache.log4j.ConsoleAppender",
-    "log4j.appender.A.target=System.err",
-    "log4j.appender.A.layout=org.apache.log4j.PatternLayout",
-    "log4j.appender.A.layout.ConversionPattern=%d{HH:mm:ss} %p %c{1}: %m%n",
-  ];
-  writeFileSync(join(partial, "log4j.properties"), `${log4j.join("\n")}\n`);
-  return nameFolder(partial, classes);
 }
 
 export function isRunnable(command: string, versionFlag: string): boolean {

@@ -3,10 +3,9 @@
  * @module
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { cpSync, realpathSync } from "node:fs";
 import { resolve } from "node:path";
-
-const BUILDS = resolve(process.env["ROCKPOOL_CACHE"] ?? ".cache", "builds");
+import { cachedFolder } from "../tool_cache.ts";
 
 /** Whether this clone has the commit. Prints a warning if not. */
 export function hasRelease(release: string): boolean {
@@ -22,18 +21,15 @@ export function hasRelease(release: string): boolean {
 
 /** @returns the release's command line */
 export function buildRelease(release: string): string {
-  const folder = resolve(BUILDS, release);
-  if (!existsSync(folder)) {
-    const temporary = `${folder}.${process.pid}`;
-    mkdirSync(temporary, { recursive: true });
+  const folder = cachedFolder(`releases/${release}`, (partial) => {
     const sources = execFileSync("git", ["archive", release], { maxBuffer: 1024 ** 3 });
-    execFileSync("tar", ["x", "-C", temporary], { input: sources });
-    symlinkSync(resolve("node_modules"), resolve(temporary, "node_modules"));
-    execFileSync(process.execPath, ["build.mjs"], { cwd: temporary, stdio: "inherit" });
-    renameSync(temporary, folder);
-  }
-  // Another clone may have made it, whose packages are gone.
-  rmSync(resolve(folder, "node_modules"), { force: true });
-  symlinkSync(resolve("node_modules"), resolve(folder, "node_modules"));
+    execFileSync("tar", ["x", "-C", partial], { input: sources });
+    // A copy, since the cache outlives this clone.
+    cpSync(realpathSync("node_modules"), resolve(partial, "node_modules"), {
+      recursive: true,
+      verbatimSymlinks: true,
+    });
+    execFileSync(process.execPath, ["build.mjs"], { cwd: partial, stdio: "inherit" });
+  });
   return resolve(folder, "dist/cli.cjs");
 }

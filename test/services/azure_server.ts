@@ -4,30 +4,29 @@
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { ContainerClient, StorageSharedKeyCredential } from "@azure/storage-blob";
+import { cachedFolder } from "../tool_cache.ts";
 import { freePorts } from "./ports.ts";
 
 const VERSION = "3.37.0";
-const FOLDER = resolve(process.env["ROCKPOOL_CACHE"] ?? ".cache", "services", `azurite-${VERSION}`);
-const MAIN = join(FOLDER, "node_modules/azurite/dist/src/blob/main.js");
 const START_WITHIN_MS = 120_000;
 
 export const ACCOUNT = "pond";
 export const KEY = Buffer.from("a key that only tests have").toString("base64");
 
-function install(): void {
-  if (existsSync(MAIN)) return;
-  const partial = `${FOLDER}.${process.pid}.partial`;
-  mkdirSync(partial, { recursive: true });
+/** @returns the emulator's script */
+function install(): string {
   const words = ["install", "--no-audit", "--no-fund", "--ignore-scripts", "--loglevel=error"];
-  execFileSync("npm", [...words, "--prefix", partial, `azurite@${VERSION}`], {
-    stdio: ["ignore", "ignore", "inherit"],
-  });
-  renameSync(partial, FOLDER);
+  const folder = cachedFolder(`services/azurite-${VERSION}`, (partial) =>
+    execFileSync("npm", [...words, "--prefix", partial, `azurite@${VERSION}`], {
+      stdio: ["ignore", "ignore", "inherit"],
+    }),
+  );
+  return join(folder, "node_modules/azurite/dist/src/blob/main.js");
 }
 
 export class AzureServer {
@@ -35,13 +34,13 @@ export class AzureServer {
   readonly #folder: string;
   readonly #child: ChildProcess;
 
-  private constructor(port: number) {
+  private constructor(script: string, port: number) {
     this.endpoint = `http://127.0.0.1:${port}/${ACCOUNT}`;
     this.#folder = mkdtempSync(join(tmpdir(), "azure-"));
     const words = ["--blobPort", String(port), "--silent", "--skipApiVersionCheck"];
     // It would report its use to its makers.
     words.push("--inMemoryPersistence", "--disableTelemetry");
-    this.#child = spawn(process.execPath, [MAIN, ...words], {
+    this.#child = spawn(process.execPath, [script, ...words], {
       stdio: ["ignore", "ignore", "inherit"],
       cwd: this.#folder,
       env: { ...process.env, AZURITE_ACCOUNTS: `${ACCOUNT}:${KEY}` },
@@ -49,9 +48,9 @@ export class AzureServer {
   }
 
   static async start(): Promise<AzureServer> {
-    install();
+    const script = install();
     const [port = 0] = await freePorts(1);
-    const server = new AzureServer(port);
+    const server = new AzureServer(script, port);
     const deadlineMs = performance.now() + START_WITHIN_MS;
     while (!(await server.#answers())) {
       if (performance.now() > deadlineMs) {

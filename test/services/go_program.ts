@@ -3,10 +3,9 @@
  * @module
  */
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, renameSync } from "node:fs";
-import { join, resolve } from "node:path";
-
-const CACHE = resolve(process.env["ROCKPOOL_CACHE"] ?? ".cache", "services");
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { cachedFolder, cachePath } from "../tool_cache.ts";
 
 export type GoProgram = {
   /** Its package; the last part names the program. */
@@ -15,11 +14,11 @@ export type GoProgram = {
 };
 
 const nameOf = ({ path }: GoProgram) => path.slice(path.lastIndexOf("/") + 1);
-const folderOf = (program: GoProgram) => join(CACHE, `${nameOf(program)}-${program.version}`);
+const folderOf = (program: GoProgram) => `services/${nameOf(program)}-${program.version}`;
 
 /** Why the program cannot be had here; null when it can. */
 export function missingGoProgram(program: GoProgram): string | null {
-  if (existsSync(join(folderOf(program), nameOf(program)))) return null;
+  if (existsSync(join(cachePath(folderOf(program)), nameOf(program)))) return null;
   try {
     execFileSync("go", ["version"], { stdio: "ignore" });
     return null;
@@ -30,16 +29,12 @@ export function missingGoProgram(program: GoProgram): string | null {
 
 /** @returns the program's file, built when it is needed for the first time */
 export function buildGoProgram(program: GoProgram): string {
-  const folder = folderOf(program);
-  const binary = join(folder, nameOf(program));
-  if (existsSync(binary)) return binary;
-  const partial = `${folder}.${process.pid}.partial`;
-  mkdirSync(partial, { recursive: true });
   const module = `${program.path}@${program.version}`;
-  execFileSync("go", ["install", "-ldflags=-s -w", module], {
-    stdio: ["ignore", "inherit", "inherit"],
-    env: { ...process.env, GOBIN: partial, CGO_ENABLED: "0", GOFLAGS: "-p=2 -trimpath" },
-  });
-  renameSync(partial, folder);
-  return binary;
+  const folder = cachedFolder(folderOf(program), (partial) =>
+    execFileSync("go", ["install", "-ldflags=-s -w", module], {
+      stdio: ["ignore", "inherit", "inherit"],
+      env: { ...process.env, GOBIN: partial, CGO_ENABLED: "0", GOFLAGS: "-p=2 -trimpath" },
+    }),
+  );
+  return join(folder, nameOf(program));
 }
