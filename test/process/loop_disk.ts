@@ -3,7 +3,7 @@
  * @module
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdirSync, truncateSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, truncateSync, writeFileSync } from "node:fs";
 
 const SIZE_BYTES = 2 * 1024 ** 3;
 const env = { ...process.env, PATH: `${process.env["PATH"]}:/usr/sbin:/sbin` };
@@ -31,7 +31,13 @@ export class LoopDisk {
     this.mount();
   }
 
+  /**
+   * Mounts a copy of the image. Another test's mount namespace may have inherited the file system
+   * that was cut, and the kernel would hand out that one again.
+   */
   mount(): void {
+    run("cp", "--sparse=always", this.#image, `${this.#image}.copy`);
+    renameSync(`${this.#image}.copy`, this.#image);
     run("mount", "-o", "loop", this.#image, this.folder);
   }
 
