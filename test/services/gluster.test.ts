@@ -9,13 +9,17 @@ import { setTimeout as delay } from "node:timers/promises";
 import { isRockpoolError } from "../../src/common/errors.ts";
 import { LocalLogStore } from "../../src/ufs/local/local_log_store.ts";
 import { testLogStore } from "../../src/ufs/log_store_contract.ts";
+import { isolate } from "../process/isolation.ts";
 import { GlusterServers } from "./gluster_servers.ts";
 
 const why = GlusterServers.missing();
 if (why !== null && process.env["ROCKPOOL_REQUIRE_GLUSTER"] === "1")
   throw new Error(`These tests need GlusterFS: ${why}`);
 
-describe("GlusterFS", { skip: why === null ? false : `NOT RUN: ${why}` }, () => {
+if (why !== null) test("GlusterFS", { skip: `NOT RUN: ${why}` });
+else if (isolate()) describe("GlusterFS", testVolume);
+
+function testVolume(): void {
   let servers: GlusterServers;
   let opened = 0;
   before(async () => {
@@ -82,4 +86,4 @@ describe("GlusterFS", { skip: why === null ? false : `NOT RUN: ${why}` }, () => 
     await race(70, 80);
     assert.equal(made.size, 70);
   });
-});
+}

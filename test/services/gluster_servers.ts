@@ -1,22 +1,21 @@
 /**
  * A real GlusterFS on this machine: a volume with three replicas, and two independent mounts of it,
  * as on two hosts. Needs root, FUSE, and Debian's packages glusterfs-server and glusterfs-client.
+ * Its ports are fixed, so callers run in a network of their own (`test/process/isolation.ts`).
  * @module
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { networkInterfaces, tmpdir } from "node:os";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 
 const VOLUME = "rockpool-test";
 const BRICKS = 3;
 const UNTIL_MS = 30_000;
-/** GlusterFS accepts no loopback addresses for its bricks. */
-const OWN_ADDRESS = Object.values(networkInterfaces())
-  .flatMap((each) => each ?? [])
-  .find(({ family, internal }) => family === "IPv4" && !internal)?.address;
+/** GlusterFS refuses bricks at 127.0.0.1. */
+const OWN_ADDRESS = "127.0.0.2";
 
 function gluster(...words: readonly string[]): string {
   return execFileSync("gluster", ["--mode=script", ...words], { encoding: "utf8", stdio: "pipe" });
@@ -35,7 +34,6 @@ export class GlusterServers {
   static missing(): string | null {
     if (process.getuid?.() !== 0) return "only root can mount";
     if (!existsSync("/dev/fuse")) return "there is no /dev/fuse";
-    if (OWN_ADDRESS === undefined) return "this machine has no address but loopback's";
     try {
       for (const program of ["glusterd", "glusterfs", "gluster"])
         execFileSync(program, ["--version"], { stdio: "ignore" });
