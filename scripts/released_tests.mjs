@@ -5,6 +5,7 @@
  *   npm run test:released                       the suites with real processes
  *   npm run test:released -- test/process/s3    the files whose path begins so
  *   npm run test:released -- --changed          the files that were edited or deleted since
+ *   npm run test:released -- --release=14cedc8  the tests of an earlier release
  *
  * Other flags are those of process_tests.mjs.
  */
@@ -24,14 +25,41 @@ import { buildIfStale } from "./prepare.mjs";
 import { countsText } from "./run_bundles.mjs";
 import "./help.mjs";
 
-const { release, differences } = JSON.parse(readFileSync("test/released_differences.json", "utf8"));
+const RELEASE = "--release=";
 const SUITES = [
   ...["process/", "interop/", "failover/", "smoke/", "browser/", "hosts/", "edge/"],
-  ...["hdfs", "s3", "azure", "python", "zookeeper", "leader_election"].map(
-    (name) => `services/${name}`,
-  ),
-  ...["engines/spark_secured", "alluxio/metadata"],
+  ...[
+    "hdfs",
+    "s3",
+    "azure",
+    "python",
+    "zookeeper",
+    "leader_election",
+    "store_events",
+    "write_counts",
+  ].map((name) => `services/${name}`),
+  ...["engines/spark_secured", "engines/hadoop", "engines/tables", "alluxio/metadata"],
 ].map((prefix) => `test/${prefix}`);
+
+/** What may differ from a later release may also differ from this one. The newest is listed first. */
+function releaseNamed(name) {
+  const all = JSON.parse(readFileSync("test/released_differences.json", "utf8"));
+  const names = all.map((one) => one.release);
+  const at = names.indexOf(name ?? names[0]);
+  if (at < 0) {
+    console.error(`Unknown release ${name}. Choose one of ${names.join(", ")}`);
+    process.exit(2);
+  }
+  return {
+    release: names[at],
+    differences: all.slice(0, at + 1).flatMap((one) => one.differences),
+  };
+}
+
+const given = process.argv.slice(2);
+const { release, differences } = releaseNamed(
+  given.find((word) => word.startsWith(RELEASE))?.slice(RELEASE.length),
+);
 
 const git = (...words) => execFileSync("git", words, { maxBuffer: 1024 ** 3 });
 const linesOf = (bytes) => String(bytes).split("\n").filter(Boolean);
@@ -54,7 +82,9 @@ function assemble(folder) {
       preserveTimestamps: path === "package-lock.json",
       filter: (from) => !/dist\/(tests|sim)$/.test(from),
     });
-  for (const path of ["node_modules", ".git"]) symlinkSync(resolve(path), join(folder, path));
+  // A link would dangle in tests with a private /tmp, if the checkout lies there.
+  cpSync("node_modules", join(folder, "node_modules"), { recursive: true, verbatimSymlinks: true });
+  symlinkSync(resolve(".git"), join(folder, ".git"));
   execFileSync("tar", ["x", "-C", folder], { input: git("archive", release, "test") });
   chmodSync(folder, 0o755); // some tests run commands as other users
 }
@@ -110,8 +140,7 @@ function judge(output) {
   return failed === 0;
 }
 
-const given = process.argv.slice(2);
-const flags = given.filter((word) => word.startsWith("--") && word !== "--changed");
+const flags = given.filter((word) => /^--(?!changed$|release=)/.test(word));
 const named = given.filter((word) => !word.startsWith("--"));
 const fallback = named.length === 0 ? SUITES : [];
 const files = [...named, ...(given.includes("--changed") ? changedFiles() : fallback)];

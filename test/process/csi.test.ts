@@ -18,10 +18,12 @@ import { allMounts, detach } from "../../src/fuse/kernel/mount_point.ts";
 import { Controller, Node, type StageRequestInit } from "../../src/proto/gen/csi.ts";
 import type { MethodShape } from "../../src/rpc/service.ts";
 import { LocalCluster } from "./local_cluster.ts";
+import { buildRelease, hasRelease } from "./released_build.ts";
 import { hasProgram, reasonNotToMount } from "./this_host.ts";
 
 const run = promisify(execFile);
 const SANITY_VERSION = "v5.6.0";
+const RELEASE = "1cb65bf";
 const MiB = 1024 * 1024;
 const capability = { mount: {}, accessMode: { mode: 5 } };
 const { CreateVolume, DeleteVolume, ControllerExpandVolume } = Controller.methods;
@@ -43,13 +45,13 @@ describe("the CSI driver", { skip: reasonNotToMount() }, () => {
   const text = async (path: string) => Buffer.from(await files.readFile(path)).toString();
 
   /** In a process group of its own, which stands for its container. */
-  async function start(kind: string): Promise<ChildProcess> {
+  async function start(kind: string, program = "bin/rockpool"): Promise<ChildProcess> {
     const words = [
       kind,
       `-Dalluxio.work.dir=${dir}`,
       `-Dalluxio.master.rpc.addresses=${cluster.masters.join()}`,
     ];
-    const child = spawn(process.execPath, ["bin/rockpool", ...words], {
+    const child = spawn(process.execPath, [program, ...words], {
       detached: true,
       stdio: ["ignore", "pipe", "inherit"],
     });
@@ -243,5 +245,27 @@ describe("the CSI driver", { skip: reasonNotToMount() }, () => {
     driver = await start("csi");
     await assert.rejects(call(NodeGetVolumeStats, { volumeId: "static", path }), /mount is dead/);
     assert.equal(await readFile(`${await publish()}/f`, "utf8"), "new");
+  });
+
+  test(`takes over a volume that ${RELEASE} has staged`, {
+    skip: !hasRelease(RELEASE),
+  }, async (t) => {
+    const released = resolve(buildRelease(RELEASE), "../../bin/rockpool");
+    await kill(driver);
+    driver = await start("csi", released);
+    const volumeId = await create("released");
+    const publish = await stage(t, volumeId, { secrets: mapOf({ user: "ann" }) });
+    const path = await publish();
+    await writeFile(`${path}/before`, "before");
+    await start("csi-keeper", released);
+    const { state } = StagedVolume.of(join(dir, "csi"), volumeId);
+    await cluster.until("the keeper holds the mount", () => state.running("keeper") !== null);
+
+    const file = await open(`${path}/before`);
+    await Promise.all([once(driver, "exit"), driver.kill()]);
+    driver = await start("csi");
+    assert.equal(await file.readFile("utf8").finally(() => file.close()), "before");
+    await writeFile(`${await publish()}/after`, "after");
+    assert.equal((await files.getStatus("/volumes/released/after")).owner, "ann");
   });
 });

@@ -23,7 +23,11 @@ const RELEASED = "test/released";
 const PLACE = "/tmp/rel1";
 /** A mount whose store was not kept with the data. */
 const ELSEWHERE = /^\/m2(\/|$)/;
-const FEATURE_LEVELS: Readonly<Record<string, number>> = { "46ce0a8": 11, "14cedc8": 12 };
+const FEATURE_LEVELS: Readonly<Record<string, number>> = {
+  "46ce0a8": 11,
+  "14cedc8": 12,
+  "1cb65bf": 13,
+};
 const DAY_MS = 86_400_000;
 
 /**

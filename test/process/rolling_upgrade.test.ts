@@ -19,6 +19,7 @@ import { listOf } from "./whole_listing.ts";
 const RELEASES = [
   { release: "46ce0a8", hasLeases: false },
   { release: "14cedc8", hasLeases: true },
+  { release: "1cb65bf", hasLeases: true },
 ];
 const UNDER_LOAD = /^\/load(\/|$)/;
 
