@@ -1,13 +1,20 @@
 #!/usr/bin/env bash
-# Programs of the system that the slower suites drive: a browser, an SSH server, rsync, an LDAP server, tools of file systems. Debian's packages; needs root.
+# Installs the Debian packages that the slower suites drive: a browser, an SSH server, rsync, an LDAP
+# server, GlusterFS, and tools of file systems. Needs root.
 # Ends with 0 when all of them are there, and network namespaces can be made.
 set -uo pipefail
-declare -A package=([chromium]=chromium [sshd]=openssh-server [ssh]=openssh-client [rsync]=rsync [curl]=curl [ip]=iproute2 [nft]=nftables [openssl]=openssl [slapd]=slapd [xfs_io]=xfsprogs [mkfs.ext4]=e2fsprogs)
+declare -A package=(
+  [chromium]=chromium [sshd]=openssh-server [ssh]=openssh-client [rsync]=rsync [curl]=curl
+  [ip]=iproute2 [nft]=nftables [openssl]=openssl [slapd]=slapd [xfs_io]=xfsprogs
+  [mkfs.ext4]=e2fsprogs [glusterd]=glusterfs-server [glusterfs]=glusterfs-client
+)
 missing=()
 PATH="$PATH:/usr/sbin:/sbin"
 for program in "${!package[@]}"; do
   command -v "$program" >/dev/null || missing+=("${package[$program]}")
 done
+# For Alluxio's own FUSE process.
+[[ $(ldconfig -p) == *libfuse.so.2* ]] || missing+=(libfuse2)
 # Whether this user may make hosts of network namespaces, joined by a bridge.
 may_make_hosts() {
   local name="rpprobe$$"

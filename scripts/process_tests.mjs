@@ -4,12 +4,13 @@
  * time, unless `--test-concurrency` says otherwise. `--except=PREFIX` leaves files out. Other flags
  * are for Node, as `--test-name-pattern=TEXT`; `--verbose` prints all output.
  */
-import { readdirSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { build } from "esbuild";
 import { nodeTarget } from "../build.mjs";
 import { buildIfStale } from "./prepare.mjs";
 import { runBundles } from "./run_bundles.mjs";
+import { testsBelow } from "./test_files.mjs";
 import "./help.mjs";
 
 /** A file of tests that has not ended by then hangs. Some run for a given time besides. */
@@ -28,11 +29,9 @@ const concurrency = Number(
   options.findLast((flag) => flag.startsWith(CONCURRENCY))?.slice(CONCURRENCY.length) ?? 1,
 );
 const flags = options.filter((flag) => !flag.startsWith(CONCURRENCY) && !flag.startsWith(EXCEPT));
-const found = readdirSync("test", { recursive: true, encoding: "utf8" })
-  .map((path) => `test/${path}`)
-  .filter((path) => path.endsWith(".test.ts") && wanted.some((word) => path.startsWith(word)))
-  .filter((path) => !options.some((flag) => `${EXCEPT}${path}`.startsWith(flag)))
-  .sort();
+const found = testsBelow("test")
+  .filter((path) => wanted.some((word) => path.startsWith(word)))
+  .filter((path) => !options.some((flag) => `${EXCEPT}${path}`.startsWith(flag)));
 if (found.length === 0) {
   console.error(`No test matches ${wanted.join(" ")}`);
   process.exit(1);

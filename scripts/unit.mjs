@@ -5,11 +5,12 @@
  * `--short` leaves out the slow files, and `--slow` runs only those.
  */
 import { spawnSync } from "node:child_process";
-import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { build } from "esbuild";
 import { nodeTarget } from "../build.mjs";
 import { runBundles } from "./run_bundles.mjs";
+import { INTEGRATION, testsBelow } from "./test_files.mjs";
 import "./help.mjs";
 
 /** Each process takes about 1 GB. */
@@ -18,9 +19,6 @@ const PROCESSES_MAX = 4;
 const SHARDS_EACH = 3;
 /** A bundle that has not ended by then hangs. The slowest takes two minutes on two free cores. */
 const TIMEOUT_MS = 600_000;
-/** Tests that start other programs have scripts of their own. */
-const SUITES =
-  /^test\/(process|interop|failover|browser|hosts|services|edge|engines|alluxio|kubernetes|long|network|smoke)\//;
 
 /** Files that sweep all fault points, run hundreds of seeds, or wait out real backoffs. */
 const SLOW = [
@@ -42,15 +40,12 @@ const SLOW = [
 
 /** A suite is run only by an argument that names its folder. */
 const selects = (word, path) =>
-  path.startsWith(word) && (!SUITES.test(path) || SUITES.test(`${word}/`));
+  path.startsWith(word) && (!INTEGRATION.test(path) || INTEGRATION.test(`${word}/`));
 
 const wanted = process.argv.slice(2).filter((argument) => !argument.startsWith("--"));
 const flags = process.argv.slice(2).filter((argument) => /^--(?!short$|slow$)/.test(argument));
 const selected = ["src", "workers-runtime", "test"]
-  .flatMap((folder) =>
-    readdirSync(folder, { recursive: true, encoding: "utf8" }).map((path) => `${folder}/${path}`),
-  )
-  .filter((path) => path.endsWith(".test.ts"))
+  .flatMap(testsBelow)
   .filter((path) => (wanted.length === 0 ? [""] : wanted).some((word) => selects(word, path)))
   .filter((path) => !process.argv.includes(SLOW.includes(path) ? "--short" : "--slow"))
   .sort();

@@ -1,0 +1,267 @@
+/**
+ * The suites of CI.
+ *
+ *     seconds      its usual time on two cores, with other lanes busy and an empty tool cache
+ *     files        prefixes of its test files. A file belongs to the suite with the longest one
+ *     command      runs instead of the files
+ *     watches      prefixes of the paths that it tests in particular, besides its files
+ *     env          further variables
+ *     isOnNode24   it runs on the recommended Node, with all processes that it starts
+ *     isAlone      no other suite runs beside it
+ */
+import { testsBelow } from "../test_files.mjs";
+
+const below = (folder, names) => names.split(/\s+/).map((name) => `${folder}/${name}`);
+
+const JOURNAL = below("src", "raft/ journal/");
+const SHARED_JOURNAL = below("src", "ufs_journal/ zookeeper/");
+const JAVA_API = below("src", "proto/ master/services/ worker/streams/");
+const BUCKETS = below("src", "ufs/s3/ master/leader/store_ops/ master/leader/sync/");
+const PACKAGE = ["package", "build.mjs", "bin/", "scripts/prepare"];
+/** Each round waits for elections of stopped servers. `npm run test:services` does ten. */
+const TWO_ROUNDS = { ROCKPOOL_ROUNDS: "2" };
+
+/** In every run. */
+export const CORE = [
+  { name: "npm-test", seconds: 270, command: "npm test", files: ["test/smoke/"], isAlone: true },
+  { name: "slow-units", seconds: 180, command: "npm run unit -- --slow", isAlone: true },
+  // It tells how long clients wait for the next leader.
+  { name: "failover", seconds: 130, files: ["test/failover/"], isAlone: true },
+  {
+    name: "system-simulator",
+    seconds: 540,
+    command: "node scripts/sim_system.mjs",
+    isOnNode24: true,
+  },
+  { name: "processes", seconds: 770, files: ["test/process/"] },
+  { name: "mounts", seconds: 350, files: below("test/process", "mount lost_mount") },
+  { name: "s3-api", seconds: 140, files: ["test/process/s3_"] },
+  // With reader processes, as every host with eight cores has them.
+  {
+    name: "readers",
+    seconds: 600,
+    env: { ROCKPOOL_READERS: "2" },
+    files: [
+      ...below("test/process", "copies earlier edge_reads load_jobs login mount. mount_hosts"),
+      ...below("test/process", "overflow overwriting s3. tiers tls workers"),
+    ],
+  },
+  { name: "upgrades", seconds: 430, files: below("test/process", "released rolling_upgrade") },
+  { name: "java-client", seconds: 340, files: ["test/interop/"] },
+  { name: "write-counts", seconds: 80, files: ["test/services/write_counts"] },
+  // These depend most on the internals of Node.
+  {
+    name: "node-24",
+    seconds: 60,
+    isOnNode24: true,
+    command:
+      "node scripts/unit.mjs src/h2 src/tls src/kernels src/journal/codec src/worker/readers",
+  },
+  // The files of "upgrades" differ from those of each release, because they gain that release.
+  {
+    name: "last-release",
+    seconds: 240,
+    command:
+      "npm run test:released -- --changed test/smoke/ --except=test/process/released --except=test/process/rolling_upgrade",
+  },
+];
+
+/** Each run has a share of these: see plan.mjs. */
+export const ROTATION = [
+  {
+    name: "command-line",
+    seconds: 270,
+    files: below("test/process", "cli launcher addressing"),
+    watches: below("src", "shell/ launch/ local/ cli_main"),
+  },
+  {
+    name: "package",
+    seconds: 270,
+    files: ["test/process/package", "test/long/git_url"],
+    watches: PACKAGE,
+  },
+  {
+    name: "containers",
+    seconds: 300,
+    files: [...below("test/process", "csi pods"), "test/hosts/image"],
+    watches: ["deploy/", "src/csi/", "src/fuse/recovery/"],
+  },
+  {
+    name: "backups",
+    seconds: 200,
+    files: below("test/process", "backup update"),
+    watches: below("src", "master/backup/ master/model/ kv/"),
+  },
+  {
+    name: "damage",
+    seconds: 150,
+    files: ["test/process/damage"],
+    env: { ROCKPOOL_READERS: "2" },
+    watches: below("src", "journal/ kv/ worker/store/"),
+  },
+  {
+    name: "membership",
+    seconds: 200,
+    files: below("test/process", "membership rolling."),
+    watches: JOURNAL,
+  },
+  {
+    name: "hosts",
+    seconds: 260,
+    files: ["test/hosts/"],
+    watches: below("src", "shell/hosts/ launch/ processes/"),
+  },
+  {
+    name: "browser",
+    seconds: 100,
+    files: ["test/browser/"],
+    watches: below("src", "web/ web_ui/"),
+  },
+  { name: "edge", seconds: 140, files: ["test/edge/"], watches: ["src/edge/", "workers-runtime/"] },
+  { name: "h2spec", seconds: 140, files: ["test/interop/h2spec"], watches: ["src/h2/"] },
+  {
+    name: "crowds",
+    seconds: 240,
+    files: ["test/long/crowds"],
+    watches: below("src", "worker/ client/"),
+  },
+  {
+    name: "contract",
+    seconds: 120,
+    files: ["test/long/contract"],
+    watches: ["test/sim/system/", "src/master/leader/"],
+  },
+
+  {
+    name: "s3-store",
+    seconds: 600,
+    files: ["test/services/s3"],
+    watches: [...BUCKETS, "src/worker/fetch/"],
+  },
+  { name: "store-events", seconds: 100, files: ["test/services/store_events"], watches: BUCKETS },
+  { name: "azure", seconds: 120, files: ["test/services/azure"], watches: ["src/ufs/azure/"] },
+  { name: "hdfs", seconds: 400, files: ["test/services/hdfs"], watches: ["src/ufs/hdfs/"] },
+  {
+    name: "kerberos",
+    seconds: 120,
+    files: below("test/services", "hdfs_kerberos kerberos"),
+    watches: ["src/ufs/hdfs/"],
+  },
+  {
+    name: "gluster",
+    seconds: 60,
+    files: ["test/services/gluster"],
+    watches: ["src/ufs/local/local_log"],
+  },
+  {
+    name: "journal-stores",
+    seconds: 400,
+    files: ["test/services/journal_stores"],
+    watches: [...SHARED_JOURNAL, "src/ufs/log_"],
+  },
+  {
+    name: "zookeeper",
+    seconds: 400,
+    files: below("test/services", "zookeeper leader_election"),
+    env: TWO_ROUNDS,
+    watches: SHARED_JOURNAL,
+  },
+  {
+    name: "zookeeper-java",
+    seconds: 200,
+    files: below("test/services", "zookeeper_java zookeeper_masters"),
+    env: TWO_ROUNDS,
+    watches: SHARED_JOURNAL,
+  },
+
+  { name: "s3-cases", seconds: 300, files: ["test/services/versitygw"], watches: ["src/s3/"] },
+  {
+    name: "python",
+    seconds: 80,
+    files: ["test/services/python"],
+    watches: below("src", "s3/ rest/"),
+  },
+  {
+    name: "hadoop-classes",
+    seconds: 400,
+    files: below("test/engines", "client_jar hadoop tables"),
+    watches: ["hadoop/"],
+  },
+  { name: "hadoop-shell", seconds: 100, files: ["test/interop/hadoop_shell"], watches: JAVA_API },
+  { name: "spark", seconds: 300, files: ["test/engines/spark"], watches: JAVA_API },
+  {
+    name: "spark-secured",
+    seconds: 200,
+    files: ["test/engines/spark_secured"],
+    watches: ["hadoop/", "src/tls/", "src/rpc/"],
+  },
+  { name: "hive", seconds: 200, files: ["test/engines/hive"], watches: JAVA_API },
+  { name: "flink", seconds: 200, files: ["test/engines/flink"], watches: JAVA_API },
+  {
+    name: "migration",
+    seconds: 190,
+    files: ["test/alluxio/metadata"],
+    watches: ["src/master/backup/"],
+  },
+  { name: "alluxio-processes", seconds: 200, files: ["test/alluxio/"], watches: JAVA_API },
+
+  {
+    name: "conformance",
+    seconds: 60,
+    command: "npm run conformance",
+    watches: ["src/raft/", "test/conformance/"],
+  },
+  {
+    name: "fuzzers",
+    seconds: 120,
+    command: "node scripts/fuzz.mjs --executions 400000",
+    isOnNode24: true,
+    watches: [...below("src", "journal/ master/model/ h2/ proto/ edge/"), "test/fuzz/"],
+  },
+  {
+    name: "raft-simulator",
+    seconds: 150,
+    command: "node scripts/sim.mjs --seeds 80",
+    isOnNode24: true,
+    watches: JOURNAL,
+  },
+  {
+    name: "shared-simulator",
+    seconds: 100,
+    command: "npm run sim -- --shared --seeds 50",
+    watches: SHARED_JOURNAL,
+  },
+  {
+    name: "chaos",
+    seconds: 150,
+    command: "node scripts/chaos.mjs --minutes 1",
+    isOnNode24: true,
+    watches: [...JOURNAL, "test/chaos/"],
+  },
+  {
+    name: "shared-chaos",
+    seconds: 170,
+    command: "npm run chaos -- --minutes 1 --shared",
+    watches: [...SHARED_JOURNAL, "test/chaos/"],
+  },
+  {
+    name: "network-faults",
+    seconds: 180,
+    command: "npm run chaos -- --network --short",
+    watches: [...JOURNAL, "src/rpc/", "test/network/"],
+  },
+];
+
+export const SUITES = [...CORE, ...ROTATION];
+
+const matchLength = ({ files = [] }, path) =>
+  Math.max(0, ...files.filter((prefix) => path.startsWith(prefix)).map(({ length }) => length));
+
+export function owns(suite, path) {
+  const length = matchLength(suite, path);
+  return length > 0 && SUITES.every((other) => matchLength(other, path) <= length);
+}
+
+const TESTS = testsBelow("test");
+
+export const filesOf = (suite) => TESTS.filter((path) => owns(suite, path));
