@@ -37,11 +37,6 @@ export const NOT_PASSED: Readonly<Record<string, readonly string[]>> = {
     ...["CompleteMultipartUpload_mpu_object_size", "ListParts_invalid_part_number_marker"],
     "PutObject_invalid_object_names",
   ],
-  "the case wants grants to be ignored, which are refused": [
-    "CopyObject_object_acl_not_supported",
-    "CreateMultipartUpload_object_acl_not_supported",
-    "PutObject_object_acl_not_supported",
-  ],
   "the case wants no Prefix, where Amazon sends an empty one": [
     "ListObjects_list_all_objs",
     "ListObjectsV2_list_all_objs",
