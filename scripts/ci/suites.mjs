@@ -39,7 +39,7 @@ export const CORE = [
   // With reader processes, as every host with eight cores has them.
   {
     name: "readers",
-    seconds: 600,
+    seconds: 660,
     env: { ROCKPOOL_READERS: "2" },
     files: [
       ...below("test/process", "copies earlier edge_reads load_jobs login mount. mount_hosts"),
@@ -60,7 +60,9 @@ export const CORE = [
   // The files of "upgrades" differ from those of each release, because they gain that release.
   {
     name: "last-release",
-    seconds: 240,
+    seconds: 300,
+    // The tests of 0.4.0 fail if another lane installs the same program at the same time.
+    env: { ROCKPOOL_CACHE: `${process.env.ROCKPOOL_CACHE ?? ".cache"}/last-release` },
     command:
       "npm run test:released -- --changed test/smoke/ --except=test/process/released --except=test/process/rolling_upgrade",
   },
@@ -88,7 +90,7 @@ export const ROTATION = [
   },
   {
     name: "backups",
-    seconds: 200,
+    seconds: 250,
     files: below("test/process", "backup update"),
     watches: below("src", "master/backup/ master/model/ kv/"),
   },
@@ -127,23 +129,23 @@ export const ROTATION = [
   },
   {
     name: "contract",
-    seconds: 120,
+    seconds: 60,
     files: ["test/long/contract"],
     watches: ["test/sim/system/", "src/master/leader/"],
   },
 
   {
     name: "s3-store",
-    seconds: 600,
+    seconds: 520,
     files: ["test/services/s3"],
     watches: [...BUCKETS, "src/worker/fetch/"],
   },
   { name: "store-events", seconds: 100, files: ["test/services/store_events"], watches: BUCKETS },
-  { name: "azure", seconds: 120, files: ["test/services/azure"], watches: ["src/ufs/azure/"] },
+  { name: "azure", seconds: 200, files: ["test/services/azure"], watches: ["src/ufs/azure/"] },
   { name: "hdfs", seconds: 400, files: ["test/services/hdfs"], watches: ["src/ufs/hdfs/"] },
   {
     name: "kerberos",
-    seconds: 120,
+    seconds: 90,
     files: below("test/services", "hdfs_kerberos kerberos"),
     watches: ["src/ufs/hdfs/"],
   },
@@ -161,20 +163,20 @@ export const ROTATION = [
   },
   {
     name: "zookeeper",
-    seconds: 400,
+    seconds: 240,
     files: below("test/services", "zookeeper leader_election"),
     env: TWO_ROUNDS,
     watches: SHARED_JOURNAL,
   },
   {
     name: "zookeeper-java",
-    seconds: 200,
+    seconds: 90,
     files: below("test/services", "zookeeper_java zookeeper_masters"),
     env: TWO_ROUNDS,
     watches: SHARED_JOURNAL,
   },
 
-  { name: "s3-cases", seconds: 300, files: ["test/services/versitygw"], watches: ["src/s3/"] },
+  { name: "s3-cases", seconds: 480, files: ["test/services/versitygw"], watches: ["src/s3/"] },
   {
     name: "python",
     seconds: 80,
@@ -183,19 +185,19 @@ export const ROTATION = [
   },
   {
     name: "hadoop-classes",
-    seconds: 400,
+    seconds: 450,
     files: below("test/engines", "client_jar hadoop tables"),
     watches: ["hadoop/"],
   },
   { name: "hadoop-shell", seconds: 100, files: ["test/interop/hadoop_shell"], watches: JAVA_API },
-  { name: "spark", seconds: 300, files: ["test/engines/spark"], watches: JAVA_API },
+  { name: "spark", seconds: 450, files: ["test/engines/spark"], watches: JAVA_API },
   {
     name: "spark-secured",
     seconds: 200,
     files: ["test/engines/spark_secured"],
     watches: ["hadoop/", "src/tls/", "src/rpc/"],
   },
-  { name: "hive", seconds: 200, files: ["test/engines/hive"], watches: JAVA_API },
+  { name: "hive", seconds: 250, files: ["test/engines/hive"], watches: JAVA_API },
   { name: "flink", seconds: 200, files: ["test/engines/flink"], watches: JAVA_API },
   {
     name: "migration",
@@ -203,7 +205,7 @@ export const ROTATION = [
     files: ["test/alluxio/metadata"],
     watches: ["src/master/backup/"],
   },
-  { name: "alluxio-processes", seconds: 200, files: ["test/alluxio/"], watches: JAVA_API },
+  { name: "alluxio-processes", seconds: 120, files: ["test/alluxio/"], watches: JAVA_API },
 
   {
     name: "conformance",
