@@ -55,7 +55,8 @@ export class Renames {
       return ifUnchanged(view, call, commandFor("renameToPersist"));
     };
     await change(call, command, prepare);
-    this.#parts.barrier.writes.noteWork(call, dstPath);
+    const renamed = targetOf(view.walk(dstPath));
+    if (renamed !== null) this.#parts.barrier.writes.noteWork(call, renamed.id);
     if (persists) await this.#persistAt(dstPath);
     const marker = markers.isMarker(dstPath) ? targetOf(view.walk(dstPath)) : null;
     if (marker?.kind === "file" && marker.isCompleted)

@@ -11,7 +11,6 @@
 import { BoundedMap } from "../../../common/bounded_map.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import { mark } from "../../../common/marks.ts";
-import type { Path } from "../../../common/path.ts";
 import type { Call } from "../../model/api.ts";
 import type { FileInode } from "../../model/inode.ts";
 import type { LeaderParts } from "../leader_parts.ts";
@@ -93,16 +92,18 @@ export class ClientWrites {
       writes.prunedCount = this.#prune(writes.fileIds).length;
   }
 
-  /** The client has created, written or renamed what is now at this path. */
-  noteWork(call: Call, path: Path): void {
-    const { inodes, missing } = this.#parts.state.view.walk(path);
-    const directories = inodes.filter(({ kind }) => kind === "directory");
-    const directory = directories.at(-1);
-    if (directory === undefined || missing.length > 0) return;
+  /** The client has created, written or renamed a file or directory. */
+  noteWork(call: Call, id: InodeId): void {
+    const { view } = this.#parts.state;
+    const inode = view.inode(id) ?? view.inode(view.currentId(id));
+    let directory = inode?.kind === "file" ? view.inode(inode.parentId) : inode;
+    if (directory === null) return;
     setNewest(this.#writesOf(call).directories, directory.id, this.#journalMs());
-    const inherited = directories.findLast(({ createdMs }) => createdMs <= this.#inheritedMs);
-    if (inherited !== undefined && this.#isRecent(inherited.createdMs))
-      setNewest(this.#inheritedDirectories, inherited.id, true);
+    if (!this.#isRecent(this.#inheritedMs)) return;
+    while (directory !== null && directory.createdMs > this.#inheritedMs)
+      directory = view.inode(directory.parentId);
+    if (directory !== null && this.#isRecent(directory.createdMs))
+      setNewest(this.#inheritedDirectories, directory.id, true);
   }
 
   /** The client's later deletes do not wait for this file again. */

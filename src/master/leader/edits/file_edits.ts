@@ -138,9 +138,8 @@ export class FileEdits {
   async commit(call: Call, command: CommandOf<"commitEdit">): Promise<FileInfo | null> {
     await this.#parts.change(call, command);
     this.#queue.end(command);
-    const { state, barrier } = this.#parts;
-    const path = state.view.pathOf(command.fileId);
-    if (path !== null) barrier.writes.noteWork(call, path);
+    const { barrier } = this.#parts;
+    barrier.writes.noteWork(call, command.fileId);
     if (this.#file(command.fileId)?.persistence === "TO_BE_PERSISTED")
       barrier.writes.add(call, command.fileId);
     return this.#infoOf(call, command.fileId);

@@ -242,7 +242,7 @@ export class FileWrites {
     const { view } = this.#parts.state;
     const id = view.inode(published)?.id ?? view.currentId(published);
     const now = view.pathOf(id);
-    if (now !== null) this.#parts.barrier.writes.noteWork(call, now);
+    this.#parts.barrier.writes.noteWork(call, id);
     // A writer that goes by id learns here that others have renamed its file.
     const isRenamed = call.writtenFileId !== undefined && now !== (options.place?.path ?? path);
     if (now === null || !(isRenamed || options.returnsStatus === true)) return undefined;

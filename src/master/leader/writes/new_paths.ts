@@ -66,6 +66,8 @@ export async function makeDirectoryAt(
     options.isRecursive && state.view.rules() >= 1
       ? { kind: "createWithParents", parentMode: 0o777 & ~umask(), creation }
       : creation;
-  await change(call, command, () => prepareToMake(parts, call, path, "directory"));
-  parts.barrier.writes.noteWork(call, path);
+  const { value } = await change(call, command, () =>
+    prepareToMake(parts, call, path, "directory"),
+  );
+  if (value.kind === "inode") parts.barrier.writes.noteWork(call, value.id);
 }

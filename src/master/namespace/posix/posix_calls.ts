@@ -74,7 +74,7 @@ export class PosixCalls {
     const now = (value.kind === "inode" ? state.view.pathOf(value.id) : null) ?? path;
     const inode = targetOf(state.view.walk(now));
     if (inode === null) throw removedOnceCreated(path);
-    if (command.kind !== "setPosixAttributes") this.#parts.barrier.writes.noteWork(call, now);
+    if (command.kind !== "setPosixAttributes") this.#parts.barrier.writes.noteWork(call, inode.id);
     return infoOf(inode, now);
   }
 }
