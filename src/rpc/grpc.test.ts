@@ -369,6 +369,7 @@ both("bidirectional streams answer in the middle and at the end", async () => {
     offset: 25_000_000,
     contentHash: "end",
     encryption: undefined,
+    isEncryptionPassedOn: undefined,
     lastBlockWorkerId: undefined,
   });
   assert.equal((await call.responses.next()).done, true);
