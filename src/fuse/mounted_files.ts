@@ -114,7 +114,7 @@ export class MountedFiles {
   readonly #xattrs: Xattrs;
   readonly #space: Space;
   readonly #identities: Identities;
-  readonly #retries = new Retries();
+  readonly #retries: Retries;
   readonly #onEvent: MountParts["onEvent"];
   /** Requests that wait for a lock. */
   readonly #waits = new Map<number, AbortController>();
@@ -125,10 +125,11 @@ export class MountedFiles {
   private constructor(parts: MountParts, id: bigint | null) {
     const { root, recorder = NO_RECORDER } = parts;
     this.#id = id;
+    this.#retries = new Retries(recorder);
     if (id !== null)
       recorder.register(
         "mount",
-        singleRow(() => ({ id, root })),
+        singleRow(() => ({ id, root, retries: this.#retries.save() })),
       );
     const { accounts, spool, kernel, onEvent, commitIntervalMs = 5000 } = parts;
     const cluster: Cluster = new Cluster(
@@ -178,6 +179,7 @@ export class MountedFiles {
     invariant(mount !== undefined && sessionId !== undefined, "a log begins with a snapshot");
     const files = new MountedFiles({ ...parts, root: mount.root }, mount.id);
     files.#view.nodes.restore(saved.nodes, performance.now() + parts.validMs);
+    files.#retries.restore(mount.retries ?? []);
     files.#directories.restore(saved);
     await files.#files.restore(saved, () => files.#view.cluster.resume(sessionId));
     return files;

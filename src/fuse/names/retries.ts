@@ -7,8 +7,17 @@
  */
 import { BoundedMap } from "../../common/bounded_map.ts";
 import type { FuseRequest, Operation } from "../kernel/request.ts";
+import {
+  type FailedCall,
+  NO_RECORDER,
+  ONLY,
+  type Recorder,
+  type SavedRetry,
+} from "../recovery/rows.ts";
 
 export const THREADS_MAX = 10_000;
+/** A retry follows at once, so only the newest failures can concern the next process. */
+const SAVED_MAX = 64;
 
 /** Requests of a path walk, which may be all that the repeated call sends. */
 const WALKING: ReadonlySet<Operation["kind"]> = new Set([
@@ -17,10 +26,21 @@ const WALKING: ReadonlySet<Operation["kind"]> = new Set([
   "readSymbolicLink",
 ]);
 
-type Failed = { readonly kind: Operation["kind"]; readonly name: string; isWalked: boolean };
-
 export class Retries {
-  readonly #byThread = new BoundedMap<number, Failed>(THREADS_MAX);
+  readonly #byThread = new BoundedMap<number, FailedCall>(THREADS_MAX);
+  readonly #recorder: Recorder;
+
+  constructor(recorder = NO_RECORDER) {
+    this.#recorder = recorder;
+  }
+
+  save(): SavedRetry[] {
+    return [...this.#byThread.entries()].slice(-SAVED_MAX);
+  }
+
+  restore(saved: readonly SavedRetry[]): void {
+    for (const [pid, failed] of saved) this.#byThread.set(pid, failed);
+  }
 
   isRetry({ pid, operation: { kind } }: FuseRequest): boolean {
     const failed = this.#byThread.get(pid);
@@ -41,9 +61,20 @@ export class Retries {
     const name = operation.kind === "lookup" ? operation.name : nodeName;
     const failed = this.#byThread.get(pid);
     if (code === "ESTALE" && failed?.isWalked !== false)
-      this.#byThread.set(pid, { kind, name, isWalked: false });
-    else if (code !== null || !WALKING.has(kind)) this.#byThread.delete(pid);
-    else if (failed?.name === name)
-      failed.isWalked ||= failed.kind === kind || failed.kind === "getAttributes";
+      this.#set(pid, { kind, name, isWalked: false });
+    else if (failed === undefined) return;
+    else if (code !== null || !WALKING.has(kind)) this.#set(pid, null);
+    else if (
+      !failed.isWalked &&
+      failed.name === name &&
+      (failed.kind === kind || failed.kind === "getAttributes")
+    )
+      this.#set(pid, { ...failed, isWalked: true });
+  }
+
+  #set(pid: number, failed: FailedCall | null): void {
+    this.#byThread.delete(pid);
+    if (failed !== null) this.#byThread.set(pid, failed);
+    this.#recorder.touch("mount", ONLY);
   }
 }

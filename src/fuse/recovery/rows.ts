@@ -88,9 +88,21 @@ export type Cursor = { readonly first: number; readonly names: readonly string[]
 /** Unanswered requests are among `pending`, or near `newest`. */
 export type RequestsRow = { readonly newest: number; readonly pending: readonly number[] };
 
+/** A request that has got ESTALE, so the kernel repeats its system call (names/retries.ts). */
+export type FailedCall = {
+  readonly kind: string;
+  readonly name: string;
+  readonly isWalked: boolean;
+};
+export type SavedRetry = readonly [pid: number, failed: FailedCall];
+
 export type Rows = {
   /** `id` is random, and a part of each operation id. */
-  readonly mount: { readonly id: bigint; readonly root: FileStatus };
+  readonly mount: {
+    readonly id: bigint;
+    readonly root: FileStatus;
+    readonly retries?: readonly SavedRetry[];
+  };
   readonly session: bigint;
   readonly requests: RequestsRow;
   readonly nodes: NodeRow;
