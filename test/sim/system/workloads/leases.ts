@@ -84,7 +84,8 @@ export class Leases implements Workload {
   readonly #writers = new Set<Writer>();
   /** Writers of Alluxio's client that did not succeed. The masters never learn of their end. */
   readonly #unfinished = new Set<Writer>();
-  readonly #reconnected = new Set<Writer>();
+  /** When each has first lost its connection. */
+  readonly #reconnected = new Map<Writer, number>();
   readonly #published = new Set<Content>([ABSENT]);
 
   readonly steps: Steps = {
@@ -116,7 +117,8 @@ export class Leases implements Workload {
   }
 
   #fault() {
-    for (const writer of this.#writers) this.#reconnected.add(writer);
+    for (const writer of this.#writers)
+      if (!this.#reconnected.has(writer)) this.#reconnected.set(writer, performance.now());
     return withFault(this.#context, ["killLeader", "resetLeader"]);
   }
 
@@ -143,13 +145,23 @@ export class Leases implements Workload {
     const { path, mode, content, writeType } = write;
     this.#context.note(name, mode, path, content, writeType);
     const opening = host.run((open) => open(write, bytesOf(halvesOf(content)[0])));
-    if (mode === "create" && this.#names.has(path))
-      return assert.equal(await outcomeOf(opening), "ALREADY_EXISTS");
+    if (mode === "create" && this.#names.has(path)) {
+      const outcome = await outcomeOf(opening);
+      if (outcome !== "ok" || !this.#seemsAbandoned(path))
+        return assert.equal(outcome, "ALREADY_EXISTS");
+    }
     const holder = { ...write, host, stream: await opening };
     this.#writers.add(holder);
     if (name.startsWith("java")) this.#unfinished.add(holder);
     if (mode !== "staged")
       this.#names.set(path, { content: INCOMPLETE, ...this.#names.get(path), holder });
+  }
+
+  /** Alluxio's client does not renew, so its lease runs from the end of its connection. */
+  #seemsAbandoned(path: string): boolean {
+    const { content, holder } = this.#names.get(path) ?? {};
+    if (content !== INCOMPLETE || !holder?.host.process.name.startsWith("java")) return false;
+    return performance.now() - (this.#reconnected.get(holder) ?? Infinity) >= LEFT_MS;
   }
 
   async #withWriter(end: (writer: Writer) => Promise<void>): Promise<void> {
