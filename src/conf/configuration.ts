@@ -10,7 +10,15 @@
  */
 import { RockpoolError } from "../common/errors.ts";
 import type { KeySpec } from "./key_spec.ts";
-import { ALL_KEYS, defaultTextOf, isKnownName, isSecretName, keyOf, nearestName } from "./keys.ts";
+import {
+  ALL_KEYS,
+  defaultTextOf,
+  holdsSecret,
+  isKnownName,
+  isSecretName,
+  keyOf,
+  nearestName,
+} from "./keys.ts";
 
 /** The source of a value, named as in Alluxio's tools. */
 export type Source =
@@ -140,7 +148,10 @@ export class Configuration {
       const setting = this.#settings.get(key);
       return {
         key,
-        value: text !== null && isSecret(this.#settings, key) ? MASKED : text,
+        value:
+          text !== null && (holdsSecret(key, text) || isSecret(this.#settings, key))
+            ? MASKED
+            : text,
         source: setting?.source ?? "DEFAULT",
         origin: setting?.origin ?? "",
       };

@@ -76,6 +76,11 @@ export function isSecretName(name: string): boolean {
   return SECRET.test(name) && !/\.(enabled|credential|path|endpoint)$/.test(name);
 }
 
+/** Like `isSecretName`, and also true for the address of a proxy with a login. */
+export function holdsSecret(name: string, value: string | null): boolean {
+  return isSecretName(name) || (/proxy([._]host)?$/i.test(name) && value?.includes("@") === true);
+}
+
 /** Number of letters to insert, delete, change or swap; at most `limit`. */
 export function editDistance(from: string, to: string, limit: number): number {
   if (Math.abs(from.length - to.length) >= limit) return limit;

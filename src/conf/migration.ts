@@ -9,7 +9,7 @@ import { ACCEPTED_NAMES } from "./accepted_names.ts";
 import type { Assignment, Configuration } from "./configuration.ts";
 import { MASKED } from "./configuration.ts";
 import type { KeySpec } from "./key_spec.ts";
-import { ALL_KEYS, isSecretName, keyOf } from "./keys.ts";
+import { ALL_KEYS, holdsSecret, keyOf } from "./keys.ts";
 import { namesWithoutEffect, s3Refusals, standingOf, whyIgnored } from "./property_support.ts";
 import { startRefusals } from "./start_refusals.ts";
 import { TIER_KEYS, WorkerKeys } from "./worker_keys.ts";
@@ -43,7 +43,7 @@ export function unreadableValues(assignments: readonly Assignment[]): readonly R
     const text = value.trim();
     const isUnset = text === "" && spec.defaultText === null;
     if (isUnset || text.includes("${") || spec.type.parse(text) !== null) return [];
-    const shown = isSecretName(name) ? MASKED : value;
+    const shown = holdsSecret(name, value) ? MASKED : value;
     const line = `${name}=${spec.defaultText ?? ""}`;
     const difference: Difference = {
       isRefused: true,
@@ -97,7 +97,9 @@ function withoutEffect(
   placeOf: (name: string) => string | null,
 ): Difference[] {
   return namesWithoutEffect(configuration).map((name) => {
-    const value = isSecretName(name) ? MASKED : (configuration.text(name) ?? "");
+    const value = holdsSecret(name, configuration.text(name))
+      ? MASKED
+      : (configuration.text(name) ?? "");
     const place = placeOf(name);
     return {
       isRefused: false,

@@ -11,7 +11,7 @@ import { CommonKeys } from "./common_keys.ts";
 import { type Configuration, isOurs, MASKED } from "./configuration.ts";
 import { isHandedToClients } from "./dynamic_keys.ts";
 import type { KeySpec } from "./key_spec.ts";
-import { isKnownName, isSecretName, keyOf, nearestName } from "./keys.ts";
+import { holdsSecret, isKnownName, keyOf, nearestName } from "./keys.ts";
 import { LdapKeys } from "./ldap_keys.ts";
 import { MasterKeys } from "./master_keys.ts";
 import { MountKeys } from "./mount_keys.ts";
@@ -109,7 +109,9 @@ export function namesWithoutEffect(configuration: Configuration): readonly strin
 /** One line for each name without effect. */
 export function withoutEffectLines(configuration: Configuration): readonly string[] {
   return namesWithoutEffect(configuration).map((name) => {
-    const value = isSecretName(name) ? MASKED : (configuration.text(name) ?? "");
+    const value = holdsSecret(name, configuration.text(name))
+      ? MASKED
+      : (configuration.text(name) ?? "");
     return `${name}=${value} has no effect here: ${whyIgnored(name) ?? NOT_READ}`;
   });
 }

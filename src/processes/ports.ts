@@ -4,7 +4,7 @@
  */
 import { createServer } from "node:net";
 import { MASKED } from "../conf/configuration.ts";
-import { isSecretName } from "../conf/keys.ts";
+import { holdsSecret } from "../conf/keys.ts";
 import { portOwner } from "./process_table.ts";
 
 /** A port and its purpose. */
@@ -33,8 +33,8 @@ export async function takenPorts(ports: readonly NamedPort[]): Promise<readonly 
 
 /** Masks the values of secret properties in a command line, up to the next space. */
 export function withoutSecrets(command: string): string {
-  return command.replace(/([^\s=]+)=(\S+)/g, (whole, name: string) =>
-    isSecretName(name) ? `${name}=${MASKED}` : whole,
+  return command.replace(/([^\s=]+)=(\S+)/g, (whole, name: string, value: string) =>
+    holdsSecret(name, value) ? `${name}=${MASKED}` : whole,
   );
 }
 

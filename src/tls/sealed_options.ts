@@ -65,12 +65,12 @@ export function parseKeyFile(text: string, path: string): readonly SealingKey[] 
 export function sealOptions(
   options: Options,
   keys: readonly SealingKey[],
-  isSecret: (name: string) => boolean,
+  isSecret: (name: string, value: string) => boolean,
 ): Options {
   const [first] = keys;
   if (first === undefined) return options;
   return mapped(options, (name, value) =>
-    isSecret(name) && !value.startsWith(PREFIX) ? seal(name, value, first) : value,
+    isSecret(name, value) && !value.startsWith(PREFIX) ? seal(name, value, first) : value,
   );
 }
 

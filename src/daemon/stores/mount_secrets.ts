@@ -5,7 +5,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Configuration } from "../../conf/configuration.ts";
-import { isSecretName } from "../../conf/keys.ts";
+import { holdsSecret } from "../../conf/keys.ts";
 import { SecurityKeys } from "../../conf/security_keys.ts";
 import {
   openOptions,
@@ -30,7 +30,7 @@ export function mountSecrets(configuration: Configuration): MountSecrets {
   );
   const keys = () => (existsSync(path) ? file.get() : []);
   return {
-    seal: (options) => sealOptions(options, keys(), isSecretName),
+    seal: (options) => sealOptions(options, keys(), holdsSecret),
     open: (options) => openOptions(options, keys, path),
   };
 }

@@ -9,7 +9,7 @@
 import { aclEntryText } from "../../common/acl.ts";
 import { DecodeError } from "../../common/bytes.ts";
 import { MASKED } from "../../conf/configuration.ts";
-import { isSecretName } from "../../conf/keys.ts";
+import { holdsSecret } from "../../conf/keys.ts";
 import { decodeEntry } from "../model/command.ts";
 
 /**
@@ -21,7 +21,9 @@ const LOCATION_SECRET = /(\/\/)(?:[^/@:]+|[^/@:]+:(?!\d+(?:\/|$))[^@]*)(@)/g;
 /** Whether a value is a property of a path or mount whose name is that of a credential. */
 function isSecretProperty(value: unknown): value is { readonly name: string } {
   if (typeof value !== "object" || value === null) return false;
-  return "name" in value && "value" in value && isSecretName(String(value.name));
+  return (
+    "name" in value && "value" in value && holdsSecret(String(value.name), String(value.value))
+  );
 }
 
 /**

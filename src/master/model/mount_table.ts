@@ -14,7 +14,7 @@ import {
   locationsOverlap,
 } from "../../common/store_location.ts";
 import { MASKED } from "../../conf/configuration.ts";
-import { isSecretName } from "../../conf/keys.ts";
+import { holdsSecret } from "../../conf/keys.ts";
 import { TEMPORARY_PREFIX } from "../../ufs/under_file_system.ts";
 import type { MountRow } from "./inode.ts";
 
@@ -49,7 +49,9 @@ export function propertiesOf({ path, properties }: MountRow): ReadonlyMap<string
 
 /** The properties with secrets masked, for users. */
 export function shownProperties({ properties }: MountRow): ReadonlyMap<string, string> {
-  return new Map(properties.map(({ name, value }) => [name, isSecretName(name) ? MASKED : value]));
+  return new Map(
+    properties.map(({ name, value }) => [name, holdsSecret(name, value) ? MASKED : value]),
+  );
 }
 
 /**

@@ -5,7 +5,7 @@
  * lines; passwords in URIs; bearer tokens; and all known secrets anywhere in the text.
  * @module
  */
-import { isSecretName } from "../../conf/keys.ts";
+import { holdsSecret, isSecretName } from "../../conf/keys.ts";
 
 const MASK = "******";
 /** Shorter secrets are not masked: they occur in every text. */
@@ -57,7 +57,7 @@ function maskForms(text: string): string {
       isSecretName(name) ? `${before}${MASK}${after}` : whole,
     )
     .replace(PAIR, (whole, name: string, between: string, value: string) => {
-      if (isSecretName(name)) return `${name}${between}${MASK}`;
+      if (holdsSecret(name, value)) return `${name}${between}${MASK}`;
       // The value of another name may contain a definition such as "-Da.b=c".
       return value.includes("=") ? `${name}${between}${maskForms(value)}` : whole;
     });
@@ -69,6 +69,6 @@ export function secretsAmong(
 ): string[] {
   const found: string[] = [];
   for (const [name, value] of values)
-    if (isSecretName(name) && typeof value === "string" && value !== "") found.push(value);
+    if (typeof value === "string" && value !== "" && holdsSecret(name, value)) found.push(value);
   return found;
 }

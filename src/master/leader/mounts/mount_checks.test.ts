@@ -320,6 +320,7 @@ test("each leader opens the store with its properties, and secrets are not shown
   const properties = new Map([
     ["s3a.secretKey", "hush"],
     ["alluxio.underfs.s3.endpoint", "e"],
+    ["alluxio.underfs.s3.proxy.host", "ann:hush@proxy"],
   ]);
   await mount("/m", { properties });
   assert.deepEqual(opened.get(other), properties);
@@ -328,6 +329,7 @@ test("each leader opens the store with its properties, and secrets are not shown
     shown?.properties,
     new Map([
       ["alluxio.underfs.s3.endpoint", "e"],
+      ["alluxio.underfs.s3.proxy.host", "******"],
       ["s3a.secretKey", "******"],
     ]),
   );
