@@ -41,6 +41,7 @@ const STANDARD = {
   ],
   InvalidDigest: [400, "The Content-Md5 you specified is not valid."],
   InvalidLocationConstraint: [400, "The specified location-constraint is not valid"],
+  InvalidObjectState: [403, "The object is archived: restore it in its under store."],
   InvalidPart: [
     400,
     "One or more of the specified parts could not be found.  The part may not have been uploaded, or the specified entity tag may not match the part's entity tag.",
@@ -154,6 +155,7 @@ function fromFileSystem(error: RockpoolError): S3Error {
   const told = (code: S3ErrorCode, message: string | null = error.message) =>
     new S3Error(code, message, {}, error);
   if (isQuotaExceeded(error)) return told("QuotaExceeded");
+  if (error.reason === "ARCHIVED") return told("InvalidObjectState", null);
   switch (error.status) {
     case "NOT_FOUND":
       return told("NoSuchKey", null);

@@ -106,3 +106,9 @@ test("a directory of the bucket's name comes first", async () => {
   assert.equal((await cluster.cli("fs", "mkdir", "/bucket")).exit, 0);
   await cluster.until("the directory shows", async () => (await list({})).length === 0);
 });
+
+test("an archived object is reported as such", async () => {
+  store.put("a/two/cold", "bytes");
+  store.archived.add("a/two/cold");
+  await assert.rejects(read("two", "cold"), { name: "InvalidObjectState" });
+});

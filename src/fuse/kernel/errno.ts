@@ -30,6 +30,7 @@ export function hasCode(error: unknown, code: ErrnoName): boolean {
 }
 
 const BY_REASON: Readonly<Partial<Record<ErrorReason, ErrnoName>>> = {
+  ARCHIVED: "EIO",
   CROSS_MOUNT: "EXDEV",
   NOT_EMPTY: "ENOTEMPTY",
   NOT_PERMITTED: "EPERM",

@@ -98,7 +98,10 @@ async function isElsewhere(blockId: BlockId, { leader, isOwn }: OtherCopies): Pr
 function archived(error: StoreError, knowsRefusals: boolean): RockpoolError {
   const { message, remedy } = error;
   const status = knowsRefusals ? "PERMISSION_DENIED" : "OUT_OF_RANGE";
-  return new RockpoolError(status, `${message}. ${remedy}`, remedy, { cause: error });
+  return new RockpoolError(status, `${message}. ${remedy}`, remedy, {
+    cause: error,
+    reason: "ARCHIVED",
+  });
 }
 
 /** Gives back the memory of messages that are not sent. */
