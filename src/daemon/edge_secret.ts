@@ -3,6 +3,7 @@
  * @module
  */
 import { readFileSync, statSync } from "node:fs";
+import { decodeText } from "../common/decode_text.ts";
 import { messageOf, RockpoolError } from "../common/errors.ts";
 import type { Configuration } from "../conf/configuration.ts";
 import { EdgeKeys } from "../conf/edge_keys.ts";
@@ -48,10 +49,15 @@ export function edgeSecret(configuration: Configuration): (() => Uint8Array) | n
   return path === null ? null : watchedSecret(path);
 }
 
+/** Reads a token that people type: text in any encoding that an editor may have chosen. */
+export function watchedToken(path: string): () => Uint8Array {
+  return watchedSecret(path, (bytes) => Buffer.from(decodeText(bytes, path)));
+}
+
 /** Reads the secret in a file, without surrounding white space. */
-export function watchedSecret(path: string): () => Uint8Array {
+function watchedSecret(path: string, decode = (bytes: Buffer) => bytes): () => Uint8Array {
   const file = new WatchedFile<Uint8Array>(path, (bytes) => {
-    const secret = Buffer.from(bytes.toString("latin1").trim(), "latin1");
+    const secret = Buffer.from(decode(bytes).toString("latin1").trim(), "latin1");
     if (secret.length >= SECRET_BYTES_MIN) return secret;
     throw new RockpoolError(
       "INVALID_ARGUMENT",

@@ -10,6 +10,8 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import type { S3 } from "@aws-sdk/client-s3";
 import { FileSystem } from "../../src/client/file_system.ts";
+import { AS_KNOWN } from "../../src/client/options.ts";
+import { ignoring } from "../../src/common/errors.ts";
 import { cached, canRun, install } from "../engines/engine.ts";
 import { LocalCluster } from "../process/local_cluster.ts";
 import { canRunMinio, mountOptionsFor, s3At, serve, startMinio } from "./minio_server.ts";
@@ -60,6 +62,14 @@ describe("event notifications", { skip: !isReady }, () => {
     return JSON.parse(await answer.text());
   }
 
+  async function whenConsumed() {
+    const AttributeNames = ["ApproximateNumberOfMessages", "ApproximateNumberOfMessagesNotVisible"];
+    await cluster.until("the queue is empty", async () => {
+      const { Attributes } = await sqs("GetQueueAttributes", { QueueUrl, AttributeNames });
+      return AttributeNames.every((name) => Number(Attributes[name]) === 0);
+    });
+  }
+
   async function listing(path: string): Promise<string> {
     const names: string[] = [];
     for await (const one of files.listStatus(path, { isRecursive: true }))
@@ -104,7 +114,7 @@ describe("event notifications", { skip: !isReady }, () => {
       QueueName: "events",
       Attributes: { VisibilityTimeout: "2" },
     }));
-    writeFileSync(join(folder, "token"), `${TOKEN}\n`);
+    writeFileSync(join(folder, "token"), `\ufeff${TOKEN}\r\n`);
     const definitions = [
       `rockpool.master.store.events.token.path=${folder}/token`,
       `rockpool.master.store.events.sqs.urls=${QueueUrl}`,
@@ -152,14 +162,22 @@ describe("event notifications", { skip: !isReady }, () => {
     await s3.createBucket({ Bucket: "queued" });
     await sqs("SendMessage", { QueueUrl, MessageBody: "no event" });
     await followChanges(s3, moto, "queued", "arn:aws:sqs:us-east-1:123456789012:events");
+    await s3.putObject({ Bucket: "queued", Key: "data/unread/a", Body: "x" });
+    const isKnown = (path: string) =>
+      files.getStatus(`/queued/${path}`, AS_KNOWN).catch(ignoring("NOT_FOUND")).then(Boolean);
+    await cluster.until("the directory shows", () => isKnown("unread/a"));
+    await s3.putObject({ Bucket: "queued", Key: "data/unread/b", Body: "x" });
+    await whenConsumed();
+    assert.equal(await isKnown("unread/b"), false, "nobody has listed its directory");
+    for (const name of "ab") {
+      await s3.deleteObject({ Bucket: "queued", Key: `data/unread/${name}` });
+      await whenConsumed();
+    }
+    assert.equal(await isKnown("unread"), false);
     cluster.kill("master", await cluster.leader(), "SIGKILL");
     await s3.putObject({ Bucket: "queued", Key: "data/later", Body: "x" });
     await shows("/queued", "kept:5,later:1");
-    const AttributeNames = ["ApproximateNumberOfMessages", "ApproximateNumberOfMessagesNotVisible"];
-    await cluster.until("the queue is empty", async () => {
-      const { Attributes } = await sqs("GetQueueAttributes", { QueueUrl, AttributeNames });
-      return AttributeNames.every((name) => Number(Attributes[name]) === 0);
-    });
+    await whenConsumed();
     const metrics = `http://127.0.0.1:${cluster.node("master", await cluster.leader()).webPort}/metrics/prometheus/`;
     await cluster.until("a master is lost", async () =>
       /^Rockpool_LostMasters 1$/m.test(await (await fetch(metrics)).text()),

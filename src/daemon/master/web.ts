@@ -97,10 +97,11 @@ export async function startMasterWeb(
   );
   const events = new StoreEvents(
     context,
-    new EventSync(
-      () => client.get(),
-      () => watch.health.mounts(),
-    ),
+    new EventSync({
+      files: () => client.get(),
+      mounts: () => watch.health.mounts(),
+      cachedPartOf: namespace.cachedPartOf,
+    }),
   );
   for (const reading of events.readings()) serve(reading);
   const server = await startWebServer({

@@ -1,12 +1,14 @@
 /**
  * Syncs the paths that S3 event notifications name. The store is asked what it has now, so a late,
- * repeated or forged event costs a look-up and changes nothing else.
+ * repeated or forged event costs a look-up and changes nothing else. A new object where nothing is
+ * cached costs none.
  * @module
  */
 import { dirname, join } from "node:path/posix";
 import type { FileSystem } from "../../client/file_system.ts";
 import { AS_KNOWN } from "../../client/options.ts";
 import { ignoring } from "../../common/errors.ts";
+import { type Path, parsePath } from "../../common/path.ts";
 import { Semaphore } from "../../common/semaphore.ts";
 import { canonicalLocation, isLocationWithin } from "../../common/store_location.ts";
 import { type ChangedObject, changedObjects } from "../../ufs/s3/s3_events.ts";
@@ -33,15 +35,19 @@ export function placesOf(
   });
 }
 
+type Parts = {
+  /** A client, so that a standby can take events, too. */
+  readonly files: () => Promise<FileSystem>;
+  readonly mounts: () => readonly Mount[];
+  readonly cachedPartOf: (path: Path) => Promise<Path>;
+};
+
 export class EventSync {
-  readonly #files: () => Promise<FileSystem>;
-  readonly #mounts: () => readonly Mount[];
+  readonly #parts: Parts;
   readonly #limit = new Semaphore(SYNCS_AT_ONCE);
 
-  /** @param files a client, so that a standby can take events, too */
-  constructor(files: () => Promise<FileSystem>, mounts: () => readonly Mount[]) {
-    this.#files = files;
-    this.#mounts = mounts;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   /**
@@ -49,16 +55,22 @@ export class EventSync {
    * @throws RockpoolError INVALID_ARGUMENT when it is no notification
    */
   async handle(notification: string, signal: AbortSignal): Promise<void> {
-    const places = changedObjects(notification).flatMap((object) =>
-      placesOf(this.#mounts(), object),
-    );
-    for (const place of places) await this.#limit.run(() => this.#sync(place, signal), signal);
+    for (const object of changedObjects(notification))
+      for (const place of placesOf(this.#parts.mounts(), object))
+        await this.#limit.run(() => this.#sync(place, object, signal), signal);
+  }
+
+  /** @throws RockpoolError INVALID_ARGUMENT for a key that is no path */
+  async #cachedPartOf(path: string): Promise<Path> {
+    return this.#parts.cachedPartOf(parsePath(path));
   }
 
   /** A directory of a bucket ends with its last object, without an event of its own. */
-  async #sync({ mountPoint, path }: Place, signal: AbortSignal): Promise<void> {
-    const files = await this.#files();
-    for (let at = path; at !== mountPoint; at = dirname(at)) {
+  async #sync({ mountPoint, path }: Place, object: ChangedObject, signal: AbortSignal) {
+    const cached = await this.#cachedPartOf(path).catch(nullIfMissing);
+    if (cached === null || (cached !== path && object.isCreated)) return;
+    const files = await this.#parts.files();
+    for (let at: string = cached; at !== mountPoint; at = dirname(at)) {
       if (
         (await files.getStatus(at, { loadMetadata: "ALWAYS", signal }).catch(nullIfMissing)) !==
         null

@@ -17,14 +17,14 @@ import {
   type WebRequest,
 } from "../../web/server.ts";
 import type { DaemonContext } from "../daemon.ts";
-import { watchedSecret } from "../edge_secret.ts";
+import { watchedToken } from "../edge_secret.ts";
 import type { EventSync } from "./event_sync.ts";
 import { underStoreOptions } from "./under_stores.ts";
 
 const WEBHOOK_PATH = "/api/v1/rockpool/store_events";
 const BODY_BYTES_MAX = 1024 * 1024;
 /** Each takes ten messages in a round trip. */
-const CONSUMERS_PER_QUEUE = 2;
+const CONSUMERS_PER_QUEUE = 8;
 const STANDBY_PAUSE_MS = 500;
 const RETRY_MS = 5000;
 const LOG_EVERY_MS = 60_000;
@@ -56,7 +56,7 @@ export class StoreEvents {
     this.#context = context;
     this.#sync = sync;
     this.#queues = context.configuration.get(MasterKeys.eventQueues).map(queueUrl);
-    this.#token = tokenPath === null ? null : watchedSecret(tokenPath);
+    this.#token = tokenPath === null ? null : watchedToken(tokenPath);
     this.#token?.();
     setMaxListeners(0, this.#closed.signal);
   }

@@ -8,6 +8,7 @@
  * @module
  */
 
+import type { Path } from "../../common/path.ts";
 import { circuitBreakers } from "../leader/circuit_breaker.ts";
 import { PersistBarrier } from "../leader/durability/persist_barrier.ts";
 import { JournaledPersistQueue } from "../leader/durability/persist_queue.ts";
@@ -117,6 +118,8 @@ export type NamespaceServices = {
   readonly storeChanges: StoreChanges;
   /** Applies TTL actions. */
   readonly ttl: Pick<TtlChecker, "onExpired">;
+  /** See `UfsLoader.cachedPartOf`. A standby cannot know, and returns the whole path. */
+  cachedPartOf(path: Path): Promise<Path>;
   /** Called by the {@link Restorer} after a restore, to start the leader's background work. */
   restored(): void;
 };
@@ -210,6 +213,11 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
       noteNewest: (blockId) => forgotten.note(blockId),
       mayBeOpen: (blockId) => sessions.mayBeOpen(blockId),
     }),
+    async cachedPartOf(path) {
+      if (!journal.isServing() || !duties.isReady()) return path;
+      await journal.readBarrier();
+      return loader.cachedPartOf(path);
+    },
     restored: () => duties.restored(),
   };
 }

@@ -105,6 +105,15 @@ export class Observations {
     this.#open.delete(observation);
   }
 
+  /** Whether an answer about a name is on its way from the store, or kept for a walk. */
+  isObserved(directory: string, name: string): boolean {
+    return [...this.#open].some(({ ufsPath, scope }) =>
+      scope === "tree"
+        ? isUfsWithin(ufsPath, directory)
+        : ufsPath === trimUfsUri(directory) && (scope === "children" || scope.name === name),
+    );
+  }
+
   /** The names that are being looked up in the directory of a listing. */
   lookupsBeside(listing: Observation): string[] {
     return this.#beside(listing).flatMap(({ scope }) =>

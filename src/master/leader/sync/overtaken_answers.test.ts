@@ -238,3 +238,27 @@ test("a due sync does not make readers wait for a rename of their directory", as
   assert.deepEqual([await earlier, await reads.lookup(due), await reads.listing(due)], [1, 1, 1]);
   await Promise.all([renamed, answerInOrder()]);
 });
+
+test("an event can be skipped only where no answer about its name is cached or on its way", async () => {
+  const store = new SlowStore(["/d"]);
+  const { fileSystem, journal, cachedPartOf } = createMasterFixture({
+    ufs: store,
+    rootUfsUri: "/",
+  });
+  const parts = () => Promise.all([FILE, at("/d/e/g")].map(cachedPartOf));
+  await fileSystem.getStatus(root, at("/d"), STATUS);
+  assert.deepEqual(await parts(), ["/d", "/d"]);
+  assert.equal(await fileSystem.exists(root, FILE, STATUS), false);
+  assert.deepEqual(await parts(), [FILE, "/d"]);
+  const answers: (() => void)[] = [];
+  store.after = (call) =>
+    call === "list /d" ? new Promise((resolve) => void answers.push(resolve)) : undefined;
+  const listing = fileSystem.listStatus(root, at("/d"), LIST)[Symbol.asyncIterator]().next();
+  await until(() => answers.length > 0);
+  assert.deepEqual(await parts(), [FILE, "/d/e/g"]);
+  answers[0]?.();
+  await listing;
+  assert.deepEqual(await parts(), [FILE, "/d/e/g"]);
+  journal.lose();
+  assert.equal(await cachedPartOf(at("/x")), "/x");
+});

@@ -112,6 +112,14 @@ export class StoreQueries {
     );
   }
 
+  /** Whether an earlier or running query may say that the store lacks a name. */
+  mayDeny(name: Name, ufsDirectory: string): boolean {
+    return (
+      this.absences.isKnown(name, EVER) ||
+      this.#reconciler.observations.isObserved(ufsDirectory, name.name)
+    );
+  }
+
   /**
    * Reconciles one name.
    * @param isRead false when it is to be created, or has further names below it

@@ -251,6 +251,18 @@ export class UfsLoader {
     return this.#list(directoryId, freshness, true);
   }
 
+  /**
+   * The part of a path about which anything is cached, be it only absence. A call for the rest
+   * would ask the store anyway.
+   */
+  cachedPartOf(path: Path): Path {
+    const { view } = this.#parts.state;
+    const next = missingOn(view.walk(path), true);
+    const parent = next !== null && isUnknown(next.parent) ? view.pathOf(next.parentId) : null;
+    if (next === null || parent === null) return path;
+    return this.#queries.mayDeny(next, view.mounts().resolve(parent).ufsPath) ? path : parent;
+  }
+
   /** Called before a tree is compared with its store: a directory may be listed, and not loaded. */
   whenLoadedWithin(top: Path): Promise<void> {
     return this.#queries.whenLoadedWithin(top);
