@@ -200,7 +200,7 @@ async function startProxy(run: Run, cluster: LocalCluster): Promise<string> {
   ].map((variable) => `export ${variable}\n`);
   replaceFile(
     file,
-    `unset AWS_PROFILE AWS_SESSION_TOKEN AWS_ENDPOINT_URL_S3\n${lines.join("")}`,
+    `unset AWS_PROFILE AWS_DEFAULT_PROFILE AWS_SESSION_TOKEN AWS_ENDPOINT_URL_S3\n${lines.join("")}`,
     0o600,
   );
   await run("process", "start", "-N", "proxy", `-D${S3Keys.s3MountedBuckets.key}=true`);

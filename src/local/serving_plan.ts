@@ -71,9 +71,12 @@ type Place = { readonly cwd: string; readonly clusterDir: string; readonly varia
 
 export const DEFAULT_REFRESH = "1min";
 /** Options that a first start adds by itself, and later ones keep. */
-const FOUND_OPTIONS = [UfsKeys.s3Anonymous, UfsKeys.s3DisableDnsBuckets, UfsKeys.objectOwner].map(
-  ({ key }) => key,
-);
+const FOUND_OPTIONS = [
+  UfsKeys.s3Anonymous,
+  UfsKeys.s3DisableDnsBuckets,
+  UfsKeys.s3Region,
+  UfsKeys.objectOwner,
+].map(({ key }) => key);
 
 const invalid = (message: string) => new RockpoolError("INVALID_ARGUMENT", message, "");
 

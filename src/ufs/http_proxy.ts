@@ -11,6 +11,7 @@ import { HttpsProxyAgent } from "https-proxy-agent";
 import { codeOf, messageOf } from "../common/errors.ts";
 import type { Variables } from "../conf/environment.ts";
 import { isLoopbackAddress } from "../world/addresses.ts";
+import { PROXY_REFUSED } from "./store_error.ts";
 
 export type HttpProxy = {
   readonly address: string;
@@ -95,16 +96,23 @@ class ProxyPool extends Agent {
     const { signal } = aborter;
     const dialing = { signal, keepAlive: this.keepAlive };
     try {
-      return await new Dialer<string>(urlOf(this.#proxy), dialing).connect(request, options);
+      const dialer = new Dialer<string>(urlOf(this.#proxy), dialing);
+      let status = 200;
+      request.once("proxyConnect", ({ statusCode }) => (status = statusCode));
+      const socket = await dialer.connect(request, options);
+      if (status === 200) return socket;
+      // The library's last listener would replay the refusal as the store's answer.
+      request.off("socket", request.listeners("socket").at(-1) as () => void);
+      socket.destroy();
+      const refusal = new Error(`it answers CONNECT with HTTP ${status}`);
+      throw Object.assign(refusal, { code: PROXY_REFUSED });
     } catch (cause) {
       const reason = signal.aborted
         ? `no connection within ${CONNECT_MAX_MS} ms`
         : messageOf(cause);
       const error = new Error(`the proxy of ${this.#proxy.source}: ${reason}`);
-      return failedSocket(
-        request,
-        Object.assign(error, { code: signal.aborted ? "ETIMEDOUT" : codeOf(cause) }),
-      );
+      const code = signal.aborted ? "ETIMEDOUT" : codeOf(cause);
+      return failedSocket(request, Object.assign(error, { code }));
     } finally {
       clearTimeout(timer);
     }

@@ -16,6 +16,9 @@ const FINAL: ReadonlySet<StatusName> = new Set<StatusName>([
 /** The remedy for a file that is too large for a store, however much room that has. */
 export const TOO_LARGE = "The store takes no file of this size: split it, or use another store";
 
+/** The code of an error for a request that a proxy did not pass on. */
+export const PROXY_REFUSED = "ProxyRefused";
+
 export class StoreError extends RockpoolError {
   /**
    * Whether the error says nothing about the request itself: every call fails now, and will work

@@ -8,9 +8,11 @@ import type { Configuration } from "../../conf/configuration.ts";
 import { UfsKeys } from "../../conf/ufs_keys.ts";
 import type { StoreFindings } from "../../local/serving_plan.ts";
 import { S3Error, UNTRUSTED } from "../../ufs/s3/s3_errors.ts";
+import { regionOfEndpoint } from "../../ufs/s3/s3_region.ts";
 import { S3UnderFileSystem } from "../../ufs/s3/s3_ufs.ts";
+import { isFinal, PROXY_REFUSED } from "../../ufs/store_error.ts";
 import { amazonBucketAt } from "./bucket_urls.ts";
-import { locate, UnderStores } from "./under_stores.ts";
+import { likelyRegion, locate, UnderStores } from "./under_stores.ts";
 
 type Store = {
   readonly uri: string;
@@ -46,12 +48,36 @@ export async function checkStore(
   // As with the AWS CLI, a custom endpoint implies paths.
   const needsPaths =
     named === null && profile.endpoint !== null && profile.addressingStyle === "auto";
+  const hasOwnLogin =
+    configuration.get(UfsKeys.s3AccessKey) !== null || store.properties.has(UNSIGNED[0]);
+  const signer = `The profile "${profile.name}" signs, not AWS_ACCESS_KEY_ID: unset AWS_PROFILE to use that key.`;
+  const notes = profile.variables === "ignored" && !hasOwnLogin ? [signer] : [];
+  const lacksRegion =
+    named !== null &&
+    (regionOfEndpoint(named) ?? configuration.get(UfsKeys.s3Region)) === null &&
+    profile.region !== likelyRegion(named);
   try {
-    return await checkBucket(configuration, store, needsPaths ? [PATH_STYLE] : []);
+    const found = await inRegion(lacksRegion ? profile.region : null, (region) =>
+      checkBucket(configuration, store, needsPaths ? [PATH_STYLE] : region),
+    );
+    return { ...found, notes: [...notes, ...found.notes] };
   } catch (error) {
-    throw error instanceof S3Error
-      ? refusal(diagnose(error, uri, named ?? profile.endpoint))
-      : error;
+    if (!(error instanceof S3Error)) throw error;
+    throw refusal([diagnose(error, uri, named ?? profile.endpoint), ...notes].join(". "));
+  }
+}
+
+/** Tries the profile's region first. A server may refuse one that is meant for Amazon. */
+async function inRegion(
+  region: string | null,
+  check: (added: readonly Property[]) => Promise<StoreFindings>,
+): Promise<StoreFindings> {
+  if (region === null) return check([]);
+  try {
+    return await check([[UfsKeys.s3Region.key, region]]);
+  } catch (error) {
+    if (!isFinal(error)) throw error;
+    return check([]).catch(() => Promise.reject(error));
   }
 }
 
@@ -143,6 +169,8 @@ function diagnose(error: S3Error, uri: string, endpoint: string | null): string 
     case "AuthorizationHeaderMalformed":
     case "IllegalLocationConstraintException":
       return `Wrong region: set AWS_REGION to that of the bucket (${reason})`;
+    case PROXY_REFUSED:
+      return `Refused by a proxy: ${server} was not reached (${reason}). ${error.remedy}`;
     case "EPROTO":
       return `Wrong endpoint: ${server} does not speak HTTPS, try http://`;
     default:

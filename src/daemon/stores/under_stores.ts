@@ -184,7 +184,7 @@ function configuredProxy(get: Settings): HttpProxy | undefined {
 }
 
 /** Null leaves the search to the AWS chain, which knows only about Amazon's store. */
-function likelyRegion(endpoint: string | null): string | null {
+export function likelyRegion(endpoint: string | null): string | null {
   const ofProcess = process.env["AWS_REGION"] || process.env["AWS_DEFAULT_REGION"] || null;
   return endpoint === null
     ? ofProcess

@@ -86,6 +86,58 @@ test("a profile gives the addressing style, and keys once it has some", async (t
   assert.equal(await bucketAt(endpoint, { isAnonymous: true }).readSmall("f"), "unsigned /lake/f");
 });
 
+test("each set-up signs with the documented identity", async (t) => {
+  const endpoint = `http://127.0.0.1:${await listen(t, createServer(echo))}`;
+  const profile = (header: string, key: string) =>
+    `[${header}]\r\naws_access_key_id = ${key}\r\naws_secret_access_key = s\r\n`;
+  const sections = [
+    profile("default", "main"),
+    profile("profile work", "work"),
+    profile('profile "my work"', "blank"),
+    "[profile upper]\nAWS_ACCESS_KEY_ID=upper\nAWS_SECRET_ACCESS_KEY=s\n",
+    "[profile mfa]\nsource_profile=default\nrole_arn=r\nmfa_serial=m\n",
+  ];
+  writeFileSync(config, sections.join(""));
+  const { AWS_ACCESS_KEY_ID, ...base } = process.env;
+  t.mock.method(console, "warn", () => {});
+  for (const [chosen, alone, withVariables] of [
+    [{}, "main", "variable"],
+    [{ AWS_PROFILE: "work" }, "work", "work"],
+    [{ AWS_DEFAULT_PROFILE: "work" }, "work", "variable"],
+    [{ AWS_DEFAULT_PROFILE: "my work" }, "blank", "variable"],
+    [{ AWS_DEFAULT_PROFILE: "missing" }, "main", "variable"],
+    [{ AWS_DEFAULT_PROFILE: "work", AWS_PROFILE: "default" }, "main", "main"],
+    [{ AWS_PROFILE: "my work" }, "blank", "variable"],
+    [{ AWS_PROFILE: "upper" }, "upper", "variable"],
+    [{ AWS_PROFILE: "mfa" }, null, "variable"],
+  ] as const) {
+    const signer = async (more: object) => {
+      useVariables({ ...base, AWS_ENDPOINT_URL_STS: endpoint, ...chosen, ...more });
+      return (
+        (
+          await bucketAt(endpoint)
+            .readSmall("f")
+            .catch(() => null)
+        )?.split(" ")[0] ?? null
+      );
+    };
+    const found = [await signer({}), await signer({ AWS_ACCESS_KEY_ID })];
+    assert.deepEqual(found, [alone, withVariables], JSON.stringify(chosen));
+  }
+});
+
+test("a refused tunnel is the proxy's answer, not the store's", async (t) => {
+  for (const status of [403, 407]) {
+    const server = createServer().on("connect", (_, socket) =>
+      socket.end(`HTTP/1.1 ${status} No\r\n\r\n`),
+    );
+    const port = await listen(t, server);
+    const bucket = bucketAt(`https://127.0.0.1:${port}`, { proxy: proxyAt(port) });
+    const refusal = { message: new RegExp(`proxy of TEST: .* ${status}$`), remedy: /NO_PROXY/ };
+    await Promise.all([..."abc"].map((key) => assert.rejects(bucket.head(key), refusal)));
+  }
+});
+
 test("a private CA is trusted by the profile's bundle, also through a reused tunnel", async (t) => {
   const port = await listen(t, secureEcho());
   const endpoint = `https://127.0.0.1:${port}`;

@@ -12,7 +12,7 @@ import type { S3Options } from "./s3_client.ts";
 const SOCKETS_MAX = 64;
 const SILENCE_MAX_MS = 20_000;
 
-const setup = () => import("./aws_setup.ts");
+export const setup = () => import("./aws_setup.ts");
 
 /** The SDK warns that its later versions need a newer Node, but its version is fixed here. */
 export function hideNodeWarning(): void {

@@ -5,7 +5,7 @@
  */
 import { RockpoolError, type StatusName } from "../../common/errors.ts";
 import { unescaped } from "../hdfs/site_xml.ts";
-import { isFinal, StoreError, TOO_LARGE } from "../store_error.ts";
+import { isFinal, PROXY_REFUSED, StoreError, TOO_LARGE } from "../store_error.ts";
 
 const STATUS_OF_CODE: Readonly<Record<string, StatusName>> = {
   NoSuchKey: "NOT_FOUND",
@@ -22,6 +22,7 @@ const STATUS_OF_CODE: Readonly<Record<string, StatusName>> = {
   ContainerBeingDeleted: "ABORTED",
   OperationAborted: "UNAVAILABLE",
   RequestTimeout: "UNAVAILABLE",
+  [PROXY_REFUSED]: "UNAVAILABLE",
   BadDigest: "UNAVAILABLE",
   IncompleteBody: "UNAVAILABLE",
   XAmzContentChecksumMismatch: "UNAVAILABLE",
@@ -86,6 +87,8 @@ const REMEDY_OF_CODE: Readonly<Record<string, string>> = {
   RequestTimeTooSkewed: "Set the clock of this machine",
   PublicEndpointForbidden:
     "Set fs.oss.endpoint to the region's internal endpoint, or to a custom domain of the bucket together with rockpool.underfs.oss.cname.enabled=true",
+  [PROXY_REFUSED]:
+    "Allow the store at the proxy, log in by http://USER:PASSWORD@HOST:PORT, or list the store in NO_PROXY",
   EntityTooLarge: TOO_LARGE,
   KeyTooLongError: "S3 takes paths of up to 1024 bytes",
 };
@@ -151,7 +154,7 @@ export class S3Error extends StoreError {
   }
 
   override get isUnsent(): boolean {
-    return this.isPassing || NO_CONNECTION.test(this.code);
+    return this.isPassing || this.code === PROXY_REFUSED || NO_CONNECTION.test(this.code);
   }
 
   override get isArchived(): boolean {
@@ -239,7 +242,7 @@ function reasonOf(error: unknown): S3Reason {
   const [line = ""] = String(fields["message"] ?? error).split("\n");
   // The SDK's own errors about regions have no name.
   const unnamed = /^Region (is missing|not accepted)/.test(line) ? "BadRegion" : system;
-  const code = named ? unnamed : name;
+  const code = http === 407 ? PROXY_REFUSED : named ? unnamed : name;
   const text = line === "UnknownError" || line === "" ? (http === 0 ? "" : `HTTP ${http}`) : line;
   const status = UNMET.test(code) ? 412 : code === LEASED ? 409 : http === 200 ? 500 : http;
   return { code, http: status, text: text.slice(0, LINE_MAX) };

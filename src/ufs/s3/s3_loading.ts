@@ -8,7 +8,7 @@ import { buffer } from "node:stream/consumers";
 import type { S3ClientConfig } from "@aws-sdk/client-s3";
 import { StoreClock } from "../store_clock.ts";
 import type { Confirm } from "../under_file_system.ts";
-import { accessConfig, hideNodeWarning } from "./s3_access.ts";
+import { accessConfig, hideNodeWarning, setup } from "./s3_access.ts";
 import type { S3Options } from "./s3_client.ts";
 import { type StoreRequest, speak } from "./s3_dialect.ts";
 import { errorOfAnswer } from "./s3_errors.ts";
@@ -56,7 +56,8 @@ const OF_STORE = /^(etag$|last-modified$|x-(amz|goog|oss|cos|obs)-)/i;
 export async function load(options: S3Options): Promise<Loaded> {
   hideNodeWarning();
   const { s3: sdk } = await import("./s3_sdk.ts");
-  const { endpoint = null, dialect = null } = options;
+  const { dialect = null } = options;
+  const endpoint = options.endpoint ?? (await (await setup()).overlookedEndpoint());
   const { isBucketEndpoint = false, attemptsMax = ATTEMPTS_MAX } = options;
   const region = new BucketRegion(options.region ?? (await regionOfEnvironment(sdk)));
   const config: S3ClientConfig = {
@@ -98,8 +99,9 @@ function readDates(client: Client, clock: StoreClock): void {
 }
 
 /** By the AWS chain: variables, the profile, the machine. */
-function regionOfEnvironment(sdk: Sdk): Promise<string> {
-  return new sdk.S3Client({}).config.region().catch(() => DEFAULT_REGION);
+async function regionOfEnvironment(sdk: Sdk): Promise<string> {
+  const { region } = await (await setup()).awsProfile();
+  return region ?? new sdk.S3Client({}).config.region().catch(() => DEFAULT_REGION);
 }
 
 type Unsigned = Pick<StoreRequest, "headers"> & { path: string };
