@@ -16,6 +16,7 @@ import {
   keySpec,
   LIST,
   LOCATION,
+  MODE,
   oneOf,
   PORT,
   POSITIVE_DURATION,
@@ -193,6 +194,10 @@ export const MasterKeys = {
   rootShared: keySpec("alluxio.master.mount.table.root.shared", BOOLEAN, "true", {
     scope: "MASTER",
     doc: "All users may use the root's under store",
+  }),
+  rootMode: keySpec("rockpool.master.root.mode", MODE, "0755", {
+    scope: "MASTER",
+    doc: "Permission bits of the root directory of a new cluster",
   }),
   metastoreDir: keySpec(
     "alluxio.master.metastore.dir",

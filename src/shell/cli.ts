@@ -105,7 +105,7 @@ export function commandGroups(parts: ShellParts): Groups {
       [["backup"], async () => ({ backup: (await import("./cluster/backup.ts")).backup })],
       [["statelock"], metrics],
       [
-        ["retryChanges", "dropChanges"],
+        ["drain", "retryChanges", "dropChanges"],
         async () => (await import("./cluster/store_changes.ts")).COMMANDS,
       ],
       [

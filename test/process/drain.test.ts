@@ -32,6 +32,26 @@ const onFirst = () => files.onWorkers([`localhost:${cluster.node("worker", 1).rp
 const textAt = async (path: string, client = files) =>
   `${Buffer.from(await client.readFile(path))}`;
 
+test("fsadmin drain stores what waits, or fails and names it", async () => {
+  await files.writeFile("/m/d/log", "a", { writeType: "CACHE_THROUGH" });
+  await files.appendFile("/m/d/log", "b");
+  await files.writeFile("/m/d/_temporary/staged", "c");
+  await files.posix.symlink("nowhere", "/m/d/link");
+  await files.posix.mknod("/m/d/fifo", { type: "fifo" });
+  await files.writeFile("/m/d/scratch", "-", { writeType: "MUST_CACHE" });
+  for (const name of ["delayed", "blocked"]) await files.writeFile(`/m/d/${name}`, "d", DELAYED);
+  writeFileSync(join(store, "d/blocked"), "external");
+  const { exit, stderr } = await cluster.cli("fsadmin", "drain");
+  assert.notEqual(exit, 0);
+  assert.match(stderr, /\/m\/d\/blocked: /);
+  await files.rename("/m/d/blocked", "/m/d/moved");
+  assert.equal((await cluster.cli("fsadmin", "drain")).exit, 0);
+  const names = ["log", "_temporary/staged", "delayed", "moved"];
+  assert.equal(names.map((name) => readFileSync(join(store, "d", name))).join(), "ab,c,d,d");
+  assert.equal((await files.getStatus("/m/d/scratch")).isPersisted, false);
+  await files.delete("/m/d/scratch");
+});
+
 test("files that are closed before and during SIGTERM do not need that worker", async () => {
   const closed: string[] = [];
   const writers = ["a", "b", "c"].map(async (name) => {

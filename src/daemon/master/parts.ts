@@ -175,6 +175,7 @@ function createNamespace(
       isRootUfsReadOnly: configuration.isSet(MasterKeys.rootReadonly)
         ? configuration.get(MasterKeys.rootReadonly)
         : null,
+      rootMode: configuration.get(MasterKeys.rootMode) & 0o777,
       isRootUfsShared: configuration.get(MasterKeys.rootShared),
       rootOwner: processUser(configuration),
       rootGroup,

@@ -8,6 +8,7 @@ import { type ParsedArguments, UsageError } from "../core/arguments.ts";
 import type { Command, CommandTable } from "../core/command.ts";
 import { EXIT_FAILED, EXIT_OK, say, sayError } from "../core/console.ts";
 import type { Session } from "../core/session.ts";
+import { drain } from "./drain.ts";
 
 const SEE = "(see fsadmin report changes)";
 
@@ -107,6 +108,7 @@ function settling(isRetried: boolean, words: Pick<Command, "summary"> & { left: 
 }
 
 export const COMMANDS: CommandTable = {
+  drain,
   retryChanges: settling(true, {
     summary: "Retries changes that under stores refused or have not made yet.",
     left:

@@ -336,6 +336,10 @@ export const MANUALS: Readonly<Record<string, Manual>> = {
     ],
     seeAlso: ["fsadmin report", "fsadmin dropChanges"],
   },
+  "fsadmin drain": {
+    examples: [["fsadmin drain --timeout 5min", "exits with 0 once nothing waits for a store"]],
+    seeAlso: ["fs persist", "fsadmin report"],
+  },
   "fsadmin dropChanges": {
     description: [
       "A waiting change is attempted once more, and then releases its paths, which stay as they were. A rename that may have reached the store is completed or undone as soon as that responds. A second drop releases it regardless, and can leave files under either name.",
