@@ -186,6 +186,29 @@ describe("the Helm chart", { skip }, () => {
     );
   });
 
+  test("an uninstall drains first, and no hook gets a sidecar", async (t) => {
+    const maps = "/api/v1/namespaces/default/configmaps";
+    const flags = await installed(t, "23Gi", {
+      [maps]: { kind: "ConfigMapList", items: [] },
+      [`${maps}/rockpool`]: { kind: "ConfigMap", data: { "alluxio-site.properties": "a=b" } },
+    });
+    const text = await render({ podLabels: { "sidecar.istio.io/inject": true } }, ...flags);
+    assert.match(text, /hook: pre-delete.*args: \[fsadmin, drain/s);
+    const hooks = text.split("\n---").filter((one) => one.includes("helm.sh/hook:"));
+    assert.deepEqual(
+      hooks.flatMap((hook) => hook.match(/(?<=istio.io\/inject: ).*/g)),
+      ['"false"', '"false"'],
+    );
+  });
+
+  test("only bucket.yaml opens a bucket to all users", async () => {
+    const opened = await render({}, "--values", "deploy/helm/bucket.yaml");
+    const usual = await render({ csi: { enabled: true } });
+    for (const line of ["default.mode=0777", "root.mode=0777", "supergroup=root", '"user":""'])
+      assert.deepEqual([opened.includes(line), usual.includes(line)], [true, false], line);
+    assert.match(usual, /kind: ResourceQuota.*values: \[system-node-critical\]/s);
+  });
+
   test("with logins, nodes get no key, and volumes need a Secret", async () => {
     await assert.rejects(render({ security: { logins: true } }), /needs security.tls=required/);
     const text = await render({

@@ -9,16 +9,11 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ $name }}-check-properties
-  labels: {{- include "rockpool.labels" . | nindent 4 }}
-    {{- range $key, $value := .Values.podLabels }}
-    {{ $key }}: {{ quote $value }}
-    {{- end }}
+  labels: {{- include "rockpool.hookLabels" . | nindent 4 }}
   annotations:
     helm.sh/hook: pre-upgrade
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
     site: {{ toJson $site }}
-    {{- with .Values.podAnnotations }}{{ toYaml . | nindent 4 }}{{ end }}
+    {{- include "rockpool.hookAnnotations" . | nindent 4 }}
 spec:
   restartPolicy: Never
   {{- include "rockpool.restrictedPod" . | nindent 2 }}
