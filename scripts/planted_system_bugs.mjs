@@ -72,9 +72,9 @@ export const PLANTED_BUGS = [
     fix: "e7a20377",
     plot: "lateRetry",
     seed: 1,
-    file: "src/master/leader/store_ops/persisted_file.ts",
-    find: 'return file?.kind === "file" ? file.replaces : [];',
-    replace: "return true;",
+    file: "src/master/leader/store_ops/publisher.ts",
+    find: 'replaces: file?.kind === "file" ? file.replaces : [],',
+    replace: "replaces: true,",
   },
   {
     name: "rejectedRenameStays",

@@ -26,7 +26,7 @@ const OTHER_ROLES = {
   "serves only the cache": [
     "leader/replication/",
     "namespace/(free_and_check|pinned_files)",
-    "streams/(?!persist_file|write_ufs_file|overflow_)",
+    "streams/(?!persist_|write_ufs_file|overflow_)",
   ],
   "administers the cluster": [
     "commands/(load_job|login_token|path_configuration|quota|restore|unfinished_changes|store_ops/refusals)",

@@ -40,6 +40,12 @@ export interface StagingWriter {
   abort(): Promise<void>;
 }
 
+/** Staged bytes cannot be published any more, and nothing has changed. */
+export function mustResend(message: string): RockpoolError {
+  const remedy = "Repeat a write-through. Other files are uploaded again";
+  return new RockpoolError("ABORTED", message, remedy, { reason: "RESEND" });
+}
+
 const STAGING_NAME = /\/\.rockpool\.tmp\.([0-9a-f]+)\.lease-(\d{1,19})$/;
 
 /** @param key random hexadecimal digits, since clusters that share a store have the same ids */

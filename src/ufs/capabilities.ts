@@ -11,6 +11,7 @@
  */
 import type { StagedObject, StagedUpload } from "../common/staging.ts";
 import type {
+  Confirm,
   PageValidator,
   TakePiece,
   UfsPlace,
@@ -48,6 +49,22 @@ export interface OwnClock {
   clockOffsetMs(): Promise<number>;
 }
 
+export type PutOrder = {
+  readonly path: string;
+  /** The only version that may be replaced; "" for none. Undefined: any. */
+  readonly replacedEtag: string | undefined;
+};
+
+/** A small object in the memory of another process, which sends it on behalf of `publish`. */
+export type HeldObject = {
+  readonly kind: "held";
+  /** @throws RockpoolError the store's; with the reason RESEND once the holder is gone */
+  readonly put: (order: PutOrder, confirm?: Confirm) => Promise<string>;
+  readonly release: () => void;
+};
+
+export type Publishable = StagedObject | HeldObject;
+
 /** A bucket: flat keys, conditional requests, and no native rename. */
 export interface Objects {
   /**
@@ -74,11 +91,9 @@ export interface Objects {
    * @returns the fingerprint; null when there is nothing to publish
    * @throws RockpoolError ALREADY_EXISTS when the precondition fails
    */
-  publish(
-    staged: StagedObject | null,
-    path: string,
-    options: UfsPublishing,
-  ): Promise<string | null>;
+  publish(staged: Publishable | null, path: string, options: UfsPublishing): Promise<string | null>;
+  /** Sends the request of a `HeldObject`, once. @returns the etag; "" if the store tells none */
+  put(order: PutOrder, bytes: Uint8Array, key: string, signal: AbortSignal): Promise<string>;
   discard(upload: StagedUpload): Promise<void>;
   /**
    * Like `open`, without a request: each read has the version as its condition, and fails unless

@@ -87,6 +87,10 @@ export type UfsStaging = {
   /** The file's final path as of now. */
   readonly target: () => Promise<string>;
   readonly encryption?: UfsEncryption | undefined;
+  /** The caller sends a small object itself, so that may be larger than one in a receipt. */
+  readonly isHeld?: boolean;
+  /** Fails an upload that is bound to its target, and no other. */
+  readonly obsolete?: AbortSignal | undefined;
 };
 
 export type UfsEncryption = {

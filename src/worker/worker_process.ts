@@ -395,7 +395,12 @@ async function open(
     dataPort: address.dataPort ?? 0,
   });
   server.addService(
-    workerControlTable(persister, standing, { store, peers, place }, shared.receipts),
+    workerControlTable(
+      { persister, mounts, clock },
+      standing,
+      { store, peers, place },
+      shared.receipts,
+    ),
   );
   const rpcPort = await server.listen(options.bindHost, options.rpcPort);
   address = addressOf(options, rpcPort);

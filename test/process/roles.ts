@@ -104,6 +104,7 @@ function requestFor(name: string, { path, blockId }: File): unknown {
     GetReceipt: { fileId },
     Leave: { workerId: 1n },
     Load: { options: { tag: "", positionShort: false } },
+    ProbeStore: { mountId: 1n, ufsPath: "/none" },
     PersistFile: { fileId: 1n, tempUfsPath: "/none", mountId: 1n },
     Prefetch: { blocks: [{ blockId, ufs: {} }] },
     ReadBlock: { blockId, offset: 0, length: 1 },

@@ -62,10 +62,15 @@ export class WatchedUfs implements UnderFileSystem {
     this.#inner = new LocalUnderFileSystem(root, { accounts, disks });
   }
 
+  /** Runs when a call has succeeded. */
+  after: (call: string) => void = () => {};
+
   async #run<T>(call: string, work: () => Promise<T>): Promise<T> {
     this.calls.push(call);
     await this.before(call);
-    return this.#work(work);
+    const result = await this.#work(work);
+    this.after(call);
+    return result;
   }
 
   async #work<T>(work: () => Promise<T>): Promise<T> {

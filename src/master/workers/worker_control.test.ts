@@ -12,7 +12,7 @@ import {
 import { GrpcServer } from "../../rpc/grpc_server.ts";
 import { SaslAuthentication } from "../../rpc/sasl.ts";
 import { type ServiceTable, unary } from "../../rpc/service.ts";
-import type { PersistTask } from "../leader/durability/persist_scheduler.ts";
+import type { PersistTask } from "../leader/durability/persist_task.ts";
 import { WorkerControlClient } from "./worker_control.ts";
 
 const cleanups: (() => unknown)[] = [];

@@ -6,9 +6,9 @@
  * @module
  */
 
+import { ignoring, isRockpoolError } from "../../common/errors.ts";
 import type { WorkerNetAddress } from "../../common/file_facts.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
-import { decodeReceipt } from "../../common/staging.ts";
 import { BlockWorker } from "../../proto/gen/block_worker.ts";
 import { WorkerControl as WorkerControlService } from "../../proto/gen/rockpool_internal.ts";
 import { type Credentials, openChannel, type RpcChannel } from "../../rpc/channel.ts";
@@ -16,7 +16,8 @@ import type {
   PersistResult,
   PersistTask,
   WorkerControl,
-} from "../leader/durability/persist_scheduler.ts";
+} from "../leader/durability/persist_task.ts";
+import { resultOf, StagingCall } from "../leader/durability/staging_call.ts";
 import type { CopyControl, CopyTask } from "../leader/replication/replication_keeper.ts";
 
 /** An under store that is slower than this counts as stuck. */
@@ -33,6 +34,7 @@ const COPY_DEADLINE_MIN_MS = 60_000;
  * be unreachable.
  */
 const STANDING_WITHIN_MS = 15_000;
+const PROBE_WITHIN_MS = 10_000;
 /** Two lost pings, after which the worker also counts as lost. */
 const KEEPALIVE = { timeMs: 10_000, timeoutMs: 5000 };
 /** Maximum number of open connections; beyond it, the least recently used idle ones are closed. */
@@ -64,6 +66,7 @@ export class WorkerControlClient implements WorkerControl, CopyControl {
     worker: WorkerNetAddress,
     task: PersistTask,
     signal: AbortSignal,
+    obsolete?: AbortSignal,
   ): Promise<PersistResult> {
     const { blocks, ...file } = task;
     const lengthBytes = blocks.reduce((sum, block) => sum + block.lengthBytes, 0);
@@ -73,12 +76,27 @@ export class WorkerControlClient implements WorkerControl, CopyControl {
     };
     const deadlineMs = DEADLINE_MIN_MS + Math.ceil(lengthBytes / BYTES_PER_MS_MIN);
     const { methods } = WorkerControlService;
-    const answer = await this.#call(worker, ({ channel }) =>
-      channel.unary(methods.PersistFile, request, { deadlineMs, signal }),
+    return this.#call(worker, async (entry) => {
+      const options = { deadlineMs, signal };
+      const stream = await entry.channel.bidi(methods.StageFile, options);
+      entry.callCount++;
+      const call = new StagingCall(stream, () => entry.callCount--);
+      const result = await call.stage(request, obsolete).catch(ignoring("UNIMPLEMENTED"));
+      // An older worker passes a small object on to the leader.
+      return result ?? resultOf(await entry.channel.unary(methods.PersistFile, request, options));
+    });
+  }
+
+  reachesStore(worker: WorkerNetAddress, { mountId, tempUfsPath }: PersistTask): Promise<boolean> {
+    const request = { mountId, ufsPath: tempUfsPath };
+    return this.#call(worker, ({ channel }) =>
+      channel.unary(WorkerControlService.methods.ProbeStore, request, {
+        deadlineMs: PROBE_WITHIN_MS,
+      }),
+    ).then(
+      () => true,
+      (error: unknown) => isRockpoolError(error, "UNIMPLEMENTED"),
     );
-    const result = { lengthBytes: answer.length, ufsFingerprint: answer.ufsFingerprint ?? "" };
-    const staged = decodeReceipt(answer.receipt ?? "")?.staged;
-    return staged === undefined || staged.kind === "file" ? result : { ...result, staged };
   }
 
   /** Asks workers for the receipt of a staged file. @returns "" when none that answers has it */

@@ -250,6 +250,7 @@ export class S3Bucket {
     bytes: Uint8Array,
     maker: string,
     replaces: Replaces = "nothing",
+    abortSignal?: AbortSignal,
   ): Promise<string> {
     const { ETag } = await this.#call(`make ${this.#at(key)}`, ({ sdk, once }) =>
       once.send(
@@ -260,6 +261,7 @@ export class S3Bucket {
           ...conditionOf(replaces),
           Metadata: { [MAKER]: maker },
         }),
+        abortSignal && { abortSignal },
       ),
     );
     return bare(ETag);

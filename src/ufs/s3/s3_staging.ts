@@ -6,6 +6,8 @@
 
 import { createHash } from "node:crypto";
 import type { Staged, StagedObject } from "../../common/staging.ts";
+import { mustResend } from "../../common/staging.ts";
+import type { Publishable, PutOrder } from "../capabilities.ts";
 import type { UfsPrefix, UfsPublishing, UfsStagingWriter } from "../under_file_system.ts";
 import { type Precondition, permits, soleVersionOf } from "../version.ts";
 import { isUnknownCall, type ObjectBucket, type Replaces, type S3Object } from "./s3_client.ts";
@@ -64,18 +66,29 @@ export function conditionFor(precondition: Precondition): Replaces | null {
   return version && { etag: version.ufsFingerprint };
 }
 
+function orderFor(key: string, replaces: Replaces): PutOrder {
+  const path = `/${key}`;
+  if (typeof replaces === "object") return { path, replacedEtag: replaces.etag };
+  return { path, replacedEtag: replaces === "nothing" ? "" : undefined };
+}
+
+export function conditionIn({ replacedEtag: etag }: PutOrder): Replaces {
+  if (etag === undefined) return "anything";
+  return etag === "" ? "nothing" : { etag };
+}
+
 /** One attempt to give staged bytes their key. */
 export class Publication {
   readonly #bucket: ObjectBucket;
   readonly #conditions: S3Conditions;
-  readonly #staged: StagedObject;
+  readonly #staged: Publishable;
   readonly #key: string;
   readonly #options: UfsPublishing;
 
   constructor(
     bucket: ObjectBucket,
     conditions: S3Conditions,
-    staged: StagedObject,
+    staged: Publishable,
     key: string,
     options: UfsPublishing,
   ) {
@@ -131,14 +144,22 @@ export class Publication {
   async #request(replaces: Replaces): Promise<string> {
     const { key: maker, confirm } = this.#options;
     const staged = this.#staged;
+    if (staged.kind === "held") return staged.put(orderFor(this.#key, replaces), confirm);
     await confirm?.();
     if (staged.kind === "inline")
       return this.#bucket.putNew(this.#key, staged.bytes, maker, replaces);
     const parts = staged.etags.map((etag, at) => ({ number: at + 1, etag }));
-    return this.#bucket.complete(
-      this.#key,
-      { uploadId: staged.uploadId, parts, maker, replaces },
-      confirm,
+    const upload = { uploadId: staged.uploadId, parts, maker, replaces };
+    return this.#bucket.complete(this.#key, upload, confirm).catch((error) => this.#ifVoid(error));
+  }
+
+  /** S3 never completes an upload that has met a conflict, be it with its own earlier attempt. */
+  async #ifVoid(cause: unknown): Promise<string> {
+    if (!(cause instanceof S3Error) || cause.code !== "ConditionalRequestConflict") throw cause;
+    const there = await this.#bucket.head(this.#key);
+    if (there?.maker === this.#options.key) return there.etag;
+    throw mustResend(
+      `The store has discarded the upload of /${this.#key}: another program was changing that key`,
     );
   }
 }

@@ -13,10 +13,10 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
-import type { StagedObject, StagedUpload } from "../../common/staging.ts";
+import type { StagedUpload } from "../../common/staging.ts";
 import { INLINE_BYTES_MAX } from "../../common/staging.ts";
 import { ahead, forEachOf } from "../attempts.ts";
-import type { Capabilities } from "../capabilities.ts";
+import type { Capabilities, Publishable, PutOrder } from "../capabilities.ts";
 import type { KnownDirectory } from "../known_tree.ts";
 import { SequentialReader } from "../sequential_reader.ts";
 import { isFinal } from "../store_error.ts";
@@ -75,10 +75,10 @@ import { type Move, S3Mover } from "./s3_move.ts";
 import { NameOrder } from "./s3_name_order.ts";
 import { S3Parents } from "./s3_parents.ts";
 import { S3Remover } from "./s3_remover.ts";
-import { conditionFor, InlineWriter, Publication } from "./s3_staging.ts";
+import { conditionFor, conditionIn, InlineWriter, Publication } from "./s3_staging.ts";
 import type { ConditionKind } from "./s3_traits.ts";
 import { type Children, S3TreeLister } from "./s3_tree_listing.ts";
-import { type Finish, S3Writer } from "./s3_upload.ts";
+import { type Finish, PART_BYTES, S3Writer } from "./s3_upload.ts";
 import type { Versions } from "./s3_versions.ts";
 import { UploadBudget } from "./upload_budget.ts";
 
@@ -381,15 +381,18 @@ export class S3UnderFileSystem implements UnderFileSystem {
     };
   }
 
-  stage(stagingPath: string, { key: maker, target, encryption }: UfsStaging): UfsStagingWriter {
+  stage(stagingPath: string, staging: UfsStaging): UfsStagingWriter {
+    const { key: maker, target, encryption, isHeld, obsolete } = staging;
     // An upload that cannot be completed under a condition becomes a temporary object.
     const isDirect = this.#bucket.traits.completesInPlace;
     // Encryption is set when an upload begins. A receipt's bytes, or a copy, would go without.
     const encrypts = isDirect && encryption !== undefined;
-    return new InlineWriter(encrypts ? null : INLINE_BYTES_MAX, async () => {
+    const smallBytes = isHeld ? PART_BYTES : INLINE_BYTES_MAX;
+    return new InlineWriter(encrypts ? null : smallBytes, async () => {
       const path = isDirect ? await target() : stagingPath;
       const finish = { ...this.#finishAt(path, true), ...(encrypts && { encryption }) };
       const writer = new S3Writer(this.#bucket, this.#check(path), this.#uploads, finish, maker);
+      if (isDirect && obsolete !== undefined) writer.failOn(obsolete);
       return {
         reuse: async (prefix) => isDirect && writer.reuse(prefix),
         write: (bytes) => writer.write(bytes),
@@ -403,12 +406,12 @@ export class S3UnderFileSystem implements UnderFileSystem {
   }
 
   async publish(
-    staged: StagedObject | null,
+    staged: Publishable | null,
     path: string,
     options: UfsPublishing,
   ): Promise<string | null> {
     const key = this.#check(path);
-    if (staged !== null && (staged.kind === "inline" || staged.path === path))
+    if (staged !== null && (staged.kind !== "upload" || staged.path === path))
       return this.#publishAt(key, staged, options);
     const there = await this.#lookBefore(key, options);
     if (staged === null) return there?.maker === options.key ? there.etag : null;
@@ -421,9 +424,9 @@ export class S3UnderFileSystem implements UnderFileSystem {
     return there.etag;
   }
 
-  async #publishAt(key: string, staged: StagedObject, options: UfsPublishing): Promise<string> {
+  async #publishAt(key: string, staged: Publishable, options: UfsPublishing): Promise<string> {
     const publication = new Publication(this.#bucket, this.#conditions, staged, key, options);
-    const kind = staged.kind === "inline" ? "create" : "completion";
+    const kind = staged.kind === "upload" ? "completion" : "create";
     const condition = conditionFor(options.replaces);
     const needed: ConditionKind[] = condition === "nothing" ? [kind] : [kind, "version"];
     if (condition !== null && (await this.#needsNoCheck(options, ...needed)))
@@ -469,6 +472,10 @@ export class S3UnderFileSystem implements UnderFileSystem {
     const key = this.#check(path);
     const object = await this.#bucket.head(key);
     if (object?.maker === maker) await this.#bucket.removeSeen(key, object.etag, confirm);
+  }
+
+  async put(order: PutOrder, bytes: Uint8Array, key: string, signal: AbortSignal): Promise<string> {
+    return this.#bucket.putNew(this.#check(order.path), bytes, key, conditionIn(order), signal);
   }
 
   async discard({ path, uploadId }: StagedUpload): Promise<void> {

@@ -107,6 +107,15 @@ export class S3Writer implements UfsWriter {
     return this.#bucket.traits.equalPartBytes ?? partBytesAt(this.#partCount);
   }
 
+  /** Cuts off the parts in flight when a signal fires, and sends no more. */
+  failOn(signal: AbortSignal): void {
+    signal.throwIfAborted();
+    signal.addEventListener("abort", () => {
+      this.#failure ??= { error: signal.reason };
+      this.#cut.abort();
+    });
+  }
+
   /** See `UfsStagingWriter.reuse`. After a failure, the written parts replace the copied ones. */
   async reuse(prefix: UfsPrefix): Promise<boolean> {
     invariant(this.#upload === null && this.#usedBytes === 0, "a prefix comes first");

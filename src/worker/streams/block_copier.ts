@@ -22,9 +22,10 @@ export class BlockCopier {
   readonly #deps: CopierDeps;
   readonly #blockId: BlockId;
   readonly #lengthBytes: number;
-  #positionBytes = 0;
+  #positionBytes: number;
 
-  constructor(deps: CopierDeps, blockId: BlockId, lengthBytes: number) {
+  constructor(deps: CopierDeps, blockId: BlockId, lengthBytes: number, startBytes = 0) {
+    this.#positionBytes = startBytes;
     this.#deps = deps;
     this.#blockId = blockId;
     this.#lengthBytes = lengthBytes;

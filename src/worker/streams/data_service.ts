@@ -26,6 +26,7 @@ import type { CacheWish } from "./cache_jobs.ts";
 import { dropCopy, type SpareCopyDeps } from "./drop_extra_copy.ts";
 import { createLocalBlockHandler, openLocalBlockHandler, requiredBlockId } from "./local_block.ts";
 import type { Persister } from "./persist_file.ts";
+import { type PersistServiceDeps, persistMethods } from "./persist_service.ts";
 import { type OtherCopies, readBlockHandler } from "./read_block.ts";
 import type { Receipts } from "./receipts.ts";
 import { type WriteDeps, writeBlockHandler } from "./write_block.ts";
@@ -186,7 +187,7 @@ export function heldBlocksTable(isHeld: (id: BlockId) => Promise<boolean>): Serv
 }
 
 export function workerControlTable(
-  persister: Persister,
+  persisting: PersistServiceDeps,
   standing: ServiceState,
   copies: SpareCopyDeps,
   receipts: Receipts,
@@ -196,7 +197,7 @@ export function workerControlTable(
     isAuthenticated: true,
     isForMembers: true,
     methods: [
-      unary(WorkerControl.methods.PersistFile, (request) => persister.persist(request)),
+      ...persistMethods(persisting),
       unary(WorkerControl.methods.GetReceipt, ({ fileId }) => ({ receipt: receipts.get(fileId) })),
       unary(WorkerControl.methods.SetStanding, async (request) => {
         await standing.set(request);

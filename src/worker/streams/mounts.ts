@@ -28,7 +28,7 @@ const MOUNTS_MAX = 1024;
 /** The functions of an under store that a worker uses. */
 type BlockSourceStore = Pick<
   UnderFileSystem,
-  "type" | "open" | "capabilities" | "create" | "remove"
+  "type" | "status" | "open" | "capabilities" | "create" | "remove"
 >;
 
 export type UfsLocation = {

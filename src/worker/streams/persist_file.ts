@@ -1,5 +1,5 @@
 /**
- * PersistFile: stages a file's blocks, in order, for the leader to publish (common/staging.ts).
+ * Stages a file's blocks, in order, for the leader to publish (common/staging.ts).
  *
  * Every byte is compared with its checksum first. Blocks that are not on this worker are read from
  * other workers, or from the file's stored revision. The master, or a new leader, may repeat a
@@ -11,16 +11,20 @@ import { BoundedMap } from "../../common/bounded_map.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import type { BlockId, InodeId } from "../../common/ids.ts";
 import { encodeReceipt, type Staged, type StagedUpload } from "../../common/staging.ts";
-import type { PersistFileRequest, PersistFileResponse } from "../../proto/gen/rockpool_internal.ts";
+import type {
+  PersistFileRequest,
+  PersistFileResponse,
+  StoredPrefix,
+} from "../../proto/gen/rockpool_internal.ts";
 import { expectedEtagOf } from "../../ufs/s3/s3_staging.ts";
 import { StoreError } from "../../ufs/store_error.ts";
-import type { UfsStagingWriter } from "../../ufs/under_file_system.ts";
+import type { UfsPrefix, UfsStaging, UfsStagingWriter } from "../../ufs/under_file_system.ts";
 import type { FileStates } from "../store/eviction/file_states.ts";
 import { BlockCopier, type CopierDeps } from "./block_copier.ts";
 import type { Mounts } from "./mounts.ts";
 
 /**
- * Files of a mount persisted at a time. Each holds a buffer of up to 1 MiB. The master's scheduler
+ * Files of a mount persisted at a time. Each holds a buffer of up to 8 MiB. The master's scheduler
  * asks for fewer.
  */
 const RUNNING_MAX = 32;
@@ -40,10 +44,18 @@ function withoutBlame(error: unknown): never {
   throw new RockpoolError("ABORTED", error.message, error.remedy, { cause: error });
 }
 
+/** The staging of one file. */
+export type Run = {
+  readonly staged: Promise<Staged>;
+  /** See `UfsStaging.obsolete`. */
+  readonly obsolete: AbortController;
+};
+type Options = Pick<UfsStaging, "isHeld" | "obsolete">;
+
 export class Persister {
   readonly #deps: PersistDeps;
   /** Running requests by mount and target path. Two writers of one file would damage it. */
-  readonly #running = new Map<string, Promise<PersistFileResponse>>();
+  readonly #running = new Map<string, Run>();
   /** Number of running requests by mount, since a store may hang. */
   readonly #counts = new Map<bigint, number>();
   /** The latest uploads, by their keys. A leader that asks again has lost the earlier receipt. */
@@ -57,30 +69,30 @@ export class Persister {
    * @throws RockpoolError DATA_LOSS when no worker has an undamaged copy of a block; ABORTED when
    * the under store takes no file at all for now; its other errors
    */
-  persist(request: PersistFileRequest): Promise<PersistFileResponse> {
+  stage(request: PersistFileRequest, isHeld: boolean): Run {
     const { mountId } = request;
     const key = `${mountId} ${request.tempUfsPath}`;
     const known = this.#running.get(key);
     if (known !== undefined) return known;
     const count = this.#counts.get(mountId) ?? 0;
     if (count >= RUNNING_MAX)
-      return Promise.reject(
-        new RockpoolError(
-          "UNAVAILABLE",
-          `Cannot persist file ${request.fileId}: ${RUNNING_MAX} files are being persisted`,
-          "Ask again later, or ask another worker",
-        ),
+      throw new RockpoolError(
+        "UNAVAILABLE",
+        `Cannot persist file ${request.fileId}: ${RUNNING_MAX} files are being persisted`,
+        "Ask again later, or ask another worker",
       );
     const { counters } = this.#deps;
     counters.persistsActive++;
     this.#counts.set(mountId, count + 1);
-    const run = this.#persist(request)
+    const obsolete = new AbortController();
+    const staged = this.#persist(request, { isHeld, obsolete: obsolete.signal })
       .catch(withoutBlame)
       .finally(() => {
         counters.persistsActive--;
         this.#running.delete(key);
         this.#release(mountId);
       });
+    const run = { staged, obsolete };
     this.#running.set(key, run);
     return run;
   }
@@ -91,10 +103,10 @@ export class Persister {
     else this.#counts.delete(mountId);
   }
 
-  async #persist(request: PersistFileRequest): Promise<PersistFileResponse> {
-    const { fileId, tempUfsPath, blocks, content } = request;
-    const length = content?.length ?? lengthOf(blocks);
-    const writer = await this.#open(request, length);
+  async #persist(request: PersistFileRequest, options: Options): Promise<Staged> {
+    const { fileId, tempUfsPath, blocks } = request;
+    const length = lengthOf(request);
+    const writer = await this.#open(request, options);
     const staged = await this.#write(writer, request).catch(async (error: unknown) => {
       await writer.abort();
       throw error;
@@ -108,14 +120,12 @@ export class Persister {
       ufsPath: tempUfsPath,
       lengthBytes: length,
     });
-    if (staged.kind === "file") return { length, ufsFingerprint: staged.fingerprint };
     if (staged.kind === "upload") this.#uploads.set(request.object?.key ?? "", staged);
-    // A leader of an older build that takes over recognizes the object only by its fingerprint.
-    const receipt = encodeReceipt({ fileId, lengthBytes: length, staged });
-    return { length, ufsFingerprint: expectedEtagOf(staged), receipt };
+    return staged;
   }
 
-  async #open(request: PersistFileRequest, lengthBytes: number): Promise<UfsStagingWriter> {
+  async #open(request: PersistFileRequest, options: Options): Promise<UfsStagingWriter> {
+    const lengthBytes = lengthOf(request);
     const { mountId, tempUfsPath, object, owner = "", group = "", mode = MODE_DEFAULT } = request;
     const { ufs, path } = await this.#deps.mounts.locate(mountId, tempUfsPath, "persist");
     const { objects } = ufs.capabilities;
@@ -124,7 +134,11 @@ export class Persister {
       const abandoned = this.#uploads.get(key);
       this.#uploads.delete(key);
       if (abandoned !== undefined) await Promise.allSettled([objects.discard(abandoned)]);
-      return objects.stage(path, { key, target: () => this.#targetOf(mountId, ufsPath) });
+      return objects.stage(path, {
+        ...options,
+        key,
+        target: () => this.#targetOf(mountId, ufsPath),
+      });
     }
     // An earlier attempt may have left a file under this temporary name.
     const writer = await ufs.create(path, {
@@ -155,12 +169,14 @@ export class Persister {
     { blocks, content, object }: PersistFileRequest,
   ): Promise<Staged> {
     if (content !== undefined) await writer.write(content);
-    const version = object?.prefix;
-    const stored = blocks.slice(0, version?.blockCount ?? 0);
-    const isReused = version && (await writer.reuse?.({ version, lengthBytes: lengthOf(stored) }));
-    for (const { blockId, length } of blocks.slice(isReused ? stored.length : 0)) {
-      // Ids that the master gave out are block ids.
-      for await (const piece of new BlockCopier(this.#deps, blockId as BlockId, length).pieces()) {
+    const prefix = object?.prefix && prefixOf(object.prefix, blocks);
+    let storedBytes = prefix && (await writer.reuse?.(prefix)) ? prefix.lengthBytes : 0;
+    for (const { blockId, length } of blocks) {
+      const startBytes = Math.min(storedBytes, length);
+      storedBytes -= startBytes;
+      if (startBytes === length) continue;
+      const id = blockId as BlockId; // the master gave it out
+      for await (const piece of new BlockCopier(this.#deps, id, length, startBytes).pieces()) {
         await writer.write(piece);
         this.#deps.store.notePersisting();
       }
@@ -169,6 +185,26 @@ export class Persister {
   }
 }
 
-function lengthOf(blocks: PersistFileRequest["blocks"]): number {
-  return blocks.reduce((sum, { length }) => sum + length, 0);
+function lengthOf({ content, blocks }: Pick<PersistFileRequest, "content" | "blocks">): number {
+  return content?.length ?? blocks.reduce((sum, { length }) => sum + length, 0);
+}
+
+function prefixOf(version: StoredPrefix, blocks: PersistFileRequest["blocks"]): UfsPrefix {
+  const stored = { content: undefined, blocks: blocks.slice(0, version.blockCount) };
+  return { version, lengthBytes: version.isWhole ? version.lengthBytes : lengthOf(stored) };
+}
+
+/** @param isHeld the bytes stay here, and need no receipt */
+export function responseOf(
+  request: PersistFileRequest,
+  staged: Staged,
+  isHeld = false,
+): PersistFileResponse {
+  const length = lengthOf(request);
+  if (staged.kind === "file") return { length, ufsFingerprint: staged.fingerprint };
+  const receipt = isHeld
+    ? undefined
+    : encodeReceipt({ fileId: request.fileId, lengthBytes: length, staged });
+  // A leader of an older build that takes over recognizes the object only by its fingerprint.
+  return { length, ufsFingerprint: expectedEtagOf(staged), receipt };
 }

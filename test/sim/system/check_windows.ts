@@ -9,6 +9,10 @@ import type { Process } from "./machine/machine.ts";
 /** Enough for a few requests and a proof of leadership. */
 const CHECK_AGE_MAX_MS = 50;
 
+/** Workers send small objects after the leader's check. */
+const isOnBehalf = (sender: Process, checker: Process) =>
+  sender.name.startsWith("worker") && checker.name.startsWith("master");
+
 export class CheckWindows {
   readonly found: CheckWindow[] = [];
   readonly #checks: { sender: Process; paths: readonly string[]; atMs: number }[] = [];
@@ -29,7 +33,7 @@ export class CheckWindows {
     const covers = (one: string) => one === path || (one.endsWith("/") && path.startsWith(one));
     const check = this.#checks.find(
       (one) =>
-        one.sender === sender &&
+        (one.sender === sender || isOnBehalf(sender, one.sender)) &&
         one.paths.some(covers) &&
         this.#unstalledMs({ fromMs: one.atMs, toMs }) <= CHECK_AGE_MAX_MS,
     );

@@ -157,7 +157,8 @@ export class Nemesis {
           const isOrphan =
             lasting("slowRequest") > 0 &&
             (lasting("slowRequest") > TIMEOUT_MS ||
-              this.#struck.some((kind) => /(kill|pause|isolate)Leader/.test(kind)));
+              this.#struck.some((kind) => /(kill|pause|isolate)Leader/.test(kind)) ||
+              (sender.name.startsWith("worker") && this.#struck.includes("killWorker")));
           const result = lasting("lateRequest") > 0 || isOrphan ? this.#applyLate(apply) : apply();
           if (isChange) this.#noteChange(sender, paths);
           if (lasting("lostReply") > 0) throw error("lost");

@@ -15,7 +15,8 @@ import {
   until,
 } from "../../namespace/master_fixture.ts";
 import { COMPLETE, createMaster, REMOVE, rejects, root, writeAsync } from "../ufs_fixture.ts";
-import { PersistScheduler, type WorkerControl } from "./persist_scheduler.ts";
+import { PersistScheduler } from "./persist_scheduler.ts";
+import type { WorkerControl } from "./persist_task.ts";
 import { successorsOf, treeOf } from "./successors.ts";
 
 const OLD = at("/db/t/data/day=1/old");
@@ -29,6 +30,7 @@ function setUp() {
   utimesSync(join(fixture.root, OLD), 1, 1);
   const worker = { hasBlocks: true, asked: [] as (string | null)[], before: async () => {} };
   const control: WorkerControl = {
+    reachesStore: async () => true,
     async persistFile(_, { fileId, tempUfsPath }) {
       worker.asked.push(state.view.pathOf(fileId));
       await worker.before();
@@ -184,8 +186,9 @@ test("the old data stays when the successor's worker or the leader is lost", asy
 });
 
 test("synced files go ahead of the queue", async () => {
-  const { write, sync, worker } = setUp();
+  const { write, sync, worker, world } = setUp();
   for (const path of ["/a", "/b", "/c"]) await write(path);
+  world.pass(500); // the delay of new names
   worker.before = async () => (worker.asked.at(-1) === "/a" ? forever() : undefined);
   for (const { persistence } of await Promise.all([sync("/b"), sync("/c")]))
     assert.equal(persistence, "PERSISTED");

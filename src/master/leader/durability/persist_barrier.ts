@@ -19,7 +19,8 @@ import { SYSTEM } from "../proposer.ts";
 import { ClientWrites } from "./client_writes.ts";
 import { pendingPersistWithin } from "./pending_persists.ts";
 import type { JournaledPersistQueue } from "./persist_queue.ts";
-import { type FailedAttempt, mayBeAway } from "./persist_scheduler.ts";
+import type { FailedAttempt } from "./persist_scheduler.ts";
+import { mayBeAway } from "./persist_task.ts";
 import { successorsOf } from "./successors.ts";
 
 /** Files of one barrier that are ahead of the queue at a time. */

@@ -12,7 +12,8 @@ import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { type InodeId, ROOT_INODE_ID } from "../../../common/ids.ts";
 import { isBlockStored } from "../../../common/revisions.ts";
 import { soleVersionOf } from "../../../ufs/version.ts";
-import { sourceOf, storedRevisionOf } from "../../model/edits/revisions.ts";
+import { type Command, innerOf } from "../../model/command.ts";
+import { editsOf, sourceOf, storedRevisionOf } from "../../model/edits/revisions.ts";
 import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
 import type { FileInode } from "../../model/inode.ts";
 import { primaryOf } from "../../model/posix/hard_links.ts";
@@ -21,13 +22,9 @@ import type { LeaderParts } from "../leader_parts.ts";
 import { SYSTEM } from "../proposer.ts";
 import { contentKeyOf } from "../store_ops/content_key.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";
-import {
-  mayBeAway,
-  type PersistQueue,
-  type PersistScheduler,
-  type PersistTask,
-  type WaitingFile,
-} from "./persist_scheduler.ts";
+import { NewNames } from "./new_names.ts";
+import type { AttachedScheduler, PersistQueue, WaitingFile } from "./persist_scheduler.ts";
+import { mayBeAway, type PersistTask } from "./persist_task.ts";
 import { StagedPersists } from "./staged_persists.ts";
 import type { StagingDirectories } from "./staging_directories.ts";
 import { isOfPlace, TemporaryPlaces } from "./temporary_places.ts";
@@ -37,24 +34,34 @@ const UNANSWERED_MAX = 10_000;
 /** Rows read at once: few at first, since the scheduler often needs only one. */
 const PAGE = { min: 8, max: 256 };
 
+const MOVING = new Set<Command["kind"]>(["rename", "renameToPersist", "remove", "removeUnchecked"]);
+
 type Parts = LeaderParts & { readonly intents: UfsIntents; readonly staging: StagingDirectories };
 
 export class JournaledPersistQueue implements PersistQueue {
   readonly staged: StagedPersists;
   readonly #parts: Parts;
+  readonly #newNames: NewNames;
   readonly #places: TemporaryPlaces;
   /** Temporary files that a worker may have written although its answer was lost. */
   readonly #unanswered = new BoundedMap<InodeId, string>(UNANSWERED_MAX);
   /** Null while nothing works through the queue. */
-  scheduler: Pick<PersistScheduler, "expedite"> | null = null;
+  scheduler: AttachedScheduler | null = null;
 
   constructor(parts: Parts) {
     this.#parts = parts;
     this.staged = new StagedPersists(parts);
     this.#places = new TemporaryPlaces(parts.state.view);
+    this.#newNames = new NewNames(parts);
+    parts.state.onChanges(({ applied }) => {
+      if (!parts.journal.isServing()) return;
+      const commands = applied.map(innerOf);
+      for (const command of commands) this.#newNames.applied(command);
+      if (commands.some(({ kind }) => MOVING.has(kind))) this.scheduler?.endObsolete();
+    });
   }
 
-  attach(scheduler: Pick<PersistScheduler, "expedite">): void {
+  attach(scheduler: AttachedScheduler): void {
     this.scheduler = scheduler;
   }
 
@@ -71,7 +78,8 @@ export class JournaledPersistQueue implements PersistQueue {
         const { tempUfsPath } = row;
         const mount = mounts.holding(tempUfsPath);
         const mountId = mount === null ? null : BigInt(mount.mountId);
-        const isDeferred = this.#parts.staging.isDeferred(fileId);
+        const isDeferred =
+          this.#parts.staging.isDeferred(fileId) || this.#newNames.isDelayed(fileId);
         yield { fileId, mountId, isDeferred, read: () => this.#taskOf(fileId, tempUfsPath) };
       }
       if (rows.length < limit) return;
@@ -122,7 +130,7 @@ export class JournaledPersistQueue implements PersistQueue {
       ? this.staged.hold(result.tempUfsPath, staged, report)
       : report());
     try {
-      await this.#parts.intents.wait(intentIds);
+      await this.#parts.intents.wait(intentIds, staged?.kind === "held" ? "progress" : "none");
     } catch (error) {
       if (staged !== undefined) throw error;
       const { tempUfsPath } = result;
@@ -141,6 +149,12 @@ export class JournaledPersistQueue implements PersistQueue {
       `File ${fileId} was removed, or is persisted already`,
       "Nothing needs to be done: the temporary file is removed",
     );
+  }
+
+  hasMoved({ fileId, object }: PersistTask): boolean {
+    const { view } = this.#parts.state;
+    const path = view.pathOf(fileId);
+    return path === null || view.mounts().resolve(path).ufsPath !== object?.ufsPath;
   }
 
   notWritten({ fileId, tempUfsPath }: PersistTask, error: unknown): void {
@@ -165,12 +179,15 @@ export class JournaledPersistQueue implements PersistQueue {
   }
 }
 
-/** The whole blocks at the start of an edited file that its stored version has, too. */
-function storedPrefixOf({ replaces, blockSizeBytes }: FileInode, blocks: PersistTask["blocks"]) {
+/** The start of an edited file that its stored version has, too. */
+function storedPrefixOf(file: FileInode, blocks: PersistTask["blocks"]) {
+  const { replaces, blockSizeBytes } = file;
   const version = soleVersionOf(replaces);
+  const stored = storedRevisionOf(file);
+  if (version === null || stored === null) return undefined;
   const end = blocks.findIndex(
     ({ isStored, lengthBytes }) => !isStored || lengthBytes < blockSizeBytes,
   );
   const blockCount = end < 0 ? blocks.length : end;
-  return version === null || blockCount === 0 ? undefined : { ...version, blockCount };
+  return { ...version, blockCount, isWhole: editsOf(file).lastPatch.revision <= stored };
 }

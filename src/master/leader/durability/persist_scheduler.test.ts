@@ -15,10 +15,9 @@ import {
   type PersistEvent,
   type PersistQueue,
   PersistScheduler,
-  type PersistTask,
   type WaitingFile,
-  type WorkerControl,
 } from "./persist_scheduler.ts";
+import type { PersistTask, WorkerControl } from "./persist_task.ts";
 
 class FakeQueue implements PersistQueue {
   readonly tasks = new Map<InodeId, PersistTask>();
@@ -131,6 +130,12 @@ class FakeControl implements WorkerControl {
         fail: reject,
       });
     });
+  }
+
+  readonly cutOff = new Set<string>();
+
+  async reachesStore({ host }: WorkerNetAddress): Promise<boolean> {
+    return !this.cutOff.has(host);
   }
 
   last(): Call {
@@ -565,4 +570,24 @@ test("the queue is told of a file that was removed after its worker did not answ
   scene.queue.tasks.clear();
   await scene.time.pass(3 * POLL_MS);
   assert.deepEqual(gone, [task.fileId]);
+});
+
+test("another worker takes over an upload only while it reaches the store and the holder does not", async () => {
+  const scene = new Scene();
+  scene.blocks.hold("w-a", scene.add(1));
+  scene.blocks.hold("w-b");
+  scene.scheduler.start();
+  await scene.time.pass(30_000);
+  scene.control.cutOff.add("w-a").add("w-b");
+  await scene.time.pass(30_000);
+  assert.deepEqual(scene.askedHosts(), ["w-a"]);
+  scene.control.cutOff.delete("w-b");
+  await scene.time.pass(30_000);
+  assert.deepEqual(scene.askedHosts(), ["w-a", "w-b"]);
+  scene.control.cutOff.clear();
+  for (const container of [2, 3]) {
+    scene.blocks.hold("w-a", scene.add(container));
+    await scene.time.pass(2 * POLL_MS);
+  }
+  assert.equal(scene.control.last().host, "w-a");
 });

@@ -19,55 +19,29 @@
 import { backoffMs } from "../../../common/backoff.ts";
 import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
 import type { WorkerNetAddress } from "../../../common/file_facts.ts";
-import type { BlockId, InodeId, WorkerId } from "../../../common/ids.ts";
+import type { InodeId, WorkerId } from "../../../common/ids.ts";
 import { InvariantError, invariant } from "../../../common/invariant.ts";
-import type { StagedObject } from "../../../common/staging.ts";
-import type { StoreVersion } from "../../../ufs/version.ts";
+import { mark } from "../../../common/marks.ts";
 import type { Timer, World } from "../../../world/ports.ts";
 import type { BlockMaster } from "../../model/api.ts";
 import { preferResponsive } from "../../model/offered_locations.ts";
 import { LEADS_NO_MORE } from "../leader_error.ts";
 import { LeadershipSignal } from "../leadership_signal.ts";
-
-/** Instructions for the worker that writes a file to the under store. */
-export type PersistTask = {
-  readonly fileId: InodeId;
-  /** Temporary path to write to, unless the store takes staged objects. */
-  readonly tempUfsPath: string;
-  /** See `ObjectStaging` in rockpool_internal.proto. */
-  readonly object?: {
-    readonly ufsPath: string;
-    readonly key: string;
-    readonly prefix: (StoreVersion & { readonly blockCount: number }) | undefined;
-  };
-  readonly blocks: readonly {
-    readonly blockId: BlockId;
-    readonly lengthBytes: number;
-    /** Any worker can read it from the under store. */
-    readonly isStored?: boolean;
-  }[];
-  /** The bytes of a file without blocks. */
-  readonly content?: Uint8Array;
-  readonly owner: string;
-  readonly group: string;
-  readonly mode: number;
-  readonly mountId: bigint;
-};
-
-/** A worker's answer to a task. */
-export type PersistResult = {
-  readonly lengthBytes: number;
-  readonly ufsFingerprint: string;
-  /** Left out: the bytes are at the temporary path. */
-  readonly staged?: StagedObject | undefined;
-};
+import { Batches } from "./batches.ts";
+import {
+  mayBeAway,
+  type PersistResult,
+  type PersistTask,
+  type WorkerControl,
+} from "./persist_task.ts";
+import { StoreReach } from "./store_reach.ts";
 
 /** A file in the queue. */
 export type WaitingFile = {
   readonly fileId: InodeId;
   /** Null when its store was unmounted. */
   readonly mountId: bigint | null;
-  /** It is in a staging directory, and starts only when it is expedited. */
+  /** It starts only when it is expedited. */
   readonly isDeferred?: boolean;
   /** Reads its task, which costs much more than finding the file; null when it was removed. */
   readonly read: () => PersistTask | null;
@@ -90,27 +64,18 @@ export interface PersistQueue {
   notWritten?(task: PersistTask, error: unknown): void;
   /** Called when a file is no longer in the queue although its last attempt failed. */
   gone?(fileId: InodeId): void;
+  /** Whether a file has left the path that it had when its task was read. */
+  hasMoved?(task: PersistTask): boolean;
   /** Called once, by the scheduler that works through this queue. */
-  attach?(scheduler: Pick<PersistScheduler, "expedite">): void;
+  attach?(scheduler: AttachedScheduler): void;
 }
+
+export type AttachedScheduler = Pick<PersistScheduler, "expedite" | "endObsolete">;
 
 export type FailedAttempt = { readonly fileId: InodeId; readonly error: unknown };
 
 /** A file that could not be persisted, and is retried. */
 export type PersistFailure = { readonly fileId: InodeId; readonly reason: string };
-
-/** `rockpool.internal.WorkerControl` on a worker's RPC port. */
-export interface WorkerControl {
-  /**
-   * Rejects when the worker fails or is lost, and when `signal` aborts; never stays pending for
-   * ever.
-   */
-  persistFile(
-    worker: WorkerNetAddress,
-    task: PersistTask,
-    signal: AbortSignal,
-  ): Promise<PersistResult>;
-}
 
 export type PersistEvent =
   | { readonly kind: "filePersisted"; readonly fileId: InodeId; readonly lengthBytes: number }
@@ -163,10 +128,11 @@ const NOT_RENAMED = new RockpoolError(
 
 type Running = {
   readonly workerId: WorkerId;
-  readonly mountId: bigint;
+  readonly task: PersistTask;
   readonly startedMs: number;
   readonly abort: AbortController;
-  /** Whether the worker has not answered yet. */
+  readonly obsolete: AbortController;
+  /** Whether the worker has yet to send bytes. */
   isWriting: boolean;
 };
 /** A call of `expedite` that has not returned. */
@@ -199,6 +165,8 @@ type Parts = {
 export class PersistScheduler {
   readonly #parts: Parts;
   readonly #leadership = new LeadershipSignal();
+  readonly #reach: StoreReach;
+  readonly #batches: Batches;
   readonly #running = new Map<InodeId, Running>();
   readonly #retries = new Map<InodeId, Retry>();
   readonly #waiters = new Set<Waiter>();
@@ -225,6 +193,11 @@ export class PersistScheduler {
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.#reach = new StoreReach({
+      ...parts,
+      workers: () => new Map(this.#liveWorkers().map(({ id, address }) => [id, address])),
+    });
+    this.#batches = new Batches(parts.world.timers);
     parts.queue.attach?.(this);
   }
 
@@ -322,6 +295,12 @@ export class PersistScheduler {
     if (this.#leadership.isHeld) this.#arm(SCAN_PAUSE_MS);
   }
 
+  /** Called when paths have changed: ends the uploads that could no longer be published. */
+  endObsolete(): void {
+    for (const { task, obsolete } of this.#running.values())
+      if (this.#parts.queue.hasMoved?.(task)) obsolete.abort();
+  }
+
   #arm(delayMs: number): void {
     this.#timer?.cancel();
     this.#timer = this.#parts.world.timers.after(delayMs, () => this.#pump());
@@ -373,13 +352,14 @@ export class PersistScheduler {
     const { concurrencyMax, perWorkerMax } = this.#parts.options;
     const max = Math.min(concurrencyMax, perWorkerMax * live.size);
     const free = { there: max, away: max };
-    for (const { mountId } of this.#running.values()) free[this.#stateOf(mountId)] -= 1;
+    for (const { task } of this.#running.values()) free[this.#stateOf(task.mountId)] -= 1;
     return free;
   }
 
   #noteSilentStores(): void {
     const nowMs = this.#parts.world.clock.monotonicMs();
-    for (const { mountId, startedMs } of this.#running.values()) {
+    for (const { task, startedMs } of this.#running.values()) {
+      const { mountId } = task;
       const sinceMs = Math.max(startedMs, this.#persistedMs.get(mountId) ?? startedMs);
       if (nowMs - sinceMs > SILENCE_MAX_MS) this.#awaitedMounts.add(mountId);
     }
@@ -452,14 +432,15 @@ export class PersistScheduler {
     if (workerId === null || address === undefined) return false;
     const running: Running = {
       workerId,
-      mountId: task.mountId,
+      task,
+      obsolete: new AbortController(),
       startedMs: this.#parts.world.clock.monotonicMs(),
       abort: new AbortController(),
       isWriting: true,
     };
     this.#running.set(task.fileId, running);
     // Rejects only on a bug, which must end the process.
-    void this.#run(task, address, running, this.#leadership.signal);
+    void this.#run(address, running, this.#leadership.signal);
     return true;
   }
 
@@ -489,7 +470,7 @@ export class PersistScheduler {
     const taken = this.#takenSlots(this.#stateOf(task.mountId));
     let best: { readonly id: WorkerId; readonly bytes: number; readonly count: number } | null =
       null;
-    for (const [id, bytes] of held) {
+    for (const [id, bytes] of this.#reach.candidates(task, held, live)) {
       const count = taken.get(id) ?? 0;
       if (count >= this.#parts.options.perWorkerMax) continue;
       const isBetter =
@@ -502,35 +483,38 @@ export class PersistScheduler {
   /** Files that each worker writes to stores in this state. */
   #takenSlots(state: keyof FreeSlots): ReadonlyMap<WorkerId, number> {
     const taken = new Map<WorkerId, number>();
-    for (const { workerId, mountId, isWriting } of this.#running.values())
-      if (isWriting && this.#stateOf(mountId) === state)
+    for (const { workerId, task, isWriting } of this.#running.values())
+      if (isWriting && this.#stateOf(task.mountId) === state)
         taken.set(workerId, (taken.get(workerId) ?? 0) + 1);
     return taken;
   }
 
-  async #run(
-    task: PersistTask,
-    worker: WorkerNetAddress,
-    running: Running,
-    leading: AbortSignal,
-  ): Promise<void> {
+  /** Has a worker stage a file. One that holds it keeps its slot until the task ends. */
+  async #stage(worker: WorkerNetAddress, running: Running): Promise<PersistResult> {
+    const { task, abort, obsolete } = running;
+    const batch = this.#batches.join();
+    const staging = this.#parts.control.persistFile(worker, task, abort.signal, obsolete.signal);
+    const result = await this.#reach.watch(running, untilAborted(staging, abort.signal));
+    const held = result.staged?.kind === "held" ? result.staged : null;
+    running.isWriting = held !== null;
+    if (held === null) return result;
+    await batch.staged.arrive();
+    const put: typeof held.put = (...order) =>
+      this.#reach.watch(running, held.put(...order)).finally(() => batch.sent.arrive());
+    return { ...result, staged: { ...held, put } };
+  }
+
+  async #run(worker: WorkerNetAddress, running: Running, leading: AbortSignal): Promise<void> {
+    const { task } = running;
     const { fileId, tempUfsPath } = task;
     try {
-      const { signal } = running.abort;
-      const written = await untilAborted(
-        this.#parts.control.persistFile(worker, task, signal),
-        signal,
-      )
-        .catch((error: unknown) => {
-          if (!leading.aborted) {
-            this.#noteFailure(fileId, error);
-            this.#parts.queue.notWritten?.(task, error);
-          }
-          throw error;
-        })
-        .finally(() => {
-          running.isWriting = false;
-        });
+      const written = await this.#stage(worker, running).catch((error: unknown) => {
+        if (!leading.aborted) {
+          this.#noteFailure(fileId, error);
+          this.#parts.queue.notWritten?.(task, error);
+        }
+        throw error;
+      });
       if (leading.aborted) return;
       checkLength(task, written.lengthBytes);
       await this.#parts.queue.persisted(fileId, { tempUfsPath, ...written });
@@ -553,7 +537,13 @@ export class PersistScheduler {
     });
   }
 
-  #failed({ fileId, mountId }: PersistTask, error: unknown): void {
+  #failed(task: PersistTask, error: unknown): void {
+    const { fileId, mountId } = task;
+    if (isRockpoolError(error, "ABORTED") && this.#parts.queue.hasMoved?.(task)) {
+      mark("persist.restartedUnderNewName");
+      this.#retryNow((retry) => retry === this.#retries.get(fileId));
+      return;
+    }
     // NOT_FOUND of the worker may also mean that it lost a block.
     if (isRockpoolError(error, "NOT_FOUND") && this.#find(fileId) === null) {
       this.#forget(fileId);
@@ -593,10 +583,6 @@ export class PersistScheduler {
       return next.fileId === fileId ? next : null;
     return null;
   }
-}
-
-export function mayBeAway(error: unknown): boolean {
-  return isRockpoolError(error, "UNAVAILABLE") || isRockpoolError(error, "DEADLINE_EXCEEDED");
 }
 
 /** Prevents a truncated file from replacing the whole one in the under store. */

@@ -32,9 +32,7 @@ async function writtenFile() {
 
 test("a file that others take as soon as it has its name is not persisted again", async () => {
   const { path, ufs, persisted, stateOf, ...fixture } = await writtenFile();
-  ufs.before = (call) => {
-    if (call === `status ${path}/a`) rmSync(join(path, "a"), { force: true });
-  };
+  ufs.after = () => rmSync(join(path, "a"), { force: true });
   await persisted();
   assert.equal(stateOf(), "PERSISTED");
   assert.deepEqual(fixture.persistQueue.pending(1, null), []);
@@ -125,17 +123,17 @@ test("files that were never persisted can be removed while their store is away",
   assert.deepEqual(fixture.state.view.intents(0, 1), [], "no change waits for the store");
 });
 
-test("a file that has its name when the disk is full stays there", async () => {
+test("a file gets its name only with its mode, even if the disk is full for a while", async () => {
   const { path, ufs, world, persisted, stateOf, tempUfsPath } = await writtenFile();
   chmodSync(tempUfsPath, 0o600); // so that the leader has to set the mode
   let failures = 0;
   ufs.before = (call) => {
-    const isRepeated = failures > 0 && call.startsWith("rename");
-    if (isRepeated || (call === `setMode ${path}/a` && failures++ === 0))
+    if (call.startsWith("setMode") && failures++ === 0)
       throw new RockpoolError("RESOURCE_EXHAUSTED", "No space left on device");
   };
   const done = persisted();
   await until(() => failures === 1 && world.timerCount > 1);
+  assert.ok(!existsSync(join(path, "a")));
   world.pass(1000);
   await done;
   assert.equal(stateOf(), "PERSISTED");
@@ -153,6 +151,7 @@ for (const end of ["refused", "dropped"])
       ufs.before = () => {
         if (existsSync(stored)) throw new RockpoolError(status, "Not now");
       };
+      ufs.after = (call) => ufs.before(call);
       const failed = assert.rejects(persistNext(master, "ours"));
       await until(() => storeChanges.list().length > 0);
       if (end === "refused") status = "PERMISSION_DENIED";

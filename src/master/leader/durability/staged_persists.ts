@@ -5,16 +5,16 @@
  */
 
 import { RockpoolError } from "../../../common/errors.ts";
-import type { StagedObject } from "../../../common/staging.ts";
+import type { Publishable } from "../../../ufs/capabilities.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";
 
-/** For each store. Bounds the leader's memory while that answers, but takes no object. */
+/** For each store. Bounds the memory of small objects while that answers, but takes none. */
 const HELD_MAX = 128;
 
 type Parts = LeaderParts & { readonly intents: UfsIntents };
-type Held = { readonly staged: StagedObject; readonly mountId: number | undefined };
+type Held = { readonly staged: Publishable; readonly mountId: number | undefined };
 
 export class StagedPersists {
   readonly #parts: Parts;
@@ -25,22 +25,22 @@ export class StagedPersists {
     this.#parts = parts;
   }
 
-  get(tempUfsPath: string | null): StagedObject | null {
+  get(tempUfsPath: string | null): Publishable | null {
     return this.#held.get(tempUfsPath ?? "")?.staged ?? null;
   }
 
   /** Keeps an object until the intents have ended that `report` journals. */
   async hold<R extends { readonly intentIds: readonly number[] }>(
     tempUfsPath: string,
-    staged: StagedObject,
+    staged: Publishable,
     report: () => Promise<R>,
   ): Promise<R> {
     const mount = this.#parts.state.view.mounts().holding(tempUfsPath);
     const held = { staged, mountId: mount?.mountId };
-    if (mount !== null && staged.kind === "inline") await this.#admit(mount);
-    this.#held.set(tempUfsPath, held);
     let intentId: number | undefined;
     try {
+      if (mount !== null && staged.kind !== "upload") await this.#admit(mount);
+      this.#held.set(tempUfsPath, held);
       const result = await report();
       intentId = result.intentIds.at(-1);
       return result;
@@ -57,7 +57,15 @@ export class StagedPersists {
     const breaker = this.#parts.breakerOf(ufsUri);
     if (this.#parts.intents.isTroubled(mountId) || breaker.isOpen())
       await breaker.requireResponse();
-    if ([...this.#held.values()].filter((one) => one.mountId === mountId).length < HELD_MAX) return;
+    if (this.#held.size < HELD_MAX) return;
+    // The scheduler limits the objects that workers hold, until their first attempt fails.
+    const failingCount = this.#parts.intents
+      .failing()
+      .filter((one) => one.mountId === mountId).length;
+    const inline = [...this.#held.values()].filter(
+      (one) => one.mountId === mountId && one.staged.kind === "inline",
+    );
+    if (Math.max(failingCount, inline.length) < HELD_MAX) return;
     throw new RockpoolError(
       "UNAVAILABLE",
       `The under store ${ufsUri} has yet to take ${HELD_MAX} earlier files`,
@@ -71,6 +79,7 @@ export class StagedPersists {
     const isPublished = intentId !== undefined && (await intents.succeeds(intentId));
     if (this.#held.get(tempUfsPath) === held) this.#held.delete(tempUfsPath);
     const { staged } = held;
+    if (staged.kind === "held") staged.release();
     if (isPublished || staged.kind !== "upload") return;
     await Promise.allSettled([
       storeIfUsable(ufs, tempUfsPath)?.capabilities.objects?.discard(staged),

@@ -16,7 +16,8 @@ import type { Call } from "../../model/api.ts";
 import type { Command } from "../../model/command.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { errorOf, type PersistBarrier } from "./persist_barrier.ts";
-import { type FailedAttempt, mayBeAway } from "./persist_scheduler.ts";
+import type { FailedAttempt } from "./persist_scheduler.ts";
+import { mayBeAway } from "./persist_task.ts";
 import type { StagingDirectories } from "./staging_directories.ts";
 import { candidates } from "./successors.ts";
 

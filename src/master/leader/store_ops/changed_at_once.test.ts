@@ -23,9 +23,9 @@ test("a persisted file that others rewrite at once counts as changed, and keeps 
   const path = `${master.root}/f`;
   await writeAsync(master, "/f", [4]);
   const { id } = await master.fileSystem.getStatus(root, at("/f"), STATUS);
-  master.ufs.before = (call) => (call === `status ${path}` ? rewrite(path) : undefined);
+  master.ufs.after = () => rewrite(path);
   await persistNext(master, "AAAA");
-  master.ufs.before = () => {};
+  master.ufs.after = () => {};
   assert.equal(statSync(path).mode & 0o777, 0o600);
   const always = { ...STATUS, loadMetadata: "always" } as const;
   assert.notEqual((await master.fileSystem.getStatus(root, at("/f"), always)).id, id);

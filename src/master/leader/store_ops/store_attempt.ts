@@ -4,7 +4,7 @@
  */
 
 import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
-import type { StagedObject } from "../../../common/staging.ts";
+import type { Publishable } from "../../../ufs/capabilities.ts";
 import { isFinal } from "../../../ufs/store_error.ts";
 import { pathWithinStore } from "../../../ufs/ufs_uri.ts";
 import type {
@@ -54,7 +54,7 @@ export type Attempt = {
   readonly onCopiedBelow?: UfsMoving["onCopiedBelow"];
   readonly isPlaceKnown?: UfsChange["isPlaceKnown"];
   /** The staged object of a file, which is not in the journal, if this leader has received it. */
-  readonly stagedOf?: (action: ActionOf<"publish" | "commitFile">) => StagedObject | null;
+  readonly stagedOf?: (action: ActionOf<"publish" | "commitFile">) => Publishable | null;
 };
 
 export function changeOf({ confirm, mayBeDone, isPlaceKnown }: Attempt): UfsChange {
@@ -119,23 +119,6 @@ export async function renameOver(
     const mayLackSource = MAY_LACK_SOURCE.some((status) => isRockpoolError(error, status));
     if (mayLackSource && (await isMissing(attempt, fromUfsPath))) return null;
     return retryIfMissing(error);
-  }
-}
-
-/**
- * Gives a hidden file, which a worker or the leader has written in the version `own`, its name.
- * @returns as `renameOver`; also null when it had the name before the store refused a step
- */
-export async function nameHidden(attempt: Attempt, rename: Rename, own: StoreVersion) {
-  try {
-    return await renameOver(attempt, rename, []);
-  } catch (error) {
-    if (!isFinal(error) || own.ufsFingerprint === "") throw error;
-    // Equal bytes have equal ETags, so only a bucket's driver can tell whose object is in the way.
-    const mayBeNamed =
-      error.status !== "ALREADY_EXISTS" || (attempt.mayBeDone && !isBucket(attempt));
-    if (mayBeNamed && (await hasAnyOf(attempt, [own], rename.toUfsPath))) return null;
-    throw error;
   }
 }
 

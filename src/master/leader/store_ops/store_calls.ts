@@ -19,8 +19,7 @@ import { LINE_MAX } from "../sync/ufs_facts.ts";
 import { CopiedFiles } from "./copied_files.ts";
 import { deleteFrom, lossesBelow } from "./deletes.ts";
 import { move } from "./moves.ts";
-import { commitFile, identityOf, mayBeNamed } from "./persisted_file.ts";
-import { publishStaged } from "./staged_file.ts";
+import { identityOf, mayBeNamed, publish } from "./publisher.ts";
 import {
   type Attempt,
   applyAttributes,
@@ -72,7 +71,7 @@ export async function execute(
     const staged = action.kind === "commitFile" ? attempt.stagedOf?.(action) : null;
     // A small file rather waits out an outage in the queue, where its path is not reserved.
     const isUntouched =
-      staged?.kind === "inline" && !mayBeDone && (!hasLooked || isUnsent(refusal));
+      staged && staged.kind !== "upload" && !mayBeDone && (!hasLooked || isUnsent(refusal));
     if (isUntouched && isStoreFailure(refusal))
       return { refusal, conflict: null, ufsFingerprint: "" };
     if (!isRefusal(refusal, action)) throw refusal;
@@ -114,9 +113,8 @@ async function carryOut(
     case "move":
       return move(attempt, action);
     case "publish":
-      return publishStaged(attempt, action);
     case "commitFile":
-      return commitFile(attempt, action, journal);
+      return publish(attempt, action, journal);
     case "makeDirectory":
       return void (await makeDirectory(attempt, action));
     case "setAttributes":

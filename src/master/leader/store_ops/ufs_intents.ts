@@ -29,11 +29,11 @@ import type { LeaderParts } from "../leader_parts.ts";
 import { LeadershipSignal } from "../leadership_signal.ts";
 import { storeIfUsable } from "../mounts/mounted_stores.ts";
 import { SYSTEM } from "../proposer.ts";
-import { identityOf } from "./persisted_file.ts";
+import { identityOf } from "./publisher.ts";
 import { type Attempt, GIVEN_UP } from "./store_attempt.ts";
 import { execute, type StoreOutcome } from "./store_calls.ts";
 
-/** Concurrent calls to one mounted store; more would only queue in the thread pool or the store. */
+/** Concurrent calls in one lane; more would only queue in the thread pool or the store. */
 const RUNNING_MAX = 16;
 /** Waiting intents of a store that are searched for one to start; retries must not block all. */
 const SEARCH_MAX = 256;
@@ -62,6 +62,8 @@ type Pending = {
   readonly ufsPaths: readonly string[];
   /** Null when its store was unmounted. */
   readonly mountId: number | null;
+  /** Each store has one for persists and one for other changes. Null: a worker sends the bytes. */
+  readonly lane: string | null;
   /** On the monotonic clock. */
   readonly addedMs: number;
   /** Called when it stops being pending. */
@@ -107,8 +109,8 @@ export class UfsIntents {
   /** The same by mount, since stores do not wait for each other. */
   readonly #stores = new Map<number | null, Set<Pending>>();
   readonly #ended = new Map<Pending, StoreOutcome>();
-  /** Number of running attempts by mount. */
-  readonly #running = new Map<number | null, number>();
+  /** Number of running attempts by lane. */
+  readonly #running = new Map<string | null, number>();
   readonly #confirmed: Confirmed[] = [];
   #isJournaling = false;
   readonly #leadership = new LeadershipSignal();
@@ -316,7 +318,7 @@ export class UfsIntents {
   }
 
   /** Intents that failed at least once, oldest first. */
-  failing(): readonly Readonly<Pick<Pending, "id" | "action" | "failure">>[] {
+  failing(): readonly Readonly<Pick<Pending, "id" | "action" | "failure" | "mountId">>[] {
     return [...this.#pending.values()].filter((one) => one.failure && one.state !== "ended");
   }
 
@@ -361,6 +363,7 @@ export class UfsIntents {
       action: row.action,
       ufsPaths,
       mountId,
+      lane: this.#laneOf(row.action, mountId),
       addedMs: this.#parts.world.clock.monotonicMs(),
       waiters: new Set(),
       state: "queued",
@@ -375,6 +378,11 @@ export class UfsIntents {
     };
     this.#pending.set(id, pending);
     this.#stores.set(mountId, (this.#stores.get(mountId) ?? new Set<Pending>()).add(pending));
+  }
+
+  #laneOf(action: IntentAction, mountId: number | null): string | null {
+    if (action.kind !== "commitFile") return `${mountId}`;
+    return this.#parts.stagedOf(action)?.kind === "held" ? null : `${mountId} persists`;
   }
 
   #forget(pending: Pending): void {
@@ -392,12 +400,16 @@ export class UfsIntents {
    */
   #pump(isNew = false): void {
     if (!this.#leadership.isHeld) return;
-    for (const [mountId, store] of this.#stores) {
+    for (const store of this.#stores.values()) {
       const before: Pending[] = [];
+      let searchedCount = 0;
       for (const pending of store) {
-        if ((this.#running.get(mountId) ?? 0) >= RUNNING_MAX || before.length > SEARCH_MAX) break;
+        const { state, lane } = pending;
+        if (lane !== null && searchedCount++ > SEARCH_MAX) break;
+        const hasSlot = lane === null || (this.#running.get(lane) ?? 0) < RUNNING_MAX;
         const isBlocking = ({ ufsPaths }: Pending) => overlap(ufsPaths, pending.ufsPaths);
-        if (pending.state === "queued" && !before.some(isBlocking)) void this.#run(pending, isNew);
+        if (state === "queued" && hasSlot && !before.some(isBlocking))
+          void this.#run(pending, isNew);
         before.push(pending);
       }
     }
@@ -406,15 +418,15 @@ export class UfsIntents {
   /** Never rejects. */
   async #run(pending: Pending, isNew: boolean): Promise<void> {
     const { signal } = this.#leadership;
-    const { mountId, drops } = pending;
+    const { lane, drops } = pending;
     invariant(pending.outcome === null, "an intent with an outcome is not executed again");
     pending.state = "running";
-    this.#running.set(mountId, (this.#running.get(mountId) ?? 0) + 1);
+    this.#running.set(lane, (this.#running.get(lane) ?? 0) + 1);
     const result = await this.#attempt(pending, isNew).catch((failure: unknown) => ({ failure }));
     if (signal.aborted) return;
-    const runningCount = this.#running.get(mountId) ?? 0;
+    const runningCount = this.#running.get(lane) ?? 0;
     invariant(runningCount > 0, "an attempt is counted while it runs");
-    this.#running.set(mountId, runningCount - 1);
+    this.#running.set(lane, runningCount - 1);
     if (pending.outcome === null) {
       if ("failure" in result) this.#failed(pending, result.failure);
       else this.#end(pending, result);

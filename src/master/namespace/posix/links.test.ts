@@ -235,6 +235,7 @@ test("fsync awaits a name whose upload starts over because the primary has overt
   };
   let rounds = 0;
   persistQueue.attach?.({
+    endObsolete() {},
     async expedite() {
       if (rounds++ === 0) await overtake();
       await persistNext(master, "data+");

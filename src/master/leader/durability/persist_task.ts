@@ -1,0 +1,66 @@
+/**
+ * What the leader asks of a worker that persists a file.
+ * @module
+ */
+
+import { isRockpoolError } from "../../../common/errors.ts";
+import type { WorkerNetAddress } from "../../../common/file_facts.ts";
+import type { BlockId, InodeId } from "../../../common/ids.ts";
+import type { Publishable } from "../../../ufs/capabilities.ts";
+import type { StoreVersion } from "../../../ufs/version.ts";
+
+/** Instructions for the worker that writes a file to the under store. */
+export type PersistTask = {
+  readonly fileId: InodeId;
+  /** Temporary path to write to, unless the store takes staged objects. */
+  readonly tempUfsPath: string;
+  /** See `ObjectStaging` in rockpool_internal.proto. */
+  readonly object?: {
+    readonly ufsPath: string;
+    readonly key: string;
+    readonly prefix:
+      | (StoreVersion & { readonly blockCount: number; readonly isWhole: boolean })
+      | undefined;
+  };
+  readonly blocks: readonly {
+    readonly blockId: BlockId;
+    readonly lengthBytes: number;
+    /** Any worker can read it from the under store. */
+    readonly isStored?: boolean;
+  }[];
+  /** The bytes of a file without blocks. */
+  readonly content?: Uint8Array;
+  readonly owner: string;
+  readonly group: string;
+  readonly mode: number;
+  readonly mountId: bigint;
+};
+
+/** A worker's answer to a task. */
+export type PersistResult = {
+  readonly lengthBytes: number;
+  readonly ufsFingerprint: string;
+  /** Left out: the bytes are at the temporary path. */
+  readonly staged?: Publishable | undefined;
+};
+
+/** `rockpool.internal.WorkerControl` on a worker's RPC port. */
+export interface WorkerControl {
+  /**
+   * Rejects when the worker fails or is lost, and when `signal` aborts; never stays pending for
+   * ever.
+   * @param obsolete fails an upload that is bound to the task's path
+   */
+  persistFile(
+    worker: WorkerNetAddress,
+    task: PersistTask,
+    signal: AbortSignal,
+    obsolete?: AbortSignal,
+  ): Promise<PersistResult>;
+  /** Whether the task's store answers a worker within some seconds. Never rejects. */
+  reachesStore(worker: WorkerNetAddress, task: PersistTask): Promise<boolean>;
+}
+
+export function mayBeAway(error: unknown): boolean {
+  return isRockpoolError(error, "UNAVAILABLE") || isRockpoolError(error, "DEADLINE_EXCEEDED");
+}

@@ -1,0 +1,101 @@
+/**
+ * The leader's side of a `StageFile` stream (worker/streams/persist_service.ts).
+ * @module
+ */
+import { ignoring, isRockpoolError, RockpoolError, statusName } from "../../../common/errors.ts";
+import { decodeReceipt, mustResend } from "../../../common/staging.ts";
+import type {
+  PersistFileRequestInit,
+  PersistFileResponse,
+  StageFileRequestInit,
+  StageFileResponse,
+} from "../../../proto/gen/rockpool_internal.ts";
+import type { BidiCall } from "../../../rpc/channel.ts";
+import type { PutOrder } from "../../../ufs/capabilities.ts";
+import { S3Error } from "../../../ufs/s3/s3_errors.ts";
+import type { Confirm } from "../../../ufs/under_file_system.ts";
+import type { PersistResult } from "./persist_task.ts";
+
+type Call = BidiCall<StageFileRequestInit, StageFileResponse>;
+
+export function resultOf({
+  length,
+  ufsFingerprint = "",
+  receipt = "",
+}: PersistFileResponse): PersistResult {
+  const result = { lengthBytes: length, ufsFingerprint };
+  const staged = decodeReceipt(receipt)?.staged;
+  return staged === undefined || staged.kind === "file" ? result : { ...result, staged };
+}
+
+export class StagingCall {
+  readonly #call: Call;
+  readonly #onEnd: () => void;
+  #state: "idle" | "waiting" | "ended" = "idle";
+
+  constructor(call: Call, onEnd: () => void) {
+    this.#call = call;
+    this.#onEnd = onEnd;
+  }
+
+  /** Ends the stream, unless the result has a held object. */
+  async stage(file: PersistFileRequestInit, obsolete?: AbortSignal): Promise<PersistResult> {
+    const answer = this.#ask({ file });
+    const tell = () => this.#state === "waiting" && this.#call.send({ isObsolete: true });
+    if (obsolete?.aborted) tell();
+    obsolete?.addEventListener("abort", tell);
+    const { staged, isHeld } = await answer;
+    if (!isHeld) this.#end();
+    if (staged === undefined) throw new RockpoolError("INTERNAL", "The worker has staged nothing");
+    if (!isHeld) return resultOf(staged);
+    return {
+      ...resultOf(staged),
+      staged: { kind: "held", put: this.#put.bind(this), release: () => this.#end() },
+    };
+  }
+
+  async #put(put: PutOrder, confirm?: Confirm): Promise<string> {
+    for (;;) {
+      await confirm?.();
+      if (this.#state === "ended") throw mustResend(`The worker that held ${put.path} is gone`);
+      const { etag, failure } = await this.#ask({ put }).catch(inDoubt);
+      if (etag !== undefined) return etag;
+      if (failure !== undefined)
+        throw new S3Error(statusName(failure.status), failure.message, failure.remedy, {
+          ...failure,
+          text: "",
+        });
+    }
+  }
+
+  async #ask(request: StageFileRequestInit): Promise<StageFileResponse> {
+    this.#state = "waiting";
+    try {
+      this.#call.send(request);
+      const next = await this.#call.responses.next();
+      if (next.done) throw new RockpoolError("UNAVAILABLE", "The worker has ended the call");
+      if (this.#state === "waiting") this.#state = "idle";
+      return next.value;
+    } catch (error) {
+      this.#end();
+      throw error;
+    }
+  }
+
+  #end(): void {
+    if (this.#state === "ended") return;
+    if (this.#state === "waiting") this.#call.cancel();
+    else {
+      this.#call.end();
+      this.#call.responses.next().catch(ignoring());
+    }
+    this.#state = "ended";
+    this.#onEnd();
+  }
+}
+
+/** An error of the stream must not pass for the store's refusal. */
+function inDoubt(cause: unknown): never {
+  if (!isRockpoolError(cause)) throw cause;
+  throw new RockpoolError("UNAVAILABLE", cause.message, cause.remedy, { cause });
+}

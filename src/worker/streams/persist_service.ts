@@ -1,0 +1,122 @@
+/**
+ * The calls by which the leader has files persisted.
+ *
+ * A small object is published by the request that carries its bytes. So the worker holds it until
+ * the leader has reserved its path, and sends it on the leader's order. An order counts only soon
+ * after this worker's last message: one that has waited in a suspended process may have outlived
+ * its reservation.
+ * @module
+ */
+import { RockpoolError, STATUS_CODES } from "../../common/errors.ts";
+import { mark } from "../../common/marks.ts";
+import { mustResend } from "../../common/staging.ts";
+import {
+  type PersistFileRequest,
+  type PutOrder,
+  type StageFileRequest,
+  type StageFileResponseInit,
+  WorkerControl,
+} from "../../proto/gen/rockpool_internal.ts";
+import { bidi, type Method, type Outbound, unary } from "../../rpc/service.ts";
+import { S3Error } from "../../ufs/s3/s3_errors.ts";
+import type { Clock } from "../../world/ports.ts";
+import type { Mounts } from "./mounts.ts";
+import { type Persister, responseOf } from "./persist_file.ts";
+
+/** As for the leader's own requests (leadership_proof.ts). */
+const ORDER_VALID_MS = 100;
+const REPEATED_VALID_MS = 1000;
+
+export type PersistServiceDeps = {
+  readonly persister: Persister;
+  readonly mounts: Mounts;
+  readonly clock: Clock;
+};
+
+export function persistMethods(deps: PersistServiceDeps): Method[] {
+  const { PersistFile, StageFile, ProbeStore } = WorkerControl.methods;
+  return [
+    unary(PersistFile, async (file) =>
+      responseOf(file, await deps.persister.stage(file, false).staged),
+    ),
+    bidi(StageFile, (requests, out, { signal }) =>
+      new Staging(deps, out, signal).serve(requests[Symbol.asyncIterator]()),
+    ),
+    unary(ProbeStore, async ({ mountId, ufsPath }) => {
+      const { ufs, path } = await deps.mounts.locate(mountId, ufsPath, "persist");
+      await ufs.status(path);
+      return {};
+    }),
+  ];
+}
+
+const invalid = (message: string) => new RockpoolError("INVALID_ARGUMENT", message);
+
+class Staging {
+  readonly #deps: PersistServiceDeps;
+  readonly #out: Outbound<StageFileResponseInit>;
+  readonly #signal: AbortSignal;
+  #held: Uint8Array | null = null;
+  #isOrderValid = () => false;
+
+  constructor(deps: PersistServiceDeps, out: Outbound<StageFileResponseInit>, signal: AbortSignal) {
+    this.#deps = deps;
+    this.#out = out;
+    this.#signal = signal;
+  }
+
+  async serve(requests: AsyncIterator<StageFileRequest, undefined>): Promise<void> {
+    const next = async () => (await requests.next()).value;
+    const given = (await next())?.file;
+    if (given === undefined) throw invalid("The first message must name the file");
+    // The memory of a message is reused for the next one.
+    const file = { ...given, content: given.content && Buffer.from(given.content) };
+    const run = this.#deps.persister.stage(file, true);
+    const report = async () => {
+      const staged = await run.staged;
+      const isHeld = staged.kind === "inline";
+      if (isHeld) this.#held = staged.bytes;
+      this.#answer({ staged: responseOf(file, staged, isHeld), isHeld });
+    };
+    const follow = async () => {
+      for (let request = await next(); request !== undefined; request = await next()) {
+        if (request.isObsolete) run.obsolete.abort(mustResend("The upload is obsolete"));
+        if (request.put) await this.#put(file, request.put);
+      }
+    };
+    await Promise.all([report(), follow()]);
+  }
+
+  /** The monotonic clock stands still while a machine is suspended, so both clocks count. */
+  #answer(response: StageFileResponseInit, validMs = ORDER_VALID_MS): void {
+    const { clock } = this.#deps;
+    const [monotonicMs, wallMs] = [clock.monotonicMs(), clock.wallMs()];
+    this.#isOrderValid = () =>
+      Math.max(clock.monotonicMs() - monotonicMs, Math.abs(clock.wallMs() - wallMs)) < validMs;
+    this.#out.send(response);
+  }
+
+  async #put(
+    { mountId, tempUfsPath, object }: PersistFileRequest,
+    { path, replacedEtag }: PutOrder,
+  ): Promise<void> {
+    const { objects } = (await this.#deps.mounts.locate(mountId, tempUfsPath, "persist")).ufs
+      .capabilities;
+    if (this.#held === null || objects === undefined || object === undefined)
+      throw invalid("No object is held");
+    if (!this.#isOrderValid()) {
+      mark("persist.orderExpired");
+      return this.#answer({}, REPEATED_VALID_MS);
+    }
+    try {
+      mark("persist.sentByWorker");
+      this.#answer({
+        etag: await objects.put({ path, replacedEtag }, this.#held, object.key, this.#signal),
+      });
+    } catch (error) {
+      if (!(error instanceof S3Error)) throw error;
+      const { status, message, remedy, code, http } = error;
+      this.#answer({ failure: { status: STATUS_CODES[status], message, remedy, code, http } });
+    }
+  }
+}
