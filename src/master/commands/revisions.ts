@@ -2,7 +2,7 @@
  * Tracks which revision of an edited file (edit.ts) is stored, and which goes next. Pure.
  * @module
  */
-import { editsOf, heldBlockIdsOf, withEdits } from "../model/edits/revisions.ts";
+import { editsOf, heldBlockIdsOf, revisionOf, withEdits } from "../model/edits/revisions.ts";
 import type { FileInode } from "../model/inode.ts";
 import type { NamespaceEditor } from "../model/inode_editor.ts";
 import { persistWaitKey } from "../model/persist_wait_index.ts";
@@ -10,6 +10,8 @@ import type { ChangeContext } from "./context.ts";
 
 /** Each persist writes the whole file, so longer ones wait longer: a second per 16 MiB. */
 const PERSIST_DELAY = { minMs: 2000, maxMs: 60_000, bytesPerMs: 16 * 1024 };
+/** Between the uploads of a file that keeps changing: a second per 512 KiB. */
+const SPACING_BYTES_PER_MS = 512;
 
 /** Arranges that the next revision gets persisted, without disturbing a persist under way. */
 export function beforeChange(
@@ -40,7 +42,10 @@ function aheadOfStore(file: FileInode, storedRevision: number, lengthBytes: numb
 function delayed({ editor, timeMs }: ChangeContext, file: FileInode, leastMs: number): FileInode {
   const { minMs, maxMs, bytesPerMs } = PERSIST_DELAY;
   const byLengthMs = Math.min(maxMs, Math.floor(file.lengthBytes / bytesPerMs));
-  const fromMs = timeMs + Math.max(minMs, byLengthMs, leastMs);
+  const isSpaced = editor.view.rules() >= 14 && revisionOf(file) > 0;
+  const costMs = Math.min(maxMs, Math.floor(file.lengthBytes / SPACING_BYTES_PER_MS));
+  const spacingMs = isSpaced ? costMs - Math.max(0, timeMs - file.modifiedMs) : 0;
+  const fromMs = timeMs + Math.max(minMs, byLengthMs, spacingMs, leastMs);
   editor.transaction.put(persistWaitKey({ fileId: file.id, fromMs }), new Uint8Array(0));
   return withEdits(file, { persistFromMs: fromMs });
 }

@@ -40,6 +40,7 @@ import {
 } from "./context.ts";
 import { bringToUfs, newTemporary, putInUfs } from "./create.ts";
 import { restartOvertakenCopies } from "./posix/name_copies.ts";
+import { keepIfInUse } from "./store_ops/emptied_directories.ts";
 import { blockerOf, isReserved } from "./store_ops/footprint.ts";
 
 /** Refused attempts add no more versions to a file than this: they may go on for ever. */
@@ -88,9 +89,10 @@ export function applyObservation(context: ChangeContext, command: Observation): 
     (directory.childVersion === command.childVersion || isByName) &&
     !touchesReserved(editor.view, command);
   if (!holds) return { value: { kind: "loaded", isApplied: false }, intentIds: [] };
+  const found = new Set(command.facts.map(({ name }) => name));
   const former = new Map<string, Inode>();
   for (const known of command.kind === "syncedWithUfs" ? command.gone : []) {
-    const inode = takeOut(context, directory.id, known);
+    const inode = takeOut(context, directory.id, known, found);
     if (inode !== null) former.set(inode.name, inode);
   }
   if (command.facts.length > 0) ensureInUfs(context, chain, false);
@@ -110,6 +112,7 @@ function takeOut(
   { editor }: ChangeContext,
   directoryId: InodeId,
   { id, fingerprint }: CommandOf<"syncedWithUfs">["gone"][number],
+  foundNames: ReadonlySet<string>,
 ): Inode | null {
   const inode = editor.view.inode(id);
   const isAsKnown =
@@ -119,6 +122,7 @@ function takeOut(
   if (!isAsKnown || (inode.kind === "directory" && inode.childCount > 0)) return null;
   const path = reserves(editor.view) ? editor.view.pathOf(id) : null;
   if (path !== null && isReserved(editor.view, path)) return null;
+  if (!foundNames.has(inode.name) && keepIfInUse(editor, inode)) return null;
   editor.unlink(inode, null);
   editor.removeInode(inode);
   return inode;

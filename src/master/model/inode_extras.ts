@@ -8,7 +8,7 @@
  * @module
  */
 import { DecodeError } from "../../common/bytes.ts";
-import { type Codec, list, struct, uint, type ValueOf } from "../../common/codec.ts";
+import { bool, type Codec, list, struct, uint, type ValueOf } from "../../common/codec.ts";
 import { inodeId } from "./command.ts";
 import { editState, layout } from "./edits/edit_state.ts";
 import { instant, special } from "./posix/codecs.ts";
@@ -39,6 +39,8 @@ const FIELDS = {
   edits: [8, editState],
   /** Earlier revisions of a primary, with the other names that are being persisted from each. */
   copied: [9, list(struct({ layout, nameIds: list(inodeId) }))],
+  /** See commands/store_ops/emptied_directories.ts. */
+  isInUse: [10, bool],
 } as const;
 
 type Name = keyof typeof FIELDS;

@@ -24,6 +24,7 @@ import { replaceResult } from "../first_results.ts";
 import { atPresent, directoryMoves, settleApplied } from "../replay/rollback.ts";
 import { fileMoved, fileSettled } from "../under_store_facts.ts";
 import { distrust } from "../unlink.ts";
+import { noteDeparture } from "./emptied_directories.ts";
 
 /** Maximum number of refused intents that are kept; later ones are only logged as events. */
 const REFUSED_MAX = 10_000;
@@ -58,6 +59,7 @@ function resolveHeld(context: ChangeContext, row: HoldingRow, outcome: Resolutio
   if (refusal !== null || conflict !== null) distrustAround(editor, row.held);
   if (refusal === null) {
     const { action } = row;
+    noteDeparture(editor, row.held);
     if (isMove(action)) fileMoved(editor, editor.view.currentId(action.inodeId), outcome);
     noteStored(editor, isMove(action) ? action.toUfsPath : action.ufsPath, context.timeMs);
   } else if (conflict === "stale" || conflict === "withdrawn") {
