@@ -67,6 +67,12 @@ groups:
         annotations:
           summary: "A file has been only in the cache for {{ $value | humanizeDuration }}"
 
+      - alert: RockpoolPersistConflict
+        expr: increase(Rockpool_PersistConflicts[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "A file has lost its name to an external one: `fsadmin report changes` names both"
+
       - alert: RockpoolLowHitRate
         expr: (rate(Rockpool_BytesSaved[1h]) / (rate(Rockpool_BytesSaved[1h]) + rate(Cluster_BytesReadUfsAll[1h])) < 0.5 and rate(Cluster_BytesReadUfsAll[1h]) > 1e6) and on(instance) Master_RoleId == 1
         for: 1h

@@ -50,6 +50,15 @@ export const UserKeys = {
     scope: "CLIENT",
     doc: "A name that the under store was found to lack counts as missing for the sync interval",
   }),
+  conflictPolicy: keySpec(
+    "rockpool.user.file.conflict.policy",
+    oneOf(["AUTO", "RENAME", "RETRY"]),
+    "AUTO",
+    {
+      scope: "CLIENT",
+      doc: "For a file whose name others have taken in the under store; AUTO renames it where absence is cached",
+    },
+  ),
   metadataLoadType: keySpec(
     "alluxio.user.file.metadata.load.type",
     oneOf(["ONCE", "ALWAYS", "NEVER"]),

@@ -39,7 +39,7 @@ function checkPathProperty({ name, value }: PathProperty): void {
   }
   const key = keyOf(name)?.key ?? name;
   const isOfClients = isHandedToClients(key) && key.startsWith("alluxio.user.");
-  if (!isOfClients && key !== UserKeys.negativeCache.key)
+  if (!isOfClients && key !== UserKeys.negativeCache.key && key !== UserKeys.conflictPolicy.key)
     throw refuse(
       `${name} cannot be set for a path: only properties that begin with alluxio.user. can`,
       "Set it in the site file",

@@ -138,6 +138,7 @@ export class MasterHealth {
       backlog,
       journalWarnings,
       hasFailedPersists: persists.failures(1).length > 0,
+      conflicts: isServing ? namespace.storeChanges.conflicts() : [],
       failedChangeCount: isServing ? namespace.storeChanges.list().length : 0,
       lostFileCount: census.lostFileCount,
       liveWorkerCount: workers.filter(({ state }) => state === "live").length,

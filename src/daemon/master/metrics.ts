@@ -309,6 +309,11 @@ function counters({ context, parts, watch }: Parts): readonly Value[] {
       () => metrics.eventCount("persist", "persistFailed"),
     ],
     [
+      "Rockpool.PersistConflicts",
+      "Files that have got a conflict name",
+      () => metrics.eventCount("namespace", "persistConflict"),
+    ],
+    [
       "Rockpool.TtlExpired",
       "Paths that this master removed or freed at the end of their TTL",
       () => metrics.eventCount("namespace", "ttlExpired"),

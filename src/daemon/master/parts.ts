@@ -182,6 +182,7 @@ function createNamespace(
       firstIdChoices: FIRST_ID_CHOICES,
       loadedBlockSizeBytes: configuration.get(UserKeys.blockSize),
       syncIntervalMs: () => live.get(UserKeys.metadataSyncInterval),
+      conflictPolicy: () => live.get(UserKeys.conflictPolicy),
       cachesAbsence: () => live.get(UserKeys.negativeCache),
       localHost: configuration.get(WorkerKeys.hostname) ?? machineName(configuration),
       signsGrants: doWorkersCheckUsers(configuration),
@@ -194,6 +195,7 @@ function createNamespace(
       awaitsRestore: configuration.get(MasterKeys.initFromBackup) !== null,
     },
     onEvent: telemetry.listen("namespace", {
+      persistConflict: "warn",
       rootUfsDiffers: "warn",
       intentDelayed: "warn",
       jobCommitDelayed: "warn",

@@ -92,6 +92,7 @@ import {
   intentsResolved,
   partlyDeleted,
 } from "./store_ops/commit.ts";
+import { checkYieldName, yieldName } from "./store_ops/conflicts.ts";
 import { settleRefusals } from "./store_ops/refusals.ts";
 import { checkUnreserved, reserve } from "./store_ops/reserve.ts";
 import {
@@ -247,6 +248,7 @@ const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
     (context, command) => checkUpdateMount(context, command, context.view.rules() >= 6),
     updateMount,
   ),
+  yieldName: planned(checkYieldName, yieldName),
 };
 
 /**

@@ -7,12 +7,14 @@ import type { Backlog, Problem, StoreHealth } from "../../telemetry/health_repor
 
 /** The same as in conf/alerts.yml. */
 const BACKLOG_AGE_MAX_MS = 600_000;
+const CONFLICTS_SHOWN_MAX = 5;
 const SEE_CHANGES = "`fsadmin report changes` lists them, with the reasons";
 
 export type ClusterCondition = {
   readonly stores: readonly StoreHealth[];
   readonly backlog: Backlog;
   readonly hasFailedPersists: boolean;
+  readonly conflicts?: readonly string[];
   readonly failedChangeCount: number;
   readonly lostFileCount: number;
   readonly liveWorkerCount: number;
@@ -43,6 +45,7 @@ function* storeProblems({ path, ufsUri, state, failure, backlogFileCount }: Stor
 function* dataProblems({
   backlog,
   hasFailedPersists,
+  conflicts = [],
   failedChangeCount,
   lostFileCount,
 }: ClusterCondition) {
@@ -52,6 +55,8 @@ function* dataProblems({
       `${filesAre(lostFileCount)} missing blocks that neither a live worker nor an under store has`,
       "Start the workers that had them",
     );
+  for (const text of conflicts.slice(-CONFLICTS_SHOWN_MAX))
+    yield warning(text, "Compare both, and rename or remove the second");
   if (hasFailedPersists)
     yield warning("Some files could not be persisted, and are retried", SEE_CHANGES);
   if (oldestAgeMs > BACKLOG_AGE_MAX_MS)

@@ -28,6 +28,8 @@ export type NamespaceEvent =
       readonly message: string;
       readonly retryInMs: number;
     }
+  /** An external file keeps its name, and the cluster's file has got another one. */
+  | { readonly kind: "persistConflict"; readonly path: Path; readonly conflictPath: Path }
   /** A success marker waits for the worker or the store of a file. */
   | { readonly kind: "jobCommitDelayed"; readonly path: Path; readonly message: string }
   /** The under store permanently refuses a change; the journal keeps it with the reason. */

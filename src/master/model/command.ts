@@ -487,6 +487,8 @@ const command = union({
       change: union({ openFile: [60, opening] }),
     }),
   ],
+  /** Moves a queued file away from an external one; see commands/store_ops/conflicts.ts. */
+  yieldName: [67, struct({ fileId: inodeId, change: union({ rename: [7, renaming] }) })],
   /** Limits the bytes, and the files and directories, below a directory (quota.ts). */
   setFolderQuota: [52, struct({ path, ...limits })],
   /** Limits what a user may own. */

@@ -78,6 +78,8 @@ const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
   publishDeferred: 13,
   reserveIds: 13,
   openReserved: 13,
+
+  yieldName: 14,
 };
 
 export function minimumRules(command: Command): number {

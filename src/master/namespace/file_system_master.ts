@@ -60,6 +60,8 @@ export type FileSystemMasterOptions = InitialNamespaceOptions &
     readonly syncIntervalMs: () => number;
     /** Current value of `rockpool.user.metadata.negative.cache`. */
     readonly cachesAbsence: () => boolean;
+    /** Current value of `rockpool.user.file.conflict.policy`. */
+    readonly conflictPolicy: () => "AUTO" | "RENAME" | "RETRY";
     /** `alluxio.security.authorization.permission.umask`, for missing parents. */
     readonly umask: () => number;
     /** Host name of this machine, as its worker reports it. */
@@ -86,6 +88,7 @@ export const FILE_SYSTEM_MASTER_DEFAULTS = {
   loadedBlockSizeBytes: 64 * 1024 * 1024,
   syncIntervalMs: () => -1,
   cachesAbsence: () => false,
+  conflictPolicy: () => "AUTO" as const,
   umask: () => 0o022,
   localHost: null,
   skipsClosed: false,
@@ -160,8 +163,9 @@ export function createFileSystemMaster(given: FileSystemMasterParts): NamespaceS
   });
 
   const stores = { ...leader, intents, reclaimer, waits, staging, blockSizeBytes, syncIntervalMs };
-  const loader = new UfsLoader({ ...stores, cachesAbsence: options.cachesAbsence });
-  const persistQueue: JournaledPersistQueue = new JournaledPersistQueue(stores);
+  const { cachesAbsence, conflictPolicy } = options;
+  const loader = new UfsLoader({ ...stores, cachesAbsence, conflictPolicy });
+  const persistQueue: JournaledPersistQueue = new JournaledPersistQueue({ ...stores, loader });
   const barrier = new PersistBarrier({ ...leader, queue: persistQueue });
   const changes = new UserChanges({ ...stores, loader, persist: barrier.forFile.bind(barrier) });
   const reader = new NamespaceReader({ ...leader, loader, sessions, localHost, skipsClosed });
@@ -239,7 +243,7 @@ function fileSystemOf(
       if (options.awaitsStore === true)
         return intents.whenClear([state.view.mounts().resolve(path).ufsPath], "above").then(read);
       if (options.awaitsPersist !== true) return read();
-      return read().then(({ id }) => barrier.forFile(call, id).then(read));
+      return read().then(({ id }) => barrier.sync(call, id).then(read));
     },
     exists: reader.exists.bind(reader),
     checkAccess: reader.checkAccess.bind(reader),

@@ -5,7 +5,8 @@
 
 import { dirname } from "node:path/posix";
 import { setTimeout as sleep } from "node:timers/promises";
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import type { FileStatus } from "../../client/file_status.ts";
+import { ignoring, isRockpoolError, RockpoolError } from "../../common/errors.ts";
 import { visible } from "../../common/visible.ts";
 import { type Command, countOf, errorText, PartialFailure } from "../core/command.ts";
 import { EXIT_OK, say } from "../core/console.ts";
@@ -41,6 +42,12 @@ async function search(target: Target, found: Found): Promise<void> {
     });
 }
 
+/** Another file has the name now. Fails if the wanted one has lost it in a conflict. */
+async function syncMoved({ files }: Target, wanted: FileStatus): Promise<void> {
+  const path = await files.sessions.pathOf(wanted).catch(ignoring("NOT_FOUND", "UNIMPLEMENTED"));
+  if (path !== null) await files.getStatus(path, { awaitsPersist: true });
+}
+
 async function persistOne(session: Session, target: Target, timeoutMs: number): Promise<void> {
   const { signal } = session.console;
   const deadlineMs = performance.now() + timeoutMs;
@@ -48,6 +55,7 @@ async function persistOne(session: Session, target: Target, timeoutMs: number): 
   const wanted = await statusOf(target);
   if (wanted.type === "symlink") return; // it shows the state of its target
   for (let status = wanted; ; status = await statusOf(target)) {
+    if (status.nodeId !== wanted.nodeId) await syncMoved(target, wanted);
     // A file that keeps growing is never PERSISTED.
     if (status.isPersisted || (status.storedRevision ?? -1) >= wanted.revision) return;
     if (performance.now() > deadlineMs)

@@ -27,7 +27,7 @@ import { distrust } from "../unlink.ts";
 import { noteDeparture } from "./emptied_directories.ts";
 
 /** Maximum number of refused intents that are kept; later ones are only logged as events. */
-const REFUSED_MAX = 10_000;
+export const REFUSED_MAX = 10_000;
 
 type Check = (context: CheckContext, command: Command) => (change: ChangeContext) => Outcome;
 type Resolution = CommandOf<"intentsResolved">["outcomes"][number];
@@ -124,7 +124,7 @@ function distrustAround(editor: NamespaceEditor, { ufsPaths }: HeldEntry): void 
 }
 
 /** Keeps a refused intent for the administrator. */
-function keepRefused(
+export function keepRefused(
   { editor, timeMs }: ChangeContext,
   id: number,
   row: IntentRow & { readonly refusal: string },

@@ -6,17 +6,21 @@
  * the client's retry waits again.
  * @module
  */
+
 import { isRockpoolError, messageOf, RockpoolError } from "../../../common/errors.ts";
 import type { InodeId } from "../../../common/ids.ts";
 import type { Path } from "../../../common/path.ts";
 import { forEachOf } from "../../../ufs/attempts.ts";
 import { withTimeLimit } from "../../../world/waiting.ts";
+import { conflictNameOf, openConflicts } from "../../commands/store_ops/conflicts.ts";
 import type { Call } from "../../model/api.ts";
 import { revisionOf, storedRevisionOf } from "../../model/edits/revisions.ts";
+import { nodeIdOf } from "../../model/node_index.ts";
 import { siblingsOf } from "../../model/posix/hard_links.ts";
 import type { LeaderParts } from "../leader_parts.ts";
 import { SYSTEM } from "../proposer.ts";
 import { ClientWrites } from "./client_writes.ts";
+import { conflictError } from "./name_conflicts.ts";
 import { pendingPersistWithin } from "./pending_persists.ts";
 import type { JournaledPersistQueue } from "./persist_queue.ts";
 import type { FailedAttempt } from "./persist_scheduler.ts";
@@ -56,6 +60,16 @@ export class PersistBarrier {
       // A name whose upload starts over has a new inode.
       if (names.every(({ id }) => view.inode(id) !== null)) return;
     }
+  }
+
+  /** Like `forFile`, and fails if the store has got the file only under a conflict name. */
+  async sync(call: Call, fileId: InodeId): Promise<void> {
+    await this.forFile(call, fileId);
+    const { view } = this.#parts.state;
+    const file = view.inode(view.currentId(fileId));
+    if (file === null || conflictNameOf(view, file) === undefined) return;
+    for (const conflict of openConflicts(view))
+      if (conflict.nodeId === nodeIdOf(file)) throw conflictError("Cannot persist", conflict);
   }
 
   async #forName(call: Call, fileId: InodeId): Promise<void> {

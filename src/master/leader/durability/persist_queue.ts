@@ -8,9 +8,10 @@
  */
 
 import { BoundedMap } from "../../../common/bounded_map.ts";
-import { isRockpoolError, RockpoolError } from "../../../common/errors.ts";
+import { ignoring, isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { type InodeId, ROOT_INODE_ID } from "../../../common/ids.ts";
 import { isBlockStored } from "../../../common/revisions.ts";
+import { mustResend } from "../../../common/staging.ts";
 import { soleVersionOf } from "../../../ufs/version.ts";
 import { type Command, innerOf } from "../../model/command.ts";
 import { editsOf, sourceOf, storedRevisionOf } from "../../model/edits/revisions.ts";
@@ -18,10 +19,10 @@ import { blockIdsOf, lengthAt } from "../../model/file_blocks.ts";
 import type { FileInode } from "../../model/inode.ts";
 import { primaryOf } from "../../model/posix/hard_links.ts";
 import { encodeLinkFile } from "../../model/posix/link_file.ts";
-import type { LeaderParts } from "../leader_parts.ts";
 import { SYSTEM } from "../proposer.ts";
 import { contentKeyOf } from "../store_ops/content_key.ts";
 import type { UfsIntents } from "../store_ops/ufs_intents.ts";
+import { type ConflictParts, resolveConflict } from "./name_conflicts.ts";
 import { NewNames } from "./new_names.ts";
 import type { AttachedScheduler, PersistQueue, WaitingFile } from "./persist_scheduler.ts";
 import { mayBeAway, type PersistTask } from "./persist_task.ts";
@@ -36,7 +37,7 @@ const PAGE = { min: 8, max: 256 };
 
 const MOVING = new Set<Command["kind"]>(["rename", "renameToPersist", "remove", "removeUnchecked"]);
 
-type Parts = LeaderParts & { readonly intents: UfsIntents; readonly staging: StagingDirectories };
+type Parts = ConflictParts & { readonly intents: UfsIntents; readonly staging: StagingDirectories };
 
 export class JournaledPersistQueue implements PersistQueue {
   readonly staged: StagedPersists;
@@ -132,6 +133,9 @@ export class JournaledPersistQueue implements PersistQueue {
     try {
       await this.#parts.intents.wait(intentIds, staged?.kind === "held" ? "progress" : "none");
     } catch (error) {
+      const isTaken = isRockpoolError(error, "ALREADY_EXISTS");
+      if (isTaken && (await resolveConflict(this.#parts, fileId).catch(ignoring())))
+        throw mustResend(`File ${fileId} has got a conflict name`);
       if (staged !== undefined) throw error;
       const { tempUfsPath } = result;
       const isElsewhere = isOfPlace(error) && this.#places.refuse(fileId, tempUfsPath);

@@ -12,9 +12,11 @@ import type { InodeId } from "../../../common/ids.ts";
 import { mark } from "../../../common/marks.ts";
 import { isWithin, nameOf, type Path, parentOf } from "../../../common/path.ts";
 import { sleep } from "../../../world/waiting.ts";
+import { openConflicts } from "../../commands/store_ops/conflicts.ts";
 import type { Call } from "../../model/api.ts";
 import type { Command } from "../../model/command.ts";
 import type { LeaderParts } from "../leader_parts.ts";
+import { conflictError } from "./name_conflicts.ts";
 import { errorOf, type PersistBarrier } from "./persist_barrier.ts";
 import type { FailedAttempt } from "./persist_scheduler.ts";
 import { mayBeAway } from "./persist_task.ts";
@@ -54,6 +56,9 @@ export class SuccessMarkers {
     if (!this.isMarker(path) || !this.#parts.proposer.isValid(call.principal, command)) return;
     const failed = await this.#persist(call, path, await this.#pendingBeside(path));
     if (failed !== null) throw this.#errorOf(path, failed);
+    for (const conflict of openConflicts(this.#parts.state.view))
+      if (this.#isOutput(path, conflict.path))
+        throw conflictError(`Cannot write ${path}`, conflict);
   }
 
   /**
@@ -66,20 +71,24 @@ export class SuccessMarkers {
   }
 
   /** Staging directories further down belong to other jobs, or to attempts that have failed. */
-  async #pendingBeside(marker: Path): Promise<InodeId[]> {
-    const { state, staging, pause } = this.#parts;
-    const top = parentOf(marker);
-    const mountOf = (path: Path) => state.view.mounts().resolve(path).mount.mountId;
-    const isOutput = (path: Path) =>
+  #isOutput(marker: Path, path: Path): boolean {
+    const { state, staging } = this.#parts;
+    const mountOf = (at: Path) => state.view.mounts().resolve(at).mount.mountId;
+    return (
       path !== marker &&
-      isWithin(top, path) &&
+      isWithin(parentOf(marker), path) &&
       mountOf(path) === mountOf(marker) &&
-      !staging.matches(`${parentOf(path)}/`.slice(marker.lastIndexOf("/")));
+      !staging.matches(`${parentOf(path)}/`.slice(marker.lastIndexOf("/")))
+    );
+  }
+
+  async #pendingBeside(marker: Path): Promise<InodeId[]> {
+    const { state, pause } = this.#parts;
     const found = new Set<InodeId>();
-    for await (const files of candidates(state, [top], pause))
+    for await (const files of candidates(state, [parentOf(marker)], pause))
       for (const { id } of files) {
         const path = state.view.pathOf(id);
-        if (path !== null && isOutput(path)) found.add(id);
+        if (path !== null && this.#isOutput(marker, path)) found.add(id);
       }
     return [...found];
   }

@@ -149,7 +149,7 @@ export class FileEdits {
   async persist(call: Call, fileId: InodeId): Promise<FileInfo | null> {
     await this.#parts.journal.readBarrier();
     this.#checkWriter(call, fileId);
-    await this.#parts.barrier.forFile(call, fileId);
+    await this.#parts.barrier.sync(call, fileId);
     return this.#infoOf(call, fileId);
   }
 

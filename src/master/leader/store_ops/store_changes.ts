@@ -2,7 +2,9 @@
  * Lets administrators list changes that under stores have not made, and retry them or give them up.
  * @module
  */
+
 import { isRockpoolError } from "../../../common/errors.ts";
+import { openConflicts } from "../../commands/store_ops/conflicts.ts";
 import { isStillWanted } from "../../commands/store_ops/refusals.ts";
 import { type IntentRow, isMove } from "../../model/intent.ts";
 import { isTemporary } from "../../model/mount_table.ts";
@@ -35,6 +37,11 @@ export class StoreChanges {
   /** Number of changes that are neither done nor refused. */
   get pendingCount(): number {
     return this.#parts.intents.pendingCount;
+  }
+
+  /** One message for each file that still has its conflict name. */
+  conflicts(): readonly string[] {
+    return Array.from(openConflicts(this.#parts.state.view), ({ message }) => message);
   }
 
   /** The changes that have failed, oldest first. */

@@ -39,6 +39,7 @@ const LOOKUP_REUSE_MS = 2000;
 type Parts = SyncParts & {
   /** Whether absence is cached on paths without a setting of their own. */
   readonly cachesAbsence: () => boolean;
+  readonly conflictPolicy: () => "AUTO" | "RENAME" | "RETRY";
 };
 
 /** How current the answer to a call must be. */
@@ -422,6 +423,12 @@ export class UfsLoader {
     if (syncIntervalMs !== undefined) return syncIntervalMs;
     const own = this.#propertyAt(path, SYNC_INTERVAL);
     return (own === null ? null : parseDurationMs(own)) ?? this.#parts.syncIntervalMs();
+  }
+
+  renamesOnConflict(path: Path): boolean {
+    const { key, type } = UserKeys.conflictPolicy;
+    const policy = type.parse(this.#propertyAt(path, key) ?? "") ?? this.#parts.conflictPolicy();
+    return policy === "AUTO" ? this.#cachesAbsence(path) : policy === "RENAME";
   }
 
   #cachesAbsence(path: Path): boolean {

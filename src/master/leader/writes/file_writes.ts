@@ -255,7 +255,7 @@ export class FileWrites {
     const file = state.view.inode(fileId);
     if (file === null || !isHardLinked(file)) return;
     try {
-      await barrier.forFile(call, fileId);
+      await barrier.sync(call, fileId);
     } catch (cause) {
       if (!isRockpoolError(cause) || cause.status === "UNAVAILABLE") throw cause;
       // The file is published, so the error must not look like a rejection.

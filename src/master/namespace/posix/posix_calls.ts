@@ -43,7 +43,7 @@ export class PosixCalls {
     const info = await this.#change(call, path, { kind: "makeSpecial", path, ...fields }, () =>
       prepareToMake(this.#parts, call, path, "file"),
     );
-    if (isThrough) await this.#parts.barrier.forFile(call, info.id);
+    if (isThrough) await this.#parts.barrier.sync(call, info.id);
     return info;
   }
 
