@@ -20,6 +20,7 @@ export type Derivation = {
   readonly change: Change;
   readonly baseLengthBytes: number;
   readonly replicaCount: number;
+  readonly mayOverflow?: boolean;
   readonly signal: Signal;
 };
 
@@ -78,7 +79,7 @@ async function candidatesFor(
 
 async function deriveOn(
   worker: WorkerNetAddress,
-  { context, file, change, baseLengthBytes, signal }: Derivation,
+  { context, file, change, baseLengthBytes, mayOverflow, signal }: Derivation,
   block: PlannedBlock,
   mayLeave: () => boolean,
 ): Promise<void> {
@@ -91,7 +92,14 @@ async function deriveOn(
     const call = await bounded(opening);
     const isFull = lengthBytes === file.blockSizeBytes;
     call.send({
-      block: { id, lengthBytes, isFull, baseId: base?.blockId, baseLengthBytes: base?.length },
+      block: {
+        id,
+        lengthBytes,
+        isFull,
+        mayOverflow,
+        baseId: base?.blockId,
+        baseLengthBytes: base?.length,
+      },
     });
     for await (const segment of segmentsOf(change, baseLengthBytes, block))
       if (!call.send(segment)) await bounded(call.drained());

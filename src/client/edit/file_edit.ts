@@ -18,7 +18,7 @@ import type { CallOptions } from "../options.ts";
 import type { Signal } from "../ports.ts";
 import { COPIES_MAX } from "../write/copied_write.ts";
 import { type Change, rangesOf } from "./change.ts";
-import { deriveBlock } from "./derived_blocks.ts";
+import { type Derivation, deriveBlock } from "./derived_blocks.ts";
 
 export type EditOptions = CallOptions & {
   /** Write-through types wait until the whole file is in the under store again. */
@@ -36,7 +36,7 @@ export type Edited = {
   readonly revision: number;
 };
 
-const { Begin, Renew, Abort, Commit, Persist } = FileEdits.methods;
+const { Begin, Amend, Renew, Abort, Commit, Persist } = FileEdits.methods;
 const RETRY = { minMs: 50, maxMs: 1000 };
 
 export class FileEdit {
@@ -142,26 +142,53 @@ export class FileEdit {
     // The file's earlier edits may fill the cache until they are persisted.
     if (error.status === "RESOURCE_EXHAUSTED" && this.#failures === 0) await this.#persist(grant);
     this.#failingSinceMs ??= performance.now();
-    const leftMs = this.#failingSinceMs + this.#retryMs(error) - performance.now();
+    const leftMs = this.#failingSinceMs + retryMsOf(this.#context, error) - performance.now();
     if (leftMs <= 0) throw error;
     await pause(backoffMs(++this.#failures, RETRY), this.#signal);
   }
+}
 
-  #retryMs({ status }: RockpoolError): number {
-    const { workerSearchMs, workerAbsenceMs } = this.#context.patience;
-    switch (status) {
-      case "UNAVAILABLE":
-      case "DEADLINE_EXCEEDED":
-      case "ABORTED":
-        return workerSearchMs;
-      case "NOT_FOUND": // the edit has expired, or the file is gone: the next attempt tells
-      case "OUT_OF_RANGE":
-      case "ALREADY_EXISTS":
-      case "DATA_LOSS": // the worker with the base may be restarting
-      case "RESOURCE_EXHAUSTED":
-        return workerAbsenceMs;
-      default:
-        return 0;
+/** For how long an edit is repeated after an error. */
+function retryMsOf({ patience }: ClientContext, { status }: RockpoolError): number {
+  const { workerSearchMs, workerAbsenceMs } = patience;
+  switch (status) {
+    case "UNAVAILABLE":
+    case "DEADLINE_EXCEEDED":
+    case "ABORTED":
+      return workerSearchMs;
+    case "NOT_FOUND": // the edit has expired, or the file is gone: the next attempt tells
+    case "OUT_OF_RANGE":
+    case "ALREADY_EXISTS":
+    case "DATA_LOSS": // the worker with the base may be restarting
+    case "RESOURCE_EXHAUSTED":
+      return workerAbsenceMs;
+    default:
+      return 0;
+  }
+}
+
+/**
+ * Writes the blocks of a patch that the publication of an open file commits.
+ * @returns false when the masters cannot do that
+ */
+export async function amend(edit: Derivation): Promise<boolean> {
+  const { context, file, change, signal } = edit;
+  const request = { ...change, fileId: file.id, ranges: rangesOf(change, file.blockSizeBytes) };
+  let failingSinceMs: number | undefined;
+  for (let attempt = 1; ; attempt++) {
+    const grant = await context.master.operation(Amend, request, signal).catch((error: unknown) => {
+      const isUnable = isRockpoolError(error, "UNIMPLEMENTED") || hasReason(error, "NOT_EDITABLE");
+      if (!isUnable || attempt > 1) throw error;
+    });
+    if (grant === undefined) return false;
+    try {
+      for (const block of grant.blocks) await deriveBlock(edit, block);
+      return true;
+    } catch (error) {
+      failingSinceMs ??= performance.now();
+      const retryMs = isRockpoolError(error) ? retryMsOf(context, error) : 0;
+      if (performance.now() - failingSinceMs >= retryMs) throw error;
+      await pause(backoffMs(attempt, RETRY), signal);
     }
   }
 }

@@ -15,6 +15,7 @@ import { parsePath } from "../../common/path.ts";
 import { needsLeases, notTheWrittenFile } from "../../common/written_file_error.ts";
 import { checked } from "../checked_options.ts";
 import { type ClientContext, quiet, within } from "../context.ts";
+import { type Patch, patchChange } from "../edit/change.ts";
 import { type FileStatus, storesInUfs, type WriteType } from "../file_status.ts";
 import type { CreatedFile, Publication } from "../master_options.ts";
 import { AS_KNOWN } from "../options.ts";
@@ -121,12 +122,30 @@ export class FileOutStream extends Writable {
     if (!this.#hasLease && extra !== undefined) throw needsLeases(this.status.path);
     const publication = Object.assign({}, this.#publication, checked(options));
     if (options.path !== undefined) parsePath(options.path);
-    await new Promise<void>((resolve, reject) => {
-      this.write(NO_BYTES, (error) => (error ? reject(this.errored ?? error) : resolve()));
-    });
+    await this.#drain();
     const status = await this.#complete(publication);
     if (!this.destroyed) this.end();
     return status;
+  }
+
+  #drain(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.write(NO_BYTES, (error) => (error ? reject(this.errored ?? error) : resolve()));
+    });
+  }
+
+  /**
+   * Changes written bytes, such as a header, once and after the last write. The patch becomes
+   * visible with the file, and cannot extend it. A failure destroys the stream.
+   * @returns false, and changes nothing, for a write-through or with older masters
+   */
+  async amend(patch: Patch): Promise<boolean> {
+    const change = patchChange(patch);
+    await this.#drain();
+    const amending = this.#writer.amend(change);
+    this.completeAfter(Promise.all([this.#change, amending]).then(() => {}));
+    amending.catch((error: Error) => this.destroy(error));
+    return amending;
   }
 
   /**

@@ -17,6 +17,8 @@ import { formatSize } from "../../common/units.ts";
 import { blocksForgotten } from "../../common/written_file_error.ts";
 import type { WriteRequestCommandInit } from "../../proto/gen/block_worker.ts";
 import type { ClientContext } from "../context.ts";
+import type { Change } from "../edit/change.ts";
+import { amend } from "../edit/file_edit.ts";
 import { type FileStatus, storesInUfs, storesOnWorkers, type WriteType } from "../file_status.ts";
 import type { CreatedFile, Publication, WrittenBlock } from "../master_options.ts";
 import { type Chunk, GrowingChunk } from "./chunk_memory.ts";
@@ -226,6 +228,23 @@ export class FileWriter {
     if (this.#ufs !== null) await this.#numberBlocks();
     // A file that fills no block has been committed just now.
     if (this.#lengthBytes >= this.#file.blockSizeBytes) await this.requireBlocks();
+  }
+
+  /** Seals the file, and patches it. @returns false when that has to wait for its completion */
+  async amend(change: Change): Promise<boolean> {
+    if (this.#ufs !== null || this.#sealed !== null) return false;
+    await this.sendRest();
+    await this.#commitBlock(); // the masters need the length of the last block now
+    await this.seal();
+    return amend({
+      context: this.#context,
+      file: this.#file,
+      change,
+      baseLengthBytes: this.#lengthBytes,
+      replicaCount: this.#copyCount,
+      mayOverflow: this.#mayOverflow,
+      signal: this.#cancelled.signal,
+    });
   }
 
   /** Completes a sealed file. Can be repeated after a rejection. */

@@ -8,7 +8,7 @@
  * | anything else            | `patchFile`     | ESTALE                                      |
  *
  * A long whole version is streamed while it is written. Writes into the part that is sent already
- * become a patch after it.
+ * stay in the buffer, and amend the version before it is published.
  * @module
  */
 
@@ -19,6 +19,7 @@ import type { HeldClient } from "../../client/user_clients.ts";
 import { type LeaseOptions, writeReplayable } from "../../client/write/small_files.ts";
 import { hasReason, isRockpoolError } from "../../common/errors.ts";
 import { invariant } from "../../common/invariant.ts";
+import { mark } from "../../common/marks.ts";
 import { instantOf } from "../../common/posix.ts";
 import type { Identity } from "../host/identities.ts";
 import { FuseError } from "../kernel/errno.ts";
@@ -59,7 +60,7 @@ export class Draft {
   /** All writes went to the end of the file; with `isAppendOnly`, by O_APPEND. */
   isSequential = true;
   isAppendOnly = true;
-  buffer: WriteBuffer;
+  readonly buffer: WriteBuffer;
   readonly #view: View;
   readonly #spool: Spool;
   readonly #node: Node;
@@ -120,12 +121,27 @@ export class Draft {
     this.isAppendOnly = false;
   }
 
-  async beginStream(): Promise<void> {
-    invariant(this.isSequential && this.stream === null, "a stream begins once, and in sequence");
+  /** Whether `streamTail` would free some of the buffer. */
+  get hasTail(): boolean {
+    const sentBytes = this.stream?.lengthBytes ?? 0;
+    return !this.buffer.cuts(sentBytes) && this.buffer.lengthOver(0) > sentBytes;
+  }
+
+  /** Moves the bytes behind the end of the stream into it, or begins one. */
+  async streamTail(): Promise<void> {
     this.#upload ??= await this.#stage();
+    const sentBytes = this.#upload.lengthBytes;
     await this.#upload.fill(this.buffer, NO_BASE);
-    await this.buffer.close();
-    this.buffer = new WriteBuffer(this.#spool);
+    if (!this.buffer.cuts(sentBytes)) await this.buffer.dropFrom(sentBytes);
+  }
+
+  async #commitStream(stream: Upload, options: EditOptions): Promise<Committed> {
+    await this.streamTail();
+    const isWhole = this.buffer.isEmpty || (await stream.amend(this.buffer.asPatch()));
+    if (isWhole && !this.buffer.isEmpty) mark("mount.streamAmended");
+    const status = await this.#publish(stream);
+    this.#upload = null;
+    return isWhole ? { status, isMerged: false } : this.#edit(status, options);
   }
 
   #stage(lease: LeaseOptions = {}): Promise<Upload> {
@@ -155,13 +171,7 @@ export class Draft {
 
   /** @throws FuseError ESTALE when the file is removed, or rewritten under a patch */
   async commit(base: FileStatus, options: EditOptions): Promise<Committed> {
-    const { stream } = this;
-    if (stream !== null) {
-      const status = await this.#publish(stream);
-      this.#upload = null;
-      if (this.buffer.isEmpty) return { status, isMerged: false };
-      return this.#edit(status, options);
-    }
+    if (this.stream !== null) return this.#commitStream(this.stream, options);
     const isUnchanged = base.lengthBytes === 0 && this.lengthOver(base) === 0;
     if (!this.isNew && (isUnchanged || this.buffer.isEmpty))
       return { status: base, isMerged: false };

@@ -399,7 +399,8 @@ export class OpenFile implements OpenVersion {
   #streamAt(offsetBytes: number): Upload | null {
     const draft = this.#draft;
     const isNext = draft?.stream?.lengthBytes === offsetBytes && draft.buffer.endsBy(offsetBytes);
-    return isNext ? draft.stream : null;
+    // A program that has gone back once is likely to do so again, which is cheaper in the spool.
+    return isNext && draft.isSequential ? draft.stream : null;
   }
 
   async #write(
@@ -444,9 +445,9 @@ export class OpenFile implements OpenVersion {
   }
 
   /** Empties the buffer into the cluster. */
-  #drain(draft: Draft): Promise<void> {
-    const streams = this.#mayStream(draft) && draft.isSequential && draft.stream === null;
-    return streams ? this.#orLose(draft, draft.beginStream()) : this.#commit({ isEarly: true });
+  async #drain(draft: Draft): Promise<void> {
+    const streams = this.#mayStream(draft) && draft.hasTail;
+    await (streams ? this.#orLose(draft, draft.streamTail()) : this.#commit({ isEarly: true }));
   }
 
   /** Holes are stored as zeros. */

@@ -165,6 +165,14 @@ export class Scratch {
     }
   }
 
+  /** Drops the end, and gives its share of the spool back. */
+  async shrink(lengthBytes: number): Promise<void> {
+    await this.truncate(Math.min(lengthBytes, this.#lengthBytes));
+    const freedBytes = Math.max(0, this.#takenBytes - this.#lengthBytes);
+    this.#spool.giveBack(freedBytes);
+    this.#takenBytes -= freedBytes;
+  }
+
   /** Bytes that nobody has written are 0. */
   async truncate(lengthBytes: number): Promise<void> {
     await this.#makeRoom(lengthBytes);

@@ -1,10 +1,5 @@
-/**
- * A whole version of a file on its way to the cluster. Small writes are gathered into pieces, and
- * one piece is sent while the next is filled.
- * @module
- */
 import type { FileStatus } from "../../client/file_status.ts";
-import type { CreateFileOptions, FileSystem } from "../../client/file_system.ts";
+import type { CreateFileOptions, FileSystem, Patch } from "../../client/file_system.ts";
 import type { Publication } from "../../client/master_options.ts";
 import type { Guard } from "../../client/session/guard.ts";
 import { closed } from "../../client/write/closed.ts";
@@ -54,10 +49,12 @@ export class Upload {
     }
   }
 
-  /** Sends the first bytes. */
+  /** Sends the bytes that follow those sent so far. */
   async fill(buffer: WriteBuffer, base: Base): Promise<void> {
-    this.lengthBytes = buffer.lengthOver(base.lengthBytes);
-    for (let at = 0; at < this.lengthBytes; at += PIECE_BYTES)
+    const startBytes = this.lengthBytes;
+    this.lengthBytes = Math.max(startBytes, buffer.lengthOver(base.lengthBytes));
+    await this.#sendPiece();
+    for (let at = startBytes; at < this.lengthBytes; at += PIECE_BYTES)
       await this.#send(await buffer.read(base, at, PIECE_BYTES));
   }
 
@@ -91,6 +88,13 @@ export class Upload {
       });
     });
     this.#sending.catch(() => undefined);
+  }
+
+  /** See `FileOutStream.amend`. */
+  async amend(patch: Patch): Promise<boolean> {
+    await this.#sendPiece();
+    await this.#sending;
+    return this.#out.amend(patch);
   }
 
   /** May be called again after a rejection. */

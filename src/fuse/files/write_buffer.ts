@@ -120,6 +120,31 @@ export class WriteBuffer {
     if (lengthBytes === 0) this.#pages.clear();
   }
 
+  /** Whether a truncation has dropped bytes of a base. */
+  cuts(baseBytes: number): boolean {
+    return this.#truncatedBytes < baseBytes;
+  }
+
+  /** Forgets the changes from a position on, which the base has got, and frees their pages. */
+  async dropFrom(positionBytes: number): Promise<void> {
+    invariant(!this.cuts(positionBytes), "the base counts up to there");
+    this.truncate(positionBytes);
+    this.#truncatedBytes = Number.POSITIVE_INFINITY;
+    this.#lengthMinBytes = this.#ranges.at(-1)?.end ?? 0;
+    // Pages are listed in the order of their positions, so each moves to a free one.
+    const kept = [...this.#pages].filter(([page]) => page * PAGE_BYTES < this.#lengthMinBytes);
+    this.#pages.clear();
+    for (const [page, from] of kept) {
+      const to = this.#pages.size * PAGE_BYTES;
+      this.#pages.set(page, to);
+      if (to < from && from < this.usedBytes)
+        await this.#scratch.write(to, await this.#scratch.read(from, PAGE_BYTES));
+    }
+    await (kept.length === 0
+      ? this.#scratch.close()
+      : this.#scratch.shrink(kept.length * PAGE_BYTES));
+  }
+
   /** Fewer bytes only at the end of the file. */
   async read(base: Base, start: number, lengthBytes: number): Promise<Uint8Array> {
     const end = Math.max(start, Math.min(start + lengthBytes, this.lengthOver(base.lengthBytes)));

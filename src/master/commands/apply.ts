@@ -101,6 +101,7 @@ import {
   filePersisted,
   initializeNamespace,
 } from "./under_store_facts.ts";
+import { amendFile, checkAmendFile } from "./writes/amend.ts";
 import {
   checkLease,
   checkOpenFile,
@@ -160,6 +161,7 @@ const HANDLERS: { readonly [K in Command["kind"]]: Handler<CommandOf<K>> } = {
     adoptRules(editor.transaction, rules);
     return NOTHING;
   }),
+  amendFile: planned(checkAmendFile, amendFile),
   beginEdit: planned(checkBeginEdit, beginEdit),
   byWriter: (context, { fileId, change }) => {
     checkIsWriting(context, fileId, change.path);

@@ -489,6 +489,16 @@ const command = union({
   ],
   /** Moves a queued file away from an external one; see commands/store_ops/conflicts.ts. */
   yieldName: [67, struct({ fileId: inodeId, change: union({ rename: [7, renaming] }) })],
+  /** Allocates the blocks of a patch that a file's publication applies; see writes/amend.ts. */
+  amendFile: [
+    68,
+    struct({
+      fileId: inodeId,
+      truncateBytes: nullable(uint),
+      ranges: list(struct({ offsetBytes: uint, lengthBytes: uint })),
+      lengthMinBytes: uint,
+    }),
+  ],
   /** Limits the bytes, and the files and directories, below a directory (quota.ts). */
   setFolderQuota: [52, struct({ path, ...limits })],
   /** Limits what a user may own. */

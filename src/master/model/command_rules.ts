@@ -80,6 +80,7 @@ const MINIMUM_RULES: Readonly<Record<Command["kind"], number>> = {
   openReserved: 13,
 
   yieldName: 14,
+  amendFile: 14,
 };
 
 export function minimumRules(command: Command): number {

@@ -2,6 +2,7 @@
  * Services for appends and patches: one for clients, one for workers.
  * @module
  */
+
 import { RockpoolError } from "../../common/errors.ts";
 import type { InodeId } from "../../common/ids.ts";
 import {
@@ -12,6 +13,7 @@ import {
 } from "../../proto/gen/edits.ts";
 import type { CallContext, ServiceTable } from "../../rpc/service.ts";
 import type { EditRef } from "../commands/edit.ts";
+import type { EditGrant } from "../leader/edits/file_edits.ts";
 import type { FileInfo } from "../model/api.ts";
 import type { CommandOf } from "../model/command.ts";
 import { callOf, leaderUnary, type MasterServicePorts } from "./ports.ts";
@@ -51,6 +53,14 @@ function commitOf(request: EditRequest): CommandOf<"commitEdit"> {
   return { kind: "commitEdit", persistWaitMs, ...refOf(request) };
 }
 
+function grantToWire(grant: EditGrant) {
+  const blocks = grant.blocks.map((block) => ({
+    ...block,
+    base: block.base === null ? undefined : blockInfoToWire(block.base),
+  }));
+  return { ...grant, blocks };
+}
+
 const answerOf = (info: FileInfo | null) =>
   info === null ? {} : { fileInfo: fileInfoToWire(info) };
 
@@ -65,13 +75,12 @@ export function fileEditsService(ports: MasterServicePorts): ServiceTable {
     name,
     isAuthenticated: true,
     methods: [
-      leaderUnary(ports, methods.Begin, async (request, context) => {
-        const grant = await edits.begin(await callFor(request, context), beginOf(request));
-        const blocks = grant.blocks.map((block) => ({
-          ...block,
-          base: block.base === null ? undefined : blockInfoToWire(block.base),
-        }));
-        return { ...grant, blocks };
+      leaderUnary(ports, methods.Begin, async (request, context) =>
+        grantToWire(await edits.begin(await callFor(request, context), beginOf(request))),
+      ),
+      leaderUnary(ports, methods.Amend, async (request, context) => {
+        const command = { ...beginOf(request), kind: "amendFile" } as const;
+        return grantToWire(await edits.amend(await callFor(request, context), command));
       }),
       leaderUnary(ports, methods.Renew, async (request, context) => {
         edits.renew(await callFor(request, context), refOf(request));

@@ -4,6 +4,7 @@
  * file, so an append writes only its own bytes.
  * @module
  */
+
 import { BoundedMap } from "../../common/bounded_map.ts";
 import { RockpoolError } from "../../common/errors.ts";
 import { type BlockId, fileIdOfBlock, type InodeId } from "../../common/ids.ts";
@@ -18,14 +19,15 @@ import {
 } from "../../proto/gen/edits.ts";
 import { bidi, type ServiceTable } from "../../rpc/service.ts";
 import type { Extension } from "../store/block_store.ts";
-import type { BlockWriter } from "../store/block_writer.ts";
 import { BlockCopier, type CopierDeps, type Pieces } from "./block_copier.ts";
+import { type OverflowingWrite, openOverflowing } from "./overflow_write.ts";
 import type { WriteDeps } from "./write_block.ts";
 
 type Deps = CopierDeps & Pick<WriteDeps, "access" | "committer" | "leaderCalls">;
 
 /** The base has the length 0 if there is none. */
-type Block = Extension;
+type Block = Extension & { readonly mayOverflow: boolean };
+type Writer = Pick<OverflowingWrite, "lengthBytes" | "append" | "commit" | "abort">;
 
 const FILES_MAX = 1000;
 const BASES_PER_FILE_MAX = 64;
@@ -38,7 +40,13 @@ function parse(wire: DerivedBlock | undefined): Block {
   const base = { id: (wire.baseId ?? id) as BlockId, lengthBytes: wire.baseLengthBytes ?? 0 };
   if (id < 0n || serialOf(id) === 0 || fileIdOfBlock(base.id) !== fileIdOfBlock(id))
     throw invalid(`No edit derives block ${id} from ${base.id}`);
-  return { id, lengthBytes: wire.lengthBytes, isFull: wire.isFull, base };
+  return {
+    id,
+    lengthBytes: wire.lengthBytes,
+    isFull: wire.isFull,
+    mayOverflow: wire.mayOverflow === true,
+    base,
+  };
 }
 
 export function blockEditsTable(deps: Deps): ServiceTable {
@@ -97,7 +105,7 @@ class Derivation {
     startBytes: 0,
     bytes: new Uint8Array(0),
   };
-  #writer: BlockWriter | null = null;
+  #writer: Writer | null = null;
 
   constructor(deps: Deps, block: Block, signal: AbortSignal) {
     this.#deps = deps;
@@ -120,16 +128,32 @@ class Derivation {
       const available = own ?? (await this.#baseFrom(writer.lengthBytes));
       const bytes = available.subarray(0, endBytes - writer.lengthBytes);
       await writer.append(bytes);
-      this.#deps.counters.bytesWritten += bytes.length;
     }
   }
 
-  async #open(beginsWithBase: boolean): Promise<BlockWriter> {
-    const { store } = this.#deps;
-    const { id, lengthBytes: reserveBytes } = this.#block;
+  async #open(beginsWithBase: boolean): Promise<Writer> {
+    const { store, committer, counters } = this.#deps;
+    const { id, lengthBytes: reserveBytes, mayOverflow } = this.#block;
+    const options = { reserveBytes, isPinned: false };
+    if (mayOverflow) return openOverflowing(this.#deps, id, () => store.createWriter(id, options));
     const extension = beginsWithBase ? await store.createExtension(this.#block) : null;
-    const options = { reserveBytes, isPinned: false, waitSignal: this.#signal };
-    return extension ?? store.createWriter(id, options);
+    const writer =
+      extension ?? (await store.createWriter(id, { ...options, waitSignal: this.#signal }));
+    return {
+      get lengthBytes() {
+        return writer.lengthBytes;
+      },
+      async append(bytes) {
+        await writer.append(bytes);
+        counters.bytesWritten += bytes.length;
+      },
+      async commit(isWithFile) {
+        await writer.commit();
+        await committer.commitWritten(id, reserveBytes, isWithFile);
+        return null;
+      },
+      abort: () => writer.abort(),
+    };
   }
 
   /** Some bytes of the base. Positions only grow. */
@@ -148,8 +172,7 @@ class Derivation {
     const { id, lengthBytes } = this.#block;
     if (this.#writer?.lengthBytes !== lengthBytes)
       throw new RockpoolError("CANCELLED", `The client did not send all of block ${id}`);
-    await this.#writer.commit();
-    await this.#deps.committer.commitWritten(id, lengthBytes, false);
+    await this.#writer.commit(false);
   }
 
   async close(): Promise<void> {

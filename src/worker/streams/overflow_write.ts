@@ -4,11 +4,13 @@
  * rest follows them.
  * @module
  */
+
 import { isRockpoolError, messageOf, RockpoolError } from "../../common/errors.ts";
 import type { BlockId } from "../../common/ids.ts";
 import type { WorkerCounters } from "../api/worker_api.ts";
 import type { Committer } from "../masters/committer.ts";
 import type { BlockStore } from "../store/block_store.ts";
+import type { BlockWriter } from "../store/block_writer.ts";
 import type { OverflowWriter } from "../store/overflow/overflow_file.ts";
 import type { Sink } from "./write_ufs_file.ts";
 
@@ -27,6 +29,26 @@ type Deps = {
   readonly committer: Pick<Committer, "commitWritten">;
   readonly counters: WorkerCounters;
 };
+
+/** @param create begins the block in the cache, without waiting for room */
+export async function openOverflowing(
+  deps: Deps,
+  blockId: BlockId,
+  create: () => Promise<BlockWriter>,
+): Promise<OverflowingWrite> {
+  try {
+    const writer = await create();
+    return new OverflowingWrite(deps, blockId, {
+      write: (bytes) => writer.append(bytes).then(() => writer.flush()),
+      commit: () => writer.commit(),
+      copyTo: (target, lengthBytes) => writer.copyTo(target, lengthBytes),
+      abort: () => writer.abort(),
+    });
+  } catch (error) {
+    if (!isRockpoolError(error, "RESOURCE_EXHAUSTED")) throw error;
+    return new OverflowingWrite(deps, blockId, null);
+  }
+}
 
 export class OverflowingWrite implements Sink {
   readonly #deps: Deps;
@@ -47,6 +69,10 @@ export class OverflowingWrite implements Sink {
     this.#cached = cached;
     this.#isFull = cached === null;
     this.#lengthBytes = lengthBytes;
+  }
+
+  get lengthBytes(): number {
+    return this.#lengthBytes;
   }
 
   async append(bytes: Uint8Array): Promise<void> {

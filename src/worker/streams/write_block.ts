@@ -17,7 +17,7 @@
  * with the command that would begin a stream for such a block (see blocks_along.ts).
  * @module
  */
-import { isRockpoolError, RockpoolError } from "../../common/errors.ts";
+import { RockpoolError } from "../../common/errors.ts";
 import { type BlockId, sequenceOf } from "../../common/ids.ts";
 import { SLOT_BYTES } from "../../common/limits.ts";
 import type { WriteRequestCommand, WriteResponseInit } from "../../proto/gen/block_worker.ts";
@@ -35,7 +35,7 @@ import type { DataAccess } from "./data_access.ts";
 import { forJava } from "./java_errors.ts";
 import type { LocalWrites } from "./local_writes.ts";
 import type { Mounts } from "./mounts.ts";
-import { OverflowingWrite } from "./overflow_write.ts";
+import { OverflowingWrite, openOverflowing } from "./overflow_write.ts";
 import type { Receipts } from "./receipts.ts";
 import { SmallCopy } from "./small_copy.ts";
 import { openUfsSink, type Sink } from "./write_ufs_file.ts";
@@ -297,20 +297,9 @@ function createWriter(
   });
 }
 
-async function openOverflowSink(command: WriteRequestCommand, deps: WriteDeps): Promise<Sink> {
+function openOverflowSink(command: WriteRequestCommand, deps: WriteDeps): Promise<Sink> {
   const blockId = (command.id ?? -1n) as BlockId; // checked by `createWriter`
-  try {
-    const writer = await createWriter(command, deps);
-    return new OverflowingWrite(deps, blockId, {
-      write: (bytes) => writer.append(bytes).then(() => writer.flush()),
-      commit: () => writer.commit(),
-      copyTo: (target, lengthBytes) => writer.copyTo(target, lengthBytes),
-      abort: () => writer.abort(),
-    });
-  } catch (error) {
-    if (!isRockpoolError(error, "RESOURCE_EXHAUSTED")) throw error;
-    return new OverflowingWrite(deps, blockId, null);
-  }
+  return openOverflowing(deps, blockId, () => createWriter(command, deps));
 }
 
 async function openBlockSink(

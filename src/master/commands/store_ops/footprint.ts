@@ -126,6 +126,7 @@ export function footprintOf(view: NamespaceView, command: Command): Footprint {
     case "addBlock":
     case "addToken":
     case "adoptRules":
+    case "amendFile":
     case "commitBlock":
     case "endRestore":
     case "filesCopied":

@@ -3,6 +3,7 @@
  * in one entry. The one atomic replace of all front ends. Pure; see commands/context.ts.
  * @module
  */
+
 import { crossMount } from "../../../common/cross_mount_error.ts";
 import { fileIdOfBlock } from "../../../common/ids.ts";
 import { isWithin, nameOf, type Path } from "../../../common/path.ts";
@@ -34,6 +35,7 @@ import {
   completionOf,
   type FileCompletion,
   linkFile,
+  toBePersisted,
 } from "../create.ts";
 import { checkUnchanged } from "../if_unchanged.ts";
 import { afterWrite } from "../posix/attributes.ts";
@@ -41,6 +43,7 @@ import { releaseNames, renewNames } from "../posix/hard_links.ts";
 import { detach } from "../remove.ts";
 import { distrust } from "../unlink.ts";
 import { checkXattrSize } from "../xattr.ts";
+import { commitAmendment } from "./amend.ts";
 import { checkLease, checkTarget, storedParents } from "./open.ts";
 
 type Publish = CommandOf<"publishFile">;
@@ -65,7 +68,8 @@ export function checkPublishFile(context: CheckContext, command: Publish): Publi
     target === path && (lease.placement === "named" || lease.placement === "shadow");
   // Claiming stored bytes without having staged them would give a user those of another.
   const mayClaim = isInPlace && context.principal.isSuperuser;
-  if (ufsLengthBytes !== null && command.staged === null && !mayClaim)
+  const isAmended = file.extras?.edits !== undefined;
+  if (ufsLengthBytes !== null && (isAmended || (command.staged === null && !mayClaim)))
     throw notStaged(target, ufsLengthBytes);
   if (!isInPlace) {
     const { blockSizeBytes } = file;
@@ -188,13 +192,18 @@ export function publishFile(
     linkFile(context, file);
   }
   removeLease(editor.transaction, lease);
-  const isAsyncPersist = persistWaitMs === 0;
+  const pending = file.extras?.edits?.pending ?? null;
+  const isAsyncPersist = persistWaitMs === 0 && pending === null;
   completeFile(
     context,
     { file, completion },
     { kind: "completeFile", path, ufsLengthBytes, contentHash, isAsyncPersist },
     isDeferred,
   );
+  if (pending !== null) {
+    const amended = commitAmendment(context, { file: editor.file(file.id), pending });
+    if (persistWaitMs === 0) toBePersisted(context, amended, isDeferred);
+  }
   if (otherNames.length > 0) renewNames(context, editor.view.currentId(file.id), otherNames);
   if (persistWaitMs > 0) {
     const fromMs = Math.min(timeMs + persistWaitMs, Number.MAX_SAFE_INTEGER);

@@ -2,6 +2,7 @@
  * Serves appends and patches on the leader. commands/edit.ts has their rules.
  * @module
  */
+
 import { ignoring, isRockpoolError, RockpoolError } from "../../../common/errors.ts";
 import { type BlockId, fileIdOfBlock, type InodeId } from "../../../common/ids.ts";
 import { invariant } from "../../../common/invariant.ts";
@@ -13,6 +14,7 @@ import {
   type EditRef,
   needsNewId,
 } from "../../commands/edit.ts";
+import { writtenSoFar } from "../../commands/writes/amend.ts";
 import type { BlockInfo, Call, FileInfo, FileSystemMaster } from "../../model/api.ts";
 import type { CommandOf } from "../../model/command.ts";
 import {
@@ -75,6 +77,21 @@ export class FileEdits {
           return grant;
       }
     });
+  }
+
+  /** The file's write lease stands for the edit's. A repeated call replaces the amendment. */
+  async amend(call: Call, command: CommandOf<"amendFile">): Promise<EditGrant> {
+    if (this.#parts.state.view.rules() < 14)
+      throw new RockpoolError(
+        "UNIMPLEMENTED",
+        "Amendments need feature level 14",
+        "Upgrade all masters",
+      );
+    await this.#parts.change(call, command);
+    const file = writtenSoFar(this.#contextOf(call), command);
+    const pending = file.extras?.edits?.pending;
+    if (!pending) throw new RockpoolError("INVALID_ARGUMENT", "The operation id was used before");
+    return this.#grantOf({ file, pending });
   }
 
   async #prepare(call: Call, command: CommandOf<"beginEdit">): Promise<void> {
@@ -185,7 +202,8 @@ export class FileEdits {
   }
 
   #pendingRevision(fileId: InodeId): number | undefined {
-    return this.#file(fileId)?.extras?.edits?.pending?.layout.revision;
+    const file = this.#file(fileId);
+    return file?.isCompleted ? file.extras?.edits?.pending?.layout.revision : undefined;
   }
 
   /** @throws RockpoolError PERMISSION_DENIED, and nothing for a file that is gone */

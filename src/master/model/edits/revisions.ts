@@ -127,9 +127,9 @@ export function heldBlockIdsOf(file: FileInode): BlockId[] {
   return [...new Set(heldVersionsOf(file).flatMap(blockIdsOf))];
 }
 
-/** Null also while the file is incomplete. */
+/** Of an incomplete file, only the blocks of its amendment have a known length. */
 export function heldBlock(file: FileInode, id: BlockId): FoundBlock | null {
-  for (const version of file.isCompleted ? heldVersionsOf(file) : []) {
+  for (const version of file.isCompleted || serialOf(id) > 0 ? heldVersionsOf(file) : []) {
     const index = blockIndexIn(version, id);
     if (index !== null) return { id, index, lengthBytes: lengthAt(version, index) };
   }

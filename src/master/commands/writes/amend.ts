@@ -1,0 +1,61 @@
+/**
+ * An amendment is a patch of a file that is still being written, such as the header of an archive.
+ * It is the file's pending edit (../edit.ts), and its publication commits it. So nobody sees the
+ * bytes without it. Pure.
+ * @module
+ */
+import { RockpoolError } from "../../../common/errors.ts";
+import { ROOT_PATH } from "../../../common/path.ts";
+import type { CommandOf } from "../../model/command.ts";
+import { planEdit } from "../../model/edits/next_layout.ts";
+import { asLastPatch, atLayout, withEdits } from "../../model/edits/revisions.ts";
+import type { FileInode } from "../../model/inode.ts";
+import { leaseOf } from "../../model/lease.ts";
+import { type ChangeContext, type CheckContext, invalid, type Outcome } from "../context.ts";
+import { completionOf } from "../create.ts";
+import { type EditPlan, needsNewId } from "../edit.ts";
+import { putRevised } from "../revisions.ts";
+import { checkLease } from "./open.ts";
+
+type Amend = CommandOf<"amendFile">;
+
+/** An open file with the length and blocks that it would be published with. */
+export function writtenSoFar(context: CheckContext, { fileId }: Amend): FileInode {
+  const opened = leaseOf(context.view, fileId)?.path ?? ROOT_PATH;
+  const { lease, file, path } = checkLease(context, { fileId, path: opened });
+  if (lease.writeType === "through")
+    throw invalid(`${path} is written through`, "Patch it afterwards");
+  const { completion } = completionOf(context, file, { path, ufsLengthBytes: null }, null);
+  return { ...file, ...completion };
+}
+
+export function checkAmendFile(context: CheckContext, command: Amend): EditPlan {
+  const file = writtenSoFar(context, command);
+  const shape = { ...command, isFromEnd: false };
+  const pending = planEdit(file, shape);
+  // Quotas count the written bytes.
+  if (pending.layout.lengthBytes > file.lengthBytes)
+    throw invalid(`An amendment cannot extend ${file.name}`, "Write those bytes first");
+  if (needsNewId(context.view, file, shape))
+    throw new RockpoolError(
+      "FAILED_PRECONDITION",
+      `Cannot amend ${file.name}: it needs new block ids`,
+      "Patch it afterwards",
+      { reason: "NOT_EDITABLE" },
+    );
+  return { file, pending };
+}
+
+export function amendFile({ editor }: ChangeContext, { file, pending }: EditPlan): Outcome {
+  const { revision } = pending.layout;
+  putRevised(editor, withEdits(editor.file(file.id), { pending, lastSerial: revision }));
+  return { value: { kind: "edit", fileId: file.id, revision }, intentIds: [] };
+}
+
+/** Commits the amendment of a file that has just been completed. */
+export function commitAmendment({ editor }: ChangeContext, { file, pending }: EditPlan): FileInode {
+  const next = atLayout(file, pending.layout);
+  const amended = withEdits(next, { pending: null, lastPatch: asLastPatch(next) });
+  putRevised(editor, amended);
+  return amended;
+}
